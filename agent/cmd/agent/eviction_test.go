@@ -9,7 +9,7 @@ import (
 	"dekuper.io/agent/internal/sessions/frames"
 )
 
-func TestEvictedAgentStaysUntilTheDaemonLetsGo(t *testing.T) {
+func TestEvictedAgentStaysUntilDaemonDisconnects(t *testing.T) {
 	p := startPod(t)
 	hold := p.request("GET", "/events?hold=true", nil)
 	p.start(1, `trap 'echo saved; exit 0' TERM; echo ready >output/ready; sleep 600 & wait`, nil)

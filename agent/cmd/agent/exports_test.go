@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestWhatASetupExportsHoldsForEachAttempt(t *testing.T) {
+func TestSetupExportsApplyToEveryAttempt(t *testing.T) {
 	const exporting = `mkdir "it's"; printf '#!/bin/sh\necho "$A|${GONE-gone}|$ROUND|${PWD##*/}"' >"it's/show"; chmod +x "it's/show"
 export A="two
 lines=1" PATH="$PWD/it's:$PATH"; unset GONE; cd "it's"`

@@ -12,13 +12,13 @@ import (
 	"dekuper.io/agent/internal/sealed"
 )
 
-type entries struct {
+type treeIndex struct {
 	Files, Links []struct{ Path string }
 	Skipped      []struct{ Path, Reason string }
-	Shadowed     *entries
+	Shadowed     *treeIndex
 }
 
-func (e *entries) paths() string {
+func (e *treeIndex) paths() string {
 	if e == nil {
 		return ""
 	}
@@ -30,14 +30,14 @@ func (e *entries) paths() string {
 	return strings.Join(paths, " ")
 }
 
-func (p *pod) index() (index *entries) {
-	root, parts := p.snapshot()
+func (p *pod) outputIndex() (index *treeIndex) {
+	root, chunks := p.snapshot()
 	secret, _ := hex.DecodeString(seed[2:])
 	id, _ := hex.DecodeString(salt[2:])
 	key, err := sealed.NewKey(secret, id)
 	must(p.t, err)
 	read := func(name string, into any) {
-		plain, err := key.Open(parts[name])
+		plain, err := key.Open(chunks[name])
 		must(p.t, err)
 		must(p.t, json.Unmarshal(plain, into))
 	}
@@ -52,7 +52,7 @@ func (p *pod) startAfterSetup(attempt int, setup, script string) {
 	p.start(attempt, "", fields{"command": command, "env": fields{"DEKUPER_SETUP": setup}})
 }
 
-func TestWhatACommandWritesAtHomeIsSavedApartAndRestoredAfterSetup(t *testing.T) {
+func TestHomeFilesAreSavedSeparatelyAndRestoredAfterSetup(t *testing.T) {
 	first, next := startPod(t), startWorker(t)
 	setup := "echo tool >~/installed; echo 0 >~/step; mkdir tmp/out"
 	first.openKey()
@@ -60,43 +60,43 @@ func TestWhatACommandWritesAtHomeIsSavedApartAndRestoredAfterSetup(t *testing.T)
 		echo weights >~/.cache/chat/model; ln -s ~/.cache/chat/model ~/latest; echo 1 >~/step; echo rows >tmp/out/rows
 		for file in ~/.cache/pip/wheel ~/env/pyvenv.cfg tmp/tagged/CACHEDIR.TAG output/ordinary; do echo x >$file; done; : >tmp/lock`)
 	first.end()
-	index, private := first.index(), "home/.cache/chat/model home/latest home/step tmp/out/rows"
+	index, private := first.outputIndex(), "home/.cache/chat/model home/latest home/step tmp/out/rows"
 	equal(t, "ordinary files", index.paths(), "ordinary")
 	equal(t, "private files", index.Shadowed.paths(), private)
 
-	root, parts := first.snapshot()
-	next.openFrom(parts, fields{"seed": seed, "salt": salt, "output": []string{root}})
-	equal(t, "before the command", next.index().Shadowed.paths(), private)
+	root, chunks := first.snapshot()
+	next.openFrom(chunks, fields{"seed": seed, "salt": salt, "output": []string{root}})
+	equal(t, "before the command", next.outputIndex().Shadowed.paths(), private)
 	next.startAfterSetup(2, setup, "cat ~/latest ~/step tmp/out/rows; ls -A input")
 	equal(t, "restored", next.log(), "weights\n1\nrows\n")
 	must(t, next.run.Process.Kill())
-	equal(t, "after the container's death", next.index().Shadowed.paths(), private)
+	equal(t, "after the container's death", next.outputIndex().Shadowed.paths(), private)
 }
 
-func TestARollbackReturnsTheHomeToTheSameInstant(t *testing.T) {
+func TestRollbackAlsoRestoresHomeFolder(t *testing.T) {
 	p := startPod(t)
 	p.openFrom(nil, fields{"seed": seed, "salt": salt, "output": []string{}})
 	p.startAfterSetup(1, "echo a >~/profile", "echo 1 >~/step")
 	p.end()
-	root, parts := p.snapshot()
+	root, chunks := p.snapshot()
 	p.start(2, "echo 22 >~/step; mkdir ~/newer; echo x >~/newer/half; echo b >>~/profile", nil)
 	p.end()
-	p.openFrom(parts, fields{"seed": seed, "salt": salt, "output": []string{root}, "rollsBack": true})
+	p.openFrom(chunks, fields{"seed": seed, "salt": salt, "output": []string{root}, "rollsBack": true})
 	p.start(3, "cat ~/step; ls ~", nil)
 	equal(t, "home", p.log(), "1\nprofile\nstep\n")
 }
 
-func TestPrivateFilesGetOnlyTheRoomThatTheOutputLeaves(t *testing.T) {
+func TestPrivateFilesOnlyUseSpaceLeftByOutput(t *testing.T) {
 	p := startPod(t)
 	p.openKey()
 	p.start(1, fmt.Sprintf("yes | head -c %d >input/model; yes | head -c 200 >tmp/scratch; echo x >tmp/note", snapshotBytes-100), nil)
 	p.end()
-	index := p.index()
+	index := p.outputIndex()
 	equal(t, "files", index.paths()+", "+index.Shadowed.paths(), "model, tmp/note")
 	equal(t, "named", fmt.Sprint(index.Skipped), "[{"+p.root.Temporary()+"/scratch no-room}]")
 }
 
-func TestFilesOfSizeElsewhereAreNamedInTheLogAndTheResult(t *testing.T) {
+func TestLargeUnsavedFilesAreReportedInLogAndResult(t *testing.T) {
 	p := startPod(t)
 	p.openKey()
 	write := func(paths string) string {
@@ -106,34 +106,34 @@ func TestFilesOfSizeElsewhereAreNamedInTheLogAndTheResult(t *testing.T) {
 	if log := p.log(); !strings.Contains(log, `wrote "/data/run" (4.0 MiB), which does not come back`) {
 		t.Errorf("the log is %q", log)
 	}
-	equal(t, "named", fmt.Sprint(p.index().Skipped), "[{/data/run left-behind} {/input/.cache/model left-behind}]")
+	equal(t, "named", fmt.Sprint(p.outputIndex().Skipped), "[{/data/run left-behind} {/input/.cache/model left-behind}]")
 }
 
-func TestLinksOfAResultLeadSomewhere(t *testing.T) {
+func TestResultIncludesSymlinkTargets(t *testing.T) {
 	author, p := startPod(t), startWorker(t)
 	author.openKey()
 	author.start(1, fmt.Sprintf(`cd output; mkdir code; for file in config other unlinked code/a; do echo $file >$file; done
 		ln -s config alias; yes | head -c %d >dataset`, snapshotBytes-100), nil)
 	author.end()
-	root, parts := author.snapshot()
-	p.openFrom(parts, fields{"seed": seed, "salt": salt, "inputs": root})
+	root, chunks := author.snapshot()
+	p.openFrom(chunks, fields{"seed": seed, "salt": salt, "inputs": root})
 	p.start(1, `cd input; mkdir run; ln -s $PWD/alias $PWD/code $PWD/dataset run; ln -s $PWD/other ../output/copy; yes | head -c 200 >model`, nil)
 	p.end()
-	index := p.index()
+	index := p.outputIndex()
 	equal(t, "delivered", index.paths(), "alias code/a config copy model run/alias run/code")
 	equal(t, "only restored", index.Shadowed.paths(), "run/dataset")
 	equal(t, "named", fmt.Sprint(index.Skipped), "[{run/dataset link-to-input}]")
 }
 
-func TestAKeptPodSeesAnEditThatKeepsSizeAndDate(t *testing.T) {
+func TestReusedPodSeesEditWithSameSizeAndMtime(t *testing.T) {
 	p := startPod(t)
 	for round := 1; round <= 2; round++ {
 		author := startWorker(t)
 		author.openKey()
 		author.start(1, fmt.Sprintf("echo %d >output/a.py; touch -d @1000 output/a.py", round), nil)
 		author.end()
-		root, parts := author.snapshot()
-		p.openFrom(parts, fields{"seed": seed, "salt": salt, "inputs": root, "round": round, "attempt": round})
+		root, chunks := author.snapshot()
+		p.openFrom(chunks, fields{"seed": seed, "salt": salt, "inputs": root, "round": round, "attempt": round})
 		p.start(round, "cat input/a.py; ls input", fields{"round": round})
 		equal(t, "files", p.log(), fmt.Sprintf("%d\na.py\n", round))
 		must(t, os.Mkdir(p.root.Input()+"/__pycache__", 0o755))

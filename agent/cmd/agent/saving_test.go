@@ -16,49 +16,49 @@ import (
 )
 
 // node keeps the snapshots of one folder, as the daemon does.
-type node struct {
+type fakeNode struct {
 	folder   string
 	isFrozen bool
 	root     string
-	parts    map[string][]byte
+	chunks    map[string][]byte
 }
 
-func newNode(folder string) *node { return &node{folder: folder, parts: map[string][]byte{}} }
+func newFakeNode(folder string) *fakeNode { return &fakeNode{folder: folder, chunks: map[string][]byte{}} }
 
 // take takes a snapshot, and keeps the last one if there is none.
-func (n *node) take(p *pod) {
+func (n *fakeNode) takeSnapshot(p *pod) {
 	p.t.Helper()
-	answer := p.request("POST", "/snapshot", fields{"folder": n.folder, "isFrozen": n.isFrozen, "maxBytes": 1 << 30, "have": slices.Collect(maps.Keys(n.parts))})
-	parts := map[string][]byte{}
+	response := p.request("POST", "/snapshot", fields{"folder": n.folder, "isFrozen": n.isFrozen, "maxBytes": 1 << 30, "have": slices.Collect(maps.Keys(n.chunks))})
+	chunks := map[string][]byte{}
 	for {
 		var head [36]byte
-		_, err := io.ReadFull(answer.Body, head[:])
+		_, err := io.ReadFull(response.Body, head[:])
 		must(p.t, err)
 		name, length := "0x"+hex.EncodeToString(head[:32]), binary.BigEndian.Uint32(head[32:])
 		if length == 0 {
-			if len(parts) > 0 {
-				n.root, n.parts = name, parts
+			if len(chunks) > 0 {
+				n.root, n.chunks = name, chunks
 			}
 			return
 		}
-		if parts[name] = n.parts[name]; parts[name] == nil {
-			parts[name] = make([]byte, length)
-			_, err = io.ReadFull(answer.Body, parts[name])
+		if chunks[name] = n.chunks[name]; chunks[name] == nil {
+			chunks[name] = make([]byte, length)
+			_, err = io.ReadFull(response.Body, chunks[name])
 			must(p.t, err)
 		}
-		equal(p.t, "size of a part", int(length), len(parts[name]))
+		equal(p.t, "size of a part", int(length), len(chunks[name]))
 	}
 }
 
 // read returns a file of the last snapshot as the consumer gets it.
-func (n *node) read(t *testing.T, name string) string {
+func (n *fakeNode) readFile(t *testing.T, name string) string {
 	t.Helper()
 	key, err := sealed.NewKey(bytes.Repeat([]byte{1}, 32), bytes.Repeat([]byte{2}, 32)) // seed and salt
 	must(t, err)
 	store, err := sealed.NewStore(t.TempDir())
 	must(t, err)
-	for name, part := range n.parts {
-		must(t, store.Put(name, bytes.NewReader(part)))
+	for name, chunk := range n.chunks {
+		must(t, store.Put(name, bytes.NewReader(chunk)))
 	}
 	folder := t.TempDir()
 	missing, err := sealed.Open(t.Context(), key, store, []string{n.root}, folder)
@@ -72,15 +72,15 @@ func (n *node) read(t *testing.T, name string) string {
 }
 
 // restore prepares a pod for an attempt.
-func (n *node) restore(p *pod, order fields, attempt int) {
+func (n *fakeNode) restore(p *pod, order fields, attempt int) {
 	more := fields{"seed": seed, "salt": salt}
 	maps.Copy(more, order)
 	more["attempt"], more[n.folder] = attempt, []string{n.root}
-	p.openFrom(n.parts, more)
+	p.openFrom(n.chunks, more)
 }
 
 // reach waits until the script has called `step NAME`, where it waits for proceed.
-func (p *pod) reach(name string) {
+func (p *pod) awaitStep(name string) {
 	p.t.Helper()
 	p.until("the script reaches "+name, func() bool {
 		_, err := os.Stat(filepath.Join(string(p.root), "at-"+name))
@@ -88,11 +88,11 @@ func (p *pod) reach(name string) {
 	})
 }
 
-func (p *pod) proceed(name string) {
+func (p *pod) resumeFromStep(name string) {
 	must(p.t, os.WriteFile(filepath.Join(string(p.root), "go-"+name), nil, 0o644))
 }
 
-const steps = `step() { : >at-$1; until [ -e go-$1 ]; do sleep 0.02; done; }
+const stepShellFunction = `step() { : >at-$1; until [ -e go-$1 ]; do sleep 0.02; done; }
 `
 
 func TestFilesReturnToWhereTheyWereWritten(t *testing.T) {
@@ -102,20 +102,20 @@ func TestFilesReturnToWhereTheyWereWritten(t *testing.T) {
 	lost.start(1, `mkdir -p input/out input/empty input/logs output/logs; echo step >input/out/ckpt; ln -s out/ckpt input/latest
 		echo new >input/data/notes; echo work >input/model; echo output >output/model; echo 1 >output/logs/a`, nil)
 	lost.end()
-	saved := newNode("output")
-	saved.take(lost)
+	saved := newFakeNode("output")
+	saved.takeSnapshot(lost)
 
-	const look = `cat input/train.py input/latest input/data/notes input/model output/model; echo input/* output/*; ls -A input | wc -l`
+	const inspectScript = `cat input/train.py input/latest input/data/notes input/model output/model; echo input/* output/*; ls -A input | wc -l`
 	const want = "codestep\nnew\nwork\noutput\n" +
 		"input/data input/empty input/latest input/logs input/model input/out input/train.py output/logs output/model\n7\n"
 	for _, p := range []*pod{next, third} { // The third pod gets what the second one has not touched.
 		saved.restore(p, p.fill(inputs), 2)
-		p.start(2, look, nil)
+		p.start(2, inspectScript, nil)
 		equal(t, "log", p.log(), want)
-		saved.take(p)
+		saved.takeSnapshot(p)
 	}
-	equal(t, "delivered model", saved.read(t, "model"), "output\n")
-	equal(t, "delivered input", saved.read(t, "train.py"), "missing")
+	equal(t, "delivered model", saved.readFile(t, "model"), "output\n")
+	equal(t, "delivered input", saved.readFile(t, "train.py"), "missing")
 }
 
 func TestSetupRunsBeforeFilesReturnToTheWorkingFolder(t *testing.T) {
@@ -123,35 +123,35 @@ func TestSetupRunsBeforeFilesReturnToTheWorkingFolder(t *testing.T) {
 	lost.openKey()
 	lost.start(1, "mkdir input/repo; echo trained >input/repo/weights", nil)
 	lost.end()
-	saved := newNode("output")
-	saved.take(lost)
+	saved := newFakeNode("output")
+	saved.takeSnapshot(lost)
 
 	saved.restore(next, nil, 2)
 	next.start(2, "", fields{
 		"command": []string{next.root.Agent(), "-root", string(next.root), "setup", "/bin/sh", "-c", "cat input/repo/*"},
-		"env":     fields{"DEKUPER_SETUP": steps + "mkdir input/repo; echo fresh | tee input/repo/code >input/repo/weights; step setup", agentVariable: "1"},
+		"env":     fields{"DEKUPER_SETUP": stepShellFunction + "mkdir input/repo; echo fresh | tee input/repo/code >input/repo/weights; step setup", agentVariable: "1"},
 	})
-	next.reach("setup")
-	saved.take(next)
-	equal(t, "copy during the setup", saved.read(t, "repo/weights"), "trained\n")
-	next.proceed("setup")
+	next.awaitStep("setup")
+	saved.takeSnapshot(next)
+	equal(t, "copy during the setup", saved.readFile(t, "repo/weights"), "trained\n")
+	next.resumeFromStep("setup")
 	equal(t, "log", next.log(), "fresh\ntrained\n")
 }
 
-func TestFilesThatStayOpenComeBack(t *testing.T) {
+func TestSnapshotsIncludeFilesThatStayOpen(t *testing.T) {
 	p := startPod(t)
 	p.openKey()
-	saved := newNode("output")
-	p.start(1, steps+`echo 1 >output/metrics; echo older >output/train.log; exec 3>output/events; echo 1 >&3; step first
+	saved := newFakeNode("output")
+	p.start(1, stepShellFunction+`echo 1 >output/metrics; echo older >output/train.log; exec 3>output/events; echo 1 >&3; step first
 		exec 4>>output/metrics 5>output/train.log 6>output/new.pt; echo 2 >&3; echo 2 >&4; echo 2 >&5; echo 2 >&6; step second`, nil)
-	p.reach("first")
-	saved.take(p)
-	p.proceed("first")
-	p.reach("second")
+	p.awaitStep("first")
+	saved.takeSnapshot(p)
+	p.resumeFromStep("first")
+	p.awaitStep("second")
 	for range 2 { // While the command runs, and after it was stopped.
-		saved.take(p)
+		saved.takeSnapshot(p)
 		for name, want := range map[string]string{"metrics": "1\n2\n", "events": "1\n2\n", "train.log": "2\n", "new.pt": "2\n"} {
-			equal(t, name, saved.read(t, name), want)
+			equal(t, name, saved.readFile(t, name), want)
 		}
 		p.stop()
 		p.end()
@@ -168,7 +168,7 @@ func TestAFullDiskEndsTheCommandAndKeepsItsFiles(t *testing.T) {
 			equal(t, "reason", p.end().Reason, "disk-full")
 			equal(t, "the log names the setting", strings.Contains(p.log(), "storage of 2 MiB, so the command is stopped. Raise `resources.storage`"), true)
 			equal(t, "files", p.delivered(), "last")
-			equal(t, "the large file is named", strings.HasSuffix(p.index().Skipped[0].Path, folder+"/cache"), true)
+			equal(t, "the large file is named", strings.HasSuffix(p.outputIndex().Skipped[0].Path, folder+"/cache"), true)
 		})
 	}
 }

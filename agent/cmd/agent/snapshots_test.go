@@ -18,13 +18,13 @@ func (p *pod) freeze(action string) activity.Phase {
 }
 
 // save writes as torch.save does, into each folder that comes back. It runs its second argument in the middle.
-const saving = steps + `put() { for fd in 3 4 5; do yes $1 | head -n $2 >&$fd; done; }
+const saveScript = stepShellFunction + `put() { for fd in 3 4 5; do yes $1 | head -n $2 >&$fd; done; }
 open() { eval "$1" 3>checkpoint/last.pt 4>output/best.pt 5>input/work.pt; }
 save() { open "put $1 100; $2; put $1 400"; }
 save 1 :; step saved
 `
 
-func TestAnEndInASaveIsReportedAndChangesNoFile(t *testing.T) {
+func TestExitDuringSaveIsReportedAndChangesNoFile(t *testing.T) {
 	for name, test := range map[string]struct {
 		script, end string
 		grace       int
@@ -43,27 +43,27 @@ func TestAnEndInASaveIsReportedAndChangesNoFile(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := startPod(t)
 			p.openKey()
-			p.start(1, saving+test.script, fields{"graceSeconds": test.grace})
-			p.reach("saved")
+			p.start(1, saveScript+test.script, fields{"graceSeconds": test.grace})
+			p.awaitStep("saved")
 			p.freeze("look")
-			p.proceed("saved")
-			p.reach("half")
+			p.resumeFromStep("saved")
+			p.awaitStep("half")
 			equal(t, "during the save", p.freeze("look"), activity.Saving)
-			map[string]func(){"stop": p.stop, "kill": func() { p.run.Process.Kill() }, "proceed": func() { p.proceed("half") }}[test.end]()
+			map[string]func(){"stop": p.stop, "kill": func() { p.run.Process.Kill() }, "proceed": func() { p.resumeFromStep("half") }}[test.end]()
 			p.end()
 			equal(t, "after the end", p.freeze("look"), test.phase)
-			for file, saved := range map[string]*node{"last.pt": newNode("checkpoint"), "best.pt": newNode("output"), "work.pt": newNode("output")} {
-				saved.take(p)
-				equal(t, file, saved.read(t, file), strings.Repeat("2\n", test.lines))
+			for file, saved := range map[string]*fakeNode{"last.pt": newFakeNode("checkpoint"), "best.pt": newFakeNode("output"), "work.pt": newFakeNode("output")} {
+				saved.takeSnapshot(p)
+				equal(t, file, saved.readFile(t, file), strings.Repeat("2\n", test.lines))
 			}
 		})
 	}
 }
 
-func TestAShorterSaveOnTermCountsBesideAnOpenLog(t *testing.T) {
+func TestSmallerSaveOnSigtermIsFinishedDespiteOpenLog(t *testing.T) {
 	p := startPod(t)
-	p.start(1, "exec 6>output/any; echo begun >&6; trap 'echo last >checkpoint/last.pt; exit 143' TERM\n"+saving, nil)
-	p.reach("saved")
+	p.start(1, "exec 6>output/any; echo begun >&6; trap 'echo last >checkpoint/last.pt; exit 143' TERM\n"+saveScript, nil)
+	p.awaitStep("saved")
 	p.stop()
 	p.end()
 	equal(t, "phase", p.freeze("look"), activity.Finished)
@@ -74,51 +74,51 @@ func TestARestartInTheSamePodFindsTheSnapshotAndWhatTheSetupMade(t *testing.T) {
 	order := p.fill(map[string]string{"notes": "input\n"})
 	order["output"] = []string{}
 	p.call("POST", "/open", order)
-	saved := newNode("output")
+	saved := newFakeNode("output")
 	p.start(1, "", fields{
 		"command": []string{p.root.Agent(), "-root", string(p.root), "setup", "/bin/sh", "-c", `echo half | tee input/model >input/notes
 			rm output/row-1; mkdir -p output/new/deep input/.venv; echo 2 | tee output/new/deep/row-2 >input/.venv/tool`},
-		"env": fields{"DEKUPER_SETUP": steps + "echo whole >input/model; echo 1 >output/row-1; step setup; echo code >input/cloned", agentVariable: "1"},
+		"env": fields{"DEKUPER_SETUP": stepShellFunction + "echo whole >input/model; echo 1 >output/row-1; step setup; echo code >input/cloned", agentVariable: "1"},
 	})
-	p.reach("setup")
+	p.awaitStep("setup")
 	equal(t, "phase", p.freeze("look"), "starting")
-	saved.take(p)
-	p.proceed("setup")
+	saved.takeSnapshot(p)
+	p.resumeFromStep("setup")
 	p.end()
-	maps.Copy(saved.parts, p.inputs)
+	maps.Copy(saved.chunks, p.inputs)
 	order["rollsBack"] = true
 	saved.restore(p, order, 2)
 	p.start(2, "cat input/model input/notes input/cloned input/.venv/tool; echo output/*", nil)
 	equal(t, "files", p.log(), "whole\ninput\ncode\n2\noutput/row-1\n")
 }
 
-func TestACommitReturnsOnceItsFilesAreHeld(t *testing.T) {
+func TestCommitReturnsOnceFilesAreFrozen(t *testing.T) {
 	p := startPod(t)
 	p.openKey()
-	p.start(1, steps+"echo 1 >checkpoint/model; dekuper-commit && echo 2 >checkpoint/model; step next", fields{"takesCommits": true})
+	p.start(1, stepShellFunction+"echo 1 >checkpoint/model; dekuper-commit && echo 2 >checkpoint/model; step next", fields{"takesCommits": true})
 	p.waitFor(func(state task.State) bool { return state.IsCommitting })
 	p.freeze("hold")
 	p.freeze("confirm")
-	p.reach("next")
+	p.awaitStep("next")
 	equal(t, "waiting", p.waitFor(func(task.State) bool { return true }).IsCommitting, false)
-	saved := newNode("checkpoint")
+	saved := newFakeNode("checkpoint")
 	for _, wanted := range []string{"1\n", "2\n"} {
 		saved.isFrozen = wanted == "1\n"
-		saved.take(p)
-		equal(t, "model", saved.read(t, "model"), wanted)
+		saved.takeSnapshot(p)
+		equal(t, "model", saved.readFile(t, "model"), wanted)
 	}
 }
 
-func TestACommitOnTermWaitsForNobody(t *testing.T) {
+func TestCommitAfterSigtermDoesNotBlock(t *testing.T) {
 	p := startPod(t)
-	p.start(1, steps+"trap 'echo 1 >checkpoint/model; dekuper-commit; exit $?' TERM; step ready", fields{"takesCommits": true})
-	p.reach("ready")
+	p.start(1, stepShellFunction+"trap 'echo 1 >checkpoint/model; dekuper-commit; exit $?' TERM; step ready", fields{"takesCommits": true})
+	p.awaitStep("ready")
 	p.stop()
 	equal(t, "exit code", *p.end().ExitCode, 0)
 	equal(t, "phase", p.freeze("look"), activity.Finished)
 }
 
-func TestACommitFailsUnderADaemonThatTakesNone(t *testing.T) {
+func TestCommitFailsIfDaemonDoesNotSupportIt(t *testing.T) {
 	p := startPod(t)
 	p.start(1, "dekuper-commit", nil)
 	equal(t, "exit code", *p.end().ExitCode, 1)

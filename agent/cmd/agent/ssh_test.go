@@ -25,7 +25,7 @@ func (p *pod) sshToken() string {
 }
 
 // ssh returns nil if no sshd answers to the token.
-func (p *pod) ssh(token string) *ssh.Client {
+func (p *pod) dialSSH(token string) *ssh.Client {
 	p.t.Helper()
 	plain, err := net.Dial("tcp", p.address+":29399")
 	must(p.t, err)
@@ -43,7 +43,7 @@ func (p *pod) ssh(token string) *ssh.Client {
 	return ssh.NewClient(conn, channels, requests)
 }
 
-func (p *pod) overSSH(client *ssh.Client, script, input string) string {
+func (p *pod) runOverSSH(client *ssh.Client, script, input string) string {
 	p.t.Helper()
 	if client == nil {
 		p.t.Fatal("no sshd answers")
@@ -56,7 +56,7 @@ func (p *pod) overSSH(client *ssh.Client, script, input string) string {
 	return string(output)
 }
 
-func TestSSHTokenOpensItsOwnWorkerOnce(t *testing.T) {
+func TestSSHTokenWorksOnceAndOnlyForItsWorker(t *testing.T) {
 	p := startPod(t)
 	other := startWorker(t)
 	p.start(1, "sleep 600", nil)
@@ -67,27 +67,27 @@ func TestSSHTokenOpensItsOwnWorkerOnce(t *testing.T) {
 	equal(t, "asking for a token over TCP", refused.StatusCode, http.StatusForbidden)
 
 	token := p.sshToken()
-	equal(t, "a changed token", p.ssh("x"+token[1:]), nil)
-	equal(t, "another worker", other.ssh(token), nil)
-	much := strings.Repeat("0123456789", 500_000)
-	equal(t, "the bytes are whole", p.overSSH(p.ssh(token), "echo $ATTEMPT; cat", much) == "1\n"+much, true)
-	equal(t, "a used token", p.ssh(token), nil)
+	equal(t, "a changed token", p.dialSSH("x"+token[1:]), nil)
+	equal(t, "another worker", other.dialSSH(token), nil)
+	largeInput := strings.Repeat("0123456789", 500_000)
+	equal(t, "the bytes are whole", p.runOverSSH(p.dialSSH(token), "echo $ATTEMPT; cat", largeInput) == "1\n"+largeInput, true)
+	equal(t, "a used token", p.dialSSH(token), nil)
 }
 
 func TestSSHAndItsTokensEndWithTheRun(t *testing.T) {
 	p := startPod(t)
 	p.start(1, "sleep 600", nil)
-	open, unused, former := p.ssh(p.sshToken()), p.sshToken(), p.sshToken()
-	p.overSSH(open, "true", "")
+	open, unused, former := p.dialSSH(p.sshToken()), p.sshToken(), p.sshToken()
+	p.runOverSSH(open, "true", "")
 	p.stop()
 	p.end()
 	open.Wait()
-	equal(t, "a token from before the stop", p.ssh(unused), nil)
+	equal(t, "a token from before the stop", p.dialSSH(unused), nil)
 
 	p.start(2, "sleep 600", nil)
-	equal(t, "a token of the attempt before", p.ssh(former), nil)
-	open = p.ssh(p.sshToken())
-	equal(t, "the attempt", p.overSSH(open, "echo $ATTEMPT", ""), "2\n")
+	equal(t, "a token of the attempt before", p.dialSSH(former), nil)
+	open = p.dialSSH(p.sshToken())
+	equal(t, "the attempt", p.runOverSSH(open, "echo $ATTEMPT", ""), "2\n")
 	p.run.Process.Kill()
 	open.Wait()
 }
@@ -95,10 +95,10 @@ func TestSSHAndItsTokensEndWithTheRun(t *testing.T) {
 func TestSSHLeavesBackgroundProgramsRunning(t *testing.T) {
 	p := startPod(t)
 	p.start(1, "sleep 600", nil)
-	client := p.ssh(p.sshToken())
-	sshd := p.overSSH(client, "(until [ -e go ]; do sleep 0.05; done; echo yes > output/alive) >/dev/null 2>&1 & printf $PPID", "")
+	client := p.dialSSH(p.sshToken())
+	sshd := p.runOverSSH(client, "(until [ -e go ]; do sleep 0.05; done; echo yes > output/alive) >/dev/null 2>&1 & printf $PPID", "")
 	client.Close()
-	p.overSSH(p.ssh(p.sshToken()), "while kill -0 "+sshd+"; do sleep 0.05; done", "")
+	p.runOverSSH(p.dialSSH(p.sshToken()), "while kill -0 "+sshd+"; do sleep 0.05; done", "")
 	must(t, os.WriteFile(filepath.Join(string(p.root), "go"), nil, 0o644))
 	p.waitForFile("alive")
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // Has all that the check touches. test/integration/machine.slow.test.ts has the real torch.
-const standInTorch = `import os, types
+const fakeTorchSource = `import os, types
 __version__ = "2.9.0"
 space = types.SimpleNamespace
 version = space(cuda=os.environ.get("BUILT_FOR"))
@@ -22,12 +22,12 @@ nn = space(modules=space(module=space(register_module_forward_pre_hook=lambda ho
 `
 
 // A driver for CUDA 12.4.
-const standInDriver = `#include <stdlib.h>
+const fakeDriverSource = `#include <stdlib.h>
 int cuDriverGetVersion(int *version) { *version = 12040; return 0; }
 int cuInit(unsigned flags) { return getenv("DRIVER_ERROR") ? atoi(getenv("DRIVER_ERROR")) : 0; }
 `
 
-const choosesDevice = `import torch
+const deviceChoiceScript = `import torch
 print("on", "cuda" if torch.cuda.is_available() else "cpu", torch.cuda.is_available.__code__.co_name)
 `
 
@@ -42,7 +42,7 @@ func startTorchPod(t *testing.T, isSimulated bool) *pod {
 		must(t, os.Mkdir(at(folder), 0o755))
 	}
 	for path, text := range map[string]string{
-		"torch/__init__.py": standInTorch, "train.py": choosesDevice, "driver.c": standInDriver, "own/sitecustomize.py": "print('own')",
+		"torch/__init__.py": fakeTorchSource, "train.py": deviceChoiceScript, "driver.c": fakeDriverSource, "own/sitecustomize.py": "print('own')",
 	} {
 		must(t, os.WriteFile(at(path), []byte(text), 0o644))
 	}
@@ -71,7 +71,7 @@ func TestACommandEndsWithTheCauseIfItsTorchSeesNoGPU(t *testing.T) {
 	for name, wanted := range map[string]struct {
 		script        string
 		env           fields
-		reason, words string
+		reason, message string
 	}{
 		"a build for the CPU":   {"python3 train.py", nil, "no-gpu-cpu-build", "is a build for the CPU"},
 		"a hidden failure":      {"python3 train.py 2>&1 | cat >log; echo on and on", nil, "no-gpu-cpu-build", "torch 2.9.0"},
@@ -88,7 +88,7 @@ func TestACommandEndsWithTheCauseIfItsTorchSeesNoGPU(t *testing.T) {
 			state := p.runTorch(wanted.script, wanted.env)
 			equal(t, "reason", state.Reason, wanted.reason)
 			equal(t, "exit code", *state.ExitCode, 69)
-			if log := p.log(); !strings.HasPrefix(log, "dekuper: torch sees none") || !strings.Contains(log, wanted.words) {
+			if log := p.log(); !strings.HasPrefix(log, "dekuper: torch sees none") || !strings.Contains(log, wanted.message) {
 				t.Errorf("the log is %q", log)
 			}
 		})

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-func TestTunnelOpensWithItsTokenAlone(t *testing.T) {
+func TestTunnelRequiresItsToken(t *testing.T) {
 	p := startPod(t)
 	var keys struct {
 		Certificate []byte
@@ -25,7 +25,7 @@ func TestTunnelOpensWithItsTokenAlone(t *testing.T) {
 	refused.Body.Close()
 	equal(t, "the keys over TCP", refused.StatusCode, http.StatusForbidden)
 
-	answers := func(token string) bool {
+	isAccepted := func(token string) bool {
 		plain, err := net.Dial("tcp", address)
 		must(t, err)
 		defer plain.Close()
@@ -36,9 +36,9 @@ func TestTunnelOpensWithItsTokenAlone(t *testing.T) {
 		_, err = io.WriteString(secure, token+"GET /keys HTTP/1.1\r\nHost: agent\r\n\r\n")
 		must(t, err)
 		equal(t, "the certificate", bytes.Equal(secure.ConnectionState().PeerCertificates[0].Raw, keys.Certificate), true)
-		answer, err := http.ReadResponse(bufio.NewReader(secure), nil)
-		return err == nil && answer.StatusCode == http.StatusOK
+		response, err := http.ReadResponse(bufio.NewReader(secure), nil)
+		return err == nil && response.StatusCode == http.StatusOK
 	}
-	equal(t, "with the token", answers(keys.Token), true)
-	equal(t, "with another", answers("x"+keys.Token[1:]), false)
+	equal(t, "with the token", isAccepted(keys.Token), true)
+	equal(t, "with another", isAccepted("x"+keys.Token[1:]), false)
 }

@@ -23,31 +23,31 @@ const (
 
 const (
 	// An open file that grows by less in each beat may be a log.
-	streamBytes = 256 << 10
+	maxLogBytesPerBurst = 256 << 10
 	// It is one if the command still prints so long after opening it.
-	streamAge = 15 * time.Second
+	minLogAge = 15 * time.Second
 	// After this time, so is a file of any size that has stopped growing fast, such as a database.
-	longestSave = 10 * time.Minute
+	maxSaveDuration = 10 * time.Minute
 	// A file that has shrunk or gone is in doubt for this long. torchrun outlives a dead worker by up to 30 seconds.
-	longestDoubt = time.Minute
+	crashDetectionWindow = time.Minute
 	// A smaller file often shrinks by design, as a status file does.
-	smallestSave = 512
+	minSaveBytes = 512
 	// A process that does not handle SIGTERM writes nothing later than this.
-	diesWithin = 200 * time.Millisecond
+	sigtermExitDelay = 200 * time.Millisecond
 	// A later failure just after a first save is taken for a bug that follows it, because a fallback would repeat all the work.
-	cheapToRepeat = 15 * time.Minute
+	maxCheapRerun = 15 * time.Minute
 	// The number of the newest files whose formats are checked.
-	maxChecked = 32
+	maxInspectedWrites = 32
 )
 
 // End describes how a command has ended.
-type End struct {
-	Began, At    time.Time
+type CommandExit struct {
+	StartedAt, EndedAt    time.Time
 	HasSucceeded bool
 	// IsKilled is true after a signal other than the agent's SIGTERM.
 	IsKilled bool
 	// IsOrderly is true after the exit code 0, also one that follows SIGTERM.
-	IsOrderly bool
+	HasExitCodeZero bool
 }
 
 // Estimate describes a worker's files at one instant.
@@ -64,43 +64,43 @@ type Estimate struct {
 }
 
 // termination is the state just before SIGTERM.
-type termination struct {
-	at, printedAt time.Time
+type sigtermState struct {
+	sentAt, printedAt time.Time
 	// isBetweenFiles: a save of a model had more files to write.
 	isBetweenFiles bool
 	// unfinished has the usual size of each file that was being written.
-	unfinished map[string]int64
-	opened     map[string]*openFile
+	expectedSizes map[string]int64
+	openFiles     map[string]*openFile
 }
 
-func (h *history) terminate(now time.Time) {
-	h.term = &termination{at: now, printedAt: h.PrintedAt(), unfinished: map[string]int64{}, opened: map[string]*openFile{}}
-	if _, hasModel := h.weighSince(h.changedAt.Add(-usualRest)); hasModel && !h.settledAt.After(h.changedAt) {
-		rest, position := restAfter(h.saves[len(h.saves)-1], h.pauses())
-		h.term.isBetweenFiles = position == inMiddle && now.Sub(h.changedAt) < rest
+func (h *history) recordSigterm(now time.Time) {
+	h.sigterm = &sigtermState{sentAt: now, printedAt: h.PrintedAt(), expectedSizes: map[string]int64{}, openFiles: map[string]*openFile{}}
+	if _, hasModel := h.classifyWritesSince(h.changedAt.Add(-defaultQuietPeriod)); hasModel && !h.confirmedAt.After(h.changedAt) {
+		quietPeriod, position := quietPeriodAfter(h.saveWrites[len(h.saveWrites)-1], h.pauses())
+		h.sigterm.isBetweenFiles = position == middleOfSave && now.Sub(h.changedAt) < quietPeriod
 	}
-	for _, path := range h.beingWritten(now) {
-		h.term.unfinished[path], h.term.opened[path] = h.open[path].replaced.size, h.open[path]
-		if own := h.series[SeriesOf(path)]; own != nil {
-			h.term.unfinished[path] = own.newestSize
+	for _, path := range h.filesBeingSaved(now) {
+		h.sigterm.expectedSizes[path], h.sigterm.openFiles[path] = h.open[path].baseline.size, h.open[path]
+		if series := h.series[SeriesOf(path)]; series != nil {
+			h.sigterm.expectedSizes[path] = series.newestSize
 		}
 	}
 }
 
-func (h *history) estimate(end *End, now time.Time) Estimate {
-	partial := h.beingWritten(now)
+func (h *history) estimate(end *CommandExit, now time.Time) Estimate {
+	partial := h.filesBeingSaved(now)
 	if end != nil {
-		now = latest(end.At, h.changedAt)
+		now = latest(end.EndedAt, h.changedAt)
 	}
-	isLarge, hasModel := h.weighSince(h.changedAt.Add(-usualRest))
+	isLarge, hasModel := h.classifyWritesSince(h.changedAt.Add(-defaultQuietPeriod))
 	estimate := Estimate{QuietMs: min(now.Sub(h.changedAt), time.Hour).Milliseconds(), IsLarge: isLarge}
 	if end != nil && end.HasSucceeded {
 		estimate.Phase = Finished
 		return estimate
 	}
-	partial = slices.Concat(partial, h.cutOff(h.saves, end, now), h.cutOff(h.routine, end, now), h.cutByTerm(now))
+	partial = slices.Concat(partial, h.damagedFiles(h.saveWrites, end, now), h.damagedFiles(h.routineWrites, end, now), h.filesInterruptedBySigterm(now))
 	for _, path := range partial {
-		estimate.IsLarge = estimate.IsLarge || versionOf(path).size >= largeBytes
+		estimate.IsLarge = estimate.IsLarge || statVersion(path).size >= largeFileBytes
 	}
 	slices.Sort(partial)
 	switch estimate.Partial = slices.Compact(partial); {
@@ -119,61 +119,61 @@ func (h *history) phaseAt(now time.Time) Phase {
 	if h.isInRoutineSave(now) || h.isCleared(now) {
 		return Saving
 	}
-	if len(h.saves) == 0 || h.settledAt.After(h.changedAt) {
+	if len(h.saveWrites) == 0 || h.confirmedAt.After(h.changedAt) {
 		return Calm
 	}
-	rest, position := restAfter(h.saves[len(h.saves)-1], h.pauses())
-	if longest, isRestless := restlessPause(h.saves); isRestless && position == unseen {
-		rest, position = longest/2, atEnd
+	quietPeriod, position := quietPeriodAfter(h.saveWrites[len(h.saveWrites)-1], h.pauses())
+	if longest, isRestless := detectContinuousWriter(h.saveWrites); isRestless && position == unknownPosition {
+		quietPeriod, position = longest/2, endOfSave
 	}
 	switch {
-	case now.Sub(h.changedAt) < rest || h.mayBeStalled(now, h.PrintedAt()):
+	case now.Sub(h.changedAt) < quietPeriod || h.mayBeStalled(now, h.PrintedAt()):
 		return Saving
-	case position == atEnd:
+	case position == endOfSave:
 		return Calm
 	}
 	return Unsure
 }
 
 // phaseAtEnd judges a command that has not succeeded, and has left no half-written file.
-func (h *history) phaseAtEnd(end End, now time.Time, hasModel bool) Phase {
-	lastAt := latest(h.changedAt, endOfLast(h.routine))
-	if h.settledAt.After(h.modifiedAt) || h.term != nil && h.settledAt.After(latest(lastAt, h.term.at)) {
+func (h *history) phaseAtEnd(end CommandExit, now time.Time, hasModel bool) Phase {
+	lastAt := latest(h.changedAt, lastWriteEnd(h.routineWrites))
+	if h.confirmedAt.After(h.modifiedAt) || h.sigterm != nil && h.confirmedAt.After(latest(lastAt, h.sigterm.sentAt)) {
 		return Finished
 	}
-	if h.term != nil && h.term.isBetweenFiles && !end.IsOrderly {
-		if _, hasGoneOn := h.weighSince(h.term.at); !hasGoneOn { // Another process may write a summary on SIGTERM.
+	if h.sigterm != nil && h.sigterm.isBetweenFiles && !end.HasExitCodeZero {
+		if _, hasGoneOn := h.classifyWritesSince(h.sigterm.sentAt); !hasGoneOn { // Another process may write a summary on SIGTERM.
 			return Saving
 		}
 	}
 	printedAt := h.PrintedAt()
-	if h.term != nil && !lastAt.After(h.term.at) {
-		now, printedAt = h.term.at, h.term.printedAt
+	if h.sigterm != nil && !lastAt.After(h.sigterm.sentAt) {
+		now, printedAt = h.sigterm.sentAt, h.sigterm.printedAt
 	}
-	hasSavedOnTerm := h.term != nil && !end.IsKilled && lastAt.After(h.term.at)
-	if hasSavedOnTerm && (lastAt.Sub(h.term.at) > diesWithin || end.IsOrderly && len(h.term.unfinished) == 0) {
+	hasSavedOnTerm := h.sigterm != nil && !end.IsKilled && lastAt.After(h.sigterm.sentAt)
+	if hasSavedOnTerm && (lastAt.Sub(h.sigterm.sentAt) > sigtermExitDelay || end.HasExitCodeZero && len(h.sigterm.expectedSizes) == 0) {
 		return Finished
 	}
-	rest, position := time.Duration(0), atEnd
-	if len(h.saves) > 0 && !h.settledAt.After(h.changedAt) {
-		rest, position = restAfter(h.saves[len(h.saves)-1], h.pauses())
+	quietPeriod, position := time.Duration(0), endOfSave
+	if len(h.saveWrites) > 0 && !h.confirmedAt.After(h.changedAt) {
+		quietPeriod, position = quietPeriodAfter(h.saveWrites[len(h.saveWrites)-1], h.pauses())
 	}
-	if h.term == nil && position == inMiddle {
-		rest += longestDoubt
+	if h.sigterm == nil && position == middleOfSave {
+		quietPeriod += crashDetectionWindow
 	}
-	isRecent := now.Sub(h.changedAt) < rest
+	isRecent := now.Sub(h.changedAt) < quietPeriod
 	switch {
-	case isRecent && position == inMiddle || h.isInRoutineSave(now) || h.isCleared(now):
+	case isRecent && position == middleOfSave || h.isInRoutineSave(now) || h.isCleared(now):
 		return Saving
 	case hasSavedOnTerm && h.committedAt.IsZero():
 		return Finished
 	case h.mayBeStalled(now, printedAt):
 		return Unsure
-	case !isRecent || position == atEnd || !hasModel:
+	case !isRecent || position == endOfSave || !hasModel:
 		return Calm
-	case (h.term != nil || end.IsKilled) && printedAt.Before(h.changedAt) && h.saves[len(h.saves)-1].replaced > 0:
+	case (h.sigterm != nil || end.IsKilled) && printedAt.Before(h.changedAt) && h.saveWrites[len(h.saveWrites)-1].previousSize > 0:
 		return Saving // A mix with the save before would load without an error, so no fallback would follow.
-	case h.term == nil && !end.IsKilled && end.At.Sub(end.Began) > cheapToRepeat:
+	case h.sigterm == nil && !end.IsKilled && end.EndedAt.Sub(end.StartedAt) > maxCheapRerun:
 		return Calm
 	}
 	return Unsure
@@ -181,20 +181,20 @@ func (h *history) phaseAtEnd(end End, now time.Time, hasModel bool) Phase {
 
 // mayBeStalled reports whether a command has fallen silent after a file that earlier saves followed with others.
 func (h *history) mayBeStalled(now, printedAt time.Time) bool {
-	if len(h.saves) == 0 || h.settledAt.After(h.changedAt) || printedAt.After(h.changedAt) {
+	if len(h.saveWrites) == 0 || h.confirmedAt.After(h.changedAt) || printedAt.After(h.changedAt) {
 		return false
 	}
-	rest, position := restWithSlack(h.saves[len(h.saves)-1], h.pauses(), longestStall)
-	return position == inMiddle && now.Sub(h.changedAt) < rest
+	quietPeriod, position := quietPeriodWithSlack(h.saveWrites[len(h.saveWrites)-1], h.pauses(), maxSaveStall)
+	return position == middleOfSave && now.Sub(h.changedAt) < quietPeriod
 }
 
 // beingWritten returns the open files that are no streams.
-func (h *history) beingWritten(now time.Time) (paths []string) {
+func (h *history) filesBeingSaved(now time.Time) (paths []string) {
 	for path, file := range h.open {
 		// A hard link and an overflow leave no event of a close.
-		if failure := leaseError(path); (failure == 0 || failure == syscall.ENOENT) && now.Sub(file.last) > usualRest {
-			h.closed(path, now)
-		} else if !h.isStream(path, file, now) && !h.committedAt.After(file.first) {
+		if failure := tryReadLease(path); (failure == 0 || failure == syscall.ENOENT) && now.Sub(file.lastBurstAt) > defaultQuietPeriod {
+			h.recordClose(path, now)
+		} else if !h.isLogLike(path, file, now) && !h.committedAt.After(file.firstBurstAt) {
 			paths = append(paths, path)
 		}
 	}
@@ -202,101 +202,101 @@ func (h *history) beingWritten(now time.Time) (paths []string) {
 }
 
 // isStream reports whether a file stays open by design, like a log.
-func (h *history) isStream(path string, file *openFile, now time.Time) bool {
-	if now.Sub(file.first) < routineGap {
+func (h *history) isLogLike(path string, file *openFile, now time.Time) bool {
+	if now.Sub(file.firstBurstAt) < maxRoutineGap {
 		return false
 	}
-	size := versionOf(path).size
-	isSlow := (size-file.kept)/int64(file.beats) < streamBytes
-	if now.Sub(file.first) > longestSave && (isSlow || now.Sub(file.last) > longestDoubt) {
+	size := statVersion(path).size
+	isSlow := (size-file.appendOffset)/int64(file.bursts) < maxLogBytesPerBurst
+	if now.Sub(file.firstBurstAt) > maxSaveDuration && (isSlow || now.Sub(file.lastBurstAt) > crashDetectionWindow) {
 		return true
 	}
 	// A file that earlier saves have written whole is no log, however slowly it grows now.
-	if own := h.series[SeriesOf(path)]; own != nil && own.newestSize > 0 && (file.kept == 0 || own.count > 1 && !own.isRegular()) {
+	if series := h.series[SeriesOf(path)]; series != nil && series.newestSize > 0 && (file.appendOffset == 0 || series.writeCount > 1 && !series.isSteady()) {
 		return false
 	}
-	hasOutlivedSave := len(h.saves) > 0 && h.saves[len(h.saves)-1].began.Sub(file.first) > routineGap
+	hasOutlivedSave := len(h.saveWrites) > 0 && h.saveWrites[len(h.saveWrites)-1].startedAt.Sub(file.firstBurstAt) > maxRoutineGap
 	printedAt := h.PrintedAt()
-	if h.term != nil {
-		printedAt = h.term.printedAt
+	if h.sigterm != nil {
+		printedAt = h.sigterm.printedAt
 	}
-	hasLasted := file.isRegular() || hasOutlivedSave || printedAt.Sub(file.first) > streamAge
-	isRefilled := file.replaced.size >= largeBytes && isShorter(size, file.replaced.size) && now.Sub(file.first) < longestDoubt
-	return isSlow && hasLasted && !isRefilled && endOf(path) == unknown
+	hasLasted := file.isSteady() || hasOutlivedSave || printedAt.Sub(file.firstBurstAt) > minLogAge
+	isRefilled := file.baseline.size >= largeFileBytes && isClearlySmaller(size, file.baseline.size) && now.Sub(file.firstBurstAt) < crashDetectionWindow
+	return isSlow && hasLasted && !isRefilled && checkFormat(path) == formatUnknown
 }
 
 // cutOff returns the newest files that a dead writer seems to have left.
-func (h *history) cutOff(writes []write, end *End, now time.Time) (paths []string) {
+func (h *history) damagedFiles(writes []fileWrite, end *CommandExit, now time.Time) (paths []string) {
 	seen := map[string]bool{}
-	for _, done := range slices.Backward(writes[max(0, len(writes)-maxChecked):]) {
-		if done.ended.Before(h.settledAt) || endOfLast(writes).Sub(done.ended) > longestDoubt {
+	for _, write := range slices.Backward(writes[max(0, len(writes)-maxInspectedWrites):]) {
+		if write.endedAt.Before(h.confirmedAt) || lastWriteEnd(writes).Sub(write.endedAt) > crashDetectionWindow {
 			break
 		}
-		if _, exists := h.versions[done.path]; seen[done.path] || !exists || h.open[done.path] != nil {
+		if _, exists := h.versions[write.path]; seen[write.path] || !exists || h.open[write.path] != nil {
 			continue
 		}
-		seen[done.path] = true
-		isFromHandler := h.term != nil && done.began.Sub(h.term.at) > diesWithin
-		isSuspect := done.size == 0 || done.replaced >= largeBytes && !isFromHandler || end != nil && end.IsKilled && done.replaced >= smallestSave
-		hasShrunk := isSuspect && isShorter(done.size, done.replaced)
-		if hasShrunk && now.Sub(done.ended) < longestDoubt || IsTruncated(done.path) {
-			paths = append(paths, done.path)
+		seen[write.path] = true
+		isFromHandler := h.sigterm != nil && write.startedAt.Sub(h.sigterm.sentAt) > sigtermExitDelay
+		isSuspect := write.size == 0 || write.previousSize >= largeFileBytes && !isFromHandler || end != nil && end.IsKilled && write.previousSize >= minSaveBytes
+		hasShrunk := isSuspect && isClearlySmaller(write.size, write.previousSize)
+		if hasShrunk && now.Sub(write.endedAt) < crashDetectionWindow || IsTruncated(write.path) {
+			paths = append(paths, write.path)
 		}
 	}
 	return paths
 }
 
 // cutByTerm returns the files that were open at SIGTERM, unless their writers seem to have finished them.
-func (h *history) cutByTerm(now time.Time) []string {
-	if h.term == nil || h.settledAt.After(h.term.at) {
+func (h *history) filesInterruptedBySigterm(now time.Time) []string {
+	if h.sigterm == nil || h.confirmedAt.After(h.sigterm.sentAt) {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Collect(maps.Keys(h.term.unfinished)), func(path string) bool {
-		current, usual, file := versionOf(path), h.term.unfinished[path], h.term.opened[path]
+	return slices.DeleteFunc(slices.Collect(maps.Keys(h.sigterm.expectedSizes)), func(path string) bool {
+		current, usual, file := statVersion(path), h.sigterm.expectedSizes[path], h.sigterm.openFiles[path]
 		switch {
 		case current.changedAt.IsZero():
 			return true
-		case usual > 0 && file.kept == 0 && !h.isStream(path, file, now):
-			return !isShorter(current.size, usual) && h.modifiedAt.After(h.term.at)
+		case usual > 0 && file.appendOffset == 0 && !h.isLogLike(path, file, now):
+			return !isClearlySmaller(current.size, usual) && h.modifiedAt.After(h.sigterm.sentAt)
 		}
 		// A new small file is more often a log than a save.
-		isAlone := !slices.ContainsFunc(h.saves, func(other write) bool { return other.path != path && file.first.Sub(other.ended).Abs() < usualRest })
-		isLog := current.size-file.kept < streamBytes && (isAlone || file.kept > 0 || h.changedAt.After(h.term.at))
-		return isLog || h.isStream(path, file, now) || current.changedAt.Sub(h.term.at) > diesWithin
+		isAlone := !slices.ContainsFunc(h.saveWrites, func(other fileWrite) bool { return other.path != path && file.firstBurstAt.Sub(other.endedAt).Abs() < defaultQuietPeriod })
+		isLog := current.size-file.appendOffset < maxLogBytesPerBurst && (isAlone || file.appendOffset > 0 || h.changedAt.After(h.sigterm.sentAt))
+		return isLog || h.isLogLike(path, file, now) || current.changedAt.Sub(h.sigterm.sentAt) > sigtermExitDelay
 	})
 }
 
 // isInRoutineSave reports whether a script that rewrites several small files in each step has only got through some.
 func (h *history) isInRoutineSave(now time.Time) bool {
-	if len(h.routine) == 0 || h.settledAt.After(endOfLast(h.routine)) {
+	if len(h.routineWrites) == 0 || h.confirmedAt.After(lastWriteEnd(h.routineWrites)) {
 		return false
 	}
-	rest, position := restAfter(h.routine[len(h.routine)-1], pausesOf(h.routine))
-	return position == inMiddle && now.Sub(endOfLast(h.routine)) < rest
+	quietPeriod, position := quietPeriodAfter(h.routineWrites[len(h.routineWrites)-1], pausesBetween(h.routineWrites))
+	return position == middleOfSave && now.Sub(lastWriteEnd(h.routineWrites)) < quietPeriod
 }
 
 // isCleared reports whether a script has deleted its save, and may be about to write the next one.
 func (h *history) isCleared(now time.Time) bool {
-	return now.Sub(h.clearedAt) < longestDoubt/2 && h.clearedAt.After(latest(endOfLast(h.saves), h.settledAt))
+	return now.Sub(h.saveDeletedAt) < crashDetectionWindow/2 && h.saveDeletedAt.After(latest(lastWriteEnd(h.saveWrites), h.confirmedAt))
 }
 
 // weighSince reports whether the newest writes include a large file, and whether they include that or a file of tensors.
-func (h *history) weighSince(since time.Time) (isLarge, hasModel bool) {
-	for _, done := range h.saves[max(0, len(h.saves)-maxChecked):] {
-		if done.ended.After(since) {
-			isLarge = isLarge || done.size >= largeBytes
-			hasModel = hasModel || isLarge || endOf(done.path) != unknown
+func (h *history) classifyWritesSince(since time.Time) (isLarge, hasModel bool) {
+	for _, write := range h.saveWrites[max(0, len(h.saveWrites)-maxInspectedWrites):] {
+		if write.endedAt.After(since) {
+			isLarge = isLarge || write.size >= largeFileBytes
+			hasModel = hasModel || isLarge || checkFormat(write.path) != formatUnknown
 		}
 	}
 	return isLarge, hasModel
 }
 
-func endOfLast(writes []write) time.Time {
+func lastWriteEnd(writes []fileWrite) time.Time {
 	if len(writes) == 0 {
 		return time.Time{}
 	}
-	return writes[len(writes)-1].ended
+	return writes[len(writes)-1].endedAt
 }
 
 // isShorter allows for saves of one model, which differ a little in size.
-func isShorter(size, usual int64) bool { return size < usual-usual/100 }
+func isClearlySmaller(size, expected int64) bool { return size < expected-expected/100 }

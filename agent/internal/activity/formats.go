@@ -10,67 +10,67 @@ import (
 )
 
 // fileEnd is what a file's format shows about its end.
-type fileEnd int
+type formatStatus int
 
 const (
-	unknown fileEnd = iota
-	complete
-	truncated
+	formatUnknown formatStatus = iota
+	formatComplete
+	formatTruncated
 )
 
 const (
-	zipBegin, zipEnd = "PK\x03\x04", "PK\x05\x06"
+	zipHeaderSignature, zipEndSignature = "PK\x03\x04", "PK\x05\x06"
 	// longestZipEnd is the last record of a ZIP archive with the longest comment.
-	longestZipEnd = 22 + 1<<16
+	maxZipEndRecordBytes = 22 + 1<<16
 	// longestHeader bounds the memory for reading a safetensors file. It holds about 100,000 tensors.
-	longestHeader = 16 << 20
+	maxSafetensorsHeaderBytes = 16 << 20
 )
 
 // IsTruncated reports whether a file lacks the end that its first bytes promise.
-func IsTruncated(path string) bool { return endOf(path) == truncated }
+func IsTruncated(path string) bool { return checkFormat(path) == formatTruncated }
 
 // endOf recognizes ZIP archives, which torch.save, NumPy and Keras write, and safetensors.
-func endOf(path string) fileEnd {
+func checkFormat(path string) formatStatus {
 	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW, 0)
 	if err != nil {
-		return unknown
+		return formatUnknown
 	}
 	defer file.Close()
 	size, _ := file.Seek(0, io.SeekEnd)
-	var begin [10]byte
-	if _, err := file.ReadAt(begin[:], 0); err != nil {
-		return unknown
+	var prefix [10]byte
+	if _, err := file.ReadAt(prefix[:], 0); err != nil {
+		return formatUnknown
 	}
-	if header := binary.LittleEndian.Uint64(begin[:]); string(begin[8:]) == `{"` && header <= longestHeader {
-		return endOfSafetensors(file, int64(header), size)
+	if headerBytes := binary.LittleEndian.Uint64(prefix[:]); string(prefix[8:]) == `{"` && headerBytes <= maxSafetensorsHeaderBytes {
+		return checkSafetensors(file, int64(headerBytes), size)
 	}
-	if !bytes.HasPrefix(begin[:], []byte(zipBegin)) {
-		return unknown
+	if !bytes.HasPrefix(prefix[:], []byte(zipHeaderSignature)) {
+		return formatUnknown
 	}
-	last := make([]byte, min(size, longestZipEnd))
-	switch _, err := file.ReadAt(last, size-int64(len(last))); {
+	tail := make([]byte, min(size, maxZipEndRecordBytes))
+	switch _, err := file.ReadAt(tail, size-int64(len(tail))); {
 	case err != nil:
-		return unknown
-	case !bytes.Contains(last, []byte(zipEnd)):
-		return truncated
+		return formatUnknown
+	case !bytes.Contains(tail, []byte(zipEndSignature)):
+		return formatTruncated
 	}
-	return complete
+	return formatComplete
 }
 
-func endOfSafetensors(file io.ReaderAt, header, size int64) fileEnd {
-	if size < 8+header {
-		return truncated
+func checkSafetensors(file io.ReaderAt, headerBytes, size int64) formatStatus {
+	if size < 8+headerBytes {
+		return formatTruncated
 	}
 	var tensors map[string]struct {
 		Offsets [2]int64 `json:"data_offsets"`
 	}
-	if json.NewDecoder(io.NewSectionReader(file, 8, header)).Decode(&tensors) != nil {
-		return unknown
+	if json.NewDecoder(io.NewSectionReader(file, 8, headerBytes)).Decode(&tensors) != nil {
+		return formatUnknown
 	}
 	for _, tensor := range tensors {
-		if tensor.Offsets[1] > size-8-header {
-			return truncated
+		if tensor.Offsets[1] > size-8-headerBytes {
+			return formatTruncated
 		}
 	}
-	return complete
+	return formatComplete
 }

@@ -11,34 +11,34 @@ import (
 )
 
 const (
-	largeBytes = 1 << 20
+	largeFileBytes = 1 << 20
 	// A beat is a moment with writes. Closer ones count as one.
-	beatGap = 200 * time.Millisecond
+	minBurstGap = 200 * time.Millisecond
 	// Small files are routine, like a status file or rows of results, after so many beats over so long a time, without a longer gap.
-	routineBeats, routineSpan, routineGap = 4, 3 * time.Second, 1500 * time.Millisecond
+	minRoutineBursts, minRoutineDuration, maxRoutineGap = 4, 3 * time.Second, 1500 * time.Millisecond
 
-	maxWrites = 1024
-	maxSeries = 64
+	maxRememberedWrites = 1024
+	maxReportedSeries = 64
 )
 
-var digits = regexp.MustCompile(`\d+`)
+var digitsPattern = regexp.MustCompile(`\d+`)
 
 // SeriesOf gives the same name to the files of all steps and all ranks.
-func SeriesOf(path string) string { return digits.ReplaceAllString(path, "N") }
+func SeriesOf(path string) string { return digitsPattern.ReplaceAllString(path, "N") }
 
 // version is a file's state. The zero value stands for a missing file.
-type version struct {
+type fileVersion struct {
 	size      int64
 	changedAt time.Time
 	isLink    bool
-	wasFound  bool // In a new folder. Its events may still come.
+	wasFoundByScan  bool // In a new folder. Its events may still come.
 	// These are set if the file was shorter at its close than before that write.
-	shrunkFrom baseline
+	shrunkFrom sizeBaseline
 	measuredAt time.Time
 }
 
 // baseline is the size that a rewritten file is expected to reach again, and the start of the first write that has not.
-type baseline struct {
+type sizeBaseline struct {
 	size  int64
 	since time.Time
 }
@@ -48,68 +48,68 @@ type baseline struct {
 // Events arrive late, so the size measured for one write's close may be that of the next write, which has already truncated the
 // file. Taking it as the baseline would make any half-written file look complete. The earlier baseline therefore carries over if
 // the next write follows at once, but only for a while, because the file may really have shrunk.
-func (v version) baselineFor(now time.Time) baseline {
+func (v fileVersion) baselineForRewrite(now time.Time) sizeBaseline {
 	var maxGap, maxAge time.Duration
-	switch wasLarge, isEmpty := v.shrunkFrom.size >= largeBytes, v.size == 0; {
+	switch wasLarge, isEmpty := v.shrunkFrom.size >= largeFileBytes, v.size == 0; {
 	case wasLarge && isEmpty: // A truncation shows in the size at once, but its event waits for the disk.
-		maxGap, maxAge = longestDoubt, longestSave
+		maxGap, maxAge = crashDetectionWindow, maxSaveDuration
 	case wasLarge:
-		maxGap, maxAge = shortRest, longestSave
+		maxGap, maxAge = shortQuietPeriod, maxSaveDuration
 	case isEmpty: // Any other size of a small file may be by design.
-		maxGap, maxAge = usualRest, longestDoubt
+		maxGap, maxAge = defaultQuietPeriod, crashDetectionWindow
 	}
 	if now.Sub(v.measuredAt) < maxGap && now.Sub(v.shrunkFrom.since) < maxAge {
 		return v.shrunkFrom
 	}
-	return baseline{v.size, now}
+	return sizeBaseline{v.size, now}
 }
 
-func versionOf(path string) version {
+func statVersion(path string) fileVersion {
 	info, err := os.Lstat(path)
 	if err != nil {
-		return version{}
+		return fileVersion{}
 	}
-	return version{size: info.Size(), changedAt: time.Unix(info.Sys().(*syscall.Stat_t).Ctim.Unix()), isLink: !info.Mode().IsRegular()}
+	return fileVersion{size: info.Size(), changedAt: time.Unix(info.Sys().(*syscall.Stat_t).Ctim.Unix()), isLink: !info.Mode().IsRegular()}
 }
 
 // write is the time in which a file was open for writing, or the moment in which an entry got its name.
-type write struct {
+type fileWrite struct {
 	path, series string
-	began, ended time.Time
+	startedAt, endedAt time.Time
 	printedAt    time.Time // Of the last output before it.
 	size         int64
-	replaced     int64 // The size of the version before.
+	previousSize     int64 // The size of the version before.
 }
 
 // rhythm counts beats.
-type rhythm struct {
-	first, last time.Time
-	beats       int
+type burstCounter struct {
+	firstBurstAt, lastBurstAt time.Time
+	bursts       int
 }
 
-func (r *rhythm) beat(now time.Time) {
-	if r.beats == 0 {
-		r.first = now
+func (c *burstCounter) countWrite(now time.Time) {
+	if c.bursts == 0 {
+		c.firstBurstAt = now
 	}
-	if now.Sub(r.last) >= beatGap {
-		r.last, r.beats = now, r.beats+1
+	if now.Sub(c.lastBurstAt) >= minBurstGap {
+		c.lastBurstAt, c.bursts = now, c.bursts+1
 	}
 }
 
-func (r *rhythm) isRegular() bool {
-	return r.beats >= routineBeats && r.last.Sub(r.first) >= routineSpan
+func (c *burstCounter) isSteady() bool {
+	return c.bursts >= minRoutineBursts && c.lastBurstAt.Sub(c.firstBurstAt) >= minRoutineDuration
 }
 
 type openFile struct {
-	rhythm
+	burstCounter
 	modifiedAt time.Time
-	replaced   baseline
-	kept       int64 // Bytes that it had already, if the writer appends.
+	baseline   sizeBaseline
+	appendOffset       int64 // Bytes that it had already, if the writer appends.
 }
 
-type series struct {
-	rhythm
-	count      int
+type seriesStats struct {
+	burstCounter
+	writeCount      int
 	newestPath string
 	newestSize int64
 }
@@ -117,47 +117,47 @@ type series struct {
 // history is what a command has written in one attempt.
 type history struct {
 	Options
-	earlier  []pause // Of earlier attempts.
-	versions map[string]version
+	earlierPauses  []writePause // Of earlier attempts.
+	versions map[string]fileVersion
 	open     map[string]*openFile
-	series   map[string]*series
+	series   map[string]*seriesStats
 	// saves and routine have the newest writes, ordered by their ends.
-	saves, routine []write
+	saveWrites, routineWrites []fileWrite
 	changedAt      time.Time // By the last of `saves`, or by a removal.
-	clearedAt      time.Time // When a large file was removed outside a save.
+	saveDeletedAt      time.Time // When a large file was removed outside a save.
 	modifiedAt     time.Time // Of any file.
-	largeAt        time.Time // When the last large file was written.
-	settledAt      time.Time
+	lastLargeWriteAt        time.Time // When the last large file was written.
+	confirmedAt      time.Time
 	committedAt    time.Time
-	term           *termination
+	sigterm           *sigtermState
 	// See mayBeSave.
 	saveFolders    map[string]bool
-	savesElsewhere bool
+	savesOutsideTmp bool
 }
 
 func newHistory(options Options) *history {
-	h := &history{Options: options, versions: map[string]version{}}
+	h := &history{Options: options, versions: map[string]fileVersion{}}
 	h.reset()
 	return h
 }
 
 func (h *history) reset() {
-	h.open, h.series, h.saves, h.routine = map[string]*openFile{}, map[string]*series{}, nil, nil
-	h.changedAt, h.clearedAt = time.Time{}, time.Time{}
-	h.saveFolders, h.savesElsewhere = map[string]bool{}, false
+	h.open, h.series, h.saveWrites, h.routineWrites = map[string]*openFile{}, map[string]*seriesStats{}, nil, nil
+	h.changedAt, h.saveDeletedAt = time.Time{}, time.Time{}
+	h.saveFolders, h.savesOutsideTmp = map[string]bool{}, false
 }
 
 // mayBeSave keeps scratch files from delaying snapshots. In the home and temporary folders, only a folder that has got a large
 // file counts, and in the temporary one only while the command saves nowhere else.
-func (h *history) mayBeSave(path string) bool {
+func (h *history) mayBelongToSave(path string) bool {
 	isTemporary, folder := isBelow(path, h.Temporary), filepath.Dir(path)
 	if !isTemporary && !isBelow(path, h.Home) {
 		return true
 	}
-	if isTemporary && h.savesElsewhere {
+	if isTemporary && h.savesOutsideTmp {
 		return false
 	}
-	if !h.saveFolders[folder] && len(h.saveFolders) < maxPaths && versionOf(path).size >= largeBytes {
+	if !h.saveFolders[folder] && len(h.saveFolders) < maxTrackedPaths && statVersion(path).size >= largeFileBytes {
 		h.saveFolders[folder] = true
 	}
 	return h.saveFolders[folder]
@@ -165,45 +165,45 @@ func (h *history) mayBeSave(path string) bool {
 
 func isBelow(path, folder string) bool { return folder != "" && strings.HasPrefix(path, folder+"/") }
 
-func (h *history) modified(path string, now time.Time) {
+func (h *history) recordModify(path string, now time.Time) {
 	file := h.open[path]
 	if file == nil {
-		if !h.mayBeSave(path) {
+		if !h.mayBelongToSave(path) {
 			return
 		}
-		before, current := h.versions[path], versionOf(path)
-		if before.wasFound && before.changedAt.Equal(current.changedAt) && before.size == current.size || len(h.open) >= maxPaths {
+		before, current := h.versions[path], statVersion(path)
+		if before.wasFoundByScan && before.changedAt.Equal(current.changedAt) && before.size == current.size || len(h.open) >= maxTrackedPaths {
 			return
 		}
 		if current.isLink {
-			h.add(write{path: path, began: now, ended: now})
+			h.recordWrite(fileWrite{path: path, startedAt: now, endedAt: now})
 			return
 		}
-		file = &openFile{replaced: before.baselineFor(now)}
-		if current.size >= file.replaced.size {
-			file.kept = before.size
+		file = &openFile{baseline: before.baselineForRewrite(now)}
+		if current.size >= file.baseline.size {
+			file.appendOffset = before.size
 		}
 		h.open[path] = file
 	}
-	file.beat(now)
+	file.countWrite(now)
 	file.modifiedAt, h.modifiedAt = now, now
 }
 
-func (h *history) closed(path string, now time.Time) {
+func (h *history) recordClose(path string, now time.Time) {
 	file := h.open[path]
 	if file == nil {
 		return
 	}
-	current := versionOf(path)
-	if isShorter(current.size, file.replaced.size) {
-		current.shrunkFrom, current.measuredAt = file.replaced, now
+	current := statVersion(path)
+	if isClearlySmaller(current.size, file.baseline.size) {
+		current.shrunkFrom, current.measuredAt = file.baseline, now
 	}
-	if len(h.versions) >= maxPaths {
+	if len(h.versions) >= maxTrackedPaths {
 		clear(h.versions)
 	}
 	h.versions[path] = current
 	delete(h.open, path)
-	if h.isStream(path, file, now) {
+	if h.isLogLike(path, file, now) {
 		return
 	}
 	if current.changedAt.IsZero() { // A temporary file. The event of its rename follows.
@@ -211,45 +211,45 @@ func (h *history) closed(path string, now time.Time) {
 	}
 	// Events come late, and the file's own time does not.
 	ended := earliest(now, current.changedAt)
-	if h.term != nil && file.modifiedAt.After(h.term.at) { // But it comes from a coarser clock.
-		ended = latest(ended, h.term.at.Add(time.Nanosecond))
+	if h.sigterm != nil && file.modifiedAt.After(h.sigterm.sentAt) { // But it comes from a coarser clock.
+		ended = latest(ended, h.sigterm.sentAt.Add(time.Nanosecond))
 	}
-	h.add(write{path: path, began: earliest(file.first, ended), ended: ended, size: current.size, replaced: file.replaced.size})
+	h.recordWrite(fileWrite{path: path, startedAt: earliest(file.firstBurstAt, ended), endedAt: ended, size: current.size, previousSize: file.baseline.size})
 }
 
 // appeared notes a file that has got its name by a rename.
-func (h *history) appeared(path string, now time.Time) {
-	if !h.mayBeSave(path) {
+func (h *history) recordRename(path string, now time.Time) {
+	if !h.mayBelongToSave(path) {
 		return
 	}
-	if before := h.versions[path]; !before.wasFound {
+	if before := h.versions[path]; !before.wasFoundByScan {
 		delete(h.versions, path) // Its writer has finished it, whatever its size.
 	}
-	if h.modified(path, now); leaseError(path) != syscall.EAGAIN {
-		h.closed(path, now)
+	if h.recordModify(path, now); tryReadLease(path) != syscall.EAGAIN {
+		h.recordClose(path, now)
 	}
 }
 
 // found notes a file of a new folder.
-func (h *history) found(path string, now time.Time) {
-	h.appeared(path, now)
+func (h *history) recordScannedFile(path string, now time.Time) {
+	h.recordRename(path, now)
 	if current, isClosed := h.versions[path]; isClosed {
-		current.wasFound = true
+		current.wasFoundByScan = true
 		h.versions[path] = current
 	}
 }
 
-func (h *history) madeFolder(path string, isRenamed bool, now time.Time) {
+func (h *history) recordNewFolder(path string, isRenamed bool, now time.Time) {
 	if !isRenamed { // It comes before its files, whose times are exact.
-		now = latest(now.Add(-readPause), h.changedAt)
+		now = latest(now.Add(-eventReadInterval), h.changedAt)
 	}
-	h.add(write{path: path, began: now, ended: now})
+	h.recordWrite(fileWrite{path: path, startedAt: now, endedAt: now})
 }
 
-func (h *history) removed(path string, now time.Time) {
-	if h.versions[path].size >= largeBytes && h.mayBeSave(path) {
-		if now.Sub(h.changedAt) > usualRest {
-			h.clearedAt = now
+func (h *history) recordRemove(path string, now time.Time) {
+	if h.versions[path].size >= largeFileBytes && h.mayBelongToSave(path) {
+		if now.Sub(h.changedAt) > defaultQuietPeriod {
+			h.saveDeletedAt = now
 		}
 		h.changedAt = now
 	}
@@ -257,53 +257,53 @@ func (h *history) removed(path string, now time.Time) {
 	delete(h.open, path)
 }
 
-func (h *history) add(done write) {
-	if !h.mayBeSave(done.path) {
+func (h *history) recordWrite(write fileWrite) {
+	if !h.mayBelongToSave(write.path) {
 		return
 	}
-	h.savesElsewhere = h.savesElsewhere || isBelow(done.path, h.Checkpoint) || done.size >= largeBytes && !isBelow(done.path, h.Temporary)
-	done.series, done.printedAt = SeriesOf(done.path), h.PrintedAt()
-	own := h.series[done.series]
-	if own == nil {
-		if own = new(series); len(h.series) < maxPaths {
-			h.series[done.series] = own
+	h.savesOutsideTmp = h.savesOutsideTmp || isBelow(write.path, h.Checkpoint) || write.size >= largeFileBytes && !isBelow(write.path, h.Temporary)
+	write.series, write.printedAt = SeriesOf(write.path), h.PrintedAt()
+	fileSeries := h.series[write.series]
+	if fileSeries == nil {
+		if fileSeries = new(seriesStats); len(h.series) < maxTrackedPaths {
+			h.series[write.series] = fileSeries
 		}
 	}
-	own.count, own.newestPath, own.newestSize = own.count+1, done.path, done.size
-	wasRoutine := own.isRegular()
-	if done.size >= largeBytes || !wasRoutine && done.ended.Sub(own.last) > routineGap {
-		own.rhythm = rhythm{}
+	fileSeries.writeCount, fileSeries.newestPath, fileSeries.newestSize = fileSeries.writeCount+1, write.path, write.size
+	wasRoutine := fileSeries.isSteady()
+	if write.size >= largeFileBytes || !wasRoutine && write.endedAt.Sub(fileSeries.lastBurstAt) > maxRoutineGap {
+		fileSeries.burstCounter = burstCounter{}
 	}
-	if done.size >= largeBytes {
-		h.largeAt = done.ended
-	} else if !wasRoutine && own.beats > 0 && !h.largeAt.Before(own.last) { // It may come once with each large save.
-		own.last = done.ended
+	if write.size >= largeFileBytes {
+		h.lastLargeWriteAt = write.endedAt
+	} else if !wasRoutine && fileSeries.bursts > 0 && !h.lastLargeWriteAt.Before(fileSeries.lastBurstAt) { // It may come once with each large save.
+		fileSeries.lastBurstAt = write.endedAt
 	}
-	if own.beat(done.ended); own.isRegular() {
-		h.routine = insert(h.routine, done)
+	if fileSeries.countWrite(write.endedAt); fileSeries.isSteady() {
+		h.routineWrites = insertByEndTime(h.routineWrites, write)
 		if !wasRoutine {
-			h.saves = slices.DeleteFunc(h.saves, func(one write) bool { return one.series == done.series })
+			h.saveWrites = slices.DeleteFunc(h.saveWrites, func(other fileWrite) bool { return other.series == write.series })
 		}
 		return
 	}
-	h.saves, h.changedAt = insert(h.saves, done), latest(h.changedAt, done.ended)
+	h.saveWrites, h.changedAt = insertByEndTime(h.saveWrites, write), latest(h.changedAt, write.endedAt)
 	h.OnSave()
 }
 
-func insert(writes []write, done write) []write {
-	at := len(writes)
-	for at > 0 && writes[at-1].ended.After(done.ended) {
-		at--
+func insertByEndTime(writes []fileWrite, write fileWrite) []fileWrite {
+	i := len(writes)
+	for i > 0 && writes[i-1].endedAt.After(write.endedAt) {
+		i--
 	}
-	writes = slices.Insert(writes, at, done)
-	return writes[max(0, len(writes)-maxWrites):]
+	writes = slices.Insert(writes, i, write)
+	return writes[max(0, len(writes)-maxRememberedWrites):]
 }
 
-func (h *history) countsBelow(folder string) map[string]int {
+func (h *history) writeCountsBelow(folder string) map[string]int {
 	counts := map[string]int{}
-	for _, one := range h.series {
-		if name, isBelow := strings.CutPrefix(one.newestPath, folder+"/"); isBelow && one.newestSize > 0 && h.versions[one.newestPath].size > 0 {
-			if counts[SeriesOf(name)] = one.count; len(counts) == maxSeries {
+	for _, series := range h.series {
+		if name, isBelow := strings.CutPrefix(series.newestPath, folder+"/"); isBelow && series.newestSize > 0 && h.versions[series.newestPath].size > 0 {
+			if counts[SeriesOf(name)] = series.writeCount; len(counts) == maxReportedSeries {
 				break
 			}
 		}
@@ -313,26 +313,26 @@ func (h *history) countsBelow(folder string) map[string]int {
 
 // leaseError asks the kernel for a lease on a file. EAGAIN means that a process has it open for writing, and 0 that none has.
 // Some sandboxes have no leases.
-func leaseError(path string) syscall.Errno {
+func tryReadLease(path string) syscall.Errno {
 	descriptor, err := syscall.Open(path, syscall.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW|syscall.O_CLOEXEC, 0)
 	if err != nil {
 		return syscall.ENOENT
 	}
 	defer syscall.Close(descriptor)
-	_, _, failure := syscall.Syscall(syscall.SYS_FCNTL, uintptr(descriptor), syscall.F_SETLEASE, syscall.F_RDLCK)
-	return failure
+	_, _, errno := syscall.Syscall(syscall.SYS_FCNTL, uintptr(descriptor), syscall.F_SETLEASE, syscall.F_RDLCK)
+	return errno
 }
 
-func earliest(one, other time.Time) time.Time {
-	if other.Before(one) {
-		return other
+func earliest(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
 	}
-	return one
+	return a
 }
 
-func latest(one, other time.Time) time.Time {
-	if other.After(one) {
-		return other
+func latest(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
 	}
-	return one
+	return a
 }

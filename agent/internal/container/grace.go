@@ -14,61 +14,61 @@ import (
 
 const (
 	// Before 2.12, torchrun kills its workers this long after its own SIGTERM, whatever the task's grace period is.
-	launcherPatience = 30 * time.Second
+	torchrunKillDelay = 30 * time.Second
 	// Bytes that a program must send for that to count as saving. A log has fewer.
-	leastSent = 1 << 20
+	minProgressBytes = 1 << 20
 	// stalledAfter is how long a command that was told to end may write nothing, however long its grace period is.
-	stalledAfter = 2 * time.Minute
+	saveStallTimeout = 2 * time.Minute
 )
 
-var launcher = regexp.MustCompile(`(^|[/\x00])(torchrun|torch\.distributed\.(run|launch)|accelerate\x00launch)\x00`)
+var launcherPattern = regexp.MustCompile(`(^|[/\x00])(torchrun|torch\.distributed\.(run|launch)|accelerate\x00launch)\x00`)
 
 // end sends SIGTERM to a process group, and returns when that has ended, its grace period is over, or it has stopped saving.
 func end(group int, grace time.Duration) {
-	deadline, saving := time.Now().Add(grace), progress{written: func() counts { return writtenBy(descendants()) }}
-	goesOn := func() bool { return time.Now().Before(deadline) && !saving.hasStalled() }
-	if grace > launcherPatience {
-		workers := workersOf(processes(), group)
+	deadline, saving := time.Now().Add(grace), stallDetector{readCounters: func() writeCounters { return sumWriteCounters(descendants()) }}
+	shouldWait := func() bool { return time.Now().Before(deadline) && !saving.hasStalled() }
+	if grace > torchrunKillDelay {
+		workers := torchrunWorkers(listProcesses(), group)
 		for _, worker := range workers {
 			syscall.Kill(-worker, syscall.SIGTERM)
 		}
-		for slices.ContainsFunc(workers, isRunning) && goesOn() {
+		for slices.ContainsFunc(workers, isRunning) && shouldWait() {
 			time.Sleep(groupCheck)
 		}
 	}
 	syscall.Kill(-group, syscall.SIGTERM)
-	for syscall.Kill(-group, 0) == nil && goesOn() {
+	for syscall.Kill(-group, 0) == nil && shouldWait() {
 		time.Sleep(groupCheck)
 	}
 }
 
 // process is a line of /proc/*/stat.
 type process struct {
-	id, parent, group int
+	pid, parentPID, groupID int
 	isZombie          bool
 }
 
-func readProcess(id int) (found process, exists bool) {
-	text, _ := os.ReadFile("/proc/" + strconv.Itoa(id) + "/stat")
+func readProcess(pid int) (found process, exists bool) {
+	text, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
 	if len(fields) < 3 {
 		return found, false
 	}
 	parent, _ := strconv.Atoi(fields[1])
 	group, _ := strconv.Atoi(fields[2])
-	return process{id, parent, group, fields[0] == "Z"}, true
+	return process{pid, parent, group, fields[0] == "Z"}, true
 }
 
-func isRunning(id int) bool {
-	found, exists := readProcess(id)
+func isRunning(pid int) bool {
+	found, exists := readProcess(pid)
 	return exists && !found.isZombie
 }
 
-func processes() (all []process) {
+func listProcesses() (all []process) {
 	folders, _ := filepath.Glob("/proc/[0-9]*")
 	for _, folder := range folders {
-		id, _ := strconv.Atoi(filepath.Base(folder))
-		if found, exists := readProcess(id); exists {
+		pid, _ := strconv.Atoi(filepath.Base(folder))
+		if found, exists := readProcess(pid); exists {
 			all = append(all, found)
 		}
 	}
@@ -76,15 +76,15 @@ func processes() (all []process) {
 }
 
 // workersOf returns the processes that a torchrun of the group has started. Each leads a group of its own.
-func workersOf(all []process, group int) (workers []int) {
+func torchrunWorkers(all []process, group int) (workers []int) {
 	for _, parent := range all {
-		words, _ := os.ReadFile("/proc/" + strconv.Itoa(parent.id) + "/cmdline")
-		if parent.group != group || !launcher.Match(words) {
+		cmdline, _ := os.ReadFile("/proc/" + strconv.Itoa(parent.pid) + "/cmdline")
+		if parent.groupID != group || !launcherPattern.Match(cmdline) {
 			continue
 		}
 		for _, child := range all {
-			if child.parent == parent.id && child.group == child.id {
-				workers = append(workers, child.id)
+			if child.parentPID == parent.pid && child.groupID == child.pid {
+				workers = append(workers, child.pid)
 			}
 		}
 	}
@@ -92,34 +92,34 @@ func workersOf(all []process, group int) (workers []int) {
 }
 
 // counts are the bytes that have gone to disks, and to anywhere.
-type counts struct {
-	stored, sent int64
+type writeCounters struct {
+	diskBytes, totalBytes int64
 	isKnown      bool
 }
 
 // progress follows what the container's processes write.
-type progress struct {
-	written           func() counts
-	lookedAt, movedAt time.Time
-	last              counts // At `movedAt`.
+type stallDetector struct {
+	readCounters           func() writeCounters
+	checkedAt, progressedAt time.Time
+	lastCounters              writeCounters // At `movedAt`.
 }
 
-func (p *progress) hasStalled() bool {
-	if time.Since(p.lookedAt) > stalledAfter/100 {
-		p.lookedAt = time.Now()
-		now := p.written()
-		if p.movedAt.IsZero() || !now.isKnown || now.stored != p.last.stored || max(now.sent-p.last.sent, p.last.sent-now.sent) >= leastSent {
-			p.movedAt, p.last = p.lookedAt, now
+func (d *stallDetector) hasStalled() bool {
+	if time.Since(d.checkedAt) > saveStallTimeout/100 {
+		d.checkedAt = time.Now()
+		now := d.readCounters()
+		if d.progressedAt.IsZero() || !now.isKnown || now.diskBytes != d.lastCounters.diskBytes || max(now.totalBytes-d.lastCounters.totalBytes, d.lastCounters.totalBytes-now.totalBytes) >= minProgressBytes {
+			d.progressedAt, d.lastCounters = d.checkedAt, now
 		}
 	}
-	return time.Since(p.movedAt) > stalledAfter
+	return time.Since(d.progressedAt) > saveStallTimeout
 }
 
 // writtenBy adds up /proc/*/io. What a process that has ended wrote counts for its parent.
-func writtenBy(all []process) (sum counts) {
-	for _, one := range all {
-		text, err := os.ReadFile("/proc/" + strconv.Itoa(one.id) + "/io")
-		if err != nil || one.id == os.Getpid() {
+func sumWriteCounters(all []process) (sum writeCounters) {
+	for _, proc := range all {
+		text, err := os.ReadFile("/proc/" + strconv.Itoa(proc.pid) + "/io")
+		if err != nil || proc.pid == os.Getpid() {
 			continue
 		}
 		for line := range strings.Lines(string(text)) {
@@ -127,9 +127,9 @@ func writtenBy(all []process) (sum counts) {
 			count, _ := strconv.ParseInt(value, 10, 64)
 			switch name {
 			case "write_bytes":
-				sum.stored, sum.isKnown = sum.stored+count, true
+				sum.diskBytes, sum.isKnown = sum.diskBytes+count, true
 			case "wchar":
-				sum.sent += count
+				sum.totalBytes += count
 			}
 		}
 	}

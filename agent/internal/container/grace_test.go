@@ -12,7 +12,7 @@ import (
 )
 
 // endOf runs a script until its first line, ends it with an hour's grace, and returns what it has left in the file `saved`.
-func endOf(t *testing.T, name, script string) string {
+func runAndTerminate(t *testing.T, name, script string) string {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, name), []byte(script), 0o700); err != nil {
 		t.Fatal(err)
@@ -31,8 +31,8 @@ func endOf(t *testing.T, name, script string) string {
 	return strings.TrimSpace(string(saved))
 }
 
-func TestALauncherHearsOfTheEndOnlyAfterItsWorkersHaveSaved(t *testing.T) {
-	saved := endOf(t, "torchrun", `
+func TestLauncherGetsSigtermOnlyAfterItsWorkersHaveSaved(t *testing.T) {
+	saved := runAndTerminate(t, "torchrun", `
 		trap 'echo launcher >> saved; exit' TERM
 		setsid bash -c 'trap "sleep 0.3; echo worker >> saved; exit" TERM; echo ready; while :; do sleep 0.01; done' &
 		while :; do sleep 0.01; done`)
@@ -42,19 +42,19 @@ func TestALauncherHearsOfTheEndOnlyAfterItsWorkersHaveSaved(t *testing.T) {
 }
 
 func TestASaveStallsOnlyWhenNothingHasBeenWrittenForTwoMinutes(t *testing.T) {
-	long := time.Now().Add(-stalledAfter - time.Second)
-	for name, one := range map[string]struct {
-		now        counts
+	longAgo := time.Now().Add(-saveStallTimeout - time.Second)
+	for name, test := range map[string]struct {
+		now        writeCounters
 		hasStalled bool
 	}{
-		"nothing":           {counts{7, 7, true}, true},
-		"a line of its log": {counts{7, 100, true}, true},
-		"to a disk":         {counts{4096, 7, true}, false},
-		"to the network":    {counts{7, 2 << 20, true}, false},
-		"nobody can tell":   {counts{}, false},
+		"nothing":           {writeCounters{7, 7, true}, true},
+		"a line of its log": {writeCounters{7, 100, true}, true},
+		"to a disk":         {writeCounters{4096, 7, true}, false},
+		"to the network":    {writeCounters{7, 2 << 20, true}, false},
+		"nobody can tell":   {writeCounters{}, false},
 	} {
-		saving := progress{movedAt: long, last: counts{7, 7, true}, written: func() counts { return one.now }}
-		if got := saving.hasStalled(); got != one.hasStalled {
+		saving := stallDetector{progressedAt: longAgo, lastCounters: writeCounters{7, 7, true}, readCounters: func() writeCounters { return test.now }}
+		if got := saving.hasStalled(); got != test.hasStalled {
 			t.Errorf("%s: got %v", name, got)
 		}
 	}
@@ -70,7 +70,7 @@ func TestWhatAnotherProcessWritesIsCounted(t *testing.T) {
 	defer command.Wait()
 	defer in.Close()
 	_, _ = bufio.NewReader(out).ReadString('\n')
-	if got := writtenBy([]process{{id: command.Process.Pid}}); !got.isKnown || got.sent < 2_000_000 {
+	if got := sumWriteCounters([]process{{pid: command.Process.Pid}}); !got.isKnown || got.totalBytes < 2_000_000 {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -12,48 +12,48 @@ import (
 
 // Questions that only a process of the task's container can answer.
 const (
-	askDisk    = "disk"
-	askTorch   = "torch"
-	askToClear = "clear"
-	askToKill  = "kill"
-	askLayout  = "layout"
-	askUnsaved = "unsaved"
+	queryDiskUsage    = "disk"
+	queryTorchFault   = "torch"
+	queryClearCaches = "clear"
+	queryKillAll  = "kill"
+	queryPrivateLayout  = "layout"
+	queryUnsavedFiles = "unsaved"
 )
 
 // Maximum time for an answer. Counting a disk with millions of files takes longer than the others.
 const (
-	answerWithin = 10 * time.Second
-	diskWithin   = 5 * time.Minute
+	queryTimeout = 10 * time.Second
+	diskQueryTimeout   = 5 * time.Minute
 )
 
 // Disk measures what the container has written.
-func (c *Container) Disk() (use stats.DiskUse, err error) {
-	err = c.ask(askDisk, diskWithin, &use)
+func (c *Container) MeasureDiskUsage() (use stats.DiskUsage, err error) {
+	err = c.query(queryDiskUsage, diskQueryTimeout, &use)
 	return use, err
 }
 
 // ClearCaches deletes the download caches that would outlive the run.
-func (c *Container) ClearCaches() error { return c.ask(askToClear, diskWithin, &struct{}{}) }
+func (c *Container) ClearCaches() error { return c.query(queryClearCaches, diskQueryTimeout, &struct{}{}) }
 
 // Kill ends all processes of the container at once, without a grace period.
-func (c *Container) Kill() error { return c.ask(askToKill, 2*killPatience, &struct{}{}) }
+func (c *Container) Kill() error { return c.query(queryKillAll, 2*killPatience, &struct{}{}) }
 
-func (c *Container) ask(question string, within time.Duration, answer any) error {
+func (c *Container) query(question string, timeout time.Duration, answer any) error {
 	select {
 	case <-c.Ready:
 	default:
 		return ErrGone
 	}
-	return c.request(Order{Question: question}, within, answer)
+	return c.roundTrip(Order{Question: question}, timeout, answer)
 }
 
-func (c *Container) request(order Order, within time.Duration, answer any) error {
+func (c *Container) roundTrip(order Order, timeout time.Duration, answer any) error {
 	command, err := c.Start(order)
 	if err != nil {
 		return err
 	}
 	defer command.Close()
-	command.SetDeadline(time.Now().Add(within))
+	command.SetDeadline(time.Now().Add(timeout))
 	return json.NewDecoder(command).Decode(answer)
 }
 
@@ -62,17 +62,17 @@ func (f *first) answer(c command) {
 	defer closeAll(c.orders, c.streams)
 	var answer any = struct{}{}
 	switch c.Question {
-	case askDisk:
+	case queryDiskUsage:
 		answer = f.disk.Measure()
-	case askLayout:
+	case queryPrivateLayout:
 		answer = privateLayoutOf(f.root)
-	case askUnsaved:
+	case queryUnsavedFiles:
 		answer = unsaved.Find(f.root, c.Search, unsaved.WrittenBytes()-f.writtenBefore.Load())
-	case askTorch:
+	case queryTorchFault:
 		answer = torchcheck.Read(f.root.TorchReport()).Reason
-	case askToKill:
+	case queryKillAll:
 		killEverything()
-	case askToClear:
+	case queryClearCaches:
 		os.RemoveAll(f.root.Caches()) // It empties the volume, and fails only for the volume itself.
 	}
 	json.NewEncoder(c.streams).Encode(answer)

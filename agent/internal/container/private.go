@@ -33,7 +33,7 @@ func privateLayoutOf(root paths.Root) privateLayout {
 // the task's container has died.
 func (l privateLayout) send(conn *net.UnixConn) error {
 	var files [2]*os.File
-	for at, folder := range []string{l.Home, l.Temporary} {
+	for i, folder := range []string{l.Home, l.Temporary} {
 		file, err := os.Open(folder)
 		if err != nil {
 			file, err = os.Open(os.DevNull)
@@ -42,7 +42,7 @@ func (l privateLayout) send(conn *net.UnixConn) error {
 			return err
 		}
 		defer file.Close()
-		files[at] = file
+		files[i] = file
 	}
 	return sendFiles(conn, files[0], files[1])
 }
@@ -51,13 +51,13 @@ func (l privateLayout) send(conn *net.UnixConn) error {
 func (c *Container) receivePrivate() (err error) {
 	var layout privateLayout
 	if c.folders, err = receiveFiles(c.first); err == nil {
-		err = c.request(Order{Question: askLayout}, diskWithin, &layout)
+		err = c.roundTrip(Order{Question: queryPrivateLayout}, diskQueryTimeout, &layout)
 	}
 	if err != nil {
 		return err
 	}
-	for at, area := range []*sealed.Area{{Name: "home", Place: layout.Home}, {Name: "tmp", Place: layout.Temporary}} {
-		area.Dir, area.Excluded = fmt.Sprintf("/proc/self/fd/%d", c.folders[at].Fd()), append(layout.Saved, layout.Home)
+	for i, area := range []*sealed.Area{{Name: "home", Place: layout.Home}, {Name: "tmp", Place: layout.Temporary}} {
+		area.Dir, area.Excluded = fmt.Sprintf("/proc/self/fd/%d", c.folders[i].Fd()), append(layout.Saved, layout.Home)
 		if _, err := os.Stat(area.Dir + "/."); err == nil {
 			c.Private = append(c.Private, area)
 		}
@@ -66,10 +66,10 @@ func (c *Container) receivePrivate() (err error) {
 }
 
 // Unsaved returns what commands have written into places that no snapshot includes.
-func (c *Container) Unsaved(search unsaved.Search) (places []unsaved.Place, err error) {
+func (c *Container) FindUnsaved(search unsaved.Search) (findings []unsaved.Finding, err error) {
 	for _, area := range c.Private {
 		search.Private = append(search.Private, area.Place)
 	}
-	err = c.request(Order{Question: askUnsaved, Search: search}, unsaved.TimeLimit+answerWithin, &places)
-	return places, err
+	err = c.roundTrip(Order{Question: queryUnsavedFiles, Search: search}, unsaved.TimeLimit+queryTimeout, &findings)
+	return findings, err
 }

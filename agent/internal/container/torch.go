@@ -12,7 +12,7 @@ import (
 // exitNoGPU is the exit code of a command whose torch sees no GPU: EX_UNAVAILABLE.
 const exitNoGPU = 69
 
-const torchReportCheck = time.Second
+const torchReportPollInterval = time.Second
 
 // checkingTorch runs the task's command, and ends all its processes if one reports that torch sees no GPU. It does not
 // depend on that process's exit code, which a script or a pipe may hide.
@@ -31,12 +31,12 @@ func (f *first) checkingTorch(order Order, run func(Order) int) (exitCode int) {
 		select {
 		case exitCode = <-ended:
 			return exitCode
-		case <-time.After(torchReportCheck):
+		case <-time.After(torchReportPollInterval):
 		}
 		if fault := torchcheck.Read(report); fault.Reason != "" {
 			killEverything()
 			<-ended
-			fmt.Fprintf(f.log, "dekuper: torch sees none of the task's GPUs, so the command is ended. %s\n", fault.Words)
+			fmt.Fprintf(f.log, "dekuper: torch sees none of the task's GPUs, so the command is ended. %s\n", fault.Message)
 			return exitNoGPU
 		}
 	}
@@ -45,7 +45,7 @@ func (f *first) checkingTorch(order Order, run func(Order) int) (exitCode int) {
 // TorchFault returns why the torch of a command with this exit code saw no GPU, or "" if that is not why it ended.
 func (c *Container) TorchFault(exitCode int) (reason string) {
 	if exitCode == exitNoGPU {
-		_ = c.ask(askTorch, answerWithin, &reason)
+		_ = c.query(queryTorchFault, queryTimeout, &reason)
 	}
 	return reason
 }

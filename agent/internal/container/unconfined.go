@@ -17,7 +17,7 @@ const setChildSubreaper = 36 // PR_SET_CHILD_SUBREAPER, which package syscall la
 func isUnconfined() bool { return os.Getenv(unconfined.RootVariable) != "" }
 
 func relocated(order Order, root paths.Root) Order {
-	order.Command, order.Env = unconfined.Current(root).Relocate(order.Command, order.Env)
+	order.Command, order.Env = unconfined.CurrentPod(root).Relocate(order.Command, order.Env)
 	order.Processes = 0 // The limit would count all of the user's processes.
 	return order
 }
@@ -33,13 +33,13 @@ func adoptOrphans() error {
 // descendants returns the processes below this one.
 func descendants() []process {
 	children := map[int][]process{}
-	for _, one := range processes() {
-		children[one.parent] = append(children[one.parent], one)
+	for _, proc := range listProcesses() {
+		children[proc.parentPID] = append(children[proc.parentPID], proc)
 	}
 	found := children[os.Getpid()]
-	for at := 0; at < len(found); at++ {
-		found = append(found, children[found[at].id]...)
-		delete(children, found[at].id)
+	for i := 0; i < len(found); i++ {
+		found = append(found, children[found[i].pid]...)
+		delete(children, found[i].pid)
 	}
 	return found
 }
@@ -48,10 +48,10 @@ func descendants() []process {
 func killDescendants() {
 	for deadline := time.Now().Add(killPatience); time.Now().Before(deadline); time.Sleep(2 * time.Millisecond) {
 		found := descendants()
-		for _, one := range found {
-			_ = syscall.Kill(one.id, syscall.SIGKILL)
+		for _, proc := range found {
+			_ = syscall.Kill(proc.pid, syscall.SIGKILL)
 		}
-		if !slices.ContainsFunc(found, func(one process) bool { return !one.isZombie }) {
+		if !slices.ContainsFunc(found, func(proc process) bool { return !proc.isZombie }) {
 			return
 		}
 	}

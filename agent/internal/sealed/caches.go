@@ -38,4 +38,4 @@ func IsCache(top, name string) bool {
 }
 
 // IsMadeByTools reports whether snapshots of the working folder leave out a folder of this name.
-func IsMadeByTools(name string) bool { return slices.Contains(madeByTools, name) }
+func IsToolFolder(name string) bool { return slices.Contains(madeByTools, name) }

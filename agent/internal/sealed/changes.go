@@ -13,20 +13,20 @@ import (
 
 const (
 	// Writes through mmap cause no event, so the working folder is still walked, for one part in so many of the time.
-	rescanShare = 1000
+	rescanIntervalFactor = 1000
 	// With more changed entries, it is always walked.
-	maxWritten = 1 << 16
+	maxTrackedChanges = 1 << 16
 )
 
 // written has the entries of the working folder that may differ from the inputs. It saves a walk through all of those.
 type written struct {
 	names         map[string]bool
-	expires       time.Time
-	withLeftovers bool
+	expiresAt       time.Time
+	includesEarlierRuns bool
 }
 
 // Skips reports whether the folder's snapshots leave out a directory, given by its whole path.
-func (f *Folder) Skips(dir string) bool {
+func (f *Folder) Excludes(dir string) bool {
 	for _, private := range f.private {
 		if name, isBelow := strings.CutPrefix(dir, private.work+"/"); isBelow {
 			return private.area.skips(name)
@@ -37,12 +37,12 @@ func (f *Folder) Skips(dir string) bool {
 }
 
 // locate returns the entries with these paths, and their parents, which may have become empty.
-func (f *Folder) locate(paths map[string]bool) map[location]bool {
+func (f *Folder) affectedEntries(paths map[string]bool) map[location]bool {
 	entries := map[location]bool{}
-	for whole := range paths {
-		for at, dir := range []string{f.dir, f.work} {
-			if name, isBelow := strings.CutPrefix(whole, dir+"/"); isBelow && dir != "" {
-				entries[location{name, at == 1}], entries[location{path.Dir(name), at == 1}] = true, true
+	for absolute := range paths {
+		for i, dir := range []string{f.dir, f.work} {
+			if name, isBelow := strings.CutPrefix(absolute, dir+"/"); isBelow && dir != "" {
+				entries[location{name, i == 1}], entries[location{path.Dir(name), i == 1}] = true, true
 			}
 		}
 	}
@@ -50,30 +50,30 @@ func (f *Folder) locate(paths map[string]bool) map[location]bool {
 	return entries
 }
 
-func (f *Folder) noteChanges(paths map[string]bool, isComplete bool) {
-	if f.written == nil || !isComplete || len(f.written.names) > maxWritten {
+func (f *Folder) recordChanges(paths map[string]bool, isComplete bool) {
+	if f.written == nil || !isComplete || len(f.written.names) > maxTrackedChanges {
 		f.written = nil
 		return
 	}
-	for entry := range f.locate(paths) {
+	for entry := range f.affectedEntries(paths) {
 		if entry.isWork {
 			f.written.names[entry.path] = true
 		}
 	}
 }
 
-func (f *Folder) list(wish Wish) (*listing, error) {
-	l := &listing{opens: wish.Ended, seen: map[location]bool{}, filled: map[location]bool{}, isOutdated: f.isOutdated, dropBorrowed: f.dropBorrowed}
-	if l.isLeftover = map[location]bool{}; wish.WithLeftovers {
+func (f *Folder) list(options Wish) (*listing, error) {
+	l := &listing{opens: options.Ended, seen: map[location]bool{}, filled: map[location]bool{}, isOutdated: f.isOutdated, dropBorrowed: f.dropBorrowed}
+	if l.isLeftover = map[location]bool{}; options.WithLeftovers {
 		l.leftovers = f.leftovers
 	}
 	if f.area != nil {
-		return f.listPrivate(l, wish)
+		return f.listPrivate(l, options)
 	}
 	err := l.add(f.dir, false, time.Time{})
 	if err == nil && f.work != "" {
 		_ = l.add(filepath.Join(f.work, staging), true, time.Time{}) // It exists only until the command has started.
-		err = f.listWork(l, wish)
+		err = f.listWorkingFolder(l, options)
 	}
 	if err != nil {
 		l.close()
@@ -84,43 +84,43 @@ func (f *Folder) list(wish Wish) (*listing, error) {
 }
 
 // listPrivate lists an Area. One that a command has removed is empty.
-func (f *Folder) listPrivate(l *listing, wish Wish) (*listing, error) {
+func (f *Folder) listPrivate(l *listing, options Wish) (*listing, error) {
 	l.area = f.area
 	_ = l.add(filepath.Join(f.work, staging), true, time.Time{})
 	if !f.filled.IsZero() {
-		_ = f.listWork(l, wish)
+		_ = f.listWorkingFolder(l, options)
 	}
 	if l.isCrowded() {
-		f.area.dropCrowded(l)
+		f.area.excludeLargestFolder(l)
 		l.close()
 		f.written = nil
-		return f.list(wish)
+		return f.list(options)
 	}
-	for folder := range f.area.crowded.Range {
+	for folder := range f.area.oversizedFolders.Range {
 		l.skip(folder.(string), tooManyFiles)
 	}
 	return l, nil
 }
 
-func (f *Folder) listWork(l *listing, wish Wish) error {
+func (f *Folder) listWorkingFolder(l *listing, options Wish) error {
 	known, withLeftovers := f.written, l.leftovers != nil
-	if known != nil && !wish.Ended && known.withLeftovers == withLeftovers && time.Now().Before(known.expires) {
+	if known != nil && !options.Ended && known.includesEarlierRuns == withLeftovers && time.Now().Before(known.expiresAt) {
 		from, err := l.open(f.work, true, f.filled)
 		if err != nil {
 			return err
 		}
 		for _, name := range slices.Sorted(maps.Keys(known.names)) {
-			if !l.visitOne(from, name) {
+			if !l.visitEntry(from, name) {
 				delete(known.names, name)
 			}
 		}
 		return nil
 	}
-	began := time.Now()
+	startedAt := time.Now()
 	if err := l.add(f.work, true, f.filled); err != nil {
 		return err
 	}
-	if f.written = nil; len(l.Files) < maxWritten && l.Unnamed == 0 {
+	if f.written = nil; len(l.Files) < maxTrackedChanges && l.Unnamed == 0 {
 		names := map[string]bool{}
 		for entry := range l.locations() {
 			if entry.isWork {
@@ -130,13 +130,13 @@ func (f *Folder) listWork(l *listing, wish Wish) error {
 		for _, entry := range l.Skipped {
 			names[entry.Path] = true
 		}
-		f.written = &written{names, began.Add(rescanShare * time.Since(began)), withLeftovers}
+		f.written = &written{names, startedAt.Add(rescanIntervalFactor * time.Since(startedAt)), withLeftovers}
 	}
 	return nil
 }
 
 // visitOne lists an entry without what lies in it, and reports whether a walk would have met it.
-func (l *listing) visitOne(from source, name string) bool {
+func (l *listing) visitEntry(from source, name string) bool {
 	for parent := path.Dir(name); parent != "."; parent = path.Dir(parent) {
 		if info, err := from.root.Lstat(parent); err != nil || !info.IsDir() || from.skips(parent) || !allowedPath(parent) {
 			return false
@@ -160,19 +160,19 @@ func (l *listing) visitOne(from source, name string) bool {
 }
 
 // revisit returns a listing with one entry as it is now, for apply.
-func (l *listing) revisit(entry location) *listing {
+func (l *listing) relistEntry(entry location) *listing {
 	patch, from := *l, l.sources[0]
 	if patch.tree, patch.held = (tree{}), nil; entry.isWork {
 		from = l.sources[len(l.sources)-1]
 	}
 	delete(l.seen, entry)
 	delete(l.isLeftover, entry)
-	patch.visitOne(from, entry.path)
+	patch.visitEntry(from, entry.path)
 	return &patch
 }
 
 // apply replaces entries with their newer states.
-func (l *listing) apply(patches map[location]*listing) {
+func (l *listing) applyPatches(patches map[location]*listing) {
 	if len(patches) == 0 {
 		return
 	}

@@ -14,13 +14,13 @@ const sampleBytes = 4 << 10
 
 const (
 	// With more files than this, the agent keeps no track of the small ones in crowded folders. That bounds its memory.
-	manyFiles     = 20_000
-	crowdedFolder = 50
+	minDatasetFiles     = 20_000
+	minDatasetFolderFiles = 50
 )
 
 // markBulk marks the files that are items of a data set rather than saves.
 func markBulk(files []*treeFile) {
-	if len(files) <= manyFiles {
+	if len(files) <= minDatasetFiles {
 		return
 	}
 	counts := map[string]int{}
@@ -29,18 +29,18 @@ func markBulk(files []*treeFile) {
 	}
 	for _, file := range files {
 		folder := path.Dir(file.Path)
-		file.isBulk = file.Size < ownParts && folder != "." && counts[folder] >= crowdedFolder
+		file.isBulk = file.Size < ownParts && folder != "." && counts[folder] >= minDatasetFolderFiles
 	}
 }
 
 // savedCopy is a whole version of a file, as the receiver of snapshots has it.
 type savedCopy struct {
-	mode, sample uint32
+	mode, endsChecksum uint32
 	mtime, size  int64
-	room         int64
+	diskBytes         int64
 	pieces       []savedPiece
 	// before is the copy that the receiver still has if the snapshot with this one has not arrived.
-	before *savedCopy
+	previous *savedCopy
 }
 
 // savedPiece is a range of a part's plain bytes.
@@ -51,8 +51,8 @@ type savedPiece struct {
 }
 
 // copyOf describes a file of a tree. names are the tree's parts, and sizes their sealed bytes.
-func copyOf(file *treeFile, names []string, sizes map[string]int) *savedCopy {
-	saved := &savedCopy{mode: file.Mode, mtime: file.MTime, size: file.Size, room: file.room}
+func newSavedCopy(file *treeFile, names []string, sizes map[string]int) *savedCopy {
+	saved := &savedCopy{mode: file.Mode, mtime: file.MTime, size: file.Size, diskBytes: file.room}
 	for _, piece := range file.Parts {
 		saved.pieces = append(saved.pieces, savedPiece{names[piece[0]], sizes[names[piece[0]]], piece[1], piece[2]})
 	}
@@ -60,9 +60,9 @@ func copyOf(file *treeFile, names []string, sizes map[string]int) *savedCopy {
 }
 
 // held returns the newest copy whose parts the receiver has, or nil. With `has` nil, it has all.
-func (c *savedCopy) held(has map[string]bool) *savedCopy {
-	for c != nil && has != nil && slices.ContainsFunc(c.pieces, func(piece savedPiece) bool { return !has[piece.name] }) {
-		c = c.before
+func (c *savedCopy) newestStored(storedChunks map[string]bool) *savedCopy {
+	for c != nil && storedChunks != nil && slices.ContainsFunc(c.pieces, func(piece savedPiece) bool { return !storedChunks[piece.name] }) {
+		c = c.previous
 	}
 	return c
 }
@@ -71,25 +71,25 @@ func (c *savedCopy) held(has map[string]bool) *savedCopy {
 func (c *savedCopy) matches(file *treeFile) bool { return c.size == file.Size && c.mtime == file.MTime }
 
 // isContinuedBy tells whether a file begins with this version.
-func (c *savedCopy) isContinuedBy(file *treeFile) bool {
-	return file.Size >= c.size && sampleOf(file.root, file.Path, c.size) == c.sample
+func (c *savedCopy) isPrefixOf(file *treeFile) bool {
+	return file.Size >= c.size && checksumFileEnds(file.root, file.Path, c.size) == c.endsChecksum
 }
 
 // sampleOf hashes both ends of a file's first `size` bytes.
-func sampleOf(root *os.Root, name string, size int64) (sample uint32) {
+func checksumFileEnds(root *os.Root, name string, size int64) (sample uint32) {
 	file, err := root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return sample
 	}
 	defer file.Close()
-	return sampleIn(file, size)
+	return checksumEnds(file, size)
 }
 
-func sampleIn(file io.ReaderAt, size int64) (sample uint32) {
+func checksumEnds(file io.ReaderAt, size int64) (sample uint32) {
 	var ends [2 * sampleBytes]byte
 	length := min(size, sampleBytes)
-	for at, offset := range []int64{0, size - length} {
-		if _, err := file.ReadAt(ends[at*sampleBytes:][:length], offset); err != nil && err != io.EOF {
+	for i, offset := range []int64{0, size - length} {
+		if _, err := file.ReadAt(ends[i*sampleBytes:][:length], offset); err != nil && err != io.EOF {
 			return sample
 		}
 	}
@@ -97,7 +97,7 @@ func sampleIn(file io.ReaderAt, size int64) (sample uint32) {
 }
 
 // ownAmong returns the paths of those files of a tree that are the last whole copies of the folder's own.
-func (f *Folder) ownAmong(files map[string]*treeFile) map[string]bool {
+func (f *Folder) filesSavedFromHere(files map[string]*treeFile) map[string]bool {
 	own := map[string]bool{}
 	for name, file := range files {
 		isSame := func(saved savedPiece, piece [3]int64) bool {
@@ -126,15 +126,15 @@ func (f *Folder) rememberRestored(dir string, files []*treeFile, sizes map[strin
 		if err != nil {
 			continue
 		}
-		at := location{file.Path, f.isInWork(file.location())}
+		loc := location{file.Path, f.isInWorkingFolder(file.location())}
 		if file.Unfinished {
 			continue
 		}
 		file.root = root
 		file.measure(info)
-		saved := copyOf(file, file.names, sizes)
-		saved.sample = sampleOf(root, file.Path, file.Size)
-		f.copies[at] = saved
+		saved := newSavedCopy(file, file.names, sizes)
+		saved.endsChecksum = checksumFileEnds(root, file.Path, file.Size)
+		f.copies[loc] = saved
 	}
 }
 
@@ -149,15 +149,15 @@ func (f *Folder) remember(files []*treeFile, s *snapshot) {
 			copies[file.location()] = file.earlier
 		case file.isBulk || file.Unfinished:
 		default:
-			saved := copyOf(file, s.names, s.sizes)
-			if saved.sample = file.sample; file.held == nil && last != nil && last.matches(file) {
-				saved.sample = last.sample
+			saved := newSavedCopy(file, s.names, s.sizes)
+			if saved.endsChecksum = file.sample; file.held == nil && last != nil && last.matches(file) {
+				saved.endsChecksum = last.endsChecksum
 			}
-			if held := last.held(s.has); held != nil && !slices.Equal(held.pieces, saved.pieces) {
-				saved.before, held.before = held, nil
+			if held := last.newestStored(s.has); held != nil && !slices.Equal(held.pieces, saved.pieces) {
+				saved.previous, held.previous = held, nil
 			}
-			if last != nil && last.matches(file) && last.mode == saved.mode && slices.Equal(last.pieces, saved.pieces) && last.held(s.has) == last {
-				saved, last.before = last, nil // Most files are unchanged, and there may be a million.
+			if last != nil && last.matches(file) && last.mode == saved.mode && slices.Equal(last.pieces, saved.pieces) && last.newestStored(s.has) == last {
+				saved, last.previous = last, nil // Most files are unchanged, and there may be a million.
 			}
 			copies[file.location()] = saved
 		}

@@ -15,7 +15,7 @@ func (l *listing) fit(maxBytes int64) (leftOut int64) {
 			delivered.take(file.Path, true)
 		}
 	}
-	order := func(file *treeFile) int {
+	priorityOf := func(file *treeFile) int {
 		switch {
 		case !file.Work:
 			return 0
@@ -26,28 +26,28 @@ func (l *listing) fit(maxBytes int64) (leftOut int64) {
 		}
 		return 2
 	}
-	roomOf := func(file *treeFile) int64 {
+	diskBytesOf := func(file *treeFile) int64 {
 		if file.earlier != nil {
-			return file.earlier.room
+			return file.earlier.diskBytes
 		}
 		return file.room
 	}
 	slices.SortStableFunc(l.Files, func(a, b *treeFile) int {
-		return cmp.Or(cmp.Compare(order(a), order(b)), cmp.Compare(roomOf(a), roomOf(b)))
+		return cmp.Or(cmp.Compare(priorityOf(a), priorityOf(b)), cmp.Compare(diskBytesOf(a), diskBytesOf(b)))
 	})
 	l.Files = slices.DeleteFunc(l.Files, func(file *treeFile) bool {
 		switch {
 		case file.unreadable && file.earlier == nil:
 			l.skip(file.Path, unreadable)
-		case roomOf(file) <= maxBytes:
-			maxBytes -= roomOf(file)
+		case diskBytesOf(file) <= maxBytes:
+			maxBytes -= diskBytesOf(file)
 			return false
 		case l.isLeftover[file.location()]: // An earlier result has it.
 		case file.Work && delivered[file.Path]:
 			l.skip(file.Path, badName)
 		default:
 			l.skip(file.Path, tooLarge)
-			leftOut += roomOf(file)
+			leftOut += diskBytesOf(file)
 		}
 		return true
 	})
@@ -62,54 +62,54 @@ func (l *listing) index(names []string) *tree {
 	slices.SortFunc(l.Files, func(a, b *treeFile) int { return cmp.Compare(a.Path, b.Path) })
 	slices.SortFunc(l.Links, func(a, b treeLink) int { return cmp.Compare(a.Path, b.Path) })
 	slices.SortFunc(l.Folders, func(a, b treeFolder) int { return cmp.Compare(a.Path, b.Path) })
-	taken, travels := places{}, l.parents()
-	behind := &shadowed{[]*treeFile{}, []treeLink{}, []treeFolder{}}
+	taken, hasListedEntries := places{}, l.parentFolders()
+	hidden := &shadowed{[]*treeFile{}, []treeLink{}, []treeFolder{}}
 	for _, isWork := range []bool{false, true} {
 		for _, folder := range l.Folders {
 			if folder.Work != isWork {
 				continue
 			}
-			at := location{folder.Path, isWork}
+			loc := location{folder.Path, isWork}
 			isFree := taken.take(folder.Path, false)
 			switch {
-			case l.filled[at] && (folder.Mode == plainFolder || !travels[at]): // It follows from its entries, or has only inputs.
+			case l.filled[loc] && (folder.Mode == plainFolder || !hasListedEntries[loc]): // It follows from its entries, or has only inputs.
 			case isFree:
 				t.Folders = append(t.Folders, folder)
 			default:
-				behind.Folders = append(behind.Folders, folder)
+				hidden.Folders = append(hidden.Folders, folder)
 			}
 		}
 		for _, file := range l.Files {
 			if isWork && l.isLeftover[file.location()] {
-				behind.Files = append(behind.Files, file)
+				hidden.Files = append(hidden.Files, file)
 			} else if file.Work == isWork && taken.take(file.Path, true) {
 				t.Files = append(t.Files, file)
 			} else if file.Work == isWork {
-				behind.Files = append(behind.Files, file)
+				hidden.Files = append(hidden.Files, file)
 				t.skip(file.Path, badName)
 			}
 		}
 		for _, link := range l.Links {
 			if isWork && l.isLeftover[location{link.Path, link.Work}] {
-				behind.Links = append(behind.Links, link)
+				hidden.Links = append(hidden.Links, link)
 			} else if link.Work == isWork && taken.take(link.Path, true) {
 				t.Links = append(t.Links, link)
 			} else if link.Work == isWork {
-				behind.Links = append(behind.Links, link)
+				hidden.Links = append(hidden.Links, link)
 				t.skip(link.Path, badName)
 			}
 		}
 	}
 	slices.SortFunc(t.Files, func(a, b *treeFile) int { return cmp.Compare(a.Path, b.Path) })
-	if len(behind.Files)+len(behind.Links)+len(behind.Folders) > 0 {
-		t.Shadowed = behind
+	if len(hidden.Files)+len(hidden.Links)+len(hidden.Folders) > 0 {
+		t.Shadowed = hidden
 	}
-	t.number(names)
+	t.renumberChunks(names)
 	return t
 }
 
 // number lists the parts that the tree's files use, in the order of names, and makes the files refer to that list.
-func (t *tree) number(names []string) {
+func (t *tree) renumberChunks(names []string) {
 	files := t.all().Files
 	isUsed := make([]bool, len(names))
 	for _, file := range files {
@@ -118,21 +118,21 @@ func (t *tree) number(names []string) {
 		}
 	}
 	numbers := make([]int64, len(names))
-	for at, name := range names {
-		if isUsed[at] {
-			numbers[at] = int64(len(t.Parts))
+	for i, name := range names {
+		if isUsed[i] {
+			numbers[i] = int64(len(t.Parts))
 			t.Parts = append(t.Parts, name)
 		}
 	}
 	for _, file := range files {
-		for at, piece := range file.Parts {
-			file.Parts[at][0] = numbers[piece[0]]
+		for i, piece := range file.Parts {
+			file.Parts[i][0] = numbers[piece[0]]
 		}
 	}
 }
 
 // parents returns the folders of all files and links.
-func (l *listing) parents() map[location]bool {
+func (l *listing) parentFolders() map[location]bool {
 	found := map[location]bool{}
 	add := func(name string, isWork bool) {
 		for folder := path.Dir(name); folder != "." && !found[location{folder, isWork}]; folder = path.Dir(folder) {

@@ -14,9 +14,9 @@ import (
 type Inputs struct {
 	Dir    string
 	Rank   int    // The worker's, in the run. The folder has only its share of split inputs.
-	places places // Of the last tree.
+	paths places // Of the last tree.
 	// contents has a sorted hash for each file of the last tree, and nextContents for the tree that is being opened.
-	contents, nextContents []uint64
+	contentHashes, nextContentHashes []uint64
 	// Others has the places of trees with keys of their own.
 	Others  []string
 	removed map[string]bool // By Folder.RollBack.
@@ -26,14 +26,14 @@ type Inputs struct {
 // leaves alone what commands have added. A root of "" stands for an empty tree.
 func (i *Inputs) Open(ctx context.Context, key *Key, store *Store, root string, keep ...string) (missing []string, err error) {
 	name := fmt.Sprint(i.Dir, root, i.Rank)
-	var want *union
-	if work := store.unpacking.Load(); work != nil && work.name == name {
-		want = work.unions[0] // Millions of entries must not be in memory twice.
-	} else if want, missing, err = i.read(key, store, root, keep); err != nil || len(missing) > 0 {
+	var desired *union
+	if job := store.unpacking.Load(); job != nil && job.id == name {
+		desired = job.unions[0] // Millions of entries must not be in memory twice.
+	} else if desired, missing, err = i.readDesiredContent(key, store, root, keep); err != nil || len(missing) > 0 {
 		return missing, err
 	}
-	if missing, err = unpack(ctx, name, key, store, want); err == nil && len(missing) == 0 {
-		i.places, i.contents = want.places, i.nextContents
+	if missing, err = unpack(ctx, name, key, store, desired); err == nil && len(missing) == 0 {
+		i.paths, i.contentHashes = desired.places, i.nextContentHashes
 	}
 	return missing, err
 }
@@ -47,24 +47,24 @@ func (i *Inputs) Reopen(ctx context.Context, key *Key, store *Store, root string
 	if err != nil || len(missing) > 0 {
 		return missing, err
 	}
-	index.keepShare(i.Rank)
-	want := unionOf([]*tree{index.only(func(entry location) bool { return i.removed[entry.path] })}, i.Dir)
-	want.former = places{}
-	if missing, err = unpack(ctx, fmt.Sprint("again ", i.Dir, root), key, store, want); err == nil && len(missing) == 0 {
+	index.filterByRank(i.Rank)
+	desired := unionOf([]*tree{index.only(func(entry location) bool { return i.removed[entry.path] })}, i.Dir)
+	desired.former = places{}
+	if missing, err = unpack(ctx, fmt.Sprint("again ", i.Dir, root), key, store, desired); err == nil && len(missing) == 0 {
 		i.removed = nil
 	}
 	return missing, err
 }
 
 // isKept tells whether an entry must stay, because Reopen could not bring it back.
-func (i *Inputs) isKept(name string, info fs.FileInfo) bool {
-	isFile, isInput := i.places[name]
+func (i *Inputs) mustSurviveRollback(name string, info fs.FileInfo) bool {
+	isFile, isInput := i.paths[name]
 	return isInput && !isFile && info.IsDir() ||
 		slices.ContainsFunc(i.Others, func(other string) bool { return strings.HasPrefix(name+"/", other+"/") })
 }
 
-func (i *Inputs) noteRemoved(name string) {
-	if !i.places[name] {
+func (i *Inputs) recordRemoved(name string) {
+	if !i.paths[name] {
 		return
 	}
 	if i.removed == nil {
@@ -74,28 +74,28 @@ func (i *Inputs) noteRemoved(name string) {
 }
 
 // read returns what the folder must hold, or the names of the parts that are missing to tell that.
-func (i *Inputs) read(key *Key, store *Store, root string, keep []string) (want *union, missing []string, err error) {
+func (i *Inputs) readDesiredContent(key *Key, store *Store, root string, keep []string) (desired *union, missing []string, err error) {
 	index := &tree{}
 	if root != "" {
 		if index, missing, err = store.readTree(key, root); err != nil || len(missing) > 0 {
 			return nil, missing, err
 		}
 	}
-	folders := index.keepShare(i.Rank)
-	want = unionOf([]*tree{index}, i.Dir, keep...)
+	folders := index.filterByRank(i.Rank)
+	desired = unionOf([]*tree{index}, i.Dir, keep...)
 	for _, name := range folders {
-		want.places.take(name, false)
+		desired.places.take(name, false)
 	}
-	want.former, want.edited, i.nextContents = i.places, map[string]bool{}, make([]uint64, 0, len(want.files))
-	for name, file := range want.files {
+	desired.former, desired.edited, i.nextContentHashes = i.paths, map[string]bool{}, make([]uint64, 0, len(desired.files))
+	for name, file := range desired.files {
 		content := contentHash(file)
-		if _, isSame := slices.BinarySearch(i.contents, content); !isSame && i.places[name] {
-			want.edited[name] = true
+		if _, isSame := slices.BinarySearch(i.contentHashes, content); !isSame && i.paths[name] {
+			desired.edited[name] = true
 		}
-		i.nextContents = append(i.nextContents, content)
+		i.nextContentHashes = append(i.nextContentHashes, content)
 	}
-	slices.Sort(i.nextContents)
-	return want, nil, nil
+	slices.Sort(i.nextContentHashes)
+	return desired, nil, nil
 }
 
 // contentHash covers a file's path and the ranges of parts that hold it. A part's name follows from its bytes.
@@ -110,8 +110,8 @@ func contentHash(file *treeFile) uint64 {
 
 // keepShare removes the entries that are for other workers. It returns their folders, which all workers have: many loaders number
 // their classes by them.
-func (t *tree) keepShare(rank int) (folders []string) {
-	isOthers := func(name string, only *int32) bool {
+func (t *tree) filterByRank(rank int) (folders []string) {
+	isForOtherRank := func(name string, only *int32) bool {
 		if only == nil || int(*only) == rank {
 			return false
 		}
@@ -120,7 +120,7 @@ func (t *tree) keepShare(rank int) (folders []string) {
 		}
 		return true
 	}
-	t.Files = slices.DeleteFunc(t.Files, func(file *treeFile) bool { return isOthers(file.Path, file.Rank) })
-	t.Links = slices.DeleteFunc(t.Links, func(link treeLink) bool { return isOthers(link.Path, link.Rank) })
+	t.Files = slices.DeleteFunc(t.Files, func(file *treeFile) bool { return isForOtherRank(file.Path, file.Rank) })
+	t.Links = slices.DeleteFunc(t.Links, func(link treeLink) bool { return isForOtherRank(link.Path, link.Rank) })
 	return folders
 }

@@ -21,14 +21,14 @@ func (b *box) sealIndex(index *tree) string {
 
 func TestAWorkerGetsItsShareOfTheInputsAndAllFolders(t *testing.T) {
 	b := newBox(t)
-	parts, index := map[string][]byte{}, &tree{Version: version}
-	for at, name := range []string{"cats/0", "dogs/1", "train.py"} {
-		sealed, part := b.key.Seal([]byte(name))
-		parts[sealed], index.Parts = part, append(index.Parts, sealed)
-		file := &treeFile{Path: name, Mode: 0o644, Size: int64(len(name)), Parts: [][3]int64{{int64(at), 0, int64(len(name))}}}
-		if at < 2 {
-			file.Rank = new(int32(at))
-			index.Links = append(index.Links, treeLink{Path: fmt.Sprint("link", at), Target: name, Rank: file.Rank})
+	chunks, index := map[string][]byte{}, &tree{Version: version}
+	for i, name := range []string{"cats/0", "dogs/1", "train.py"} {
+		sealed, chunk := b.key.Seal([]byte(name))
+		chunks[sealed], index.Parts = chunk, append(index.Parts, sealed)
+		file := &treeFile{Path: name, Mode: 0o644, Size: int64(len(name)), Parts: [][3]int64{{int64(i), 0, int64(len(name))}}}
+		if i < 2 {
+			file.Rank = new(int32(i))
+			index.Links = append(index.Links, treeLink{Path: fmt.Sprint("link", i), Target: name, Rank: file.Rank})
 		}
 		index.Files = append(index.Files, file)
 	}
@@ -41,7 +41,7 @@ func TestAWorkerGetsItsShareOfTheInputsAndAllFolders(t *testing.T) {
 			t.Fatalf("worker %d asks for %v", rank, missing)
 		}
 		for _, name := range missing {
-			must(t, b.store.Put(name, bytes.NewReader(parts[name])))
+			must(t, b.store.Put(name, bytes.NewReader(chunks[name])))
 		}
 		missing, err = inputs.Open(t.Context(), b.key, b.store, root)
 		got := strings.Join(slices.Sorted(maps.Keys(contents(t, b.to))), " ")
@@ -64,11 +64,11 @@ func TestAListingEndsWhereItsPathsWouldNotFitIntoAnIndex(t *testing.T) {
 }
 
 // asksForAll opens a tree of made-up chunks with so many files of so many bytes each.
-func asksForAll(t *testing.T, files int, size int64) {
+func expectAllChunksRequested(t *testing.T, files int, size int64) {
 	b := newBox(t)
 	index, filled := &tree{Version: version}, int64(MaxPart)
-	for at := range files {
-		file := &treeFile{Path: fmt.Sprintf("data/train/n%08d/n%08[1]d_%07d.JPEG", at/1000, at), Mode: 0o644, MTime: day.UnixMilli(), Size: size}
+	for i := range files {
+		file := &treeFile{Path: fmt.Sprintf("data/train/n%08d/n%08[1]d_%07d.JPEG", i/1000, i), Mode: 0o644, MTime: day.UnixMilli(), Size: size}
 		for left := size; left > 0; left -= MaxPart {
 			length := min(left, MaxPart)
 			if filled+length > MaxPart {
@@ -85,11 +85,11 @@ func asksForAll(t *testing.T, files int, size int64) {
 	}
 }
 
-func TestATreeOfTwoTebibytesOpens(t *testing.T) { asksForAll(t, 1, 2<<40) }
+func TestATreeOfTwoTebibytesOpens(t *testing.T) { expectAllChunksRequested(t, 1, 2<<40) }
 
 func TestATreeOfTwoMillionFilesOpens(t *testing.T) {
 	if os.Getenv("DEKUPER_SLOW_TESTS") == "" {
 		t.Skip("slow: packages/client/test/large-trees.slow.test.ts runs it")
 	}
-	asksForAll(t, 2_000_000, 110_000)
+	expectAllChunksRequested(t, 2_000_000, 110_000)
 }

@@ -14,15 +14,15 @@ import (
 
 const (
 	// A listing catches up with a busy writer in at most so many rounds. It starts over at most so often.
-	maxRounds, maxListings = 1000, 3
+	maxCatchUpRounds, maxListingAttempts = 1000, 3
 	// Without events, files count as quiet after this time.
-	quietAfter = 2 * time.Second
+	unwatchedQuietPeriod = 2 * time.Second
 )
 
 // Instant describes the files that Freeze holds.
-type Instant struct {
+type FreezeResult struct {
 	// States and IsEmpty have an entry for each folder. A state stays the same as long as no file changes.
-	States  []string
+	Fingerprints  []string
 	IsEmpty []bool
 	// IsQuiet is false if the kernel reports no writes, and a file has just changed.
 	IsQuiet bool
@@ -31,10 +31,10 @@ type Instant struct {
 // Freeze holds the files of several folders as they are at one instant, for the next snapshot of each or until Thaw. It lists and
 // holds them, and then does so again for whatever has changed meanwhile, until nothing has. It returns nil if that never happens.
 // The watcher may be nil.
-func Freeze(watcher *activity.Watcher, wish Wish, ordinary ...*Folder) (*Instant, error) {
+func Freeze(watcher *activity.Watcher, options Wish, ordinary ...*Folder) (*FreezeResult, error) {
 	var folders []*Folder
 	for _, f := range ordinary {
-		folders = append(folders, f.withPrivate()...)
+		folders = append(folders, f.withPrivateFolders()...)
 	}
 	for _, f := range folders {
 		f.lock.Lock()
@@ -44,34 +44,34 @@ func Freeze(watcher *activity.Watcher, wish Wish, ordinary ...*Folder) (*Instant
 		}
 	}
 	time.Sleep(clockTick)
-	for count := 1; count <= maxListings; count++ {
+	for attempt := 1; attempt <= maxListingAttempts; attempt++ {
 		changed, isComplete := watcher.Changes()
-		isExact, err := true, error(nil)
+		isConsistent, err := true, error(nil)
 		for _, f := range folders {
-			if f.noteChanges(changed, isComplete && count == 1); err == nil {
-				f.frozen, err = f.listAndHold(wish)
+			if f.recordChanges(changed, isComplete && attempt == 1); err == nil {
+				f.frozen, err = f.listAndHold(options)
 			}
 		}
-		exact := folders
-		if count == maxListings { // A busy temporary folder must not prevent the snapshot.
-			exact = ordinary
+		mustBeConsistent := folders
+		if attempt == maxListingAttempts { // A busy temporary folder must not prevent the snapshot.
+			mustBeConsistent = ordinary
 		}
-		if err == nil && watcher.IsBlind() {
-			isExact = !slices.ContainsFunc(exact, func(f *Folder) bool { return f.differsFrom(f.frozen, wish) })
+		if err == nil && watcher.HasUnwatchedFolders() {
+			isConsistent = !slices.ContainsFunc(mustBeConsistent, func(f *Folder) bool { return f.differsFrom(f.frozen, options) })
 		} else if err == nil {
-			isExact = catchUp(watcher, exact)
+			isConsistent = catchUpWithChanges(watcher, mustBeConsistent)
 		}
 		for _, f := range folders {
-			if !slices.Contains(exact, f) {
+			if !slices.Contains(mustBeConsistent, f) {
 				f.written = nil
 			}
 		}
 		// A result must not depend on programs that a command has left in the background.
-		if err == nil && (isExact || wish.Ended && count == maxListings) {
+		if err == nil && (isConsistent || options.Ended && attempt == maxListingAttempts) {
 			for _, f := range folders {
 				watcher.NoteEmpty(f.frozen.emptyFiles())
 			}
-			return describe(ordinary, wish, watcher.IsBlind()), nil
+			return summarizeFrozen(ordinary, options, watcher.HasUnwatchedFolders()), nil
 		}
 		for _, f := range folders {
 			f.thaw()
@@ -95,34 +95,34 @@ func (l *listing) emptyFiles() (paths []string) {
 }
 
 // catchUp reports whether a round has passed without a change.
-func catchUp(watcher *activity.Watcher, folders []*Folder) (isExact bool) {
+func catchUpWithChanges(watcher *activity.Watcher, folders []*Folder) (isConsistent bool) {
 	patches := make([]map[location]*listing, len(folders))
-	for at := range patches {
-		patches[at] = map[location]*listing{}
+	for i := range patches {
+		patches[i] = map[location]*listing{}
 	}
-	for range maxRounds {
+	for range maxCatchUpRounds {
 		changed, isComplete := watcher.Changes()
-		isChanged := func(f *Folder) bool { return f.isListed() && len(f.locate(changed)) > 0 }
-		if isExact = isComplete && !slices.ContainsFunc(folders, isChanged); isExact || !isComplete {
+		isChanged := func(f *Folder) bool { return f.isListed() && len(f.affectedEntries(changed)) > 0 }
+		if isConsistent = isComplete && !slices.ContainsFunc(folders, isChanged); isConsistent || !isComplete {
 			break
 		}
-		for at, f := range folders {
+		for i, f := range folders {
 			if !f.isListed() {
 				continue
 			}
-			f.noteChanges(changed, true)
-			for entry := range f.locate(changed) {
-				patches[at][entry].release()
-				patch := f.frozen.revisit(entry)
-				patch.hold(patch.Files[:min(len(patch.Files), max(0, mostHeld-len(patches[at])))], f.Spare)
-				patches[at][entry] = patch
+			f.recordChanges(changed, true)
+			for entry := range f.affectedEntries(changed) {
+				patches[i][entry].release()
+				patch := f.frozen.relistEntry(entry)
+				patch.holdFiles(patch.Files[:min(len(patch.Files), max(0, maxHeldFiles-len(patches[i])))], f.Spare)
+				patches[i][entry] = patch
 			}
 		}
 	}
-	for at, f := range folders {
-		f.frozen.apply(patches[at])
+	for i, f := range folders {
+		f.frozen.applyPatches(patches[i])
 	}
-	return isExact
+	return isConsistent
 }
 
 // isListed is false for an Area until the command begins.
@@ -131,9 +131,9 @@ func (f *Folder) isListed() bool {
 }
 
 // differsFrom lists the folder again. Files that are open for writing may have grown.
-func (f *Folder) differsFrom(before *listing, wish Wish) bool {
+func (f *Folder) differsFrom(before *listing, options Wish) bool {
 	f.written = nil
-	now, err := f.list(wish)
+	now, err := f.list(options)
 	if err != nil {
 		return true
 	}
@@ -144,15 +144,15 @@ func (f *Folder) differsFrom(before *listing, wish Wish) bool {
 	return !slices.EqualFunc(before.Files, now.Files, isSame) || !slices.Equal(before.Links, now.Links) || !maps.Equal(before.filled, now.filled)
 }
 
-func describe(folders []*Folder, wish Wish, isBlind bool) *Instant {
-	instant := &Instant{IsQuiet: true}
+func summarizeFrozen(folders []*Folder, options Wish, isUnwatched bool) *FreezeResult {
+	result := &FreezeResult{IsQuiet: true}
 	for _, f := range folders {
 		hash := sha256.New()
 		for _, file := range f.frozen.Files {
 			fmt.Fprintln(hash, file.location(), file.listed, file.Mode, file.variant)
-			isRecent := time.Since(time.UnixMilli(file.MTime)).Abs() < quietAfter
-			if isBlind && (file.isOpen && file.Size >= ownParts || !file.isOpen && isRecent) {
-				instant.IsQuiet = false
+			isRecent := time.Since(time.UnixMilli(file.MTime)).Abs() < unwatchedQuietPeriod
+			if isUnwatched && (file.isOpen && file.Size >= ownParts || !file.isOpen && isRecent) {
+				result.IsQuiet = false
 			}
 		}
 		fmt.Fprintln(hash, f.frozen.Links, f.frozen.Folders, f.frozen.Skipped)
@@ -164,25 +164,25 @@ func describe(folders []*Folder, wish Wish, isBlind bool) *Instant {
 			fmt.Fprintln(hash, private.frozen.Links, len(private.frozen.Skipped))
 			isEmpty = isEmpty && private.frozen.isEmpty()
 		}
-		if f.work != "" && wish.Ended {
+		if f.work != "" && options.Ended {
 			// The last snapshot adds these, so it must not pass for the one before.
-			if links := len(f.frozen.Links) + len(f.frozen.outside); links+len(wish.LeftBehind) > 0 {
-				fmt.Fprintln(hash, links, wish.LeftBehind)
+			if links := len(f.frozen.Links) + len(f.frozen.outside); links+len(options.LeftBehind) > 0 {
+				fmt.Fprintln(hash, links, options.LeftBehind)
 				isEmpty = false
 			}
 		}
-		instant.IsEmpty = append(instant.IsEmpty, isEmpty)
-		instant.States = append(instant.States, hex.EncodeToString(hash.Sum(nil)))
+		result.IsEmpty = append(result.IsEmpty, isEmpty)
+		result.Fingerprints = append(result.Fingerprints, hex.EncodeToString(hash.Sum(nil)))
 	}
-	return instant
+	return result
 }
 
 // Thaw releases the files that Freeze holds.
 func (f *Folder) Thaw() {
-	for _, one := range f.withPrivate() {
-		one.lock.Lock()
-		one.thaw()
-		one.lock.Unlock()
+	for _, folder := range f.withPrivateFolders() {
+		folder.lock.Lock()
+		folder.thaw()
+		folder.lock.Unlock()
 	}
 }
 

@@ -15,8 +15,8 @@ import (
 	"dekuper.io/agent/internal/activity"
 )
 
-func watch(t *testing.T, output *Folder, more ...string) *activity.Watcher {
-	options := activity.Options{Roots: append(more, output.dir, output.work), Skips: output.Skips, OnSave: func() {}, PrintedAt: time.Now}
+func startWatcher(t *testing.T, output *Folder, more ...string) *activity.Watcher {
+	options := activity.Options{Roots: append(more, output.dir, output.work), IsExcluded: output.Excludes, OnSave: func() {}, PrintedAt: time.Now}
 	watcher := activity.Watch(options, nil)
 	t.Cleanup(watcher.Stop)
 	return watcher
@@ -33,7 +33,7 @@ func freeze(t *testing.T, watcher *activity.Watcher, folders ...*Folder) {
 }
 
 // frozen returns the held files by their paths, or nil if the snapshot is void.
-func (b *box) frozen(folder *Folder) map[string]string {
+func (b *box) frozenFiles(folder *Folder) map[string]string {
 	got, _ := b.snapshotWith(folder, Wish{IsFrozen: true})
 	if got.root == nothing {
 		return nil
@@ -49,11 +49,11 @@ func (b *box) frozen(folder *Folder) map[string]string {
 	return files
 }
 
-func TestAJobThatNeverPausesHasItsRowsAndItsPositionOfOneInstant(t *testing.T) {
+func TestFreezeIsConsistentAcrossFoldersUnderContinuousWrites(t *testing.T) {
 	b, state := newBox(t), t.TempDir()
 	output, checkpoint := NewOutput(t.TempDir(), b.dir), NewFolder(state, true)
 	output.Spare, checkpoint.Spare = t.TempDir(), t.TempDir()
-	watcher := watch(t, output, state)
+	watcher := startWatcher(t, output, state)
 	rows, err := os.Create(b.path("rows"))
 	must(t, err)
 	defer rows.Close()
@@ -71,7 +71,7 @@ func TestAJobThatNeverPausesHasItsRowsAndItsPositionOfOneInstant(t *testing.T) {
 	})
 	for checked := 0; checked < 20; {
 		freeze(t, watcher, checkpoint, output)
-		saved, written := b.frozen(checkpoint), b.frozen(output)
+		saved, written := b.frozenFiles(checkpoint), b.frozenFiles(output)
 		if saved == nil || written == nil {
 			continue
 		}
@@ -90,7 +90,7 @@ func TestATruncationCountsAsASaveBeforeItsEventArrives(t *testing.T) {
 	must(t, os.Link(b.path("last.pt"), unwatched))
 	output := NewOutput(b.dir, t.TempDir())
 	defer output.Thaw()
-	watcher := watch(t, output)
+	watcher := startWatcher(t, output)
 	if freeze(t, watcher, output); watcher.Estimate(nil).Phase != activity.Calm {
 		t.Fatal("a file that was always empty counts as a save")
 	}
@@ -108,8 +108,8 @@ func TestEventsGiveTheSameTreeAsAWalk(t *testing.T) {
 	b.write("data/a", "input")
 	b.write("data/b", "input")
 	output := NewOutput(t.TempDir(), b.dir)
-	watcher := watch(t, output)
-	for at, change := range []func(){
+	watcher := startWatcher(t, output)
+	for i, change := range []func(){
 		func() { b.write("first", "1") },
 		func() { b.write("new/deep/file", "2"); b.write("data/a", "changed"); b.write(".git/index", "") },
 		func() { b.folder("empty"); b.link("latest", "new"); b.link("outside", "/etc") },
@@ -120,12 +120,12 @@ func TestEventsGiveTheSameTreeAsAWalk(t *testing.T) {
 	} {
 		change()
 		if output.written != nil {
-			output.written.expires = time.Now().Add(time.Hour)
+			output.written.expiresAt = time.Now().Add(time.Hour)
 		}
 		freeze(t, watcher, output)
 		byEvents, _ := b.snapshotWith(output, Wish{IsFrozen: true})
 		if byWalk := b.snapshot(output, 1<<30); byEvents.root != byWalk.root {
-			t.Errorf("change %d: got %s, wanted %s", at, encode(b.index(byEvents.root)), encode(b.index(byWalk.root)))
+			t.Errorf("change %d: got %s, wanted %s", i, encode(b.index(byEvents.root)), encode(b.index(byWalk.root)))
 		}
 	}
 }
@@ -134,7 +134,7 @@ func TestARescanFindsWritesThroughMmap(t *testing.T) {
 	b := newBox(t)
 	b.write("table", "0")
 	output := NewOutput(t.TempDir(), b.dir)
-	watcher := watch(t, output)
+	watcher := startWatcher(t, output)
 	freeze(t, watcher, output)
 	file, err := os.OpenFile(b.path("table"), os.O_RDWR, 0)
 	must(t, err)
@@ -142,29 +142,29 @@ func TestARescanFindsWritesThroughMmap(t *testing.T) {
 	memory, err := syscall.Mmap(int(file.Fd()), 0, 1, syscall.PROT_WRITE, syscall.MAP_SHARED)
 	must(t, err)
 	defer syscall.Munmap(memory)
-	output.written.expires = time.Time{}
+	output.written.expiresAt = time.Time{}
 	for _, value := range []string{"1", "2"} { // The second write leaves the file's date as it is.
 		copy(memory, value)
 		freeze(t, watcher, output)
-		if got := b.frozen(output)["table"]; got != value {
+		if got := b.frozenFiles(output)["table"]; got != value {
 			t.Errorf("got %q, wanted %q", got, value)
 		}
 	}
 }
 
-func TestWithoutEventsAFolderIsStillHeld(t *testing.T) {
+func TestFreezeWorksWithoutInotify(t *testing.T) {
 	b := newBox(t)
 	b.write("model", "1")
 	folder := NewFolder(b.dir, true)
 	folder.Spare = t.TempDir()
 	freeze(t, nil, folder)
 	b.rewrite("model", "2")
-	if got := b.frozen(folder)["model"]; got != "1" {
+	if got := b.frozenFiles(folder)["model"]; got != "1" {
 		t.Errorf("got %q", got)
 	}
 }
 
-func TestNoNameKeepsAFileFromARestart(t *testing.T) {
+func TestRestoreNeverSkipsFilesBecauseOfTheirNames(t *testing.T) {
 	b := newBox(t)
 	for _, name := range []string{"sft_epoch3/checkpoint-1/optimizer.pt", "sft_epoch3/checkpoint-2/training_args.bin", "step_9/open.pt"} {
 		b.write(name, "PK\x03\x04 and half")
@@ -178,13 +178,13 @@ func TestNoNameKeepsAFileFromARestart(t *testing.T) {
 	sameFolders(t, b.dir, b.to)
 }
 
-func TestATreeOfAnEarlierReleaseLosesTheHalvesThatItMarks(t *testing.T) {
+func TestLegacyPartialFilesAreNotRestored(t *testing.T) {
 	index := &tree{Files: []*treeFile{
 		{Path: "checkpoint-1/model.pt"}, {Path: "checkpoint-2/model.pt", Unfinished: true}, {Path: "checkpoint-2/config.json", Unfinished: true},
 		{Path: "step-3.pt", Unfinished: true}, {Path: "train.log", Unfinished: true},
 	}}
 	var kept []string
-	for _, file := range withoutReleasedHalves([]*tree{index})[0].Files {
+	for _, file := range withoutLegacyPartialFiles([]*tree{index})[0].Files {
 		kept = append(kept, file.Path)
 	}
 	if !slices.Equal(kept, []string{"checkpoint-1/model.pt", "train.log"}) {
@@ -216,7 +216,7 @@ func TestAVolumeKeepsAFileWhoseTruncationHasNoEventYet(t *testing.T) {
 	b, unwatched := newBox(t), t.TempDir()+"/link"
 	b.write("model", "first")
 	must(t, os.Link(b.path("model"), unwatched))
-	volume, watcher := NewVolume(b.dir), watch(t, NewOutput(b.dir, t.TempDir()))
+	volume, watcher := NewVolume(b.dir), startWatcher(t, NewOutput(b.dir, t.TempDir()))
 	first := b.snapshot(volume, 100)
 	writer, err := os.Create(unwatched)
 	must(t, err)
@@ -226,7 +226,7 @@ func TestAVolumeKeepsAFileWhoseTruncationHasNoEventYet(t *testing.T) {
 	}
 }
 
-func TestATreeThatNamesNoWorkingFilesReturnsToTheOutputAndGivesWayToNewOnes(t *testing.T) {
+func TestTreeWithoutWorkFlagsRestoresToOutputAndYieldsToNewFiles(t *testing.T) {
 	b := newBox(t)
 	b.write("model", "old")
 	first := b.snapshot(NewFolder(b.dir, false), 100)

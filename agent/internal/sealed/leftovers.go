@@ -18,11 +18,11 @@ func (f *Folder) NextRun(inputs *Inputs) {
 	if f.leftovers == nil {
 		f.leftovers = &leftovers{since: f.filled}
 	}
-	f.leftovers.inputs = inputs.places
+	f.leftovers.inputs = inputs.paths
 	f.parts, f.copies = nil, nil // They are sealed with the last run's key.
 	f.lock.Unlock()
 	for _, private := range f.private {
-		private.nextPrivateRun()
+		private.resetPrivateForNextRun()
 	}
 	f.WorkIsFilled()
 }

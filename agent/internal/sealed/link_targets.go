@@ -16,12 +16,12 @@ const (
 )
 
 // linkTargets collects the unchanged inputs that a result's links lead to.
-type linkTargets struct {
+type linkTargetCollector struct {
 	tree
-	work    *os.Root
+	workingFolder    *os.Root
 	listed  map[location]bool
-	bytes   int64 // What is left of the two limits.
-	entries int
+	remainingBytes   int64 // What is left of the two limits.
+	remainingEntries int
 }
 
 // addLinkTargets makes the links of a result lead somewhere, although unchanged inputs do not come back. A link whose target is too
@@ -31,79 +31,79 @@ func (l *listing) addLinkTargets(maxBytes int64) {
 		return
 	}
 	work := l.sources[len(l.sources)-1].root
-	kept := linkTargets{work: work, listed: l.parents(), bytes: min(maxLinkedBytes, maxBytes-l.room()), entries: maxLinkedEntries}
+	accepted := linkTargetCollector{workingFolder: work, listed: l.parentFolders(), remainingBytes: min(maxLinkedBytes, maxBytes-l.diskBytes()), remainingEntries: maxLinkedEntries}
 	for entry := range l.locations() {
-		kept.listed[entry] = true
+		accepted.listed[entry] = true
 	}
 	for _, link := range l.Links {
-		at, target := location{link.Path, link.Work}, path.Join(path.Dir(link.Path), link.Target)
-		if !link.Work || l.isLeftover[at] {
+		loc, target := location{link.Path, link.Work}, path.Join(path.Dir(link.Path), link.Target)
+		if !link.Work || l.isLeftover[loc] {
 			continue
 		}
 		delete(l.isLeftover, location{target, true})
-		more := kept
-		if more.add(target, 0); more.isOverLimit() {
-			for entry := range more.locations() {
-				delete(kept.listed, entry)
+		candidate := accepted
+		if candidate.collect(target, 0); candidate.isOverLimit() {
+			for entry := range candidate.locations() {
+				delete(accepted.listed, entry)
 			}
-			l.isLeftover[at] = true
+			l.isLeftover[loc] = true
 			l.skip(link.Path, linkToInput)
 			continue
 		}
-		l.Files, l.Links, l.Folders = append(l.Files, more.Files...), append(l.Links, more.Links...), append(l.Folders, more.Folders...)
-		kept.bytes, kept.entries = more.bytes, more.entries
+		l.Files, l.Links, l.Folders = append(l.Files, candidate.Files...), append(l.Links, candidate.Links...), append(l.Folders, candidate.Folders...)
+		accepted.remainingBytes, accepted.remainingEntries = candidate.remainingBytes, candidate.remainingEntries
 	}
 	for _, link := range l.outside {
-		if file := l.fileBehind(link); file != nil && file.Size <= kept.bytes {
-			file.copyAt, kept.bytes, l.Files = &link, kept.bytes-file.Size, append(l.Files, file)
+		if file := l.resolveCrossFolderLink(link); file != nil && file.Size <= accepted.remainingBytes {
+			file.copyAt, accepted.remainingBytes, l.Files = &link, accepted.remainingBytes-file.Size, append(l.Files, file)
 			l.Skipped = slices.DeleteFunc(l.Skipped, func(entry treeSkip) bool { return entry == treeSkip{link.path, linkOutside} })
 		}
 	}
 }
 
-func (t *linkTargets) isOverLimit() bool {
-	return len(t.Files) > 0 && t.bytes < 0 || t.entries < 0
+func (t *linkTargetCollector) isOverLimit() bool {
+	return len(t.Files) > 0 && t.remainingBytes < 0 || t.remainingEntries < 0
 }
 
 // add collects what lies at a path, and the links on the way there.
-func (t *linkTargets) add(target string, depth int) {
+func (t *linkTargetCollector) collect(target string, depth int) {
 	if depth > maxLinkDepth || !allowedPath(target) || t.listed[location{target, true}] || t.isOverLimit() {
 		return
 	}
 	names := strings.Split(target, "/")
-	for at := range names {
-		name := path.Join(names[:at+1]...)
-		if next, err := t.work.Readlink(name); err == nil {
-			if next = relativeTarget(t.work.Name(), name, next); staysInside(name, next) {
-				if t.take(name) {
+	for i := range names {
+		name := path.Join(names[:i+1]...)
+		if next, err := t.workingFolder.Readlink(name); err == nil {
+			if next = relativeTarget(t.workingFolder.Name(), name, next); staysInside(name, next) {
+				if t.markListed(name) {
 					t.Links = append(t.Links, treeLink{Path: name, Target: next, Work: true})
 				}
-				t.add(path.Join(path.Dir(name), next, path.Join(names[at+1:]...)), depth+1)
+				t.collect(path.Join(path.Dir(name), next, path.Join(names[i+1:]...)), depth+1)
 			}
 			return
 		}
 	}
-	switch info, err := t.work.Lstat(target); {
+	switch info, err := t.workingFolder.Lstat(target); {
 	case err != nil:
-	case info.Mode().IsRegular() && t.take(target):
-		t.Files, t.bytes = append(t.Files, fileOf(t.work, location{target, true}, info)), t.bytes-info.Size()
-	case info.IsDir() && t.take(target):
+	case info.Mode().IsRegular() && t.markListed(target):
+		t.Files, t.remainingBytes = append(t.Files, fileOf(t.workingFolder, location{target, true}, info)), t.remainingBytes-info.Size()
+	case info.IsDir() && t.markListed(target):
 		t.Folders = append(t.Folders, treeFolder{Path: target, Mode: plainFolder, Work: true})
-		entries, _ := fs.ReadDir(t.work.FS(), target)
+		entries, _ := fs.ReadDir(t.workingFolder.FS(), target)
 		for _, entry := range entries {
-			t.add(path.Join(target, entry.Name()), depth)
+			t.collect(path.Join(target, entry.Name()), depth)
 		}
 	}
 }
 
-func (t *linkTargets) take(name string) (isNew bool) {
-	at := location{name, true}
-	isNew, t.listed[at], t.entries = !t.listed[at], true, t.entries-1
+func (t *linkTargetCollector) markListed(name string) (isNew bool) {
+	loc := location{name, true}
+	isNew, t.listed[loc], t.remainingEntries = !t.listed[loc], true, t.remainingEntries-1
 	return isNew
 }
 
 // fileBehind returns the file that a link leads to, if that lies in the listing's other folder.
-func (l *listing) fileBehind(link location) *treeFile {
+func (l *listing) resolveCrossFolderLink(link location) *treeFile {
 	own, other := l.sources[0], l.sources[len(l.sources)-1]
 	if link.isWork {
 		own, other = other, own

@@ -50,8 +50,8 @@ func manifestOf(key *Key, index *tree, indexNames []string) (found *manifest, di
 	}
 	slices.SortFunc(leaves, func(a, b [sha256.Size]byte) int { return bytes.Compare(a[:], b[:]) })
 	root := sha256.New()
-	for at := range leaves {
-		root.Write(leaves[at][:])
+	for i := range leaves {
+		root.Write(leaves[i][:])
 	}
 	return &manifest{Root: nameOf([sha256.Size]byte(root.Sum(nil))), Seed: nameOf([sha256.Size]byte(seed)), Digests: []string{}}, digests
 }
@@ -70,11 +70,11 @@ func (f *treeFile) digest() (digest [sha256.Size]byte, ok bool) {
 }
 
 // addDigest records the digest of a file's next piece, which has this position in its chunk.
-func (f *treeFile) addDigest(part sealedPart, at int) {
-	if part.digests == nil {
+func (f *treeFile) addDigest(chunk sealedPart, i int) {
+	if chunk.digests == nil {
 		return
 	}
-	if digest := slices.Clip(part.digests[at*sha256.Size:][:sha256.Size]); f.digests == nil {
+	if digest := slices.Clip(chunk.digests[i*sha256.Size:][:sha256.Size]); f.digests == nil {
 		f.digests = digest // Most files have one piece, and there may be millions.
 	} else {
 		f.digests = append(f.digests, digest...)

@@ -75,7 +75,7 @@ func TestCheckpointsAndVolumesHaveNoManifest(t *testing.T) {
 	}
 }
 
-func TestATreeHasNoManifestIfAFileWasShortInTheMiddle(t *testing.T) {
+func TestTreeHasNoManifestIfFileShrankWhileRead(t *testing.T) {
 	file := &treeFile{Parts: [][3]int64{{0, 0, 5}, {1, 0, 5}}, digests: make([]byte, 2*sha256.Size)}
 	if found, _ := manifestOf(newBox(t).key, &tree{Files: []*treeFile{file}}, nil); found != nil {
 		t.Errorf("got %+v", found)
@@ -106,8 +106,8 @@ func BenchmarkManifest(b *testing.B) {
 		b.Run(fmt.Sprintf("%dx%d", shape.files, shape.size), func(b *testing.B) {
 			box, content := newBox(b), make([]byte, shape.size)
 			for number := range shape.files {
-				for at := 0; at < len(content); at += MaxPart {
-					binary.BigEndian.PutUint64(content[at:], uint64(number+at))
+				for i := 0; i < len(content); i += MaxPart {
+					binary.BigEndian.PutUint64(content[i:], uint64(number+i))
 				}
 				box.write(fmt.Sprintf("shard-%03d/sample-%06d.bin", number/1000, number), string(content))
 			}

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-func TestNextInputsReplaceTheFormerAndLeaveWhatCommandsAdded(t *testing.T) {
+func TestNewInputsReplaceOldOnesAndKeepGeneratedFiles(t *testing.T) {
 	b := newBox(t)
 	inputs := Inputs{Dir: b.to}
 	open := func() {
@@ -39,7 +39,7 @@ func TestNextInputsReplaceTheFormerAndLeaveWhatCommandsAdded(t *testing.T) {
 	}
 }
 
-func TestAnAdoptedVolumeIsNotReadAgain(t *testing.T) {
+func TestRestoredVolumeIsNotReadAgain(t *testing.T) {
 	b := newBox(t)
 	b.write("large", strings.Repeat("a", MaxPart+5))
 	b.write("small/a", "aaa")

@@ -16,7 +16,7 @@ import (
 const (
 	// maxPrivateFiles bounds the agent's memory, so that a dataset in /tmp cannot cost the ordinary output.
 	maxPrivateFiles = 100_000
-	maxBaseline     = 20_000
+	maxBaselineEntries     = 20_000
 )
 
 // Area is the home or temporary folder of the task's container. What a command writes there may hold credentials, so the
@@ -31,7 +31,7 @@ type Area struct {
 	// baseline has the entries from before the first command. A change time alone proves no write: a machine that shares an
 	// image's files by hard links changes it too.
 	baseline map[string]stamp
-	crowded  sync.Map // The folders with too many files.
+	oversizedFolders  sync.Map // The folders with too many files.
 	maxFiles int      // Default: maxPrivateFiles.
 }
 
@@ -44,25 +44,25 @@ func (f *Folder) AddPrivate(areas ...*Area) {
 	}
 }
 
-func (f *Folder) withPrivate() []*Folder {
+func (f *Folder) withPrivateFolders() []*Folder {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	return append([]*Folder{f}, f.private...)
 }
 
 func (a *Area) skips(folder string) bool {
-	_, isCrowded := a.crowded.Load(folder)
-	return isCrowded || isAgents(folder) || slices.Contains(a.Excluded, path.Join(a.Place, folder)) || IsCache(a.Dir, folder)
+	_, isCrowded := a.oversizedFolders.Load(folder)
+	return isCrowded || belongsToAgent(folder) || slices.Contains(a.Excluded, path.Join(a.Place, folder)) || IsCache(a.Dir, folder)
 }
 
-func isAgents(name string) bool { return strings.HasPrefix(name, ".dekuper") }
+func belongsToAgent(name string) bool { return strings.HasPrefix(name, ".dekuper") }
 
 // holds reports whether a changed entry is worth saving. Sockets, links that lead outside, and empty files at the top, which are
 // locks and flags, have no content and describe only this machine.
 func (a *Area) holds(name string, info fs.FileInfo, target string) bool {
-	_, isCrowded := a.crowded.Load(groupOf(name))
+	_, isCrowded := a.oversizedFolders.Load(topVisibleFolder(name))
 	switch {
-	case isCrowded || isAgents(name) || a.baseline[name] == stampOf(info):
+	case isCrowded || belongsToAgent(name) || a.baseline[name] == stampOf(info):
 		return false
 	case info.Mode().Type() == fs.ModeSymlink:
 		return staysInside(name, target)
@@ -71,23 +71,23 @@ func (a *Area) holds(name string, info fs.FileInfo, target string) bool {
 }
 
 // groupOf returns a file's topmost folder that is not hidden, such as `data` or `.cache/tool`.
-func groupOf(name string) string {
+func topVisibleFolder(name string) string {
 	folders := strings.Split(path.Dir(name), "/")
 	visible := slices.IndexFunc(folders, func(folder string) bool { return !strings.HasPrefix(folder, ".") })
 	return path.Join(folders[:cmp.Or(visible+1, len(folders))]...)
 }
 
 // dropCrowded leaves the group with the most files out of all later listings. Half of a dataset would pass for all of it.
-func (a *Area) dropCrowded(found *listing) {
+func (a *Area) excludeLargestFolder(listed *listing) {
 	counts := map[string]int{}
-	for entry := range found.locations() {
-		counts[groupOf(entry.path)]++
+	for entry := range listed.locations() {
+		counts[topVisibleFolder(entry.path)]++
 	}
-	a.crowded.Store(slices.MaxFunc(slices.Collect(maps.Keys(counts)), func(one, other string) int { return counts[one] - counts[other] }), true)
+	a.oversizedFolders.Store(slices.MaxFunc(slices.Collect(maps.Keys(counts)), func(one, other string) int { return counts[one] - counts[other] }), true)
 }
 
 // beginPrivate lays the restored files over those of the setup. If isFirst, only changes from `since` on are saved.
-func (f *Folder) beginPrivate(since time.Time, isFirst bool) error {
+func (f *Folder) preparePrivateFolder(since time.Time, isFirst bool) error {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	root, err := os.OpenRoot(f.work)
@@ -99,7 +99,7 @@ func (f *Folder) beginPrivate(since time.Time, isFirst bool) error {
 		f.filled = since
 	}
 	if f.area.baseline == nil {
-		f.area.baseline = f.area.survey(root)
+		f.area.baseline = f.area.scanBaseline(root)
 	}
 	// Moving a folder would leave the change times of its files as they are.
 	_ = fs.WalkDir(root.FS(), staging, func(name string, _ fs.DirEntry, _ error) error {
@@ -109,10 +109,10 @@ func (f *Folder) beginPrivate(since time.Time, isFirst bool) error {
 	return Unstage(f.work)
 }
 
-func (a *Area) survey(root *os.Root) map[string]stamp {
+func (a *Area) scanBaseline(root *os.Root) map[string]stamp {
 	entries := map[string]stamp{}
 	_ = fs.WalkDir(root.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
-		if len(entries) == maxBaseline {
+		if len(entries) == maxBaselineEntries {
 			return fs.SkipAll
 		}
 		if err != nil || name != "." && entry.IsDir() && a.skips(name) {
@@ -127,7 +127,7 @@ func (a *Area) survey(root *os.Root) map[string]stamp {
 }
 
 // nextPrivateRun makes leftovers of what commands have written so far.
-func (f *Folder) nextPrivateRun() {
+func (f *Folder) resetPrivateForNextRun() {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	if f.leftovers == nil && !f.filled.IsZero() {
@@ -137,20 +137,20 @@ func (f *Folder) nextPrivateRun() {
 }
 
 // removeNewerPrivate removes the files that commands have added since a snapshot, and the folders that they leave empty.
-func (f *Folder) removeNewerPrivate(want *union, skipped map[string]bool) error {
+func (f *Folder) removeNewerPrivate(desired *union, skipped map[string]bool) error {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	f.thaw()
-	found, err := f.list(Wish{Ended: true})
+	listed, err := f.list(Wish{Ended: true})
 	if err != nil {
 		return err
 	}
-	defer found.close()
-	for entry := range found.locations() {
+	defer listed.close()
+	for entry := range listed.locations() {
 		for name := entry.path; name != "."; name = path.Dir(name) {
-			_, isWanted := want.places[name]
+			_, isWanted := desired.places[name]
 			_, wasThere := f.area.baseline[name]
-			if isWanted || wasThere || skipped[path.Join(f.area.Place, name)] || found.sources[len(found.sources)-1].root.Remove(name) != nil {
+			if isWanted || wasThere || skipped[path.Join(f.area.Place, name)] || listed.sources[len(listed.sources)-1].root.Remove(name) != nil {
 				break
 			}
 		}
@@ -159,17 +159,17 @@ func (f *Folder) removeNewerPrivate(want *union, skipped map[string]bool) error 
 }
 
 // CommandBegins notes that the task's setup has ended in this pod. RollBack never removes what that has written.
-func (f *Folder) CommandBegins() (err error) {
+func (f *Folder) RecordCommandStart() (err error) {
 	now := time.Now()
 	isFirst := f.commandBegan.CompareAndSwap(nil, &now)
 	if isFirst {
 		time.Sleep(clockTick)
 	}
 	for _, private := range f.private {
-		err = errors.Join(err, private.beginPrivate(now, isFirst))
+		err = errors.Join(err, private.preparePrivateFolder(now, isFirst))
 	}
 	return err
 }
 
 // BeganAt returns when this run's first command began in this pod, or nil.
-func (f *Folder) BeganAt() *time.Time { return f.commandBegan.Load() }
+func (f *Folder) CommandStartedAt() *time.Time { return f.commandBegan.Load() }

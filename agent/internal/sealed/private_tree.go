@@ -13,21 +13,21 @@ const privatePrefix = ".cache/.dekuper/"
 
 func (a *Area) prefix() string { return privatePrefix + a.Name + "/" }
 
-func (f *Folder) isPrivate(at location) bool {
-	return at.isWork && slices.ContainsFunc(f.private, func(one *Folder) bool { return strings.HasPrefix(at.path, one.area.prefix()) })
+func (f *Folder) isPrivate(loc location) bool {
+	return loc.isWork && slices.ContainsFunc(f.private, func(private *Folder) bool { return strings.HasPrefix(loc.path, private.area.prefix()) })
 }
 
 // pick returns the area's entries of some trees, with their paths in the area.
-func (a *Area) pick(trees []*tree) []*tree {
-	picked := pick(trees, func(at location) bool { return at.isWork && strings.HasPrefix(at.path, a.prefix()) })
+func (a *Area) extractEntries(trees []*tree) []*tree {
+	picked := filterTrees(trees, func(loc location) bool { return loc.isWork && strings.HasPrefix(loc.path, a.prefix()) })
 	for _, index := range picked {
 		index.Folders = nil
-		for at, file := range index.Files {
-			index.Files[at] = new(*file)
-			index.Files[at].Path = file.Path[len(a.prefix()):]
+		for i, file := range index.Files {
+			index.Files[i] = new(*file)
+			index.Files[i].Path = file.Path[len(a.prefix()):]
 		}
-		for at, link := range index.Links {
-			index.Links[at].Path = link.Path[len(a.prefix()):]
+		for i, link := range index.Links {
+			index.Links[i].Path = link.Path[len(a.prefix()):]
 		}
 	}
 	return picked
@@ -35,39 +35,39 @@ func (a *Area) pick(trees []*tree) []*tree {
 
 // sendPrivate sends as many of an area's files as fit beside the output's, and adds them to its listing. They share no part
 // with ordinary files.
-func (f *Folder) sendPrivate(ctx context.Context, s *snapshot, found, output *listing, wish Wish) error {
-	room := wish.MaxBytes - output.room()
-	found.fit(room)
+func (f *Folder) sendPrivate(ctx context.Context, s *snapshot, listed, output *listing, options Wish) error {
+	remainingBytes := options.MaxBytes - output.diskBytes()
+	listed.fit(remainingBytes)
 	s.before, s.parts = f.parts, map[identity]sealedPart{}
-	spoiled, err := f.send(ctx, s, found)
+	changedDuringRead, err := f.send(ctx, s, listed)
 	if err != nil {
 		return err
 	}
-	found.fit(room)
-	for _, file := range found.Files {
-		if spoiled[file] && !wish.Ended {
-			found.skip(file.Path, unfinished)
+	listed.fit(remainingBytes)
+	for _, file := range listed.Files {
+		if changedDuringRead[file] && !options.Ended {
+			listed.skip(file.Path, unfinished)
 			continue
 		}
 		file.Path = f.area.prefix() + file.Path
 		output.Files, output.isLeftover[file.location()] = append(output.Files, file), true
 	}
-	for _, link := range found.Links {
+	for _, link := range listed.Links {
 		link.Path = f.area.prefix() + link.Path
 		output.Links, output.isLeftover[location{link.Path, true}] = append(output.Links, link), true
 	}
-	for _, entry := range found.Skipped {
+	for _, entry := range listed.Skipped {
 		if entry.Reason == tooLarge { // That reason fails the run.
 			entry.Reason = noRoom
 		}
 		output.skip(path.Join(f.area.Place, entry.Path), entry.Reason)
 	}
-	output.Unnamed += found.Unnamed
+	output.Unnamed += listed.Unnamed
 	return nil
 }
 
 // room returns the size of a listing's files, without their holes.
-func (l *listing) room() (bytes int64) {
+func (l *listing) diskBytes() (bytes int64) {
 	for _, file := range l.Files {
 		bytes += file.room
 	}

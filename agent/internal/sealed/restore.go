@@ -37,38 +37,38 @@ func (f *Folder) RestoreShare(ctx context.Context, key *Key, store *Store, roots
 	if err != nil || len(missing) > 0 {
 		return missing, report, err
 	}
-	sizes := partSizes(trees)
-	trees = withoutReleasedHalves(trees)
+	sizes := chunkSizes(trees)
+	trees = withoutLegacyPartialFiles(trees)
 	name := fmt.Sprint(f.dir, roots, share)
 	if f.isFilling && f.filling == name { // The parts that have come since take room too.
 		share.OwnShards = share.OwnShards || f.noRoomFor > 0
-		share.isDecided = true
+		share.isSpaceChecked = true
 	}
-	if lacking := share.divide(trees, f.dir); !share.isDecided {
-		f.noRoomFor = lacking
+	if omittedBytes := share.selectShards(trees, f.dir); !share.isSpaceChecked {
+		f.noRoomFor = omittedBytes
 	}
 	f.isFilling, f.filling, report.NoRoomFor = true, name, f.noRoomFor
-	unions := []*union{unionOf(pick(trees, func(at location) bool { return !f.isInWork(at) }), f.dir)}
-	unions[0].own, unions[0].former = f.ownAmong(unions[0].files), f.formerPlaces()
-	work := unionOf(pick(trees, func(at location) bool { return f.isInWork(at) && !f.isPrivate(at) }), filepath.Join(f.work, staging))
+	unions := []*union{unionOf(filterTrees(trees, func(loc location) bool { return !f.isInWorkingFolder(loc) }), f.dir)}
+	unions[0].own, unions[0].former = f.filesSavedFromHere(unions[0].files), f.lastTreePaths()
+	work := unionOf(filterTrees(trees, func(loc location) bool { return f.isInWorkingFolder(loc) && !f.isPrivate(loc) }), filepath.Join(f.work, staging))
 	staged := []*union{work}
 	for _, private := range f.private {
-		staged = append(staged, unionOf(private.area.pick(trees), filepath.Join(private.work, staging)))
+		staged = append(staged, unionOf(private.area.extractEntries(trees), filepath.Join(private.work, staging)))
 	}
-	for _, want := range staged {
-		if len(want.places) > 0 {
-			unions = append(unions, want)
-			err = os.MkdirAll(want.dir, plainFolder)
+	for _, desired := range staged {
+		if len(desired.places) > 0 {
+			unions = append(unions, desired)
+			err = os.MkdirAll(desired.dir, plainFolder)
 		} else if f.work != "" {
-			err = os.RemoveAll(want.dir) // It may have the files of another rank.
+			err = os.RemoveAll(desired.dir) // It may have the files of another rank.
 		}
 		if err != nil {
 			return nil, report, err
 		}
 	}
 	files := make([][]*treeFile, len(unions))
-	for at, want := range unions {
-		files[at] = slices.Collect(maps.Values(want.files)) // unpack forgets those that are in place.
+	for i, desired := range unions {
+		files[i] = slices.Collect(maps.Values(desired.files)) // unpack forgets those that are in place.
 	}
 	if missing, err = unpack(ctx, name, key, store, unions...); err != nil || len(missing) > 0 {
 		return missing, report, err
@@ -77,14 +77,14 @@ func (f *Folder) RestoreShare(ctx context.Context, key *Key, store *Store, roots
 		f.restoredPlaces = map[bool]places{false: unions[0].places, true: work.places}
 	}
 	borrowed := map[string]borrowedFile{}
-	for at, want := range unions {
-		for _, file := range files[at] {
+	for i, desired := range unions {
+		for _, file := range files[i] {
 			if file.isBorrowed {
 				borrowed[file.Path] = borrowedFile{file.Size, file.MTime}
 			}
 		}
 		if f.work == "" {
-			f.rememberRestored(want.dir, files[at], sizes)
+			f.rememberRestored(desired.dir, files[i], sizes)
 		}
 	}
 	f.borrowed.Store(&borrowed)
@@ -119,8 +119,8 @@ func moveInto(root *os.Root, from, to string) error {
 	}
 	for _, entry := range entries {
 		source, target := path.Join(from, entry.Name()), path.Join(to, entry.Name())
-		if there, absent := root.Lstat(target); absent == nil && there.IsDir() && entry.IsDir() {
-			unlock(root, target, there)
+		if existing, statErr := root.Lstat(target); statErr == nil && existing.IsDir() && entry.IsDir() {
+			unlock(root, target, existing)
 			err = moveInto(root, source, target)
 		} else if err = root.RemoveAll(target); err == nil {
 			err = root.Rename(source, target)
@@ -132,18 +132,18 @@ func moveInto(root *os.Root, from, to string) error {
 	return root.Remove(from)
 }
 
-func (f *Folder) isInWork(at location) bool { return at.isWork && f.work != "" }
+func (f *Folder) isInWorkingFolder(loc location) bool { return loc.isWork && f.work != "" }
 
-func pick(trees []*tree, passes func(location) bool) []*tree {
+func filterTrees(trees []*tree, keep func(location) bool) []*tree {
 	picked := make([]*tree, len(trees))
-	for at, index := range trees {
-		picked[at] = index.only(passes)
+	for i, index := range trees {
+		picked[i] = index.only(keep)
 	}
 	return picked
 }
 
 // partSizes computes the sealed bytes of the trees' parts from the ranges that their files use.
-func partSizes(trees []*tree) map[string]int {
+func chunkSizes(trees []*tree) map[string]int {
 	sizes := map[string]int{}
 	for _, index := range trees {
 		for _, file := range index.all().Files {

@@ -7,7 +7,7 @@ import (
 )
 
 // save writes a file as a command does, with a date that is finer than a tree's.
-func (b *box) save(name, content string, after time.Duration) {
+func (b *box) writeWithPreciseMtime(name, content string, after time.Duration) {
 	b.t.Helper()
 	b.write(name, content)
 	must(b.t, os.Chtimes(b.path(name), day, day.Add(after)))
@@ -23,9 +23,9 @@ func (b *box) restoreAndRead(folder *Folder, name string, roots ...string) strin
 	return string(content)
 }
 
-func TestARestartNeedsNoPartOfThePodsOwnCheckpoint(t *testing.T) {
+func TestRestartInSamePodNeedsNoContentChunks(t *testing.T) {
 	b := newBox(t)
-	b.save("model", "step 1", time.Microsecond)
+	b.writeWithPreciseMtime("model", "step 1", time.Microsecond)
 	folder := NewFolder(b.dir, true)
 	root := b.snapshot(folder, 100).root
 	b.store.remove(b.index(root).Parts[0])
@@ -41,10 +41,10 @@ func TestARestartNeedsNoPartOfThePodsOwnCheckpoint(t *testing.T) {
 
 func TestARestartUndoesWhatWasWrittenAfterTheSnapshot(t *testing.T) {
 	b := newBox(t)
-	b.save("model", "step 1", time.Microsecond)
+	b.writeWithPreciseMtime("model", "step 1", time.Microsecond)
 	folder := NewFolder(b.dir, true)
 	root := b.snapshot(folder, 100).root
-	b.save("model", "step 2", clockTick)
+	b.writeWithPreciseMtime("model", "step 2", clockTick)
 	if got := b.restoreAndRead(folder, "model", root); got != "step 1" {
 		t.Errorf("got %q", got)
 	}
@@ -52,10 +52,10 @@ func TestARestartUndoesWhatWasWrittenAfterTheSnapshot(t *testing.T) {
 
 func TestWorkersAgreeOnAFileThatBothWroteInOneMillisecond(t *testing.T) {
 	b := newBox(t)
-	b.save("model", "rank 0", time.Microsecond)
+	b.writeWithPreciseMtime("model", "rank 0", time.Microsecond)
 	first := b.snapshot(NewFolder(b.dir, true), 100).root
 	b.dir = b.to
-	b.save("model", "rank 1", 2*time.Microsecond)
+	b.writeWithPreciseMtime("model", "rank 1", 2*time.Microsecond)
 	folder := NewFolder(b.dir, true)
 	if got := b.restoreAndRead(folder, "model", first, b.snapshot(folder, 100).root); got != "rank 0" {
 		t.Errorf("got %q", got)

@@ -29,24 +29,24 @@ func (f *Folder) RollBack(ctx context.Context, key *Key, store *Store, roots []s
 	}
 	unions := map[bool]*union{}
 	inPlace := func(trees []*tree, dir string) *union {
-		want := unionOf(trees, dir)
-		want.former, want.own = places{}, map[string]bool{}
-		for name := range want.files {
-			want.own[name] = isOwn
+		desired := unionOf(trees, dir)
+		desired.former, desired.own = places{}, map[string]bool{}
+		for name := range desired.files {
+			desired.own[name] = isOwn
 		}
-		return want
+		return desired
 	}
 	for isWork, dir := range map[bool]string{false: f.dir, true: f.work} {
 		isHere := func(entry location) bool { return entry.isWork == isWork && !f.isPrivate(entry) }
-		unions[isWork] = inPlace(pick(withoutReleasedHalves(trees), isHere), dir)
+		unions[isWork] = inPlace(filterTrees(withoutLegacyPartialFiles(trees), isHere), dir)
 	}
 	var private []*union
-	for _, one := range f.private {
-		private = append(private, inPlace(one.area.pick(trees), one.work))
+	for _, folder := range f.private {
+		private = append(private, inPlace(folder.area.extractEntries(trees), folder.work))
 	}
 	name := fmt.Sprint("back ", f.dir, roots)
 	if !f.isFilling || f.filling != name {
-		if err := f.removeNewer(trees, unions, private, *f.commandBegan.Load(), inputs); err != nil {
+		if err := f.removeEntriesNotInSnapshot(trees, unions, private, *f.commandBegan.Load(), inputs); err != nil {
 			return nil, err
 		}
 	}
@@ -58,7 +58,7 @@ func (f *Folder) RollBack(ctx context.Context, key *Key, store *Store, roots []s
 }
 
 // removeNewer removes what commands have written, or an earlier restore, unless the trees have it or had to leave it out.
-func (f *Folder) removeNewer(trees []*tree, unions map[bool]*union, private []*union, since time.Time, inputs *Inputs) error {
+func (f *Folder) removeEntriesNotInSnapshot(trees []*tree, unions map[bool]*union, private []*union, since time.Time, inputs *Inputs) error {
 	skipped := map[string]bool{}
 	for _, index := range trees {
 		if index.Unnamed > 0 { // Any entry may be among those.
@@ -68,32 +68,32 @@ func (f *Folder) removeNewer(trees []*tree, unions map[bool]*union, private []*u
 			skipped[entry.Path] = true
 		}
 	}
-	for at, one := range f.private {
-		if err := one.removeNewerPrivate(private[at], skipped); err != nil {
+	for i, folder := range f.private {
+		if err := folder.removeNewerPrivate(private[i], skipped); err != nil {
 			return err
 		}
 	}
-	found, err := f.list(Wish{Ended: true})
+	listed, err := f.list(Wish{Ended: true})
 	if err != nil {
 		return err
 	}
-	defer found.close()
-	for _, entry := range slices.Backward(slices.Collect(found.locations())) { // Folders follow their entries.
-		root := found.sources[0].root
+	defer listed.close()
+	for _, entry := range slices.Backward(slices.Collect(listed.locations())) { // Folders follow their entries.
+		root := listed.sources[0].root
 		if entry.isWork {
-			root = found.sources[len(found.sources)-1].root
+			root = listed.sources[len(listed.sources)-1].root
 		}
 		info, err := root.Lstat(entry.path)
 		_, isWanted := unions[entry.isWork].places[entry.path]
 		_, wasRestored := f.restoredPlaces[entry.isWork][entry.path]
-		if err != nil || isWanted || skipped[entry.path] || !wasRestored && !changedAt(info).After(since) || entry.isWork && inputs.isKept(entry.path, info) {
+		if err != nil || isWanted || skipped[entry.path] || !wasRestored && !changedAt(info).After(since) || entry.isWork && inputs.mustSurviveRollback(entry.path, info) {
 			continue
 		}
 		if err := root.Remove(entry.path); err != nil && !info.IsDir() {
 			return err
 		}
 		if entry.isWork {
-			inputs.noteRemoved(entry.path)
+			inputs.recordRemoved(entry.path)
 		}
 	}
 	return nil

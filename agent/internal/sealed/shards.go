@@ -9,7 +9,7 @@ import (
 )
 
 // Other workers' files of this size always fit: see STORAGE_HEADROOM_MIB in oracle/src/cluster/objects/resources.ts.
-const alwaysFits = 8 << 30
+const storageHeadroomBytes = 8 << 30
 
 // Share says which files of a checkpoint's trees a worker answers for, and whether it needs the others' shards.
 type Share struct {
@@ -18,7 +18,7 @@ type Share struct {
 	// OwnShards leaves out the other workers' files of a series that several workers have.
 	OwnShards bool
 
-	isDecided bool // The room was measured before.
+	isSpaceChecked bool // The room was measured before.
 }
 
 // borrowedFile is another worker's file. It takes none of this worker's storage, and is in no snapshot until it changes here.
@@ -30,37 +30,37 @@ func (b borrowedFile) matches(info os.FileInfo) bool {
 
 // divide marks the files of the other workers' trees. It removes their shards if they are not wanted, or if the machine's disk has no
 // room for them, and then returns their bytes.
-func (s Share) divide(trees []*tree, dir string) (noRoomFor int64) {
+func (s Share) selectShards(trees []*tree, dir string) (omittedBytes int64) {
 	if len(s.IsOwn) != len(trees) {
 		return 0
 	}
-	holders, lacking := map[string]int{}, int64(0)
-	for at, index := range trees {
+	workersPerSeries, neededBytes := map[string]int{}, int64(0)
+	for i, index := range trees {
 		series := map[string]bool{}
 		for _, file := range index.Files {
-			series[activity.SeriesOf(file.Path)], file.isBorrowed = true, !s.IsOwn[at]
+			series[activity.SeriesOf(file.Path)], file.isBorrowed = true, !s.IsOwn[i]
 			if info, err := os.Lstat(dir + "/" + file.Path); file.isBorrowed && (err != nil || info.Size() != file.Size) {
-				lacking += file.Size
+				neededBytes += file.Size
 			}
 		}
 		for name := range series {
-			holders[name]++
+			workersPerSeries[name]++
 		}
 	}
-	if !s.OwnShards && (s.isDecided || lacking <= alwaysFits || lacking <= roomIn(dir)) {
+	if !s.OwnShards && (s.isSpaceChecked || neededBytes <= storageHeadroomBytes || neededBytes <= usableDiskBytes(dir)) {
 		return 0
 	}
 	for _, index := range trees {
-		index.Files = slices.DeleteFunc(index.Files, func(file *treeFile) bool { return file.isBorrowed && holders[activity.SeriesOf(file.Path)] > 1 })
+		index.Files = slices.DeleteFunc(index.Files, func(file *treeFile) bool { return file.isBorrowed && workersPerSeries[activity.SeriesOf(file.Path)] > 1 })
 	}
 	if s.OwnShards {
 		return 0
 	}
-	return lacking
+	return neededBytes
 }
 
 // roomIn returns how much a folder's disk takes before the kubelet evicts pods, which it does by default below 15 % at the earliest.
-var roomIn = func(dir string) int64 {
+var usableDiskBytes = func(dir string) int64 {
 	var disk syscall.Statfs_t
 	if syscall.Statfs(dir, &disk) != nil {
 		return 0
@@ -87,12 +87,12 @@ func (f *Folder) dropBorrowed(l *listing) {
 		return
 	}
 	l.Files = slices.DeleteFunc(l.Files, func(file *treeFile) bool {
-		other, isOthers := (*borrowed)[file.Path]
-		return isOthers && other == borrowedFile{file.Size, file.MTime}
+		other, isBorrowed := (*borrowed)[file.Path]
+		return isBorrowed && other == borrowedFile{file.Size, file.MTime}
 	})
-	own := l.parents()
+	own := l.parentFolders()
 	l.Folders = slices.DeleteFunc(l.Folders, func(folder treeFolder) bool {
-		at := location{folder.Path, folder.Work}
-		return l.filled[at] && !own[at]
+		loc := location{folder.Path, folder.Work}
+		return l.filled[loc] && !own[loc]
 	})
 }

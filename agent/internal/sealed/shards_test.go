@@ -7,7 +7,7 @@ import (
 )
 
 // restoreSecondOfTwo restores a checkpoint of two workers for the second. It returns the files that it finds.
-func restoreSecondOfTwo(t *testing.T, ownShards bool) (b *box, folder *Folder, found []string) {
+func restoreAsSecondWorker(t *testing.T, ownShards bool) (b *box, folder *Folder, found []string) {
 	b = newBox(t)
 	var roots []string
 	for _, files := range []string{"shard0.pt meta.json", "shard1.pt"} {
@@ -29,7 +29,7 @@ func restoreSecondOfTwo(t *testing.T, ownShards bool) (b *box, folder *Folder, f
 }
 
 func TestOtherWorkersShardsTakeNoStorageAndAreNotSavedAgain(t *testing.T) {
-	b, folder, found := restoreSecondOfTwo(t, false)
+	b, folder, found := restoreAsSecondWorker(t, false)
 	if !slices.Equal(found, []string{"meta.json", "shard0.pt", "shard1.pt"}) {
 		t.Errorf("got %v", found)
 	}
@@ -43,25 +43,25 @@ func TestOtherWorkersShardsTakeNoStorageAndAreNotSavedAgain(t *testing.T) {
 	}
 }
 
-func TestAWorkerWithOwnShardsGetsThemAndWhatOnlyOneHasSaved(t *testing.T) {
-	if _, _, found := restoreSecondOfTwo(t, true); !slices.Equal(found, []string{"meta.json", "shard1.pt"}) {
+func TestOwnShardsRestoresOwnAndUnshardedFiles(t *testing.T) {
+	if _, _, found := restoreAsSecondWorker(t, true); !slices.Equal(found, []string{"meta.json", "shard1.pt"}) {
 		t.Errorf("got %v", found)
 	}
 }
 
 func TestShardsForWhichTheDiskHasNoRoomAreLeftOutAndCounted(t *testing.T) {
-	defer func(real func(string) int64) { roomIn = real }(roomIn)
+	defer func(real func(string) int64) { usableDiskBytes = real }(usableDiskBytes)
 	for room, want := range map[int64]int64{2 << 40: 0, 1 << 39: 1 << 40} {
-		roomIn = func(string) int64 { return room }
+		usableDiskBytes = func(string) int64 { return room }
 		trees := []*tree{{Files: []*treeFile{{Path: "shard0.pt", Size: 1 << 40}}}, {Files: []*treeFile{{Path: "shard1.pt", Size: 1 << 40}}}}
-		got := Share{IsOwn: []bool{false, true}}.divide(trees, t.TempDir())
+		got := Share{IsOwn: []bool{false, true}}.selectShards(trees, t.TempDir())
 		if got != want || (len(trees[0].Files) == 0) != (want > 0) || len(trees[1].Files) != 1 {
 			t.Errorf("room for %d: got %d", room, got)
 		}
 	}
 }
 
-func TestPartsThatComeDuringARestoreGoStraightIntoTheirFiles(t *testing.T) {
+func TestChunksArrivingDuringRestoreGoStraightIntoFiles(t *testing.T) {
 	from, to := newBox(t), newBox(t)
 	from.writeAll("a b")
 	must(t, os.WriteFile(from.path("large"), slices.Repeat([]byte("0123456"), 3<<20), 0o644))

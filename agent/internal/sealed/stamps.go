@@ -13,31 +13,31 @@ import (
 
 // stamped is an entry of a volume's last tree.
 type stamped struct {
-	shape
+	entryAttributes
 	mtime   int64
-	by, sum string
+	savedBy, checksum string
 }
 
 // shape is what must be equal for an entry to be unchanged, beside its date or its content.
-type shape struct {
+type entryAttributes struct {
 	kind   byte
-	isHalf bool   // No run gets it, so it is new once it is whole.
+	isPartial bool   // No run gets it, so it is new once it is whole.
 	mode   uint32 // As it is restored.
 	size   int64
 	target string
 }
 
 // eachEntry visits files, links and folders. `by` points to the entry's stamp, and `file` is nil for what is no file.
-func (t *tree) eachEntry(visit func(name string, now stamped, by *string, file *treeFile)) {
+func (t *tree) forEachEntry(visit func(name string, current stamped, by *string, file *treeFile)) {
 	for _, file := range t.Files {
-		form := shape{kind: 'f', isHalf: isReleasedHalf(file), mode: uint32(file.rights()), size: file.Size}
-		visit(file.Path, stamped{form, file.MTime, file.By, file.Sum}, &file.By, file)
+		attributes := entryAttributes{kind: 'f', isPartial: isLegacyPartialFile(file), mode: uint32(file.rights()), size: file.Size}
+		visit(file.Path, stamped{attributes, file.MTime, file.By, file.Sum}, &file.By, file)
 	}
-	for at, link := range t.Links {
-		visit(link.Path, stamped{shape: shape{kind: 'l', target: link.Target}, by: link.By}, &t.Links[at].By, nil)
+	for i, link := range t.Links {
+		visit(link.Path, stamped{entryAttributes: entryAttributes{kind: 'l', target: link.Target}, savedBy: link.By}, &t.Links[i].By, nil)
 	}
-	for at, folder := range t.Folders {
-		visit(folder.Path, stamped{shape: shape{kind: 'd', mode: folder.Mode | 0o700}, by: folder.By}, &t.Folders[at].By, nil)
+	for i, folder := range t.Folders {
+		visit(folder.Path, stamped{entryAttributes: entryAttributes{kind: 'd', mode: folder.Mode | 0o700}, savedBy: folder.By}, &t.Folders[i].By, nil)
 	}
 }
 
@@ -47,18 +47,18 @@ func (f *Folder) stamp(index *tree, stamp string) *tree {
 		return index
 	}
 	entries := make(map[string]stamped, len(f.entries))
-	index.eachEntry(func(name string, now stamped, by *string, file *treeFile) {
+	index.forEachEntry(func(name string, current stamped, by *string, file *treeFile) {
 		last, isKnown := f.entries[name]
-		if isKnown = isKnown && last.shape == now.shape; isKnown && last.mtime == now.mtime {
-			now = last
-		} else if file != nil && file.earlier == nil && !file.content.hasGaps {
-			if now.sum = strconv.FormatUint(file.content.sum, 36); isKnown && now.sum == last.sum {
-				now.by = last.by
+		if isKnown = isKnown && last.entryAttributes == current.entryAttributes; isKnown && last.mtime == current.mtime {
+			current = last
+		} else if file != nil && file.earlier == nil && !file.content.isIncomplete {
+			if current.checksum = strconv.FormatUint(file.content.sum, 36); isKnown && current.checksum == last.checksum {
+				current.savedBy = last.savedBy
 			}
 		}
-		now.by = cmp.Or(now.by, stamp)
-		if *by, entries[name] = now.by, now; file != nil {
-			file.Sum = now.sum
+		current.savedBy = cmp.Or(current.savedBy, stamp)
+		if *by, entries[name] = current.savedBy, current; file != nil {
+			file.Sum = current.checksum
 		}
 	})
 	f.entries = entries
@@ -68,30 +68,30 @@ func (f *Folder) stamp(index *tree, stamp string) *tree {
 // contentSum tells whether two runs have written the same bytes, also under different keys. It is no protection against forgery.
 type contentSum struct {
 	sum     uint64
-	hasGaps bool // A piece was not read.
+	isIncomplete bool // A piece was not read.
 }
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+var castagnoliTable = crc32.MakeTable(crc32.Castagnoli)
 
 // sumOf joins the two checksums that processors compute at the speed of memory.
 func sumOf(plain []byte) uint64 {
-	return uint64(crc32.Checksum(plain, castagnoli))<<32 | uint64(crc32.ChecksumIEEE(plain))
+	return uint64(crc32.Checksum(plain, castagnoliTable))<<32 | uint64(crc32.ChecksumIEEE(plain))
 }
 
 // add adds a file's next piece, which has this position in its part.
-func (c *contentSum) add(part sealedPart, at int) {
+func (c *contentSum) add(chunk sealedPart, i int) {
 	const fnvPrime = 1099511628211
-	if at < len(part.sums) {
-		c.sum ^= part.sums[at]
-	} else if !part.isHole {
-		c.hasGaps = true
+	if i < len(chunk.sums) {
+		c.sum ^= chunk.sums[i]
+	} else if !chunk.isHole {
+		c.isIncomplete = true
 	}
 	c.sum *= fnvPrime
 }
 
 // Fill makes a volume hold a tree, and returns missing parts as Open does. From the second time on, it leaves alone what no tree had.
 // A root of "" stands for an empty tree. `by` is the stamp of entries that have none; without it, they count as changed.
-func (f *Folder) Fill(ctx context.Context, key *Key, store *Store, root, by string) (missing []string, err error) {
+func (f *Folder) RestoreVolume(ctx context.Context, key *Key, store *Store, root, defaultStamp string) (missing []string, err error) {
 	if root == f.lastRoot() {
 		return nil, nil
 	}
@@ -113,8 +113,8 @@ func (f *Folder) Fill(ctx context.Context, key *Key, store *Store, root, by stri
 	defer f.lock.Unlock()
 	f.root, f.entries = root, map[string]stamped{}
 	for _, index := range trees {
-		index.eachEntry(func(name string, entry stamped, _ *string, _ *treeFile) {
-			entry.by = cmp.Or(entry.by, by)
+		index.forEachEntry(func(name string, entry stamped, _ *string, _ *treeFile) {
+			entry.savedBy = cmp.Or(entry.savedBy, defaultStamp)
 			f.entries[name] = entry
 		})
 	}
@@ -128,7 +128,7 @@ func (f *Folder) lastRoot() string {
 }
 
 // formerPlaces returns the places of a volume's last tree, or nil if the folder has had none.
-func (f *Folder) formerPlaces() places {
+func (f *Folder) lastTreePaths() places {
 	if f.entries == nil {
 		return nil
 	}

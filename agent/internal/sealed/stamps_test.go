@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-func (b *box) stamped(volume *Folder, stamp string, have ...string) sent {
+func (b *box) snapshotWithStamp(volume *Folder, stamp string, have ...string) sent {
 	b.t.Helper()
 	var out bytes.Buffer
 	_, err := volume.Snapshot(b.t.Context(), b.key, &out, Wish{MaxBytes: 1 << 30, Have: have, Stamp: stamp})
@@ -18,10 +18,10 @@ func (b *box) stamped(volume *Folder, stamp string, have ...string) sent {
 	return b.receive(&out, have...)
 }
 
-func (b *box) wantStamps(saved sent, want map[string]string) {
+func (b *box) expectStamps(saved sent, want map[string]string) {
 	b.t.Helper()
 	got := map[string]string{}
-	b.index(saved.root).eachEntry(func(name string, entry stamped, _ *string, _ *treeFile) { got[name] = entry.by })
+	b.index(saved.root).forEachEntry(func(name string, entry stamped, _ *string, _ *treeFile) { got[name] = entry.savedBy })
 	if !maps.Equal(got, want) {
 		b.t.Fatalf("the stamps are %v, expected %v", got, want)
 	}
@@ -33,16 +33,16 @@ func (b *box) writeLater(name, content string) {
 	must(b.t, os.Chtimes(b.path(name), day, day.Add(time.Hour)))
 }
 
-func (b *box) fill(volume *Folder, key *Key, root, by string) {
+func (b *box) restoreVolume(volume *Folder, key *Key, root, by string) {
 	b.t.Helper()
-	missing, err := volume.Fill(b.t.Context(), key, b.store, root, by)
+	missing, err := volume.RestoreVolume(b.t.Context(), key, b.store, root, by)
 	if must(b.t, err); len(missing) > 0 {
 		b.t.Fatalf("it lacks %v", missing)
 	}
 }
 
 // other returns a box with the same key and store, and an empty folder.
-func (b *box) other() *box { return &box{b.t, b.key, b.t.TempDir(), b.store, b.to} }
+func (b *box) withEmptyFolder() *box { return &box{b.t, b.key, b.t.TempDir(), b.store, b.to} }
 
 func TestASaveStampsOnlyWhatHasChanged(t *testing.T) {
 	b := newBox(t)
@@ -53,8 +53,8 @@ func TestASaveStampsOnlyWhatHasChanged(t *testing.T) {
 	b.link("last", "stays")
 	b.folder("empty")
 	volume := NewVolume(b.dir)
-	first := b.stamped(volume, "one")
-	if again := b.stamped(volume, "two", first.tree...); again.root != first.root {
+	first := b.snapshotWithStamp(volume, "one")
+	if again := b.snapshotWithStamp(volume, "two", first.tree...); again.root != first.root {
 		t.Fatal("an unchanged volume has another root")
 	}
 	b.writeLater("same", "2")
@@ -63,7 +63,7 @@ func TestASaveStampsOnlyWhatHasChanged(t *testing.T) {
 	b.writeLater("tail", large[1:]+"b")
 	must(t, os.Remove(b.path("last")))
 	b.link("last", "edited")
-	b.wantStamps(b.stamped(volume, "two", first.tree...), map[string]string{
+	b.expectStamps(b.snapshotWithStamp(volume, "two", first.tree...), map[string]string{
 		"stays": "one", "same": "one", "large": "one", "empty": "one", "edited": "two", "tail": "two", "last": "two",
 	})
 }
@@ -72,22 +72,22 @@ func TestAFileThatReturnsToAnEmptiedVolumeIsNew(t *testing.T) {
 	b := newBox(t)
 	b.write("a", "1")
 	volume := NewVolume(b.dir)
-	b.stamped(volume, "one")
+	b.snapshotWithStamp(volume, "one")
 	must(t, os.Remove(b.path("a")))
-	b.stamped(volume, "two")
+	b.snapshotWithStamp(volume, "two")
 	b.write("a", "1")
-	b.wantStamps(b.stamped(volume, "three"), map[string]string{"a": "three"})
+	b.expectStamps(b.snapshotWithStamp(volume, "three"), map[string]string{"a": "three"})
 }
 
-func TestAReaderSavesTheRootThatItBeganWith(t *testing.T) {
+func TestUnchangedVolumeKeepsItsRoot(t *testing.T) {
 	b := newBox(t)
 	b.write("deep/a", "1")
 	b.folder("empty")
-	saved := b.stamped(NewVolume(b.dir), "writer")
-	reader := b.other()
+	saved := b.snapshotWithStamp(NewVolume(b.dir), "writer")
+	reader := b.withEmptyFolder()
 	volume := NewVolume(reader.dir)
-	reader.fill(volume, b.key, saved.root, "")
-	if got := reader.stamped(volume, "reader", saved.tree...); got.root != saved.root {
+	reader.restoreVolume(volume, b.key, saved.root, "")
+	if got := reader.snapshotWithStamp(volume, "reader", saved.tree...); got.root != saved.root {
 		t.Fatalf("it has sent %v", got.names)
 	}
 }
@@ -95,25 +95,25 @@ func TestAReaderSavesTheRootThatItBeganWith(t *testing.T) {
 func TestAVolumeOfAnEarlierReleaseGetsTheStampOfItsSave(t *testing.T) {
 	b := newBox(t)
 	b.write("old", "1")
-	saved := b.stamped(NewVolume(b.dir), "")
-	next := b.other()
+	saved := b.snapshotWithStamp(NewVolume(b.dir), "")
+	next := b.withEmptyFolder()
 	volume := NewVolume(next.dir)
-	next.fill(volume, b.key, saved.root, "earlier")
+	next.restoreVolume(volume, b.key, saved.root, "earlier")
 	next.write("new", "2")
-	next.wantStamps(next.stamped(volume, "now"), map[string]string{"old": "earlier", "new": "now"})
+	next.expectStamps(next.snapshotWithStamp(volume, "now"), map[string]string{"old": "earlier", "new": "now"})
 }
 
-func TestAKeptVolumeTakesANewerTreeAndKeepsWhatNoTreeHad(t *testing.T) {
+func TestReusedVolumeGetsNewerTreeAndKeepsUntrackedFiles(t *testing.T) {
 	b := newBox(t)
 	b.write("gone/a", "1")
 	b.write("edited", "1")
 	kept := NewVolume(b.dir)
-	b.stamped(kept, "one")
+	b.snapshotWithStamp(kept, "one")
 	b.write("by-hand", "1")
-	elsewhere := b.other()
+	elsewhere := b.withEmptyFolder()
 	elsewhere.writeLater("edited", "2")
-	b.fill(kept, b.key, elsewhere.stamped(NewVolume(elsewhere.dir), "two").root, "")
-	b.wantStamps(b.stamped(kept, "three"), map[string]string{"edited": "two", "by-hand": "three"})
+	b.restoreVolume(kept, b.key, elsewhere.snapshotWithStamp(NewVolume(elsewhere.dir), "two").root, "")
+	b.expectStamps(b.snapshotWithStamp(kept, "three"), map[string]string{"edited": "two", "by-hand": "three"})
 	if content, _ := os.ReadFile(b.path("edited")); string(content) != "2" {
 		t.Fatalf("it has %q", content)
 	}
@@ -121,14 +121,14 @@ func TestAKeptVolumeTakesANewerTreeAndKeepsWhatNoTreeHad(t *testing.T) {
 
 func TestAMergedTreeOpensWithTheKeysOfBothProviders(t *testing.T) {
 	here := newBox(t)
-	there := here.other()
+	there := here.withEmptyFolder()
 	var err error
 	there.key, err = NewKey(bytes.Repeat([]byte{3}, 32), bytes.Repeat([]byte{4}, 32))
 	must(t, err)
 	here.write("a", "same")
 	there.writeLater("b", "same")
-	own := here.stamped(NewVolume(here.dir), "here")
-	merged, far := here.index(own.root), there.index(there.stamped(NewVolume(there.dir), "there").root)
+	own := here.snapshotWithStamp(NewVolume(here.dir), "here")
+	merged, far := here.index(own.root), there.index(there.snapshotWithStamp(NewVolume(there.dir), "there").root)
 	if merged.Files[0].Sum == "" || merged.Files[0].Sum != far.Files[0].Sum {
 		t.Fatalf("equal files have the sums %q and %q", merged.Files[0].Sum, far.Files[0].Sum)
 	}
@@ -140,12 +140,12 @@ func TestAMergedTreeOpensWithTheKeysOfBothProviders(t *testing.T) {
 	must(t, writeFrame(&out, root, 0, nil))
 	here.receive(&out)
 
-	next, both := here.other(), *here.key
+	next, both := here.withEmptyFolder(), *here.key
 	both.Others = []*Key{there.key}
 	volume := NewVolume(next.dir)
-	next.fill(volume, &both, root, "")
-	saved := next.stamped(volume, "next", own.tree...)
-	next.wantStamps(saved, map[string]string{"a": "here", "b": "there"})
+	next.restoreVolume(volume, &both, root, "")
+	saved := next.snapshotWithStamp(volume, "next", own.tree...)
+	next.expectStamps(saved, map[string]string{"a": "here", "b": "there"})
 	if slices.Contains(saved.tree, far.Parts[0]) {
 		t.Fatal("the save has a part of the other provider's key")
 	}

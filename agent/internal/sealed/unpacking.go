@@ -12,47 +12,47 @@ import (
 
 // unpacking is the work of making folders hold their unions. Parts that come meanwhile go straight into their files.
 type unpacking struct {
-	name   string // Tells a repeated order from another one.
+	id   string // Tells a repeated order from another one.
 	key    *Key
 	unions []*union
 
-	writing sync.RWMutex // Each part holds it for reading. It guards the next field.
+	closeLock sync.RWMutex // Each part holds it for reading. It guards the next field.
 	closed  bool
 
 	lock  sync.Mutex
-	parts map[string][]stretch // That are not written yet.
+	pendingChunks map[string][]stretch // That are not written yet.
 }
 
 // unpack makes the folder of each union hold it, as Open does. It reads a part once, also if several unions need it. Without a name,
 // it changes no file until all parts are in the store.
 func unpack(ctx context.Context, name string, key *Key, store *Store, unions ...*union) (missing []string, err error) {
-	work := store.unpacking.Load()
-	if work == nil || work.name != name || name == "" {
+	job := store.unpacking.Load()
+	if job == nil || job.id != name || name == "" {
 		store.unpacking.Swap(nil).close()
-		work = &unpacking{name: name, key: key, unions: unions, parts: map[string][]stretch{}}
-		if missing, err = work.begin(store); err != nil || len(missing) > 0 {
-			work.close()
+		job = &unpacking{id: name, key: key, unions: unions, pendingChunks: map[string][]stretch{}}
+		if missing, err = job.prepareFolders(store); err != nil || len(missing) > 0 {
+			job.close()
 			return missing, err
 		}
-		store.unpacking.Store(work)
+		store.unpacking.Store(job)
 	}
-	work.writing.Lock() // A part that is being written may still fail.
-	wanted := work.wanted()
-	work.writing.Unlock()
+	job.closeLock.Lock() // A part that is being written may still fail.
+	wanted := job.pendingChunkNames()
+	job.closeLock.Unlock()
 	missing = store.lacks(wanted)
-	here := slices.DeleteFunc(wanted, func(name string) bool { _, isMissing := slices.BinarySearch(missing, name); return isMissing })
-	for _, failed := range inOrder(here, func(name string) error { return errors.Join(ctx.Err(), store.unpackOne(work, name)) }) {
-		if failed != nil {
+	available := slices.DeleteFunc(wanted, func(name string) bool { _, isMissing := slices.BinarySearch(missing, name); return isMissing })
+	for _, unpackErr := range inOrder(available, func(name string) error { return errors.Join(ctx.Err(), store.unpackOne(job, name)) }) {
+		if unpackErr != nil {
 			store.unpacking.Swap(nil).close()
-			return nil, failed
+			return nil, unpackErr
 		}
 	}
 	if len(missing) > 0 {
 		return missing, nil
 	}
 	store.unpacking.Swap(nil).close()
-	for _, want := range unions {
-		for _, name := range want.parts {
+	for _, desired := range unions {
+		for _, name := range desired.parts {
 			store.remove(name) // Also parts of files that were already in place.
 		}
 	}
@@ -60,33 +60,33 @@ func unpack(ctx context.Context, name string, key *Key, store *Store, unions ...
 }
 
 // begin removes what the folders must not have, and makes everything that needs no part.
-func (w *unpacking) begin(store *Store) (missing []string, err error) {
-	for _, want := range w.unions {
-		if want.root, err = os.OpenRoot(want.dir); err != nil {
+func (w *unpacking) prepareFolders(store *Store) (missing []string, err error) {
+	for _, desired := range w.unions {
+		if desired.root, err = os.OpenRoot(desired.dir); err != nil {
 			return nil, err
 		}
-		if err := want.clean(want.root); err != nil {
+		if err := desired.clean(desired.root); err != nil {
 			return nil, err
 		}
-		want.addStretches(w.parts)
+		desired.addStretches(w.pendingChunks)
 	}
-	if w.name == "" {
-		if missing = store.lacks(w.wanted()); len(missing) > 0 {
+	if w.id == "" {
+		if missing = store.lacks(w.pendingChunkNames()); len(missing) > 0 {
 			return missing, nil
 		}
 	}
-	for _, want := range w.unions {
-		if err := want.begin(want.root); err != nil {
+	for _, desired := range w.unions {
+		if err := desired.begin(desired.root); err != nil {
 			return nil, err
 		}
 	}
 	return nil, nil
 }
 
-func (w *unpacking) wanted() []string {
+func (w *unpacking) pendingChunkNames() []string {
 	w.lock.Lock()
 	defer w.lock.Unlock()
-	return slices.Sorted(maps.Keys(w.parts))
+	return slices.Sorted(maps.Keys(w.pendingChunks))
 }
 
 func (w *unpacking) wants(name string) bool {
@@ -95,31 +95,31 @@ func (w *unpacking) wants(name string) bool {
 	}
 	w.lock.Lock()
 	defer w.lock.Unlock()
-	return w.parts[name] != nil
+	return w.pendingChunks[name] != nil
 }
 
 // write decrypts a part in place, and writes it into its files.
-func (w *unpacking) write(name string, part []byte) error {
-	w.writing.RLock()
-	defer w.writing.RUnlock()
+func (w *unpacking) write(name string, chunk []byte) error {
+	w.closeLock.RLock()
+	defer w.closeLock.RUnlock()
 	if w.closed {
 		return nil
 	}
-	plain, err := w.key.Open(part)
+	plain, err := w.key.Open(chunk)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	w.lock.Lock()
-	stretches := w.parts[name]
-	delete(w.parts, name)
+	extents := w.pendingChunks[name]
+	delete(w.pendingChunks, name)
 	w.lock.Unlock()
 	isHole := isZero(plain) // A sparse file may use this part thousands of times.
-	for at, stretch := range stretches {
-		if err := stretch.write(plain, isHole); err != nil {
+	for i, extent := range extents {
+		if err := extent.write(plain, isHole); err != nil {
 			w.lock.Lock()
 			defer w.lock.Unlock()
-			w.parts[name] = stretches[at:]
-			return fmt.Errorf("%s: %w", stretch.file.Path, err)
+			w.pendingChunks[name] = extents[i:]
+			return fmt.Errorf("%s: %w", extent.file.Path, err)
 		}
 	}
 	return nil
@@ -129,12 +129,12 @@ func (w *unpacking) close() {
 	if w == nil {
 		return
 	}
-	w.writing.Lock()
-	defer w.writing.Unlock()
+	w.closeLock.Lock()
+	defer w.closeLock.Unlock()
 	w.closed = true
-	for _, want := range w.unions {
-		if want.root != nil {
-			want.root.Close()
+	for _, desired := range w.unions {
+		if desired.root != nil {
+			desired.root.Close()
 		}
 	}
 }

@@ -12,73 +12,73 @@ import (
 const batchBytes = 128 << 10
 
 // batched is the connection under TLS, with what `copyIn` and `copyOut` need.
-type batched struct {
+type batchingConn struct {
 	net.Conn
-	in io.Reader // Replaces the connection's Read, unless it is nil.
+	reader io.Reader // Replaces the connection's Read, unless it is nil.
 
 	lock      sync.Mutex // Guards the fields below. TLS also writes while it reads.
-	isHolding bool
-	held      []byte
+	isBatching bool
+	pending      []byte
 }
 
-func (b *batched) Read(into []byte) (int, error) {
-	if b.in == nil {
-		return b.Conn.Read(into)
+func (b *batchingConn) Read(buffer []byte) (int, error) {
+	if b.reader == nil {
+		return b.Conn.Read(buffer)
 	}
-	return b.in.Read(into)
+	return b.reader.Read(buffer)
 }
 
-func (b *batched) Write(bytes []byte) (int, error) {
+func (b *batchingConn) Write(bytes []byte) (int, error) {
 	b.lock.Lock()
 	defer b.lock.Unlock()
-	if !b.isHolding {
+	if !b.isBatching {
 		return b.Conn.Write(bytes)
 	}
-	b.held = append(b.held, bytes...)
+	b.pending = append(b.pending, bytes...)
 	return len(bytes), nil
 }
 
 // hold starts or ends a batch of writes.
-func (b *batched) hold(isHolding bool) (err error) {
+func (b *batchingConn) setBatching(isBatching bool) (err error) {
 	b.lock.Lock()
 	defer b.lock.Unlock()
-	if len(b.held) > 0 {
-		_, err = b.Conn.Write(b.held)
+	if len(b.pending) > 0 {
+		_, err = b.Conn.Write(b.pending)
 	}
-	b.isHolding, b.held = isHolding, b.held[:0]
+	b.isBatching, b.pending = isBatching, b.pending[:0]
 	return err
 }
 
 // copyIn is io.Copy from a TLS connection over a `batched` one. It writes whenever it has decrypted all that has arrived.
-func copyIn(to io.Writer, from *tls.Conn) {
-	under, out := from.NetConn().(*batched), bufio.NewWriterSize(struct{ io.Writer }{to}, 2*batchBytes)
-	under.in = bufio.NewReaderSize(flushingFirst{under.Conn, out}, batchBytes)
+func copyFromTLS(to io.Writer, from *tls.Conn) {
+	transport, out := from.NetConn().(*batchingConn), bufio.NewWriterSize(struct{ io.Writer }{to}, 2*batchBytes)
+	transport.reader = bufio.NewReaderSize(flushingReader{transport.Conn, out}, batchBytes)
 	_, _ = io.Copy(struct{ io.Writer }{out}, from)
 	_ = out.Flush()
 }
 
-type flushingFirst struct {
+type flushingReader struct {
 	in  io.Reader
 	out *bufio.Writer
 }
 
-func (f flushingFirst) Read(into []byte) (int, error) {
+func (f flushingReader) Read(buffer []byte) (int, error) {
 	if err := f.out.Flush(); err != nil {
 		return 0, err
 	}
-	return f.in.Read(into)
+	return f.in.Read(buffer)
 }
 
 // copyOut is io.Copy to such a connection.
-func copyOut(to *tls.Conn, from io.Reader) {
-	under := to.NetConn().(*batched)
-	for piece := make([]byte, batchBytes); ; {
-		length, err := from.Read(piece)
+func copyToTLS(to *tls.Conn, from io.Reader) {
+	transport := to.NetConn().(*batchingConn)
+	for buffer := make([]byte, batchBytes); ; {
+		length, err := from.Read(buffer)
 		if err != nil {
 			return
 		}
-		_ = under.hold(true)
-		if _, err = to.Write(piece[:length]); under.hold(false) != nil || err != nil {
+		_ = transport.setBatching(true)
+		if _, err = to.Write(buffer[:length]); transport.setBatching(false) != nil || err != nil {
 			return
 		}
 	}

@@ -14,17 +14,17 @@ import (
 )
 
 // starting is the phase until the task's setup has ended.
-const starting activity.Phase = "starting"
+const phaseStarting activity.Phase = "starting"
 
 // moment is the answer to `POST /freeze`: see oracle/src/cluster/agents/moment.ts.
-type moment struct {
+type freezeResponse struct {
 	Activity     activity.Estimate `json:"activity"`
 	IsCommitting bool              `json:"isCommitting"`
 	HasEnded     bool              `json:"hasEnded"`
-	Saves        map[string]int    `json:"saves"`
-	State        string            `json:"state"`
+	WriteCounts        map[string]int    `json:"saves"`
+	Fingerprint        string            `json:"state"`
 	IsEmpty      bool              `json:"isEmpty"`
-	Output       heldFolder        `json:"output"`
+	Output       frozenFolder        `json:"output"`
 
 	// A daemon of release 0.3.0 requires these.
 	IsSaving   bool      `json:"isSaving"`
@@ -35,83 +35,83 @@ type moment struct {
 	HeldBack   [0]string `json:"heldBack"`
 }
 
-type heldFolder struct {
-	State   string `json:"state"`
+type frozenFolder struct {
+	Fingerprint   string `json:"state"`
 	IsEmpty bool   `json:"isEmpty"`
 }
 
 // estimate judges the present instant for the task's folders or a volume.
-func (s *server) estimate(name string) (sealed.Wish, task.State, activity.Estimate) {
+func (s *server) estimateActivity(name string) (sealed.Wish, task.State, activity.Estimate) {
 	state, _ := s.Now()
-	var end *activity.End
+	var exit *activity.CommandExit
 	if state.Phase == task.Ended {
-		end = &activity.End{
-			Began: time.UnixMilli(state.StartedAt), At: time.UnixMilli(state.EndedAt), HasSucceeded: state.HasSucceeded(), IsKilled: state.IsKilled(),
-			IsOrderly: state.ExitCode != nil && *state.ExitCode == 0,
+		exit = &activity.CommandExit{
+			StartedAt: time.UnixMilli(state.StartedAt), EndedAt: time.UnixMilli(state.EndedAt), HasSucceeded: state.HasSucceeded(), IsKilled: state.IsKilled(),
+			HasExitCodeZero: state.ExitCode != nil && *state.ExitCode == 0,
 		}
 	}
-	estimate := s.watcher(name).Estimate(end)
+	estimate := s.watcher(name).Estimate(exit)
 	s.saves.Lock()
 	defer s.saves.Unlock()
-	wish := sealed.Wish{Ended: end != nil, WithLeftovers: !state.IsQuickTry(time.Now()), Partial: estimate.Partial, LeftBehind: s.saves.leftBehind}
-	return wish, state, estimate
+	options := sealed.Wish{Ended: exit != nil, WithLeftovers: !state.IsQuickTry(time.Now()), Partial: estimate.Partial, LeftBehind: s.saves.unsavedPaths}
+	return options, state, estimate
 }
 
 // freeze describes the task's files. The action `hold` first holds them for the next snapshots, and `confirm` lets the programs
 // continue whose commits are held. A daemon of release 0.3.0 names no action, and gets the checkpoint held between two saves.
 func (s *server) freeze(w http.ResponseWriter, r *http.Request) error {
-	var order struct{ Action string }
-	if err := json.NewDecoder(r.Body).Decode(&order); err != nil && err != io.EOF {
+	var request struct{ Action string }
+	if err := json.NewDecoder(r.Body).Decode(&request); err != nil && err != io.EOF {
 		return refusal{http.StatusBadRequest, err}
 	}
 	s.saves.Lock()
-	switch order.Action {
+	switch request.Action {
 	case "hold":
-		s.saves.held = len(s.saves.commits)
+		s.saves.frozenCommitCount = len(s.saves.pendingCommits)
 	case "confirm":
-		s.releaseCommits(s.saves.held)
+		s.releaseCommits(s.saves.frozenCommitCount)
 	}
-	answer, isInSetup, watcher := moment{IsCommitting: len(s.saves.commits) > 0}, s.saves.isInSetup, s.saves.watchers[taskFolders]
+	response, isInSetup, watcher := freezeResponse{IsCommitting: len(s.saves.pendingCommits) > 0}, s.saves.isInSetup, s.saves.watchers[taskWatcherKey]
 	s.saves.Unlock()
 
-	wish, _, estimate := s.estimate(taskFolders)
-	if order.Action == "hold" || order.Action == "" && estimate.Phase != activity.Saving {
+	options, _, estimate := s.estimateActivity(taskWatcherKey)
+	if request.Action == "hold" || request.Action == "" && estimate.Phase != activity.Saving {
 		folders := []*sealed.Folder{s.folders["checkpoint"]}
-		if order.Action == "hold" {
+		if request.Action == "hold" {
 			folders = append(folders, s.folders["output"])
 		}
 		s.SetSaved(false)
-		instant, err := sealed.Freeze(watcher, wish, folders...)
+		frozen, err := sealed.Freeze(watcher, options, folders...)
 		if err != nil {
 			return err
 		}
-		if _, _, estimate = s.estimate(taskFolders); instant != nil {
-			answer.State, answer.IsEmpty = instant.States[0], instant.IsEmpty[0]
-			answer.Output = heldFolder{instant.States[len(folders)-1], instant.IsEmpty[len(folders)-1]}
-			if !instant.IsQuiet && estimate.Phase == activity.Calm {
+		if _, _, estimate = s.estimateActivity(taskWatcherKey); frozen != nil {
+			response.Fingerprint, response.IsEmpty = frozen.Fingerprints[0], frozen.IsEmpty[0]
+			response.Output = frozenFolder{frozen.Fingerprints[len(folders)-1], frozen.IsEmpty[len(folders)-1]}
+			if !frozen.IsQuiet && estimate.Phase == activity.Calm {
 				estimate.Phase, estimate.QuietMs = activity.Unsure, 0
 			}
 		}
 	}
 	if isInSetup && estimate.Phase != activity.Finished {
-		estimate.Phase = starting
+		estimate.Phase = phaseStarting
 	}
-	answer.Activity, answer.HasEnded, answer.Saves = estimate, wish.Ended, watcher.Counts(s.root.Checkpoint())
-	answer.IsSaving, answer.IsFinished = answer.State == "" || estimate.Phase == activity.Saving, estimate.Phase == activity.Finished
-	return json.NewEncoder(w).Encode(answer)
+	response.Activity, response.HasEnded, response.WriteCounts = estimate, options.Ended, watcher.WriteCounts(s.root.Checkpoint())
+	response.IsSaving, response.IsFinished = response.Fingerprint == "" || estimate.Phase == activity.Saving, estimate.Phase == activity.Finished
+	return json.NewEncoder(w).Encode(response)
 }
 
 // thaw releases frozen files. With `isTorn`, the log says that a save was cut short.
 func (s *server) thaw(_ http.ResponseWriter, r *http.Request) error {
-	var order struct{ IsTorn bool }
-	if err := readJSON(r, &order); err != nil {
+	var request struct{ IsTorn bool }
+	if err := readJSON(r, &request); err != nil {
 		return err
 	}
 	for _, folder := range s.folders {
 		folder.Thaw()
 	}
-	if order.IsTorn {
-		_, state, estimate := s.estimate(taskFolders)
+	if request.IsTorn {
+		_, state, estimate := s.estimateActivity(taskWatcherKey)
 		detail := ""
 		if len(estimate.Partial) > 0 {
 			path := estimate.Partial[0]

@@ -9,7 +9,7 @@ import (
 
 // reachCanary reports whether this pod can connect to a listener that its network policy forbids.
 func reachCanary(w http.ResponseWriter, r *http.Request) error {
-	isReached, err := canary.Reaches(r.URL.Query()["address"])
+	isReached, err := canary.CanReach(r.URL.Query()["address"])
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // taskFolders is the key of the watcher for the working folder, /output and CHECKPOINT_DIR. Each named volume has its own.
-const taskFolders = ""
+const taskWatcherKey = ""
 
 // saves is what the server knows about the newest attempt's saves.
 type saves struct {
@@ -21,11 +21,11 @@ type saves struct {
 	watchers   map[string]*activity.Watcher
 	attempt    int
 	isInSetup  bool
-	isEnding   bool
-	leftBehind []string // See reportUnsaved.
+	isTerminating   bool
+	unsavedPaths []string // See reportUnsaved.
 	// commits has a channel for each program that waits. The first `held` of them asked before the last freeze.
-	commits []chan struct{}
-	held    int
+	pendingCommits []chan struct{}
+	frozenCommitCount    int
 }
 
 func (s *server) watcher(name string) *activity.Watcher {
@@ -38,7 +38,7 @@ func (s *server) watcher(name string) *activity.Watcher {
 func (s *server) beginAttempt(order task.Order) {
 	watchers := map[string]*activity.Watcher{}
 	watch := func(name string, folder *sealed.Folder, options activity.Options) {
-		options.Skips, options.PrintedAt = folder.Skips, s.log.WrittenAt
+		options.IsExcluded, options.PrintedAt = folder.Excludes, s.log.WrittenAt
 		watchers[name] = activity.Watch(options, s.watcher(name))
 	}
 	s.addPrivate()
@@ -48,15 +48,15 @@ func (s *server) beginAttempt(order task.Order) {
 	}
 	isInSetup := order.Env[userland.SetupScript] != ""
 	if !isInSetup {
-		s.commandBegins(order.Attempt)
+		s.onCommandStart(order.Attempt)
 	}
-	watch(taskFolders, s.folders["output"], activity.Options{
+	watch(taskWatcherKey, s.folders["output"], activity.Options{
 		Roots: roots, Checkpoint: s.root.Checkpoint(), Home: private["home"], Temporary: private["tmp"], OnSave: func() { s.SetSaved(true) },
 	})
 	s.lock.Lock()
-	for name, kept := range s.volumes {
+	for name, volume := range s.volumes {
 		if !isCache(name) {
-			watch(name, kept.Folder, activity.Options{Roots: []string{s.root.Volume(name)}, OnSave: func() {}})
+			watch(name, volume.Folder, activity.Options{Roots: []string{s.root.Volume(name)}, OnSave: func() {}})
 		}
 	}
 	s.lock.Unlock()
@@ -65,14 +65,14 @@ func (s *server) beginAttempt(order task.Order) {
 	}
 	s.saves.Lock()
 	defer s.saves.Unlock()
-	s.releaseCommits(len(s.saves.commits))
-	s.saves.watchers, s.saves.isEnding = watchers, false
-	s.saves.attempt, s.saves.isInSetup, s.saves.leftBehind = order.Attempt, isInSetup, nil
+	s.releaseCommits(len(s.saves.pendingCommits))
+	s.saves.watchers, s.saves.isTerminating = watchers, false
+	s.saves.attempt, s.saves.isInSetup, s.saves.unsavedPaths = order.Attempt, isInSetup, nil
 }
 
 // commandBegins is called once the task's setup has ended.
-func (s *server) commandBegins(attempt int) {
-	if err := s.folders["output"].CommandBegins(); err != nil {
+func (s *server) onCommandStart(attempt int) {
+	if err := s.folders["output"].RecordCommandStart(); err != nil {
 		fmt.Fprintf(s.log, "dekuper: Not all files of the home and temporary folders were restored: %v\n", err)
 	}
 	go s.watchUnsaved(attempt)
@@ -82,25 +82,25 @@ func (s *server) commandBegins(attempt int) {
 func (s *server) beforeTerm() {
 	s.saves.Lock()
 	defer s.saves.Unlock()
-	s.saves.isEnding = true
+	s.saves.isTerminating = true
 	for _, watcher := range s.saves.watchers {
-		watcher.Terminate()
+		watcher.RecordSigterm()
 	}
-	s.releaseCommits(len(s.saves.commits))
+	s.releaseCommits(len(s.saves.pendingCommits))
 }
 
 // releaseCommits lets the programs continue that have waited longest. The caller holds the lock.
 func (s *server) releaseCommits(count int) {
-	for _, waiting := range s.saves.commits[:count] {
+	for _, waiting := range s.saves.pendingCommits[:count] {
 		close(waiting)
 	}
-	s.saves.commits, s.saves.held = s.saves.commits[count:], 0
-	s.SetCommitting(len(s.saves.commits) > 0)
+	s.saves.pendingCommits, s.saves.frozenCommitCount = s.saves.pendingCommits[count:], 0
+	s.SetCommitting(len(s.saves.pendingCommits) > 0)
 }
 
 // answerProgram handles a request of package commit.
 func (s *server) answerProgram(request string) error {
-	watcher := s.watcher(taskFolders)
+	watcher := s.watcher(taskWatcherKey)
 	if watcher == nil {
 		return task.ErrNotStarted
 	}
@@ -110,13 +110,13 @@ func (s *server) answerProgram(request string) error {
 		defer s.saves.Unlock()
 		if s.saves.isInSetup {
 			s.saves.isInSetup = false
-			s.commandBegins(s.saves.attempt)
-			watcher.Begin()
+			s.onCommandStart(s.saves.attempt)
+			watcher.ForgetSetupWrites()
 		}
 	case commit.Saved:
-		watcher.Settle(false)
+		watcher.ConfirmSave(false)
 	case commit.Hold:
-		watcher.Settle(true)
+		watcher.ConfirmSave(true)
 		return s.awaitCommit()
 	default:
 		return fmt.Errorf("the pod agent does not know the request %q", request)
@@ -127,7 +127,7 @@ func (s *server) answerProgram(request string) error {
 func (s *server) awaitCommit() error {
 	done := make(chan struct{})
 	s.saves.Lock()
-	isEnding, isInSetup := s.saves.isEnding, s.saves.isInSetup
+	isEnding, isInSetup := s.saves.isTerminating, s.saves.isInSetup
 	s.saves.Unlock()
 	if isEnding || isInSetup {
 		return nil
@@ -139,10 +139,10 @@ func (s *server) awaitCommit() error {
 		return errors.New("the provider must upgrade its daemon to take commits")
 	}
 	s.saves.Lock()
-	if s.saves.commits = append(s.saves.commits, done); s.saves.isEnding {
-		s.releaseCommits(len(s.saves.commits))
+	if s.saves.pendingCommits = append(s.saves.pendingCommits, done); s.saves.isTerminating {
+		s.releaseCommits(len(s.saves.pendingCommits))
 	}
-	s.SetCommitting(len(s.saves.commits) > 0)
+	s.SetCommitting(len(s.saves.pendingCommits) > 0)
 	s.saves.Unlock()
 	for {
 		changed := s.News.Wait()

@@ -10,49 +10,49 @@ import (
 )
 
 // mostNamed is how many of a volume's files the log names.
-const mostNamed = 10
+const maxPathsInWarning = 10
 
 func (s *server) snapshot(w http.ResponseWriter, r *http.Request) error {
-	var order struct {
+	var request struct {
 		Folder, Stamp   string
 		MaxBytes        int64
 		Have            []string
 		IsFrozen, IsCut bool
 	}
-	if err := readJSON(r, &order); err != nil {
+	if err := readJSON(r, &request); err != nil {
 		return err
 	}
 	s.lock.Lock()
-	key, folder := s.key, s.folders[order.Folder]
-	kept, isVolume := s.volumes[order.Folder]
+	key, folder := s.key, s.folders[request.Folder]
+	volume, isVolume := s.volumes[request.Folder]
 	s.lock.Unlock()
-	watched := taskFolders
+	watched := taskWatcherKey
 	if isVolume {
-		key, folder, watched = kept.key, kept.Folder, order.Folder
+		key, folder, watched = volume.key, volume.Folder, request.Folder
 	}
 	if folder == nil {
-		return refuse(http.StatusBadRequest, "`folder` is %q; it must be output or checkpoint, or a volume that is open.", order.Folder)
+		return refuse(http.StatusBadRequest, "`folder` is %q; it must be output or checkpoint, or a volume that is open.", request.Folder)
 	}
 	if key == nil {
 		return refuse(http.StatusConflict, "The agent has no key yet; `POST /open` gives it one.")
 	}
-	wish, state, _ := s.estimate(watched)
-	wish.MaxBytes, wish.Have, wish.IsFrozen, wish.IsCut = order.MaxBytes, order.Have, order.IsFrozen, order.IsCut
-	wish.Stamp, wish.Watcher = order.Stamp, s.watcher(watched)
-	wish.IsWhole = isCache(order.Folder) || order.Folder == "checkpoint"
-	report, err := folder.Snapshot(r.Context(), key, w, wish)
+	options, state, _ := s.estimateActivity(watched)
+	options.MaxBytes, options.Have, options.IsFrozen, options.IsCut = request.MaxBytes, request.Have, request.IsFrozen, request.IsCut
+	options.Stamp, options.Watcher = request.Stamp, s.watcher(watched)
+	options.IsWhole = isCache(request.Folder) || request.Folder == "checkpoint"
+	report, err := folder.Snapshot(r.Context(), key, w, options)
 	if err != nil {
 		panic(http.ErrAbortHandler) // After the first bytes, only a broken stream can report an error.
 	}
 	if !isVolume {
-		s.tellLosses(state, order.Folder, order.MaxBytes, report)
-	} else if wish.Ended && !isCache(order.Folder) {
+		s.warnAboutOmittedFiles(state, request.Folder, request.MaxBytes, report)
+	} else if options.Ended && !isCache(request.Folder) {
 		for format, paths := range map[string][]string{
 			"A volume cannot keep %s.": report.Skipped,
 			"%s was half-written when the command ended. The volume keeps its last saved version.": report.HalfWritten,
 		} {
 			if len(paths) > 0 {
-				s.warnOnce(fmt.Sprint(state.Attempt, order.Folder, format), format, strings.Join(paths[:min(len(paths), mostNamed)], ", "))
+				s.warnOnce(fmt.Sprint(state.Attempt, request.Folder, format), format, strings.Join(paths[:min(len(paths), maxPathsInWarning)], ", "))
 			}
 		}
 	}
@@ -60,7 +60,7 @@ func (s *server) snapshot(w http.ResponseWriter, r *http.Request) error {
 }
 
 // tellLosses says in the log what a snapshot of the output or the checkpoint lacks.
-func (s *server) tellLosses(state task.State, folder string, maxBytes int64, report sealed.Report) {
+func (s *server) warnAboutOmittedFiles(state task.State, folder string, maxBytes int64, report sealed.Report) {
 	if paths := report.PrivateLeftOut; len(paths) > 0 {
 		s.warnOnce(fmt.Sprint(state.Attempt, "private"), "%q does not come back: it has too many files, or does not fit into `output.maxSize`.", paths[0])
 	}

@@ -8,12 +8,12 @@ import (
 )
 
 // Time for `agent sshd` to end by itself once its client is gone. After it, SIGTERM also ends what the client has left running.
-const sshdEndsWithin = 10 * time.Second
+const sshdExitTimeout = 10 * time.Second
 
 // admitSSH answers with a token that opens the tunnel once, to an `agent sshd` of its own.
 func (s *server) admitSSH(w http.ResponseWriter, _ *http.Request) error {
 	admitted, _ := s.Now()
-	return s.tunnel.describeOnce(w, func(client *tls.Conn) {
+	return s.tunnel.issueSingleUseToken(w, func(client *tls.Conn) {
 		// The daemon has allowed this for the run as it was then.
 		if now, _ := s.Now(); now.Attempt == admitted.Attempt && now.Phase == admitted.Phase {
 			s.serveSSH(client)
@@ -23,26 +23,26 @@ func (s *server) admitSSH(w http.ResponseWriter, _ *http.Request) error {
 
 // serveSSH says nothing if it fails. The client then opens a session through the daemon, which gives the reason.
 func (s *server) serveSSH(client *tls.Conn) {
-	leave, err := s.callers.Reserve()
+	release, err := s.callers.Reserve()
 	if err != nil {
 		return
 	}
-	defer leave()
+	defer release()
 	sshd, err := s.StartUnframed([]string{s.root.Agent(), "sshd"})
 	if err != nil {
 		return
 	}
 	defer sshd.Close()
-	end := func() {
+	beginShutdown := func() {
 		sshd.CloseWrite()
-		by := time.Now().Add(sshdEndsWithin)
-		_, _ = sshd.SetDeadline(by), client.SetDeadline(by)
+		deadline := time.Now().Add(sshdExitTimeout)
+		_, _ = sshd.SetDeadline(deadline), client.SetDeadline(deadline)
 	}
 	go func() {
-		copyIn(sshd, client)
-		end()
+		copyFromTLS(sshd, client)
+		beginShutdown()
 	}()
-	copyOut(client, sshd)
-	end()
+	copyToTLS(client, sshd)
+	beginShutdown()
 	_, _ = io.Copy(io.Discard, sshd)
 }

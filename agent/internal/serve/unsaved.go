@@ -11,44 +11,44 @@ import (
 
 const (
 	// The pause between two searches doubles from the first value up to the second, or to this many times a search's duration.
-	firstSearchPause, longSearchPause, searchShare = 15 * time.Second, time.Minute, 1000
+	initialSearchInterval, maxSearchInterval, searchIntervalFactor = 15 * time.Second, time.Minute, 1000
 )
 
 // watchUnsaved names the files that will not come back while the user can still act. A search walks the whole image, so it
 // waits until the machine's disk has filled.
 func (s *server) watchUnsaved(attempt int) {
 	used := task.UsedBytes(s.root.Output())
-	for pause := firstSearchPause; ; {
-		time.Sleep(pause)
+	for interval := initialSearchInterval; ; {
+		time.Sleep(interval)
 		if state, _ := s.Now(); state.Attempt != attempt || state.Phase != task.Running {
 			return
 		}
-		now, began := task.UsedBytes(s.root.Output()), time.Now()
-		if used = min(used, now); now-used >= unsaved.MinBytes {
+		now, startedAt := task.UsedBytes(s.root.Output()), time.Now()
+		if used = min(used, now); now-used >= unsaved.MinReportedBytes {
 			s.reportUnsaved(false)
-			used, pause = now, min(2*pause, max(longSearchPause, searchShare*time.Since(began)))
+			used, interval = now, min(2*interval, max(maxSearchInterval, searchIntervalFactor*time.Since(startedAt)))
 		}
 	}
 }
 
 // reportUnsaved tells the log once about each such place, and keeps them for the last snapshot.
 func (s *server) reportUnsaved(hasEnded bool) {
-	since := s.folders["output"].BeganAt()
+	since := s.folders["output"].CommandStartedAt()
 	if since == nil {
 		return
 	}
-	places, err := s.main.Unsaved(unsaved.Search{Since: *since, HasEnded: hasEnded})
+	findings, err := s.main.FindUnsaved(unsaved.Search{Since: *since, HasEnded: hasEnded})
 	if err != nil {
 		return
 	}
 	var paths []string
-	for _, place := range places {
-		path := strings.TrimPrefix(place.Path, strings.TrimSuffix(string(s.root), "/"))
+	for _, finding := range findings {
+		path := strings.TrimPrefix(finding.Path, strings.TrimSuffix(string(s.root), "/"))
 		paths = append(paths, path)
 		s.warnOnce(fmt.Sprint(since, path), "The command wrote %q (%.1f MiB), which does not come back. To keep it, save to /output.",
-			path, max(0.1, float64(place.Bytes)/(1<<20)))
+			path, max(0.1, float64(finding.Bytes)/(1<<20)))
 	}
 	s.saves.Lock()
 	defer s.saves.Unlock()
-	s.saves.leftBehind = paths
+	s.saves.unsavedPaths = paths
 }

@@ -10,17 +10,17 @@ import (
 	"dekuper.io/agent/internal/sealed"
 )
 
-var volumeName = regexp.MustCompile(`^(cache/[a-z]+|volume/\d+)$`)
+var volumeNamePattern = regexp.MustCompile(`^(cache/[a-z]+|volume/\d+)$`)
 
 // volumeOrder is a folder that outlives the run. Its snapshots are sealed with a key of its own.
 type volumeOrder struct {
 	Folder     string
 	Seed, Salt hexadecimal
 	Line       string       // Names the run whose saves these are. "": the folder is filled only once.
-	From       *volumeStart // What it begins with. nil: nothing.
+	From       *volumeSource // What it begins with. nil: nothing.
 }
 
-type volumeStart struct {
+type volumeSource struct {
 	keyedTree
 	By   string                             // The stamp of entries that have none.
 	Keys []struct{ Seed, Salt hexadecimal } // A merged tree has parts of several keys.
@@ -29,21 +29,21 @@ type volumeStart struct {
 type volume struct {
 	*sealed.Folder
 	key     *sealed.Key
-	line    string
-	isSaver bool // The node saves the copy of place 0.
+	runID    string
+	isSavedByNode bool // The node saves the copy of place 0.
 }
 
 func isCache(folder string) bool { return strings.HasPrefix(folder, "cache/") }
 
 // openVolumes fills the volumes, or returns the names of missing parts. A later attempt finds a volume as it is, unless this worker
 // now saves it in the place of another. The next run finds what other runs have saved meanwhile.
-func (s *server) openVolumes(ctx context.Context, orders []volumeOrder, place int) (missing []string, err error) {
+func (s *server) openVolumes(ctx context.Context, orders []volumeOrder, rank int) (missing []string, err error) {
 	for _, order := range orders {
 		s.lock.Lock()
-		open, isOpen := s.volumes[order.Folder]
+		current, isOpen := s.volumes[order.Folder]
 		s.lock.Unlock()
 		key, err := sealed.NewKey(order.Seed, order.Salt)
-		if err != nil || !volumeName.MatchString(order.Folder) {
+		if err != nil || !volumeNamePattern.MatchString(order.Folder) {
 			return nil, refuse(http.StatusBadRequest, "%q is no volume, or has no key.", order.Folder)
 		}
 		if !isOpen {
@@ -51,24 +51,24 @@ func (s *server) openVolumes(ctx context.Context, orders []volumeOrder, place in
 			if err := os.MkdirAll(dir, 0o755); err != nil {
 				return nil, err
 			}
-			open.Folder = sealed.NewVolume(dir)
-			open.Spare = s.root.Parts()
+			current.Folder = sealed.NewVolume(dir)
+			current.Spare = s.root.Parts()
 		}
-		if !isOpen || order.Line != "" && (order.Line != open.line || place == 0 && !open.isSaver) {
-			if missing, err = s.fillVolume(ctx, open.Folder, key, order.From); err != nil || len(missing) > 0 {
+		if !isOpen || order.Line != "" && (order.Line != current.runID || rank == 0 && !current.isSavedByNode) {
+			if missing, err = s.restoreVolume(ctx, current.Folder, key, order.From); err != nil || len(missing) > 0 {
 				return missing, err
 			}
 		}
 		s.lock.Lock()
-		s.volumes[order.Folder] = volume{open.Folder, key, order.Line, place == 0}
+		s.volumes[order.Folder] = volume{current.Folder, key, order.Line, rank == 0}
 		s.lock.Unlock()
 	}
 	return nil, nil
 }
 
-func (s *server) fillVolume(ctx context.Context, folder *sealed.Folder, own *sealed.Key, from *volumeStart) (missing []string, err error) {
+func (s *server) restoreVolume(ctx context.Context, folder *sealed.Folder, volumeKey *sealed.Key, from *volumeSource) (missing []string, err error) {
 	if from == nil {
-		return folder.Fill(ctx, own, s.store, "", "")
+		return folder.RestoreVolume(ctx, volumeKey, s.store, "", "")
 	}
 	key, err := sealed.NewKey(from.Seed, from.Salt)
 	if err != nil {
@@ -81,5 +81,5 @@ func (s *server) fillVolume(ctx context.Context, folder *sealed.Folder, own *sea
 		}
 		key.Others = append(key.Others, other)
 	}
-	return folder.Fill(ctx, key, s.store, from.Root, from.By)
+	return folder.RestoreVolume(ctx, key, s.store, from.Root, from.By)
 }

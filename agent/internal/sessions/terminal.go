@@ -18,14 +18,14 @@ const (
 // terminal is a command that outlives its callers, as in tmux. It never waits for them, so a job that nobody watches
 // is not blocked by its own output.
 type terminal struct {
-	input   sync.Mutex // Held while a frame goes to the command.
+	inputLock   sync.Mutex // Held while a frame goes to the command.
 	command io.ReadWriteCloser
 
 	lock       sync.Mutex // Guards the fields below, and each attachment's isClosed.
 	changed    *sync.Cond
 	scrollback []byte
-	dropped    int64  // Number of output bytes before the scrollback.
-	ending     []byte // Payload of the command's End frame.
+	droppedBytes    int64  // Number of output bytes before the scrollback.
+	endPayload     []byte // Payload of the command's End frame.
 	hasEnded   bool
 }
 
@@ -54,14 +54,14 @@ func (s *Set) Attach(name string, start func() (io.ReadWriteCloser, error)) (io.
 	s.terminals[name] = started
 	first := started.attach()
 	go func() {
-		ending := started.record()
+		endPayload := started.recordOutput()
 		// Free the name first, so that a caller who sees the end can start a new terminal at once.
 		s.attaching.Lock()
 		delete(s.terminals, name)
 		s.attaching.Unlock()
 		_ = command.Close()
 		release()
-		started.update(func() { started.ending, started.hasEnded = ending, true })
+		started.update(func() { started.endPayload, started.hasEnded = endPayload, true })
 	}()
 	return first, nil
 }
@@ -74,7 +74,7 @@ func (t *terminal) update(change func()) {
 }
 
 // record adds the command's output to the scrollback. It returns the End frame's payload, or nil if the streams broke.
-func (t *terminal) record() []byte {
+func (t *terminal) recordOutput() []byte {
 	for {
 		stream, payload, err := frames.Read(t.command)
 		if err != nil {
@@ -87,7 +87,7 @@ func (t *terminal) record() []byte {
 			t.scrollback = append(t.scrollback, payload...)
 			if excess := len(t.scrollback) - scrollbackBytes; excess > scrollbackBytes {
 				t.scrollback = append(t.scrollback[:0], t.scrollback[excess:]...)
-				t.dropped += int64(excess)
+				t.droppedBytes += int64(excess)
 			}
 		})
 	}
@@ -96,8 +96,8 @@ func (t *terminal) record() []byte {
 func (t *terminal) attach() *attachment {
 	t.lock.Lock()
 	defer t.lock.Unlock()
-	a := &attachment{terminal: t, offset: t.dropped + int64(len(t.scrollback))}
-	a.queue(frames.Scrollback, t.scrollback)
+	a := &attachment{terminal: t, offset: t.droppedBytes + int64(len(t.scrollback))}
+	a.queueFrame(frames.Scrollback, t.scrollback)
 	return a
 }
 
@@ -109,37 +109,37 @@ type attachment struct {
 	isClosed bool
 }
 
-func (a *attachment) queue(stream byte, payload []byte) {
+func (a *attachment) queueFrame(stream byte, payload []byte) {
 	_, _ = (&frames.Writer{Out: &a.unread}).Stream(stream).Write(payload) // Writing to a buffer cannot fail.
 }
 
-func (a *attachment) Read(into []byte) (int, error) {
+func (a *attachment) Read(buffer []byte) (int, error) {
 	t := a.terminal
 	t.lock.Lock()
 	defer t.lock.Unlock()
 	for a.unread.Len() == 0 && !a.isClosed {
-		switch at := a.offset - t.dropped; {
+		switch at := a.offset - t.droppedBytes; {
 		case at < 0:
-			a.queue(frames.Stdout, []byte(skippedNotice))
-			a.offset = t.dropped
+			a.queueFrame(frames.Stdout, []byte(skippedNotice))
+			a.offset = t.droppedBytes
 		case at < int64(len(t.scrollback)):
-			a.queue(frames.Stdout, t.scrollback[at:])
-			a.offset = t.dropped + int64(len(t.scrollback))
+			a.queueFrame(frames.Stdout, t.scrollback[at:])
+			a.offset = t.droppedBytes + int64(len(t.scrollback))
 		case t.hasEnded:
-			if t.ending != nil {
-				a.queue(frames.End, t.ending)
+			if t.endPayload != nil {
+				a.queueFrame(frames.End, t.endPayload)
 			}
 			a.isClosed = true
 		default:
 			t.changed.Wait()
 		}
 	}
-	return a.unread.Read(into)
+	return a.unread.Read(buffer)
 }
 
 func (a *attachment) Write(frame []byte) (int, error) {
-	a.terminal.input.Lock()
-	defer a.terminal.input.Unlock()
+	a.terminal.inputLock.Lock()
+	defer a.terminal.inputLock.Unlock()
 	return a.terminal.command.Write(frame)
 }
 

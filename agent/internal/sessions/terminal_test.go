@@ -24,11 +24,11 @@ func attachTo(t *testing.T, set *Set) (caller, command io.ReadWriteCloser) {
 	return caller, command
 }
 
-func send(to io.Writer, stream byte, payload string) {
+func sendFrame(to io.Writer, stream byte, payload string) {
 	_, _ = (&frames.Writer{Out: to}).Stream(stream).Write([]byte(payload))
 }
 
-func expect(t *testing.T, from io.Reader, wantedStream byte, wanted string) {
+func expectFrame(t *testing.T, from io.Reader, wantedStream byte, wanted string) {
 	t.Helper()
 	stream, payload, err := frames.Read(from)
 	if err != nil || stream != wantedStream || string(payload) != wanted {
@@ -39,9 +39,9 @@ func expect(t *testing.T, from io.Reader, wantedStream byte, wanted string) {
 func TestATerminalOutlivesItsCallerAndServesSeveral(t *testing.T) {
 	var set Set
 	first, command := attachTo(t, &set)
-	send(command, frames.Stdout, "step 1")
-	expect(t, first, frames.Scrollback, "")
-	expect(t, first, frames.Stdout, "step 1")
+	sendFrame(command, frames.Stdout, "step 1")
+	expectFrame(t, first, frames.Scrollback, "")
+	expectFrame(t, first, frames.Stdout, "step 1")
 	_ = first.Close()
 	if _, _, err := frames.Read(first); !errors.Is(err, io.EOF) {
 		t.Errorf("a detached caller got %v", err)
@@ -49,14 +49,14 @@ func TestATerminalOutlivesItsCallerAndServesSeveral(t *testing.T) {
 
 	second, _ := attachTo(t, &set)
 	third, _ := attachTo(t, &set)
-	go send(second, frames.Stdin, "exit\n")
-	expect(t, command, frames.Stdin, "exit\n")
-	send(command, frames.Stdout, "bye")
-	send(command, frames.End, `{"exitCode":3}`)
+	go sendFrame(second, frames.Stdin, "exit\n")
+	expectFrame(t, command, frames.Stdin, "exit\n")
+	sendFrame(command, frames.Stdout, "bye")
+	sendFrame(command, frames.End, `{"exitCode":3}`)
 	for _, caller := range []io.Reader{second, third} {
-		expect(t, caller, frames.Scrollback, "step 1")
-		expect(t, caller, frames.Stdout, "bye")
-		expect(t, caller, frames.End, `{"exitCode":3}`)
+		expectFrame(t, caller, frames.Scrollback, "step 1")
+		expectFrame(t, caller, frames.Stdout, "bye")
+		expectFrame(t, caller, frames.End, `{"exitCode":3}`)
 	}
 	if _, next := attachTo(t, &set); next == nil || set.direct != 1 {
 		t.Error("an ended terminal kept its name or its slot")
@@ -67,12 +67,12 @@ func TestAStalledCallerNeitherBlocksAJobNorFillsTheMemory(t *testing.T) {
 	var set Set
 	stalled, command := attachTo(t, &set)
 	for range 200 {
-		send(command, frames.Stdout, strings.Repeat("x", 60_000))
+		sendFrame(command, frames.Stdout, strings.Repeat("x", 60_000))
 	}
-	send(command, frames.Stdout, "done")
-	send(command, frames.End, "{}")
-	expect(t, stalled, frames.Scrollback, "")
-	expect(t, stalled, frames.Stdout, skippedNotice)
+	sendFrame(command, frames.Stdout, "done")
+	sendFrame(command, frames.End, "{}")
+	expectFrame(t, stalled, frames.Scrollback, "")
+	expectFrame(t, stalled, frames.Stdout, skippedNotice)
 	_, rest, _ := frames.Read(stalled)
 	if len(rest) < scrollbackBytes || len(rest) > 2*scrollbackBytes || !strings.HasSuffix(string(rest), "done") {
 		t.Errorf("got %d bytes that are not the newest output", len(rest))

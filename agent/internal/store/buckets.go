@@ -14,119 +14,119 @@ import (
 
 const (
 	// bucketSilence is the longest time without a byte to or from a bucket.
-	bucketSilence = 30 * time.Second
+	bucketIdleTimeout = 30 * time.Second
 	// pushTries is how often a file is sent if the bucket has a passing fault. A large checkpoint has hundreds.
-	pushTries = 3
+	maxPushAttempts = 3
 )
 
-var errorCode = regexp.MustCompile(`<Code>(\w+)<`)
+var s3ErrorCodePattern = regexp.MustCompile(`<Code>(\w+)<`)
 
 // link is a presigned URL, with the headers that its signature covers. Own are the provider's public addresses, which it may not reach.
-type link struct {
+type presignedURL struct {
 	URL     string
 	Headers map[string]string
 	Own     []string
 }
 
 // answered is a status that the request did not expect.
-type answered struct {
+type bucketStatusError struct {
 	status int
 	code   string
 }
 
-func (a answered) Error() string {
-	return strings.TrimSpace(fmt.Sprintf("the bucket answered %d %s", a.status, a.code))
+func (e bucketStatusError) Error() string {
+	return strings.TrimSpace(fmt.Sprintf("the bucket answered %d %s", e.status, e.code))
 }
 
 // moving is a stream whose every byte sets a timer back. Its errors are the bucket's, unless they have their own.
-type moving struct {
+type bucketReader struct {
 	io.Reader
-	silence *time.Timer
+	idleTimer *time.Timer
 }
 
-func (m moving) Read(into []byte) (int, error) {
-	length, err := m.Reader.Read(into)
-	if m.silence.Reset(bucketSilence); err != nil && err != io.EOF {
-		err = failureOf(err, "BUCKET_REFUSED")
+func (r bucketReader) Read(buffer []byte) (int, error) {
+	length, err := r.Reader.Read(buffer)
+	if r.idleTimer.Reset(bucketIdleTimeout); err != nil && err != io.EOF {
+		err = withErrorCode(err, "BUCKET_REFUSED")
 	}
 	return length, err
 }
 
 // exchange sends `size` bytes, or asks for a file if there is no body. `take` gets the answer if that has the expected status.
-func (p *program) exchange(ctx context.Context, to link, body io.Reader, size int64, expected int, take func(io.Reader) error) error {
+func (s *service) requestBucket(ctx context.Context, to presignedURL, body io.Reader, size int64, expected int, handleBody func(io.Reader) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	silence := time.AfterFunc(bucketSilence, func() { cancel(fmt.Errorf("it was silent for %v", bucketSilence)) })
-	defer silence.Stop()
+	idleTimer := time.AfterFunc(bucketIdleTimeout, func() { cancel(fmt.Errorf("it was silent for %v", bucketIdleTimeout)) })
+	defer idleTimer.Stop()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, to.URL, nil)
 	if err != nil {
-		return closed("the link is no address") // The error would show its signature.
+		return forbiddenURLError("the link is no address") // The error would show its signature.
 	}
 	if body != nil {
-		request.Method, request.Body, request.ContentLength = http.MethodPut, io.NopCloser(moving{body, silence}), size
+		request.Method, request.Body, request.ContentLength = http.MethodPut, io.NopCloser(bucketReader{body, idleTimer}), size
 	}
 	for name, value := range to.Headers {
 		request.Header.Set(name, value)
 	}
-	answer, err := p.outside.ask(request, to.Own)
-	if refusal := closed(""); errors.As(err, &refusal) {
+	response, err := s.egress.roundTrip(request, to.Own)
+	if refusal := forbiddenURLError(""); errors.As(err, &refusal) {
 		return refusal
 	} else if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode == expected {
-		return take(moving{answer.Body, silence})
+	defer response.Body.Close()
+	if response.StatusCode == expected {
+		return handleBody(bucketReader{response.Body, idleTimer})
 	}
-	words, _ := io.ReadAll(io.LimitReader(answer.Body, 1024))
-	wrong := answered{status: answer.StatusCode}
-	if found := errorCode.FindSubmatch(words); found != nil {
-		wrong.code = string(found[1])
+	errorBody, _ := io.ReadAll(io.LimitReader(response.Body, 1024))
+	statusErr := bucketStatusError{status: response.StatusCode}
+	if found := s3ErrorCodePattern.FindSubmatch(errorBody); found != nil {
+		statusErr.code = string(found[1])
 	}
-	return wrong
+	return statusErr
 }
 
 type pushRequest struct {
-	link
-	Names []Name
+	presignedURL
+	Names []ChunkID
 }
 
 // push writes chunks into a file of a bucket, one after the other.
-func (p *program) push(ctx context.Context, r pushRequest) (any, error) {
-	p.lock.Lock()
-	found, missing := p.lookUp(r.Names)
-	p.lock.Unlock()
+func (s *service) pushToBucket(ctx context.Context, r pushRequest) (any, error) {
+	s.lock.Lock()
+	found, missing := s.lookUp(r.Names)
+	s.lock.Unlock()
 	if len(missing) > 0 {
-		return nil, notHere(missing[0])
+		return nil, chunkNotFoundError(missing[0])
 	}
 	size := int64(0)
-	for _, one := range found {
-		size += one.size
+	for _, chunk := range found {
+		size += chunk.size
 	}
-	for try := 1; ; try++ {
-		err := p.pushOnce(ctx, r, size)
+	for attempt := 1; ; attempt++ {
+		err := s.pushOnce(ctx, r, size)
 		if err == nil {
 			return nil, nil
 		}
-		wrong, isAnswer := errors.AsType[answered](err)
-		_, isClosed := errors.AsType[closed](err)
-		if try == pushTries || isClosed || ctx.Err() != nil || isAnswer && wrong.status < 500 && wrong.status != http.StatusTooManyRequests {
-			return nil, failureOf(err, "BUCKET_REFUSED")
+		statusErr, isAnswer := errors.AsType[bucketStatusError](err)
+		_, isClosed := errors.AsType[forbiddenURLError](err)
+		if attempt == maxPushAttempts || isClosed || ctx.Err() != nil || isAnswer && statusErr.status < 500 && statusErr.status != http.StatusTooManyRequests {
+			return nil, withErrorCode(err, "BUCKET_REFUSED")
 		}
-		time.Sleep(time.Duration(try*try) * p.pushPause)
+		time.Sleep(time.Duration(attempt*attempt) * s.pushRetryDelay)
 	}
 }
 
-func (p *program) pushOnce(ctx context.Context, r pushRequest, size int64) error {
+func (s *service) pushOnce(ctx context.Context, r pushRequest, size int64) error {
 	body, out := io.Pipe()
 	defer body.Close()
 	go func() {
-		piece := pieces.Get().(*[256 << 10]byte)
-		defer pieces.Put(piece)
+		buffer := copyBufferPool.Get().(*[256 << 10]byte)
+		defer copyBufferPool.Put(buffer)
 		for _, name := range r.Names {
-			file, length, err := p.open(name)
+			file, length, err := s.openChunk(name)
 			if err == nil {
-				_, err = io.CopyBuffer(out, io.LimitReader(file, length), piece[:])
+				_, err = io.CopyBuffer(out, io.LimitReader(file, length), buffer[:])
 				file.Close()
 			}
 			if err != nil {
@@ -136,24 +136,24 @@ func (p *program) pushOnce(ctx context.Context, r pushRequest, size int64) error
 		}
 		out.Close()
 	}()
-	return p.exchange(ctx, r.link, body, size, http.StatusOK, func(io.Reader) error { return nil })
+	return s.requestBucket(ctx, r.presignedURL, body, size, http.StatusOK, func(io.Reader) error { return nil })
 }
 
 type pullRequest struct {
-	link
+	presignedURL
 	Pin          string
-	Name         Name
+	Name         ChunkID
 	Offset, Size int64
 }
 
 // pull stores a range of a bucket's file as a chunk.
-func (p *program) pull(ctx context.Context, r pullRequest) (any, error) {
+func (s *service) pullFromBucket(ctx context.Context, r pullRequest) (any, error) {
 	r.Headers = map[string]string{"Range": fmt.Sprintf("bytes=%d-%d", r.Offset, r.Offset+r.Size-1)}
-	err := p.exchange(ctx, r.link, nil, 0, http.StatusPartialContent, func(content io.Reader) error {
-		return p.Put(r.Pin, r.Name, r.Size, io.LimitReader(content, r.Size))
+	err := s.requestBucket(ctx, r.presignedURL, nil, 0, http.StatusPartialContent, func(content io.Reader) error {
+		return s.Put(r.Pin, r.Name, r.Size, io.LimitReader(content, r.Size))
 	})
 	if err != nil {
-		return nil, failureOf(err, "BUCKET_REFUSED")
+		return nil, withErrorCode(err, "BUCKET_REFUSED")
 	}
 	return nil, nil
 }

@@ -16,28 +16,28 @@ import (
 )
 
 // bucket is a server on loopback with one file, and a store for which loopback counts as public.
-type bucket struct {
-	*program
+type fakeBucket struct {
+	*service
 	*httptest.Server
-	file     string
+	object     string
 	statuses []int // Of the next answers.
 	requests atomic.Int64
 }
 
-func newBucket(t *testing.T) *bucket {
-	b := &bucket{program: &program{Store: open(t, t.TempDir())}}
+func newFakeBucket(t *testing.T) *fakeBucket {
+	b := &fakeBucket{service: &service{Store: openStore(t, t.TempDir())}}
 	b.Server = httptest.NewTLSServer(b)
 	t.Cleanup(b.Server.Close)
-	b.outside.isPublic = netip.Addr.IsLoopback
-	b.outside.proxyOf = http.ProxyURL(nil)
-	b.outside.authorities = func(context.Context) ([]string, error) {
+	b.egress.isPublic = netip.Addr.IsLoopback
+	b.egress.proxyFor = http.ProxyURL(nil)
+	b.egress.loadRootCAs = func(context.Context) ([]string, error) {
 		return []string{string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: b.Certificate().Raw}))}, nil
 	}
-	put(t, b.Store, "saved/a", "first", "second")
+	putChunks(t, b.Store, "saved/a", "first", "second")
 	return b
 }
 
-func (b *bucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (b *fakeBucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	b.requests.Add(1)
 	body, _ := io.ReadAll(r.Body)
 	b.lock.Lock()
@@ -49,75 +49,75 @@ func (b *bucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		b.statuses = b.statuses[1:]
 		io.WriteString(w, "<Error><Code>Why</Code></Error>")
 	case r.Method == http.MethodGet:
-		http.ServeContent(w, r, "", time.Time{}, strings.NewReader(b.file))
+		http.ServeContent(w, r, "", time.Time{}, strings.NewReader(b.object))
 	case r.ContentLength == int64(len(body)) && r.Header.Get("Signed") == "yes":
-		b.file = string(body)
+		b.object = string(body)
 	}
 }
 
-func (b *bucket) pushTo(t *testing.T, address string, own ...string) error {
-	to := link{address + "/0?secret", map[string]string{"signed": "yes"}, own}
-	_, err := b.push(t.Context(), pushRequest{to, []Name{nameOf("second"), nameOf("first")}})
+func (b *fakeBucket) pushTo(t *testing.T, address string, own ...string) error {
+	to := presignedURL{address + "/0?secret", map[string]string{"signed": "yes"}, own}
+	_, err := b.pushToBucket(t.Context(), pushRequest{to, []ChunkID{chunkIDOf("second"), chunkIDOf("first")}})
 	return err
 }
 
-func failsWith(t *testing.T, err error, code, words string) {
+func expectError(t *testing.T, err error, code, message string) {
 	t.Helper()
-	if err == nil || failureOf(err, "").Code != code || !strings.Contains(err.Error(), words) || strings.Contains(err.Error(), "secret") {
-		t.Errorf("got %#v, expected %s with %q", err, code, words)
+	if err == nil || withErrorCode(err, "").Code != code || !strings.Contains(err.Error(), message) || strings.Contains(err.Error(), "secret") {
+		t.Errorf("got %#v, expected %s with %q", err, code, message)
 	}
 }
 
-func TestChunksGoIntoOneFileAndComeBackByTheirRanges(t *testing.T) {
-	b := newBucket(t)
+func TestChunksArePushedAsOneObjectAndPulledByRange(t *testing.T) {
+	b := newFakeBucket(t)
 	must(t, b.pushTo(t, b.URL))
-	must(t, b.Drop("saved/a"))
-	failsWith(t, b.pushTo(t, b.URL), "BLOB_NOT_FOUND", "does not have")
+	must(t, b.DropPins("saved/a"))
+	expectError(t, b.pushTo(t, b.URL), "BLOB_NOT_FOUND", "does not have")
 	pull := func(offset, size int64) error {
-		_, err := b.pull(t.Context(), pullRequest{link{URL: b.URL + "/0?secret"}, "given/a", nameOf("first"), offset, size})
+		_, err := b.pullFromBucket(t.Context(), pullRequest{presignedURL{URL: b.URL + "/0?secret"}, "given/a", chunkIDOf("first"), offset, size})
 		return err
 	}
-	failsWith(t, pull(5, 5), "BLOB_CORRUPT", "not")
-	failsWith(t, pull(99, 5), "BUCKET_REFUSED", "the bucket answered 416")
-	if must(t, pull(6, 5)); onDisk(b.Store) != "first" || b.file != "secondfirst" {
-		t.Errorf("the store has %q, and the bucket %q", onDisk(b.Store), b.file)
+	expectError(t, pull(5, 5), "BLOB_CORRUPT", "not")
+	expectError(t, pull(99, 5), "BUCKET_REFUSED", "the bucket answered 416")
+	if must(t, pull(6, 5)); contentsOnDisk(b.Store) != "first" || b.object != "secondfirst" {
+		t.Errorf("the store has %q, and the bucket %q", contentsOnDisk(b.Store), b.object)
 	}
 }
 
-func TestOnlyAPassingFaultIsTriedAgainAndNoRedirectIsFollowed(t *testing.T) {
-	b := newBucket(t)
+func TestOnlyTransientErrorsAreRetriedAndRedirectsAreNotFollowed(t *testing.T) {
+	b := newFakeBucket(t)
 	b.statuses = []int{503, 500, 200, 500, 500, 500, 403, 307}
 	must(t, b.pushTo(t, b.URL))
-	for _, words := range []string{"500 Why", "403 Why", "307 Why"} {
-		failsWith(t, b.pushTo(t, b.URL), "BUCKET_REFUSED", "the bucket answered "+words)
+	for _, message := range []string{"500 Why", "403 Why", "307 Why"} {
+		expectError(t, b.pushTo(t, b.URL), "BUCKET_REFUSED", "the bucket answered "+message)
 	}
 	if b.requests.Load() != 8 {
 		t.Errorf("got %d requests", b.requests.Load())
 	}
 }
 
-func TestALinkReachesNoClosedAddressWithOrWithoutAProxy(t *testing.T) {
+func TestPresignedURLCannotReachForbiddenAddresses(t *testing.T) {
 	for _, isProxied := range []bool{false, true} {
-		b := newBucket(t)
+		b := newFakeBucket(t)
 		var tunnels atomic.Int64
 		proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			tunnels.Add(1)
-			far, _ := net.Dial("tcp", b.Listener.Addr().String())
-			near, _, _ := http.NewResponseController(w).Hijack()
-			io.WriteString(near, "HTTP/1.1 200 OK\r\n\r\n")
-			go io.Copy(far, near)
-			io.Copy(near, far)
+			upstream, _ := net.Dial("tcp", b.Listener.Addr().String())
+			client, _, _ := http.NewResponseController(w).Hijack()
+			io.WriteString(client, "HTTP/1.1 200 OK\r\n\r\n")
+			go io.Copy(upstream, client)
+			io.Copy(client, upstream)
 		}))
 		defer proxy.Close()
 		if address, _ := url.Parse(proxy.URL); isProxied {
-			b.outside.proxyOf = http.ProxyURL(address)
+			b.egress.proxyFor = http.ProxyURL(address)
 		}
 		byName := strings.Replace(b.URL, "127.0.0.1", "localhost", 1)
 		for _, address := range []string{b.URL, byName} {
-			failsWith(t, b.pushTo(t, address, "127.0.0.1", "::1"), "BUCKET_REFUSED", "which tasks may not reach")
-			b.outside.isPublic = isPublic
-			failsWith(t, b.pushTo(t, address), "BUCKET_REFUSED", "which tasks may not reach")
-			b.outside.isPublic = netip.Addr.IsLoopback
+			expectError(t, b.pushTo(t, address, "127.0.0.1", "::1"), "BUCKET_REFUSED", "which tasks may not reach")
+			b.egress.isPublic = isPublic
+			expectError(t, b.pushTo(t, address), "BUCKET_REFUSED", "which tasks may not reach")
+			b.egress.isPublic = netip.Addr.IsLoopback
 		}
 		if b.requests.Load()+tunnels.Load() > 0 {
 			t.Error("a request got through")
@@ -129,9 +129,9 @@ func TestALinkReachesNoClosedAddressWithOrWithoutAProxy(t *testing.T) {
 }
 
 func TestAnUntrustedCertificateIsRefused(t *testing.T) {
-	b := newBucket(t)
-	b.outside.authorities = func(context.Context) ([]string, error) { return nil, nil }
-	failsWith(t, b.pushTo(t, b.URL), "BUCKET_REFUSED", "certificate")
+	b := newFakeBucket(t)
+	b.egress.loadRootCAs = func(context.Context) ([]string, error) { return nil, nil }
+	expectError(t, b.pushTo(t, b.URL), "BUCKET_REFUSED", "certificate")
 }
 
 // These two ask only the rules, and connect to nothing.

@@ -8,7 +8,7 @@ import (
 )
 
 // message is one line between the daemon and the store. oracle/src/store/calls.ts is the other side.
-type message struct {
+type rpcMessage struct {
 	Kind    string          `json:"kind"` // ask, stop, answer or failure
 	ID      int64           `json:"id"`
 	Name    string          `json:"name,omitempty"`
@@ -19,113 +19,113 @@ type message struct {
 }
 
 // work answers a call. Its context ends when the caller gives up.
-type work func(ctx context.Context, request json.RawMessage) (any, error)
+type rpcHandler func(ctx context.Context, request json.RawMessage) (any, error)
 
 // taking makes work of a function with a request of its own type.
-func taking[Request any](do func(context.Context, Request) (any, error)) work {
+func typedHandler[Request any](handle func(context.Context, Request) (any, error)) rpcHandler {
 	return func(ctx context.Context, text json.RawMessage) (any, error) {
 		var request Request
 		if err := json.Unmarshal(text, &request); err != nil {
 			return nil, err
 		}
-		return do(ctx, request)
+		return handle(ctx, request)
 	}
 }
 
 // calls lets the daemon and the store call each other. Calls run side by side.
-type calls struct {
-	writing sync.Mutex
-	out     *json.Encoder
+type rpcConn struct {
+	writeLock sync.Mutex
+	encoder     *json.Encoder
 
 	lock   sync.Mutex // Guards the fields below.
 	lastID int64
-	asked  map[int64]chan message
-	doing  map[int64]context.CancelFunc
+	outgoingCalls  map[int64]chan rpcMessage
+	incomingCalls  map[int64]context.CancelFunc
 }
 
-func newCalls(out io.Writer) *calls {
-	return &calls{out: json.NewEncoder(out), asked: map[int64]chan message{}, doing: map[int64]context.CancelFunc{}}
+func newRPCConn(out io.Writer) *rpcConn {
+	return &rpcConn{encoder: json.NewEncoder(out), outgoingCalls: map[int64]chan rpcMessage{}, incomingCalls: map[int64]context.CancelFunc{}}
 }
 
-func (c *calls) send(line message) {
-	c.writing.Lock()
-	defer c.writing.Unlock()
-	_ = c.out.Encode(line) // If the daemon is gone, `serve` ends.
+func (c *rpcConn) send(message rpcMessage) {
+	c.writeLock.Lock()
+	defer c.writeLock.Unlock()
+	_ = c.encoder.Encode(message) // If the daemon is gone, `serve` ends.
 }
 
 // serve answers the daemon until it closes the stream.
-func (c *calls) serve(in io.Reader, own map[string]work) error {
-	for lines := json.NewDecoder(in); ; {
-		var line message
-		if err := lines.Decode(&line); err == io.EOF {
+func (c *rpcConn) serve(in io.Reader, handlers map[string]rpcHandler) error {
+	for decoder := json.NewDecoder(in); ; {
+		var message rpcMessage
+		if err := decoder.Decode(&message); err == io.EOF {
 			return nil
 		} else if err != nil {
 			return err
 		}
 		c.lock.Lock()
-		switch waiting := c.asked[line.ID]; {
-		case line.Kind == "ask":
+		switch reply := c.outgoingCalls[message.ID]; {
+		case message.Kind == "ask":
 			ctx, cancel := context.WithCancel(context.Background())
-			c.doing[line.ID] = cancel
-			go c.answer(ctx, line, own[line.Name])
-		case line.Kind == "stop" && c.doing[line.ID] != nil:
-			c.doing[line.ID]()
-		case line.Kind != "stop" && waiting != nil:
-			waiting <- line
+			c.incomingCalls[message.ID] = cancel
+			go c.handleCall(ctx, message, handlers[message.Name])
+		case message.Kind == "stop" && c.incomingCalls[message.ID] != nil:
+			c.incomingCalls[message.ID]()
+		case message.Kind != "stop" && reply != nil:
+			reply <- message
 		}
 		c.lock.Unlock()
 	}
 }
 
-func (c *calls) answer(ctx context.Context, asked message, do work) {
-	line := message{Kind: "answer", ID: asked.ID}
+func (c *rpcConn) handleCall(ctx context.Context, call rpcMessage, handle rpcHandler) {
+	message := rpcMessage{Kind: "answer", ID: call.ID}
 	var result any
-	err := fail("VERSION_UNSUPPORTED", "The chunk store does not know the call %s.", asked.Name)
-	if do != nil {
-		result, err = do(ctx, asked.Request)
+	err := codedErrorf("VERSION_UNSUPPORTED", "The chunk store does not know the call %s.", call.Name)
+	if handle != nil {
+		result, err = handle(ctx, call.Request)
 	}
 	if err == nil && result != nil {
-		line.Answer, err = json.Marshal(result)
+		message.Answer, err = json.Marshal(result)
 	}
 	if err != nil {
-		known := failureOf(err, "")
-		line.Kind, line.Code, line.Message = "failure", known.Code, known.Message
+		coded := withErrorCode(err, "")
+		message.Kind, message.Code, message.Message = "failure", coded.Code, coded.Message
 	}
 	c.lock.Lock()
-	c.doing[asked.ID]()
-	delete(c.doing, asked.ID)
+	c.incomingCalls[call.ID]()
+	delete(c.incomingCalls, call.ID)
 	c.lock.Unlock()
-	c.send(line)
+	c.send(message)
 }
 
 // tell calls the daemon, and waits for no answer.
-func (c *calls) tell(name string, request any) {
+func (c *rpcConn) notify(name string, request any) {
 	text, _ := json.Marshal(request)
-	c.send(message{Kind: "ask", Name: name, Request: text})
+	c.send(rpcMessage{Kind: "ask", Name: name, Request: text})
 }
 
 // ask calls the daemon.
-func (c *calls) ask(ctx context.Context, name string, request, answer any) error {
+func (c *rpcConn) call(ctx context.Context, name string, request, result any) error {
 	text, _ := json.Marshal(request)
-	waiting := make(chan message, 1)
+	reply := make(chan rpcMessage, 1)
 	c.lock.Lock()
 	c.lastID++
 	id := c.lastID
-	c.asked[id] = waiting
+	c.outgoingCalls[id] = reply
 	c.lock.Unlock()
 	defer func() {
 		c.lock.Lock()
 		defer c.lock.Unlock()
-		delete(c.asked, id)
+		delete(c.outgoingCalls, id)
 	}()
-	c.send(message{Kind: "ask", ID: id, Name: name, Request: text})
+	c.send(rpcMessage{Kind: "ask", ID: id, Name: name, Request: text})
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case line := <-waiting:
-		if line.Kind == "failure" {
-			return failure{line.Code, line.Message}
+	case message := <-reply:
+		if message.Kind == "failure" {
+			return codedError{message.Code, message.Message}
 		}
-		return json.Unmarshal(line.Answer, answer)
+		return json.Unmarshal(message.Answer, result)
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 func TestTicketsWorkWhileOneHostFloodsThePort(t *testing.T) {
 	secret := []byte("secret")
-	listening, err := (&program{}).listen(t.Context(), listenRequest{Host: "127.0.0.1", Secret: secret})
+	listening, err := (&service{}).listen(t.Context(), listenRequest{Host: "127.0.0.1", Secret: secret})
 	must(t, err)
 	dialFrom := func(host string) net.Conn {
 		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(host)}}
@@ -23,15 +23,15 @@ func TestTicketsWorkWhileOneHostFloodsThePort(t *testing.T) {
 	}
 	showTicket := func(conn net.Conn) {
 		t.Helper()
-		fmt.Fprintf(conn, "HEAD / HTTP/1.1\r\nHost: store\r\nAuthorization: Bearer ada %s\r\n\r\n", Name(keyOf(secret, "ticket ada")))
-		answer, err := http.ReadResponse(bufio.NewReader(conn), &http.Request{Method: http.MethodHead})
-		if err != nil || answer.StatusCode != http.StatusOK {
-			t.Fatal(answer, err)
+		fmt.Fprintf(conn, "HEAD / HTTP/1.1\r\nHost: store\r\nAuthorization: Bearer ada %s\r\n\r\n", ChunkID(deriveKey(secret, "ticket ada")))
+		response, err := http.ReadResponse(bufio.NewReader(conn), &http.Request{Method: http.MethodHead})
+		if err != nil || response.StatusCode != http.StatusOK {
+			t.Fatal(response, err)
 		}
 	}
 	behindSameRouter := dialFrom("127.0.0.2")
 	showTicket(behindSameRouter)
-	for range mostConnections + 50 {
+	for range maxConnections + 50 {
 		dialFrom("127.0.0.2")
 	}
 	showTicket(dialFrom("127.0.0.1"))
@@ -63,25 +63,25 @@ func TestAFloodEvictsNoOtherHostsTransfers(t *testing.T) {
 		"many strangers":                 {"2001:db8:%x::1", false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var all connections
+			var all connectionLimiter
 			connect := func(host string, hasTicket bool) *fakeConn {
 				conn := &fakeConn{host: host}
 				all.add(conn)
 				if hasTicket {
-					all.markTicketed(conn)
+					all.markAuthenticated(conn)
 				}
 				return conn
 			}
 			others := []*fakeConn{connect("192.0.2.1", true), connect("192.0.2.1", true)}
-			for at := range mostConnections + 50 {
-				connect(fmt.Sprintf(flood.hosts, at), flood.hasTicket)
+			for i := range maxConnections + 50 {
+				connect(fmt.Sprintf(flood.hosts, i), flood.hasTicket)
 			}
 			for _, conn := range append(others, connect("192.0.2.2", false)) {
 				if conn.isClosed {
 					t.Errorf("%s lost a connection", conn.host)
 				}
 			}
-			if len(all.open) != mostConnections {
+			if len(all.open) != maxConnections {
 				t.Errorf("%d connections are open", len(all.open))
 			}
 		})

@@ -7,23 +7,23 @@ import (
 )
 
 // maxSealed is the size of the largest chunk: 8 MiB, its head and its tag.
-const maxSealed = 8<<20 + 81
+const maxChunkBytes = 8<<20 + 81
 
 // Name is the SHA-256 of a chunk. As text it is 0x and 64 hex digits.
-type Name [sha256.Size]byte
+type ChunkID [sha256.Size]byte
 
-func (n Name) String() string { return "0x" + hex.EncodeToString(n[:]) }
+func (n ChunkID) String() string { return "0x" + hex.EncodeToString(n[:]) }
 
 // MarshalText writes the name for JSON.
-func (n Name) MarshalText() ([]byte, error) { return []byte(n.String()), nil }
+func (n ChunkID) MarshalText() ([]byte, error) { return []byte(n.String()), nil }
 
 // UnmarshalText reads what MarshalText writes.
-func (n *Name) UnmarshalText(text []byte) error {
+func (n *ChunkID) UnmarshalText(text []byte) error {
 	digits, _ := strings.CutPrefix(string(text), "0x")
 	if len(digits) == 2*len(n) {
 		if _, err := hex.Decode(n[:], []byte(digits)); err == nil {
 			return nil
 		}
 	}
-	return fail("MESSAGE_INVALID", "%.80q is no name of a part.", text)
+	return codedErrorf("MESSAGE_INVALID", "%.80q is no name of a part.", text)
 }

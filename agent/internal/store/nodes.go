@@ -14,34 +14,34 @@ import (
 )
 
 // mostNodes is the number of other nodes to which connections are kept.
-const mostNodes = 64
+const maxCachedPeers = 64
 
 // way is a ticket for another node's store.
-type way struct {
+type peerEndpoint struct {
 	Host, Identity, Key string
 	Port                int
 	Certificate         []byte
 }
 
 // nodes keeps the connections to other nodes, by their certificates.
-type nodes struct {
+type peerTransports struct {
 	lock       sync.Mutex
 	transports map[string]*http.Transport
 }
 
-func (n *nodes) transportTo(certificate []byte) *http.Transport {
-	n.lock.Lock()
-	defer n.lock.Unlock()
-	if known := n.transports[string(certificate)]; known != nil {
-		return known
+func (p *peerTransports) transportTo(certificate []byte) *http.Transport {
+	p.lock.Lock()
+	defer p.lock.Unlock()
+	if cached := p.transports[string(certificate)]; cached != nil {
+		return cached
 	}
-	if n.transports == nil || len(n.transports) == mostNodes {
-		n.transports = map[string]*http.Transport{} // Their idle connections end by themselves.
+	if p.transports == nil || len(p.transports) == maxCachedPeers {
+		p.transports = map[string]*http.Transport{} // Their idle connections end by themselves.
 	}
-	fresh := &http.Transport{
-		DialContext:         (&net.Dialer{Timeout: handshakeWithin}).DialContext,
-		TLSHandshakeTimeout: handshakeWithin, ResponseHeaderTimeout: silentFor, IdleConnTimeout: silentFor / 2,
-		MaxResponseHeaderBytes: mostWords, MaxIdleConnsPerHost: 4 * lanes(), DisableCompression: true,
+	transport := &http.Transport{
+		DialContext:         (&net.Dialer{Timeout: handshakeTimeout}).DialContext,
+		TLSHandshakeTimeout: handshakeTimeout, ResponseHeaderTimeout: idleTimeout, IdleConnTimeout: idleTimeout / 2,
+		MaxResponseHeaderBytes: maxMessageBytes, MaxIdleConnsPerHost: 4 * transferConcurrency(), DisableCompression: true,
 		TLSClientConfig: &tls.Config{
 			MinVersion:         tls.VersionTLS13,
 			InsecureSkipVerify: true, // The certificate is compared instead.
@@ -53,29 +53,29 @@ func (n *nodes) transportTo(certificate []byte) *http.Transport {
 			},
 		},
 	}
-	n.transports[string(certificate)] = fresh
-	return fresh
+	p.transports[string(certificate)] = transport
+	return transport
 }
 
 type copyRequest struct {
-	Upload upload
-	Names  []Name
-	From   way
+	Upload uploadTarget
+	Names  []ChunkID
+	From   peerEndpoint
 }
 
 // copy gets the chunks of an upload from another node, over several connections.
-func (p *program) copy(ctx context.Context, r copyRequest) (any, error) {
-	t := p.newTransfer(ctx, 0, make(chan struct{}, lanes()))
+func (s *service) copyFromPeer(ctx context.Context, r copyRequest) (any, error) {
+	t := s.newTransfer(ctx, 0, make(chan struct{}, transferConcurrency()))
 	for _, name := range r.Names {
-		if !t.start(name, func() (int64, error) { return 0, p.fetch(t.ctx, r, name) }) {
+		if !t.start(name, func() (int64, error) { return 0, s.fetchFromPeer(t.ctx, r, name) }) {
 			break
 		}
 	}
 	return nil, t.wait()
 }
 
-func (p *program) fetch(ctx context.Context, r copyRequest, name Name) error {
-	if isThere, err := p.offer(ctx, r.Upload, name); isThere || err != nil {
+func (s *service) fetchFromPeer(ctx context.Context, r copyRequest, name ChunkID) error {
+	if isStored, err := s.pinIfStored(ctx, r.Upload, name); isStored || err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -86,33 +86,33 @@ func (p *program) fetch(ctx context.Context, r copyRequest, name Name) error {
 		return err
 	}
 	request.Header.Set("Authorization", "Bearer "+r.From.Identity+" "+r.From.Key)
-	answer, err := p.nodes.transportTo(r.From.Certificate).RoundTrip(request)
+	response, err := s.peers.transportTo(r.From.Certificate).RoundTrip(request)
 	if err != nil {
-		return unreachable(err)
+		return peerUnreachableError(err)
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		return fail("BLOB_NOT_FOUND", "The other node does not give the part %s.", name)
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return codedErrorf("BLOB_NOT_FOUND", "The other node does not give the part %s.", name)
 	}
-	silence := time.AfterFunc(silentFor, cancel)
-	defer silence.Stop()
-	return p.accept(ctx, r.Upload, name, answer.ContentLength, watched{answer.Body, silence})
+	idleTimer := time.AfterFunc(idleTimeout, cancel)
+	defer idleTimer.Stop()
+	return s.storeUploadedChunk(ctx, r.Upload, name, response.ContentLength, peerReader{response.Body, idleTimer})
 }
 
-func unreachable(err error) error {
-	return fail("PEER_UNREACHABLE", "The other node's part server does not answer: %v.", err)
+func peerUnreachableError(err error) error {
+	return codedErrorf("PEER_UNREACHABLE", "The other node's part server does not answer: %v.", err)
 }
 
 // watched is a stream whose every byte sets a timer back.
-type watched struct {
+type peerReader struct {
 	io.Reader
-	silence *time.Timer
+	idleTimer *time.Timer
 }
 
-func (w watched) Read(into []byte) (int, error) {
-	length, err := w.Reader.Read(into)
-	if w.silence.Reset(silentFor); err != nil && err != io.EOF {
-		err = unreachable(err)
+func (r peerReader) Read(buffer []byte) (int, error) {
+	length, err := r.Reader.Read(buffer)
+	if r.idleTimer.Reset(idleTimeout); err != nil && err != io.EOF {
+		err = peerUnreachableError(err)
 	}
 	return length, err
 }

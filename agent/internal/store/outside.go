@@ -19,9 +19,9 @@ import (
 )
 
 // closed says why a consumer's URL may not be asked.
-type closed string
+type forbiddenURLError string
 
-func (c closed) Error() string { return string(c) }
+func (e forbiddenURLError) Error() string { return string(e) }
 
 // isPublic is the gateway's rule, without the IPv6 forms of IPv4 addresses: `isPublicAddress` of the protocol package.
 func isPublic(address netip.Addr) bool {
@@ -31,72 +31,72 @@ func isPublic(address netip.Addr) bool {
 func isMailPort(port string) bool { return strings.TrimLeft(port, "0") == "25" }
 
 // outside sends requests to consumers' URLs, with the guards of `publicRequest` in oracle/src/downloads/get.ts. It follows no redirects.
-type outside struct {
+type egressClient struct {
 	isPublic func(netip.Addr) bool
-	proxyOf  func(*http.Request) (*url.URL, error)
+	proxyFor  func(*http.Request) (*url.URL, error)
 	// authorities returns the certificates that the daemon trusts, as PEM. Its image may have no others.
-	authorities func(context.Context) ([]string, error)
+	loadRootCAs func(context.Context) ([]string, error)
 
 	lock            sync.Mutex // Guards the fields below.
-	own             []string   // For which the transports were made.
+	providerAddresses             []string   // For which the transports were made.
 	direct, proxied *http.Transport
 }
 
 // check refuses an address that is not public, or is one of the provider's own.
-func (o *outside) check(host string, address netip.Addr, own []string) error {
-	isOwn := func(text string) bool { one, _ := netip.ParseAddr(text); return one.Unmap() == address }
-	if !o.isPublic(address) || slices.ContainsFunc(own, isOwn) {
-		return closed(fmt.Sprintf("%s leads to %s, which tasks may not reach", host, address))
+func (c *egressClient) checkAddress(host string, address netip.Addr, providerAddresses []string) error {
+	isOwn := func(text string) bool { parsed, _ := netip.ParseAddr(text); return parsed.Unmap() == address }
+	if !c.isPublic(address) || slices.ContainsFunc(providerAddresses, isOwn) {
+		return forbiddenURLError(fmt.Sprintf("%s leads to %s, which tasks may not reach", host, address))
 	}
 	return nil
 }
 
-func (o *outside) transports(ctx context.Context, own []string) (direct, proxied *http.Transport, err error) {
-	o.lock.Lock()
-	defer o.lock.Unlock()
-	if o.direct != nil && slices.Equal(o.own, own) {
-		return o.direct, o.proxied, nil
+func (c *egressClient) transports(ctx context.Context, providerAddresses []string) (direct, proxied *http.Transport, err error) {
+	c.lock.Lock()
+	defer c.lock.Unlock()
+	if c.direct != nil && slices.Equal(c.providerAddresses, providerAddresses) {
+		return c.direct, c.proxied, nil
 	}
-	texts, err := o.authorities(ctx)
+	certificates, err := c.loadRootCAs(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	trusted := x509.NewCertPool()
-	trusted.AppendCertsFromPEM([]byte(strings.Join(texts, "\n")))
-	o.own, o.direct = own, &http.Transport{
-		TLSClientConfig: &tls.Config{RootCAs: trusted}, TLSHandshakeTimeout: bucketSilence, IdleConnTimeout: bucketSilence,
-		MaxResponseHeaderBytes: 4 * mostWords, MaxIdleConnsPerHost: 64, DisableCompression: true, WriteBufferSize: 256 << 10,
+	trusted.AppendCertsFromPEM([]byte(strings.Join(certificates, "\n")))
+	c.providerAddresses, c.direct = providerAddresses, &http.Transport{
+		TLSClientConfig: &tls.Config{RootCAs: trusted}, TLSHandshakeTimeout: bucketIdleTimeout, IdleConnTimeout: bucketIdleTimeout,
+		MaxResponseHeaderBytes: 4 * maxMessageBytes, MaxIdleConnsPerHost: 64, DisableCompression: true, WriteBufferSize: 256 << 10,
 	}
-	o.proxied = o.direct.Clone()
-	o.proxied.Proxy = o.proxyOf
+	c.proxied = c.direct.Clone()
+	c.proxied.Proxy = c.proxyFor
 	// The check is made on the address that is really dialled, whatever a name has led to before.
-	o.direct.DialContext = func(ctx context.Context, network, target string) (net.Conn, error) {
+	c.direct.DialContext = func(ctx context.Context, network, target string) (net.Conn, error) {
 		host, _, _ := net.SplitHostPort(target)
-		dialer := net.Dialer{Timeout: bucketSilence, Control: func(_, dialled string, _ syscall.RawConn) error {
+		dialer := net.Dialer{Timeout: bucketIdleTimeout, Control: func(_, dialled string, _ syscall.RawConn) error {
 			to, _ := netip.ParseAddrPort(dialled)
-			return o.check(host, to.Addr(), own)
+			return c.checkAddress(host, to.Addr(), providerAddresses)
 		}}
 		return dialer.DialContext(ctx, network, target)
 	}
-	return o.direct, o.proxied, nil
+	return c.direct, c.proxied, nil
 }
 
 // ask sends a request. `own` are the provider's public addresses. Errors never show the URL's query.
-func (o *outside) ask(request *http.Request, own []string) (*http.Response, error) {
+func (c *egressClient) roundTrip(request *http.Request, providerAddresses []string) (*http.Response, error) {
 	ctx, host := request.Context(), request.URL.Hostname()
 	if address, err := netip.ParseAddr(host); err == nil {
-		if err := o.check(request.URL.Host, address, own); err != nil {
+		if err := c.checkAddress(request.URL.Host, address, providerAddresses); err != nil {
 			return nil, err
 		}
 	}
 	if isMailPort(request.URL.Port()) {
-		return nil, closed("port 25 is closed for all tasks")
+		return nil, forbiddenURLError("port 25 is closed for all tasks")
 	}
-	direct, proxied, err := o.transports(ctx, own)
+	direct, proxied, err := c.transports(ctx, providerAddresses)
 	if err != nil {
 		return nil, err
 	}
-	if proxy, err := o.proxyOf(request); err != nil {
+	if proxy, err := c.proxyFor(request); err != nil {
 		return nil, errors.New("the node's HTTPS_PROXY is no address") // The error would show its password.
 	} else if proxy == nil || request.URL.Scheme != "https" {
 		return direct.RoundTrip(request)
@@ -104,7 +104,7 @@ func (o *outside) ask(request *http.Request, own []string) (*http.Response, erro
 	// A proxy resolves names itself. One that this machine cannot resolve is left to it, and to the host's certificate.
 	found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	for _, address := range found {
-		if err = o.check(host, address.Unmap(), own); err == nil {
+		if err = c.checkAddress(host, address.Unmap(), providerAddresses); err == nil {
 			break
 		}
 	}

@@ -11,36 +11,36 @@ import (
 	"time"
 )
 
-var pinName = regexp.MustCompile(`^[a-z][0-9A-Za-z/.-]{0,250}$`)
+var pinNamePattern = regexp.MustCompile(`^[a-z][0-9A-Za-z/.-]{0,250}$`)
 
 // pin is a named set of chunks, which stay as long as it does. Its file has their names, 32 bytes each.
 type pin struct {
 	name              string
 	chunks            []*chunk
-	records           int64 // In its file, which may also name chunks that are lost.
+	recordCount           int64 // In its file, which may also name chunks that are lost.
 	bytes             int64
 	changedAt, readAt time.Time
 }
 
 // Scope selects pins by the beginning and the end of their names. The zero value has all.
-type Scope struct{ Prefix, Suffix string }
+type PinFilter struct{ Prefix, Suffix string }
 
-func (s Scope) has(pin string) bool {
-	return strings.HasPrefix(pin, s.Prefix) && strings.HasSuffix(pin, s.Suffix)
+func (f PinFilter) matches(pin string) bool {
+	return strings.HasPrefix(pin, f.Prefix) && strings.HasSuffix(pin, f.Suffix)
 }
 
 // Pin describes a pin. Times are Unix milliseconds, and 0 for never.
-type Pin struct {
+type PinInfo struct {
 	Name      string `json:"name"`
-	Parts     int    `json:"parts"`
+	ChunkCount     int    `json:"parts"`
 	Bytes     int64  `json:"bytes"`
 	ChangedAt int64  `json:"changedAt"`
 	ReadAt    int64  `json:"readAt"`
 }
 
 // Part is a chunk's name and size.
-type Part struct {
-	Name Name  `json:"name"`
+type ChunkInfo struct {
+	Name ChunkID  `json:"name"`
 	Size int64 `json:"size"`
 }
 
@@ -48,7 +48,7 @@ func (s *Store) pinPath(name string) string {
 	return filepath.Join(s.dir, "pins", strings.ReplaceAll(name, "/", "_"))
 }
 
-func (s *Store) readPins() error {
+func (s *Store) loadPins() error {
 	files, err := os.ReadDir(filepath.Join(s.dir, "pins"))
 	if err != nil {
 		return err
@@ -56,54 +56,54 @@ func (s *Store) readPins() error {
 	for _, file := range files {
 		p := &pin{name: strings.ReplaceAll(file.Name(), "_", "/")}
 		records, err := os.ReadFile(s.pinPath(p.name))
-		info, unknown := file.Info()
-		if err := errors.Join(err, unknown); err != nil {
+		info, statErr := file.Info()
+		if err := errors.Join(err, statErr); err != nil {
 			return err
 		}
 		p.changedAt = info.ModTime()
-		for ; len(records) >= len(Name{}); records, p.records = records[len(Name{}):], p.records+1 {
-			if found := s.chunks[Name(records)]; found != nil {
-				p.take(found)
+		for ; len(records) >= len(ChunkID{}); records, p.recordCount = records[len(ChunkID{}):], p.recordCount+1 {
+			if found := s.chunks[ChunkID(records)]; found != nil {
+				p.addChunk(found)
 			}
 		}
 		s.pins[p.name] = p
 	}
 	// This pin has no file, so that a full disk cannot keep the store from starting.
-	spare := &pin{name: orphans, changedAt: time.Now()}
-	for _, one := range s.chunks {
-		if len(one.pins) == 0 {
-			spare.take(one)
-			s.pins[orphans] = spare
+	orphans := &pin{name: orphansPin, changedAt: time.Now()}
+	for _, c := range s.chunks {
+		if len(c.pins) == 0 {
+			orphans.addChunk(c)
+			s.pins[orphansPin] = orphans
 		}
 	}
 	return nil
 }
 
-func (p *pin) take(one *chunk) {
-	if !slices.Contains(one.pins, p) {
-		p.chunks, p.bytes, one.pins = append(p.chunks, one), p.bytes+one.size, append(one.pins, p)
+func (p *pin) addChunk(c *chunk) {
+	if !slices.Contains(c.pins, p) {
+		p.chunks, p.bytes, c.pins = append(p.chunks, c), p.bytes+c.size, append(c.pins, p)
 	}
 }
 
-func recordsOf(chunks []*chunk) []byte {
-	records := make([]byte, 0, len(chunks)*len(Name{}))
-	for _, one := range chunks {
-		records = append(records, one.name[:]...)
+func encodeChunkIDs(chunks []*chunk) []byte {
+	records := make([]byte, 0, len(chunks)*len(ChunkID{}))
+	for _, c := range chunks {
+		records = append(records, c.name[:]...)
 	}
 	return records
 }
 
 // attach adds chunks to a pin, and makes the pin if it is new. The caller holds the lock.
-func (s *Store) attach(name string, chunks []*chunk) error {
-	if !pinName.MatchString(name) {
-		return fail("MESSAGE_INVALID", "%.300q is no name of a pin.", name)
+func (s *Store) pinChunks(name string, chunks []*chunk) error {
+	if !pinNamePattern.MatchString(name) {
+		return codedErrorf("MESSAGE_INVALID", "%.300q is no name of a pin.", name)
 	}
 	p := s.pins[name]
 	if p == nil {
 		p = &pin{name: name}
 	}
-	fresh := slices.DeleteFunc(slices.Clone(chunks), func(one *chunk) bool { return slices.Contains(one.pins, p) })
-	if p.changedAt = time.Now(); len(fresh) == 0 {
+	added := slices.DeleteFunc(slices.Clone(chunks), func(c *chunk) bool { return slices.Contains(c.pins, p) })
+	if p.changedAt = time.Now(); len(added) == 0 {
 		_ = os.Chtimes(s.pinPath(name), p.changedAt, p.changedAt)
 		return nil
 	}
@@ -112,25 +112,25 @@ func (s *Store) attach(name string, chunks []*chunk) error {
 		return err
 	}
 	defer file.Close()
-	if _, err := file.WriteAt(recordsOf(fresh), p.records*int64(len(Name{}))); err != nil {
+	if _, err := file.WriteAt(encodeChunkIDs(added), p.recordCount*int64(len(ChunkID{}))); err != nil {
 		return err
 	}
-	s.pins[name], p.records = p, p.records+int64(len(fresh))
-	for _, one := range fresh {
-		p.take(one)
+	s.pins[name], p.recordCount = p, p.recordCount+int64(len(added))
+	for _, c := range added {
+		p.addChunk(c)
 	}
 	return nil
 }
 
 // Add adds to a pin those of the named chunks that are here, and all of the pins that begin with a prefix. It returns the missing names.
-func (s *Store) Add(pin string, names []Name, prefixes ...string) (missing []Name, err error) {
+func (s *Store) AddToPin(pin string, names []ChunkID, prefixes ...string) (missing []ChunkID, err error) {
 	s.lock.Lock()
 	defer s.lock.Unlock()
 	found, missing := s.lookUp(names)
-	return missing, s.attach(pin, append(found, s.under(prefixes)...))
+	return missing, s.pinChunks(pin, append(found, s.chunksWithPinPrefixes(prefixes)...))
 }
 
-func (s *Store) selected(prefixes []string) map[*pin]bool {
+func (s *Store) pinsWithPrefixes(prefixes []string) map[*pin]bool {
 	selected := map[*pin]bool{}
 	for _, prefix := range prefixes {
 		for name, p := range s.pins {
@@ -143,12 +143,12 @@ func (s *Store) selected(prefixes []string) map[*pin]bool {
 }
 
 // under returns each chunk of the pins that begin with a prefix, once. The caller holds the lock.
-func (s *Store) under(prefixes []string) (chunks []*chunk) {
-	isSelected := s.selected(prefixes)
+func (s *Store) chunksWithPinPrefixes(prefixes []string) (chunks []*chunk) {
+	isSelected := s.pinsWithPrefixes(prefixes)
 	for _, p := range slices.SortedFunc(maps.Keys(isSelected), func(a, b *pin) int { return strings.Compare(a.name, b.name) }) {
-		for _, one := range p.chunks {
-			if first := slices.IndexFunc(one.pins, func(other *pin) bool { return isSelected[other] }); one.pins[first] == p {
-				chunks = append(chunks, one)
+		for _, c := range p.chunks {
+			if first := slices.IndexFunc(c.pins, func(other *pin) bool { return isSelected[other] }); c.pins[first] == p {
+				chunks = append(chunks, c)
 			}
 		}
 	}
@@ -156,85 +156,85 @@ func (s *Store) under(prefixes []string) (chunks []*chunk) {
 }
 
 // Parts returns each chunk of the pins that begin with a prefix, once.
-func (s *Store) Parts(prefixes ...string) []Part {
+func (s *Store) Chunks(prefixes ...string) []ChunkInfo {
 	s.lock.Lock()
 	defer s.lock.Unlock()
-	return partsOf(s.under(prefixes))
+	return describeChunks(s.chunksWithPinPrefixes(prefixes))
 }
 
 // Bytes adds up those chunks. With isAlone, only those count that no other pin has.
-func (s *Store) Bytes(prefixes []string, isAlone bool) (bytes int64) {
+func (s *Store) PinnedBytes(prefixes []string, isExclusive bool) (bytes int64) {
 	s.lock.Lock()
 	defer s.lock.Unlock()
-	selected := s.selected(prefixes)
-	for _, one := range s.under(prefixes) {
-		if !isAlone || !slices.ContainsFunc(one.pins, func(p *pin) bool { return !selected[p] }) {
-			bytes += one.size
+	selected := s.pinsWithPrefixes(prefixes)
+	for _, c := range s.chunksWithPinPrefixes(prefixes) {
+		if !isExclusive || !slices.ContainsFunc(c.pins, func(p *pin) bool { return !selected[p] }) {
+			bytes += c.size
 		}
 	}
 	return bytes
 }
 
 // Page returns some chunks of one pin, in the order in which they came.
-func (s *Store) Page(name string, offset, limit int) []Part {
+func (s *Store) ChunkPage(name string, offset, limit int) []ChunkInfo {
 	s.lock.Lock()
 	defer s.lock.Unlock()
 	var chunks []*chunk
 	if p := s.pins[name]; p != nil {
 		chunks = p.chunks[min(offset, len(p.chunks)):min(offset+limit, len(p.chunks))]
 	}
-	return partsOf(chunks)
+	return describeChunks(chunks)
 }
 
-func partsOf(chunks []*chunk) []Part {
-	parts := make([]Part, len(chunks))
-	for at, one := range chunks {
-		parts[at] = Part{one.name, one.size}
+func describeChunks(chunks []*chunk) []ChunkInfo {
+	parts := make([]ChunkInfo, len(chunks))
+	for i, c := range chunks {
+		parts[i] = ChunkInfo{c.name, c.size}
 	}
 	return parts
 }
 
 // Pins describes the pins of a scope, by name.
-func (s *Store) Pins(scope Scope) []Pin {
+func (s *Store) Pins(filter PinFilter) []PinInfo {
 	s.lock.Lock()
 	defer s.lock.Unlock()
-	found := []Pin{}
+	found := []PinInfo{}
 	for name, p := range s.pins {
-		if scope.has(name) {
-			found = append(found, Pin{name, len(p.chunks), p.bytes, p.changedAt.UnixMilli(), max(0, p.readAt.UnixMilli())})
+		if filter.matches(name) {
+			found = append(found, PinInfo{name, len(p.chunks), p.bytes, p.changedAt.UnixMilli(), max(0, p.readAt.UnixMilli())})
 		}
 	}
-	slices.SortFunc(found, func(a, b Pin) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(found, func(a, b PinInfo) int { return strings.Compare(a.Name, b.Name) })
 	return found
 }
 
 // Drop removes pins. It returns when the chunks that no other pin has are deleted.
-func (s *Store) Drop(names ...string) (err error) {
+func (s *Store) DropPins(names ...string) (err error) {
 	for _, name := range names {
-		err = errors.Join(err, s.Keep(name, func(Name) bool { return false }))
+		err = errors.Join(err, s.PrunePin(name, func(ChunkID) bool { return false }))
 	}
 	return err
 }
 
 // Keep removes the chunks of a pin that do not pass a test, and the pin with its last one.
-func (s *Store) Keep(name string, passes func(Name) bool) error {
+func (s *Store) PrunePin(name string, keep func(ChunkID) bool) error {
 	s.lock.Lock()
-	freed, err := s.filter(s.pins[name], passes)
+	freed, err := s.prunePinLocked(s.pins[name], keep)
 	s.lock.Unlock()
-	s.erase(freed)
+	s.deleteChunkFiles(freed)
 	return err
 }
 
-func (s *Store) filter(p *pin, passes func(Name) bool) (freed []Name, err error) {
+func (s *Store) prunePinLocked(p *pin, keep func(ChunkID) bool) (freed []ChunkID, err error) {
 	if p == nil {
 		return nil, nil
 	}
 	var kept, removed []*chunk
-	for _, one := range p.chunks {
-		if passes(one.name) {
-			kept = append(kept, one)
+	for _, c := range p.chunks {
+		if keep(c.name) {
+			kept = append(kept, c)
 		} else {
-			removed = append(removed, one)
+			removed = append(removed, c)
 		}
 	}
 	if len(kept) == 0 {
@@ -244,36 +244,36 @@ func (s *Store) filter(p *pin, passes func(Name) bool) (freed []Name, err error)
 		delete(s.pins, p.name)
 	} else if len(removed) > 0 {
 		// On a full disk the old file stays. It names more than the pin has, and only what is still here counts at the next start.
-		if s.replace(s.pinPath(p.name), recordsOf(kept)) == nil {
-			p.records = int64(len(kept))
+		if s.writeAtomically(s.pinPath(p.name), encodeChunkIDs(kept)) == nil {
+			p.recordCount = int64(len(kept))
 		}
 	}
 	p.chunks = kept
-	for _, one := range removed {
-		p.bytes -= one.size
-		if one.pins = slices.DeleteFunc(one.pins, func(other *pin) bool { return other == p }); len(one.pins) == 0 {
-			delete(s.chunks, one.name)
-			freed = append(freed, one.name)
+	for _, c := range removed {
+		p.bytes -= c.size
+		if c.pins = slices.DeleteFunc(c.pins, func(other *pin) bool { return other == p }); len(c.pins) == 0 {
+			delete(s.chunks, c.name)
+			freed = append(freed, c.name)
 		}
 	}
 	return freed, nil
 }
 
-func (s *Store) replace(path string, content []byte) error {
-	draft := s.draft()
-	defer os.Remove(draft)
-	if err := errors.Join(os.WriteFile(draft, content, 0o600), syncPath(draft)); err != nil {
+func (s *Store) writeAtomically(path string, content []byte) error {
+	tempPath := s.newTempPath()
+	defer os.Remove(tempPath)
+	if err := errors.Join(os.WriteFile(tempPath, content, 0o600), syncPath(tempPath)); err != nil {
 		return err
 	}
-	return os.Rename(draft, path)
+	return os.Rename(tempPath, path)
 }
 
 // Sync makes the pins of a scope and their chunks survive a power cut.
-func (s *Store) Sync(scope Scope) error {
+func (s *Store) Sync(filter PinFilter) error {
 	err := syncPath(filepath.Join(s.dir, "parts"))
-	for _, p := range s.Pins(scope) {
-		if failed := syncPath(s.pinPath(p.Name)); !errors.Is(failed, os.ErrNotExist) {
-			err = errors.Join(err, failed)
+	for _, p := range s.Pins(filter) {
+		if syncErr := syncPath(s.pinPath(p.Name)); !errors.Is(syncErr, os.ErrNotExist) {
+			err = errors.Join(err, syncErr)
 		}
 	}
 	return errors.Join(err, syncPath(filepath.Join(s.dir, "pins")))

@@ -16,11 +16,11 @@ import (
 )
 
 // orphans is the pin of the chunks that had none at the start. The daemon may still claim them.
-const orphans = "spare/orphans"
+const orphansPin = "spare/orphans"
 
 // chunk is a file of the store. It is deleted with its last pin.
 type chunk struct {
-	name Name
+	name ChunkID
 	size int64
 	pins []*pin
 }
@@ -28,20 +28,20 @@ type chunk struct {
 // Store is a folder of chunks. A file gets its name only after its bytes were checked and synced, so each is right after any crash.
 type Store struct {
 	dir     string
-	minFree int64
-	held    *os.File      // Keeps a second process out.
-	writers chan struct{} // Bounds the chunks that wait in memory for the disk.
+	minFreeBytes int64
+	dirLock    *os.File      // Keeps a second process out.
+	writeSlots chan struct{} // Bounds the chunks that wait in memory for the disk.
 
 	lock   sync.Mutex // Guards the fields below, and the names of the files.
-	chunks map[Name]*chunk
+	chunks map[ChunkID]*chunk
 	pins   map[string]*pin
 }
 
 // Open reads a folder, once the process that had it before has ended. The store leaves minFree bytes of its disk free.
-func Open(dir string, minFree int64) (*Store, error) {
+func Open(dir string, minFreeBytes int64) (*Store, error) {
 	s := &Store{
-		dir: dir, minFree: minFree, writers: make(chan struct{}, lanes()),
-		chunks: map[Name]*chunk{}, pins: map[string]*pin{},
+		dir: dir, minFreeBytes: minFreeBytes, writeSlots: make(chan struct{}, transferConcurrency()),
+		chunks: map[ChunkID]*chunk{}, pins: map[string]*pin{},
 	}
 	var err error
 	for _, folder := range []string{"parts", "pins", "new"} {
@@ -50,29 +50,29 @@ func Open(dir string, minFree int64) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.held, err = os.Open(dir); err != nil {
+	if s.dirLock, err = os.Open(dir); err != nil {
 		return nil, err
 	}
-	if err := syscall.Flock(int(s.held.Fd()), syscall.LOCK_EX); err != nil {
+	if err := syscall.Flock(int(s.dirLock.Fd()), syscall.LOCK_EX); err != nil {
 		return nil, err
 	}
-	drafts, _ := filepath.Glob(filepath.Join(dir, "new", "*"))
-	for _, draft := range drafts {
-		os.Remove(draft)
+	tempFiles, _ := filepath.Glob(filepath.Join(dir, "new", "*"))
+	for _, tempFile := range tempFiles {
+		os.Remove(tempFile)
 	}
-	return s, errors.Join(s.readChunks(), s.readPins())
+	return s, errors.Join(s.loadChunks(), s.loadPins())
 }
 
 // Close lets another process open the folder.
-func (s *Store) Close() error { return s.held.Close() }
+func (s *Store) Close() error { return s.dirLock.Close() }
 
 // lanes is how many chunks are moved at once. Half of them wait for the disk or the network.
-func lanes() int { return min(2*runtime.GOMAXPROCS(0)+2, 64) }
+func transferConcurrency() int { return min(2*runtime.GOMAXPROCS(0)+2, 64) }
 
-func (s *Store) readChunks() error {
+func (s *Store) loadChunks() error {
 	files, err := os.ReadDir(filepath.Join(s.dir, "parts"))
 	for _, file := range files {
-		var name Name
+		var name ChunkID
 		if info, err := file.Info(); err == nil && name.UnmarshalText([]byte(file.Name())) == nil {
 			s.chunks[name] = &chunk{name: name, size: info.Size()}
 		}
@@ -80,60 +80,60 @@ func (s *Store) readChunks() error {
 	return err
 }
 
-func (s *Store) path(name Name) string {
+func (s *Store) chunkPath(name ChunkID) string {
 	return filepath.Join(s.dir, "parts", name.String()[len("0x"):])
 }
 
-func (s *Store) draft() string { return filepath.Join(s.dir, "new", rand.Text()) }
+func (s *Store) newTempPath() string { return filepath.Join(s.dir, "new", rand.Text()) }
 
-var pieces = sync.Pool{New: func() any { return new([256 << 10]byte) }}
+var copyBufferPool = sync.Pool{New: func() any { return new([256 << 10]byte) }}
 
 // Put stores `size` bytes as a chunk of a pin.
-func (s *Store) Put(pin string, name Name, size int64, content io.Reader) error {
-	if size < 0 || size > maxSealed {
-		return fail("BLOB_CORRUPT", "A part has %d bytes, at most %d.", size, maxSealed)
+func (s *Store) Put(pin string, name ChunkID, size int64, content io.Reader) error {
+	if size < 0 || size > maxChunkBytes {
+		return codedErrorf("BLOB_CORRUPT", "A part has %d bytes, at most %d.", size, maxChunkBytes)
 	}
 	var disk syscall.Statfs_t
-	if syscall.Statfs(s.dir, &disk) == nil && int64(disk.Bavail)*disk.Bsize-size < s.minFree {
-		return fail("DISK_FULL", "The node's disk is nearly full.")
+	if syscall.Statfs(s.dir, &disk) == nil && int64(disk.Bavail)*disk.Bsize-size < s.minFreeBytes {
+		return codedErrorf("DISK_FULL", "The node's disk is nearly full.")
 	}
-	file, err := os.OpenFile(s.draft(), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	file, err := os.OpenFile(s.newTempPath(), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	return s.adopt(pin, name, file, content, file)
+	return s.verifyAndCommit(pin, name, file, content, file)
 }
 
 // Adopt makes a file of the folder `new` a chunk of a pin.
-func (s *Store) Adopt(pin string, name Name, path string) error {
+func (s *Store) PutFile(pin string, name ChunkID, path string) error {
 	file, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	return s.adopt(pin, name, file, file, io.Discard)
+	return s.verifyAndCommit(pin, name, file, file, io.Discard)
 }
 
 // adopt checks content while it copies it to `out`, and then gives the file its name. Otherwise it deletes the file.
-func (s *Store) adopt(pin string, name Name, file *os.File, content io.Reader, out io.Writer) error {
+func (s *Store) verifyAndCommit(pin string, name ChunkID, file *os.File, content io.Reader, out io.Writer) error {
 	defer os.Remove(file.Name())
-	piece := pieces.Get().(*[256 << 10]byte)
-	defer pieces.Put(piece)
+	buffer := copyBufferPool.Get().(*[256 << 10]byte)
+	defer copyBufferPool.Put(buffer)
 	hash, size := sha256.New(), int64(0)
-	for isLast := false; !isLast && size <= maxSealed; {
-		length, err := fill(content, piece[:])
+	for isLast := false; !isLast && size <= maxChunkBytes; {
+		length, err := fillBuffer(content, buffer[:])
 		if isLast = err == io.EOF; err != nil && !isLast {
 			return err
 		}
-		hash.Write(piece[:length])
-		if _, err := out.Write(piece[:length]); err != nil {
+		hash.Write(buffer[:length])
+		if _, err := out.Write(buffer[:length]); err != nil {
 			return err
 		}
 		size += int64(length)
 	}
-	if Name(hash.Sum(nil)) != name || size > maxSealed {
-		return fail("BLOB_CORRUPT", "The part's bytes are not %s.", name)
+	if ChunkID(hash.Sum(nil)) != name || size > maxChunkBytes {
+		return codedErrorf("BLOB_CORRUPT", "The part's bytes are not %s.", name)
 	}
 	if err := file.Sync(); err != nil {
 		return err
@@ -141,22 +141,22 @@ func (s *Store) adopt(pin string, name Name, file *os.File, content io.Reader, o
 	s.lock.Lock()
 	defer s.lock.Unlock()
 	if s.chunks[name] == nil {
-		if err := os.Rename(file.Name(), s.path(name)); err != nil {
+		if err := os.Rename(file.Name(), s.chunkPath(name)); err != nil {
 			return err
 		}
 		s.chunks[name] = &chunk{name: name, size: size}
 	}
 	stored := s.chunks[name]
-	err := s.attach(pin, []*chunk{stored})
+	err := s.pinChunks(pin, []*chunk{stored})
 	if len(stored.pins) == 0 {
 		delete(s.chunks, name)
-		os.Remove(s.path(name))
+		os.Remove(s.chunkPath(name))
 	}
 	return err
 }
 
 // fill reads until a buffer is full. Unlike io.ReadFull, it tells the end of a stream from a break.
-func fill(content io.Reader, buffer []byte) (filled int, err error) {
+func fillBuffer(content io.Reader, buffer []byte) (filled int, err error) {
 	for filled < len(buffer) && err == nil {
 		var length int
 		length, err = content.Read(buffer[filled:])
@@ -166,31 +166,31 @@ func fill(content io.Reader, buffer []byte) (filled int, err error) {
 }
 
 // Read opens a chunk that a pin of the scope has, and notes that these pins are being read.
-func (s *Store) Read(name Name, scope Scope) (file *os.File, size int64, err error) {
+func (s *Store) OpenPinned(name ChunkID, filter PinFilter) (file *os.File, size int64, err error) {
 	s.lock.Lock()
 	defer s.lock.Unlock()
 	found, isAllowed := s.chunks[name], false
 	if found != nil {
 		for _, pin := range found.pins {
-			if scope.has(pin.name) {
+			if filter.matches(pin.name) {
 				pin.readAt, isAllowed = time.Now(), true
 			}
 		}
 	}
 	if isAllowed {
-		file, err = os.Open(s.path(name))
+		file, err = os.Open(s.chunkPath(name))
 	}
 	if !isAllowed || errors.Is(err, os.ErrNotExist) {
-		return nil, 0, notHere(name)
+		return nil, 0, chunkNotFoundError(name)
 	}
 	return file, found.size, err
 }
 
 // open opens a chunk for the node itself.
-func (s *Store) open(name Name) (*os.File, int64, error) {
-	file, err := os.Open(s.path(name))
+func (s *Store) openChunk(name ChunkID) (*os.File, int64, error) {
+	file, err := os.Open(s.chunkPath(name))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, 0, notHere(name)
+		return nil, 0, chunkNotFoundError(name)
 	} else if err != nil {
 		return nil, 0, err
 	}
@@ -202,18 +202,18 @@ func (s *Store) open(name Name) (*os.File, int64, error) {
 }
 
 // Lacks returns the names of which the store has no chunk.
-func (s *Store) Lacks(names []Name) []Name {
+func (s *Store) MissingChunks(names []ChunkID) []ChunkID {
 	s.lock.Lock()
 	defer s.lock.Unlock()
 	_, missing := s.lookUp(names)
 	return missing
 }
 
-func (s *Store) lookUp(names []Name) (found []*chunk, missing []Name) {
-	missing = []Name{}
+func (s *Store) lookUp(names []ChunkID) (found []*chunk, missing []ChunkID) {
+	missing = []ChunkID{}
 	for _, name := range names {
-		if one := s.chunks[name]; one != nil {
-			found = append(found, one)
+		if c := s.chunks[name]; c != nil {
+			found = append(found, c)
 		} else {
 			missing = append(missing, name)
 		}
@@ -222,13 +222,13 @@ func (s *Store) lookUp(names []Name) (found []*chunk, missing []Name) {
 }
 
 // erase deletes the files of chunks that have lost their last pin, unless they have come again.
-func (s *Store) erase(names []Name) {
+func (s *Store) deleteChunkFiles(names []ChunkID) {
 	for _, name := range names {
 		s.lock.Lock()
 		var file *os.File // Freeing a file's blocks takes long. That happens when it is closed, without the lock.
 		if s.chunks[name] == nil {
-			file, _ = os.Open(s.path(name))
-			os.Remove(s.path(name))
+			file, _ = os.Open(s.chunkPath(name))
+			os.Remove(s.chunkPath(name))
 		}
 		s.lock.Unlock()
 		if file != nil {

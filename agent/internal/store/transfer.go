@@ -10,33 +10,33 @@ import (
 type transfer struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	places chan struct{}
-	moving sync.WaitGroup
-	daemon *calls
-	number int64 // The daemon's name for it. 0: it wants no reports.
+	slots chan struct{}
+	inFlight sync.WaitGroup
+	daemon *rpcConn
+	id int64 // The daemon's name for it. 0: it wants no reports.
 	// hasNews: a snapshot has brought a chunk that the store lacked.
-	hasNews bool
+	hasNewChunks bool
 
 	lock     sync.Mutex // Guards the fields below.
-	moved    []Part
-	reporter *time.Timer
+	unreportedChunks    []ChunkInfo
+	reportTimer *time.Timer
 }
 
-func (p *program) newTransfer(ctx context.Context, number int64, places chan struct{}) *transfer {
-	t := &transfer{places: places, daemon: p.daemon, number: number}
+func (s *service) newTransfer(ctx context.Context, id int64, slots chan struct{}) *transfer {
+	t := &transfer{slots: slots, daemon: s.daemon, id: id}
 	t.ctx, t.cancel = context.WithCancelCause(ctx)
 	return t
 }
 
 // start waits for a place, and moves a chunk in the background. `move` returns its size. It returns false if the transfer has failed.
-func (t *transfer) start(name Name, move func() (int64, error)) bool {
+func (t *transfer) start(name ChunkID, move func() (int64, error)) bool {
 	select {
-	case t.places <- struct{}{}:
+	case t.slots <- struct{}{}:
 	case <-t.ctx.Done():
 		return false
 	}
-	t.moving.Go(func() {
-		defer func() { <-t.places }()
+	t.inFlight.Go(func() {
+		defer func() { <-t.slots }()
 		size, err := move()
 		if err != nil {
 			t.cancel(err)
@@ -44,26 +44,26 @@ func (t *transfer) start(name Name, move func() (int64, error)) bool {
 		}
 		t.lock.Lock()
 		defer t.lock.Unlock()
-		if t.moved = append(t.moved, Part{name, size}); t.reporter == nil {
-			t.reporter = time.AfterFunc(reportEvery, t.report)
+		if t.unreportedChunks = append(t.unreportedChunks, ChunkInfo{name, size}); t.reportTimer == nil {
+			t.reportTimer = time.AfterFunc(progressReportInterval, t.reportProgress)
 		}
 	})
 	return true
 }
 
-func (t *transfer) report() {
+func (t *transfer) reportProgress() {
 	t.lock.Lock()
 	defer t.lock.Unlock()
-	if len(t.moved) > 0 && t.number != 0 {
-		t.daemon.tell("moved", map[string]any{"transfer": t.number, "parts": t.moved})
+	if len(t.unreportedChunks) > 0 && t.id != 0 {
+		t.daemon.notify("moved", map[string]any{"transfer": t.id, "parts": t.unreportedChunks})
 	}
-	t.moved, t.reporter = nil, nil
+	t.unreportedChunks, t.reportTimer = nil, nil
 }
 
 // wait returns when all chunks have moved, or with the first failure.
 func (t *transfer) wait() error {
-	t.moving.Wait()
-	t.report()
+	t.inFlight.Wait()
+	t.reportProgress()
 	defer t.cancel(nil)
 	return context.Cause(t.ctx)
 }

@@ -11,89 +11,89 @@ import (
 )
 
 // grantsLast is how long the daemon's word on an upload holds.
-const grantsLast = 2 * time.Second
+const grantLifetime = 2 * time.Second
 
 // upload names the lease for which chunks come. Rank is the only worker that needs them, or -1.
-type upload struct {
+type uploadTarget struct {
 	Consumer string `json:"consumer"`
 	TaskID   string `json:"taskId"`
-	Index    int    `json:"index"`
+	LeaseIndex    int    `json:"index"`
 	Rank     int    `json:"rank"`
 }
 
 // grant is the daemon's permission to store so many bytes in a pin.
-type grant struct {
+type uploadGrant struct {
 	Pin   string
 	Bytes int64
-	until time.Time
+	expiresAt time.Time
 }
 
 // uploads remembers the daemon's grants, so that it need not be asked for each chunk.
-type uploads struct {
+type grantCache struct {
 	lock   sync.Mutex
-	grants map[upload]*grant
+	grants map[uploadTarget]*uploadGrant
 }
 
 // pinFor returns the pin that takes `size` more bytes of an upload, or the daemon's refusal.
-func (p *program) pinFor(ctx context.Context, of upload, size int64) (string, error) {
-	u := &p.uploads
-	u.lock.Lock()
-	maps.DeleteFunc(u.grants, func(_ upload, old *grant) bool { return time.Now().After(old.until) })
-	if known := u.grants[of]; known != nil && known.Bytes >= size {
-		defer u.lock.Unlock()
-		known.Bytes -= size
-		return known.Pin, nil
+func (s *service) reserveUpload(ctx context.Context, target uploadTarget, size int64) (string, error) {
+	cache := &s.grants
+	cache.lock.Lock()
+	maps.DeleteFunc(cache.grants, func(_ uploadTarget, old *uploadGrant) bool { return time.Now().After(old.expiresAt) })
+	if cached := cache.grants[target]; cached != nil && cached.Bytes >= size {
+		defer cache.lock.Unlock()
+		cached.Bytes -= size
+		return cached.Pin, nil
 	}
-	u.lock.Unlock()
-	fresh := &grant{until: time.Now().Add(grantsLast)}
-	if err := p.daemon.ask(ctx, "grant", map[string]any{"upload": of, "size": size}, fresh); err != nil {
+	cache.lock.Unlock()
+	granted := &uploadGrant{expiresAt: time.Now().Add(grantLifetime)}
+	if err := s.daemon.call(ctx, "grant", map[string]any{"upload": target, "size": size}, granted); err != nil {
 		return "", err
 	}
-	u.lock.Lock()
-	defer u.lock.Unlock()
-	if u.grants == nil {
-		u.grants = map[upload]*grant{}
+	cache.lock.Lock()
+	defer cache.lock.Unlock()
+	if cache.grants == nil {
+		cache.grants = map[uploadTarget]*uploadGrant{}
 	}
-	fresh.Bytes -= size
-	u.grants[of] = fresh
-	return fresh.Pin, nil
+	granted.Bytes -= size
+	cache.grants[target] = granted
+	return granted.Pin, nil
 }
 
 // offer adds a chunk to an upload if the store has it.
-func (p *program) offer(ctx context.Context, of upload, name Name) (isThere bool, err error) {
-	pin, err := p.pinFor(ctx, of, 0)
+func (s *service) pinIfStored(ctx context.Context, target uploadTarget, name ChunkID) (isStored bool, err error) {
+	pin, err := s.reserveUpload(ctx, target, 0)
 	if err != nil {
 		return false, err
 	}
-	missing, err := p.Add(pin, []Name{name})
+	missing, err := s.AddToPin(pin, []ChunkID{name})
 	return len(missing) == 0, err
 }
 
 // accept stores a chunk of an upload.
-func (p *program) accept(ctx context.Context, of upload, name Name, size int64, content io.Reader) error {
-	if size < 0 || size > maxSealed {
-		return fail("MESSAGE_INVALID", "size: got %d, expected at most %d.", size, maxSealed)
+func (s *service) storeUploadedChunk(ctx context.Context, target uploadTarget, name ChunkID, size int64, content io.Reader) error {
+	if size < 0 || size > maxChunkBytes {
+		return codedErrorf("MESSAGE_INVALID", "size: got %d, expected at most %d.", size, maxChunkBytes)
 	}
-	pin, err := p.pinFor(ctx, of, size)
+	pin, err := s.reserveUpload(ctx, target, size)
 	if err == nil {
-		err = p.Put(pin, name, size, content)
+		err = s.Put(pin, name, size, content)
 	}
 	if err == nil {
-		p.count(&p.in, size)
+		s.countTraffic(&s.receivedBytes, size)
 	}
 	return err
 }
 
 // take answers POST, which offers a chunk, and PUT, which brings its bytes.
-func (p *program) take(r *http.Request, body io.Reader, name Name, bearer ticket) (isThere bool, err error) {
+func (s *service) handleUpload(r *http.Request, body io.Reader, name ChunkID, bearer ticket) (isStored bool, err error) {
 	query := r.URL.Query()
-	of := upload{Consumer: bearer.consumer, TaskID: query.Get("taskId"), Rank: -1}
-	of.Index, _ = strconv.Atoi(query.Get("index"))
+	target := uploadTarget{Consumer: bearer.consumer, TaskID: query.Get("taskId"), Rank: -1}
+	target.LeaseIndex, _ = strconv.Atoi(query.Get("index"))
 	if query.Has("rank") {
-		of.Rank, _ = strconv.Atoi(query.Get("rank"))
+		target.Rank, _ = strconv.Atoi(query.Get("rank"))
 	}
 	if r.Method == http.MethodPost {
-		return p.offer(r.Context(), of, name)
+		return s.pinIfStored(r.Context(), target, name)
 	}
-	return true, p.accept(r.Context(), of, name, r.ContentLength, body)
+	return true, s.storeUploadedChunk(r.Context(), target, name, r.ContentLength, body)
 }

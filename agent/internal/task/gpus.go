@@ -16,17 +16,17 @@ import (
 )
 
 // gpusVariable has the number of GPUs that the task's container must have. The daemon sets it for the helper.
-const gpusVariable = "DEKUPER_GPUS"
+const gpuCountVariable = "DEKUPER_GPUS"
 
 // rdmaVariable is set if it must have RDMA too.
 const rdmaVariable = "DEKUPER_RDMA"
 
 // idleVariable has the MiB that may be in use on an idle GPU. Without it, nothing checks whether the GPUs are idle.
-const idleVariable = "DEKUPER_GPU_IDLE_MIB"
+const gpuIdleMiBVariable = "DEKUPER_GPU_IDLE_MIB"
 
 const (
-	checkGPUsEvery = 5 * time.Second
-	maxCheckOutput = 16 << 10
+	gpuCheckInterval = 5 * time.Second
+	maxCheckOutputBytes = 16 << 10
 )
 
 // becomeReady reports the worker as ready, once its container has the GPUs that were ordered, and they are idle.
@@ -34,7 +34,7 @@ func (a *Attempts) becomeReady() {
 	for {
 		devices, problem := a.checkGPUs()
 		isInUse := false
-		if idleMiB := os.Getenv(idleVariable); problem == "" && idleMiB != "" {
+		if idleMiB := os.Getenv(gpuIdleMiBVariable); problem == "" && idleMiB != "" {
 			problem = a.runCheck([]string{a.root.Agent(), "gpus-idle", idleMiB}, io.Discard)
 			isInUse = problem != ""
 		}
@@ -46,7 +46,7 @@ func (a *Attempts) becomeReady() {
 			return
 		}
 		select {
-		case <-time.After(checkGPUsEvery):
+		case <-time.After(gpuCheckInterval):
 		case <-a.container.Gone:
 			return
 		}
@@ -55,7 +55,7 @@ func (a *Attempts) becomeReady() {
 
 // checkGPUs returns the container's GPUs, which the daemon compares with the order, and why they cannot be used, or "".
 func (a *Attempts) checkGPUs() (devices []stats.Device, problem string) {
-	wanted := os.Getenv(gpusVariable)
+	wanted := os.Getenv(gpuCountVariable)
 	if wanted == "" {
 		return nil, ""
 	}
@@ -78,9 +78,9 @@ func (a *Attempts) runCheck(command []string, stdout io.Writer) string {
 		return err.Error()
 	}
 	defer check.Close()
-	var said bytes.Buffer
-	if exitCode, err := frames.Join(io.LimitReader(check, maxCheckOutput), stdout, &said); err == nil && exitCode == 0 {
+	var stderr bytes.Buffer
+	if exitCode, err := frames.Join(io.LimitReader(check, maxCheckOutputBytes), stdout, &stderr); err == nil && exitCode == 0 {
 		return ""
 	}
-	return cmp.Or(strings.TrimPrefix(strings.TrimSpace(said.String()), "dekuper: "), "their check has failed")
+	return cmp.Or(strings.TrimPrefix(strings.TrimSpace(stderr.String()), "dekuper: "), "their check has failed")
 }

@@ -9,7 +9,7 @@ import (
 
 const token = "hf_0123456789abcdef"
 
-func maskOf(values ...string) (*Mask, *strings.Builder) {
+func newTestMask(values ...string) (*Mask, *strings.Builder) {
 	var log strings.Builder
 	mask := NewMask(&log)
 	for _, value := range values {
@@ -30,7 +30,7 @@ func TestSecretsAreMaskedHoweverTheOutputIsSplit(t *testing.T) {
 		`'it'\''s a "pass"' "it's a \"pass\"" ?p=it%27s+a+%22pass%22`: `'***' "***" ?p=***`,
 	} {
 		for seed := range uint64(200) {
-			mask, log := maskOf(token, token+"-and-more", "abcdefgh1234", "gh12345678", "abababab", key, `it's a "pass"`, "", " ")
+			mask, log := newTestMask(token, token+"-and-more", "abcdefgh1234", "gh12345678", "abababab", key, `it's a "pass"`, "", " ")
 			random := rand.New(rand.NewPCG(seed, 0))
 			for rest := text; rest != ""; {
 				length := 1 + random.IntN(min(len(rest), 1+int(seed)))
@@ -45,7 +45,7 @@ func TestSecretsAreMaskedHoweverTheOutputIsSplit(t *testing.T) {
 }
 
 func TestOnlyTheBeginningOfASecretIsHeldBack(t *testing.T) {
-	mask, log := maskOf(token)
+	mask, log := newTestMask(token)
 	for _, step := range [][2]string{{"\r 10%|#", "\r 10%|#"}, {"Name: hf_", "Name: "}, {"x", "hf_x"}, {token, "***"}} {
 		log.Reset()
 		if mask.Write([]byte(step[0])); log.String() != step[1] {
@@ -54,9 +54,9 @@ func TestOnlyTheBeginningOfASecretIsHeldBack(t *testing.T) {
 	}
 }
 
-func TestMuchOfASecretStaysMaskedWhenTheCommandEndsInItsMiddle(t *testing.T) {
+func TestLongPrefixOfSecretIsMaskedOnFlush(t *testing.T) {
 	for text, want := range map[string]string{"path": "path", "is " + token[:12]: "is ***"} {
-		mask, log := maskOf(token)
+		mask, log := newTestMask(token)
 		mask.Write([]byte(text))
 		if mask.Flush(); log.String() != want {
 			t.Errorf("got %q, wanted %q", log, want)
@@ -75,13 +75,13 @@ func TestRealShellsAndPythonShowNoSecretWithQuotes(t *testing.T) {
 			continue
 		}
 		for _, secret := range []string{`it's my-pass99`, `a''b "c" $d\e-pass99`, `back\slash-pass99`} {
-			mask, log := maskOf(secret)
+			mask, log := newTestMask(secret)
 			command := exec.Command(program[0], program[1:]...)
 			command.Env, command.Stdout, command.Stderr = append(command.Environ(), "SECRET="+secret), mask, mask
 			if err := command.Run(); err != nil {
 				t.Fatal(err)
 			}
-			if mask.Flush(); strings.Contains(log.String(), "pass99") || !strings.Contains(log.String(), masked) {
+			if mask.Flush(); strings.Contains(log.String(), "pass99") || !strings.Contains(log.String(), secretPlaceholder) {
 				t.Errorf("%s printed %q", program[0], log)
 			}
 		}

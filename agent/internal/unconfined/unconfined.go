@@ -35,7 +35,7 @@ type Pod struct {
 }
 
 // Current reads the settings that the light cluster has given this process.
-func Current(root paths.Root) Pod {
+func CurrentPod(root paths.Root) Pod {
 	hosts, _ := os.ReadFile(root.Hosts())
 	return Pod{
 		Root:       string(root),
@@ -50,13 +50,13 @@ func Current(root paths.Root) Pod {
 // it is a path, or a list of paths.
 func (p Pod) Relocate(command []string, env map[string]string) ([]string, map[string]string) {
 	arguments, variables := make([]string, len(command)), make(map[string]string, len(env))
-	for at, argument := range command {
-		arguments[at] = p.relocatePaths(argument)
+	for i, argument := range command {
+		arguments[i] = p.relocatePaths(argument)
 	}
 	for name, value := range env {
 		switch setting := strings.TrimPrefix(name, "PET_"); {
 		case setting == "MASTER_ADDR" || setting == "NODE_IPS":
-			value = p.resolve(value)
+			value = p.resolveHostnames(value)
 		case setting == "MASTER_PORT":
 			value = p.MasterPort
 		case value == "http://"+proxy.Address:
@@ -71,10 +71,10 @@ func (p Pod) Relocate(command []string, env map[string]string) ([]string, map[st
 
 // absolutePath matches a path at the start of a shell word, an option's value or a list's entry. A quote counts only if it opens
 // there: "$HOME"/output continues another path.
-var absolutePath = regexp.MustCompile(`(?:^|[\s=<>:;,|&(\[{]|:-)\\?["']*(/[\pL\pN_./+@~-]*)`)
+var absolutePathPattern = regexp.MustCompile(`(?:^|[\s=<>:;,|&(\[{]|:-)\\?["']*(/[\pL\pN_./+@~-]*)`)
 
 func (p Pod) relocatePaths(text string) string {
-	return absolutePath.ReplaceAllStringFunc(text, func(match string) string {
+	return absolutePathPattern.ReplaceAllStringFunc(text, func(match string) string {
 		start := strings.IndexByte(match, '/')
 		path := match[start:]
 		for _, folder := range p.Folders {
@@ -89,13 +89,13 @@ func (p Pod) relocatePaths(text string) string {
 func isWithin(path, folder string) bool { return strings.HasPrefix(path+"/", folder+"/") }
 
 // resolve replaces the workers' names in a comma-separated list with their addresses.
-func (p Pod) resolve(list string) string {
+func (p Pod) resolveHostnames(list string) string {
 	names := strings.Split(list, ",")
 	for line := range strings.Lines(p.Hosts) {
 		address, host, _ := strings.Cut(strings.TrimSpace(line), " ")
-		for at, name := range names {
+		for i, name := range names {
 			if name == host {
-				names[at] = address
+				names[i] = address
 			}
 		}
 	}

@@ -19,12 +19,12 @@ import (
 
 const (
 	// MinBytes is the size from which a place is named. In the folder where the command starts, any file is.
-	MinBytes = 1 << 20
+	MinReportedBytes = 1 << 20
 	// TimeLimit bounds one search, because an image may hold a whole dataset.
 	TimeLimit = 20 * time.Second
 
-	minCacheBytes = 64 << 20
-	maxPlaces     = 20
+	minReportedCacheBytes = 64 << 20
+	maxFindings     = 20
 	readOnlyMount = 1 // ST_RDONLY
 )
 
@@ -37,7 +37,7 @@ type Search struct {
 }
 
 // Place is a file, or the deepest folder that has several.
-type Place struct {
+type Finding struct {
 	Path  string
 	Bytes int64
 
@@ -47,16 +47,16 @@ type Place struct {
 type finder struct {
 	Search
 	root     paths.Root
-	start    string
+	startDir    string
 	skipped  []string
 	deadline time.Time
-	places   map[string]*Place
+	findingsByGroup   map[string]*Finding
 }
 
 // Find must run in the task's container. It returns the largest places first. `written` is the growth of WrittenBytes during the
 // command, which spares a short one the walk through the image.
-func Find(root paths.Root, search Search, written int64) []Place {
-	f := finder{Search: search, root: root, deadline: time.Now().Add(TimeLimit), places: map[string]*Place{}}
+func Find(root paths.Root, search Search, written int64) []Finding {
+	f := finder{Search: search, root: root, deadline: time.Now().Add(TimeLimit), findingsByGroup: map[string]*Finding{}}
 	f.skipped = append(root.Mounts(), root.Output(), root.Checkpoint())
 	for _, name := range []string{"proc", "sys", "dekuper", "etc/hosts"} {
 		f.skipped = append(f.skipped, filepath.Join(string(root), name))
@@ -64,40 +64,40 @@ func Find(root paths.Root, search Search, written int64) []Place {
 	if !search.HasEnded { // Data loaders pass their batches through it.
 		f.skipped = append(f.skipped, filepath.Join(string(root), "dev"))
 	}
-	f.start, _ = syscall.Getwd()
-	isSaved := func(folder string) bool { return isWithin(f.start, folder) || isWithin(folder, f.start) }
+	f.startDir, _ = syscall.Getwd()
+	isSaved := func(folder string) bool { return isWithin(f.startDir, folder) || isWithin(folder, f.startDir) }
 	if slices.ContainsFunc(slices.Concat(root.Saved(), search.Private), isSaved) {
-		f.start = ""
+		f.startDir = ""
 	}
-	if !search.HasEnded || written >= MinBytes || written == 0 { // 0: the kernel does not count.
-		f.walk(string(root), string(root), MinBytes)
-	} else if f.start != "" {
-		f.walk(f.start, f.start, 1)
+	if !search.HasEnded || written >= MinReportedBytes || written == 0 { // 0: the kernel does not count.
+		f.walk(string(root), string(root), MinReportedBytes)
+	} else if f.startDir != "" {
+		f.walk(f.startDir, f.startDir, 1)
 	}
-	var places []Place
-	for _, group := range slices.Sorted(maps.Keys(f.places)) {
-		if place := f.places[group]; place.Bytes >= place.minBytes {
-			places = append(places, *place)
+	var findings []Finding
+	for _, group := range slices.Sorted(maps.Keys(f.findingsByGroup)) {
+		if finding := f.findingsByGroup[group]; finding.Bytes >= finding.minBytes {
+			findings = append(findings, *finding)
 		}
 	}
-	slices.SortStableFunc(places, func(one, other Place) int { return cmp.Compare(other.Bytes, one.Bytes) })
-	return places[:min(len(places), maxPlaces)]
+	slices.SortStableFunc(findings, func(one, other Finding) int { return cmp.Compare(other.Bytes, one.Bytes) })
+	return findings[:min(len(findings), maxFindings)]
 }
 
 // walk counts the new files below a folder towards a group.
 func (f *finder) walk(folder, group string, minBytes int64) {
-	for path, entry := range f.entries(folder) {
+	for path, entry := range f.searchableEntries(folder) {
 		switch {
 		case !entry.IsDir():
-			f.count(path, entry, group, minBytes)
+			f.addIfNew(path, entry, group, minBytes)
 		case path == f.root.Input() || slices.Contains(f.Private, path):
 			f.walkSaved(path, path)
-		case path == f.start:
+		case path == f.startDir:
 			f.walk(path, path, 1)
-		case minBytes < minCacheBytes && sealed.IsCache(folder, entry.Name()):
-			f.walk(path, path, minCacheBytes)
-		case folder == string(f.root) || minBytes < MinBytes && strings.HasPrefix(entry.Name(), "."):
-			f.walk(path, path, MinBytes)
+		case minBytes < minReportedCacheBytes && sealed.IsCache(folder, entry.Name()):
+			f.walk(path, path, minReportedCacheBytes)
+		case folder == string(f.root) || minBytes < MinReportedBytes && strings.HasPrefix(entry.Name(), "."):
+			f.walk(path, path, MinReportedBytes)
 		default:
 			f.walk(path, group, minBytes)
 		}
@@ -106,25 +106,25 @@ func (f *finder) walk(folder, group string, minBytes int64) {
 
 // walkSaved looks for the folders that the snapshots of `top` leave out.
 func (f *finder) walkSaved(top, folder string) {
-	for path, entry := range f.entries(folder) {
+	for path, entry := range f.searchableEntries(folder) {
 		isWork := top == f.root.Input()
 		switch {
 		case !entry.IsDir():
 		case slices.Contains(f.Private, path):
 			f.walkSaved(path, path)
-		case isWork && !sealed.IsMadeByTools(entry.Name()):
+		case isWork && !sealed.IsToolFolder(entry.Name()):
 			f.walkSaved(top, path)
 		case sealed.IsCache(top, path[len(top)+1:]):
-			f.walk(path, path, minCacheBytes)
+			f.walk(path, path, minReportedCacheBytes)
 		case isWork:
-			f.walk(path, path, MinBytes)
+			f.walk(path, path, MinReportedBytes)
 		default:
 			f.walkSaved(top, path)
 		}
 	}
 }
 
-func (f *finder) entries(folder string) map[string]os.DirEntry {
+func (f *finder) searchableEntries(folder string) map[string]os.DirEntry {
 	var mount syscall.Statfs_t
 	if time.Now().After(f.deadline) || syscall.Statfs(folder, &mount) != nil || mount.Flags&readOnlyMount != 0 {
 		return nil
@@ -140,7 +140,7 @@ func (f *finder) entries(folder string) map[string]os.DirEntry {
 	return entries
 }
 
-func (f *finder) count(path string, entry os.DirEntry, group string, minBytes int64) {
+func (f *finder) addIfNew(path string, entry os.DirEntry, group string, minBytes int64) {
 	info, err := entry.Info()
 	if err != nil || !info.Mode().IsRegular() {
 		return
@@ -150,13 +150,13 @@ func (f *finder) count(path string, entry os.DirEntry, group string, minBytes in
 	if !isRewritten && !stats.IsCreatedSince(path, stat, f.Since) {
 		return
 	}
-	place := f.places[group]
-	if place == nil {
-		place = &Place{Path: path, minBytes: minBytes}
-		f.places[group] = place
+	finding := f.findingsByGroup[group]
+	if finding == nil {
+		finding = &Finding{Path: path, minBytes: minBytes}
+		f.findingsByGroup[group] = finding
 	}
-	for place.Bytes += info.Size(); !isWithin(path, place.Path); {
-		place.Path = filepath.Dir(place.Path)
+	for finding.Bytes += info.Size(); !isWithin(path, finding.Path); {
+		finding.Path = filepath.Dir(finding.Path)
 	}
 }
 

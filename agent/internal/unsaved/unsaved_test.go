@@ -9,7 +9,7 @@ import (
 	"dekuper.io/agent/internal/paths"
 )
 
-func TestASmallFileIsNamedOnlyInTheFolderWhereTheCommandStarts(t *testing.T) {
+func TestSmallFileIsReportedOnlyInStartingFolder(t *testing.T) {
 	root := t.TempDir()
 	for _, folder := range []string{"/app/out", "/app/.hidden", "/app/__pycache__", "/var"} {
 		if err := errors.Join(os.MkdirAll(root+folder, 0o755), os.WriteFile(root+folder+"/file", []byte("x"), 0o644)); err != nil {

@@ -9,16 +9,16 @@ import (
 )
 
 // providerAuthority is the variable with the certificates, in PEM, that sign the provider's private hosts.
-const providerAuthority = "DEKUPER_PRIVATE_CA"
+const providerCAVariable = "DEKUPER_PRIVATE_CA"
 
 // trustVariables name the file of trusted certificates for OpenSSL, Go and uv; requests; curl; pip; git; conda; mamba; Node.js; botocore.
-var trustVariables = []string{
+var caBundleVariables = []string{
 	"SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "PIP_CERT", "GIT_SSL_CAINFO",
 	"CONDA_SSL_VERIFY", "MAMBA_SSL_VERIFY", "NODE_EXTRA_CA_CERTS", "AWS_CA_BUNDLE",
 }
 
 // usualBundles are where images keep the public authorities: Debian's and Alpine's, Red Hat's, SUSE's, conda's, and pip's own.
-var usualBundles = []string{
+var systemCABundlePatterns = []string{
 	"etc/ssl/certs/ca-certificates.crt", "etc/pki/tls/certs/ca-bundle.crt", "etc/ssl/ca-bundle.pem", "etc/ssl/cert.pem",
 	"opt/*/ssl/cacert.pem", "usr/local/lib/python3*/*-packages/pip/_vendor/certifi/cacert.pem",
 }
@@ -26,14 +26,14 @@ var usualBundles = []string{
 // TrustProvider makes programs trust the provider's authority beside those that they trusted before. Most take only one file, so it
 // joins all in a new one in `folder`. A variable that names no file, such as CONDA_SSL_VERIFY=false, stays. root is as for MoveIn.
 func TrustProvider(root, folder string) error {
-	authority := os.Getenv(providerAuthority)
+	authority := os.Getenv(providerCAVariable)
 	if authority == "" {
 		return nil
 	}
-	_ = os.Unsetenv(providerAuthority)
-	files := []string{imageBundle(root)}
+	_ = os.Unsetenv(providerCAVariable)
+	files := []string{findSystemCABundle(root)}
 	var variables []string
-	for _, name := range trustVariables {
+	for _, name := range caBundleVariables {
 		if value := os.Getenv(name); value == "" || isFile(value) {
 			files, variables = append(files, value), append(variables, name)
 		}
@@ -57,8 +57,8 @@ func TrustProvider(root, folder string) error {
 	return nil
 }
 
-func imageBundle(root string) string {
-	for _, pattern := range usualBundles {
+func findSystemCABundle(root string) string {
+	for _, pattern := range systemCABundlePatterns {
 		if found, _ := filepath.Glob(filepath.Join(root, pattern)); len(found) > 0 && isFile(found[0]) {
 			return found[0]
 		}
@@ -76,10 +76,10 @@ func writeOnce(path string, content []byte) error {
 	if isFile(path) {
 		return nil
 	}
-	draft := fmt.Sprintf("%s.%d", path, os.Getpid())
-	defer os.Remove(draft)
-	if err := os.WriteFile(draft, content, 0o644); err != nil {
+	tempPath := fmt.Sprintf("%s.%d", path, os.Getpid())
+	defer os.Remove(tempPath)
+	if err := os.WriteFile(tempPath, content, 0o644); err != nil {
 		return err
 	}
-	return os.Rename(draft, path)
+	return os.Rename(tempPath, path)
 }

@@ -16,13 +16,13 @@ func TestProgramsTrustTheProviderBesideTheImagesAndTheTasksAuthorities(t *testin
 			t.Fatal("cannot write", path)
 		}
 	}
-	for _, name := range append(trustVariables, providerAuthority) {
+	for _, name := range append(caBundleVariables, providerCAVariable) {
 		t.Setenv(name, "")
 	}
 	if err := TrustProvider(root, root); err != nil || os.Getenv("PIP_CERT") != "" {
 		t.Fatalf("without an authority: got %v and %q", err, os.Getenv("PIP_CERT"))
 	}
-	t.Setenv(providerAuthority, "provider")
+	t.Setenv(providerCAVariable, "provider")
 	t.Setenv("REQUESTS_CA_BUNDLE", filepath.Join(root, "own.pem"))
 	t.Setenv("CONDA_SSL_VERIFY", "false")
 	if err := TrustProvider(root, root); err != nil {

@@ -11,36 +11,36 @@ import (
 
 const (
 	// keptCaches is the variable that names the caches which outlive the run.
-	keptCaches = "DEKUPER_CACHES"
+	persistentCachesVariable = "DEKUPER_CACHES"
 	// hubInputs is the variable that lists the inputs from Hugging Face, as JSON.
-	hubInputs = "DEKUPER_HUB_INPUTS"
+	hubInputsVariable = "DEKUPER_HUB_INPUTS"
 )
 
 // usualCaches are the caches' default places below the user's cache. Hugging Face keeps its token beside `hub`.
-var usualCaches = map[string]string{"pip": "pip", "uv": "uv", "huggingface": "huggingface/hub"}
+var defaultCachePaths = map[string]string{"pip": "pip", "uv": "uv", "huggingface": "huggingface/hub"}
 
-func userCache() string {
+func userCacheDir() string {
 	return cmp.Or(os.Getenv("XDG_CACHE_HOME"), filepath.Join(os.Getenv("HOME"), ".cache"))
 }
 
 // LinkCaches makes the default place of each kept cache lead into `kept`. It sets no variable for that, so an image or a
 // script that has its own cache keeps it.
-func LinkCaches(kept string) {
-	for name := range strings.FieldsSeq(os.Getenv(keptCaches)) {
-		place, isKnown := usualCaches[name]
+func LinkCaches(persistentDir string) {
+	for name := range strings.FieldsSeq(os.Getenv(persistentCachesVariable)) {
+		cachePath, isKnown := defaultCachePaths[name]
 		if !isKnown {
 			continue
 		}
-		place, target := filepath.Join(userCache(), place), filepath.Join(kept, name)
-		if os.MkdirAll(filepath.Dir(place), 0o755) != nil || os.MkdirAll(target, 0o755) != nil {
+		cachePath, target := filepath.Join(userCacheDir(), cachePath), filepath.Join(persistentDir, name)
+		if os.MkdirAll(filepath.Dir(cachePath), 0o755) != nil || os.MkdirAll(target, 0o755) != nil {
 			continue
 		}
-		if info, err := os.Lstat(place); err == nil && info.IsDir() {
-			_ = os.Remove(place) // Only an empty one goes.
+		if info, err := os.Lstat(cachePath); err == nil && info.IsDir() {
+			_ = os.Remove(cachePath) // Only an empty one goes.
 		}
-		_ = os.Symlink(target, place)
+		_ = os.Symlink(target, cachePath)
 		// uv would warn that it cannot link files across mounts.
-		if now, _ := os.Readlink(place); name == "uv" && now == target && os.Getenv("UV_LINK_MODE") == "" {
+		if current, _ := os.Readlink(cachePath); name == "uv" && current == target && os.Getenv("UV_LINK_MODE") == "" {
 			_ = os.Setenv("UV_LINK_MODE", "copy")
 		}
 	}
@@ -52,10 +52,10 @@ type hubInput struct{ Repository, Commit, Path, To string }
 // LinkHubInputs enters the inputs from Hugging Face into that library's cache, as the newest version of their repositories.
 func LinkHubInputs(inputs string) {
 	var all []hubInput
-	if json.Unmarshal([]byte(os.Getenv(hubInputs)), &all) != nil {
+	if json.Unmarshal([]byte(os.Getenv(hubInputsVariable)), &all) != nil {
 		return
 	}
-	home := cmp.Or(os.Getenv("HF_HOME"), filepath.Join(userCache(), "huggingface"))
+	home := cmp.Or(os.Getenv("HF_HOME"), filepath.Join(userCacheDir(), "huggingface"))
 	cache := cmp.Or(os.Getenv("HF_HUB_CACHE"), os.Getenv("HUGGINGFACE_HUB_CACHE"), filepath.Join(home, "hub"))
 	for _, input := range all {
 		name := input.Repository
@@ -72,7 +72,7 @@ func LinkHubInputs(inputs string) {
 			return nil
 		})
 		ref := filepath.Join(folder, "refs", "main")
-		if now, _ := os.ReadFile(ref); string(now) != input.Commit && os.MkdirAll(filepath.Dir(ref), 0o755) == nil {
+		if current, _ := os.ReadFile(ref); string(current) != input.Commit && os.MkdirAll(filepath.Dir(ref), 0o755) == nil {
 			_ = os.WriteFile(ref, []byte(input.Commit), 0o644)
 		}
 	}

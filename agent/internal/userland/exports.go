@@ -11,10 +11,10 @@ import (
 const setupHook = "DEKUPER_SETUP_HOOK"
 
 // ofTheShell are variables that describe a shell and not its work.
-var ofTheShell = []string{"PWD", "OLDPWD", "SHLVL", "_", setupHook}
+var shellInternalVariables = []string{"PWD", "OLDPWD", "SHLVL", "_", setupHook}
 
 // exports are the changes that a setup has made to its environment. Nil stands for a variable that it has removed.
-type exports map[string]*string
+type environmentChanges map[string]*string
 
 // Environment returns this process's variables, each ended by a zero byte.
 func Environment() string {
@@ -23,18 +23,18 @@ func Environment() string {
 
 // hookFor returns shell text that makes the agent write the shell's last environment into a file.
 func hookFor(agent, file string) string {
-	return "trap " + quoted(quoted(agent)+" environment >"+quoted(file)) + " EXIT; "
+	return "trap " + shellQuote(shellQuote(agent)+" environment >"+shellQuote(file)) + " EXIT; "
 }
 
-func quoted(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
+func shellQuote(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
 
 // exportsIn compares a text of Environment with this process's variables. An empty text has no changes.
-func exportsIn(environment string) exports {
-	changes := exports{}
+func exportsIn(environment string) environmentChanges {
+	changes := environmentChanges{}
 	if environment == "" {
 		return changes
 	}
-	before, after := variablesIn(Environment()), variablesIn(environment)
+	before, after := parseEnvironment(Environment()), parseEnvironment(environment)
 	for name, value := range after {
 		if old, had := before[name]; !had || old != value {
 			changes[name] = &value
@@ -49,11 +49,11 @@ func exportsIn(environment string) exports {
 }
 
 // variablesIn leaves out names that a shell cannot export, because some shells drop them.
-func variablesIn(environment string) map[string]string {
+func parseEnvironment(environment string) map[string]string {
 	variables := map[string]string{}
 	for _, entry := range strings.Split(environment, "\x00") {
 		name, value, found := strings.Cut(entry, "=")
-		if found && !slices.Contains(ofTheShell, name) && !strings.ContainsAny(name, ".-") {
+		if found && !slices.Contains(shellInternalVariables, name) && !strings.ContainsAny(name, ".-") {
 			variables[name] = value
 		}
 	}
@@ -61,9 +61,9 @@ func variablesIn(environment string) map[string]string {
 }
 
 // TakeExports gives this process what the setup has exported, if that has succeeded. `done` is as for Setup.
-func TakeExports(done string) {
-	var changes exports
-	if text, err := os.ReadFile(done); err != nil || json.Unmarshal(text, &changes) != nil {
+func TakeExports(exportsFile string) {
+	var changes environmentChanges
+	if text, err := os.ReadFile(exportsFile); err != nil || json.Unmarshal(text, &changes) != nil {
 		return
 	}
 	for name, value := range changes {

@@ -8,33 +8,33 @@ import (
 )
 
 // pythonBeside is the folder of Dekuper's Python package, in the agent's image and in a task's container.
-func pythonBeside(agent string) string { return filepath.Join(filepath.Dir(agent), "python") }
+func pythonPackageDir(agent string) string { return filepath.Join(filepath.Dir(agent), "python") }
 
 // ownPython returns that folder for this program, if it exists.
-func ownPython() (folder string, exists bool) {
+func bundledPythonDir() (folder string, exists bool) {
 	agent, err := os.Executable()
 	if err != nil {
 		return "", false
 	}
-	_, err = os.Stat(filepath.Join(pythonBeside(agent), "dekuper"))
-	return pythonBeside(agent), err == nil
+	_, err = os.Stat(filepath.Join(pythonPackageDir(agent), "dekuper"))
+	return pythonPackageDir(agent), err == nil
 }
 
 // CopyPython puts the Python package beside a copy of this program.
 func CopyPython(agent string) error {
-	folder, exists := ownPython()
-	if !exists || folder == pythonBeside(agent) {
+	folder, exists := bundledPythonDir()
+	if !exists || folder == pythonPackageDir(agent) {
 		return nil
 	}
-	if err := os.RemoveAll(pythonBeside(agent)); err != nil { // Daemons up to 0.2.0 make an init container, which may run twice.
+	if err := os.RemoveAll(pythonPackageDir(agent)); err != nil { // Daemons up to 0.2.0 make an init container, which may run twice.
 		return err
 	}
-	return os.CopyFS(pythonBeside(agent), os.DirFS(folder))
+	return os.CopyFS(pythonPackageDir(agent), os.DirFS(folder))
 }
 
 // offerPython lets every Python of the image import the package. The task's own folders come first.
 func offerPython() {
-	folder, exists := ownPython()
+	folder, exists := bundledPythonDir()
 	if path := filepath.SplitList(os.Getenv("PYTHONPATH")); exists && !slices.Contains(path, folder) {
 		_ = os.Setenv("PYTHONPATH", strings.Join(append(path, folder), ":"))
 	}

@@ -9,14 +9,14 @@ import (
 	"syscall"
 )
 
-const limitLockedMemory = 8 // RLIMIT_MEMLOCK, which package syscall lacks.
+const rlimitMemlock = 8 // RLIMIT_MEMLOCK, which package syscall lacks.
 
 // allowLockedMemory lets a command lock as much memory as the container runtime allows. Only the machine's owner can allow more.
 func allowLockedMemory() {
 	var limit syscall.Rlimit
-	if syscall.Getrlimit(limitLockedMemory, &limit) == nil {
+	if syscall.Getrlimit(rlimitMemlock, &limit) == nil {
 		limit.Cur = limit.Max
-		_ = syscall.Setrlimit(limitLockedMemory, &limit)
+		_ = syscall.Setrlimit(rlimitMemlock, &limit)
 	}
 }
 
@@ -30,7 +30,7 @@ func CheckRDMA(root string, isOrdered bool) error {
 		return nil
 	}
 	var limit syscall.Rlimit
-	if err := syscall.Getrlimit(limitLockedMemory, &limit); err != nil {
+	if err := syscall.Getrlimit(rlimitMemlock, &limit); err != nil {
 		return err
 	}
 	return checkRDMA(root, limit.Max)

@@ -42,14 +42,14 @@ func TestRDMANeedsADeviceAndUnlimitedLockedMemory(t *testing.T) {
 
 func TestACommandMayLockAllThatTheRuntimeAllows(t *testing.T) {
 	var limit syscall.Rlimit
-	if err := syscall.Getrlimit(limitLockedMemory, &limit); err != nil {
+	if err := syscall.Getrlimit(rlimitMemlock, &limit); err != nil {
 		t.Fatal(err)
 	}
-	if err := syscall.Setrlimit(limitLockedMemory, &syscall.Rlimit{Cur: 0, Max: limit.Max}); err != nil {
+	if err := syscall.Setrlimit(rlimitMemlock, &syscall.Rlimit{Cur: 0, Max: limit.Max}); err != nil {
 		t.Fatal(err)
 	}
 	allowLockedMemory()
-	if err := syscall.Getrlimit(limitLockedMemory, &limit); err != nil || limit.Cur != limit.Max {
+	if err := syscall.Getrlimit(rlimitMemlock, &limit); err != nil || limit.Cur != limit.Max {
 		t.Errorf("the limit is %+v: %v", limit, err)
 	}
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // What NVIDIA's images have in /workspace.
-var nvidiasSamples = []string{"README.md", "NVIDIA_Deep_Learning_Container_License.pdf", "license.txt", "docker-examples", "examples", "tutorials"}
+var nvidiaSampleFiles = []string{"README.md", "NVIDIA_Deep_Learning_Container_License.pdf", "license.txt", "docker-examples", "examples", "tutorials"}
 
 // removeSamples removes a folder that has only NVIDIA's samples, so that it can become the task's working folder.
 func removeSamples(folder string) {
@@ -14,9 +14,9 @@ func removeSamples(folder string) {
 		return
 	}
 	entries, _ := os.ReadDir(folder)
-	isOwn := func(entry os.DirEntry) bool { return !slices.Contains(nvidiasSamples, entry.Name()) }
-	isMark := func(entry os.DirEntry) bool { return entry.Name() == "docker-examples" }
-	if slices.ContainsFunc(entries, isMark) && !slices.ContainsFunc(entries, isOwn) {
+	isUserFile := func(entry os.DirEntry) bool { return !slices.Contains(nvidiaSampleFiles, entry.Name()) }
+	isNvidiaMarker := func(entry os.DirEntry) bool { return entry.Name() == "docker-examples" }
+	if slices.ContainsFunc(entries, isNvidiaMarker) && !slices.ContainsFunc(entries, isUserFile) {
 		_ = os.RemoveAll(folder)
 	}
 }

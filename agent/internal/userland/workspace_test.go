@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestOnlyNvidiasSamplesMakeWayForTheWorkingFolder(t *testing.T) {
+func TestWorkspaceIsRemovedOnlyIfItHoldsJustNvidiaSamples(t *testing.T) {
 	for names, stays := range map[string]bool{
 		"README.md docker-examples tutorials": false,
 		"README.md docker-examples train.py":  true,

@@ -14,27 +14,27 @@ import (
 const bridgeName = "pods"
 
 func createBridge() error {
-	if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: up(bridgeName)}); err != nil {
+	if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: enabledLinkAttrs(bridgeName)}); err != nil {
 		return fmt.Errorf("cannot create a bridge: %w", err)
 	}
 	return nil
 }
 
 // attach connects this namespace to the bridge. Pods have loopback addresses, which the daemon can reach without a route.
-func attach(bridgePID int, cidr string) error {
+func attachToBridge(bridgePID int, cidr string) error {
 	address, subnet, err := net.ParseCIDR(cidr)
 	if err != nil {
 		return err
 	}
-	eth := netlink.NewVeth(up("eth0"))
+	eth := netlink.NewVeth(enabledLinkAttrs("eth0"))
 	eth.PeerName, eth.PeerNamespace = fmt.Sprint("pod", os.Getpid()), netlink.NsPid(bridgePID)
 	if err := netlink.LinkAdd(eth); err != nil {
 		return fmt.Errorf("cannot create a veth pair: %w", err)
 	}
 	return errors.Join(
 		os.WriteFile("/proc/sys/net/ipv4/conf/all/route_localnet", []byte("1"), 0),
-		netlink.LinkSetUp(&netlink.Device{LinkAttrs: up("lo")}),
-		plugIn(bridgePID, eth.PeerName),
+		netlink.LinkSetUp(&netlink.Device{LinkAttrs: enabledLinkAttrs("lo")}),
+		addBridgePort(bridgePID, eth.PeerName),
 		netlink.AddrAdd(eth, &netlink.Addr{IPNet: netlink.NewIPNet(address)}),
 		// The local table is searched first, and has all of 127.0.0.0/8.
 		netlink.RouteAdd(&netlink.Route{
@@ -43,7 +43,7 @@ func attach(bridgePID int, cidr string) error {
 	)
 }
 
-func plugIn(bridgePID int, name string) error {
+func addBridgePort(bridgePID int, name string) error {
 	namespace, err := netns.GetFromPid(bridgePID)
 	if err != nil {
 		return err
@@ -54,11 +54,11 @@ func plugIn(bridgePID int, name string) error {
 		return err
 	}
 	defer links.Close()
-	port := &netlink.Device{LinkAttrs: up(name)}
-	return errors.Join(links.LinkSetMaster(port, &netlink.Device{LinkAttrs: up(bridgeName)}), links.LinkSetUp(port))
+	port := &netlink.Device{LinkAttrs: enabledLinkAttrs(name)}
+	return errors.Join(links.LinkSetMaster(port, &netlink.Device{LinkAttrs: enabledLinkAttrs(bridgeName)}), links.LinkSetUp(port))
 }
 
-func up(name string) netlink.LinkAttrs {
+func enabledLinkAttrs(name string) netlink.LinkAttrs {
 	attributes := netlink.NewLinkAttrs()
 	attributes.Name, attributes.Flags = name, net.FlagUp
 	return attributes

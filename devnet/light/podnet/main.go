@@ -36,7 +36,7 @@ func setUp(args []string) error {
 		return err
 	}
 	return errors.Join(
-		attach(bridgePID, args[2]),
+		attachToBridge(bridgePID, args[2]),
 		forward("unix", "agent.sock", "tcp", "127.0.0.1:29399"),
 		// A gateway has a loopback address outside the pods' subnet, so connections to it arrive here.
 		forward("tcp", ":29397", "unix", "gateway.sock"),

@@ -16,14 +16,14 @@ import (
 // containerd names an imported image by this annotation.
 const nameAnnotation = "io.containerd.image.name"
 
-type recipe struct {
+type imageSpec struct {
 	Repository string
 	Version    string
 	Config     v1.Config
-	Platforms  []platform
+	Platforms  []platformSpec
 }
 
-type platform struct {
+type platformSpec struct {
 	Architecture string
 	// Paths of tar files, the lowest layer first.
 	Layers []string
@@ -32,19 +32,19 @@ type platform struct {
 // add lists the image under a tag, and under its digest: a kubelet finds an imported image only by the name in the pod.
 // The tag has a part of the digest, so that a later build takes it from no image that a market uses. Registries delete
 // images without a tag.
-func add(folder string, in io.Reader, out io.Writer) error {
-	var wanted recipe
-	if err := json.NewDecoder(in).Decode(&wanted); err != nil {
+func addImage(folder string, in io.Reader, out io.Writer) error {
+	var spec imageSpec
+	if err := json.NewDecoder(in).Decode(&spec); err != nil {
 		return err
 	}
 	index := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
-	for _, one := range wanted.Platforms {
-		image, err := imageOf(one, wanted.Config)
+	for _, platform := range spec.Platforms {
+		image, err := buildImage(platform, spec.Config)
 		if err != nil {
 			return err
 		}
-		where := v1.Descriptor{Platform: &v1.Platform{OS: "linux", Architecture: one.Architecture}}
-		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: image, Descriptor: where})
+		descriptor := v1.Descriptor{Platform: &v1.Platform{OS: "linux", Architecture: platform.Architecture}}
+		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: image, Descriptor: descriptor})
 	}
 	digest, err := index.Digest()
 	if err != nil {
@@ -56,8 +56,8 @@ func add(folder string, in io.Reader, out io.Writer) error {
 			return err
 		}
 	}
-	tag := fmt.Sprintf("%s:%s-%.12s", wanted.Repository, wanted.Version, digest.Hex)
-	reference := fmt.Sprintf("%s@%s", wanted.Repository, digest)
+	tag := fmt.Sprintf("%s:%s-%.12s", spec.Repository, spec.Version, digest.Hex)
+	reference := fmt.Sprintf("%s@%s", spec.Repository, digest)
 	for _, name := range []string{tag, reference} {
 		if err := path.AppendIndex(index, layout.WithAnnotations(map[string]string{nameAnnotation: name})); err != nil {
 			return err
@@ -66,15 +66,15 @@ func add(folder string, in io.Reader, out io.Writer) error {
 	return json.NewEncoder(out).Encode(map[string]string{"tag": tag, "reference": reference})
 }
 
-func imageOf(wanted platform, config v1.Config) (v1.Image, error) {
+func buildImage(spec platformSpec, config v1.Config) (v1.Image, error) {
 	image := mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
 	image, err := mutate.ConfigFile(image, &v1.ConfigFile{
-		OS: "linux", Architecture: wanted.Architecture, Config: config, RootFS: v1.RootFS{Type: "layers"},
+		OS: "linux", Architecture: spec.Architecture, Config: config, RootFS: v1.RootFS{Type: "layers"},
 	})
 	if err != nil {
 		return nil, err
 	}
-	for _, file := range wanted.Layers {
+	for _, file := range spec.Layers {
 		layer, err := tarball.LayerFromFile(file, tarball.WithMediaType(types.OCILayer))
 		if err != nil {
 			return nil, err
@@ -87,7 +87,7 @@ func imageOf(wanted platform, config v1.Config) (v1.Image, error) {
 }
 
 // find returns the image that add has listed under this name.
-func find(folder, name string) (v1.ImageIndex, error) {
+func findImage(folder, name string) (v1.ImageIndex, error) {
 	all, err := layout.ImageIndexFromPath(folder)
 	if err != nil {
 		return nil, err

@@ -24,7 +24,7 @@ import (
 const exitDenied = 3
 
 // Some registries answer strangers as if a private repository did not exist.
-var denials = []int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound}
+var accessDeniedStatuses = []int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound}
 
 func main() {
 	err := run(os.Args[1:])
@@ -32,7 +32,7 @@ func main() {
 		return
 	}
 	fmt.Fprintln(os.Stderr, err)
-	if answer, ok := errors.AsType[*transport.Error](err); ok && slices.Contains(denials, answer.StatusCode) {
+	if registryErr, ok := errors.AsType[*transport.Error](err); ok && slices.Contains(accessDeniedStatuses, registryErr.StatusCode) {
 		os.Exit(exitDenied)
 	}
 	os.Exit(1)
@@ -42,17 +42,17 @@ func run(args []string) error {
 	if len(args) >= 2 {
 		switch command, first, rest := args[0], args[1], args[2:]; command {
 		case "add":
-			return add(first, os.Stdin, os.Stdout)
+			return addImage(first, os.Stdin, os.Stdout)
 		case "may-push":
-			return forEach(args[1:], mayPush)
+			return forEachReference(args[1:], checkPushPermission)
 		case "push":
-			return forEach(rest, pushFrom(first))
+			return forEachReference(rest, pushFrom(first))
 		case "push-chart":
-			return forEach(rest, pushChart(first, os.Stdin))
+			return forEachReference(rest, pushChart(first, os.Stdin))
 		case "pull":
-			return forEach(args[1:], pullWith(logins))
+			return forEachReference(args[1:], pullWith(registryKeychain))
 		case "pull-as-stranger":
-			return forEach(args[1:], pullWith(authn.NewMultiKeychain()))
+			return forEachReference(args[1:], pullWith(authn.NewMultiKeychain()))
 		}
 	}
 	return errors.New("this program is for `npm run images`")

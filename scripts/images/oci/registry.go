@@ -24,11 +24,11 @@ const (
 )
 
 // logins has that of the environment first, and then those of Docker and Podman with their credential helpers.
-var logins = authn.NewMultiKeychain(environment{}, authn.DefaultKeychain)
+var registryKeychain = authn.NewMultiKeychain(environmentKeychain{}, authn.DefaultKeychain)
 
-type environment struct{}
+type environmentKeychain struct{}
 
-func (environment) Resolve(authn.Resource) (authn.Authenticator, error) {
+func (environmentKeychain) Resolve(authn.Resource) (authn.Authenticator, error) {
 	user, password := os.Getenv("DEKUPER_REGISTRY_USER"), os.Getenv("DEKUPER_REGISTRY_PASSWORD")
 	if password == "" {
 		return authn.Anonymous, nil
@@ -36,46 +36,46 @@ func (environment) Resolve(authn.Resource) (authn.Authenticator, error) {
 	return &authn.Basic{Username: user, Password: password}, nil
 }
 
-type action func(name.Reference) error
+type referenceAction func(name.Reference) error
 
-func forEach(references []string, act action) error {
+func forEachReference(references []string, act referenceAction) error {
 	for _, text := range references {
 		reference, err := name.ParseReference(text)
 		if err != nil {
 			return err
 		}
 		if err := act(reference); err != nil {
-			return fmt.Errorf("%s: %w", reference.Context(), shortened(err))
+			return fmt.Errorf("%s: %w", reference.Context(), simplifyRegistryError(err))
 		}
 	}
 	return nil
 }
 
 // shortened leaves out the request, whose address has a digest, and the details that the registry meant for programs.
-func shortened(err error) error {
-	answer, ok := errors.AsType[*transport.Error](err)
-	if !ok || len(answer.Errors) == 0 {
+func simplifyRegistryError(err error) error {
+	registryErr, ok := errors.AsType[*transport.Error](err)
+	if !ok || len(registryErr.Errors) == 0 {
 		return err
 	}
-	first := transport.Diagnostic{Code: answer.Errors[0].Code, Message: answer.Errors[0].Message}
-	return &transport.Error{StatusCode: answer.StatusCode, Errors: []transport.Diagnostic{first}}
+	first := transport.Diagnostic{Code: registryErr.Errors[0].Code, Message: registryErr.Errors[0].Message}
+	return &transport.Error{StatusCode: registryErr.StatusCode, Errors: []transport.Diagnostic{first}}
 }
 
-func mayPush(tag name.Reference) error {
-	return remote.CheckPushPermission(tag, logins, remote.DefaultTransport)
+func checkPushPermission(tag name.Reference) error {
+	return remote.CheckPushPermission(tag, registryKeychain, remote.DefaultTransport)
 }
 
-func pushFrom(folder string) action {
+func pushFrom(folder string) referenceAction {
 	return func(tag name.Reference) error {
-		index, err := find(folder, tag.String())
+		index, err := findImage(folder, tag.String())
 		if err != nil {
 			return err
 		}
-		return remote.WriteIndex(tag, index, remote.WithAuthFromKeychain(logins))
+		return remote.WriteIndex(tag, index, remote.WithAuthFromKeychain(registryKeychain))
 	}
 }
 
-func pushChart(file string, metadata io.Reader) action {
+func pushChart(file string, metadata io.Reader) referenceAction {
 	return func(tag name.Reference) error {
 		config, err := io.ReadAll(metadata)
 		if err != nil {
@@ -85,32 +85,32 @@ func pushChart(file string, metadata io.Reader) action {
 		if err != nil {
 			return err
 		}
-		login := remote.WithAuthFromKeychain(logins)
-		var parts []v1.Descriptor
+		login := remote.WithAuthFromKeychain(registryKeychain)
+		var descriptors []v1.Descriptor
 		for _, blob := range []v1.Layer{static.NewLayer(config, chartConfig), static.NewLayer(content, chartContent)} {
 			if err := remote.WriteLayer(tag.Context(), blob, login); err != nil {
 				return err
 			}
-			part, err := partial.Descriptor(blob)
+			descriptor, err := partial.Descriptor(blob)
 			if err != nil {
 				return err
 			}
-			parts = append(parts, *part)
+			descriptors = append(descriptors, *descriptor)
 		}
-		manifest := v1.Manifest{SchemaVersion: 2, MediaType: types.OCIManifestSchema1, Config: parts[0], Layers: parts[1:]}
-		return remote.Put(tag, taggable{manifest}, login)
+		manifest := v1.Manifest{SchemaVersion: 2, MediaType: types.OCIManifestSchema1, Config: descriptors[0], Layers: descriptors[1:]}
+		return remote.Put(tag, chartManifest{manifest}, login)
 	}
 }
 
-type taggable struct{ manifest v1.Manifest }
+type chartManifest struct{ manifest v1.Manifest }
 
-func (t taggable) RawManifest() ([]byte, error)        { return json.Marshal(t.manifest) }
-func (t taggable) MediaType() (types.MediaType, error) { return t.manifest.MediaType, nil }
+func (m chartManifest) RawManifest() ([]byte, error)        { return json.Marshal(m.manifest) }
+func (m chartManifest) MediaType() (types.MediaType, error) { return m.manifest.MediaType, nil }
 
 // pullWith reads every manifest, and begins to read every blob: registries often serve those from another host.
-func pullWith(keychain authn.Keychain) action {
+func pullWith(keychain authn.Keychain) referenceAction {
 	login := remote.WithAuthFromKeychain(keychain)
-	var pull action
+	var pull referenceAction
 	pull = func(reference name.Reference) error {
 		found, err := remote.Get(reference, login)
 		if err != nil {
@@ -123,12 +123,12 @@ func pullWith(keychain authn.Keychain) action {
 		if err := json.Unmarshal(found.Manifest, &lists); err != nil {
 			return err
 		}
-		parts, read := lists.Manifests, func(part name.Digest) error { return pull(part) }
+		descriptors, read := lists.Manifests, func(descriptor name.Digest) error { return pull(descriptor) }
 		if !found.MediaType.IsIndex() {
-			parts, read = append(lists.Layers, lists.Config), func(part name.Digest) error { return begin(part, login) }
+			descriptors, read = append(lists.Layers, lists.Config), func(descriptor name.Digest) error { return checkBlobAccess(descriptor, login) }
 		}
-		for _, part := range parts {
-			if err := read(reference.Context().Digest(part.Digest.String())); err != nil {
+		for _, descriptor := range descriptors {
+			if err := read(reference.Context().Digest(descriptor.Digest.String())); err != nil {
 				return err
 			}
 		}
@@ -137,7 +137,7 @@ func pullWith(keychain authn.Keychain) action {
 	return pull
 }
 
-func begin(digest name.Digest, login remote.Option) error {
+func checkBlobAccess(digest name.Digest, login remote.Option) error {
 	blob, err := remote.Layer(digest, login)
 	if err != nil {
 		return err

@@ -20,8 +20,8 @@ import (
 // Many network plugins drop packets without an answer. Within one machine the kernel completes a handshake in microseconds, without
 // the listening process, so this much silence means a filter. A second connection covers a lost packet.
 const (
-	silencePerAttempt = 50 * time.Millisecond
-	attempts          = 2
+	connectTimeout = 50 * time.Millisecond
+	connectAttempts          = 2
 )
 
 // filterErrors are the errors that a packet filter can cause. Any other, such as too many open files, proves nothing.
@@ -31,7 +31,7 @@ var filterErrors = []error{unix.ECONNREFUSED, unix.EHOSTUNREACH, unix.ENETUNREAC
 //
 // It asks the kernel for the state of each socket after the wait. With net.DialTimeout, a process that gets no CPU for that long would
 // see a timeout, and take an open network for a closed one.
-func Reaches(addresses []string) (bool, error) {
+func CanReach(addresses []string) (bool, error) {
 	if len(addresses) == 0 {
 		return false, errors.New("the canary has no address")
 	}
@@ -41,7 +41,7 @@ func Reaches(addresses []string) (bool, error) {
 			unix.Close(socket)
 		}
 	}()
-	for range attempts {
+	for range connectAttempts {
 		for _, address := range addresses {
 			socket, err := beginConnect(address)
 			if err != nil {
@@ -49,9 +49,9 @@ func Reaches(addresses []string) (bool, error) {
 			}
 			sockets = append(sockets, socket)
 		}
-		deadline := time.Now().Add(silencePerAttempt)
+		deadline := time.Now().Add(connectTimeout)
 		for _, socket := range sockets {
-			if err := awaitAnswer(socket, deadline); err != nil {
+			if err := awaitHandshake(socket, deadline); err != nil {
 				return false, err
 			}
 		}
@@ -84,7 +84,7 @@ func beginConnect(address string) (int, error) {
 }
 
 // awaitAnswer returns when the connection is accepted or refused, or at the deadline.
-func awaitAnswer(socket int, deadline time.Time) error {
+func awaitHandshake(socket int, deadline time.Time) error {
 	for {
 		timeout := max(0, time.Until(deadline).Milliseconds())
 		if _, err := unix.Poll([]unix.PollFd{{Fd: int32(socket), Events: unix.POLLOUT}}, int(timeout)); err != unix.EINTR {
@@ -99,14 +99,14 @@ func isConnected(socket int) bool {
 }
 
 // Main runs in the canary's pod. It answers each line on stdin with whether all of the addresses accept connections.
-func Main(addresses []string) error { return confirm(addresses, os.Stdin, os.Stdout) }
+func Main(addresses []string) error { return answerListeningChecks(addresses, os.Stdin, os.Stdout) }
 
-func confirm(addresses []string, questions io.Reader, answers io.Writer) error {
+func answerListeningChecks(addresses []string, questions io.Reader, answers io.Writer) error {
 	lines := bufio.NewScanner(questions)
 	for lines.Scan() {
 		isListening := len(addresses) > 0
 		for _, address := range addresses {
-			isReached, err := Reaches([]string{address})
+			isReached, err := CanReach([]string{address})
 			if err != nil {
 				return err
 			}

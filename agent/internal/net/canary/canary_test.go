@@ -21,7 +21,7 @@ func listen(t *testing.T) *net.TCPListener {
 }
 
 // dropping returns the address of a listener whose packets the kernel discards, because their TTL is too low.
-func dropping(t *testing.T) string {
+func blackholeAddress(t *testing.T) string {
 	t.Helper()
 	listener := listen(t)
 	file, err := listener.File()
@@ -36,10 +36,10 @@ func dropping(t *testing.T) string {
 }
 
 func TestTheCanaryIsReachedIfAnyOfItsAddressesIsOpen(t *testing.T) {
-	open, dropped := listen(t).Addr().String(), dropping(t)
+	open, dropped := listen(t).Addr().String(), blackholeAddress(t)
 	refused := strings.Replace(open, "127.0.0.1", "127.0.0.2", 1)
 	for addresses, wanted := range map[string]bool{open: true, dropped: false, refused: false, dropped + " " + open: true} {
-		if got, err := Reaches(strings.Fields(addresses)); got != wanted || err != nil {
+		if got, err := CanReach(strings.Fields(addresses)); got != wanted || err != nil {
 			t.Errorf("%s: got %v, %v", addresses, got, err)
 		}
 	}
@@ -47,7 +47,7 @@ func TestTheCanaryIsReachedIfAnyOfItsAddressesIsOpen(t *testing.T) {
 
 func TestAnAddressThatCannotBeTriedDoesNotCountAsBlocked(t *testing.T) {
 	for _, addresses := range [][]string{nil, {"canary:80"}, {"127.0.0.1"}} {
-		if _, err := Reaches(addresses); err == nil {
+		if _, err := CanReach(addresses); err == nil {
 			t.Errorf("%v: got no error", addresses)
 		}
 	}
@@ -55,9 +55,9 @@ func TestAnAddressThatCannotBeTriedDoesNotCountAsBlocked(t *testing.T) {
 
 func TestTheCanaryIsConfirmedOnlyIfAllOfItsAddressesAreOpen(t *testing.T) {
 	open := listen(t).Addr().String()
-	for addresses, wanted := range map[string]string{open: "true\ntrue\n", open + " " + dropping(t): "false\nfalse\n"} {
+	for addresses, wanted := range map[string]string{open: "true\ntrue\n", open + " " + blackholeAddress(t): "false\nfalse\n"} {
 		var answers strings.Builder
-		if err := confirm(strings.Fields(addresses), strings.NewReader("\n\n"), &answers); err != nil || answers.String() != wanted {
+		if err := answerListeningChecks(strings.Fields(addresses), strings.NewReader("\n\n"), &answers); err != nil || answers.String() != wanted {
 			t.Errorf("%s: got %q, %v", addresses, answers.String(), err)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestANewerDoorHearsWhoMustUpgrade(t *testing.T) {
+func TestNewerRelayIsToldThatPeerMustUpgrade(t *testing.T) {
 	t.Parallel()
 	a, b := startPair(t)
 	first := hello{From: 1, Needs: []string{"datagrams"}}

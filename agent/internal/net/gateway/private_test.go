@@ -28,7 +28,7 @@ func TestAPrivateHostIsDialedOnlyByItsNameAndPortForATaskThatAllowsIt(t *testing
 	}
 }
 
-func TestPrivateHostsAtAddressesOfNoServerAreAnError(t *testing.T) {
+func TestPrivateHostsMustHaveGlobalUnicastAddresses(t *testing.T) {
 	for _, address := range []string{"127.0.0.1", "169.254.169.254", "::ffff:169.254.169.254", "0.0.0.0", "name", ""} {
 		if _, err := parsePrivate("a.example.net:443=" + address); err == nil {
 			t.Errorf("%q was taken", address)

@@ -14,17 +14,17 @@ import (
 )
 
 // Maximum length of the head of a proxy's answer, in bytes.
-const mostHead = 16 << 10
+const maxProxyHeaderBytes = 16 << 10
 
 // Upstream is the provider's own HTTP proxy. The gateway asks it for the address that it has checked, never for a name: the
 // proxy would resolve that again, perhaps to a host of the provider's network.
 type Upstream struct {
 	Addresses []netip.AddrPort
-	Login     string // `USER:PASSWORD` in base64, or empty.
+	Credentials     string // `USER:PASSWORD` in base64, or empty.
 }
 
 func parseUpstream(addresses, login string) (Upstream, error) {
-	proxy := Upstream{Login: login}
+	proxy := Upstream{Credentials: login}
 	for word := range strings.FieldsSeq(addresses) {
 		address, err := netip.ParseAddrPort(word)
 		if err != nil {
@@ -65,21 +65,21 @@ func (s *Server) dialPublic(ctx context.Context, network, target string) (conn n
 // connect asks for a tunnel, and returns the status. It reads no byte beyond the answer's head, because the host may speak first.
 func (u Upstream) connect(conn net.Conn, target string) (int, error) {
 	request := fmt.Sprintf("CONNECT %s HTTP/1.1\r\nHost: %s\r\n", target, target)
-	if u.Login != "" {
-		request += "Proxy-Authorization: Basic " + u.Login + "\r\n"
+	if u.Credentials != "" {
+		request += "Proxy-Authorization: Basic " + u.Credentials + "\r\n"
 	}
 	if _, err := io.WriteString(conn, request+"\r\n"); err != nil {
 		return 0, err
 	}
 	var head bytes.Buffer
-	for !bytes.HasSuffix(head.Bytes(), []byte("\r\n\r\n")) && head.Len() < mostHead {
+	for !bytes.HasSuffix(head.Bytes(), []byte("\r\n\r\n")) && head.Len() < maxProxyHeaderBytes {
 		if _, err := io.CopyN(&head, conn, 1); err != nil {
 			return 0, err
 		}
 	}
-	answer, err := http.ReadResponse(bufio.NewReader(&head), &http.Request{Method: http.MethodConnect})
+	response, err := http.ReadResponse(bufio.NewReader(&head), &http.Request{Method: http.MethodConnect})
 	if err != nil {
 		return 0, err
 	}
-	return answer.StatusCode, nil
+	return response.StatusCode, nil
 }

@@ -15,36 +15,36 @@ import (
 const proxyAddress = "88.99.1.3:3128"
 
 // proxied makes a server whose proxy gives this answer, in memory. It returns what the proxy is asked, and what else is dialed.
-func proxied(t *testing.T, answer string, found ...string) (*Server, chan *http.Request, *[]string) {
+func newProxiedServer(t *testing.T, answer string, found ...string) (*Server, chan *http.Request, *[]string) {
 	server, direct := dialed([]string{"*"}, found...)
 	var err error
 	server.Upstream, err = parseUpstream(proxyAddress, "dXNlcjpwYXNz")
 	must(t, err)
-	asked, other := make(chan *http.Request, tries), server.Dial
+	proxyRequests, other := make(chan *http.Request, tries), server.Dial
 	server.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 		if address != proxyAddress {
 			return other(ctx, network, address)
 		}
-		near, far := net.Pipe()
+		client, proxy := net.Pipe()
 		go func() {
-			defer far.Close()
-			request, _ := http.ReadRequest(bufio.NewReader(far))
-			asked <- request
-			io.WriteString(far, answer)
+			defer proxy.Close()
+			request, _ := http.ReadRequest(bufio.NewReader(proxy))
+			proxyRequests <- request
+			io.WriteString(proxy, answer)
 		}()
-		return near, nil
+		return client, nil
 	}
-	return server, asked, direct
+	return server, proxyRequests, direct
 }
 
 func TestTheProxyIsAskedForTheCheckedAddress(t *testing.T) {
-	server, asked, direct := proxied(t, "HTTP/1.0 200 Connection established\r\nVia: p\r\n\r\nSSH-2.0", "10.0.0.1", publicAddress)
+	server, proxyRequests, direct := newProxiedServer(t, "HTTP/1.0 200 Connection established\r\nVia: p\r\n\r\nSSH-2.0", "10.0.0.1", publicAddress)
 	conn, err := server.open("example.org:22", server.Names)
 	must(t, err)
 	if first, _ := io.ReadAll(conn); string(first) != "SSH-2.0" {
 		t.Errorf("the host's first bytes are %q", first)
 	}
-	request := <-asked
+	request := <-proxyRequests
 	got := strings.Join([]string{request.Method, request.RequestURI, request.Header.Get("Proxy-Authorization")}, " ")
 	if want := "CONNECT " + publicAddress + ":22 Basic dXNlcjpwYXNz"; got != want || len(*direct) > 0 {
 		t.Errorf("asked %q, wanted %q; dialed %v", got, want, *direct)
@@ -55,9 +55,9 @@ func TestAFailureOfTheProxyIsNamedAndNotBypassed(t *testing.T) {
 	for answer, why := range map[string]string{
 		"HTTP/1.1 407 Who\r\nContent-Length: 0\r\n\r\n": "answered 407 Proxy Authentication Required",
 		"HTTP/1.1 200 OK\r\n":                           "gave no answer",
-		strings.Repeat("x", 2*mostHead):                 "gave no answer",
+		strings.Repeat("x", 2*maxProxyHeaderBytes):                 "gave no answer",
 	} {
-		server, _, direct := proxied(t, answer, publicAddress)
+		server, _, direct := newProxiedServer(t, answer, publicAddress)
 		_, err := server.open("example.org:443", server.Names)
 		if err == nil || !strings.HasSuffix(err.Error(), "the provider's proxy "+why) || len(*direct) > 0 {
 			t.Errorf("%.20q: got %v, dialed %v", answer, err, *direct)
@@ -67,19 +67,19 @@ func TestAFailureOfTheProxyIsNamedAndNotBypassed(t *testing.T) {
 
 func TestTheProxyOpensNeitherItselfNorAPrivateAddress(t *testing.T) {
 	for _, address := range []string{"88.99.1.3", "10.0.0.1"} {
-		server, asked, _ := proxied(t, "HTTP/1.1 200 OK\r\n\r\n", address)
+		server, proxyRequests, _ := newProxiedServer(t, "HTTP/1.1 200 OK\r\n\r\n", address)
 		_, err := server.open("example.org:3128", server.Names)
-		if refusal := Refusal(""); !errors.As(err, &refusal) || len(asked) > 0 {
+		if refusal := Refusal(""); !errors.As(err, &refusal) || len(proxyRequests) > 0 {
 			t.Errorf("%s: got %v", address, err)
 		}
 	}
 }
 
 func TestPrivateHostsAreDialedWithoutTheProxy(t *testing.T) {
-	server, asked, direct := proxied(t, "")
+	server, proxyRequests, direct := newProxiedServer(t, "")
 	server.Private = map[string][]netip.Addr{"mirror.example.net:443": {netip.MustParseAddr("10.0.0.8")}}
 	server.open("mirror.example.net:443", server.Names)
-	if got := strings.Join(*direct, " "); got != "10.0.0.8:443" || len(asked) > 0 {
+	if got := strings.Join(*direct, " "); got != "10.0.0.8:443" || len(proxyRequests) > 0 {
 		t.Errorf("dialed %q", got)
 	}
 }

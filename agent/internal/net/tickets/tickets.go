@@ -9,33 +9,33 @@ import (
 )
 
 // ValidFor is the time in which a client must use its ticket.
-const ValidFor = 30 * time.Second
+const Lifetime = 30 * time.Second
 
 // Set holds what the unused tickets open. The zero value is ready to use.
-type Set[Opened any] struct {
+type Set[Value any] struct {
 	lock   sync.Mutex
-	unused map[[sha256.Size]byte]Opened // By hash, so that the time of a look-up says nothing about a ticket.
+	outstanding map[[sha256.Size]byte]Value // By hash, so that the time of a look-up says nothing about a ticket.
 }
 
 // Issue returns a new ticket, as long as those of rand.Text.
-func (s *Set[Opened]) Issue(opened Opened) string {
+func (s *Set[Value]) Issue(value Value) string {
 	ticket := rand.Text()
 	s.lock.Lock()
 	defer s.lock.Unlock()
-	if s.unused == nil {
-		s.unused = map[[sha256.Size]byte]Opened{}
+	if s.outstanding == nil {
+		s.outstanding = map[[sha256.Size]byte]Value{}
 	}
-	s.unused[sha256.Sum256([]byte(ticket))] = opened
-	time.AfterFunc(ValidFor, func() { s.Use(ticket) })
+	s.outstanding[sha256.Sum256([]byte(ticket))] = value
+	time.AfterFunc(Lifetime, func() { s.Redeem(ticket) })
 	return ticket
 }
 
 // Use returns what a ticket opens, unless it is unknown, used or expired.
-func (s *Set[Opened]) Use(ticket string) (opened Opened, isValid bool) {
+func (s *Set[Value]) Redeem(ticket string) (value Value, isValid bool) {
 	hash := sha256.Sum256([]byte(ticket))
 	s.lock.Lock()
 	defer s.lock.Unlock()
-	opened, isValid = s.unused[hash]
-	delete(s.unused, hash)
-	return opened, isValid
+	value, isValid = s.outstanding[hash]
+	delete(s.outstanding, hash)
+	return value, isValid
 }

@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-func TestATicketOpensItsOwnThingOnceUntilItExpires(t *testing.T) {
+func TestTicketIsRedeemedOnceAndExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var set, other Set[string]
 		first, second, late := set.Issue("first"), set.Issue("second"), set.Issue("late")
 		expect := func(what string, set *Set[string], ticket, wanted string) {
 			t.Helper()
-			if opened, isValid := set.Use(ticket); opened != wanted || isValid != (wanted != "") {
+			if opened, isValid := set.Redeem(ticket); opened != wanted || isValid != (wanted != "") {
 				t.Errorf("%s opens %q (%v), wanted %q", what, opened, isValid, wanted)
 			}
 		}
@@ -21,7 +21,7 @@ func TestATicketOpensItsOwnThingOnceUntilItExpires(t *testing.T) {
 		expect("another set's ticket", &other, first, "")
 		expect("a ticket", &set, first, "first")
 		expect("a used ticket", &set, first, "")
-		time.Sleep(ValidFor - time.Second)
+		time.Sleep(Lifetime - time.Second)
 		expect("a ticket in its last second", &set, second, "second")
 		time.Sleep(2 * time.Second)
 		expect("an expired ticket", &set, late, "")

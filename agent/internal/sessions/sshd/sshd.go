@@ -23,14 +23,14 @@ import (
 )
 
 // pieceBytes move with one system call.
-const pieceBytes = 256 << 10
+const bufferBytes = 256 << 10
 
 // Serve answers the client on stdin and stdout until it leaves. It needs a process of its own.
 func Serve() error {
 	// Each packet is allocated anew, and passes four goroutines. Collecting them and waking threads would cost more than the cipher.
 	runtime.GOMAXPROCS(1)
 	debug.SetGCPercent(200)
-	in, out := polled(os.Stdin), polled(os.Stdout)
+	in, out := nonBlocking(os.Stdin), nonBlocking(os.Stdout)
 	_, key, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		return err
@@ -43,7 +43,7 @@ func Serve() error {
 	server := ssh.Server{
 		HostSigners:       []ssh.Signer{signer},
 		Handler:           serveCommand,
-		SubsystemHandlers: map[string]ssh.SubsystemHandler{"sftp": serveFiles},
+		SubsystemHandlers: map[string]ssh.SubsystemHandler{"sftp": serveSFTP},
 		ChannelHandlers:   map[string]ssh.ChannelHandler{"session": ssh.DefaultSessionHandler, "direct-tcpip": ssh.DirectTCPIPHandler},
 		RequestHandlers: map[string]ssh.RequestHandler{
 			"tcpip-forward":        forwards.HandleSSHRequest,
@@ -52,21 +52,21 @@ func Serve() error {
 		LocalPortForwardingCallback:   func(ssh.Context, string, uint32) bool { return true },
 		ReversePortForwardingCallback: func(ssh.Context, string, uint32) bool { return true },
 	}
-	server.HandleConn(pipes{bufio.NewReaderSize(in, pieceBytes), out, in})
+	server.HandleConn(stdioConn{bufio.NewReaderSize(in, bufferBytes), out, in})
 	return nil
 }
 
 // polled returns a standard stream that does not hold the only thread while it waits.
-func polled(standard *os.File) *os.File {
+func nonBlocking(standard *os.File) *os.File {
 	if standard.SetDeadline(time.Time{}) == nil { // Only a polled file has deadlines.
 		return standard
 	}
-	number := standard.Fd()
-	_ = syscall.SetNonblock(int(number), true)
-	return os.NewFile(number, standard.Name())
+	fd := standard.Fd()
+	_ = syscall.SetNonblock(int(fd), true)
+	return os.NewFile(fd, standard.Name())
 }
 
-func serveFiles(session ssh.Session) {
+func serveSFTP(session ssh.Session) {
 	server, err := sftp.NewServer(session)
 	if err == nil {
 		err = server.Serve()
@@ -74,7 +74,7 @@ func serveFiles(session ssh.Session) {
 	if errors.Is(err, io.EOF) {
 		err = nil
 	}
-	end(session, err)
+	sendExitStatus(session, err)
 }
 
 func serveCommand(session ssh.Session) {
@@ -88,9 +88,9 @@ func serveCommand(session ssh.Session) {
 	}
 	command.Env = append(os.Environ(), "SHELL="+command.Path)
 	if terminal, resizes, wanted := session.Pty(); wanted {
-		end(session, runOnTerminal(command, session, terminal, resizes))
+		sendExitStatus(session, runOnTerminal(command, session, terminal, resizes))
 	} else {
-		end(session, runOnPipes(command, session))
+		sendExitStatus(session, runOnPipes(command, session))
 	}
 }
 
@@ -101,32 +101,32 @@ func runOnPipes(command *exec.Cmd, session ssh.Session) error {
 		return err
 	}
 	go func() {
-		widen(input)
-		_, _ = io.CopyBuffer(struct{ io.Writer }{input}, session, make([]byte, pieceBytes))
+		growPipeBuffer(input)
+		_, _ = io.CopyBuffer(struct{ io.Writer }{input}, session, make([]byte, bufferBytes))
 		input.Close()
 	}()
 	return command.Run()
 }
 
 // widen lets a pipe hold a whole piece. A narrow one is only slower.
-func widen(pipe any) {
+func growPipeBuffer(pipe any) {
 	if file, ok := pipe.(syscall.Conn); ok {
 		if raw, err := file.SyscallConn(); err == nil {
-			_ = raw.Control(func(number uintptr) { syscall.Syscall(syscall.SYS_FCNTL, number, syscall.F_SETPIPE_SZ, pieceBytes) })
+			_ = raw.Control(func(fd uintptr) { syscall.Syscall(syscall.SYS_FCNTL, fd, syscall.F_SETPIPE_SZ, bufferBytes) })
 		}
 	}
 }
 
 func runOnTerminal(command *exec.Cmd, session ssh.Session, terminal ssh.Pty, resizes <-chan ssh.Window) error {
 	command.Env = append(command.Env, "TERM="+terminal.Term)
-	device, err := pty.StartWithSize(command, sizeOf(terminal.Window))
+	device, err := pty.StartWithSize(command, terminalSize(terminal.Window))
 	if err != nil {
 		return err
 	}
 	defer device.Close()
 	go func() {
 		for window := range resizes {
-			_ = pty.Setsize(device, sizeOf(window))
+			_ = pty.Setsize(device, terminalSize(window))
 		}
 	}()
 	go func() { _, _ = io.Copy(device, session) }()
@@ -134,16 +134,16 @@ func runOnTerminal(command *exec.Cmd, session ssh.Session, terminal ssh.Pty, res
 	return command.Wait()
 }
 
-func sizeOf(window ssh.Window) *pty.Winsize {
+func terminalSize(window ssh.Window) *pty.Winsize {
 	return &pty.Winsize{Cols: uint16(window.Width), Rows: uint16(window.Height)}
 }
 
 // end tells the client the exit code, as a shell would give it.
-func end(session ssh.Session, err error) {
+func sendExitStatus(session ssh.Session, err error) {
 	code := 0
-	if ended := (*exec.ExitError)(nil); errors.As(err, &ended) {
-		code = ended.ExitCode()
-		if status, ok := ended.Sys().(syscall.WaitStatus); ok && status.Signaled() {
+	if exitErr := (*exec.ExitError)(nil); errors.As(err, &exitErr) {
+		code = exitErr.ExitCode()
+		if status, ok := exitErr.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 			code = 128 + int(status.Signal())
 		}
 	} else if err != nil {
@@ -154,14 +154,14 @@ func end(session ssh.Session, err error) {
 }
 
 // pipes is a connection without addresses and deadlines.
-type pipes struct {
+type stdioConn struct {
 	io.Reader
 	io.Writer
 	io.Closer
 }
 
-func (pipes) LocalAddr() net.Addr              { return &net.UnixAddr{Net: "unix"} }
-func (pipes) RemoteAddr() net.Addr             { return &net.UnixAddr{Net: "unix"} }
-func (pipes) SetDeadline(time.Time) error      { return nil }
-func (pipes) SetReadDeadline(time.Time) error  { return nil }
-func (pipes) SetWriteDeadline(time.Time) error { return nil }
+func (stdioConn) LocalAddr() net.Addr              { return &net.UnixAddr{Net: "unix"} }
+func (stdioConn) RemoteAddr() net.Addr             { return &net.UnixAddr{Net: "unix"} }
+func (stdioConn) SetDeadline(time.Time) error      { return nil }
+func (stdioConn) SetReadDeadline(time.Time) error  { return nil }
+func (stdioConn) SetWriteDeadline(time.Time) error { return nil }

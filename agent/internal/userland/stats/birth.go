@@ -8,16 +8,16 @@ import (
 )
 
 // statx(2), which package syscall lacks.
-var statxCall = map[string]uintptr{"amd64": 332, "arm64": 291}[runtime.GOARCH]
+var statxSyscallNumber = map[string]uintptr{"amd64": 332, "arm64": 291}[runtime.GOARCH]
 
 const (
-	atWorkingFolder = -100
-	atNoFollow      = 0x100
-	statxBirth      = 0x800
+	atFDCWD = -100
+	atSymlinkNoFollow      = 0x100
+	statxBirthTime      = 0x800
 )
 
 // statxAnswer has the fields of `struct statx` that tell when a file was created.
-type statxAnswer struct {
+type statxResult struct {
 	mask             uint32
 	_                [76]byte
 	birthSeconds     int64
@@ -31,12 +31,12 @@ func IsCreatedSince(path string, stat *syscall.Stat_t, since time.Time) bool {
 	if !time.Unix(stat.Ctim.Unix()).After(since) {
 		return false
 	}
-	if name, err := syscall.BytePtrFromString(path); err == nil && statxCall != 0 {
-		var answer statxAnswer
-		folder := atWorkingFolder
-		_, _, errno := syscall.Syscall6(statxCall, uintptr(folder), uintptr(unsafe.Pointer(name)), atNoFollow, statxBirth, uintptr(unsafe.Pointer(&answer)), 0)
-		if errno == 0 && answer.mask&statxBirth != 0 {
-			return time.Unix(answer.birthSeconds, int64(answer.birthNanoseconds)).After(since)
+	if name, err := syscall.BytePtrFromString(path); err == nil && statxSyscallNumber != 0 {
+		var result statxResult
+		dirFD := atFDCWD
+		_, _, errno := syscall.Syscall6(statxSyscallNumber, uintptr(dirFD), uintptr(unsafe.Pointer(name)), atSymlinkNoFollow, statxBirthTime, uintptr(unsafe.Pointer(&result)), 0)
+		if errno == 0 && result.mask&statxBirthTime != 0 {
+			return time.Unix(result.birthSeconds, int64(result.birthNanoseconds)).After(since)
 		}
 	}
 	return time.Unix(stat.Mtim.Unix()).After(since) // The file system does not know.

@@ -10,7 +10,7 @@ import (
 )
 
 // DiskUse is what a container has written, in bytes, counted as the kubelet does.
-type DiskUse struct {
+type DiskUsage struct {
 	Total int64
 	// Largest is the most in one volume, or in the container's own file system.
 	Largest int64
@@ -22,7 +22,7 @@ type DiskUse struct {
 type DiskMeter struct {
 	root    string
 	volumes []string
-	began   time.Time
+	startedAt   time.Time
 }
 
 // NewDiskMeter must be called when the container starts. Files outside the volumes count if they were created since,
@@ -32,24 +32,24 @@ func NewDiskMeter(root string, volumes ...string) *DiskMeter {
 }
 
 // Measure walks through all files.
-func (m *DiskMeter) Measure() DiskUse {
-	largest := m.count(m.root, m.began)
+func (m *DiskMeter) Measure() DiskUsage {
+	largest := m.sumFileBlocks(m.root, m.startedAt)
 	total := largest
 	for _, volume := range m.volumes {
-		bytes := m.count(volume, time.Time{})
+		bytes := m.sumFileBlocks(volume, time.Time{})
 		total, largest = total+bytes, max(largest, bytes)
 	}
-	return DiskUse{total, largest, m.count(filepath.Join(m.root, "dekuper/cache"), time.Time{})}
+	return DiskUsage{total, largest, m.sumFileBlocks(filepath.Join(m.root, "dekuper/cache"), time.Time{})}
 }
 
 // count adds up the blocks of the files below top that were created since a time. It enters no volume and no other mount.
-func (m *DiskMeter) count(top string, since time.Time) (bytes int64) {
+func (m *DiskMeter) sumFileBlocks(top string, since time.Time) (bytes int64) {
 	mount, err := os.Stat(top)
 	if err != nil {
 		return 0
 	}
-	agents := filepath.Join(m.root, "dekuper")
-	linked := map[uint64]bool{}
+	agentDir := filepath.Join(m.root, "dekuper")
+	seenInodes := map[uint64]bool{}
 	filepath.WalkDir(top, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || path == top {
 			return nil // A folder that cannot be read counts as empty.
@@ -59,12 +59,12 @@ func (m *DiskMeter) count(top string, since time.Time) (bytes int64) {
 			return nil
 		}
 		stat := info.Sys().(*syscall.Stat_t)
-		if entry.IsDir() && (stat.Dev != mount.Sys().(*syscall.Stat_t).Dev || path == agents || slices.Contains(m.volumes, path)) {
+		if entry.IsDir() && (stat.Dev != mount.Sys().(*syscall.Stat_t).Dev || path == agentDir || slices.Contains(m.volumes, path)) {
 			return filepath.SkipDir
 		}
-		if !linked[stat.Ino] && (since.IsZero() || IsCreatedSince(path, stat, since)) {
+		if !seenInodes[stat.Ino] && (since.IsZero() || IsCreatedSince(path, stat, since)) {
 			if stat.Nlink > 1 && !entry.IsDir() {
-				linked[stat.Ino] = true
+				seenInodes[stat.Ino] = true
 			}
 			bytes += stat.Blocks * 512
 		}

@@ -32,8 +32,8 @@ func TestGPUsAreCountedAndTheirHealthIsChecked(t *testing.T) {
 			root := t.TempDir()
 			t.Setenv("PATH", root)
 			files := map[string]string{"dev/nvidiactl": ""}
-			for at := range given.devices {
-				files[fmt.Sprint("dev/nvidia", at)] = ""
+			for i := range given.devices {
+				files[fmt.Sprint("dev/nvidia", i)] = ""
 			}
 			if given.script != "" {
 				files["nvidia-smi"] = "#!/bin/sh\n" + given.script

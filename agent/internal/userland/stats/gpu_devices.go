@@ -19,17 +19,17 @@ type Device struct {
 
 // The lines of `nvidia-smi -L`. A GPU's slices follow it.
 var (
-	gpuLine   = regexp.MustCompile(`^GPU \d+: (.*) \(UUID: (GPU-[^)]+)\)`)
-	sliceLine = regexp.MustCompile(`\(UUID: (MIG-[^)]+)\)`)
+	gpuLinePattern   = regexp.MustCompile(`^GPU \d+: (.*) \(UUID: (GPU-[^)]+)\)`)
+	migLinePattern = regexp.MustCompile(`\(UUID: (MIG-[^)]+)\)`)
 )
 
 // listDevices returns the container's MIG slices if it has any, or else its GPUs, each only once.
 func listDevices(ctx context.Context) ([]Device, error) {
-	list, err := askDriver(ctx, "-L")
+	list, err := runNvidiaSMI(ctx, "-L")
 	if err != nil {
 		return nil, err
 	}
-	rows, err := askDriver(ctx, queryOf("uuid,memory.total")...)
+	rows, err := runNvidiaSMI(ctx, queryOf("uuid,memory.total")...)
 	if err != nil {
 		return nil, err
 	}
@@ -43,13 +43,13 @@ func listDevices(ctx context.Context) ([]Device, error) {
 	var gpu Device
 	isAssigned := false
 	for line := range strings.Lines(list) {
-		if found := gpuLine.FindStringSubmatch(line); found != nil {
+		if found := gpuLinePattern.FindStringSubmatch(line); found != nil {
 			gpu = Device{UUID: found[2], Name: found[1], MemoryMiB: memoryMiB[found[2]]}
 			isAssigned = assigned == nil || slices.Contains(assigned, gpu.UUID)
 			if isAssigned && !slices.Contains(gpus, gpu) {
 				gpus = append(gpus, gpu)
 			}
-		} else if found := sliceLine.FindStringSubmatch(line); found != nil && isAssigned {
+		} else if found := migLinePattern.FindStringSubmatch(line); found != nil && isAssigned {
 			migSlices = append(migSlices, Device{UUID: found[1], Name: gpu.Name, IsSlice: true})
 		}
 	}

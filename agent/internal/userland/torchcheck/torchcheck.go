@@ -15,27 +15,27 @@ import (
 const Variable = "DEKUPER_TORCH_CHECK"
 
 // The versions of Python 3 whose user folders get the check.
-const oldestPython, newestPython = 8, 16
+const minPythonMinor, maxPythonMinor = 8, 16
 
 //go:embed *.py
-var files embed.FS
+var pythonFiles embed.FS
 
 // Fault is why torch sees no GPU.
 type Fault struct {
 	Reason string // For the daemon. Empty: there is no fault.
-	Words  string // For the log.
+	Message  string // For the log.
 }
 
-var reasons = []string{"no-gpu", "no-gpu-cpu-build", "no-gpu-old-driver"}
+var knownReasons = []string{"no-gpu", "no-gpu-cpu-build", "no-gpu-old-driver"}
 
-func folderBeside(agent string) string { return filepath.Join(filepath.Dir(agent), "torch-check") }
+func installDir(agent string) string { return filepath.Join(filepath.Dir(agent), "torch-check") }
 
 // Install puts the Python files beside a copy of the agent.
 func Install(agent string) error {
-	if err := os.RemoveAll(folderBeside(agent)); err != nil { // An init container may run twice.
+	if err := os.RemoveAll(installDir(agent)); err != nil { // An init container may run twice.
 		return err
 	}
-	return os.CopyFS(folderBeside(agent), files)
+	return os.CopyFS(installDir(agent), pythonFiles)
 }
 
 // HasRealGPUs tells whether a container has GPUs that CUDA can use. A simulated one is a plain file.
@@ -53,13 +53,13 @@ func Offer(agent string) {
 	if os.Getenv(Variable) == "" {
 		return
 	}
-	folder := folderBeside(agent)
+	folder := installDir(agent)
 	if path := filepath.SplitList(os.Getenv("PYTHONPATH")); !slices.Contains(path, folder) {
 		_ = os.Setenv("PYTHONPATH", strings.Join(append(path, folder), ":"))
 	}
 	// Many commands replace PYTHONPATH. Python also reads the user's folder, except in a virtual environment without the system's packages.
 	home, err := os.UserHomeDir()
-	for minor := oldestPython; err == nil && minor <= newestPython; minor++ {
+	for minor := minPythonMinor; err == nil && minor <= maxPythonMinor; minor++ {
 		site := filepath.Join(home, fmt.Sprintf(".local/lib/python3.%d/site-packages", minor))
 		if err = os.MkdirAll(site, 0o755); err == nil {
 			err = os.WriteFile(filepath.Join(site, "dekuper-torch-check.pth"), []byte(folder+"\nimport dekuper_torch_check\n"), 0o644)
@@ -76,9 +76,9 @@ func Read(report string) Fault {
 	defer file.Close()
 	text := make([]byte, 2048)
 	length, _ := file.Read(text)
-	reason, words, _ := strings.Cut(string(text[:length]), " ")
-	if !slices.Contains(reasons, reason) {
+	reason, message, _ := strings.Cut(string(text[:length]), " ")
+	if !slices.Contains(knownReasons, reason) {
 		return Fault{}
 	}
-	return Fault{reason, words}
+	return Fault{reason, message}
 }

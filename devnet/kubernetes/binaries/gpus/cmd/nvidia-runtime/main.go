@@ -22,9 +22,9 @@ func main() {
 }
 
 // run returns only if it fails.
-func run(words []string) error {
-	if at := slices.Index(words, "--bundle"); slices.Contains(words, "create") && at >= 0 && at+1 < len(words) {
-		if err := addDevices(filepath.Join(words[at+1], "config.json")); err != nil {
+func run(args []string) error {
+	if i := slices.Index(args, "--bundle"); slices.Contains(args, "create") && i >= 0 && i+1 < len(args) {
+		if err := addDevices(filepath.Join(args[i+1], "config.json")); err != nil {
 			return err
 		}
 	}
@@ -32,7 +32,7 @@ func run(words []string) error {
 	if err != nil {
 		return err
 	}
-	return syscall.Exec(runc, append([]string{runc}, words...), os.Environ())
+	return syscall.Exec(runc, append([]string{runc}, args...), os.Environ())
 }
 
 func addDevices(path string) error {
@@ -44,15 +44,15 @@ func addDevices(path string) error {
 	if err := json.Unmarshal(text, &spec); err != nil {
 		return err
 	}
-	devices := devicesOf(spec.Process.Env)
+	devices := requestedDevices(spec.Process.Env)
 	if len(devices) == 0 {
 		return nil
 	}
-	known, err := cdi.NewCache(cdi.WithSpecDirs(os.Getenv("CDI_DIR")), cdi.WithAutoRefresh(false))
+	cache, err := cdi.NewCache(cdi.WithSpecDirs(os.Getenv("CDI_DIR")), cdi.WithAutoRefresh(false))
 	if err != nil {
 		return err
 	}
-	if _, err := known.InjectDevices(&spec, devices...); err != nil {
+	if _, err := cache.InjectDevices(&spec, devices...); err != nil {
 		return err
 	}
 	if text, err = json.Marshal(spec); err != nil {
@@ -61,7 +61,7 @@ func addDevices(path string) error {
 	return os.WriteFile(path, text, 0o600)
 }
 
-func devicesOf(env []string) (devices []string) {
+func requestedDevices(env []string) (devices []string) {
 	visible := ""
 	for _, entry := range env {
 		if value, found := strings.CutPrefix(entry, "NVIDIA_VISIBLE_DEVICES="); found {

@@ -29,8 +29,8 @@ func main() {
 	if !*list {
 		fmt.Println("These GPUs are simulated. CUDA programs do not find them.")
 	}
-	for at, gpu := range gpus {
-		fmt.Printf("GPU %d: %s (UUID: %s)\n", at, gpu["name"], gpu["uuid"])
+	for i, gpu := range gpus {
+		fmt.Printf("GPU %d: %s (UUID: %s)\n", i, gpu["name"], gpu["uuid"])
 	}
 }
 
@@ -38,15 +38,15 @@ func readGPUs() ([]map[string]string, error) {
 	// A pod of plain processes has its devices below a folder of its own.
 	paths, _ := filepath.Glob(os.Getenv("DEKUPER_ROOT") + "/dev/nvidia[0-9]*")
 	gpus := make([]map[string]string, len(paths))
-	for at, path := range paths {
+	for i, path := range paths {
 		text, err := os.ReadFile(path)
 		if err == nil {
-			err = json.Unmarshal(text, &gpus[at])
+			err = json.Unmarshal(text, &gpus[i])
 		}
 		if err != nil {
 			return nil, err
 		}
-		gpus[at]["index"] = fmt.Sprint(at)
+		gpus[i]["index"] = fmt.Sprint(i)
 	}
 	return gpus, nil
 }
