@@ -27,7 +27,7 @@ func TestEvictedAgentStaysUntilDaemonDisconnects(t *testing.T) {
 	must(t, p.helper.Wait())
 }
 
-// Without an exit code, the client reconnects and learns what has happened to the pod.
+// An evicted shell must not report an exit code, so that the client reconnects and learns about the eviction.
 func TestEvictedShellHasNoExitCodeWhicheverContainerIsSignalledFirst(t *testing.T) {
 	for _, first := range []string{"helper", "task"} {
 		t.Run(first, func(t *testing.T) {

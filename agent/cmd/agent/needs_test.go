@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// Ubuntu 24.04 grants a user namespace but refuses mounts in it, so the probe does all that a pod does.
+// probeContainer checks once whether this machine can start a test container. It starts a real one, because
+// Ubuntu 24.04 allows user namespaces but refuses mounts in them.
 var probeContainer = sync.OnceValue(func() error {
 	return inContainer(exec.Command("true"), "true").Run()
 })

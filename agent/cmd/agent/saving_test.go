@@ -15,17 +15,20 @@ import (
 	"dekuper.io/agent/internal/sealed"
 )
 
-// node keeps the snapshots of one folder, as the daemon does.
+// fakeNode stores the snapshots of one folder, as the daemon does.
 type fakeNode struct {
 	folder   string
 	isFrozen bool
 	root     string
-	chunks    map[string][]byte
+	chunks   map[string][]byte
 }
 
-func newFakeNode(folder string) *fakeNode { return &fakeNode{folder: folder, chunks: map[string][]byte{}} }
+func newFakeNode(folder string) *fakeNode {
+	return &fakeNode{folder: folder, chunks: map[string][]byte{}}
+}
 
-// take takes a snapshot, and keeps the last one if there is none.
+// takeSnapshot requests a snapshot from the pod. If the pod has nothing to save, the previous snapshot is
+// kept.
 func (n *fakeNode) takeSnapshot(p *pod) {
 	p.t.Helper()
 	response := p.request("POST", "/snapshot", fields{"folder": n.folder, "isFrozen": n.isFrozen, "maxBytes": 1 << 30, "have": slices.Collect(maps.Keys(n.chunks))})
@@ -41,7 +44,8 @@ func (n *fakeNode) takeSnapshot(p *pod) {
 			}
 			return
 		}
-		if chunks[name] = n.chunks[name]; chunks[name] == nil {
+		chunks[name] = n.chunks[name]
+		if chunks[name] == nil {
 			chunks[name] = make([]byte, length)
 			_, err = io.ReadFull(response.Body, chunks[name])
 			must(p.t, err)
@@ -50,10 +54,11 @@ func (n *fakeNode) takeSnapshot(p *pod) {
 	}
 }
 
-// read returns a file of the last snapshot as the consumer gets it.
+// readFile returns a file of the last snapshot as the consumer gets it.
 func (n *fakeNode) readFile(t *testing.T, name string) string {
 	t.Helper()
-	key, err := sealed.NewKey(bytes.Repeat([]byte{1}, 32), bytes.Repeat([]byte{2}, 32)) // seed and salt
+	// These bytes equal the seed and salt that the tests give to their pods.
+	key, err := sealed.NewKey(bytes.Repeat([]byte{1}, 32), bytes.Repeat([]byte{2}, 32))
 	must(t, err)
 	store, err := sealed.NewStore(t.TempDir())
 	must(t, err)
@@ -71,7 +76,7 @@ func (n *fakeNode) readFile(t *testing.T, name string) string {
 	return string(text)
 }
 
-// restore prepares a pod for an attempt.
+// restore unpacks the latest snapshot into a pod, in preparation for the given attempt.
 func (n *fakeNode) restore(p *pod, order fields, attempt int) {
 	more := fields{"seed": seed, "salt": salt}
 	maps.Copy(more, order)
@@ -79,7 +84,7 @@ func (n *fakeNode) restore(p *pod, order fields, attempt int) {
 	p.openFrom(n.chunks, more)
 }
 
-// reach waits until the script has called `step NAME`, where it waits for proceed.
+// awaitStep waits until the script calls `step NAME`. The script then blocks until resumeFromStep is called.
 func (p *pod) awaitStep(name string) {
 	p.t.Helper()
 	p.until("the script reaches "+name, func() bool {
@@ -108,7 +113,9 @@ func TestFilesReturnToWhereTheyWereWritten(t *testing.T) {
 	const inspectScript = `cat input/train.py input/latest input/data/notes input/model output/model; echo input/* output/*; ls -A input | wc -l`
 	const want = "codestep\nnew\nwork\noutput\n" +
 		"input/data input/empty input/latest input/logs input/model input/out input/train.py output/logs output/model\n7\n"
-	for _, p := range []*pod{next, third} { // The third pod gets what the second one has not touched.
+		// The third pod checks that restored files are saved again even though the second pod never changed
+		// them.
+	for _, p := range []*pod{next, third} {
 		saved.restore(p, p.fill(inputs), 2)
 		p.start(2, inspectScript, nil)
 		equal(t, "log", p.log(), want)
@@ -148,7 +155,8 @@ func TestSnapshotsIncludeFilesThatStayOpen(t *testing.T) {
 	saved.takeSnapshot(p)
 	p.resumeFromStep("first")
 	p.awaitStep("second")
-	for range 2 { // While the command runs, and after it was stopped.
+	// The first round takes a snapshot while the command runs, and the second after it has been stopped.
+	for range 2 {
 		saved.takeSnapshot(p)
 		for name, want := range map[string]string{"metrics": "1\n2\n", "events": "1\n2\n", "train.log": "2\n", "new.pt": "2\n"} {
 			equal(t, name, saved.readFile(t, name), want)
@@ -159,7 +167,8 @@ func TestSnapshotsIncludeFilesThatStayOpen(t *testing.T) {
 }
 
 func TestAFullDiskEndsTheCommandAndKeepsItsFiles(t *testing.T) {
-	for _, folder := range []string{"tmp", "opt"} { // A volume, and the image's own file system.
+	// In these pods, tmp is a volume, and opt belongs to the image's own file system.
+	for _, folder := range []string{"tmp", "opt"} {
 		t.Run(folder, func(t *testing.T) {
 			p := startPod(t)
 			p.openKey()

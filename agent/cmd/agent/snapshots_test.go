@@ -17,7 +17,8 @@ func (p *pod) freeze(action string) activity.Phase {
 	return moment.Activity.Phase
 }
 
-// save writes as torch.save does, into each folder that comes back. It runs its second argument in the middle.
+// saveScript defines the shell function `save`, which rewrites a file in each saved folder in place, as
+// torch.save does, and runs its second argument partway through. The script then saves once.
 const saveScript = stepShellFunction + `put() { for fd in 3 4 5; do yes $1 | head -n $2 >&$fd; done; }
 open() { eval "$1" 3>checkpoint/last.pt 4>output/best.pt 5>input/work.pt; }
 save() { open "put $1 100; $2; put $1 400"; }
@@ -49,7 +50,14 @@ func TestExitDuringSaveIsReportedAndChangesNoFile(t *testing.T) {
 			p.resumeFromStep("saved")
 			p.awaitStep("half")
 			equal(t, "during the save", p.freeze("look"), activity.Saving)
-			map[string]func(){"stop": p.stop, "kill": func() { p.run.Process.Kill() }, "proceed": func() { p.resumeFromStep("half") }}[test.end]()
+			switch test.end {
+			case "stop":
+				p.stop()
+			case "kill":
+				p.run.Process.Kill()
+			case "proceed":
+				p.resumeFromStep("half")
+			}
 			p.end()
 			equal(t, "after the end", p.freeze("look"), test.phase)
 			for file, saved := range map[string]*fakeNode{"last.pt": newFakeNode("checkpoint"), "best.pt": newFakeNode("output"), "work.pt": newFakeNode("output")} {

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// sshToken asks for a token, as the daemon does.
+// sshToken requests a single-use SSH token from the agent, as the daemon does.
 func (p *pod) sshToken() string {
 	p.t.Helper()
 	var keys struct{ Token string }
@@ -24,7 +24,7 @@ func (p *pod) sshToken() string {
 	return keys.Token
 }
 
-// ssh returns nil if no sshd answers to the token.
+// dialSSH connects to the pod's sshd through the tunnel. It returns nil if the token is rejected.
 func (p *pod) dialSSH(token string) *ssh.Client {
 	p.t.Helper()
 	plain, err := net.Dial("tcp", p.address+":29399")

@@ -11,7 +11,8 @@ import (
 	"dekuper.io/agent/internal/task"
 )
 
-// Has all that the check touches. test/integration/machine.slow.test.ts has the real torch.
+// fakeTorchSource imitates the parts of PyTorch that the check uses. test/integration/machine.slow.test.ts
+// tests the real library.
 const fakeTorchSource = `import os, types
 __version__ = "2.9.0"
 space = types.SimpleNamespace
@@ -21,7 +22,7 @@ autograd = space(backward=lambda: None)
 nn = space(modules=space(module=space(register_module_forward_pre_hook=lambda hook: None)))
 `
 
-// A driver for CUDA 12.4.
+// fakeDriverSource imitates a libcuda that supports CUDA 12.4.
 const fakeDriverSource = `#include <stdlib.h>
 int cuDriverGetVersion(int *version) { *version = 12040; return 0; }
 int cuInit(unsigned flags) { return getenv("DRIVER_ERROR") ? atoi(getenv("DRIVER_ERROR")) : 0; }
@@ -69,8 +70,8 @@ func (p *pod) runTorch(script string, more fields) task.State {
 
 func TestACommandEndsWithTheCauseIfItsTorchSeesNoGPU(t *testing.T) {
 	for name, wanted := range map[string]struct {
-		script        string
-		env           fields
+		script          string
+		env             fields
 		reason, message string
 	}{
 		"a build for the CPU":   {"python3 train.py", nil, "no-gpu-cpu-build", "is a build for the CPU"},

@@ -1,286 +1,295 @@
 package activity
 
 import (
-	"maps"
 	"slices"
-	"syscall"
 	"time"
 )
 
-// Phase is the estimate for one instant.
+// Phase says whether a command is in the middle of saving its state, as far as its writes show.
 type Phase string
 
 const (
-	// Calm means that no save is under way.
+	// Calm means that no save is under way, so a snapshot can be taken.
 	Calm Phase = "calm"
-	// Unsure means that a save may be complete, and no earlier one tells.
+	// Unsure means that the latest save may be complete, but earlier saves give no evidence either way.
 	Unsure Phase = "unsure"
-	// Saving means that a save is under way, or was when the command ended.
+	// Saving means that a save is under way, or that the command ended in the middle of one.
 	Saving Phase = "saving"
-	// Finished means that the command has ended with its files as it wants them.
+	// Finished means that the command has ended, and completed its last save before it did.
 	Finished Phase = "finished"
 )
 
 const (
-	// An open file that grows by less in each beat may be a log.
+	// maxLogBytesPerBurst separates logs from saves: a log grows by less than this per burst of writes.
 	maxLogBytesPerBurst = 256 << 10
-	// It is one if the command still prints so long after opening it.
+	// minLogAge is how long the command must keep printing after it opens a slowly growing file before that
+	// file counts as a log.
 	minLogAge = 15 * time.Second
-	// After this time, so is a file of any size that has stopped growing fast, such as a database.
+	// maxSaveDuration is the longest that saving one file is expected to take. A file that stays open longer
+	// without growing fast, such as a database, is treated like a log.
 	maxSaveDuration = 10 * time.Minute
-	// A file that has shrunk or gone is in doubt for this long. torchrun outlives a dead worker by up to 30 seconds.
+	// crashDetectionWindow is how long a shrunken or deleted file is suspected to come from a crashed writer.
+	// A crash shows late, because torchrun outlives a dead worker by up to 30 seconds.
 	crashDetectionWindow = time.Minute
-	// A smaller file often shrinks by design, as a status file does.
+	// minSaveBytes is the size below which shrinking is no sign of damage, because status files often shrink.
 	minSaveBytes = 512
-	// A process that does not handle SIGTERM writes nothing later than this.
+	// sigtermExitDelay is how long SIGTERM may take to kill a process. Any later write comes from a process
+	// that handles the signal.
 	sigtermExitDelay = 200 * time.Millisecond
-	// A later failure just after a first save is taken for a bug that follows it, because a fallback would repeat all the work.
+	// maxCheapRerun is the longest run that is cheap to repeat from the start. See reasonTooCostlyToRerun.
 	maxCheapRerun = 15 * time.Minute
-	// The number of the newest files whose formats are checked.
+	// maxInspectedWrites limits how many of the most recently written files have their format checked.
 	maxInspectedWrites = 32
 )
 
-// End describes how a command has ended.
+// CommandExit describes when and how a command ended.
 type CommandExit struct {
-	StartedAt, EndedAt    time.Time
-	HasSucceeded bool
-	// IsKilled is true after a signal other than the agent's SIGTERM.
+	StartedAt, EndedAt time.Time
+	HasSucceeded       bool
+	// IsKilled is true if the command died from a signal other than the agent's SIGTERM.
 	IsKilled bool
-	// IsOrderly is true after the exit code 0, also one that follows SIGTERM.
+	// HasExitCodeZero is true if the command exited with code 0, even in response to SIGTERM.
 	HasExitCodeZero bool
 }
 
-// Estimate describes a worker's files at one instant.
+// Estimate says whether a worker is saving at a given instant. The daemon uses it to time snapshots.
 type Estimate struct {
 	Phase Phase `json:"phase"`
+	// reason names the heuristic that decided Phase.
+	reason reason
 	// QuietMs is the time since the last write that may belong to a save.
 	QuietMs int64 `json:"quietMs"`
-	// IsLarge is true if that save has large files.
+	// IsLarge is true if the most recent save includes a large file.
 	IsLarge bool `json:"isLarge"`
-	// Events counts all changes.
+	// Events counts all file system events so far, which lets the daemon detect writes between two estimates.
 	Events int64 `json:"events"`
-	// Partial has the paths of the files that look half-written.
+	// Partial lists the paths of the files that look half-written.
 	Partial []string `json:"-"`
 }
 
-// termination is the state just before SIGTERM.
+// sigtermState records what the command was writing just before it was sent SIGTERM.
 type sigtermState struct {
 	sentAt, printedAt time.Time
-	// isBetweenFiles: a save of a model had more files to write.
+	// isBetweenFiles is true if a model was being saved, and more files of that save were expected.
 	isBetweenFiles bool
-	// unfinished has the usual size of each file that was being written.
+	// expectedSizes maps each file that was being written to the size that it had in earlier saves.
 	expectedSizes map[string]int64
 	openFiles     map[string]*openFile
 }
 
+// recordSigterm remembers which saves are in progress, so that the final estimate can tell whether the
+// command went on to finish them.
 func (h *history) recordSigterm(now time.Time) {
-	h.sigterm = &sigtermState{sentAt: now, printedAt: h.PrintedAt(), expectedSizes: map[string]int64{}, openFiles: map[string]*openFile{}}
-	if _, hasModel := h.classifyWritesSince(h.changedAt.Add(-defaultQuietPeriod)); hasModel && !h.confirmedAt.After(h.changedAt) {
-		quietPeriod, position := quietPeriodAfter(h.saveWrites[len(h.saveWrites)-1], h.pauses())
+	h.sigterm = &sigtermState{
+		sentAt:        now,
+		printedAt:     h.PrintedAt(),
+		expectedSizes: map[string]int64{},
+		openFiles:     map[string]*openFile{},
+	}
+	if _, hasModel := h.classifyWritesSince(h.changedAt.Add(-defaultQuietPeriod)); hasModel && h.hasUnconfirmedSave() {
+		quietPeriod, position := quietPeriodAfter(h.lastSaveWrite(), h.pauses())
 		h.sigterm.isBetweenFiles = position == middleOfSave && now.Sub(h.changedAt) < quietPeriod
 	}
 	for _, path := range h.filesBeingSaved(now) {
-		h.sigterm.expectedSizes[path], h.sigterm.openFiles[path] = h.open[path].baseline.size, h.open[path]
+		h.sigterm.expectedSizes[path] = h.open[path].baseline.size
+		h.sigterm.openFiles[path] = h.open[path]
 		if series := h.series[SeriesOf(path)]; series != nil {
 			h.sigterm.expectedSizes[path] = series.newestSize
 		}
 	}
 }
 
-func (h *history) estimate(end *CommandExit, now time.Time) Estimate {
+// estimate decides whether a save is under way. exit is nil while the command is running.
+func (h *history) estimate(exit *CommandExit, now time.Time) Estimate {
 	partial := h.filesBeingSaved(now)
-	if end != nil {
-		now = latest(end.EndedAt, h.changedAt)
+	if exit != nil {
+		now = latest(exit.EndedAt, h.changedAt)
 	}
 	isLarge, hasModel := h.classifyWritesSince(h.changedAt.Add(-defaultQuietPeriod))
 	estimate := Estimate{QuietMs: min(now.Sub(h.changedAt), time.Hour).Milliseconds(), IsLarge: isLarge}
-	if end != nil && end.HasSucceeded {
-		estimate.Phase = Finished
+	if exit != nil && exit.HasSucceeded {
+		estimate.Phase, estimate.reason = Finished, reasonSucceeded
 		return estimate
 	}
-	partial = slices.Concat(partial, h.damagedFiles(h.saveWrites, end, now), h.damagedFiles(h.routineWrites, end, now), h.filesInterruptedBySigterm(now))
+
+	partial = slices.Concat(
+		partial,
+		h.damagedFiles(h.saveWrites, exit, now),
+		h.damagedFiles(h.routineWrites, exit, now),
+		h.filesInterruptedBySigterm(now),
+	)
 	for _, path := range partial {
 		estimate.IsLarge = estimate.IsLarge || statVersion(path).size >= largeFileBytes
 	}
 	slices.Sort(partial)
-	switch estimate.Partial = slices.Compact(partial); {
+	estimate.Partial = slices.Compact(partial)
+
+	switch {
 	case len(partial) > 0:
-		estimate.Phase = Saving
-	case end == nil:
-		estimate.Phase = h.phaseAt(now)
+		estimate.Phase, estimate.reason = Saving, reasonPartialFiles
+	case exit == nil:
+		estimate.Phase, estimate.reason = h.phaseWhileRunning(now)
 	default:
-		estimate.Phase = h.phaseAtEnd(*end, now, hasModel)
+		estimate.Phase, estimate.reason = h.phaseAfterExit(*exit, now, hasModel)
 	}
 	return estimate
 }
 
-// phaseAt judges a running command that has no half-written file.
-func (h *history) phaseAt(now time.Time) Phase {
-	if h.isInRoutineSave(now) || h.isCleared(now) {
-		return Saving
+// phaseWhileRunning estimates the phase of a running command that has no half-written file. Such a command
+// may still be between two files of one save. The first heuristic that applies decides; reasons.go explains
+// each of them.
+func (h *history) phaseWhileRunning(now time.Time) (Phase, reason) {
+	switch {
+	case h.isBetweenRoutineWrites(now):
+		return Saving, reasonBetweenRoutineWrites
+	case h.hasJustDeletedSave(now):
+		return Saving, reasonSaveDeleted
+	case !h.hasUnconfirmedSave():
+		return Calm, reasonNoSavePending
 	}
-	if len(h.saveWrites) == 0 || h.confirmedAt.After(h.changedAt) {
-		return Calm
-	}
-	quietPeriod, position := quietPeriodAfter(h.saveWrites[len(h.saveWrites)-1], h.pauses())
-	if longest, isRestless := detectContinuousWriter(h.saveWrites); isRestless && position == unknownPosition {
-		quietPeriod, position = longest/2, endOfSave
+
+	quietPeriod, position := quietPeriodAfter(h.lastSaveWrite(), h.pauses())
+	if longestPause, isContinuous := detectContinuousWriter(h.saveWrites); isContinuous && position == unknownPosition {
+		quietPeriod, position = longestPause/2, endOfSave
 	}
 	switch {
-	case now.Sub(h.changedAt) < quietPeriod || h.mayBeStalled(now, h.PrintedAt()):
-		return Saving
+	case now.Sub(h.changedAt) < quietPeriod:
+		return Saving, reasonRecentWrite
+	case h.mayBeStalled(now, h.PrintedAt()):
+		return Saving, reasonStalled
 	case position == endOfSave:
-		return Calm
+		return Calm, reasonLastFileWritten
 	}
-	return Unsure
+	return Unsure, reasonNoPrecedent
 }
 
-// phaseAtEnd judges a command that has not succeeded, and has left no half-written file.
-func (h *history) phaseAtEnd(end CommandExit, now time.Time, hasModel bool) Phase {
-	lastAt := latest(h.changedAt, lastWriteEnd(h.routineWrites))
-	if h.confirmedAt.After(h.modifiedAt) || h.sigterm != nil && h.confirmedAt.After(latest(lastAt, h.sigterm.sentAt)) {
-		return Finished
+// phaseAfterExit estimates whether a command that failed or was stopped completed its last save, given that
+// it left no half-written file. hasModel says whether its last writes look like model weights. The first
+// heuristic that applies decides; reasons.go explains each of them.
+func (h *history) phaseAfterExit(exit CommandExit, now time.Time, hasModel bool) (Phase, reason) {
+	lastWriteAt := latest(h.changedAt, lastWriteEnd(h.routineWrites))
+	gotSigterm := h.sigterm != nil
+	wroteAfterSigterm := gotSigterm && lastWriteAt.After(h.sigterm.sentAt)
+	savedOnSigterm := wroteAfterSigterm && !exit.IsKilled
+	switch {
+	case h.isFinalSaveConfirmed(lastWriteAt):
+		return Finished, reasonConfirmedByScript
+	case h.wasSaveAbandonedOnSigterm(exit):
+		return Saving, reasonAbandonedOnSigterm
+	case savedOnSigterm && h.hasHandledSigterm(exit, lastWriteAt):
+		return Finished, reasonSavedBySignalHandler
 	}
-	if h.sigterm != nil && h.sigterm.isBetweenFiles && !end.HasExitCodeZero {
-		if _, hasGoneOn := h.classifyWritesSince(h.sigterm.sentAt); !hasGoneOn { // Another process may write a summary on SIGTERM.
-			return Saving
-		}
-	}
+
 	printedAt := h.PrintedAt()
-	if h.sigterm != nil && !lastAt.After(h.sigterm.sentAt) {
+	if gotSigterm && !wroteAfterSigterm {
+		// The time that the command took to exit is not a pause in its work, so judge it as of the signal.
 		now, printedAt = h.sigterm.sentAt, h.sigterm.printedAt
 	}
-	hasSavedOnTerm := h.sigterm != nil && !end.IsKilled && lastAt.After(h.sigterm.sentAt)
-	if hasSavedOnTerm && (lastAt.Sub(h.sigterm.sentAt) > sigtermExitDelay || end.HasExitCodeZero && len(h.sigterm.expectedSizes) == 0) {
-		return Finished
+	quietPeriod := time.Duration(0)
+	position := endOfSave
+	if h.hasUnconfirmedSave() {
+		quietPeriod, position = quietPeriodAfter(h.lastSaveWrite(), h.pauses())
 	}
-	quietPeriod, position := time.Duration(0), endOfSave
-	if len(h.saveWrites) > 0 && !h.confirmedAt.After(h.changedAt) {
-		quietPeriod, position = quietPeriodAfter(h.saveWrites[len(h.saveWrites)-1], h.pauses())
-	}
-	if h.sigterm == nil && position == middleOfSave {
+	if !gotSigterm && position == middleOfSave {
+		// The writer may have crashed long before its launcher exited.
 		quietPeriod += crashDetectionWindow
 	}
 	isRecent := now.Sub(h.changedAt) < quietPeriod
+	wasInterrupted := gotSigterm || exit.IsKilled
 	switch {
-	case isRecent && position == middleOfSave || h.isInRoutineSave(now) || h.isCleared(now):
-		return Saving
-	case hasSavedOnTerm && h.committedAt.IsZero():
-		return Finished
+	case isRecent && position == middleOfSave:
+		return Saving, reasonMoreFilesExpected
+	case h.isBetweenRoutineWrites(now):
+		return Saving, reasonBetweenRoutineWrites
+	case h.hasJustDeletedSave(now):
+		return Saving, reasonSaveDeleted
+	case savedOnSigterm && h.committedAt.IsZero():
+		return Finished, reasonWroteAfterSigterm
 	case h.mayBeStalled(now, printedAt):
-		return Unsure
-	case !isRecent || position == endOfSave || !hasModel:
-		return Calm
-	case (h.sigterm != nil || end.IsKilled) && printedAt.Before(h.changedAt) && h.saveWrites[len(h.saveWrites)-1].previousSize > 0:
-		return Saving // A mix with the save before would load without an error, so no fallback would follow.
-	case h.sigterm == nil && !end.IsKilled && end.EndedAt.Sub(end.StartedAt) > maxCheapRerun:
-		return Calm
+		return Unsure, reasonStalled
+	case !isRecent:
+		return Calm, reasonNoSavePending
+	case position == endOfSave:
+		return Calm, reasonLastFileWritten
+	case !hasModel:
+		return Calm, reasonNoModelWritten
+	case wasInterrupted && h.wasOverwritingSave(printedAt):
+		return Saving, reasonInterruptedOverwrite
+	case !wasInterrupted && exit.EndedAt.Sub(exit.StartedAt) > maxCheapRerun:
+		return Calm, reasonTooCostlyToRerun
 	}
-	return Unsure
+	return Unsure, reasonNoPrecedent
 }
 
-// mayBeStalled reports whether a command has fallen silent after a file that earlier saves followed with others.
-func (h *history) mayBeStalled(now, printedAt time.Time) bool {
-	if len(h.saveWrites) == 0 || h.confirmedAt.After(h.changedAt) || printedAt.After(h.changedAt) {
+// lastSaveWrite returns the most recent write that may belong to a save. There must be one.
+func (h *history) lastSaveWrite() fileWrite { return h.saveWrites[len(h.saveWrites)-1] }
+
+// hasUnconfirmedSave reports whether the script has saved anything since it last declared a save complete.
+func (h *history) hasUnconfirmedSave() bool {
+	return len(h.saveWrites) > 0 && !h.confirmedAt.After(h.changedAt)
+}
+
+// isFinalSaveConfirmed reports whether the script declared its save complete and wrote nothing afterwards. A
+// declaration that follows SIGTERM counts even if a file that is still open, such as a log, grew later.
+func (h *history) isFinalSaveConfirmed(lastWriteAt time.Time) bool {
+	if h.confirmedAt.After(h.modifiedAt) {
+		return true
+	}
+	return h.sigterm != nil && h.confirmedAt.After(latest(lastWriteAt, h.sigterm.sentAt))
+}
+
+// wasSaveAbandonedOnSigterm reports whether SIGTERM arrived between two files of a save, and the command then
+// failed without writing any more model files.
+func (h *history) wasSaveAbandonedOnSigterm(exit CommandExit) bool {
+	if h.sigterm == nil || !h.sigterm.isBetweenFiles || exit.HasExitCodeZero {
 		return false
 	}
-	quietPeriod, position := quietPeriodWithSlack(h.saveWrites[len(h.saveWrites)-1], h.pauses(), maxSaveStall)
+	_, hasContinued := h.classifyWritesSince(h.sigterm.sentAt)
+	return !hasContinued
+}
+
+// hasHandledSigterm reports whether the writes that followed SIGTERM came from a signal handler, rather than
+// from a process that was about to die.
+func (h *history) hasHandledSigterm(exit CommandExit, lastWriteAt time.Time) bool {
+	survivedSignal := lastWriteAt.Sub(h.sigterm.sentAt) > sigtermExitDelay
+	exitedCleanly := exit.HasExitCodeZero && len(h.sigterm.expectedSizes) == 0
+	return survivedSignal || exitedCleanly
+}
+
+// wasOverwritingSave reports whether the command's last write replaced an existing file, and it has printed
+// nothing since then to show that it moved on.
+func (h *history) wasOverwritingSave(printedAt time.Time) bool {
+	return printedAt.Before(h.changedAt) && h.lastSaveWrite().previousSize > 0
+}
+
+// mayBeStalled reports whether the command has gone silent at a point where earlier saves wrote more files.
+func (h *history) mayBeStalled(now, printedAt time.Time) bool {
+	if !h.hasUnconfirmedSave() || printedAt.After(h.changedAt) {
+		return false
+	}
+	quietPeriod, position := quietPeriodWithSlack(h.lastSaveWrite(), h.pauses(), maxSaveStall)
 	return position == middleOfSave && now.Sub(h.changedAt) < quietPeriod
 }
 
-// beingWritten returns the open files that are no streams.
-func (h *history) filesBeingSaved(now time.Time) (paths []string) {
-	for path, file := range h.open {
-		// A hard link and an overflow leave no event of a close.
-		if failure := tryReadLease(path); (failure == 0 || failure == syscall.ENOENT) && now.Sub(file.lastBurstAt) > defaultQuietPeriod {
-			h.recordClose(path, now)
-		} else if !h.isLogLike(path, file, now) && !h.committedAt.After(file.firstBurstAt) {
-			paths = append(paths, path)
-		}
-	}
-	return paths
-}
-
-// isStream reports whether a file stays open by design, like a log.
-func (h *history) isLogLike(path string, file *openFile, now time.Time) bool {
-	if now.Sub(file.firstBurstAt) < maxRoutineGap {
+// isBetweenRoutineWrites reports whether a script that rewrites several small files in each step has written
+// only some of them for the current step.
+func (h *history) isBetweenRoutineWrites(now time.Time) bool {
+	writes := h.routineWrites
+	if len(writes) == 0 || h.confirmedAt.After(lastWriteEnd(writes)) {
 		return false
 	}
-	size := statVersion(path).size
-	isSlow := (size-file.appendOffset)/int64(file.bursts) < maxLogBytesPerBurst
-	if now.Sub(file.firstBurstAt) > maxSaveDuration && (isSlow || now.Sub(file.lastBurstAt) > crashDetectionWindow) {
-		return true
-	}
-	// A file that earlier saves have written whole is no log, however slowly it grows now.
-	if series := h.series[SeriesOf(path)]; series != nil && series.newestSize > 0 && (file.appendOffset == 0 || series.writeCount > 1 && !series.isSteady()) {
-		return false
-	}
-	hasOutlivedSave := len(h.saveWrites) > 0 && h.saveWrites[len(h.saveWrites)-1].startedAt.Sub(file.firstBurstAt) > maxRoutineGap
-	printedAt := h.PrintedAt()
-	if h.sigterm != nil {
-		printedAt = h.sigterm.printedAt
-	}
-	hasLasted := file.isSteady() || hasOutlivedSave || printedAt.Sub(file.firstBurstAt) > minLogAge
-	isRefilled := file.baseline.size >= largeFileBytes && isClearlySmaller(size, file.baseline.size) && now.Sub(file.firstBurstAt) < crashDetectionWindow
-	return isSlow && hasLasted && !isRefilled && checkFormat(path) == formatUnknown
+	quietPeriod, position := quietPeriodAfter(writes[len(writes)-1], pausesBetween(writes))
+	return position == middleOfSave && now.Sub(lastWriteEnd(writes)) < quietPeriod
 }
 
-// cutOff returns the newest files that a dead writer seems to have left.
-func (h *history) damagedFiles(writes []fileWrite, end *CommandExit, now time.Time) (paths []string) {
-	seen := map[string]bool{}
-	for _, write := range slices.Backward(writes[max(0, len(writes)-maxInspectedWrites):]) {
-		if write.endedAt.Before(h.confirmedAt) || lastWriteEnd(writes).Sub(write.endedAt) > crashDetectionWindow {
-			break
-		}
-		if _, exists := h.versions[write.path]; seen[write.path] || !exists || h.open[write.path] != nil {
-			continue
-		}
-		seen[write.path] = true
-		isFromHandler := h.sigterm != nil && write.startedAt.Sub(h.sigterm.sentAt) > sigtermExitDelay
-		isSuspect := write.size == 0 || write.previousSize >= largeFileBytes && !isFromHandler || end != nil && end.IsKilled && write.previousSize >= minSaveBytes
-		hasShrunk := isSuspect && isClearlySmaller(write.size, write.previousSize)
-		if hasShrunk && now.Sub(write.endedAt) < crashDetectionWindow || IsTruncated(write.path) {
-			paths = append(paths, write.path)
-		}
-	}
-	return paths
+// hasJustDeletedSave reports whether the script recently deleted a large file and has saved nothing since.
+func (h *history) hasJustDeletedSave(now time.Time) bool {
+	isRecent := now.Sub(h.saveDeletedAt) < crashDetectionWindow/2
+	return isRecent && h.saveDeletedAt.After(latest(lastWriteEnd(h.saveWrites), h.confirmedAt))
 }
 
-// cutByTerm returns the files that were open at SIGTERM, unless their writers seem to have finished them.
-func (h *history) filesInterruptedBySigterm(now time.Time) []string {
-	if h.sigterm == nil || h.confirmedAt.After(h.sigterm.sentAt) {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Collect(maps.Keys(h.sigterm.expectedSizes)), func(path string) bool {
-		current, usual, file := statVersion(path), h.sigterm.expectedSizes[path], h.sigterm.openFiles[path]
-		switch {
-		case current.changedAt.IsZero():
-			return true
-		case usual > 0 && file.appendOffset == 0 && !h.isLogLike(path, file, now):
-			return !isClearlySmaller(current.size, usual) && h.modifiedAt.After(h.sigterm.sentAt)
-		}
-		// A new small file is more often a log than a save.
-		isAlone := !slices.ContainsFunc(h.saveWrites, func(other fileWrite) bool { return other.path != path && file.firstBurstAt.Sub(other.endedAt).Abs() < defaultQuietPeriod })
-		isLog := current.size-file.appendOffset < maxLogBytesPerBurst && (isAlone || file.appendOffset > 0 || h.changedAt.After(h.sigterm.sentAt))
-		return isLog || h.isLogLike(path, file, now) || current.changedAt.Sub(h.sigterm.sentAt) > sigtermExitDelay
-	})
-}
-
-// isInRoutineSave reports whether a script that rewrites several small files in each step has only got through some.
-func (h *history) isInRoutineSave(now time.Time) bool {
-	if len(h.routineWrites) == 0 || h.confirmedAt.After(lastWriteEnd(h.routineWrites)) {
-		return false
-	}
-	quietPeriod, position := quietPeriodAfter(h.routineWrites[len(h.routineWrites)-1], pausesBetween(h.routineWrites))
-	return position == middleOfSave && now.Sub(lastWriteEnd(h.routineWrites)) < quietPeriod
-}
-
-// isCleared reports whether a script has deleted its save, and may be about to write the next one.
-func (h *history) isCleared(now time.Time) bool {
-	return now.Sub(h.saveDeletedAt) < crashDetectionWindow/2 && h.saveDeletedAt.After(latest(lastWriteEnd(h.saveWrites), h.confirmedAt))
-}
-
-// weighSince reports whether the newest writes include a large file, and whether they include that or a file of tensors.
+// classifyWritesSince reports whether a large file was saved after the given time, and whether any file saved
+// since then looks like model weights, because it is large or has a known tensor format.
 func (h *history) classifyWritesSince(since time.Time) (isLarge, hasModel bool) {
 	for _, write := range h.saveWrites[max(0, len(h.saveWrites)-maxInspectedWrites):] {
 		if write.endedAt.After(since) {
@@ -298,5 +307,6 @@ func lastWriteEnd(writes []fileWrite) time.Time {
 	return writes[len(writes)-1].endedAt
 }
 
-// isShorter allows for saves of one model, which differ a little in size.
+// isClearlySmaller reports whether size is more than 1% below the expected size. The tolerance is needed
+// because successive saves of the same model differ slightly.
 func isClearlySmaller(size, expected int64) bool { return size < expected-expected/100 }

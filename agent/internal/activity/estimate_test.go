@@ -12,7 +12,8 @@ import (
 
 const completeZip, truncatedZip = "PK\x03\x04 tensors PK\x05\x06", "PK\x03\x04 tensors"
 
-// script writes real files, and tells a history of them by a clock of its own, which lies in the past.
+// fakeScript simulates a training script. It writes real files, and reports them to a history using a fake
+// clock that is set in the past.
 type fakeScript struct {
 	*history
 	t              *testing.T
@@ -57,9 +58,34 @@ func (s *fakeScript) expectPhase(when string, wanted Phase, exit *CommandExit) {
 	if exit != nil {
 		exit.StartedAt, exit.EndedAt = s.now, s.now
 	}
-	if got := s.estimate(exit, s.now).Phase; got != wanted {
-		s.t.Errorf("%s: got %s, wanted %s", when, got, wanted)
+	if got := s.estimate(exit, s.now); got.Phase != wanted {
+		s.t.Errorf("%s: got %s (%s), wanted %s", when, got.Phase, got.reason, wanted)
 	}
+}
+
+func TestEstimateNamesTheHeuristicThatDecided(t *testing.T) {
+	s := newFakeScript(t)
+	expectReason := func(wanted reason, exit *CommandExit) {
+		t.Helper()
+		if got := s.estimate(exit, s.now).reason; got != wanted {
+			t.Errorf("got %s, wanted %s", got, wanted)
+		}
+	}
+	expectReason(reasonNoSavePending, nil)
+	s.save("model", completeZip, 1)
+	expectReason(reasonRecentWrite, nil)
+	expectReason(reasonTooCostlyToRerun, &CommandExit{StartedAt: s.now.Add(-time.Hour), EndedAt: s.now})
+	s.advanceClock(5)
+	expectReason(reasonNoPrecedent, nil)
+	s.save("optimizer", completeZip, 3600)
+	s.save("model", completeZip, 30)
+	expectReason(reasonStalled, nil)
+	expectReason(reasonMoreFilesExpected, &CommandExit{EndedAt: s.now})
+	s.save("optimizer", completeZip, 1)
+	expectReason(reasonLastFileWritten, nil)
+	s.save("model", truncatedZip, 1)
+	expectReason(reasonPartialFiles, nil)
+	expectReason(reasonSucceeded, &CommandExit{HasSucceeded: true})
 }
 
 func TestEarlierSavesPredictTheLastFileOfASave(t *testing.T) {
@@ -123,7 +149,8 @@ func TestEvenPausesBetweenShardsDoNotEndSave(t *testing.T) {
 	for prints, phase := range map[bool]Phase{false: Unsure, true: Calm} {
 		s := newFakeScript(t)
 		for number := range 5 {
-			if s.save(fmt.Sprint("model-", number), strings.Repeat("w", largeFileBytes), 3); prints {
+			s.save(fmt.Sprint("model-", number), strings.Repeat("w", largeFileBytes), 3)
+			if prints {
 				s.printedAt = s.now
 			}
 		}
@@ -204,7 +231,8 @@ func TestLateEventsDoNotHideAnInterruptedRewrite(t *testing.T) {
 			dir := t.TempDir()
 			os.WriteFile(dir+"/state", []byte(test.saved), 0o644)
 			w := Watch(Options{Roots: []string{dir}, IsExcluded: func(string) bool { return false }, OnSave: func() {}, PrintedAt: time.Now}, nil)
-			w.withCurrentState(func() { // No event is read until all three writes are over.
+			// Holding the watcher's lock delays all events until the three writes are over.
+			w.withCurrentState(func() {
 				for _, content := range []string{test.saved, test.saved, test.left} {
 					os.WriteFile(dir+"/state", []byte(content), 0o644)
 				}
@@ -223,7 +251,8 @@ func TestLateEventsDoNotHideAnInterruptedRewrite(t *testing.T) {
 func TestSlowTruncationDuringStopCountsAsPartial(t *testing.T) {
 	s := newFakeScript(t)
 	s.save("state", strings.Repeat("w", largeFileBytes), 30)
-	s.save("state", "", 1) // Measured while the next write was truncating it.
+	// This simulates a size that was measured while the next write was already truncating the file.
+	s.save("state", "", 1)
 	s.recordSigterm(s.now)
 	s.advanceClock(5)
 	s.save("state", "", 0)

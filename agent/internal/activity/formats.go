@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-// fileEnd is what a file's format shows about its end.
+// formatStatus says whether a file is complete, judging by the structure of its format.
 type formatStatus int
 
 const (
@@ -19,17 +19,20 @@ const (
 )
 
 const (
-	zipHeaderSignature, zipEndSignature = "PK\x03\x04", "PK\x05\x06"
-	// longestZipEnd is the last record of a ZIP archive with the longest comment.
+	zipHeaderSignature = "PK\x03\x04"
+	zipEndSignature    = "PK\x05\x06"
+	// maxZipEndRecordBytes bounds a ZIP archive's end-of-central-directory record, including its comment.
 	maxZipEndRecordBytes = 22 + 1<<16
-	// longestHeader bounds the memory for reading a safetensors file. It holds about 100,000 tensors.
+	// maxSafetensorsHeaderBytes bounds the memory used to parse a header. It is enough for about 100,000
+	// tensors.
 	maxSafetensorsHeaderBytes = 16 << 20
 )
 
-// IsTruncated reports whether a file lacks the end that its first bytes promise.
+// IsTruncated reports whether a file starts like a ZIP archive or a safetensors file, but ends too early.
 func IsTruncated(path string) bool { return checkFormat(path) == formatTruncated }
 
-// endOf recognizes ZIP archives, which torch.save, NumPy and Keras write, and safetensors.
+// checkFormat checks whether a file is complete. It recognizes safetensors files, and the ZIP archives that
+// torch.save, NumPy and Keras write.
 func checkFormat(path string) formatStatus {
 	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW, 0)
 	if err != nil {
@@ -41,7 +44,9 @@ func checkFormat(path string) formatStatus {
 	if _, err := file.ReadAt(prefix[:], 0); err != nil {
 		return formatUnknown
 	}
-	if headerBytes := binary.LittleEndian.Uint64(prefix[:]); string(prefix[8:]) == `{"` && headerBytes <= maxSafetensorsHeaderBytes {
+	headerBytes := binary.LittleEndian.Uint64(prefix[:])
+	isSafetensors := string(prefix[8:]) == `{"` && headerBytes <= maxSafetensorsHeaderBytes
+	if isSafetensors {
 		return checkSafetensors(file, int64(headerBytes), size)
 	}
 	if !bytes.HasPrefix(prefix[:], []byte(zipHeaderSignature)) {
@@ -57,6 +62,7 @@ func checkFormat(path string) formatStatus {
 	return formatComplete
 }
 
+// checkSafetensors checks that the file is long enough for every tensor that its JSON header lists.
 func checkSafetensors(file io.ReaderAt, headerBytes, size int64) formatStatus {
 	if size < 8+headerBytes {
 		return formatTruncated

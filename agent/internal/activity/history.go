@@ -11,51 +11,66 @@ import (
 )
 
 const (
+	// largeFileBytes is the size from which a file is assumed to hold saved state rather than a status
+	// update.
 	largeFileBytes = 1 << 20
-	// A beat is a moment with writes. Closer ones count as one.
+	// minBurstGap groups writes into bursts: writes within this time of a burst's start belong to that burst.
 	minBurstGap = 200 * time.Millisecond
-	// Small files are routine, like a status file or rows of results, after so many beats over so long a time, without a longer gap.
-	minRoutineBursts, minRoutineDuration, maxRoutineGap = 4, 3 * time.Second, 1500 * time.Millisecond
+
+	// Small files that are written at a steady rate, such as a status file or rows of results, are called
+	// routine and do not count as saves. A series becomes routine after minRoutineBursts bursts that span at
+	// least minRoutineDuration, with no gap longer than maxRoutineGap.
+	minRoutineBursts   = 4
+	minRoutineDuration = 3 * time.Second
+	maxRoutineGap      = 1500 * time.Millisecond
 
 	maxRememberedWrites = 1024
-	maxReportedSeries = 64
+	maxReportedSeries   = 64
 )
 
 var digitsPattern = regexp.MustCompile(`\d+`)
 
-// SeriesOf gives the same name to the files of all steps and all ranks.
+// SeriesOf replaces each number in a path with N, so that the corresponding files of all steps and ranks
+// share one name. For example, step-10/rank0.pt belongs to the series step-N/rankN.pt.
 func SeriesOf(path string) string { return digitsPattern.ReplaceAllString(path, "N") }
 
-// version is a file's state. The zero value stands for a missing file.
+// fileVersion is a file's metadata at one point in time. The zero value stands for a missing file.
 type fileVersion struct {
 	size      int64
 	changedAt time.Time
 	isLink    bool
-	wasFoundByScan  bool // In a new folder. Its events may still come.
-	// These are set if the file was shorter at its close than before that write.
+	// wasFoundByScan is true if the file was discovered by scanning a new folder, in which case its inotify
+	// events may still arrive.
+	wasFoundByScan bool
+	// shrunkFrom and measuredAt are set if a rewrite left the file smaller than it was before.
 	shrunkFrom sizeBaseline
 	measuredAt time.Time
 }
 
-// baseline is the size that a rewritten file is expected to reach again, and the start of the first write that has not.
+// sizeBaseline is the size that a rewritten file is expected to reach again, together with the time when the
+// first rewrite that fell short of it began.
 type sizeBaseline struct {
 	size  int64
 	since time.Time
 }
 
-// baselineFor returns the baseline for a write that replaces this version.
+// baselineForRewrite returns the baseline for a write that replaces this version.
 //
-// Events arrive late, so the size measured for one write's close may be that of the next write, which has already truncated the
-// file. Taking it as the baseline would make any half-written file look complete. The earlier baseline therefore carries over if
-// the next write follows at once, but only for a while, because the file may really have shrunk.
+// Events arrive late, so the size measured for one write's close may be that of the next write, which has
+// already truncated the file. Taking it as the baseline would make any half-written file look complete. The
+// earlier baseline therefore carries over if the next write follows at once, but only for a while, because
+// the file may really have shrunk.
 func (v fileVersion) baselineForRewrite(now time.Time) sizeBaseline {
 	var maxGap, maxAge time.Duration
 	switch wasLarge, isEmpty := v.shrunkFrom.size >= largeFileBytes, v.size == 0; {
-	case wasLarge && isEmpty: // A truncation shows in the size at once, but its event waits for the disk.
+	case wasLarge && isEmpty:
+		// A truncation changes the size at once, but its event is delayed until the disk has freed the
+		// blocks.
 		maxGap, maxAge = crashDetectionWindow, maxSaveDuration
 	case wasLarge:
 		maxGap, maxAge = shortQuietPeriod, maxSaveDuration
-	case isEmpty: // Any other size of a small file may be by design.
+	case isEmpty:
+		// A small file is only suspicious when it is empty, because it may shrink by design.
 		maxGap, maxAge = defaultQuietPeriod, crashDetectionWindow
 	}
 	if now.Sub(v.measuredAt) < maxGap && now.Sub(v.shrunkFrom.since) < maxAge {
@@ -69,22 +84,29 @@ func statVersion(path string) fileVersion {
 	if err != nil {
 		return fileVersion{}
 	}
-	return fileVersion{size: info.Size(), changedAt: time.Unix(info.Sys().(*syscall.Stat_t).Ctim.Unix()), isLink: !info.Mode().IsRegular()}
+	return fileVersion{
+		size:      info.Size(),
+		changedAt: time.Unix(info.Sys().(*syscall.Stat_t).Ctim.Unix()),
+		isLink:    !info.Mode().IsRegular(),
+	}
 }
 
-// write is the time in which a file was open for writing, or the moment in which an entry got its name.
+// fileWrite records one completed write: the period during which a file was open for writing, or the moment
+// when an entry was created or renamed.
 type fileWrite struct {
-	path, series string
+	path, series       string
 	startedAt, endedAt time.Time
-	printedAt    time.Time // Of the last output before it.
-	size         int64
-	previousSize     int64 // The size of the version before.
+	// printedAt is when the command last printed output before this write.
+	printedAt time.Time
+	size      int64
+	// previousSize is the size of the file that this write replaced.
+	previousSize int64
 }
 
-// rhythm counts beats.
+// burstCounter counts bursts of writes, to recognize files that are written at a steady rate.
 type burstCounter struct {
 	firstBurstAt, lastBurstAt time.Time
-	bursts       int
+	bursts                    int
 }
 
 func (c *burstCounter) countWrite(now time.Time) {
@@ -96,42 +118,55 @@ func (c *burstCounter) countWrite(now time.Time) {
 	}
 }
 
+// isSteady reports whether writes have come often enough, and for long enough, to count as routine.
 func (c *burstCounter) isSteady() bool {
 	return c.bursts >= minRoutineBursts && c.lastBurstAt.Sub(c.firstBurstAt) >= minRoutineDuration
 }
 
+// openFile tracks a file that a process has open for writing.
 type openFile struct {
 	burstCounter
 	modifiedAt time.Time
 	baseline   sizeBaseline
-	appendOffset       int64 // Bytes that it had already, if the writer appends.
+	// appendOffset is the size that the file already had if the writer appends to it, and 0 otherwise.
+	appendOffset int64
 }
 
+// seriesStats summarizes the writes to files whose paths differ only in their numbers. See SeriesOf.
 type seriesStats struct {
 	burstCounter
-	writeCount      int
+	writeCount int
 	newestPath string
 	newestSize int64
 }
 
-// history is what a command has written in one attempt.
+// history records what a command has written during one attempt. All estimates are computed from it.
 type history struct {
 	Options
-	earlierPauses  []writePause // Of earlier attempts.
-	versions map[string]fileVersion
-	open     map[string]*openFile
-	series   map[string]*seriesStats
-	// saves and routine have the newest writes, ordered by their ends.
+	// earlierPauses carries over what previous attempts have shown about the timing of the script's saves.
+	earlierPauses []writePause
+	versions      map[string]fileVersion
+	open          map[string]*openFile
+	series        map[string]*seriesStats
+	// saveWrites holds the recent writes that may belong to a save, and routineWrites those to steadily
+	// updated small files. Both are ordered by end time.
 	saveWrites, routineWrites []fileWrite
-	changedAt      time.Time // By the last of `saves`, or by a removal.
-	saveDeletedAt      time.Time // When a large file was removed outside a save.
-	modifiedAt     time.Time // Of any file.
-	lastLargeWriteAt        time.Time // When the last large file was written.
-	confirmedAt      time.Time
-	committedAt    time.Time
-	sigterm           *sigtermState
-	// See mayBeSave.
-	saveFolders    map[string]bool
+	// changedAt is when a file of a save was last written or removed.
+	changedAt time.Time
+	// saveDeletedAt is when a large file was last removed while no save was under way.
+	saveDeletedAt time.Time
+	// modifiedAt is when any tracked file was last written, including logs.
+	modifiedAt       time.Time
+	lastLargeWriteAt time.Time
+	// confirmedAt is when the script last declared a save complete.
+	confirmedAt time.Time
+	// committedAt is when the script last requested a snapshot with a commit.
+	committedAt time.Time
+	// sigterm is nil until the command is sent SIGTERM.
+	sigterm *sigtermState
+	// saveFolders is the set of folders below the home and temporary folders that have received a large file.
+	saveFolders map[string]bool
+	// savesOutsideTmp is true once the command has saved something outside the temporary folder.
 	savesOutsideTmp bool
 }
 
@@ -142,15 +177,22 @@ func newHistory(options Options) *history {
 }
 
 func (h *history) reset() {
-	h.open, h.series, h.saveWrites, h.routineWrites = map[string]*openFile{}, map[string]*seriesStats{}, nil, nil
+	h.open = map[string]*openFile{}
+	h.series = map[string]*seriesStats{}
+	h.saveWrites = nil
+	h.routineWrites = nil
 	h.changedAt, h.saveDeletedAt = time.Time{}, time.Time{}
 	h.saveFolders, h.savesOutsideTmp = map[string]bool{}, false
 }
 
-// mayBeSave keeps scratch files from delaying snapshots. In the home and temporary folders, only a folder that has got a large
-// file counts, and in the temporary one only while the command saves nowhere else.
+// mayBelongToSave reports whether a write to path can be part of a save.
+//
+// Programs constantly write scratch files to the home and temporary folders, and those must not delay
+// snapshots. A folder there therefore counts only after it has received a large file. The temporary folder is
+// ignored entirely once the command is known to save somewhere else.
 func (h *history) mayBelongToSave(path string) bool {
-	isTemporary, folder := isBelow(path, h.Temporary), filepath.Dir(path)
+	isTemporary := isBelow(path, h.Temporary)
+	folder := filepath.Dir(path)
 	if !isTemporary && !isBelow(path, h.Home) {
 		return true
 	}
@@ -165,14 +207,18 @@ func (h *history) mayBelongToSave(path string) bool {
 
 func isBelow(path, folder string) bool { return folder != "" && strings.HasPrefix(path, folder+"/") }
 
+// recordModify handles the creation of a file or a write to it. The file counts as open until recordClose.
 func (h *history) recordModify(path string, now time.Time) {
 	file := h.open[path]
 	if file == nil {
 		if !h.mayBelongToSave(path) {
 			return
 		}
-		before, current := h.versions[path], statVersion(path)
-		if before.wasFoundByScan && before.changedAt.Equal(current.changedAt) && before.size == current.size || len(h.open) >= maxTrackedPaths {
+		before := h.versions[path]
+		current := statVersion(path)
+		isAlreadyRecorded := before.wasFoundByScan && before.changedAt.Equal(current.changedAt) &&
+			before.size == current.size
+		if isAlreadyRecorded || len(h.open) >= maxTrackedPaths {
 			return
 		}
 		if current.isLink {
@@ -189,6 +235,7 @@ func (h *history) recordModify(path string, now time.Time) {
 	file.modifiedAt, h.modifiedAt = now, now
 }
 
+// recordClose handles a writer closing a file, and records the completed write unless the file is a log.
 func (h *history) recordClose(path string, now time.Time) {
 	file := h.open[path]
 	if file == nil {
@@ -206,31 +253,43 @@ func (h *history) recordClose(path string, now time.Time) {
 	if h.isLogLike(path, file, now) {
 		return
 	}
-	if current.changedAt.IsZero() { // A temporary file. The event of its rename follows.
+	// A file that is already gone was a temporary one. It is recorded when its rename event arrives.
+	if current.changedAt.IsZero() {
 		return
 	}
-	// Events come late, and the file's own time does not.
+	// Events arrive late, so the file's own change time is the better measure of when the write ended.
 	ended := earliest(now, current.changedAt)
-	if h.sigterm != nil && file.modifiedAt.After(h.sigterm.sentAt) { // But it comes from a coarser clock.
+	// File times come from a coarser clock, which must not date a write that followed SIGTERM before it.
+	if h.sigterm != nil && file.modifiedAt.After(h.sigterm.sentAt) {
 		ended = latest(ended, h.sigterm.sentAt.Add(time.Nanosecond))
 	}
-	h.recordWrite(fileWrite{path: path, startedAt: earliest(file.firstBurstAt, ended), endedAt: ended, size: current.size, previousSize: file.baseline.size})
+	h.recordWrite(
+		fileWrite{
+			path:         path,
+			startedAt:    earliest(file.firstBurstAt, ended),
+			endedAt:      ended,
+			size:         current.size,
+			previousSize: file.baseline.size,
+		},
+	)
 }
 
-// appeared notes a file that has got its name by a rename.
+// recordRename handles a file that was moved to path.
 func (h *history) recordRename(path string, now time.Time) {
 	if !h.mayBelongToSave(path) {
 		return
 	}
 	if before := h.versions[path]; !before.wasFoundByScan {
-		delete(h.versions, path) // Its writer has finished it, whatever its size.
+		// A renamed file is complete whatever its size, so it is not compared with the file that it replaces.
+		delete(h.versions, path)
 	}
-	if h.recordModify(path, now); tryReadLease(path) != syscall.EAGAIN {
+	h.recordModify(path, now)
+	if tryReadLease(path) != syscall.EAGAIN {
 		h.recordClose(path, now)
 	}
 }
 
-// found notes a file of a new folder.
+// recordScannedFile handles a file that already existed in a new folder when the folder's watch was added.
 func (h *history) recordScannedFile(path string, now time.Time) {
 	h.recordRename(path, now)
 	if current, isClosed := h.versions[path]; isClosed {
@@ -240,12 +299,14 @@ func (h *history) recordScannedFile(path string, now time.Time) {
 }
 
 func (h *history) recordNewFolder(path string, isRenamed bool, now time.Time) {
-	if !isRenamed { // It comes before its files, whose times are exact.
+	// The event arrives late, so backdate the folder to sort it before its files, whose times are exact.
+	if !isRenamed {
 		now = latest(now.Add(-eventReadInterval), h.changedAt)
 	}
 	h.recordWrite(fileWrite{path: path, startedAt: now, endedAt: now})
 }
 
+// recordRemove handles a file that was deleted or moved away. Removing a large file counts as part of a save.
 func (h *history) recordRemove(path string, now time.Time) {
 	if h.versions[path].size >= largeFileBytes && h.mayBelongToSave(path) {
 		if now.Sub(h.changedAt) > defaultQuietPeriod {
@@ -257,39 +318,58 @@ func (h *history) recordRemove(path string, now time.Time) {
 	delete(h.open, path)
 }
 
+// recordWrite classifies a completed write as routine or as part of a save.
+//
+// Every series starts out as part of a save. Once its files have proved to be small and steadily written, it
+// becomes routine, and its earlier writes are dropped from the saves. A large file resets that.
 func (h *history) recordWrite(write fileWrite) {
 	if !h.mayBelongToSave(write.path) {
 		return
 	}
-	h.savesOutsideTmp = h.savesOutsideTmp || isBelow(write.path, h.Checkpoint) || write.size >= largeFileBytes && !isBelow(write.path, h.Temporary)
-	write.series, write.printedAt = SeriesOf(write.path), h.PrintedAt()
+	isLargeOutsideTmp := write.size >= largeFileBytes && !isBelow(write.path, h.Temporary)
+	if isBelow(write.path, h.Checkpoint) || isLargeOutsideTmp {
+		h.savesOutsideTmp = true
+	}
+	write.series = SeriesOf(write.path)
+	write.printedAt = h.PrintedAt()
 	fileSeries := h.series[write.series]
 	if fileSeries == nil {
-		if fileSeries = new(seriesStats); len(h.series) < maxTrackedPaths {
+		fileSeries = new(seriesStats)
+		if len(h.series) < maxTrackedPaths {
 			h.series[write.series] = fileSeries
 		}
 	}
-	fileSeries.writeCount, fileSeries.newestPath, fileSeries.newestSize = fileSeries.writeCount+1, write.path, write.size
+	fileSeries.writeCount++
+	fileSeries.newestPath = write.path
+	fileSeries.newestSize = write.size
 	wasRoutine := fileSeries.isSteady()
-	if write.size >= largeFileBytes || !wasRoutine && write.endedAt.Sub(fileSeries.lastBurstAt) > maxRoutineGap {
+	followsLongGap := !wasRoutine && write.endedAt.Sub(fileSeries.lastBurstAt) > maxRoutineGap
+	if write.size >= largeFileBytes || followsLongGap {
 		fileSeries.burstCounter = burstCounter{}
 	}
 	if write.size >= largeFileBytes {
 		h.lastLargeWriteAt = write.endedAt
-	} else if !wasRoutine && fileSeries.bursts > 0 && !h.lastLargeWriteAt.Before(fileSeries.lastBurstAt) { // It may come once with each large save.
+	} else if !wasRoutine && fileSeries.bursts > 0 && !h.lastLargeWriteAt.Before(fileSeries.lastBurstAt) {
+		// A small file that accompanies each large one belongs to the save, so it does not count as a new
+		// burst.
 		fileSeries.lastBurstAt = write.endedAt
 	}
-	if fileSeries.countWrite(write.endedAt); fileSeries.isSteady() {
+	fileSeries.countWrite(write.endedAt)
+	if fileSeries.isSteady() {
 		h.routineWrites = insertByEndTime(h.routineWrites, write)
 		if !wasRoutine {
-			h.saveWrites = slices.DeleteFunc(h.saveWrites, func(other fileWrite) bool { return other.series == write.series })
+			h.saveWrites = slices.DeleteFunc(h.saveWrites, func(other fileWrite) bool {
+				return other.series == write.series
+			})
 		}
 		return
 	}
-	h.saveWrites, h.changedAt = insertByEndTime(h.saveWrites, write), latest(h.changedAt, write.endedAt)
+	h.saveWrites = insertByEndTime(h.saveWrites, write)
+	h.changedAt = latest(h.changedAt, write.endedAt)
 	h.OnSave()
 }
 
+// insertByEndTime adds a write to a sorted list, and drops the oldest one if the list is full.
 func insertByEndTime(writes []fileWrite, write fileWrite) []fileWrite {
 	i := len(writes)
 	for i > 0 && writes[i-1].endedAt.After(write.endedAt) {
@@ -299,11 +379,14 @@ func insertByEndTime(writes []fileWrite, write fileWrite) []fileWrite {
 	return writes[max(0, len(writes)-maxRememberedWrites):]
 }
 
+// writeCountsBelow returns the number of writes to each series in folder whose newest file is not empty.
 func (h *history) writeCountsBelow(folder string) map[string]int {
 	counts := map[string]int{}
 	for _, series := range h.series {
-		if name, isBelow := strings.CutPrefix(series.newestPath, folder+"/"); isBelow && series.newestSize > 0 && h.versions[series.newestPath].size > 0 {
-			if counts[SeriesOf(name)] = series.writeCount; len(counts) == maxReportedSeries {
+		name, isBelow := strings.CutPrefix(series.newestPath, folder+"/")
+		if isBelow && series.newestSize > 0 && h.versions[series.newestPath].size > 0 {
+			counts[SeriesOf(name)] = series.writeCount
+			if len(counts) == maxReportedSeries {
 				break
 			}
 		}
@@ -311,8 +394,8 @@ func (h *history) writeCountsBelow(folder string) map[string]int {
 	return counts
 }
 
-// leaseError asks the kernel for a lease on a file. EAGAIN means that a process has it open for writing, and 0 that none has.
-// Some sandboxes have no leases.
+// tryReadLease finds out whether a file is open for writing by requesting a read lease on it (fcntl(2)). It
+// returns EAGAIN if there is a writer, and 0 if there is none. Sandboxes without leases return other errors.
 func tryReadLease(path string) syscall.Errno {
 	descriptor, err := syscall.Open(path, syscall.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW|syscall.O_CLOEXEC, 0)
 	if err != nil {

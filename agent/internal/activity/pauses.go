@@ -6,25 +6,30 @@ import (
 )
 
 const (
-	// A save counts as complete after so long without a write: in general, and after the file with which earlier saves ended.
-	defaultQuietPeriod, shortQuietPeriod = 2 * time.Second, 400 * time.Millisecond
-	// A busy disk or a slow rank may hold up a save for this much longer than usual.
+	// defaultQuietPeriod is how long nothing must be written before a save may be complete.
+	defaultQuietPeriod = 2 * time.Second
+	// shortQuietPeriod replaces defaultQuietPeriod after the file with which earlier saves ended.
+	shortQuietPeriod = 400 * time.Millisecond
+	// maxSaveStall is how much longer than usual a busy disk or a slow rank may delay the next file of a
+	// save.
 	maxSaveStall = 30 * time.Second
-	// A script that has not rested in this time never does, so half of its longest pause must do.
+	// continuousWriteDuration is how long a script must write without a real pause to count as a continuous
+	// writer.
 	continuousWriteDuration = 8 * time.Second
-	// The number of a series' earlier writes that predict what follows the next one.
+	// maxPrecedents is how many earlier writes of a series are used to predict what follows its next write.
 	maxPrecedents = 3
 )
 
-// pause is the time without writes that followed a file.
+// writePause is the idle time between the write of a file in the given series and the next write.
 type writePause struct {
-	series    string
-	duration    time.Duration
-	endedAt     time.Time
-	printedAt time.Time // Of the last output before that file.
+	series   string
+	duration time.Duration
+	endedAt  time.Time
+	// printedAt is when the command last printed output before the pause began.
+	printedAt time.Time
 }
 
-// position is where the last write lies in a save, to judge by earlier ones.
+// savePosition says where a file comes in a save of several files, judging by earlier saves.
 type savePosition int
 
 const (
@@ -33,11 +38,13 @@ const (
 	endOfSave
 )
 
+// pausesBetween returns the pause after each write but the last. Overlapping writes have a pause of zero.
 func pausesBetween(writes []fileWrite) []writePause {
 	if len(writes) == 0 {
 		return nil
 	}
-	pauses, next := make([]writePause, len(writes)-1), writes[len(writes)-1].startedAt
+	pauses := make([]writePause, len(writes)-1)
+	next := writes[len(writes)-1].startedAt
 	for i := range slices.Backward(pauses) {
 		pauses[i] = writePause{writes[i].series, max(0, next.Sub(writes[i].endedAt)), next, writes[i].printedAt}
 		next = earliest(next, writes[i].startedAt)
@@ -45,49 +52,75 @@ func pausesBetween(writes []fileWrite) []writePause {
 	return pauses
 }
 
+// pauses returns the recent pauses between the files of saves, including those of earlier attempts.
 func (h *history) pauses() []writePause {
 	all := slices.Concat(h.earlierPauses, pausesBetween(h.saveWrites))
 	return all[max(0, len(all)-maxRememberedWrites):]
 }
 
-// restAfter returns how long nothing must be written after a file before its save counts as complete.
+// quietPeriodAfter returns how long nothing must be written after a file before its save counts as complete,
+// and where in a save that file usually comes.
 func quietPeriodAfter(last fileWrite, pauses []writePause) (time.Duration, savePosition) {
 	return quietPeriodWithSlack(last, pauses, defaultQuietPeriod)
 }
 
-// restWithSlack is restAfter with a given allowance for delays in the middle of a save.
+// quietPeriodWithSlack is like quietPeriodAfter, but allows slack for delays in the middle of a save.
+//
+// Scripts write the same files in the same order in every save, with short pauses between the files and a
+// long one between the saves. The pauses that followed earlier files of the same series, its precedents,
+// therefore predict what comes next. If all were much shorter than the longest recent pause, more files will
+// follow. If all were long, the save is over. Otherwise the position is unknown.
 func quietPeriodWithSlack(last fileWrite, pauses []writePause, slack time.Duration) (time.Duration, savePosition) {
-	var same []time.Duration
-	var longest, longestSinceSame time.Duration
-	for i := len(pauses) - 1; i >= 0 && len(same) < maxPrecedents; i-- {
-		if longest = max(longest, pauses[i].duration); pauses[i].series == last.series {
-			same, longestSinceSame = append(same, pauses[i].duration), longest
+	var precedents []time.Duration
+	var longestPause, saveInterval time.Duration
+	for i := len(pauses) - 1; i >= 0 && len(precedents) < maxPrecedents; i-- {
+		longestPause = max(longestPause, pauses[i].duration)
+		if pauses[i].series == last.series {
+			precedents = append(precedents, pauses[i].duration)
+			saveInterval = longestPause
 		}
 	}
+	if len(precedents) == 0 || saveInterval < shortQuietPeriod {
+		return defaultQuietPeriod, unknownPosition
+	}
+	shortest := slices.Min(precedents)
+	longest := slices.Max(precedents)
 	switch {
-	case len(same) == 0 || longestSinceSame < shortQuietPeriod:
-	case slices.Max(same) < longestSinceSame/2:
-		return min(3*slices.Max(same)+slack, longestSinceSame/2), middleOfSave
-	case last.size >= largeFileBytes && slices.Min(same) < crashDetectionWindow && mayBeShard(last, pauses):
-	case slices.Min(same) >= min(longestSinceSame/2, 2*shortQuietPeriod):
-		return min(shortQuietPeriod, slices.Min(same)/2), endOfSave
+	case longest < saveInterval/2:
+		return min(3*longest+slack, saveInterval/2), middleOfSave
+	case last.size >= largeFileBytes && shortest < crashDetectionWindow && mayBeShard(last, pauses):
+		return defaultQuietPeriod, unknownPosition
+	case shortest >= min(saveInterval/2, 2*shortQuietPeriod):
+		return min(shortQuietPeriod, shortest/2), endOfSave
 	}
 	return defaultQuietPeriod, unknownPosition
 }
 
-// mayBeShard reports whether a series of large files with even pauses may be one save: the script is silent between them, or has
-// made a much longer pause since the series began.
+// mayBeShard reports whether a large file may be one shard of a save rather than a whole save.
+//
+// Evenly spaced files such as model-1 and model-2 can be either. They are taken for shards if the script
+// printed nothing between them, or if it has made a much longer pause since the series began, which would be
+// the real interval between its saves.
 func mayBeShard(last fileWrite, pauses []writePause) bool {
-	first := slices.IndexFunc(pauses, func(pause writePause) bool { return pause.series == last.series })
 	previous := pauses[len(pauses)-1]
-	return previous.series == last.series &&
-		(previous.printedAt.Equal(last.printedAt) || slices.ContainsFunc(pauses[first:], func(pause writePause) bool { return pause.duration >= crashDetectionWindow }))
+	if previous.series != last.series {
+		return false
+	}
+	wasSilent := previous.printedAt.Equal(last.printedAt)
+	seriesStart := slices.IndexFunc(pauses, func(pause writePause) bool { return pause.series == last.series })
+	isLong := func(pause writePause) bool { return pause.duration >= crashDetectionWindow }
+	return wasSilent || slices.ContainsFunc(pauses[seriesStart:], isLong)
 }
 
-// restlessPause returns the longest recent pause of a script that writes small files all the time.
+// detectContinuousWriter reports whether the script writes small files all the time, and returns its longest
+// recent pause if so.
+//
+// Such a script may never stay quiet for the default period, and would then never get a snapshot. The caller
+// settles for half of its longest pause instead.
 func detectContinuousWriter(writes []fileWrite) (longestPause time.Duration, isContinuous bool) {
 	for i, pause := range slices.Backward(pausesBetween(writes)) {
-		if longestPause = max(longestPause, pause.duration); longestPause > 2*defaultQuietPeriod || writes[i+1].size >= largeFileBytes {
+		longestPause = max(longestPause, pause.duration)
+		if longestPause > 2*defaultQuietPeriod || writes[i+1].size >= largeFileBytes {
 			return 0, false
 		}
 		if writes[len(writes)-1].endedAt.Sub(pause.endedAt) > continuousWriteDuration {

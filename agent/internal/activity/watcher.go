@@ -1,5 +1,6 @@
-// Package activity follows a command's writes, and estimates whether it is in the middle of a save. The estimate only chooses the
-// instant of a snapshot.
+// Package activity watches a command's file writes, and estimates whether it is in the middle of a save, that
+// is, of writing a checkpoint or a result. No system call marks the end of a save, so the estimate relies on
+// the heuristics in reasons.go. It is used to choose the instant of a snapshot.
 package activity
 
 import (
@@ -17,23 +18,26 @@ import (
 const (
 	watchedEvents = syscall.IN_CREATE | syscall.IN_MODIFY | syscall.IN_CLOSE_WRITE | syscall.IN_ATTRIB | syscall.IN_MOVE |
 		syscall.IN_DELETE | syscall.IN_EXCL_UNLINK | syscall.IN_ONLYDIR
-	// The kernel merges a file's writes while nobody reads them, so this pause bounds the cost of a busy writer.
+	// eventReadInterval is the delay between reads of the inotify queue. The kernel merges repeated events in
+	// the meantime, which bounds the cost of watching a busy writer.
 	eventReadInterval = 100 * time.Millisecond
-	// maxPaths bounds each map of paths.
+	// maxTrackedPaths limits the size of every map that is keyed by path, to bound the agent's memory.
 	maxTrackedPaths = 1 << 16
-	// maxSized is the number of existing files whose sizes are noted at the start.
+	// maxInitialFileStats limits how many existing files have their size recorded when watching starts.
 	maxInitialFileStats = 10_000
 )
 
-// ClockTick is longer than the resolution of file times. A write after this wait has a later time than any moment before it.
+// ClockTick exceeds the resolution of file timestamps. After sleeping this long, any new write is guaranteed
+// a timestamp later than the start of the sleep.
 const ClockTick = 20 * time.Millisecond
 
-// Options say what to watch.
+// Options configures which folders a Watcher watches, and how it reports back.
 type Options struct {
 	Roots []string
-	// Checkpoint, Home and Temporary name three of the roots, or are empty.
+	// Checkpoint, Home and Temporary say which of the Roots are the task's checkpoint, home and temporary
+	// folders. Each may be empty.
 	Checkpoint, Home, Temporary string
-	// Skips reports whether no snapshot includes a folder.
+	// IsExcluded reports whether snapshots exclude a folder, in which case it is not watched.
 	IsExcluded func(path string) bool
 	// OnSave is called after each write that may belong to a save. It must not call the Watcher.
 	OnSave func()
@@ -41,30 +45,43 @@ type Options struct {
 	PrintedAt func() time.Time
 }
 
-// Watcher follows one attempt of a command with inotify(7).
+// Watcher tracks the file writes of one attempt of a command, using inotify(7).
 type Watcher struct {
-	isExcluded  func(path string) bool
-	inotify *os.File // nil if the kernel has no instance left.
+	isExcluded func(path string) bool
+	// inotify is nil if the kernel's limit on inotify instances was reached.
+	inotify *os.File
 
-	lock      sync.Mutex // Guards the fields below.
-	history   *history
-	foldersByWatch   map[int32]string
+	lock           sync.Mutex // lock guards the fields below.
+	history        *history
+	foldersByWatch map[int32]string
 	changedPaths   map[string]bool
-	hasMissedEvents bool // `changed` is incomplete.
-	hasUnwatchedFolders   bool // A folder has no watch.
-	eventCount     int64
-	finalEstimate     *Estimate // The first one after the end. Later output must not change it.
+	// hasMissedEvents is true if changedPaths may be incomplete.
+	hasMissedEvents bool
+	// hasUnwatchedFolders is true if the kernel refused to watch at least one folder.
+	hasUnwatchedFolders bool
+	eventCount          int64
+	// finalEstimate caches the first estimate after the command's exit, so that later output cannot change
+	// it.
+	finalEstimate *Estimate
 }
 
-// Watch starts watching. It stops the Watcher of the previous attempt, which may be nil, and keeps what that has learned.
+// Watch starts a Watcher. If previous, the Watcher of the last attempt, is not nil, it is stopped, and what
+// it learned about the timing of saves is carried over.
 func Watch(options Options, previous *Watcher) *Watcher {
-	w := &Watcher{isExcluded: options.IsExcluded, history: newHistory(options), foldersByWatch: map[int32]string{}, changedPaths: map[string]bool{}, hasMissedEvents: true}
+	w := &Watcher{
+		isExcluded:      options.IsExcluded,
+		history:         newHistory(options),
+		foldersByWatch:  map[int32]string{},
+		changedPaths:    map[string]bool{},
+		hasMissedEvents: true,
+	}
 	if previous != nil {
 		previous.withCurrentState(func() { w.history.earlierPauses = previous.history.pauses() })
 		previous.Stop()
 	}
 	descriptor, err := syscall.InotifyInit1(syscall.IN_NONBLOCK | syscall.IN_CLOEXEC)
-	if w.hasUnwatchedFolders = err != nil; w.hasUnwatchedFolders {
+	w.hasUnwatchedFolders = err != nil
+	if w.hasUnwatchedFolders {
 		return w
 	}
 	w.inotify = os.NewFile(uintptr(descriptor), "inotify")
@@ -75,37 +92,41 @@ func Watch(options Options, previous *Watcher) *Watcher {
 	return w
 }
 
-// Stop releases the kernel's watches.
+// Stop closes the inotify instance, which removes all its watches.
 func (w *Watcher) Stop() { _ = w.inotify.Close() }
 
-// Changes returns the paths that have changed since the last call. If isComplete is false, any other may have changed too.
+// Changes returns the paths that have changed since the last call. If isComplete is false, events were
+// missed, and any other path may have changed too.
 func (w *Watcher) Changes() (paths map[string]bool, isComplete bool) {
 	if w == nil {
 		return nil, false
 	}
 	w.withCurrentState(func() {
-		paths, isComplete = w.changedPaths, !w.hasMissedEvents && !w.hasUnwatchedFolders
+		paths = w.changedPaths
+		isComplete = !w.hasMissedEvents && !w.hasUnwatchedFolders
 		w.changedPaths, w.hasMissedEvents = map[string]bool{}, false
 	})
 	return paths, isComplete
 }
 
-// NoteEmpty takes files that a listing has found empty, and counts those that last had content as being rewritten. A truncation
-// shows in a file's size at once, but its event comes only after the blocks are freed, which takes seconds for a large checkpoint.
+// NoteEmpty is given files that a listing found empty, and treats those that used to have content as being
+// rewritten. A truncation changes a file's size at once, but its event arrives only after the blocks are
+// freed, which takes seconds for a large checkpoint.
 func (w *Watcher) NoteEmpty(paths []string) {
 	if w == nil {
 		return
 	}
 	w.withCurrentState(func() {
 		for _, path := range paths {
-			if w.history.open[path] == nil && w.history.versions[path].size > 0 && tryReadLease(path) == syscall.EAGAIN {
+			if w.history.open[path] == nil && w.history.versions[path].size > 0 &&
+				tryReadLease(path) == syscall.EAGAIN {
 				w.history.recordModify(path, time.Now())
 			}
 		}
 	})
 }
 
-// IsBlind reports whether some writes cause no event, because the kernel has refused a watch.
+// HasUnwatchedFolders reports whether writes can go unnoticed because the kernel refused an inotify watch.
 func (w *Watcher) HasUnwatchedFolders() (hasUnwatched bool) {
 	if w == nil {
 		return true
@@ -114,13 +135,15 @@ func (w *Watcher) HasUnwatchedFolders() (hasUnwatched bool) {
 	return hasUnwatched
 }
 
-// Begin forgets the writes so far, which were those of the task's setup.
+// ForgetSetupWrites discards the writes seen so far. Call it when the task's setup script has finished.
 func (w *Watcher) ForgetSetupWrites() { w.withCurrentState(w.history.reset) }
 
-// Settle notes the script's word that its save is complete. A commit also vouches for the files that are still open.
+// ConfirmSave records that the script has declared its save complete. With isCommit, files that are still
+// open count as complete too.
 func (w *Watcher) ConfirmSave(isCommit bool) {
 	w.withCurrentState(func() {
-		if w.history.confirmedAt = time.Now(); isCommit {
+		w.history.confirmedAt = time.Now()
+		if isCommit {
 			w.history.committedAt = w.history.confirmedAt
 		}
 	})
@@ -129,10 +152,11 @@ func (w *Watcher) ConfirmSave(isCommit bool) {
 	}
 }
 
-// Terminate must be called just before SIGTERM, because death closes all files.
+// RecordSigterm remembers which files are being written. Call it just before sending SIGTERM, because a dying
+// process closes its files, which makes them look finished.
 func (w *Watcher) RecordSigterm() { w.withCurrentState(func() { w.history.recordSigterm(time.Now()) }) }
 
-// Estimate judges the present instant. end is nil while the command runs.
+// Estimate reports whether the command is saving right now. exit is nil while the command is running.
 func (w *Watcher) Estimate(exit *CommandExit) (estimate Estimate) {
 	if w == nil {
 		return Estimate{Phase: Calm}
@@ -140,15 +164,18 @@ func (w *Watcher) Estimate(exit *CommandExit) (estimate Estimate) {
 	w.withCurrentState(func() {
 		if w.finalEstimate != nil && exit != nil {
 			estimate = *w.finalEstimate
-		} else if estimate = w.history.estimate(exit, time.Now()); exit != nil {
-			w.finalEstimate = new(estimate)
+		} else {
+			estimate = w.history.estimate(exit, time.Now())
+			if exit != nil {
+				w.finalEstimate = new(estimate)
+			}
 		}
 		estimate.Events = w.eventCount
 	})
 	return estimate
 }
 
-// Counts returns how often each series of files below a folder was written.
+// WriteCounts returns how many times each series of files below folder was written. See SeriesOf.
 func (w *Watcher) WriteCounts(folder string) map[string]int {
 	counts := map[string]int{}
 	if w != nil {
@@ -157,7 +184,7 @@ func (w *Watcher) WriteCounts(folder string) map[string]int {
 	return counts
 }
 
-// do runs an action after all events so far.
+// withCurrentState handles all queued events, and then runs action while holding the lock.
 func (w *Watcher) withCurrentState(action func()) {
 	if raw, err := w.inotify.SyscallConn(); err == nil {
 		_ = raw.Control(func(descriptor uintptr) { w.readEvents(descriptor) })
@@ -174,17 +201,25 @@ func (w *Watcher) readLoop() {
 	}
 }
 
-// read handles the queued events, and reports whether there were any.
+// readEvents handles the queued events, and reports whether there were any.
 func (w *Watcher) readEvents(descriptor uintptr) (hasRead bool) {
 	w.lock.Lock()
 	defer w.lock.Unlock()
 	var buffer [32 << 10]byte
-	for range 256 { // More than the kernel's queue holds. A flood must not keep the lock.
+	// This many reads drain a full kernel queue. The limit stops a flood of events from holding the lock
+	// forever.
+	for range 256 {
 		length, _ := syscall.Read(int(descriptor), buffer[:])
 		for rest := buffer[:max(0, length)]; len(rest) > 0; hasRead = true {
-			watch, mask := int32(binary.NativeEndian.Uint32(rest)), binary.NativeEndian.Uint32(rest[4:])
+			watch := int32(binary.NativeEndian.Uint32(rest))
+			mask := binary.NativeEndian.Uint32(rest[4:])
 			end := syscall.SizeofInotifyEvent + binary.NativeEndian.Uint32(rest[12:])
-			w.handleEvent(int(descriptor), watch, mask, strings.TrimRight(string(rest[syscall.SizeofInotifyEvent:end]), "\x00"))
+			w.handleEvent(
+				int(descriptor),
+				watch,
+				mask,
+				strings.TrimRight(string(rest[syscall.SizeofInotifyEvent:end]), "\x00"),
+			)
 			rest = rest[end:]
 		}
 		if length < len(buffer)/2 {
@@ -196,10 +231,14 @@ func (w *Watcher) readEvents(descriptor uintptr) (hasRead bool) {
 
 func (w *Watcher) handleEvent(descriptor int, watch int32, mask uint32, name string) {
 	folder, isKnown := w.foldersByWatch[watch]
-	path, isFolder, now := filepath.Join(folder, name), mask&syscall.IN_ISDIR != 0, time.Now()
+	path := filepath.Join(folder, name)
+	isFolder := mask&syscall.IN_ISDIR != 0
+	now := time.Now()
 	switch {
 	case mask&syscall.IN_Q_OVERFLOW != 0:
-		w.eventCount, w.hasMissedEvents, w.history.changedAt = w.eventCount+1, true, now
+		w.eventCount++
+		w.hasMissedEvents = true
+		w.history.changedAt = now
 		for _, root := range w.history.Roots {
 			w.watchRecursively(descriptor, root, false)
 		}
@@ -210,7 +249,8 @@ func (w *Watcher) handleEvent(descriptor int, watch int32, mask uint32, name str
 	case !isKnown || name == "" || isFolder && w.isExcluded(path):
 		return
 	case mask&(syscall.IN_DELETE|syscall.IN_MOVED_FROM) != 0:
-		w.hasMissedEvents = w.hasMissedEvents || isFolder && mask&syscall.IN_MOVED_FROM != 0 // Its entries get no events.
+		// When a folder is moved away, the entries inside it get no events of their own.
+		w.hasMissedEvents = w.hasMissedEvents || isFolder && mask&syscall.IN_MOVED_FROM != 0
 		w.history.recordRemove(path, now)
 	case mask&syscall.IN_ATTRIB != 0:
 	case isFolder:
@@ -227,17 +267,20 @@ func (w *Watcher) handleEvent(descriptor int, watch int32, mask uint32, name str
 }
 
 func (w *Watcher) markChanged(path string) {
-	if w.eventCount++; len(w.changedPaths) < maxTrackedPaths {
+	w.eventCount++
+	if len(w.changedPaths) < maxTrackedPaths {
 		w.changedPaths[path] = true
 	} else {
 		w.hasMissedEvents = true
 	}
 }
 
-// add watches a folder and those in it. The entries of a new folder may be older than its watch.
+// watchRecursively adds a watch for folder and its subfolders. With isNew, it also records the files in them
+// as written, because they may have been created before the watch existed.
 func (w *Watcher) watchRecursively(descriptor int, folder string, isNew bool) {
 	_ = filepath.WalkDir(folder+"/", func(path string, entry fs.DirEntry, err error) error {
-		switch path = filepath.Clean(path); {
+		path = filepath.Clean(path)
+		switch {
 		case err != nil:
 			return nil
 		case entry.IsDir() && w.isExcluded(path):

@@ -1,5 +1,5 @@
-// Package commit lets a task's programs tell the helper container about their saves. A request is one line on a Unix socket. The
-// answer is an empty line, or the reason for a failure.
+// Package commit lets a task's programs tell the helper container about their saves. A request is one line on
+// a Unix socket. The answer is an empty line, or the reason for a failure.
 package commit
 
 import (
@@ -15,26 +15,26 @@ import (
 	"dekuper.io/agent/internal/paths"
 )
 
-// Requests.
+// These are the requests that a program can send over the socket.
 const (
-	// Hold returns once all workers' files are held for a snapshot.
+	// Hold asks for a snapshot. It is answered once the files of all workers have been captured.
 	Hold = "commit"
-	// Saved says that this worker's save is complete, and returns at once.
+	// Saved declares this worker's save complete. It is answered at once.
 	Saved = "saved"
-	// Begin says that the task's setup has ended.
+	// Begin announces that the task's setup script has finished and its command is about to start.
 	Begin = "begin"
 )
 
 const (
-	// Command is the name under which the agent sends Hold.
+	// Command is the program that scripts run to request a snapshot. It is a symlink to the agent.
 	Command = "dekuper-commit"
-	// SocketVariable tells programs where to connect.
+	// SocketVariable is the environment variable that gives the task's programs the path of the socket.
 	SocketVariable = "DEKUPER_COMMIT_SOCKET"
 
 	maxConnections = 256
 )
 
-// Install creates the command.
+// Install creates the dekuper-commit symlink in the pod's folder of commands.
 func Install(root paths.Root) error {
 	if err := errors.Join(os.RemoveAll(root.Commands()), os.Mkdir(root.Commands(), 0o755)); err != nil {
 		return err
@@ -42,7 +42,7 @@ func Install(root paths.Root) error {
 	return os.Symlink("../agent", filepath.Join(root.Commands(), Command))
 }
 
-// Offer makes the command and the socket known to the programs that this process starts.
+// Offer adds dekuper-commit to PATH and exports the socket's path, for child processes to inherit.
 func Offer(root paths.Root) {
 	_ = os.Setenv(SocketVariable, root.CommitSocket())
 	if path := os.Getenv("PATH"); path != "" {

@@ -13,19 +13,29 @@ import (
 )
 
 const (
-	// Before 2.12, torchrun kills its workers this long after its own SIGTERM, whatever the task's grace period is.
+	// torchrunKillDelay is how long torchrun before 2.12 waits after SIGTERM until it kills its workers,
+	// regardless of the task's grace period.
 	torchrunKillDelay = 30 * time.Second
-	// Bytes that a program must send for that to count as saving. A log has fewer.
+	// minProgressBytes is how much must be written to sockets or pipes to count as progress in a save.
+	// Ordinary logging stays below it.
 	minProgressBytes = 1 << 20
-	// stalledAfter is how long a command that was told to end may write nothing, however long its grace period is.
+	// saveStallTimeout cuts the grace period short if a terminating command writes nothing for this long.
 	saveStallTimeout = 2 * time.Minute
 )
 
-var launcherPattern = regexp.MustCompile(`(^|[/\x00])(torchrun|torch\.distributed\.(run|launch)|accelerate\x00launch)\x00`)
+// launcherPattern matches the /proc/PID/cmdline of torchrun and of launchers that are built on it.
+var launcherPattern = regexp.MustCompile(
+	`(^|[/\x00])(torchrun|torch\.distributed\.(run|launch)|accelerate\x00launch)\x00`,
+)
 
-// end sends SIGTERM to a process group, and returns when that has ended, its grace period is over, or it has stopped saving.
+// end sends SIGTERM to a process group, and waits until the group has exited, the grace period is over, or
+// its save has stalled.
+//
+// If the grace period is longer than torchrun would allow its workers, they are signalled first, and torchrun
+// itself only after they have exited.
 func end(group int, grace time.Duration) {
-	deadline, saving := time.Now().Add(grace), stallDetector{readCounters: func() writeCounters { return sumWriteCounters(descendants()) }}
+	deadline := time.Now().Add(grace)
+	saving := stallDetector{readCounters: func() writeCounters { return sumWriteCounters(descendants()) }}
 	shouldWait := func() bool { return time.Now().Before(deadline) && !saving.hasStalled() }
 	if grace > torchrunKillDelay {
 		workers := torchrunWorkers(listProcesses(), group)
@@ -42,10 +52,10 @@ func end(group int, grace time.Duration) {
 	}
 }
 
-// process is a line of /proc/*/stat.
+// process holds the fields of /proc/PID/stat that the agent needs.
 type process struct {
 	pid, parentPID, groupID int
-	isZombie          bool
+	isZombie                bool
 }
 
 func readProcess(pid int) (found process, exists bool) {
@@ -75,7 +85,8 @@ func listProcesses() (all []process) {
 	return all
 }
 
-// workersOf returns the processes that a torchrun of the group has started. Each leads a group of its own.
+// torchrunWorkers returns the PIDs of the workers started by any torchrun in the given process group. Each
+// worker leads its own process group.
 func torchrunWorkers(all []process, group int) (workers []int) {
 	for _, parent := range all {
 		cmdline, _ := os.ReadFile("/proc/" + strconv.Itoa(parent.pid) + "/cmdline")
@@ -91,31 +102,39 @@ func torchrunWorkers(all []process, group int) (workers []int) {
 	return workers
 }
 
-// counts are the bytes that have gone to disks, and to anywhere.
+// writeCounters holds how many bytes were written to disk, and how many in total, including to sockets and
+// pipes.
 type writeCounters struct {
 	diskBytes, totalBytes int64
-	isKnown      bool
+	isKnown               bool
 }
 
-// progress follows what the container's processes write.
+// stallDetector notices when the container's processes have stopped writing.
 type stallDetector struct {
-	readCounters           func() writeCounters
+	readCounters            func() writeCounters
 	checkedAt, progressedAt time.Time
-	lastCounters              writeCounters // At `movedAt`.
+	// lastCounters holds the counters as of progressedAt.
+	lastCounters writeCounters
 }
 
+// hasStalled reports whether there has been no progress for saveStallTimeout. Any write to disk is progress,
+// and so is a substantial upload. If the kernel provides no counters, progress is assumed.
 func (d *stallDetector) hasStalled() bool {
 	if time.Since(d.checkedAt) > saveStallTimeout/100 {
 		d.checkedAt = time.Now()
-		now := d.readCounters()
-		if d.progressedAt.IsZero() || !now.isKnown || now.diskBytes != d.lastCounters.diskBytes || max(now.totalBytes-d.lastCounters.totalBytes, d.lastCounters.totalBytes-now.totalBytes) >= minProgressBytes {
-			d.progressedAt, d.lastCounters = d.checkedAt, now
+		current := d.readCounters()
+		last := d.lastCounters
+		wroteToDisk := current.diskBytes != last.diskBytes
+		uploaded := max(current.totalBytes-last.totalBytes, last.totalBytes-current.totalBytes) >= minProgressBytes
+		if d.progressedAt.IsZero() || !current.isKnown || wroteToDisk || uploaded {
+			d.progressedAt, d.lastCounters = d.checkedAt, current
 		}
 	}
 	return time.Since(d.progressedAt) > saveStallTimeout
 }
 
-// writtenBy adds up /proc/*/io. What a process that has ended wrote counts for its parent.
+// sumWriteCounters adds up /proc/PID/io over the given processes. The kernel adds the counters of an exited
+// process to those of its parent.
 func sumWriteCounters(all []process) (sum writeCounters) {
 	for _, proc := range all {
 		text, err := os.ReadFile("/proc/" + strconv.Itoa(proc.pid) + "/io")

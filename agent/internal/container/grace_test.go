@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// endOf runs a script until its first line, ends it with an hour's grace, and returns what it has left in the file `saved`.
+// runAndTerminate starts a script, waits for its first line of output, and terminates it with a grace period
+// of an hour. It returns what the script wrote to the file `saved`.
 func runAndTerminate(t *testing.T, name, script string) string {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, name), []byte(script), 0o700); err != nil {

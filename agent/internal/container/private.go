@@ -13,10 +13,12 @@ import (
 	"dekuper.io/agent/internal/unsaved"
 )
 
-// privateLayout says where the task finds its home and temporary folders. A home of "" is not saved as one.
+// privateLayout holds the paths of the home and temporary folders inside the task's container. Home is empty
+// if it needs no snapshot of its own, for example because it lies in one of the Saved folders.
 type privateLayout struct {
 	Home, Temporary string
-	Saved           []string
+	// Saved lists the folders that snapshots include anyway, such as /output.
+	Saved []string
 }
 
 func privateLayoutOf(root paths.Root) privateLayout {
@@ -29,8 +31,9 @@ func privateLayoutOf(root paths.Root) privateLayout {
 	return layout
 }
 
-// send passes both folders as open files. The helper has a file system of its own, and reaches them through these, even after
-// the task's container has died.
+// send passes the home and temporary folders to the helper container as file descriptors. The helper has its
+// own file system, and reaches the folders through these descriptors even after the task's container has
+// died.
 func (l privateLayout) send(conn *net.UnixConn) error {
 	var files [2]*os.File
 	for i, folder := range []string{l.Home, l.Temporary} {
@@ -47,7 +50,7 @@ func (l privateLayout) send(conn *net.UnixConn) error {
 	return sendFiles(conn, files[0], files[1])
 }
 
-// receivePrivate sets Private.
+// receivePrivate receives the descriptors of the task's home and temporary folders, and fills in c.Private.
 func (c *Container) receivePrivate() (err error) {
 	var layout privateLayout
 	if c.folders, err = receiveFiles(c.first); err == nil {
@@ -57,7 +60,8 @@ func (c *Container) receivePrivate() (err error) {
 		return err
 	}
 	for i, area := range []*sealed.Area{{Name: "home", Place: layout.Home}, {Name: "tmp", Place: layout.Temporary}} {
-		area.Dir, area.Excluded = fmt.Sprintf("/proc/self/fd/%d", c.folders[i].Fd()), append(layout.Saved, layout.Home)
+		area.Dir = fmt.Sprintf("/proc/self/fd/%d", c.folders[i].Fd())
+		area.Excluded = append(layout.Saved, layout.Home)
 		if _, err := os.Stat(area.Dir + "/."); err == nil {
 			c.Private = append(c.Private, area)
 		}
@@ -65,7 +69,7 @@ func (c *Container) receivePrivate() (err error) {
 	return nil
 }
 
-// Unsaved returns what commands have written into places that no snapshot includes.
+// FindUnsaved returns the files that commands have written outside the folders that snapshots include.
 func (c *Container) FindUnsaved(search unsaved.Search) (findings []unsaved.Finding, err error) {
 	for _, area := range c.Private {
 		search.Private = append(search.Private, area.Place)

@@ -14,8 +14,8 @@ const exitNoGPU = 69
 
 const torchReportPollInterval = time.Second
 
-// checkingTorch runs the task's command, and ends all its processes if one reports that torch sees no GPU. It does not
-// depend on that process's exit code, which a script or a pipe may hide.
+// checkingTorch runs the task's command, and kills all its processes if one of them reports that PyTorch sees
+// no GPU. It polls a report file, because a script or a pipeline may hide that process's exit code.
 func (f *first) checkingTorch(order Order, run func(Order) int) (exitCode int) {
 	report := f.root.TorchReport()
 	os.Remove(report)
@@ -36,13 +36,17 @@ func (f *first) checkingTorch(order Order, run func(Order) int) (exitCode int) {
 		if fault := torchcheck.Read(report); fault.Reason != "" {
 			killEverything()
 			<-ended
-			fmt.Fprintf(f.log, "dekuper: torch sees none of the task's GPUs, so the command is ended. %s\n", fault.Message)
+			fmt.Fprintf(
+				f.log,
+				"dekuper: torch sees none of the task's GPUs, so the command is ended. %s\n",
+				fault.Message,
+			)
 			return exitNoGPU
 		}
 	}
 }
 
-// TorchFault returns why the torch of a command with this exit code saw no GPU, or "" if that is not why it ended.
+// TorchFault returns the reason why PyTorch saw no GPU, or "" if the command ended for another reason.
 func (c *Container) TorchFault(exitCode int) (reason string) {
 	if exitCode == exitNoGPU {
 		_ = c.query(queryTorchFault, queryTimeout, &reason)

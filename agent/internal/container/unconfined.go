@@ -11,18 +11,22 @@ import (
 	"dekuper.io/agent/internal/unconfined"
 )
 
-const setChildSubreaper = 36 // PR_SET_CHILD_SUBREAPER, which package syscall lacks on amd64.
+// setChildSubreaper is PR_SET_CHILD_SUBREAPER, which package syscall does not define on amd64.
+const setChildSubreaper = 36
 
-// isUnconfined reports whether this container is a plain process among the user's others.
+// isUnconfined reports whether the agent runs as a plain process on the user's machine instead of in a
+// container.
 func isUnconfined() bool { return os.Getenv(unconfined.RootVariable) != "" }
 
+// relocated rewrites a command's paths and addresses for a pod that runs without a container.
 func relocated(order Order, root paths.Root) Order {
 	order.Command, order.Env = unconfined.CurrentPod(root).Relocate(order.Command, order.Env)
-	order.Processes = 0 // The limit would count all of the user's processes.
+	// Without a container, the process limit would count all of the user's processes, so it is turned off.
+	order.Processes = 0
 	return order
 }
 
-// adoptOrphans keeps a process among our descendants after its parent has ended, even if it has a session of its own.
+// adoptOrphans makes this process a subreaper, so that orphaned processes of the task remain its descendants.
 func adoptOrphans() error {
 	if _, _, errno := syscall.RawSyscall(syscall.SYS_PRCTL, setChildSubreaper, 1, 0); errno != 0 {
 		return fmt.Errorf("cannot adopt the task's orphans: %w", errno)
@@ -30,7 +34,7 @@ func adoptOrphans() error {
 	return nil
 }
 
-// descendants returns the processes below this one.
+// descendants returns the children of this process, their children, and so on.
 func descendants() []process {
 	children := map[int][]process{}
 	for _, proc := range listProcesses() {
@@ -44,7 +48,7 @@ func descendants() []process {
 	return found
 }
 
-// killDescendants kills the processes below this one, and no others. It waits until they are gone.
+// killDescendants kills all descendants of this process, and waits until they have exited.
 func killDescendants() {
 	for deadline := time.Now().Add(killPatience); time.Now().Before(deadline); time.Sleep(2 * time.Millisecond) {
 		found := descendants()

@@ -7,14 +7,14 @@ import (
 	"slices"
 )
 
-// cacheMarkers are the entries by which a folder declares itself a cache or an installed environment.
+// cacheMarkers are the file names that identify their folder as a cache or an installed environment.
 var cacheMarkers = []string{"CACHEDIR.TAG", "pyvenv.cfg", "conda-meta"}
 
-// packageFolders hold installed packages, wherever they are.
+// packageFolders are the names of folders that hold installed packages, at any depth.
 var packageFolders = []string{"__pycache__", "dist-packages", "node_modules", "site-packages"}
 
-// unmarkedCaches are patterns for caches without a marker, relative to the home or temporary folder. A cache that is missing
-// here is only saved needlessly.
+// unmarkedCaches lists well-known caches that have no marker file, as patterns relative to the home or
+// temporary folder. An omission is harmless: that cache is merely saved.
 var unmarkedCaches = []string{
 	".cache/dekuper", ".cache/go-build", ".cache/matplotlib", ".cache/pip", ".cache/pypoetry", ".cache/rattler",
 	".cache/huggingface/datasets", ".cache/huggingface/hub", ".cache/huggingface/modules", ".cache/huggingface/xet",
@@ -37,5 +37,6 @@ func IsCache(top, name string) bool {
 		slices.ContainsFunc(unmarkedCaches, matches) || slices.ContainsFunc(cacheMarkers, contains)
 }
 
-// IsMadeByTools reports whether snapshots of the working folder leave out a folder of this name.
+// IsToolFolder reports whether name is a folder that tools generate, such as .git or .venv. Snapshots of the
+// working folder exclude those.
 func IsToolFolder(name string) bool { return slices.Contains(madeByTools, name) }

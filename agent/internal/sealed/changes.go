@@ -12,20 +12,23 @@ import (
 )
 
 const (
-	// Writes through mmap cause no event, so the working folder is still walked, for one part in so many of the time.
+	// rescanIntervalFactor is the time between full walks of the working folder, as a multiple of a walk's
+	// duration. The walks are needed because writes through mmap cause no inotify event.
 	rescanIntervalFactor = 1000
-	// With more changed entries, it is always walked.
+	// maxTrackedChanges is the number of changed entries above which every snapshot walks the whole working
+	// folder.
 	maxTrackedChanges = 1 << 16
 )
 
-// written has the entries of the working folder that may differ from the inputs. It saves a walk through all of those.
+// written is the set of entries in the working folder that may differ from the inputs. Until it expires, a
+// snapshot checks only these entries instead of walking through all inputs.
 type written struct {
-	names         map[string]bool
-	expiresAt       time.Time
+	names               map[string]bool
+	expiresAt           time.Time
 	includesEarlierRuns bool
 }
 
-// Skips reports whether the folder's snapshots leave out a directory, given by its whole path.
+// Excludes reports whether the folder's snapshots leave out the directory with this absolute path.
 func (f *Folder) Excludes(dir string) bool {
 	for _, private := range f.private {
 		if name, isBelow := strings.CutPrefix(dir, private.work+"/"); isBelow {
@@ -36,20 +39,26 @@ func (f *Folder) Excludes(dir string) bool {
 	return f.work != "" && isInWork && (name == staging || slices.Contains(madeByTools, path.Base(name)))
 }
 
-// locate returns the entries with these paths, and their parents, which may have become empty.
+// affectedEntries converts absolute paths into the folder's entries. It includes their parent folders, which
+// may have become empty.
 func (f *Folder) affectedEntries(paths map[string]bool) map[location]bool {
 	entries := map[location]bool{}
 	for absolute := range paths {
-		for i, dir := range []string{f.dir, f.work} {
+		add := func(dir string, isWork bool) {
 			if name, isBelow := strings.CutPrefix(absolute, dir+"/"); isBelow && dir != "" {
-				entries[location{name, i == 1}], entries[location{path.Dir(name), i == 1}] = true, true
+				entries[location{name, isWork}] = true
+				entries[location{path.Dir(name), isWork}] = true
 			}
 		}
+		add(f.dir, false)
+		add(f.work, true)
 	}
 	maps.DeleteFunc(entries, func(entry location, _ bool) bool { return entry.path == "." })
 	return entries
 }
 
+// recordChanges adds paths to the set of changed entries. If the watcher missed events, it discards the set,
+// which forces a full walk.
 func (f *Folder) recordChanges(paths map[string]bool, isComplete bool) {
 	if f.written == nil || !isComplete || len(f.written.names) > maxTrackedChanges {
 		f.written = nil
@@ -62,9 +71,17 @@ func (f *Folder) recordChanges(paths map[string]bool, isComplete bool) {
 	}
 }
 
+// list collects the entries that a snapshot would include. The caller must close the listing.
 func (f *Folder) list(options Wish) (*listing, error) {
-	l := &listing{opens: options.Ended, seen: map[location]bool{}, filled: map[location]bool{}, isOutdated: f.isOutdated, dropBorrowed: f.dropBorrowed}
-	if l.isLeftover = map[location]bool{}; options.WithLeftovers {
+	l := &listing{
+		opens:        options.Ended,
+		seen:         map[location]bool{},
+		filled:       map[location]bool{},
+		isOutdated:   f.isOutdated,
+		dropBorrowed: f.dropBorrowed,
+	}
+	l.isLeftover = map[location]bool{}
+	if options.WithLeftovers {
 		l.leftovers = f.leftovers
 	}
 	if f.area != nil {
@@ -72,7 +89,8 @@ func (f *Folder) list(options Wish) (*listing, error) {
 	}
 	err := l.add(f.dir, false, time.Time{})
 	if err == nil && f.work != "" {
-		_ = l.add(filepath.Join(f.work, staging), true, time.Time{}) // It exists only until the command has started.
+		// The staging folder exists only until the command starts, so an error here is expected.
+		_ = l.add(filepath.Join(f.work, staging), true, time.Time{})
 		err = f.listWorkingFolder(l, options)
 	}
 	if err != nil {
@@ -83,7 +101,7 @@ func (f *Folder) list(options Wish) (*listing, error) {
 	return l, nil
 }
 
-// listPrivate lists an Area. One that a command has removed is empty.
+// listPrivate lists the home or temporary folder. If a command has deleted the folder, the listing is empty.
 func (f *Folder) listPrivate(l *listing, options Wish) (*listing, error) {
 	l.area = f.area
 	_ = l.add(filepath.Join(f.work, staging), true, time.Time{})
@@ -102,9 +120,12 @@ func (f *Folder) listPrivate(l *listing, options Wish) (*listing, error) {
 	return l, nil
 }
 
+// listWorkingFolder adds what commands have written to the working folder. It checks only the entries known
+// to have changed if that set is still valid, and otherwise walks the folder and rebuilds the set.
 func (f *Folder) listWorkingFolder(l *listing, options Wish) error {
 	known, withLeftovers := f.written, l.leftovers != nil
-	if known != nil && !options.Ended && known.includesEarlierRuns == withLeftovers && time.Now().Before(known.expiresAt) {
+	if known != nil && !options.Ended && known.includesEarlierRuns == withLeftovers &&
+		time.Now().Before(known.expiresAt) {
 		from, err := l.open(f.work, true, f.filled)
 		if err != nil {
 			return err
@@ -120,7 +141,8 @@ func (f *Folder) listWorkingFolder(l *listing, options Wish) error {
 	if err := l.add(f.work, true, f.filled); err != nil {
 		return err
 	}
-	if f.written = nil; len(l.Files) < maxTrackedChanges && l.Unnamed == 0 {
+	f.written = nil
+	if len(l.Files) < maxTrackedChanges && l.Unnamed == 0 {
 		names := map[string]bool{}
 		for entry := range l.locations() {
 			if entry.isWork {
@@ -135,10 +157,12 @@ func (f *Folder) listWorkingFolder(l *listing, options Wish) error {
 	return nil
 }
 
-// visitOne lists an entry without what lies in it, and reports whether a walk would have met it.
+// visitEntry lists a single entry without descending into it, and reports whether a full walk would have
+// reached it.
 func (l *listing) visitEntry(from source, name string) bool {
 	for parent := path.Dir(name); parent != "."; parent = path.Dir(parent) {
-		if info, err := from.root.Lstat(parent); err != nil || !info.IsDir() || from.skips(parent) || !allowedPath(parent) {
+		if info, err := from.root.Lstat(parent); err != nil || !info.IsDir() || from.skips(parent) ||
+			!allowedPath(parent) {
 			return false
 		}
 	}
@@ -159,10 +183,11 @@ func (l *listing) visitEntry(from source, name string) bool {
 	return true
 }
 
-// revisit returns a listing with one entry as it is now, for apply.
+// relistEntry lists one entry again, and returns its current state as a patch for applyPatches.
 func (l *listing) relistEntry(entry location) *listing {
 	patch, from := *l, l.sources[0]
-	if patch.tree, patch.held = (tree{}), nil; entry.isWork {
+	patch.tree, patch.held = (tree{}), nil
+	if entry.isWork {
 		from = l.sources[len(l.sources)-1]
 	}
 	delete(l.seen, entry)
@@ -171,15 +196,19 @@ func (l *listing) relistEntry(entry location) *listing {
 	return &patch
 }
 
-// apply replaces entries with their newer states.
+// applyPatches replaces entries of the listing with the newer states that relistEntry returned.
 func (l *listing) applyPatches(patches map[location]*listing) {
 	if len(patches) == 0 {
 		return
 	}
 	rest := l.only(func(entry location) bool { return patches[entry] == nil })
-	l.Files, l.Links, l.Folders = rest.Files, rest.Links, rest.Folders
+	l.Files = rest.Files
+	l.Links = rest.Links
+	l.Folders = rest.Folders
 	for _, patch := range patches {
-		l.Files, l.Links, l.Folders = append(l.Files, patch.Files...), append(l.Links, patch.Links...), append(l.Folders, patch.Folders...)
+		l.Files = append(l.Files, patch.Files...)
+		l.Links = append(l.Links, patch.Links...)
+		l.Folders = append(l.Folders, patch.Folders...)
 		l.held = append(l.held, patch.held...)
 		for _, entry := range patch.Skipped {
 			if !slices.Contains(l.Skipped, entry) {

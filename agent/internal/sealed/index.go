@@ -6,8 +6,16 @@ import (
 	"slices"
 )
 
-// fit removes the files that are not sent, and those beyond maxBytes: the largest ones, and those of the working folder before the
-// others. It returns the bytes that do not fit.
+// When a snapshot exceeds its size limit, files are admitted in this order.
+const (
+	priorityOutputFile = iota
+	priorityWorkingFile
+	priorityShadowedByOutput
+	priorityFromEarlierRun
+)
+
+// fit trims the listing to maxBytes, and returns the size of the files that it reports as too large. It
+// admits files by priority, and then from smallest to largest. It also drops unreadable files.
 func (l *listing) fit(maxBytes int64) (leftOut int64) {
 	delivered := places{}
 	for _, file := range l.Files {
@@ -18,13 +26,13 @@ func (l *listing) fit(maxBytes int64) (leftOut int64) {
 	priorityOf := func(file *treeFile) int {
 		switch {
 		case !file.Work:
-			return 0
+			return priorityOutputFile
 		case l.isLeftover[file.location()]:
-			return 3
+			return priorityFromEarlierRun
 		case !delivered[file.Path]:
-			return 1
+			return priorityWorkingFile
 		}
-		return 2
+		return priorityShadowedByOutput
 	}
 	diskBytesOf := func(file *treeFile) int64 {
 		if file.earlier != nil {
@@ -42,7 +50,8 @@ func (l *listing) fit(maxBytes int64) (leftOut int64) {
 		case diskBytesOf(file) <= maxBytes:
 			maxBytes -= diskBytesOf(file)
 			return false
-		case l.isLeftover[file.location()]: // An earlier result has it.
+		case l.isLeftover[file.location()]:
+			// The file was delivered with an earlier run's result, so dropping it needs no report.
 		case file.Work && delivered[file.Path]:
 			l.skip(file.Path, badName)
 		default:
@@ -54,15 +63,25 @@ func (l *listing) fit(maxBytes int64) (leftOut int64) {
 	return leftOut
 }
 
-// index makes the tree of a listing whose contents are sent. names are the parts that its files refer to by their numbers.
-// Both folders share the tree's paths, and the working folder gives way.
+// index builds the tree for a listing whose file contents have been sent. names lists the chunks that the
+// files refer to by number. If the output folder and the working folder have the same path, the output's
+// entry is delivered, and the other one is shadowed.
 func (l *listing) index(names []string) *tree {
-	t := &tree{Version: version, Parts: []string{}, Files: []*treeFile{}, Links: []treeLink{}, Folders: []treeFolder{}, Skipped: []treeSkip{}}
-	t.Skipped, t.Unnamed = append(t.Skipped, l.Skipped...), l.Unnamed
+	t := &tree{
+		Version: version,
+		Parts:   []string{},
+		Files:   []*treeFile{},
+		Links:   []treeLink{},
+		Folders: []treeFolder{},
+		Skipped: []treeSkip{},
+	}
+	t.Skipped = append(t.Skipped, l.Skipped...)
+	t.Unnamed = l.Unnamed
 	slices.SortFunc(l.Files, func(a, b *treeFile) int { return cmp.Compare(a.Path, b.Path) })
 	slices.SortFunc(l.Links, func(a, b treeLink) int { return cmp.Compare(a.Path, b.Path) })
 	slices.SortFunc(l.Folders, func(a, b treeFolder) int { return cmp.Compare(a.Path, b.Path) })
-	taken, hasListedEntries := places{}, l.parentFolders()
+	taken := places{}
+	hasListedEntries := l.parentFolders()
 	hidden := &shadowed{[]*treeFile{}, []treeLink{}, []treeFolder{}}
 	for _, isWork := range []bool{false, true} {
 		for _, folder := range l.Folders {
@@ -72,7 +91,8 @@ func (l *listing) index(names []string) *tree {
 			loc := location{folder.Path, isWork}
 			isFree := taken.take(folder.Path, false)
 			switch {
-			case l.filled[loc] && (folder.Mode == plainFolder || !hasListedEntries[loc]): // It follows from its entries, or has only inputs.
+			case l.filled[loc] && (folder.Mode == plainFolder || !hasListedEntries[loc]):
+				// The folder needs no entry: either its files imply it, or it contains only unchanged inputs.
 			case isFree:
 				t.Folders = append(t.Folders, folder)
 			default:
@@ -108,7 +128,8 @@ func (l *listing) index(names []string) *tree {
 	return t
 }
 
-// number lists the parts that the tree's files use, in the order of names, and makes the files refer to that list.
+// renumberChunks sets t.Parts to the chunks in names that the tree's files use, and updates the files'
+// references.
 func (t *tree) renumberChunks(names []string) {
 	files := t.all().Files
 	isUsed := make([]bool, len(names))
@@ -131,7 +152,7 @@ func (t *tree) renumberChunks(names []string) {
 	}
 }
 
-// parents returns the folders of all files and links.
+// parentFolders returns every folder that contains a listed file or symlink, at any depth.
 func (l *listing) parentFolders() map[location]bool {
 	found := map[location]bool{}
 	add := func(name string, isWork bool) {

@@ -10,35 +10,48 @@ import (
 	"strings"
 )
 
-// Inputs is a folder that holds one tree after the other.
+// Inputs manages the task's input folder. In a pod that is reused, it holds the inputs of each run in turn.
 type Inputs struct {
-	Dir    string
-	Rank   int    // The worker's, in the run. The folder has only its share of split inputs.
-	paths places // Of the last tree.
-	// contents has a sorted hash for each file of the last tree, and nextContents for the tree that is being opened.
+	Dir string
+	// Rank is the worker's rank in the run, which selects its share of split inputs.
+	Rank int
+	// paths holds the paths of the most recently unpacked tree.
+	paths places
+	// contentHashes holds the sorted hashes of the current tree's files, and nextContentHashes those of the
+	// tree that is being unpacked.
 	contentHashes, nextContentHashes []uint64
-	// Others has the places of trees with keys of their own.
-	Others  []string
-	removed map[string]bool // By Folder.RollBack.
+	// Others lists the subpaths that are filled from separate trees, which have their own keys.
+	Others []string
+	// removed is the set of input files that Folder.RollBack has deleted, and that Reopen must restore.
+	removed map[string]bool
 }
 
-// Open makes the folder hold a tree, as the function Open does. From the second tree on, it writes only what differs, and
-// leaves alone what commands have added. A root of "" stands for an empty tree.
-func (i *Inputs) Open(ctx context.Context, key *Key, store *Store, root string, keep ...string) (missing []string, err error) {
+// Open unpacks a tree into the input folder, or returns the chunks that are still missing. If the folder
+// holds an earlier tree, it writes only the differences, and keeps the files that commands have added. An
+// empty root stands for an empty tree.
+func (i *Inputs) Open(
+	ctx context.Context,
+	key *Key,
+	store *Store,
+	root string,
+	keep ...string,
+) (missing []string, err error) {
 	name := fmt.Sprint(i.Dir, root, i.Rank)
 	var desired *union
 	if job := store.unpacking.Load(); job != nil && job.id == name {
-		desired = job.unions[0] // Millions of entries must not be in memory twice.
+		// Reuse the index of the unpacking in progress, because it may have millions of entries.
+		desired = job.unions[0]
 	} else if desired, missing, err = i.readDesiredContent(key, store, root, keep); err != nil || len(missing) > 0 {
 		return missing, err
 	}
 	if missing, err = unpack(ctx, name, key, store, desired); err == nil && len(missing) == 0 {
-		i.paths, i.contentHashes = desired.places, i.nextContentHashes
+		i.paths = desired.places
+		i.contentHashes = i.nextContentHashes
 	}
 	return missing, err
 }
 
-// Reopen writes the inputs again that Folder.RollBack has removed, and returns missing parts as Open does.
+// Reopen restores the input files that Folder.RollBack deleted, or returns the chunks that are still missing.
 func (i *Inputs) Reopen(ctx context.Context, key *Key, store *Store, root string) (missing []string, err error) {
 	if len(i.removed) == 0 {
 		return nil, nil
@@ -50,13 +63,14 @@ func (i *Inputs) Reopen(ctx context.Context, key *Key, store *Store, root string
 	index.filterByRank(i.Rank)
 	desired := unionOf([]*tree{index.only(func(entry location) bool { return i.removed[entry.path] })}, i.Dir)
 	desired.former = places{}
-	if missing, err = unpack(ctx, fmt.Sprint("again ", i.Dir, root), key, store, desired); err == nil && len(missing) == 0 {
+	if missing, err = unpack(ctx, fmt.Sprint("again ", i.Dir, root), key, store, desired); err == nil &&
+		len(missing) == 0 {
 		i.removed = nil
 	}
 	return missing, err
 }
 
-// isKept tells whether an entry must stay, because Reopen could not bring it back.
+// mustSurviveRollback reports whether an entry must not be deleted, because Reopen could not restore it.
 func (i *Inputs) mustSurviveRollback(name string, info fs.FileInfo) bool {
 	isFile, isInput := i.paths[name]
 	return isInput && !isFile && info.IsDir() ||
@@ -73,8 +87,14 @@ func (i *Inputs) recordRemoved(name string) {
 	i.removed[name] = true
 }
 
-// read returns what the folder must hold, or the names of the parts that are missing to tell that.
-func (i *Inputs) readDesiredContent(key *Key, store *Store, root string, keep []string) (desired *union, missing []string, err error) {
+// readDesiredContent returns what the folder should contain, or the index chunks that are needed to find that
+// out.
+func (i *Inputs) readDesiredContent(
+	key *Key,
+	store *Store,
+	root string,
+	keep []string,
+) (desired *union, missing []string, err error) {
 	index := &tree{}
 	if root != "" {
 		if index, missing, err = store.readTree(key, root); err != nil || len(missing) > 0 {
@@ -86,7 +106,9 @@ func (i *Inputs) readDesiredContent(key *Key, store *Store, root string, keep []
 	for _, name := range folders {
 		desired.places.take(name, false)
 	}
-	desired.former, desired.edited, i.nextContentHashes = i.paths, map[string]bool{}, make([]uint64, 0, len(desired.files))
+	desired.former = i.paths
+	desired.edited = map[string]bool{}
+	i.nextContentHashes = make([]uint64, 0, len(desired.files))
 	for name, file := range desired.files {
 		content := contentHash(file)
 		if _, isSame := slices.BinarySearch(i.contentHashes, content); !isSame && i.paths[name] {
@@ -98,7 +120,8 @@ func (i *Inputs) readDesiredContent(key *Key, store *Store, root string, keep []
 	return desired, nil, nil
 }
 
-// contentHash covers a file's path and the ranges of parts that hold it. A part's name follows from its bytes.
+// contentHash hashes a file's path and chunk ranges. Chunks are content-addressed, so the hash changes with
+// the file's content.
 func contentHash(file *treeFile) uint64 {
 	hash := fnv.New64a()
 	fmt.Fprintln(hash, file.Path)
@@ -108,8 +131,8 @@ func contentHash(file *treeFile) uint64 {
 	return hash.Sum64()
 }
 
-// keepShare removes the entries that are for other workers. It returns their folders, which all workers have: many loaders number
-// their classes by them.
+// filterByRank removes the entries that are meant for other workers, and returns their parent folders. Every
+// worker gets those folders, because many data loaders derive class labels from the list of folders.
 func (t *tree) filterByRank(rank int) (folders []string) {
 	isForOtherRank := func(name string, only *int32) bool {
 		if only == nil || int(*only) == rank {

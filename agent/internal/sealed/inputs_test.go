@@ -33,11 +33,12 @@ func TestAWorkerGetsItsShareOfTheInputsAndAllFolders(t *testing.T) {
 		index.Files = append(index.Files, file)
 	}
 	root, inputs := b.sealIndex(index), Inputs{Dir: b.to}
-	// The second round is that of a kept pod whose share has changed.
+	// The second iteration simulates a reused pod that gets a different rank.
 	for rank, want := range []string{". cats cats/0 dogs link0 train.py", ". cats dogs dogs/1 link1 train.py"} {
 		inputs.Rank = rank
 		missing, err := inputs.Open(t.Context(), b.key, b.store, root)
-		if must(t, err); !slices.Contains(missing, index.Parts[rank]) || slices.Contains(missing, index.Parts[1-rank]) {
+		must(t, err)
+		if !slices.Contains(missing, index.Parts[rank]) || slices.Contains(missing, index.Parts[1-rank]) {
 			t.Fatalf("worker %d asks for %v", rank, missing)
 		}
 		for _, name := range missing {
@@ -45,7 +46,8 @@ func TestAWorkerGetsItsShareOfTheInputsAndAllFolders(t *testing.T) {
 		}
 		missing, err = inputs.Open(t.Context(), b.key, b.store, root)
 		got := strings.Join(slices.Sorted(maps.Keys(contents(t, b.to))), " ")
-		if must(t, err); len(missing) > 0 || got != want {
+		must(t, err)
+		if len(missing) > 0 || got != want {
 			t.Errorf("worker %d has %q, and lacks %v", rank, got, missing)
 		}
 	}
@@ -63,7 +65,8 @@ func TestAListingEndsWhereItsPathsWouldNotFitIntoAnIndex(t *testing.T) {
 	}
 }
 
-// asksForAll opens a tree of made-up chunks with so many files of so many bytes each.
+// expectAllChunksRequested builds an index with the given number and size of files, and checks that opening
+// it reports every chunk as missing.
 func expectAllChunksRequested(t *testing.T, files int, size int64) {
 	b := newBox(t)
 	index, filled := &tree{Version: version}, int64(MaxPart)
@@ -80,7 +83,8 @@ func expectAllChunksRequested(t *testing.T, files int, size int64) {
 	}
 	root, parts := b.sealIndex(index), len(index.Parts)
 	missing, err := (&Inputs{Dir: b.to}).Open(t.Context(), b.key, b.store, root)
-	if must(t, err); len(missing) != parts {
+	must(t, err)
+	if len(missing) != parts {
 		t.Errorf("asks for %d of %d parts", len(missing), parts)
 	}
 }
@@ -89,7 +93,7 @@ func TestATreeOfTwoTebibytesOpens(t *testing.T) { expectAllChunksRequested(t, 1,
 
 func TestATreeOfTwoMillionFilesOpens(t *testing.T) {
 	if os.Getenv("DEKUPER_SLOW_TESTS") == "" {
-		t.Skip("slow: packages/client/test/large-trees.slow.test.ts runs it")
+		t.Skip("slow: packages/client/test/node/large-trees.slow.test.ts runs it")
 	}
 	expectAllChunksRequested(t, 2_000_000, 110_000)
 }

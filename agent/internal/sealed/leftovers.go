@@ -5,21 +5,26 @@ import (
 	"time"
 )
 
-// leftovers are the files and links that earlier runs in a kept pod wrote into the working folder. A snapshot can hold them as
-// shadowed entries: a script finds them again in a new pod, but they are no part of this run's result.
+// leftovers identifies the files and symlinks that earlier runs in a reused pod wrote to the working folder.
+// Snapshots can include them so that a script finds them again in a new pod, but they are not delivered with
+// the current run's result.
 type leftovers struct {
-	since  time.Time // When the first run got its inputs.
-	inputs places    // Of this run.
+	// since is when the pod's first run received its inputs.
+	since time.Time
+	// inputs holds the paths of the current run's inputs.
+	inputs places
 }
 
-// NextRun takes the place of WorkIsFilled when a later run has got its inputs.
+// NextRun prepares the folder for another run in the same pod. Call it instead of WorkIsFilled once that
+// run's inputs are in place.
 func (f *Folder) NextRun(inputs *Inputs) {
 	f.lock.Lock()
 	if f.leftovers == nil {
 		f.leftovers = &leftovers{since: f.filled}
 	}
 	f.leftovers.inputs = inputs.paths
-	f.parts, f.copies = nil, nil // They are sealed with the last run's key.
+	// The remembered chunks are encrypted with the previous run's key, so they cannot be reused.
+	f.parts, f.copies = nil, nil
 	f.lock.Unlock()
 	for _, private := range f.private {
 		private.resetPrivateForNextRun()
@@ -27,7 +32,8 @@ func (f *Folder) NextRun(inputs *Inputs) {
 	f.WorkIsFilled()
 }
 
-// has tells whether an entry that this run has not changed is a leftover that a tree can hold. target is that of a link.
+// has reports whether an entry that the current run has not changed was written by an earlier run, and can be
+// saved. For a symlink, target is where it points.
 func (l *leftovers) has(name string, info fs.FileInfo, target string) bool {
 	if l == nil || l.inputs[name] || !changedAt(info).After(l.since) {
 		return false

@@ -10,39 +10,47 @@ import (
 )
 
 const (
-	// A link to a dataset must not make the result as large as that.
+	// These limits keep a symlink to a dataset from pulling the whole dataset into the result.
 	maxLinkedBytes, maxLinkedEntries = 256 << 20, 10_000
 	maxLinkDepth                     = 16
 )
 
-// linkTargets collects the unchanged inputs that a result's links lead to.
+// linkTargetCollector gathers the unchanged input files that a result's symlinks point to.
 type linkTargetCollector struct {
 	tree
 	workingFolder    *os.Root
-	listed  map[location]bool
-	remainingBytes   int64 // What is left of the two limits.
+	listed           map[location]bool
+	remainingBytes   int64
 	remainingEntries int
 }
 
-// addLinkTargets makes the links of a result lead somewhere, although unchanged inputs do not come back. A link whose target is too
-// large is still restored, but not delivered.
+// addLinkTargets adds the input files that the result's symlinks point to. Unchanged inputs are normally not
+// delivered, so those symlinks would dangle. A symlink whose target is too large is saved for restarts, but
+// not delivered.
 func (l *listing) addLinkTargets(maxBytes int64) {
 	if len(l.Links)+len(l.outside) == 0 {
 		return
 	}
 	work := l.sources[len(l.sources)-1].root
-	accepted := linkTargetCollector{workingFolder: work, listed: l.parentFolders(), remainingBytes: min(maxLinkedBytes, maxBytes-l.diskBytes()), remainingEntries: maxLinkedEntries}
+	accepted := linkTargetCollector{
+		workingFolder:    work,
+		listed:           l.parentFolders(),
+		remainingBytes:   min(maxLinkedBytes, maxBytes-l.diskBytes()),
+		remainingEntries: maxLinkedEntries,
+	}
 	for entry := range l.locations() {
 		accepted.listed[entry] = true
 	}
 	for _, link := range l.Links {
-		loc, target := location{link.Path, link.Work}, path.Join(path.Dir(link.Path), link.Target)
+		loc := location{link.Path, link.Work}
+		target := path.Join(path.Dir(link.Path), link.Target)
 		if !link.Work || l.isLeftover[loc] {
 			continue
 		}
 		delete(l.isLeftover, location{target, true})
 		candidate := accepted
-		if candidate.collect(target, 0); candidate.isOverLimit() {
+		candidate.collect(target, 0)
+		if candidate.isOverLimit() {
 			for entry := range candidate.locations() {
 				delete(accepted.listed, entry)
 			}
@@ -50,13 +58,20 @@ func (l *listing) addLinkTargets(maxBytes int64) {
 			l.skip(link.Path, linkToInput)
 			continue
 		}
-		l.Files, l.Links, l.Folders = append(l.Files, candidate.Files...), append(l.Links, candidate.Links...), append(l.Folders, candidate.Folders...)
-		accepted.remainingBytes, accepted.remainingEntries = candidate.remainingBytes, candidate.remainingEntries
+		l.Files = append(l.Files, candidate.Files...)
+		l.Links = append(l.Links, candidate.Links...)
+		l.Folders = append(l.Folders, candidate.Folders...)
+		accepted.remainingBytes = candidate.remainingBytes
+		accepted.remainingEntries = candidate.remainingEntries
 	}
 	for _, link := range l.outside {
 		if file := l.resolveCrossFolderLink(link); file != nil && file.Size <= accepted.remainingBytes {
-			file.copyAt, accepted.remainingBytes, l.Files = &link, accepted.remainingBytes-file.Size, append(l.Files, file)
-			l.Skipped = slices.DeleteFunc(l.Skipped, func(entry treeSkip) bool { return entry == treeSkip{link.path, linkOutside} })
+			file.copyAt = &link
+			accepted.remainingBytes -= file.Size
+			l.Files = append(l.Files, file)
+			l.Skipped = slices.DeleteFunc(l.Skipped, func(entry treeSkip) bool {
+				return entry == treeSkip{link.path, linkOutside}
+			})
 		}
 	}
 }
@@ -65,7 +80,7 @@ func (t *linkTargetCollector) isOverLimit() bool {
 	return len(t.Files) > 0 && t.remainingBytes < 0 || t.remainingEntries < 0
 }
 
-// add collects what lies at a path, and the links on the way there.
+// collect adds the file or folder at target, and every symlink that is followed to reach it.
 func (t *linkTargetCollector) collect(target string, depth int) {
 	if depth > maxLinkDepth || !allowedPath(target) || t.listed[location{target, true}] || t.isOverLimit() {
 		return
@@ -74,7 +89,8 @@ func (t *linkTargetCollector) collect(target string, depth int) {
 	for i := range names {
 		name := path.Join(names[:i+1]...)
 		if next, err := t.workingFolder.Readlink(name); err == nil {
-			if next = relativeTarget(t.workingFolder.Name(), name, next); staysInside(name, next) {
+			next = relativeTarget(t.workingFolder.Name(), name, next)
+			if staysInside(name, next) {
 				if t.markListed(name) {
 					t.Links = append(t.Links, treeLink{Path: name, Target: next, Work: true})
 				}
@@ -86,7 +102,8 @@ func (t *linkTargetCollector) collect(target string, depth int) {
 	switch info, err := t.workingFolder.Lstat(target); {
 	case err != nil:
 	case info.Mode().IsRegular() && t.markListed(target):
-		t.Files, t.remainingBytes = append(t.Files, fileOf(t.workingFolder, location{target, true}, info)), t.remainingBytes-info.Size()
+		t.Files = append(t.Files, fileOf(t.workingFolder, location{target, true}, info))
+		t.remainingBytes -= info.Size()
 	case info.IsDir() && t.markListed(target):
 		t.Folders = append(t.Folders, treeFolder{Path: target, Mode: plainFolder, Work: true})
 		entries, _ := fs.ReadDir(t.workingFolder.FS(), target)
@@ -96,15 +113,20 @@ func (t *linkTargetCollector) collect(target string, depth int) {
 	}
 }
 
+// markListed counts an entry against the limit, and reports whether it was not yet listed.
 func (t *linkTargetCollector) markListed(name string) (isNew bool) {
 	loc := location{name, true}
-	isNew, t.listed[loc], t.remainingEntries = !t.listed[loc], true, t.remainingEntries-1
+	isNew = !t.listed[loc]
+	t.listed[loc] = true
+	t.remainingEntries--
 	return isNew
 }
 
-// fileBehind returns the file that a link leads to, if that lies in the listing's other folder.
+// resolveCrossFolderLink returns the target file of a symlink from the output folder into the working folder,
+// or the other way round. It returns nil for any other symlink.
 func (l *listing) resolveCrossFolderLink(link location) *treeFile {
-	own, other := l.sources[0], l.sources[len(l.sources)-1]
+	own := l.sources[0]
+	other := l.sources[len(l.sources)-1]
 	if link.isWork {
 		own, other = other, own
 	}

@@ -10,21 +10,25 @@ import (
 	"strings"
 )
 
-// A manifest commits to the plain content of an output's delivered files and links, so that a receipt can prove them to somebody
-// who lacks the task's key. docs/reference/receipts.md has the format, and packages/protocol/src/receipt/manifest.ts reads it.
+// A manifest commits to the plain content of an output's delivered files and links, so that a receipt can
+// prove them to somebody who lacks the task's key. docs/reference/receipts.md has the format, and
+// packages/protocol/src/receipt/manifest.ts reads it.
 //
-// No content is hashed for it: the digests are those from which the chunks' labels are derived. They are stored beside the index,
-// so only a client that writes a receipt downloads them.
+// No content is hashed for it: the digests are those from which the chunks' labels are derived. They are
+// stored beside the index, so only a client that writes a receipt downloads them.
 type manifest struct {
-	Root    string   `json:"root"`    // The hash of the sorted leaves.
-	Seed    string   `json:"seed"`    // The AES-CTR key whose stream gives each leaf its salt.
-	Digests []string `json:"digests"` // The chunks that hold the files' digests, in the order of the index.
+	// Root is the hash of the sorted leaves, of which each file and symlink has one.
+	Root string `json:"root"`
+	// Seed is the AES-CTR key whose key stream provides the salt of each leaf.
+	Seed string `json:"seed"`
+	// Digests names the chunks that hold the files' digests, in the order of the index.
+	Digests []string `json:"digests"`
 }
 
 const leafSaltBytes = 16
 
-// manifestOf returns a tree's manifest, and the digests that the caller must store for it. indexNames are the chunks of the index.
-// It returns nil if a file has no digest.
+// manifestOf returns a tree's manifest, and the digests that the caller must store for it. indexNames are the
+// chunks of the index. It returns nil if a file has no digest.
 func manifestOf(key *Key, index *tree, indexNames []string) (found *manifest, digests []byte) {
 	seed := key.label([]byte("manifest" + strings.Join(indexNames, "")))
 	leaves := make([][sha256.Size]byte, 0, len(index.Files)+len(index.Links))
@@ -45,7 +49,8 @@ func manifestOf(key *Key, index *tree, indexNames []string) (found *manifest, di
 		add('f', file.Size, digest, file.Path)
 	}
 	for _, link := range index.Links {
-		target := []byte(string([]rune(link.Target))) // As in the index, where JSON replaces invalid UTF-8.
+		// Replace invalid UTF-8 as the JSON encoder does, so that the hash matches the target in the index.
+		target := []byte(string([]rune(link.Target)))
 		add('l', int64(len(target)), sha256.Sum256(target), link.Path)
 	}
 	slices.SortFunc(leaves, func(a, b [sha256.Size]byte) int { return bytes.Compare(a[:], b[:]) })
@@ -53,11 +58,16 @@ func manifestOf(key *Key, index *tree, indexNames []string) (found *manifest, di
 	for i := range leaves {
 		root.Write(leaves[i][:])
 	}
-	return &manifest{Root: nameOf([sha256.Size]byte(root.Sum(nil))), Seed: nameOf([sha256.Size]byte(seed)), Digests: []string{}}, digests
+	return &manifest{
+		Root:    nameOf([sha256.Size]byte(root.Sum(nil))),
+		Seed:    nameOf([sha256.Size]byte(seed)),
+		Digests: []string{},
+	}, digests
 }
 
-// digest returns the SHA-256 of a file of at most one chunk, and otherwise that of its chunks' digests. It fails for a file that
-// shrank and grew again while it was read, because a verifier would cut that one elsewhere.
+// digest returns the SHA-256 of a file that fits in one chunk, and otherwise the SHA-256 of its chunks'
+// digests. ok is false if the file shrank and grew again while it was read, because a verifier would split it
+// at different offsets.
 func (f *treeFile) digest() (digest [sha256.Size]byte, ok bool) {
 	isShort := func(piece [3]int64) bool { return piece[2] != MaxPart }
 	switch count := len(f.Parts); {
@@ -69,25 +79,28 @@ func (f *treeFile) digest() (digest [sha256.Size]byte, ok bool) {
 	return sha256.Sum256(f.digests), true
 }
 
-// addDigest records the digest of a file's next piece, which has this position in its chunk.
+// addDigest appends the digest of the chunk's i-th piece to the file's digests.
 func (f *treeFile) addDigest(chunk sealedPart, i int) {
 	if chunk.digests == nil {
 		return
 	}
 	if digest := slices.Clip(chunk.digests[i*sha256.Size:][:sha256.Size]); f.digests == nil {
-		f.digests = digest // Most files have one piece, and there may be millions.
+		// Sharing the chunk's slice avoids an allocation for each of possibly millions of small files.
+		f.digests = digest
 	} else {
 		f.digests = append(f.digests, digest...)
 	}
 }
 
-// pieceDigests returns the SHA-256 of each piece of a chunk, end to end. An unreadable piece counts as empty.
+// pieceDigests returns the concatenated SHA-256 digests of a chunk's pieces. An unreadable piece counts as
+// empty.
 func pieceDigests(plain []byte, lengths []int64) []byte {
 	digests := make([]byte, 0, sha256.Size*len(lengths))
 	for _, length := range lengths {
 		length = max(0, length)
 		digest := sha256.Sum256(plain[:length])
-		digests, plain = append(digests, digest[:]...), plain[length:]
+		digests = append(digests, digest[:]...)
+		plain = plain[length:]
 	}
 	return digests
 }
@@ -95,7 +108,8 @@ func pieceDigests(plain []byte, lengths []int64) []byte {
 func keyStream(seed []byte, length int) []byte {
 	block, err := aes.NewCipher(seed)
 	if err != nil {
-		panic(err) // a label has the size of an AES key
+		// This cannot happen, because the seed always has the size of an AES key.
+		panic(err)
 	}
 	stream := make([]byte, length)
 	cipher.NewCTR(block, make([]byte, aes.BlockSize)).XORKeyStream(stream, stream)

@@ -40,7 +40,8 @@ func (b *box) requireDigests(root string) {
 		want = append(want, digest[:]...)
 	}
 	got, _, err := b.store.join(b.key, b.manifest(root).Digests...)
-	if must(b.t, err); len(want) == 0 || !bytes.Equal(got, want) {
+	must(b.t, err)
+	if len(want) == 0 || !bytes.Equal(got, want) {
 		b.t.Errorf("the digests are %x, expected %x", got, want)
 	}
 }
@@ -100,7 +101,8 @@ func cpuSeconds() float64 {
 
 func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
-// BenchmarkManifest compares the CPU time of snapshots with a manifest and without, in turns. `npm run bench -- data/receipts` runs it.
+// BenchmarkManifest compares the CPU time of snapshots with a manifest and without, in turns. `npm run bench
+// -- data/receipts` runs it.
 func BenchmarkManifest(b *testing.B) {
 	for _, shape := range []struct{ files, size int }{{1, 256 << 20}, {1_000, 256 << 10}, {10_000, 1 << 10}} {
 		b.Run(fmt.Sprintf("%dx%d", shape.files, shape.size), func(b *testing.B) {

@@ -15,7 +15,8 @@ func TestNewInputsReplaceOldOnesAndKeepGeneratedFiles(t *testing.T) {
 	inputs := Inputs{Dir: b.to}
 	open := func() {
 		missing, err := inputs.Open(t.Context(), b.key, b.store, b.snapshot(NewFolder(b.dir, false), 1<<20).root)
-		if must(t, err); len(missing) > 0 {
+		must(t, err)
+		if len(missing) > 0 {
 			t.Fatalf("missing %v", missing)
 		}
 	}
@@ -49,7 +50,8 @@ func TestRestoredVolumeIsNotReadAgain(t *testing.T) {
 	_, err := volume.Restore(t.Context(), b.key, b.store, []string{before.root})
 	must(t, err)
 	must(t, volume.Adopt(b.key, b.store, before.root))
-	// Only reading could tell these from the restored files.
+	// Change the content but not the size or modification time, so that the snapshot differs only if it reads
+	// the files.
 	for name, content := range map[string]string{"large": strings.Repeat("b", MaxPart+5), "small/a": "ccc"} {
 		must(t, os.WriteFile(filepath.Join(b.to, name), []byte(content), 0o644))
 		must(t, os.Chtimes(filepath.Join(b.to, name), day, day))

@@ -1,7 +1,6 @@
 package sealed
 
 import (
-	"cmp"
 	"errors"
 	"io/fs"
 	"maps"
@@ -14,28 +13,36 @@ import (
 )
 
 const (
-	// maxPrivateFiles bounds the agent's memory, so that a dataset in /tmp cannot cost the ordinary output.
-	maxPrivateFiles = 100_000
-	maxBaselineEntries     = 20_000
+	// maxPrivateFiles limits the files saved from the home or temporary folder, so that a dataset in /tmp
+	// cannot exhaust the agent's memory and lose the task's output.
+	maxPrivateFiles    = 100_000
+	maxBaselineEntries = 20_000
 )
 
-// Area is the home or temporary folder of the task's container. What a command writes there may hold credentials, so the
-// output's tree keeps it apart from the ordinary files.
+// Area is the home or temporary folder of the task's container. What a command writes there may hold
+// credentials, so the output's tree keeps it apart from the ordinary files.
 type Area struct {
-	Name  string // "home" or "tmp".
-	Dir   string // Where this process finds it.
-	Place string // Where the task does.
-	// Excluded has paths, as the task sees them, that are saved in another way.
+	// Name is "home" or "tmp".
+	Name string
+	// Dir is the path through which the agent reaches the folder.
+	Dir string
+	// Place is the folder's path inside the task's container.
+	Place string
+	// Excluded lists the subfolders that other snapshots already cover, by their paths in the task's
+	// container.
 	Excluded []string
 
-	// baseline has the entries from before the first command. A change time alone proves no write: a machine that shares an
-	// image's files by hard links changes it too.
+	// baseline records the entries that existed before the first command. A newer ctime alone does not prove
+	// a write, because sharing an image's files by hard links updates it too.
 	baseline map[string]stamp
-	oversizedFolders  sync.Map // The folders with too many files.
-	maxFiles int      // Default: maxPrivateFiles.
+	// oversizedFolders is the set of folders that are excluded for having too many files.
+	oversizedFolders sync.Map
+	// maxFiles overrides maxPrivateFiles unless it is zero.
+	maxFiles int
 }
 
-// AddPrivate makes the output's snapshots include what commands write into these areas. Call it before the first restore or command.
+// AddPrivate makes the output's snapshots include what commands write into these areas. Call it before the
+// first restore or command.
 func (f *Folder) AddPrivate(areas ...*Area) {
 	f.lock.Lock()
 	defer f.lock.Unlock()
@@ -44,21 +51,24 @@ func (f *Folder) AddPrivate(areas ...*Area) {
 	}
 }
 
+// withPrivateFolders returns f, followed by the home and temporary folders that are saved with it.
 func (f *Folder) withPrivateFolders() []*Folder {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	return append([]*Folder{f}, f.private...)
 }
 
+// skips reports whether snapshots exclude a subfolder of the area.
 func (a *Area) skips(folder string) bool {
 	_, isCrowded := a.oversizedFolders.Load(folder)
-	return isCrowded || belongsToAgent(folder) || slices.Contains(a.Excluded, path.Join(a.Place, folder)) || IsCache(a.Dir, folder)
+	return isCrowded || belongsToAgent(folder) || slices.Contains(a.Excluded, path.Join(a.Place, folder)) ||
+		IsCache(a.Dir, folder)
 }
 
 func belongsToAgent(name string) bool { return strings.HasPrefix(name, ".dekuper") }
 
-// holds reports whether a changed entry is worth saving. Sockets, links that lead outside, and empty files at the top, which are
-// locks and flags, have no content and describe only this machine.
+// holds reports whether a changed entry is worth saving. It rejects what only has meaning on this machine:
+// sockets, symlinks that point outside the folder, and empty top-level files, which are usually locks.
 func (a *Area) holds(name string, info fs.FileInfo, target string) bool {
 	_, isCrowded := a.oversizedFolders.Load(topVisibleFolder(name))
 	switch {
@@ -70,23 +80,30 @@ func (a *Area) holds(name string, info fs.FileInfo, target string) bool {
 	return info.Mode().IsRegular() && (info.Size() > 0 || strings.Contains(name, "/"))
 }
 
-// groupOf returns a file's topmost folder that is not hidden, such as `data` or `.cache/tool`.
+// topVisibleFolder returns a file's topmost folder that is not hidden, such as `data` or `.cache/tool`.
 func topVisibleFolder(name string) string {
 	folders := strings.Split(path.Dir(name), "/")
 	visible := slices.IndexFunc(folders, func(folder string) bool { return !strings.HasPrefix(folder, ".") })
-	return path.Join(folders[:cmp.Or(visible+1, len(folders))]...)
+	if visible >= 0 {
+		folders = folders[:visible+1]
+	}
+	return path.Join(folders...)
 }
 
-// dropCrowded leaves the group with the most files out of all later listings. Half of a dataset would pass for all of it.
+// excludeLargestFolder excludes the top-level folder with the most files from all later listings. It is
+// excluded as a whole, because a script would mistake a partly restored dataset for a complete one.
 func (a *Area) excludeLargestFolder(listed *listing) {
 	counts := map[string]int{}
 	for entry := range listed.locations() {
 		counts[topVisibleFolder(entry.path)]++
 	}
-	a.oversizedFolders.Store(slices.MaxFunc(slices.Collect(maps.Keys(counts)), func(one, other string) int { return counts[one] - counts[other] }), true)
+	byCount := func(first, second string) int { return counts[first] - counts[second] }
+	largest := slices.MaxFunc(slices.Collect(maps.Keys(counts)), byCount)
+	a.oversizedFolders.Store(largest, true)
 }
 
-// beginPrivate lays the restored files over those of the setup. If isFirst, only changes from `since` on are saved.
+// preparePrivateFolder moves restored files into the home or temporary folder, on top of what the setup
+// script wrote. For the run's first command, since becomes the time from which changes are saved.
 func (f *Folder) preparePrivateFolder(since time.Time, isFirst bool) error {
 	f.lock.Lock()
 	defer f.lock.Unlock()
@@ -95,13 +112,15 @@ func (f *Folder) preparePrivateFolder(since time.Time, isFirst bool) error {
 		return err
 	}
 	defer root.Close()
-	if f.written = nil; isFirst {
+	f.written = nil
+	if isFirst {
 		f.filled = since
 	}
 	if f.area.baseline == nil {
 		f.area.baseline = f.area.scanBaseline(root)
 	}
-	// Moving a folder would leave the change times of its files as they are.
+	// Update the ctime of every restored file so that it is saved again. Moving its parent folder would not
+	// do that.
 	_ = fs.WalkDir(root.FS(), staging, func(name string, _ fs.DirEntry, _ error) error {
 		_ = root.Lchown(name, -1, -1)
 		return nil
@@ -115,7 +134,7 @@ func (a *Area) scanBaseline(root *os.Root) map[string]stamp {
 		if len(entries) == maxBaselineEntries {
 			return fs.SkipAll
 		}
-		if err != nil || name != "." && entry.IsDir() && a.skips(name) {
+		if err != nil || (name != "." && entry.IsDir() && a.skips(name)) {
 			return fs.SkipDir
 		}
 		if info, err := entry.Info(); err == nil {
@@ -126,7 +145,8 @@ func (a *Area) scanBaseline(root *os.Root) map[string]stamp {
 	return entries
 }
 
-// nextPrivateRun makes leftovers of what commands have written so far.
+// resetPrivateForNextRun marks everything written to the home or temporary folder so far as belonging to
+// earlier runs.
 func (f *Folder) resetPrivateForNextRun() {
 	f.lock.Lock()
 	defer f.lock.Unlock()
@@ -136,7 +156,8 @@ func (f *Folder) resetPrivateForNextRun() {
 	f.parts, f.filled = nil, time.Time{}
 }
 
-// removeNewerPrivate removes the files that commands have added since a snapshot, and the folders that they leave empty.
+// removeNewerPrivate removes the files that commands have added since a snapshot, and the folders that they
+// leave empty.
 func (f *Folder) removeNewerPrivate(desired *union, skipped map[string]bool) error {
 	f.lock.Lock()
 	defer f.lock.Unlock()
@@ -150,7 +171,10 @@ func (f *Folder) removeNewerPrivate(desired *union, skipped map[string]bool) err
 		for name := entry.path; name != "."; name = path.Dir(name) {
 			_, isWanted := desired.places[name]
 			_, wasThere := f.area.baseline[name]
-			if isWanted || wasThere || skipped[path.Join(f.area.Place, name)] || listed.sources[len(listed.sources)-1].root.Remove(name) != nil {
+			if isWanted || wasThere || skipped[path.Join(f.area.Place, name)] {
+				break
+			}
+			if err := listed.sources[len(listed.sources)-1].root.Remove(name); err != nil {
 				break
 			}
 		}
@@ -158,7 +182,8 @@ func (f *Folder) removeNewerPrivate(desired *union, skipped map[string]bool) err
 	return nil
 }
 
-// CommandBegins notes that the task's setup has ended in this pod. RollBack never removes what that has written.
+// RecordCommandStart marks the end of the task's setup script in this pod. RollBack never removes files that
+// the setup script wrote.
 func (f *Folder) RecordCommandStart() (err error) {
 	now := time.Now()
 	isFirst := f.commandBegan.CompareAndSwap(nil, &now)
@@ -171,5 +196,5 @@ func (f *Folder) RecordCommandStart() (err error) {
 	return err
 }
 
-// BeganAt returns when this run's first command began in this pod, or nil.
+// CommandStartedAt returns when the run's first command started in this pod, or nil if none has.
 func (f *Folder) CommandStartedAt() *time.Time { return f.commandBegan.Load() }

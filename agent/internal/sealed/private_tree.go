@@ -7,19 +7,27 @@ import (
 	"strings"
 )
 
-// privatePrefix is where a tree's shadowed entries have the files of each Area, as in packages/protocol/src/sealed/path.ts.
-// A reader that does not know this prefix never delivers them either: no snapshot includes the working folder's .cache.
+// privatePrefix is the path under which a tree stores the files of the home and temporary folders, as in
+// packages/protocol/src/sealed/path.ts. They are shadowed entries, so a reader that does not know the prefix
+// never delivers them. It cannot collide with real files, because snapshots exclude the working folder's
+// .cache.
 const privatePrefix = ".cache/.dekuper/"
 
+// prefix returns the path below which a tree stores the area's files.
 func (a *Area) prefix() string { return privatePrefix + a.Name + "/" }
 
+// isPrivate reports whether a tree's entry comes from the home or temporary folder.
 func (f *Folder) isPrivate(loc location) bool {
-	return loc.isWork && slices.ContainsFunc(f.private, func(private *Folder) bool { return strings.HasPrefix(loc.path, private.area.prefix()) })
+	return loc.isWork && slices.ContainsFunc(f.private, func(private *Folder) bool {
+		return strings.HasPrefix(loc.path, private.area.prefix())
+	})
 }
 
-// pick returns the area's entries of some trees, with their paths in the area.
+// extractEntries returns only the entries of the trees that belong to this area, with paths relative to it.
 func (a *Area) extractEntries(trees []*tree) []*tree {
-	picked := filterTrees(trees, func(loc location) bool { return loc.isWork && strings.HasPrefix(loc.path, a.prefix()) })
+	picked := filterTrees(trees, func(loc location) bool {
+		return loc.isWork && strings.HasPrefix(loc.path, a.prefix())
+	})
 	for _, index := range picked {
 		index.Folders = nil
 		for i, file := range index.Files {
@@ -33,8 +41,8 @@ func (a *Area) extractEntries(trees []*tree) []*tree {
 	return picked
 }
 
-// sendPrivate sends as many of an area's files as fit beside the output's, and adds them to its listing. They share no part
-// with ordinary files.
+// sendPrivate sends as many files of the home or temporary folder as fit in the space that the output leaves,
+// and adds them to the output's listing. They never share a chunk with ordinary files.
 func (f *Folder) sendPrivate(ctx context.Context, s *snapshot, listed, output *listing, options Wish) error {
 	remainingBytes := options.MaxBytes - output.diskBytes()
 	listed.fit(remainingBytes)
@@ -50,14 +58,17 @@ func (f *Folder) sendPrivate(ctx context.Context, s *snapshot, listed, output *l
 			continue
 		}
 		file.Path = f.area.prefix() + file.Path
-		output.Files, output.isLeftover[file.location()] = append(output.Files, file), true
+		output.Files = append(output.Files, file)
+		output.isLeftover[file.location()] = true
 	}
 	for _, link := range listed.Links {
 		link.Path = f.area.prefix() + link.Path
-		output.Links, output.isLeftover[location{link.Path, true}] = append(output.Links, link), true
+		output.Links = append(output.Links, link)
+		output.isLeftover[location{link.Path, true}] = true
 	}
 	for _, entry := range listed.Skipped {
-		if entry.Reason == tooLarge { // That reason fails the run.
+		// An entry skipped as tooLarge makes the whole run fail, which a scratch file must not do.
+		if entry.Reason == tooLarge {
 			entry.Reason = noRoom
 		}
 		output.skip(path.Join(f.area.Place, entry.Path), entry.Reason)
@@ -66,7 +77,7 @@ func (f *Folder) sendPrivate(ctx context.Context, s *snapshot, listed, output *l
 	return nil
 }
 
-// room returns the size of a listing's files, without their holes.
+// diskBytes returns the total size of the listed files, not counting the holes of sparse files.
 func (l *listing) diskBytes() (bytes int64) {
 	for _, file := range l.Files {
 		bytes += file.room

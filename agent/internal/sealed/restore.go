@@ -13,23 +13,32 @@ import (
 	"time"
 )
 
-// staging is where files wait, inside the folder that they belong to, until Unstage moves them to their paths.
+// staging is the subfolder in which restored files wait until Unstage moves them to their final paths.
 const staging = ".dekuper-restore"
 
-// Restored tells what a folder lacks of its snapshots.
+// Restored describes what a restore had to leave out.
 type Restored struct {
-	// NoRoomFor is the size of the other workers' files, if their shards are left out for it.
+	// NoRoomFor is the size in bytes of the other workers' files if their shards were skipped for lack of
+	// disk space, and 0 otherwise.
 	NoRoomFor int64
 }
 
-// Restore makes the folder hold earlier snapshots, as Open does. Entries of the working folder are staged there: see Unstage.
+// Restore unpacks snapshots into the folder, or returns the chunks that are still missing. Entries of the
+// working folder are only staged, until Unstage is called.
 func (f *Folder) Restore(ctx context.Context, key *Key, store *Store, roots []string) (missing []string, err error) {
 	missing, _, err = f.RestoreShare(ctx, key, store, roots, Share{})
 	return missing, err
 }
 
-// RestoreShare is Restore for one of several workers.
-func (f *Folder) RestoreShare(ctx context.Context, key *Key, store *Store, roots []string, share Share) (missing []string, report Restored, err error) {
+// RestoreShare is like Restore for a checkpoint of several workers. share says which of its files this worker
+// gets.
+func (f *Folder) RestoreShare(
+	ctx context.Context,
+	key *Key,
+	store *Store,
+	roots []string,
+	share Share,
+) (missing []string, report Restored, err error) {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	f.thaw()
@@ -40,17 +49,23 @@ func (f *Folder) RestoreShare(ctx context.Context, key *Key, store *Store, roots
 	sizes := chunkSizes(trees)
 	trees = withoutLegacyPartialFiles(trees)
 	name := fmt.Sprint(f.dir, roots, share)
-	if f.isFilling && f.filling == name { // The parts that have come since take room too.
+	// A resumed restore keeps its earlier decision, because the chunks received since then have reduced the
+	// free space.
+	if f.isFilling && f.filling == name {
 		share.OwnShards = share.OwnShards || f.noRoomFor > 0
 		share.isSpaceChecked = true
 	}
 	if omittedBytes := share.selectShards(trees, f.dir); !share.isSpaceChecked {
 		f.noRoomFor = omittedBytes
 	}
-	f.isFilling, f.filling, report.NoRoomFor = true, name, f.noRoomFor
+	f.isFilling = true
+	f.filling = name
+	report.NoRoomFor = f.noRoomFor
 	unions := []*union{unionOf(filterTrees(trees, func(loc location) bool { return !f.isInWorkingFolder(loc) }), f.dir)}
-	unions[0].own, unions[0].former = f.filesSavedFromHere(unions[0].files), f.lastTreePaths()
-	work := unionOf(filterTrees(trees, func(loc location) bool { return f.isInWorkingFolder(loc) && !f.isPrivate(loc) }), filepath.Join(f.work, staging))
+	unions[0].own = f.filesSavedFromHere(unions[0].files)
+	unions[0].former = f.lastTreePaths()
+	isWorkingEntry := func(loc location) bool { return f.isInWorkingFolder(loc) && !f.isPrivate(loc) }
+	work := unionOf(filterTrees(trees, isWorkingEntry), filepath.Join(f.work, staging))
 	staged := []*union{work}
 	for _, private := range f.private {
 		staged = append(staged, unionOf(private.area.extractEntries(trees), filepath.Join(private.work, staging)))
@@ -60,7 +75,8 @@ func (f *Folder) RestoreShare(ctx context.Context, key *Key, store *Store, roots
 			unions = append(unions, desired)
 			err = os.MkdirAll(desired.dir, plainFolder)
 		} else if f.work != "" {
-			err = os.RemoveAll(desired.dir) // It may have the files of another rank.
+			// The staging folder may still hold files that were restored for another rank.
+			err = os.RemoveAll(desired.dir)
 		}
 		if err != nil {
 			return nil, report, err
@@ -68,12 +84,14 @@ func (f *Folder) RestoreShare(ctx context.Context, key *Key, store *Store, roots
 	}
 	files := make([][]*treeFile, len(unions))
 	for i, desired := range unions {
-		files[i] = slices.Collect(maps.Values(desired.files)) // unpack forgets those that are in place.
+		// Copy the list first, because unpack removes the files that are already up to date from it.
+		files[i] = slices.Collect(maps.Values(desired.files))
 	}
 	if missing, err = unpack(ctx, name, key, store, unions...); err != nil || len(missing) > 0 {
 		return missing, report, err
 	}
-	if f.copies = map[location]*savedCopy{}; f.work != "" {
+	f.copies = map[location]*savedCopy{}
+	if f.work != "" {
 		f.restoredPlaces = map[bool]places{false: unions[0].places, true: work.places}
 	}
 	borrowed := map[string]borrowedFile{}
@@ -97,8 +115,9 @@ func (f *Folder) RestoreShare(ctx context.Context, key *Key, store *Store, roots
 	return nil, report, nil
 }
 
-// Unstage lays the files that Restore has staged in dir over those that are there. A task's setup runs before that, so that
-// `git clone` or `mkdir` in it find the folder as in the first pod. If nothing is staged, it does nothing.
+// Unstage moves the files that Restore staged in dir to their final paths, replacing existing ones. It runs
+// after the task's setup script, so that a `git clone` or `mkdir` there finds the folder as it was in the
+// first pod.
 func Unstage(dir string) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -111,14 +130,16 @@ func Unstage(dir string) error {
 	return moveInto(root, staging, ".")
 }
 
-// moveInto moves the entries of one folder into another, and removes the empty folder. It merges folders of the same name.
+// moveInto moves the entries of one folder into another, and removes the empty folder. It merges folders of
+// the same name.
 func moveInto(root *os.Root, from, to string) error {
 	entries, err := fs.ReadDir(root.FS(), from)
 	if err != nil {
 		return err
 	}
 	for _, entry := range entries {
-		source, target := path.Join(from, entry.Name()), path.Join(to, entry.Name())
+		source := path.Join(from, entry.Name())
+		target := path.Join(to, entry.Name())
 		if existing, statErr := root.Lstat(target); statErr == nil && existing.IsDir() && entry.IsDir() {
 			unlock(root, target, existing)
 			err = moveInto(root, source, target)
@@ -142,7 +163,7 @@ func filterTrees(trees []*tree, keep func(location) bool) []*tree {
 	return picked
 }
 
-// partSizes computes the sealed bytes of the trees' parts from the ranges that their files use.
+// chunkSizes computes the encrypted size of each chunk from the byte ranges that the trees' files use.
 func chunkSizes(trees []*tree) map[string]int {
 	sizes := map[string]int{}
 	for _, index := range trees {

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// save writes a file as a command does, with a date that is finer than a tree's.
+// writeWithPreciseMtime writes a file whose modification time is more precise than the milliseconds that a
+// tree stores.
 func (b *box) writeWithPreciseMtime(name, content string, after time.Duration) {
 	b.t.Helper()
 	b.write(name, content)

@@ -10,16 +10,26 @@ import (
 	"time"
 )
 
-// CanRollBack tells whether a command has begun, and has got the restored files.
+// CanRollBack reports whether a command has started in this pod, and no restored files are still staged.
 func (f *Folder) CanRollBack() bool {
 	_, err := os.Lstat(filepath.Join(f.work, staging))
 	return f.commandBegan.Load() != nil && err != nil
 }
 
-// RollBack undoes what commands in this pod have written since a snapshot of the output, and returns missing parts as Open does.
-// Entries that no snapshot can hold stay. The inputs that it has removed come back with Inputs.Reopen.
-// isOwn is false for the snapshot of another worker, whose files may have the same sizes and dates as this one's.
-func (f *Folder) RollBack(ctx context.Context, key *Key, store *Store, roots []string, isOwn bool, inputs *Inputs) (missing []string, err error) {
+// RollBack undoes what commands in this pod have written since a snapshot of the output, or returns the
+// chunks that are still missing. It keeps entries that snapshots cannot include. Call Inputs.Reopen
+// afterwards to restore any modified inputs that it deleted.
+//
+// isOwn is false for another worker's snapshot, whose files may differ from the local ones despite equal
+// sizes and modification times.
+func (f *Folder) RollBack(
+	ctx context.Context,
+	key *Key,
+	store *Store,
+	roots []string,
+	isOwn bool,
+	inputs *Inputs,
+) (missing []string, err error) {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	f.thaw()
@@ -51,17 +61,26 @@ func (f *Folder) RollBack(ctx context.Context, key *Key, store *Store, roots []s
 		}
 	}
 	f.isFilling, f.filling = true, name
-	if missing, err = unpack(ctx, name, key, store, slices.AppendSeq(private, maps.Values(unions))...); err == nil && len(missing) == 0 {
+	missing, err = unpack(ctx, name, key, store, slices.AppendSeq(private, maps.Values(unions))...)
+	if err == nil && len(missing) == 0 {
 		f.isFilling = false
 	}
 	return missing, err
 }
 
-// removeNewer removes what commands have written, or an earlier restore, unless the trees have it or had to leave it out.
-func (f *Folder) removeEntriesNotInSnapshot(trees []*tree, unions map[bool]*union, private []*union, since time.Time, inputs *Inputs) error {
+// removeEntriesNotInSnapshot deletes what commands or an earlier restore have written, unless the trees
+// contain it or list it as skipped.
+func (f *Folder) removeEntriesNotInSnapshot(
+	trees []*tree,
+	unions map[bool]*union,
+	private []*union,
+	since time.Time,
+	inputs *Inputs,
+) error {
 	skipped := map[string]bool{}
 	for _, index := range trees {
-		if index.Unnamed > 0 { // Any entry may be among those.
+		// The snapshot skipped more entries than it lists, so no entry is known to be safe to delete.
+		if index.Unnamed > 0 {
 			return nil
 		}
 		for _, entry := range index.Skipped {
@@ -78,7 +97,8 @@ func (f *Folder) removeEntriesNotInSnapshot(trees []*tree, unions map[bool]*unio
 		return err
 	}
 	defer listed.close()
-	for _, entry := range slices.Backward(slices.Collect(listed.locations())) { // Folders follow their entries.
+	// Iterate backwards, so that each folder is emptied before it is removed.
+	for _, entry := range slices.Backward(slices.Collect(listed.locations())) {
 		root := listed.sources[0].root
 		if entry.isWork {
 			root = listed.sources[len(listed.sources)-1].root
@@ -86,7 +106,11 @@ func (f *Folder) removeEntriesNotInSnapshot(trees []*tree, unions map[bool]*unio
 		info, err := root.Lstat(entry.path)
 		_, isWanted := unions[entry.isWork].places[entry.path]
 		_, wasRestored := f.restoredPlaces[entry.isWork][entry.path]
-		if err != nil || isWanted || skipped[entry.path] || !wasRestored && !changedAt(info).After(since) || entry.isWork && inputs.mustSurviveRollback(entry.path, info) {
+		if err != nil || isWanted || skipped[entry.path] {
+			continue
+		}
+		predatesCommand := !wasRestored && !changedAt(info).After(since)
+		if predatesCommand || (entry.isWork && inputs.mustSurviveRollback(entry.path, info)) {
 			continue
 		}
 		if err := root.Remove(entry.path); err != nil && !info.IsDir() {

@@ -8,38 +8,46 @@ import (
 	"dekuper.io/agent/internal/activity"
 )
 
-// Other workers' files of this size always fit: see STORAGE_HEADROOM_MIB in oracle/src/cluster/objects/resources.ts.
+// storageHeadroomBytes is the disk space that is always available for other workers' checkpoint files. See
+// STORAGE_HEADROOM_MIB in oracle/src/cluster/objects/resources.ts.
 const storageHeadroomBytes = 8 << 30
 
-// Share says which files of a checkpoint's trees a worker answers for, and whether it needs the others' shards.
+// Share says which trees of a distributed checkpoint belong to this worker, and whether it also needs the
+// other workers' shards.
 type Share struct {
-	// IsOwn has an entry for each tree. nil: all are its own.
+	// IsOwn says for each tree whether it belongs to this worker. If it is nil, all trees do.
 	IsOwn []bool
-	// OwnShards leaves out the other workers' files of a series that several workers have.
+	// OwnShards skips the other workers' shards. A file is a shard if several workers have one whose path
+	// differs only in its numbers.
 	OwnShards bool
 
-	isSpaceChecked bool // The room was measured before.
+	// isSpaceChecked is true if an earlier call for the same restore has already checked the free disk space.
+	isSpaceChecked bool
 }
 
-// borrowedFile is another worker's file. It takes none of this worker's storage, and is in no snapshot until it changes here.
+// borrowedFile is a checkpoint file that was restored from another worker. It does not count towards this
+// worker's storage, and snapshots exclude it until this worker changes it.
 type borrowedFile struct{ size, mtime int64 }
 
 func (b borrowedFile) matches(info os.FileInfo) bool {
 	return info.Mode().IsRegular() && info.Size() == b.size && info.ModTime().UnixMilli() == b.mtime
 }
 
-// divide marks the files of the other workers' trees. It removes their shards if they are not wanted, or if the machine's disk has no
-// room for them, and then returns their bytes.
+// selectShards marks the other workers' files as borrowed, and removes their shards from the trees if they
+// are not wanted or do not fit on the disk. If they do not fit, it returns the bytes that were needed.
 func (s Share) selectShards(trees []*tree, dir string) (omittedBytes int64) {
 	if len(s.IsOwn) != len(trees) {
 		return 0
 	}
-	workersPerSeries, neededBytes := map[string]int{}, int64(0)
+	workersPerSeries := map[string]int{}
+	neededBytes := int64(0)
 	for i, index := range trees {
 		series := map[string]bool{}
 		for _, file := range index.Files {
-			series[activity.SeriesOf(file.Path)], file.isBorrowed = true, !s.IsOwn[i]
-			if info, err := os.Lstat(dir + "/" + file.Path); file.isBorrowed && (err != nil || info.Size() != file.Size) {
+			series[activity.SeriesOf(file.Path)] = true
+			file.isBorrowed = !s.IsOwn[i]
+			if info, err := os.Lstat(dir + "/" + file.Path); file.isBorrowed &&
+				(err != nil || info.Size() != file.Size) {
 				neededBytes += file.Size
 			}
 		}
@@ -47,11 +55,14 @@ func (s Share) selectShards(trees []*tree, dir string) (omittedBytes int64) {
 			workersPerSeries[name]++
 		}
 	}
-	if !s.OwnShards && (s.isSpaceChecked || neededBytes <= storageHeadroomBytes || neededBytes <= usableDiskBytes(dir)) {
+	if !s.OwnShards &&
+		(s.isSpaceChecked || neededBytes <= storageHeadroomBytes || neededBytes <= usableDiskBytes(dir)) {
 		return 0
 	}
 	for _, index := range trees {
-		index.Files = slices.DeleteFunc(index.Files, func(file *treeFile) bool { return file.isBorrowed && workersPerSeries[activity.SeriesOf(file.Path)] > 1 })
+		index.Files = slices.DeleteFunc(index.Files, func(file *treeFile) bool {
+			return file.isBorrowed && workersPerSeries[activity.SeriesOf(file.Path)] > 1
+		})
 	}
 	if s.OwnShards {
 		return 0
@@ -59,7 +70,8 @@ func (s Share) selectShards(trees []*tree, dir string) (omittedBytes int64) {
 	return neededBytes
 }
 
-// roomIn returns how much a folder's disk takes before the kubelet evicts pods, which it does by default below 15 % at the earliest.
+// usableDiskBytes returns how much can be written to dir before its disk has less than 15% free, the highest
+// default threshold at which the kubelet evicts pods. Tests replace it.
 var usableDiskBytes = func(dir string) int64 {
 	var disk syscall.Statfs_t
 	if syscall.Statfs(dir, &disk) != nil {
@@ -68,7 +80,8 @@ var usableDiskBytes = func(dir string) int64 {
 	return (int64(disk.Bavail) - int64(disk.Blocks)*15/100) * disk.Bsize
 }
 
-// BorrowedBytes returns how much of the disk the other workers' files take now.
+// BorrowedBytes returns the disk space used by unchanged checkpoint files that were restored from other
+// workers.
 func (f *Folder) BorrowedBytes() (bytes int64) {
 	if borrowed := f.borrowed.Load(); borrowed != nil {
 		for name, file := range *borrowed {

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// restoreSecondOfTwo restores a checkpoint of two workers for the second. It returns the files that it finds.
+// restoreAsSecondWorker restores a checkpoint of two workers at rank 1, and returns the names of the restored
+// files.
 func restoreAsSecondWorker(t *testing.T, ownShards bool) (b *box, folder *Folder, found []string) {
 	b = newBox(t)
 	var roots []string
@@ -18,7 +19,8 @@ func restoreAsSecondWorker(t *testing.T, ownShards bool) (b *box, folder *Folder
 	b.dir = b.to
 	folder = NewFolder(b.dir, true)
 	missing, _, err := folder.RestoreShare(t.Context(), b.key, b.store, roots, Share{IsOwn: []bool{false, true}, OwnShards: ownShards})
-	if must(t, err); len(missing) > 0 {
+	must(t, err)
+	if len(missing) > 0 {
 		t.Fatalf("missing %v", missing)
 	}
 	entries, _ := os.ReadDir(b.dir)
@@ -70,7 +72,8 @@ func TestChunksArrivingDuringRestoreGoStraightIntoFiles(t *testing.T) {
 	folder := NewFolder(to.dir, true)
 	for round := 0; ; round++ {
 		missing, err := folder.Restore(t.Context(), to.key, to.store, []string{root})
-		if must(t, err); len(missing) == 0 {
+		must(t, err)
+		if len(missing) == 0 {
 			break
 		}
 		if got := to.snapshot(folder, 1<<30); got.root != nothing {

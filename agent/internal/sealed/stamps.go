@@ -8,40 +8,63 @@ import (
 	"strconv"
 )
 
-// Each entry of a volume's tree has a stamp: the name of the save that changed it last. The consumer merges saves by these stamps:
-// see packages/client/src/data/volumes/merge.ts.
+// Each entry of a volume's tree has a stamp: the name of the save that changed it last. The consumer merges
+// saves by these stamps: see packages/client/src/data/volumes/merge.ts.
 
-// stamped is an entry of a volume's last tree.
+// stamped describes an entry in a volume's latest tree, together with its stamp.
 type stamped struct {
 	entryAttributes
-	mtime   int64
-	savedBy, checksum string
+	mtime int64
+	// savedBy is the entry's stamp, which names the save that last changed it.
+	savedBy  string
+	checksum string
 }
 
-// shape is what must be equal for an entry to be unchanged, beside its date or its content.
+// entryAttributes holds the metadata that must be equal for an entry to count as unchanged. Its modification
+// time or its checksum must match as well.
 type entryAttributes struct {
-	kind   byte
-	isPartial bool   // No run gets it, so it is new once it is whole.
-	mode   uint32 // As it is restored.
+	// kind is 'f' for a file, 'l' for a symlink and 'd' for a folder.
+	kind byte
+	// isPartial marks a half-written file. It is never restored, so it counts as new once it is complete.
+	isPartial bool
+	// mode holds the permission bits that the entry gets when it is restored.
+	mode   uint32
 	size   int64
 	target string
 }
 
-// eachEntry visits files, links and folders. `by` points to the entry's stamp, and `file` is nil for what is no file.
+// forEachEntry calls visit for every file, symlink and folder. by points to the entry's stamp in the tree,
+// and file is nil for symlinks and folders.
 func (t *tree) forEachEntry(visit func(name string, current stamped, by *string, file *treeFile)) {
 	for _, file := range t.Files {
-		attributes := entryAttributes{kind: 'f', isPartial: isLegacyPartialFile(file), mode: uint32(file.rights()), size: file.Size}
+		attributes := entryAttributes{
+			kind:      'f',
+			isPartial: isLegacyPartialFile(file),
+			mode:      uint32(file.rights()),
+			size:      file.Size,
+		}
 		visit(file.Path, stamped{attributes, file.MTime, file.By, file.Sum}, &file.By, file)
 	}
 	for i, link := range t.Links {
-		visit(link.Path, stamped{entryAttributes: entryAttributes{kind: 'l', target: link.Target}, savedBy: link.By}, &t.Links[i].By, nil)
+		visit(
+			link.Path,
+			stamped{entryAttributes: entryAttributes{kind: 'l', target: link.Target}, savedBy: link.By},
+			&t.Links[i].By,
+			nil,
+		)
 	}
 	for i, folder := range t.Folders {
-		visit(folder.Path, stamped{entryAttributes: entryAttributes{kind: 'd', mode: folder.Mode | 0o700}, savedBy: folder.By}, &t.Folders[i].By, nil)
+		visit(
+			folder.Path,
+			stamped{entryAttributes: entryAttributes{kind: 'd', mode: folder.Mode | 0o700}, savedBy: folder.By},
+			&t.Folders[i].By,
+			nil,
+		)
 	}
 }
 
-// stamp gives the changed entries of a snapshot a new stamp, and the others their old one. Writing the same bytes again is no change.
+// stamp labels the changed entries of a volume's snapshot with the name of the current save. Unchanged
+// entries keep their label, even if they were rewritten with the same bytes.
 func (f *Folder) stamp(index *tree, stamp string) *tree {
 	if stamp == "" {
 		return index
@@ -49,15 +72,18 @@ func (f *Folder) stamp(index *tree, stamp string) *tree {
 	entries := make(map[string]stamped, len(f.entries))
 	index.forEachEntry(func(name string, current stamped, by *string, file *treeFile) {
 		last, isKnown := f.entries[name]
-		if isKnown = isKnown && last.entryAttributes == current.entryAttributes; isKnown && last.mtime == current.mtime {
+		isKnown = isKnown && last.entryAttributes == current.entryAttributes
+		if isKnown && last.mtime == current.mtime {
 			current = last
 		} else if file != nil && file.earlier == nil && !file.content.isIncomplete {
-			if current.checksum = strconv.FormatUint(file.content.sum, 36); isKnown && current.checksum == last.checksum {
+			current.checksum = strconv.FormatUint(file.content.sum, 36)
+			if isKnown && current.checksum == last.checksum {
 				current.savedBy = last.savedBy
 			}
 		}
 		current.savedBy = cmp.Or(current.savedBy, stamp)
-		if *by, entries[name] = current.savedBy, current; file != nil {
+		*by, entries[name] = current.savedBy, current
+		if file != nil {
 			file.Sum = current.checksum
 		}
 	})
@@ -65,20 +91,22 @@ func (f *Folder) stamp(index *tree, stamp string) *tree {
 	return index
 }
 
-// contentSum tells whether two runs have written the same bytes, also under different keys. It is no protection against forgery.
+// contentSum is a checksum of a file's plaintext, which shows whether two runs wrote the same bytes even
+// under different keys. It is not cryptographically secure.
 type contentSum struct {
-	sum     uint64
-	isIncomplete bool // A piece was not read.
+	sum uint64
+	// isIncomplete is true if a piece of the file was not read, which makes the checksum unusable.
+	isIncomplete bool
 }
 
 var castagnoliTable = crc32.MakeTable(crc32.Castagnoli)
 
-// sumOf joins the two checksums that processors compute at the speed of memory.
+// sumOf builds a 64-bit checksum from CRC-32C and CRC-32, both of which are hardware-accelerated.
 func sumOf(plain []byte) uint64 {
 	return uint64(crc32.Checksum(plain, castagnoliTable))<<32 | uint64(crc32.ChecksumIEEE(plain))
 }
 
-// add adds a file's next piece, which has this position in its part.
+// add mixes the chunk's i-th piece into the file's checksum.
 func (c *contentSum) add(chunk sealedPart, i int) {
 	const fnvPrime = 1099511628211
 	if i < len(chunk.sums) {
@@ -89,9 +117,15 @@ func (c *contentSum) add(chunk sealedPart, i int) {
 	c.sum *= fnvPrime
 }
 
-// Fill makes a volume hold a tree, and returns missing parts as Open does. From the second time on, it leaves alone what no tree had.
-// A root of "" stands for an empty tree. `by` is the stamp of entries that have none; without it, they count as changed.
-func (f *Folder) RestoreVolume(ctx context.Context, key *Key, store *Store, root, defaultStamp string) (missing []string, err error) {
+// RestoreVolume unpacks a tree into a volume, or returns the chunks that are still missing. Later calls keep
+// files that were never part of a tree. An empty root stands for an empty tree. Entries without a stamp get
+// defaultStamp; if that is empty too, they count as changed.
+func (f *Folder) RestoreVolume(
+	ctx context.Context,
+	key *Key,
+	store *Store,
+	root, defaultStamp string,
+) (missing []string, err error) {
 	if root == f.lastRoot() {
 		return nil, nil
 	}
@@ -121,13 +155,14 @@ func (f *Folder) RestoreVolume(ctx context.Context, key *Key, store *Store, root
 	return nil, nil
 }
 
+// lastRoot returns the root chunk of the tree that the volume last restored or saved.
 func (f *Folder) lastRoot() string {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	return f.root
 }
 
-// formerPlaces returns the places of a volume's last tree, or nil if the folder has had none.
+// lastTreePaths returns the paths in the volume's latest tree, or nil if it has never had one.
 func (f *Folder) lastTreePaths() places {
 	if f.entries == nil {
 		return nil
@@ -139,7 +174,7 @@ func (f *Folder) lastTreePaths() places {
 	return former
 }
 
-// sendNothing ends the snapshot of a folder that is empty, or must not be kept.
+// sendNothing ends a snapshot without a tree, because the folder is empty or must not be saved.
 func (f *Folder) sendNothing(out io.Writer) error {
 	f.root = ""
 	clear(f.entries)

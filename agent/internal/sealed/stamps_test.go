@@ -27,7 +27,7 @@ func (b *box) expectStamps(saved sent, want map[string]string) {
 	}
 }
 
-// writeLater writes a file with another date than `write`.
+// writeLater is like write, but gives the file a modification time one hour later.
 func (b *box) writeLater(name, content string) {
 	b.write(name, content)
 	must(b.t, os.Chtimes(b.path(name), day, day.Add(time.Hour)))
@@ -36,12 +36,13 @@ func (b *box) writeLater(name, content string) {
 func (b *box) restoreVolume(volume *Folder, key *Key, root, by string) {
 	b.t.Helper()
 	missing, err := volume.RestoreVolume(b.t.Context(), key, b.store, root, by)
-	if must(b.t, err); len(missing) > 0 {
+	must(b.t, err)
+	if len(missing) > 0 {
 		b.t.Fatalf("it lacks %v", missing)
 	}
 }
 
-// other returns a box with the same key and store, and an empty folder.
+// withEmptyFolder returns a test fixture that shares this one's key and store, but has a new, empty folder.
 func (b *box) withEmptyFolder() *box { return &box{b.t, b.key, b.t.TempDir(), b.store, b.to} }
 
 func TestASaveStampsOnlyWhatHasChanged(t *testing.T) {

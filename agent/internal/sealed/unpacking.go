@@ -10,21 +10,27 @@ import (
 	"sync"
 )
 
-// unpacking is the work of making folders hold their unions. Parts that come meanwhile go straight into their files.
+// unpacking is a restore in progress. Chunks that arrive while it is active are decrypted straight into their
+// files, without being stored first.
 type unpacking struct {
-	id   string // Tells a repeated order from another one.
-	key    *Key
+	// id identifies the request, so that repeating it resumes this restore instead of starting another.
+	id  string
+	key *Key
+	// unions holds the desired content of each destination folder.
 	unions []*union
 
-	closeLock sync.RWMutex // Each part holds it for reading. It guards the next field.
-	closed  bool
+	// closeLock guards closed. It is read-locked while a chunk is being written.
+	closeLock sync.RWMutex
+	closed    bool
 
-	lock  sync.Mutex
-	pendingChunks map[string][]stretch // That are not written yet.
+	lock sync.Mutex
+	// pendingChunks maps each chunk that is yet to be written to the file ranges that it fills.
+	pendingChunks map[string][]stretch
 }
 
-// unpack makes the folder of each union hold it, as Open does. It reads a part once, also if several unions need it. Without a name,
-// it changes no file until all parts are in the store.
+// unpack writes each union of trees to its folder, or returns the chunks that are still missing. Each chunk
+// is read only once. A call with the same name resumes the work; with an empty name, no file is written until
+// all chunks are in the store.
 func unpack(ctx context.Context, name string, key *Key, store *Store, unions ...*union) (missing []string, err error) {
 	job := store.unpacking.Load()
 	if job == nil || job.id != name || name == "" {
@@ -36,12 +42,17 @@ func unpack(ctx context.Context, name string, key *Key, store *Store, unions ...
 		}
 		store.unpacking.Store(job)
 	}
-	job.closeLock.Lock() // A part that is being written may still fail.
+	// Wait for the chunks that are being written, because one that fails becomes pending again.
+	job.closeLock.Lock()
 	wanted := job.pendingChunkNames()
 	job.closeLock.Unlock()
 	missing = store.lacks(wanted)
-	available := slices.DeleteFunc(wanted, func(name string) bool { _, isMissing := slices.BinarySearch(missing, name); return isMissing })
-	for _, unpackErr := range inOrder(available, func(name string) error { return errors.Join(ctx.Err(), store.unpackOne(job, name)) }) {
+	available := slices.DeleteFunc(wanted, func(name string) bool {
+		_, isMissing := slices.BinarySearch(missing, name)
+		return isMissing
+	})
+	unpackChunk := func(name string) error { return errors.Join(ctx.Err(), store.unpackOne(job, name)) }
+	for _, unpackErr := range inOrder(available, unpackChunk) {
 		if unpackErr != nil {
 			store.unpacking.Swap(nil).close()
 			return nil, unpackErr
@@ -53,13 +64,14 @@ func unpack(ctx context.Context, name string, key *Key, store *Store, unions ...
 	store.unpacking.Swap(nil).close()
 	for _, desired := range unions {
 		for _, name := range desired.parts {
-			store.remove(name) // Also parts of files that were already in place.
+			// This includes the chunks of files that were already up to date.
+			store.remove(name)
 		}
 	}
 	return nil, nil
 }
 
-// begin removes what the folders must not have, and makes everything that needs no part.
+// prepareFolders deletes the entries that do not belong in the folders, and creates those that need no chunk.
 func (w *unpacking) prepareFolders(store *Store) (missing []string, err error) {
 	for _, desired := range w.unions {
 		if desired.root, err = os.OpenRoot(desired.dir); err != nil {
@@ -71,7 +83,8 @@ func (w *unpacking) prepareFolders(store *Store) (missing []string, err error) {
 		desired.addStretches(w.pendingChunks)
 	}
 	if w.id == "" {
-		if missing = store.lacks(w.pendingChunkNames()); len(missing) > 0 {
+		missing = store.lacks(w.pendingChunkNames())
+		if len(missing) > 0 {
 			return missing, nil
 		}
 	}
@@ -89,6 +102,7 @@ func (w *unpacking) pendingChunkNames() []string {
 	return slices.Sorted(maps.Keys(w.pendingChunks))
 }
 
+// wants reports whether the restore is still waiting for the named chunk.
 func (w *unpacking) wants(name string) bool {
 	if w == nil {
 		return false
@@ -98,7 +112,7 @@ func (w *unpacking) wants(name string) bool {
 	return w.pendingChunks[name] != nil
 }
 
-// write decrypts a part in place, and writes it into its files.
+// write decrypts a chunk in place, and writes it into its files.
 func (w *unpacking) write(name string, chunk []byte) error {
 	w.closeLock.RLock()
 	defer w.closeLock.RUnlock()
@@ -113,7 +127,8 @@ func (w *unpacking) write(name string, chunk []byte) error {
 	extents := w.pendingChunks[name]
 	delete(w.pendingChunks, name)
 	w.lock.Unlock()
-	isHole := isZero(plain) // A sparse file may use this part thousands of times.
+	// Check for zeros only once, because a sparse file may use the same chunk thousands of times.
+	isHole := isZero(plain)
 	for i, extent := range extents {
 		if err := extent.write(plain, isHole); err != nil {
 			w.lock.Lock()

@@ -13,52 +13,64 @@ import (
 	"dekuper.io/agent/internal/task"
 )
 
-// starting is the phase until the task's setup has ended.
+// phaseStarting is reported to the daemon until the task's setup script has finished.
 const phaseStarting activity.Phase = "starting"
 
-// moment is the answer to `POST /freeze`: see oracle/src/cluster/agents/moment.ts.
+// freezeResponse is the response to `POST /freeze`, which oracle/src/cluster/agents/moment.ts parses. Its
+// Fingerprint and IsEmpty describe the checkpoint folder.
 type freezeResponse struct {
 	Activity     activity.Estimate `json:"activity"`
 	IsCommitting bool              `json:"isCommitting"`
 	HasEnded     bool              `json:"hasEnded"`
-	WriteCounts        map[string]int    `json:"saves"`
-	Fingerprint        string            `json:"state"`
+	WriteCounts  map[string]int    `json:"saves"`
+	Fingerprint  string            `json:"state"`
 	IsEmpty      bool              `json:"isEmpty"`
-	Output       frozenFolder        `json:"output"`
+	Output       frozenFolder      `json:"output"`
 
-	// A daemon of release 0.3.0 requires these.
-	IsSaving   bool      `json:"isSaving"`
-	IsFinished bool      `json:"isFinished"`
-	IsRepaired bool      `json:"isRepaired"`
-	HasNews    bool      `json:"hasNews"`
-	Numbered   struct{}  `json:"numbered"`
-	HeldBack   [0]string `json:"heldBack"`
+	// The remaining fields exist only because daemons of release 0.3.0 require them.
+	IsSaving   bool `json:"isSaving"`
+	IsFinished bool `json:"isFinished"`
+	IsRepaired bool `json:"isRepaired"`
+	HasNews    bool `json:"hasNews"`
+	// Numbered and HeldBack are always empty.
+	Numbered struct{}  `json:"numbered"`
+	HeldBack [0]string `json:"heldBack"`
 }
 
 type frozenFolder struct {
-	Fingerprint   string `json:"state"`
-	IsEmpty bool   `json:"isEmpty"`
+	Fingerprint string `json:"state"`
+	IsEmpty     bool   `json:"isEmpty"`
 }
 
-// estimate judges the present instant for the task's folders or a volume.
+// estimateActivity estimates whether a save is under way in the folders of the named watcher. It also returns
+// the task's state, and the snapshot options that follow from both.
 func (s *server) estimateActivity(name string) (sealed.Wish, task.State, activity.Estimate) {
 	state, _ := s.Now()
 	var exit *activity.CommandExit
 	if state.Phase == task.Ended {
 		exit = &activity.CommandExit{
-			StartedAt: time.UnixMilli(state.StartedAt), EndedAt: time.UnixMilli(state.EndedAt), HasSucceeded: state.HasSucceeded(), IsKilled: state.IsKilled(),
+			StartedAt:       time.UnixMilli(state.StartedAt),
+			EndedAt:         time.UnixMilli(state.EndedAt),
+			HasSucceeded:    state.HasSucceeded(),
+			IsKilled:        state.IsKilled(),
 			HasExitCodeZero: state.ExitCode != nil && *state.ExitCode == 0,
 		}
 	}
 	estimate := s.watcher(name).Estimate(exit)
 	s.saves.Lock()
 	defer s.saves.Unlock()
-	options := sealed.Wish{Ended: exit != nil, WithLeftovers: !state.IsQuickTry(time.Now()), Partial: estimate.Partial, LeftBehind: s.saves.unsavedPaths}
+	options := sealed.Wish{
+		Ended:         exit != nil,
+		WithLeftovers: !state.IsQuickTry(time.Now()),
+		Partial:       estimate.Partial,
+		LeftBehind:    s.saves.unsavedPaths,
+	}
 	return options, state, estimate
 }
 
-// freeze describes the task's files. The action `hold` first holds them for the next snapshots, and `confirm` lets the programs
-// continue whose commits are held. A daemon of release 0.3.0 names no action, and gets the checkpoint held between two saves.
+// freeze handles `POST /freeze`, which reports whether the task is saving. The action "hold" also captures
+// the files for the next snapshots, and "confirm" unblocks the commits that those files cover. Daemons of
+// release 0.3.0 send no action, which captures the checkpoint unless a save is under way.
 func (s *server) freeze(w http.ResponseWriter, r *http.Request) error {
 	var request struct{ Action string }
 	if err := json.NewDecoder(r.Body).Decode(&request); err != nil && err != io.EOF {
@@ -71,7 +83,9 @@ func (s *server) freeze(w http.ResponseWriter, r *http.Request) error {
 	case "confirm":
 		s.releaseCommits(s.saves.frozenCommitCount)
 	}
-	response, isInSetup, watcher := freezeResponse{IsCommitting: len(s.saves.pendingCommits) > 0}, s.saves.isInSetup, s.saves.watchers[taskWatcherKey]
+	response := freezeResponse{IsCommitting: len(s.saves.pendingCommits) > 0}
+	isInSetup := s.saves.isInSetup
+	watcher := s.saves.watchers[taskWatcherKey]
 	s.saves.Unlock()
 
 	options, _, estimate := s.estimateActivity(taskWatcherKey)
@@ -85,8 +99,10 @@ func (s *server) freeze(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return err
 		}
-		if _, _, estimate = s.estimateActivity(taskWatcherKey); frozen != nil {
-			response.Fingerprint, response.IsEmpty = frozen.Fingerprints[0], frozen.IsEmpty[0]
+		_, _, estimate = s.estimateActivity(taskWatcherKey)
+		if frozen != nil {
+			response.Fingerprint = frozen.Fingerprints[0]
+			response.IsEmpty = frozen.IsEmpty[0]
 			response.Output = frozenFolder{frozen.Fingerprints[len(folders)-1], frozen.IsEmpty[len(folders)-1]}
 			if !frozen.IsQuiet && estimate.Phase == activity.Calm {
 				estimate.Phase, estimate.QuietMs = activity.Unsure, 0
@@ -96,12 +112,16 @@ func (s *server) freeze(w http.ResponseWriter, r *http.Request) error {
 	if isInSetup && estimate.Phase != activity.Finished {
 		estimate.Phase = phaseStarting
 	}
-	response.Activity, response.HasEnded, response.WriteCounts = estimate, options.Ended, watcher.WriteCounts(s.root.Checkpoint())
-	response.IsSaving, response.IsFinished = response.Fingerprint == "" || estimate.Phase == activity.Saving, estimate.Phase == activity.Finished
+	response.Activity = estimate
+	response.HasEnded = options.Ended
+	response.WriteCounts = watcher.WriteCounts(s.root.Checkpoint())
+	response.IsSaving = response.Fingerprint == "" || estimate.Phase == activity.Saving
+	response.IsFinished = estimate.Phase == activity.Finished
 	return json.NewEncoder(w).Encode(response)
 }
 
-// thaw releases frozen files. With `isTorn`, the log says that a save was cut short.
+// thaw handles `POST /thaw`, which releases the frozen files. With isTorn, it also warns in the task's log
+// that a save was interrupted.
 func (s *server) thaw(_ http.ResponseWriter, r *http.Request) error {
 	var request struct{ IsTorn bool }
 	if err := readJSON(r, &request); err != nil {
@@ -118,9 +138,16 @@ func (s *server) thaw(_ http.ResponseWriter, r *http.Request) error {
 			for _, area := range s.main.Private {
 				path = strings.Replace(path, area.Dir+"/", area.Place+"/", 1)
 			}
-			detail = fmt.Sprintf(": %s was half-written", strings.TrimPrefix(path, strings.TrimSuffix(string(s.root), "/")))
+			detail = fmt.Sprintf(
+				": %s was half-written",
+				strings.TrimPrefix(path, strings.TrimSuffix(string(s.root), "/")),
+			)
 		}
-		s.warnOnce(fmt.Sprint(state.Attempt, "torn"), "The command ended in the middle of a save%s. A restart takes the last snapshot before that save.", detail)
+		s.warnOnce(
+			fmt.Sprint(state.Attempt, "torn"),
+			"The command ended in the middle of a save%s. A restart takes the last snapshot before that save.",
+			detail,
+		)
 	}
 	return nil
 }

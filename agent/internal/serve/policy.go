@@ -16,6 +16,7 @@ func reachCanary(w http.ResponseWriter, r *http.Request) error {
 	return json.NewEncoder(w).Encode(map[string]bool{"reached": isReached})
 }
 
+// confirmPolicy handles `POST /isolated`, by which the daemon confirms that the network policy is in force.
 func (s *server) confirmPolicy(http.ResponseWriter, *http.Request) error {
 	s.ConfirmPolicy()
 	return nil

@@ -12,20 +12,24 @@ import (
 	"dekuper.io/agent/internal/userland"
 )
 
-// taskFolders is the key of the watcher for the working folder, /output and CHECKPOINT_DIR. Each named volume has its own.
+// taskWatcherKey is the key of the watcher for the working folder, /output and CHECKPOINT_DIR. Each named
+// volume has its own.
 const taskWatcherKey = ""
 
-// saves is what the server knows about the newest attempt's saves.
+// saves tracks the file watchers and pending commits of the current attempt.
 type saves struct {
 	sync.Mutex
-	watchers   map[string]*activity.Watcher
-	attempt    int
-	isInSetup  bool
-	isTerminating   bool
-	unsavedPaths []string // See reportUnsaved.
-	// commits has a channel for each program that waits. The first `held` of them asked before the last freeze.
+	watchers      map[string]*activity.Watcher
+	attempt       int
+	isInSetup     bool
+	isTerminating bool
+	// unsavedPaths lists what the command wrote outside the saved folders, as found by reportUnsaved.
+	unsavedPaths []string
+	// pendingCommits holds one channel per program that is blocked in a commit, oldest first.
 	pendingCommits []chan struct{}
-	frozenCommitCount    int
+	// frozenCommitCount is how many of pendingCommits were requested before the last freeze, and so are
+	// covered by it.
+	frozenCommitCount int
 }
 
 func (s *server) watcher(name string) *activity.Watcher {
@@ -34,24 +38,32 @@ func (s *server) watcher(name string) *activity.Watcher {
 	return s.saves.watchers[name]
 }
 
-// beginAttempt is called just before a command starts.
+// beginAttempt starts new file watchers and resets the commit state. It is called just before a command
+// starts.
 func (s *server) beginAttempt(order task.Order) {
 	watchers := map[string]*activity.Watcher{}
 	watch := func(name string, folder *sealed.Folder, options activity.Options) {
-		options.IsExcluded, options.PrintedAt = folder.Excludes, s.log.WrittenAt
+		options.IsExcluded = folder.Excludes
+		options.PrintedAt = s.log.WrittenAt
 		watchers[name] = activity.Watch(options, s.watcher(name))
 	}
 	s.addPrivate()
-	roots, private := []string{s.root.Checkpoint(), s.root.Output(), s.root.Input()}, map[string]string{}
+	roots := []string{s.root.Checkpoint(), s.root.Output(), s.root.Input()}
+	private := map[string]string{}
 	for _, area := range s.main.Private {
-		roots, private[area.Name] = append(roots, area.Dir), area.Dir
+		roots = append(roots, area.Dir)
+		private[area.Name] = area.Dir
 	}
 	isInSetup := order.Env[userland.SetupScript] != ""
 	if !isInSetup {
 		s.onCommandStart(order.Attempt)
 	}
 	watch(taskWatcherKey, s.folders["output"], activity.Options{
-		Roots: roots, Checkpoint: s.root.Checkpoint(), Home: private["home"], Temporary: private["tmp"], OnSave: func() { s.SetSaved(true) },
+		Roots:      roots,
+		Checkpoint: s.root.Checkpoint(),
+		Home:       private["home"],
+		Temporary:  private["tmp"],
+		OnSave:     func() { s.SetSaved(true) },
 	})
 	s.lock.Lock()
 	for name, volume := range s.volumes {
@@ -67,10 +79,13 @@ func (s *server) beginAttempt(order task.Order) {
 	defer s.saves.Unlock()
 	s.releaseCommits(len(s.saves.pendingCommits))
 	s.saves.watchers, s.saves.isTerminating = watchers, false
-	s.saves.attempt, s.saves.isInSetup, s.saves.unsavedPaths = order.Attempt, isInSetup, nil
+	s.saves.attempt = order.Attempt
+	s.saves.isInSetup = isInSetup
+	s.saves.unsavedPaths = nil
 }
 
-// commandBegins is called once the task's setup has ended.
+// onCommandStart restores the home and temporary folders, and starts looking for unsaved files. It is called
+// when the task's setup script has finished.
 func (s *server) onCommandStart(attempt int) {
 	if err := s.folders["output"].RecordCommandStart(); err != nil {
 		fmt.Fprintf(s.log, "dekuper: Not all files of the home and temporary folders were restored: %v\n", err)
@@ -78,7 +93,8 @@ func (s *server) onCommandStart(attempt int) {
 	go s.watchUnsaved(attempt)
 }
 
-// beforeTerm is called just before a command gets SIGTERM. From then on no commit waits, because a snapshot follows the end.
+// beforeTerm is called just before the command is sent SIGTERM. From then on commits return at once, because
+// a snapshot is taken after the command exits anyway.
 func (s *server) beforeTerm() {
 	s.saves.Lock()
 	defer s.saves.Unlock()
@@ -89,16 +105,17 @@ func (s *server) beforeTerm() {
 	s.releaseCommits(len(s.saves.pendingCommits))
 }
 
-// releaseCommits lets the programs continue that have waited longest. The caller holds the lock.
+// releaseCommits unblocks the count oldest pending commits. The caller must hold the lock of s.saves.
 func (s *server) releaseCommits(count int) {
 	for _, waiting := range s.saves.pendingCommits[:count] {
 		close(waiting)
 	}
-	s.saves.pendingCommits, s.saves.frozenCommitCount = s.saves.pendingCommits[count:], 0
+	s.saves.pendingCommits = s.saves.pendingCommits[count:]
+	s.saves.frozenCommitCount = 0
 	s.SetCommitting(len(s.saves.pendingCommits) > 0)
 }
 
-// answerProgram handles a request of package commit.
+// answerProgram handles a request that one of the task's programs sent over the commit socket.
 func (s *server) answerProgram(request string) error {
 	watcher := s.watcher(taskWatcherKey)
 	if watcher == nil {
@@ -124,22 +141,26 @@ func (s *server) answerProgram(request string) error {
 	return nil
 }
 
+// awaitCommit blocks until the daemon confirms that it has captured the files, or until the command ends.
 func (s *server) awaitCommit() error {
 	done := make(chan struct{})
 	s.saves.Lock()
-	isEnding, isInSetup := s.saves.isTerminating, s.saves.isInSetup
+	isEnding := s.saves.isTerminating
+	isInSetup := s.saves.isInSetup
 	s.saves.Unlock()
 	if isEnding || isInSetup {
 		return nil
 	}
-	s.Turn.Lock() // A command can ask before its start is recorded.
+	// Wait for a start in progress, because a command can commit before its start has been recorded.
+	s.Turn.Lock()
 	_, order := s.Now()
 	s.Turn.Unlock()
 	if !order.TakesCommits {
 		return errors.New("the provider must upgrade its daemon to take commits")
 	}
 	s.saves.Lock()
-	if s.saves.pendingCommits = append(s.saves.pendingCommits, done); s.saves.isTerminating {
+	s.saves.pendingCommits = append(s.saves.pendingCommits, done)
+	if s.saves.isTerminating {
 		s.releaseCommits(len(s.saves.pendingCommits))
 	}
 	s.SetCommitting(len(s.saves.pendingCommits) > 0)

@@ -9,9 +9,10 @@ import (
 	"dekuper.io/agent/internal/task"
 )
 
-// mostNamed is how many of a volume's files the log names.
+// maxPathsInWarning limits how many of a volume's files one warning in the log lists.
 const maxPathsInWarning = 10
 
+// snapshot handles `POST /snapshot`, which streams a folder as encrypted chunks.
 func (s *server) snapshot(w http.ResponseWriter, r *http.Request) error {
 	var request struct {
 		Folder, Stamp   string
@@ -28,21 +29,32 @@ func (s *server) snapshot(w http.ResponseWriter, r *http.Request) error {
 	s.lock.Unlock()
 	watched := taskWatcherKey
 	if isVolume {
-		key, folder, watched = volume.key, volume.Folder, request.Folder
+		key = volume.key
+		folder = volume.Folder
+		watched = request.Folder
 	}
 	if folder == nil {
-		return refuse(http.StatusBadRequest, "`folder` is %q; it must be output or checkpoint, or a volume that is open.", request.Folder)
+		return refuse(
+			http.StatusBadRequest,
+			"`folder` is %q; it must be output or checkpoint, or a volume that is open.",
+			request.Folder,
+		)
 	}
 	if key == nil {
 		return refuse(http.StatusConflict, "The agent has no key yet; `POST /open` gives it one.")
 	}
 	options, state, _ := s.estimateActivity(watched)
-	options.MaxBytes, options.Have, options.IsFrozen, options.IsCut = request.MaxBytes, request.Have, request.IsFrozen, request.IsCut
-	options.Stamp, options.Watcher = request.Stamp, s.watcher(watched)
+	options.MaxBytes = request.MaxBytes
+	options.Have = request.Have
+	options.IsFrozen = request.IsFrozen
+	options.IsCut = request.IsCut
+	options.Stamp = request.Stamp
+	options.Watcher = s.watcher(watched)
 	options.IsWhole = isCache(request.Folder) || request.Folder == "checkpoint"
 	report, err := folder.Snapshot(r.Context(), key, w, options)
 	if err != nil {
-		panic(http.ErrAbortHandler) // After the first bytes, only a broken stream can report an error.
+		// The status line may already be sent, so aborting the response is the only way to report the error.
+		panic(http.ErrAbortHandler)
 	}
 	if !isVolume {
 		s.warnAboutOmittedFiles(state, request.Folder, request.MaxBytes, report)
@@ -59,20 +71,29 @@ func (s *server) snapshot(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// tellLosses says in the log what a snapshot of the output or the checkpoint lacks.
+// warnAboutOmittedFiles tells the user, in the task's log, what did not fit into a snapshot of the output or
+// the checkpoint.
 func (s *server) warnAboutOmittedFiles(state task.State, folder string, maxBytes int64, report sealed.Report) {
 	if paths := report.PrivateLeftOut; len(paths) > 0 {
-		s.warnOnce(fmt.Sprint(state.Attempt, "private"), "%q does not come back: it has too many files, or does not fit into `output.maxSize`.", paths[0])
+		s.warnOnce(
+			fmt.Sprint(state.Attempt, "private"),
+			"%q does not come back: it has too many files, or does not fit into `output.maxSize`.",
+			paths[0],
+		)
 	}
 	if subject := fmt.Sprint(state.Attempt, folder); report.LeftOut > 0 && folder == "output" {
-		s.warnOnce(subject, "/output is larger than the %d MiB that are delivered. Its largest files are left out: %d MiB. Raise `output.maxSize`.",
-			maxBytes>>20, (report.LeftOut+1<<20-1)>>20)
+		s.warnOnce(
+			subject,
+			"/output is larger than the %d MiB that are delivered. Its largest files are left out: %d MiB. Raise `output.maxSize`.",
+			maxBytes>>20,
+			(report.LeftOut+1<<20-1)>>20,
+		)
 	} else if report.LeftOut > 0 {
 		s.warnOnce(subject, "/checkpoint is larger than %d MiB, so the checkpoint before it stays. Raise `resources.storage`.", maxBytes>>20)
 	}
 }
 
-// warnOnce writes a line into the log, unless there has been one about this subject.
+// warnOnce writes a warning to the task's log, at most once per subject.
 func (s *server) warnOnce(subject, format string, values ...any) {
 	s.lock.Lock()
 	defer s.lock.Unlock()

@@ -7,21 +7,25 @@ import (
 	"time"
 )
 
-// Time for `agent sshd` to end by itself once its client is gone. After it, SIGTERM also ends what the client has left running.
+// sshdExitTimeout is how long `agent sshd` gets to exit after its client disconnects. It is then sent
+// SIGTERM, which also ends any programs that the client left running.
 const sshdExitTimeout = 10 * time.Second
 
-// admitSSH answers with a token that opens the tunnel once, to an `agent sshd` of its own.
+// admitSSH handles `POST /ssh`. It responds with a single-use token that connects a client to a new `agent
+// sshd`.
 func (s *server) admitSSH(w http.ResponseWriter, _ *http.Request) error {
 	admitted, _ := s.Now()
 	return s.tunnel.issueSingleUseToken(w, func(client *tls.Conn) {
-		// The daemon has allowed this for the run as it was then.
+		// The daemon authorized the connection for one attempt and phase, so the token is void if either has
+		// changed.
 		if now, _ := s.Now(); now.Attempt == admitted.Attempt && now.Phase == admitted.Phase {
 			s.serveSSH(client)
 		}
 	})
 }
 
-// serveSSH says nothing if it fails. The client then opens a session through the daemon, which gives the reason.
+// serveSSH connects a client to a new `agent sshd`. It fails silently, because the client then falls back to
+// a session through the daemon, which reports the cause.
 func (s *server) serveSSH(client *tls.Conn) {
 	release, err := s.callers.Reserve()
 	if err != nil {
@@ -36,7 +40,8 @@ func (s *server) serveSSH(client *tls.Conn) {
 	beginShutdown := func() {
 		sshd.CloseWrite()
 		deadline := time.Now().Add(sshdExitTimeout)
-		_, _ = sshd.SetDeadline(deadline), client.SetDeadline(deadline)
+		_ = sshd.SetDeadline(deadline)
+		_ = client.SetDeadline(deadline)
 	}
 	go func() {
 		copyFromTLS(sshd, client)

@@ -19,14 +19,15 @@ import (
 
 const handshakeTimeout = 10 * time.Second
 
-// tunnel is a way into the pod over its network, with TLS: to the daemon's socket, or to a consumer's sshd. Its keys are made on first use.
+// tunnel accepts TLS connections over the pod's network. Depending on its token, a connection is forwarded to
+// the agent's API socket or to an sshd. The certificate and token are generated on first use.
 type tunnel struct {
-	socket   string
-	once     sync.Once
-	token    string
-	identity tls.Certificate
-	err      error
-	sshTickets   tickets.Set[func(*tls.Conn)]
+	socket     string
+	once       sync.Once
+	token      string
+	identity   tls.Certificate
+	err        error
+	sshTickets tickets.Set[func(*tls.Conn)]
 }
 
 type tunnelCredentials struct {
@@ -40,12 +41,13 @@ func (t *tunnel) ensureCredentials() error {
 		template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().AddDate(10, 0, 0)}
 		var certificate []byte
 		certificate, t.err = x509.CreateCertificate(rand.Reader, template, template, public, private)
-		t.token, t.identity = rand.Text(), tls.Certificate{Certificate: [][]byte{certificate}, PrivateKey: private}
+		t.token = rand.Text()
+		t.identity = tls.Certificate{Certificate: [][]byte{certificate}, PrivateKey: private}
 	})
 	return t.err
 }
 
-// describe tells the daemon which certificate to expect, and which token to send.
+// describe handles `GET /keys`, which tells the daemon the tunnel's certificate and token.
 func (t *tunnel) describe(w http.ResponseWriter, _ *http.Request) error {
 	if err := t.ensureCredentials(); err != nil {
 		return err
@@ -53,7 +55,8 @@ func (t *tunnel) describe(w http.ResponseWriter, _ *http.Request) error {
 	return json.NewEncoder(w).Encode(tunnelCredentials{t.identity.Certificate[0], t.token})
 }
 
-// describeOnce does the same with a new token, whose one connection goes to `serve`.
+// issueSingleUseToken responds with the tunnel's certificate and a new token. The connection that presents
+// that token is passed to serve.
 func (t *tunnel) issueSingleUseToken(w http.ResponseWriter, serve func(*tls.Conn)) error {
 	if err := t.ensureCredentials(); err != nil {
 		return err
@@ -61,7 +64,7 @@ func (t *tunnel) issueSingleUseToken(w http.ResponseWriter, serve func(*tls.Conn
 	return json.NewEncoder(w).Encode(tunnelCredentials{t.identity.Certificate[0], t.sshTickets.Issue(serve)})
 }
 
-// open upgrades a connection to TLS, whose first bytes must be a token.
+// open handles `POST /tunnel`. It upgrades the connection to TLS, and expects a token as the first bytes.
 func (t *tunnel) open(w http.ResponseWriter, _ *http.Request) error {
 	if err := t.ensureCredentials(); err != nil {
 		return err
@@ -73,7 +76,10 @@ func (t *tunnel) open(w http.ResponseWriter, _ *http.Request) error {
 	defer plain.Close()
 	_ = plain.SetDeadline(time.Now().Add(handshakeTimeout))
 	_, _ = io.WriteString(plain, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: TLS\r\n\r\n")
-	client := tls.Server(&batchingConn{Conn: plain}, &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{t.identity}})
+	client := tls.Server(
+		&batchingConn{Conn: plain},
+		&tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{t.identity}},
+	)
 	given := make([]byte, len(t.token))
 	if _, err := io.ReadFull(client, given); err != nil {
 		return nil

@@ -10,12 +10,16 @@ import (
 )
 
 const (
-	// The pause between two searches doubles from the first value up to the second, or to this many times a search's duration.
-	initialSearchInterval, maxSearchInterval, searchIntervalFactor = 15 * time.Second, time.Minute, 1000
+	// The interval between searches for unsaved files doubles from initialSearchInterval up to
+	// maxSearchInterval. If searches are slow, it grows further, up to searchIntervalFactor times a search's
+	// duration.
+	initialSearchInterval = 15 * time.Second
+	maxSearchInterval     = time.Minute
+	searchIntervalFactor  = 1000
 )
 
-// watchUnsaved names the files that will not come back while the user can still act. A search walks the whole image, so it
-// waits until the machine's disk has filled.
+// watchUnsaved periodically warns about files that no snapshot includes, while the user can still act on it.
+// A search walks the whole image, so it runs only after the machine's disk usage has grown.
 func (s *server) watchUnsaved(attempt int) {
 	used := task.UsedBytes(s.root.Output())
 	for interval := initialSearchInterval; ; {
@@ -23,15 +27,19 @@ func (s *server) watchUnsaved(attempt int) {
 		if state, _ := s.Now(); state.Attempt != attempt || state.Phase != task.Running {
 			return
 		}
-		now, startedAt := task.UsedBytes(s.root.Output()), time.Now()
-		if used = min(used, now); now-used >= unsaved.MinReportedBytes {
+		now := task.UsedBytes(s.root.Output())
+		startedAt := time.Now()
+		used = min(used, now)
+		if now-used >= unsaved.MinReportedBytes {
 			s.reportUnsaved(false)
-			used, interval = now, min(2*interval, max(maxSearchInterval, searchIntervalFactor*time.Since(startedAt)))
+			used = now
+			interval = min(2*interval, max(maxSearchInterval, searchIntervalFactor*time.Since(startedAt)))
 		}
 	}
 }
 
-// reportUnsaved tells the log once about each such place, and keeps them for the last snapshot.
+// reportUnsaved logs one warning for each path with unsaved files, and remembers the paths so that the final
+// snapshot can list them.
 func (s *server) reportUnsaved(hasEnded bool) {
 	since := s.folders["output"].CommandStartedAt()
 	if since == nil {
@@ -45,8 +53,12 @@ func (s *server) reportUnsaved(hasEnded bool) {
 	for _, finding := range findings {
 		path := strings.TrimPrefix(finding.Path, strings.TrimSuffix(string(s.root), "/"))
 		paths = append(paths, path)
-		s.warnOnce(fmt.Sprint(since, path), "The command wrote %q (%.1f MiB), which does not come back. To keep it, save to /output.",
-			path, max(0.1, float64(finding.Bytes)/(1<<20)))
+		s.warnOnce(
+			fmt.Sprint(since, path),
+			"The command wrote %q (%.1f MiB), which does not come back. To keep it, save to /output.",
+			path,
+			max(0.1, float64(finding.Bytes)/(1<<20)),
+		)
 	}
 	s.saves.Lock()
 	defer s.saves.Unlock()

@@ -12,31 +12,40 @@ import (
 
 var volumeNamePattern = regexp.MustCompile(`^(cache/[a-z]+|volume/\d+)$`)
 
-// volumeOrder is a folder that outlives the run. Its snapshots are sealed with a key of its own.
+// volumeOrder is the daemon's request for a volume: a folder that outlives the run, and has its own
+// encryption key.
 type volumeOrder struct {
 	Folder     string
 	Seed, Salt hexadecimal
-	Line       string       // Names the run whose saves these are. "": the folder is filled only once.
-	From       *volumeSource // What it begins with. nil: nothing.
+	// Line identifies the run whose saves the volume holds. The volume is restored again when it changes; if
+	// it is empty, the volume is restored only once.
+	Line string
+	// From is the volume's initial content, or nil if it starts empty.
+	From *volumeSource
 }
 
 type volumeSource struct {
 	keyedTree
-	By   string                             // The stamp of entries that have none.
-	Keys []struct{ Seed, Salt hexadecimal } // A merged tree has parts of several keys.
+	// By names the save to which entries without a stamp of their own are attributed.
+	By string
+	// Keys holds additional decryption keys, because a merged tree contains chunks from several providers.
+	Keys []struct{ Seed, Salt hexadecimal }
 }
 
+// volume is a restored folder that outlives the run, with the key that encrypts its snapshots.
 type volume struct {
 	*sealed.Folder
-	key     *sealed.Key
-	runID    string
-	isSavedByNode bool // The node saves the copy of place 0.
+	key   *sealed.Key
+	runID string
+	// isSavedByNode is true at rank 0, the only worker whose copy of the volume is saved.
+	isSavedByNode bool
 }
 
 func isCache(folder string) bool { return strings.HasPrefix(folder, "cache/") }
 
-// openVolumes fills the volumes, or returns the names of missing parts. A later attempt finds a volume as it is, unless this worker
-// now saves it in the place of another. The next run finds what other runs have saved meanwhile.
+// openVolumes restores the volumes, or returns the chunks that are still missing. A restarted command finds a
+// volume unchanged, unless this worker has taken over rank 0. A new run gets what other runs have saved in
+// the meantime.
 func (s *server) openVolumes(ctx context.Context, orders []volumeOrder, rank int) (missing []string, err error) {
 	for _, order := range orders {
 		s.lock.Lock()
@@ -54,7 +63,9 @@ func (s *server) openVolumes(ctx context.Context, orders []volumeOrder, rank int
 			current.Folder = sealed.NewVolume(dir)
 			current.Spare = s.root.Parts()
 		}
-		if !isOpen || order.Line != "" && (order.Line != current.runID || rank == 0 && !current.isSavedByNode) {
+		isNewRun := order.Line != current.runID
+		becameRankZero := rank == 0 && !current.isSavedByNode
+		if !isOpen || (order.Line != "" && (isNewRun || becameRankZero)) {
 			if missing, err = s.restoreVolume(ctx, current.Folder, key, order.From); err != nil || len(missing) > 0 {
 				return missing, err
 			}
@@ -66,7 +77,12 @@ func (s *server) openVolumes(ctx context.Context, orders []volumeOrder, rank int
 	return nil, nil
 }
 
-func (s *server) restoreVolume(ctx context.Context, folder *sealed.Folder, volumeKey *sealed.Key, from *volumeSource) (missing []string, err error) {
+func (s *server) restoreVolume(
+	ctx context.Context,
+	folder *sealed.Folder,
+	volumeKey *sealed.Key,
+	from *volumeSource,
+) (missing []string, err error) {
 	if from == nil {
 		return folder.RestoreVolume(ctx, volumeKey, s.store, "", "")
 	}

@@ -9,28 +9,32 @@ import (
 )
 
 const (
-	// Minimum number of recent output bytes that a terminal retains. It holds up to twice as many.
+	// scrollbackBytes is how much recent output a terminal retains at least. It holds up to twice as much.
 	scrollbackBytes = 256 << 10
 
 	skippedNotice = "\r\n[Output was skipped, because it came faster than this connection carries it.]\r\n"
 )
 
-// terminal is a command that outlives its callers, as in tmux. It never waits for them, so a job that nobody watches
-// is not blocked by its own output.
+// terminal is a command that outlives its callers, as in tmux. It never waits for them, so a job that nobody
+// watches is not blocked by its own output.
 type terminal struct {
-	inputLock   sync.Mutex // Held while a frame goes to the command.
-	command io.ReadWriteCloser
+	// inputLock is held while a frame is written to the command, so that callers' frames do not interleave.
+	inputLock sync.Mutex
+	command   io.ReadWriteCloser
 
-	lock       sync.Mutex // Guards the fields below, and each attachment's isClosed.
+	// lock guards the fields below, and the isClosed field of each attachment.
+	lock       sync.Mutex
 	changed    *sync.Cond
 	scrollback []byte
-	droppedBytes    int64  // Number of output bytes before the scrollback.
-	endPayload     []byte // Payload of the command's End frame.
+	// droppedBytes counts the output that has been discarded from the start of the scrollback.
+	droppedBytes int64
+	// endPayload is the payload of the command's End frame, which carries its exit code.
+	endPayload []byte
 	hasEnded   bool
 }
 
-// Attach returns the streams of the terminal with this name, as frames, and calls start if there is none. The first
-// frame is the scrollback. Closing the streams only detaches. Each write must be one whole frame.
+// Attach returns the streams of the terminal with this name, as frames, and calls start if there is none. The
+// first frame is the scrollback. Closing the streams only detaches. Each write must be one whole frame.
 func (s *Set) Attach(name string, start func() (io.ReadWriteCloser, error)) (io.ReadWriteCloser, error) {
 	s.attaching.Lock()
 	defer s.attaching.Unlock()
@@ -66,6 +70,7 @@ func (s *Set) Attach(name string, start func() (io.ReadWriteCloser, error)) (io.
 	return first, nil
 }
 
+// update runs change under the lock, and wakes the attached readers.
 func (t *terminal) update(change func()) {
 	t.lock.Lock()
 	defer t.lock.Unlock()
@@ -73,7 +78,8 @@ func (t *terminal) update(change func()) {
 	t.changed.Broadcast()
 }
 
-// record adds the command's output to the scrollback. It returns the End frame's payload, or nil if the streams broke.
+// recordOutput adds the command's output to the scrollback. It returns the End frame's payload, or nil if the
+// streams broke.
 func (t *terminal) recordOutput() []byte {
 	for {
 		stream, payload, err := frames.Read(t.command)
@@ -93,6 +99,7 @@ func (t *terminal) recordOutput() []byte {
 	}
 }
 
+// attach returns a new view of the terminal, which starts with the scrollback.
 func (t *terminal) attach() *attachment {
 	t.lock.Lock()
 	defer t.lock.Unlock()
@@ -104,7 +111,8 @@ func (t *terminal) attach() *attachment {
 // attachment is one caller's view of a terminal.
 type attachment struct {
 	terminal *terminal
-	offset   int64 // Position of the next output byte to queue.
+	// offset is the position, in the command's whole output, of the next byte to send to this caller.
+	offset   int64
 	unread   bytes.Buffer
 	isClosed bool
 }

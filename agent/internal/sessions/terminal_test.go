@@ -10,7 +10,8 @@ import (
 	"dekuper.io/agent/internal/sessions/frames"
 )
 
-// attachTo returns a caller's streams, and the command's end of them if that has started a terminal.
+// attachTo attaches a caller to the test's terminal. If that starts the terminal, it also returns the
+// command's end of the streams.
 func attachTo(t *testing.T, set *Set) (caller, command io.ReadWriteCloser) {
 	t.Helper()
 	caller, err := set.Attach("first", func() (streams io.ReadWriteCloser, _ error) {

@@ -13,22 +13,24 @@ import (
 )
 
 const (
-	// bucketSilence is the longest time without a byte to or from a bucket.
+	// bucketIdleTimeout aborts a request to a bucket when no byte has been transferred for this long.
 	bucketIdleTimeout = 30 * time.Second
-	// pushTries is how often a file is sent if the bucket has a passing fault. A large checkpoint has hundreds.
+	// maxPushAttempts is how many times an upload is tried after transient errors. A large checkpoint
+	// consists of hundreds of uploads, so some are likely to fail.
 	maxPushAttempts = 3
 )
 
 var s3ErrorCodePattern = regexp.MustCompile(`<Code>(\w+)<`)
 
-// link is a presigned URL, with the headers that its signature covers. Own are the provider's public addresses, which it may not reach.
+// presignedURL is the URL of an object in a bucket, with the headers that its signature covers.
 type presignedURL struct {
 	URL     string
 	Headers map[string]string
-	Own     []string
+	// Own lists the provider's own public addresses, which the request must not reach.
+	Own []string
 }
 
-// answered is a status that the request did not expect.
+// bucketStatusError reports an unexpected HTTP status from a bucket, with the S3 error code if there is one.
 type bucketStatusError struct {
 	status int
 	code   string
@@ -38,7 +40,7 @@ func (e bucketStatusError) Error() string {
 	return strings.TrimSpace(fmt.Sprintf("the bucket answered %d %s", e.status, e.code))
 }
 
-// moving is a stream whose every byte sets a timer back. Its errors are the bucket's, unless they have their own.
+// bucketReader resets an idle timer on every read. Errors without an error code become BUCKET_REFUSED.
 type bucketReader struct {
 	io.Reader
 	idleTimer *time.Timer
@@ -46,30 +48,44 @@ type bucketReader struct {
 
 func (r bucketReader) Read(buffer []byte) (int, error) {
 	length, err := r.Reader.Read(buffer)
-	if r.idleTimer.Reset(bucketIdleTimeout); err != nil && err != io.EOF {
+	r.idleTimer.Reset(bucketIdleTimeout)
+	if err != nil && err != io.EOF {
 		err = withErrorCode(err, "BUCKET_REFUSED")
 	}
 	return length, err
 }
 
-// exchange sends `size` bytes, or asks for a file if there is no body. `take` gets the answer if that has the expected status.
-func (s *service) requestBucket(ctx context.Context, to presignedURL, body io.Reader, size int64, expected int, handleBody func(io.Reader) error) error {
+// requestBucket sends a PUT with size bytes of body, or a GET if body is nil. If the response has the
+// expected status, its body is passed to handleBody.
+func (s *service) requestBucket(
+	ctx context.Context,
+	to presignedURL,
+	body io.Reader,
+	size int64,
+	expected int,
+	handleBody func(io.Reader) error,
+) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	idleTimer := time.AfterFunc(bucketIdleTimeout, func() { cancel(fmt.Errorf("it was silent for %v", bucketIdleTimeout)) })
+	idleTimer := time.AfterFunc(bucketIdleTimeout, func() {
+		cancel(fmt.Errorf("it was silent for %v", bucketIdleTimeout))
+	})
 	defer idleTimer.Stop()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, to.URL, nil)
 	if err != nil {
-		return forbiddenURLError("the link is no address") // The error would show its signature.
+		// The original error is withheld because it would reveal the URL's signature.
+		return forbiddenURLError("the link is no address")
 	}
 	if body != nil {
-		request.Method, request.Body, request.ContentLength = http.MethodPut, io.NopCloser(bucketReader{body, idleTimer}), size
+		request.Method = http.MethodPut
+		request.Body = io.NopCloser(bucketReader{body, idleTimer})
+		request.ContentLength = size
 	}
 	for name, value := range to.Headers {
 		request.Header.Set(name, value)
 	}
 	response, err := s.egress.roundTrip(request, to.Own)
-	if refusal := forbiddenURLError(""); errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[forbiddenURLError](err); ok {
 		return refusal
 	} else if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
@@ -91,7 +107,8 @@ type pushRequest struct {
 	Names []ChunkID
 }
 
-// push writes chunks into a file of a bucket, one after the other.
+// pushToBucket uploads the concatenation of the named chunks as one object, and retries after transient
+// errors.
 func (s *service) pushToBucket(ctx context.Context, r pushRequest) (any, error) {
 	s.lock.Lock()
 	found, missing := s.lookUp(r.Names)
@@ -108,13 +125,23 @@ func (s *service) pushToBucket(ctx context.Context, r pushRequest) (any, error) 
 		if err == nil {
 			return nil, nil
 		}
-		statusErr, isAnswer := errors.AsType[bucketStatusError](err)
-		_, isClosed := errors.AsType[forbiddenURLError](err)
-		if attempt == maxPushAttempts || isClosed || ctx.Err() != nil || isAnswer && statusErr.status < 500 && statusErr.status != http.StatusTooManyRequests {
+		if attempt == maxPushAttempts || ctx.Err() != nil || !isTransient(err) {
 			return nil, withErrorCode(err, "BUCKET_REFUSED")
 		}
 		time.Sleep(time.Duration(attempt*attempt) * s.pushRetryDelay)
 	}
+}
+
+// isTransient reports whether a failed upload is worth retrying: the connection broke, or the bucket is
+// overloaded.
+func isTransient(err error) bool {
+	if _, isForbidden := errors.AsType[forbiddenURLError](err); isForbidden {
+		return false
+	}
+	if statusErr, ok := errors.AsType[bucketStatusError](err); ok {
+		return statusErr.status >= http.StatusInternalServerError || statusErr.status == http.StatusTooManyRequests
+	}
+	return true
 }
 
 func (s *service) pushOnce(ctx context.Context, r pushRequest, size int64) error {
@@ -146,7 +173,7 @@ type pullRequest struct {
 	Offset, Size int64
 }
 
-// pull stores a range of a bucket's file as a chunk.
+// pullFromBucket downloads a byte range of an object, and stores it as a chunk.
 func (s *service) pullFromBucket(ctx context.Context, r pullRequest) (any, error) {
 	r.Headers = map[string]string{"Range": fmt.Sprintf("bytes=%d-%d", r.Offset, r.Offset+r.Size-1)}
 	err := s.requestBucket(ctx, r.presignedURL, nil, 0, http.StatusPartialContent, func(content io.Reader) error {

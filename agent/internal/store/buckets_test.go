@@ -15,12 +15,14 @@ import (
 	"time"
 )
 
-// bucket is a server on loopback with one file, and a store for which loopback counts as public.
+// fakeBucket is an HTTPS server that holds one object, together with a store that is allowed to reach it on
+// loopback.
 type fakeBucket struct {
 	*service
 	*httptest.Server
-	object     string
-	statuses []int // Of the next answers.
+	object string
+	// statuses is a queue of HTTP statuses with which the next requests are answered.
+	statuses []int
 	requests atomic.Int64
 }
 
@@ -79,7 +81,8 @@ func TestChunksArePushedAsOneObjectAndPulledByRange(t *testing.T) {
 	}
 	expectError(t, pull(5, 5), "BLOB_CORRUPT", "not")
 	expectError(t, pull(99, 5), "BUCKET_REFUSED", "the bucket answered 416")
-	if must(t, pull(6, 5)); contentsOnDisk(b.Store) != "first" || b.object != "secondfirst" {
+	must(t, pull(6, 5))
+	if contentsOnDisk(b.Store) != "first" || b.object != "secondfirst" {
 		t.Errorf("the store has %q, and the bucket %q", contentsOnDisk(b.Store), b.object)
 	}
 }
@@ -122,7 +125,8 @@ func TestPresignedURLCannotReachForbiddenAddresses(t *testing.T) {
 		if b.requests.Load()+tunnels.Load() > 0 {
 			t.Error("a request got through")
 		}
-		if must(t, b.pushTo(t, b.URL)); isProxied != (tunnels.Load() == 1) {
+		must(t, b.pushTo(t, b.URL))
+		if isProxied != (tunnels.Load() == 1) {
 			t.Errorf("got %d tunnels", tunnels.Load())
 		}
 	}
@@ -134,7 +138,7 @@ func TestAnUntrustedCertificateIsRefused(t *testing.T) {
 	expectError(t, b.pushTo(t, b.URL), "BUCKET_REFUSED", "certificate")
 }
 
-// These two ask only the rules, and connect to nothing.
+// This test and the next one only call the predicates, and open no connection.
 func TestIPv6FormsOfIPv4AddressesAreNotPublic(t *testing.T) {
 	for text, want := range map[string]bool{"93.184.215.15": true, "2606:2800::1": true, "::ffff:93.184.215.15": false, "64:ff9b::5db8:d70f": false, "10.0.0.1": false} {
 		if isPublic(netip.MustParseAddr(text)) != want {

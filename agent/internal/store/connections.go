@@ -7,20 +7,23 @@ import (
 	"sync"
 )
 
-// connections bounds the connections to the store's port. When it is full, the host with the most of them loses one.
-// A fixed limit for each host would throttle a node whose load balancer makes all clients look like one host.
+// connectionLimiter caps the number of connections to the store's port. At the limit, it evicts a connection
+// of the host that has the most. A fixed limit per host would throttle a node whose load balancer makes all
+// clients look like one host.
 type connectionLimiter struct {
 	lock sync.Mutex
-	open []clientConn // oldest first
+	// open lists the current connections, oldest first.
+	open []clientConn
 }
 
 type clientConn struct {
 	net.Conn
-	host      netip.Prefix
+	host            netip.Prefix
 	isAuthenticated bool
 }
 
-// A host with at most this many connections never loses one that has shown a ticket.
+// guaranteedPerHost is the number of connections up to which a host's authenticated connections are never
+// evicted.
 const guaranteedPerHost = maxConnections / 8
 
 func (c *connectionLimiter) add(conn net.Conn) {
@@ -34,7 +37,8 @@ func (c *connectionLimiter) add(conn net.Conn) {
 	}
 }
 
-// toEvict picks the busiest host's oldest connection without a ticket, or else its newest.
+// chooseVictim returns the index of the connection to evict: the busiest host's oldest unauthenticated
+// connection, or its newest one if all are authenticated.
 func (c *connectionLimiter) chooseVictim() int {
 	counts := map[netip.Prefix]int{}
 	for _, client := range c.open {
@@ -67,7 +71,8 @@ func (c *connectionLimiter) remove(conn net.Conn) {
 	c.open = slices.DeleteFunc(c.open, func(client clientConn) bool { return client.Conn == conn })
 }
 
-// hostOf returns an IPv4 address, or the /64 network within which an IPv6 host chooses its addresses.
+// hostPrefix identifies a client by its IPv4 address, or by its /64 network for IPv6, where one host can use
+// many addresses.
 func hostPrefix(remote net.Addr) netip.Prefix {
 	address := remote.(*net.TCPAddr).AddrPort().Addr().Unmap()
 	host, _ := address.Prefix(min(address.BitLen(), 64))

@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-// failure is an error with a code of packages/protocol/src/base/error-catalogue.ts.
+// codedError is an error with one of the codes in packages/protocol/src/base/error-catalogue.ts.
 type codedError struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`
@@ -18,7 +18,8 @@ func codedErrorf(code, format string, values ...any) error {
 	return codedError{code, fmt.Sprintf(format, values...)}
 }
 
-// failureOf gives an error its code, or `otherwise` if it has none.
+// withErrorCode converts err to a codedError, using defaultCode unless it has a code or means that the disk
+// is full.
 func withErrorCode(err error, defaultCode string) codedError {
 	var coded codedError
 	switch {

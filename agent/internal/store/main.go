@@ -11,25 +11,30 @@ import (
 	"time"
 )
 
-// reportEvery is the interval between two reports of a transfer to the daemon.
+// progressReportInterval is the minimum time between two progress reports to the daemon.
 const progressReportInterval = 50 * time.Millisecond
 
-// program is the store with its connections.
+// service is the running chunk store: a Store, and its connections to the daemon, consumers, peers and
+// buckets.
 type service struct {
 	*Store
-	daemon    *rpcConn
-	grants   grantCache
-	peers     peerTransports
-	egress   egressClient
-	pushRetryDelay time.Duration // Before a file is sent to a bucket again.
-	relay     sshRelay
-	clients   connectionLimiter
-	receivedBytes, sentBytes   atomic.Int64 // Bytes from and to consumers and other nodes that the daemon has not heard of.
-	relayedBytes   atomic.Int64 // The same for ssh, both ways.
-	isReportScheduled  atomic.Bool
+	daemon *rpcConn
+	grants grantCache
+	peers  peerTransports
+	egress egressClient
+	// pushRetryDelay is the base delay before an upload to a bucket is retried.
+	pushRetryDelay time.Duration
+	relay          sshRelay
+	clients        connectionLimiter
+	// receivedBytes and sentBytes count the traffic with consumers and other nodes since the last report to
+	// the daemon.
+	receivedBytes, sentBytes atomic.Int64
+	// relayedBytes counts the SSH traffic in both directions since the last report to the daemon.
+	relayedBytes      atomic.Int64
+	isReportScheduled atomic.Bool
 }
 
-// Main is `internet store FOLDER MIN_FREE_BYTES`. It ends when its stdin closes.
+// Main runs the command `internet store FOLDER MIN_FREE_BYTES` until stdin is closed.
 func Main(args []string) error {
 	if len(args) != 2 {
 		return errors.New("usage: internet store FOLDER MIN_FREE_BYTES")
@@ -45,12 +50,16 @@ func Main(args []string) error {
 	return store.Serve(os.Stdin, os.Stdout)
 }
 
+// pinRequest holds the arguments of the daemon's calls that read or change pins. Each call uses only some of
+// them.
 type pinRequest struct {
-	Pin           string
-	Names         []ChunkID
-	From          []string // Prefixes of pins.
+	Pin   string
+	Names []ChunkID
+	// From selects pins by the prefixes of their names.
+	From          []string
 	Offset, Limit int
-	IsAlone       bool
+	// IsAlone counts only the chunks that no other pin refers to.
+	IsAlone bool
 }
 
 type chunkRequest struct {
@@ -62,13 +71,17 @@ type chunkRequest struct {
 // Serve answers the daemon's calls until `in` ends.
 func (s *Store) Serve(in io.Reader, out io.Writer) error {
 	svc := &service{Store: s, daemon: newRPCConn(out)}
-	svc.egress.isPublic, svc.egress.proxyFor, svc.pushRetryDelay = isPublic, http.ProxyFromEnvironment, time.Second
+	svc.egress.isPublic = isPublic
+	svc.egress.proxyFor = http.ProxyFromEnvironment
+	svc.pushRetryDelay = time.Second
 	svc.egress.loadRootCAs = func(ctx context.Context) (texts []string, err error) {
 		err = svc.daemon.call(ctx, "authorities", nil, &texts)
 		return texts, err
 	}
 	return svc.daemon.serve(in, map[string]rpcHandler{
-		"adopt": typedHandler(func(_ context.Context, r chunkRequest) (any, error) { return nil, s.PutFile(r.Pin, r.Name, r.File) }),
+		"adopt": typedHandler(func(_ context.Context, r chunkRequest) (any, error) {
+			return nil, s.PutFile(r.Pin, r.Name, r.File)
+		}),
 		"find": typedHandler(func(_ context.Context, r chunkRequest) (any, error) {
 			file, _, err := s.OpenPinned(r.Name, r.PinFilter)
 			if err != nil {
@@ -76,16 +89,26 @@ func (s *Store) Serve(in io.Reader, out io.Writer) error {
 			}
 			return file.Name(), file.Close()
 		}),
-		"lacks": typedHandler(func(_ context.Context, r pinRequest) (any, error) { return s.MissingChunks(r.Names), nil }),
-		"add":   typedHandler(func(_ context.Context, r pinRequest) (any, error) { return s.AddToPin(r.Pin, r.Names, r.From...) }),
+		"lacks": typedHandler(func(_ context.Context, r pinRequest) (any, error) {
+			return s.MissingChunks(r.Names), nil
+		}),
+		"add": typedHandler(func(_ context.Context, r pinRequest) (any, error) {
+			return s.AddToPin(r.Pin, r.Names, r.From...)
+		}),
 		"remove": typedHandler(func(_ context.Context, r pinRequest) (any, error) {
 			unwanted := setOf(r.Names)
 			return nil, s.PrunePin(r.Pin, func(name ChunkID) bool { return !unwanted[name] })
 		}),
-		"drop":    typedHandler(func(_ context.Context, pins []string) (any, error) { return nil, s.DropPins(pins...) }),
-		"pins":    typedHandler(func(_ context.Context, filter PinFilter) (any, error) { return s.Pins(filter), nil }),
-		"page":    typedHandler(func(_ context.Context, r pinRequest) (any, error) { return s.ChunkPage(r.Pin, r.Offset, r.Limit), nil }),
-		"bytes":   typedHandler(func(_ context.Context, r pinRequest) (any, error) { return s.PinnedBytes(r.From, r.IsAlone), nil }),
+		"drop": typedHandler(func(_ context.Context, pins []string) (any, error) {
+			return nil, s.DropPins(pins...)
+		}),
+		"pins": typedHandler(func(_ context.Context, filter PinFilter) (any, error) { return s.Pins(filter), nil }),
+		"page": typedHandler(func(_ context.Context, r pinRequest) (any, error) {
+			return s.ChunkPage(r.Pin, r.Offset, r.Limit), nil
+		}),
+		"bytes": typedHandler(func(_ context.Context, r pinRequest) (any, error) {
+			return s.PinnedBytes(r.From, r.IsAlone), nil
+		}),
 		"sync":    typedHandler(func(_ context.Context, filter PinFilter) (any, error) { return nil, s.Sync(filter) }),
 		"salted":  typedHandler(s.pinBySalt),
 		"listen":  typedHandler(svc.listen),
@@ -106,13 +129,20 @@ func setOf(names []ChunkID) map[ChunkID]bool {
 	return set
 }
 
-// count adds to the bytes that have come or gone, and tells the daemon soon.
+// countTraffic adds bytes to a traffic counter, and schedules a report to the daemon unless one is pending.
 func (s *service) countTraffic(counter *atomic.Int64, bytes int64) {
 	counter.Add(bytes)
 	if s.isReportScheduled.CompareAndSwap(false, true) {
 		time.AfterFunc(progressReportInterval, func() {
 			s.isReportScheduled.Store(false)
-			s.daemon.notify("counted", map[string]int64{"received": s.receivedBytes.Swap(0), "sent": s.sentBytes.Swap(0), "relayed": s.relayedBytes.Swap(0)})
+			s.daemon.notify(
+				"counted",
+				map[string]int64{
+					"received": s.receivedBytes.Swap(0),
+					"sent":     s.sentBytes.Swap(0),
+					"relayed":  s.relayedBytes.Swap(0),
+				},
+			)
 		})
 	}
 }

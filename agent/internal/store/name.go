@@ -6,18 +6,19 @@ import (
 	"strings"
 )
 
-// maxSealed is the size of the largest chunk: 8 MiB, its head and its tag.
+// maxChunkBytes is the largest size of an encrypted chunk: 8 MiB of data, a header and an authentication tag.
 const maxChunkBytes = 8<<20 + 81
 
-// Name is the SHA-256 of a chunk. As text it is 0x and 64 hex digits.
+// ChunkID is the SHA-256 of an encrypted chunk, which also serves as its name. Its text form is 0x and 64 hex
+// digits.
 type ChunkID [sha256.Size]byte
 
 func (n ChunkID) String() string { return "0x" + hex.EncodeToString(n[:]) }
 
-// MarshalText writes the name for JSON.
+// MarshalText implements encoding.TextMarshaler, so that JSON holds the ID in hexadecimal.
 func (n ChunkID) MarshalText() ([]byte, error) { return []byte(n.String()), nil }
 
-// UnmarshalText reads what MarshalText writes.
+// UnmarshalText parses 64 hex digits with an optional 0x prefix.
 func (n *ChunkID) UnmarshalText(text []byte) error {
 	digits, _ := strings.CutPrefix(string(text), "0x")
 	if len(digits) == 2*len(n) {

@@ -13,41 +13,43 @@ import (
 
 var pinNamePattern = regexp.MustCompile(`^[a-z][0-9A-Za-z/.-]{0,250}$`)
 
-// pin is a named set of chunks, which stay as long as it does. Its file has their names, 32 bytes each.
+// pin is a named set of chunks that protects them from deletion. It is stored as a file of 32-byte chunk IDs.
 type pin struct {
-	name              string
-	chunks            []*chunk
-	recordCount           int64 // In its file, which may also name chunks that are lost.
+	name   string
+	chunks []*chunk
+	// recordCount is the number of IDs in the pin's file, which may include chunks that were lost.
+	recordCount       int64
 	bytes             int64
 	changedAt, readAt time.Time
 }
 
-// Scope selects pins by the beginning and the end of their names. The zero value has all.
+// PinFilter selects pins by the prefix and suffix of their names. The zero value matches all pins.
 type PinFilter struct{ Prefix, Suffix string }
 
 func (f PinFilter) matches(pin string) bool {
 	return strings.HasPrefix(pin, f.Prefix) && strings.HasSuffix(pin, f.Suffix)
 }
 
-// Pin describes a pin. Times are Unix milliseconds, and 0 for never.
+// PinInfo describes a pin to the daemon. Times are Unix milliseconds, or 0 for never.
 type PinInfo struct {
-	Name      string `json:"name"`
-	ChunkCount     int    `json:"parts"`
-	Bytes     int64  `json:"bytes"`
-	ChangedAt int64  `json:"changedAt"`
-	ReadAt    int64  `json:"readAt"`
+	Name       string `json:"name"`
+	ChunkCount int    `json:"parts"`
+	Bytes      int64  `json:"bytes"`
+	ChangedAt  int64  `json:"changedAt"`
+	ReadAt     int64  `json:"readAt"`
 }
 
-// Part is a chunk's name and size.
+// ChunkInfo is a chunk's name and size.
 type ChunkInfo struct {
-	Name ChunkID  `json:"name"`
-	Size int64 `json:"size"`
+	Name ChunkID `json:"name"`
+	Size int64   `json:"size"`
 }
 
 func (s *Store) pinPath(name string) string {
 	return filepath.Join(s.dir, "pins", strings.ReplaceAll(name, "/", "_"))
 }
 
+// loadPins reads all pin files, and puts the chunks that none of them refers to into the orphans' pin.
 func (s *Store) loadPins() error {
 	files, err := os.ReadDir(filepath.Join(s.dir, "pins"))
 	if err != nil {
@@ -61,14 +63,16 @@ func (s *Store) loadPins() error {
 			return err
 		}
 		p.changedAt = info.ModTime()
-		for ; len(records) >= len(ChunkID{}); records, p.recordCount = records[len(ChunkID{}):], p.recordCount+1 {
+		for len(records) >= len(ChunkID{}) {
 			if found := s.chunks[ChunkID(records)]; found != nil {
 				p.addChunk(found)
 			}
+			records = records[len(ChunkID{}):]
+			p.recordCount++
 		}
 		s.pins[p.name] = p
 	}
-	// This pin has no file, so that a full disk cannot keep the store from starting.
+	// The orphans' pin exists only in memory, so that a full disk cannot keep the store from starting.
 	orphans := &pin{name: orphansPin, changedAt: time.Now()}
 	for _, c := range s.chunks {
 		if len(c.pins) == 0 {
@@ -81,7 +85,9 @@ func (s *Store) loadPins() error {
 
 func (p *pin) addChunk(c *chunk) {
 	if !slices.Contains(c.pins, p) {
-		p.chunks, p.bytes, c.pins = append(p.chunks, c), p.bytes+c.size, append(c.pins, p)
+		p.chunks = append(p.chunks, c)
+		p.bytes += c.size
+		c.pins = append(c.pins, p)
 	}
 }
 
@@ -93,7 +99,7 @@ func encodeChunkIDs(chunks []*chunk) []byte {
 	return records
 }
 
-// attach adds chunks to a pin, and makes the pin if it is new. The caller holds the lock.
+// pinChunks adds chunks to the named pin, creating it if necessary. The caller must hold the lock.
 func (s *Store) pinChunks(name string, chunks []*chunk) error {
 	if !pinNamePattern.MatchString(name) {
 		return codedErrorf("MESSAGE_INVALID", "%.300q is no name of a pin.", name)
@@ -103,7 +109,8 @@ func (s *Store) pinChunks(name string, chunks []*chunk) error {
 		p = &pin{name: name}
 	}
 	added := slices.DeleteFunc(slices.Clone(chunks), func(c *chunk) bool { return slices.Contains(c.pins, p) })
-	if p.changedAt = time.Now(); len(added) == 0 {
+	p.changedAt = time.Now()
+	if len(added) == 0 {
 		_ = os.Chtimes(s.pinPath(name), p.changedAt, p.changedAt)
 		return nil
 	}
@@ -115,14 +122,16 @@ func (s *Store) pinChunks(name string, chunks []*chunk) error {
 	if _, err := file.WriteAt(encodeChunkIDs(added), p.recordCount*int64(len(ChunkID{}))); err != nil {
 		return err
 	}
-	s.pins[name], p.recordCount = p, p.recordCount+int64(len(added))
+	s.pins[name] = p
+	p.recordCount += int64(len(added))
 	for _, c := range added {
 		p.addChunk(c)
 	}
 	return nil
 }
 
-// Add adds to a pin those of the named chunks that are here, and all of the pins that begin with a prefix. It returns the missing names.
+// AddToPin pins the named chunks, and all chunks of the pins that match one of the prefixes. It returns the
+// names that the store does not have.
 func (s *Store) AddToPin(pin string, names []ChunkID, prefixes ...string) (missing []ChunkID, err error) {
 	s.lock.Lock()
 	defer s.lock.Unlock()
@@ -142,10 +151,12 @@ func (s *Store) pinsWithPrefixes(prefixes []string) map[*pin]bool {
 	return selected
 }
 
-// under returns each chunk of the pins that begin with a prefix, once. The caller holds the lock.
+// chunksWithPinPrefixes returns the distinct chunks of all pins that match one of the prefixes. The caller
+// must hold the lock.
 func (s *Store) chunksWithPinPrefixes(prefixes []string) (chunks []*chunk) {
 	isSelected := s.pinsWithPrefixes(prefixes)
-	for _, p := range slices.SortedFunc(maps.Keys(isSelected), func(a, b *pin) int { return strings.Compare(a.name, b.name) }) {
+	byName := func(a, b *pin) int { return strings.Compare(a.name, b.name) }
+	for _, p := range slices.SortedFunc(maps.Keys(isSelected), byName) {
 		for _, c := range p.chunks {
 			if first := slices.IndexFunc(c.pins, func(other *pin) bool { return isSelected[other] }); c.pins[first] == p {
 				chunks = append(chunks, c)
@@ -155,14 +166,15 @@ func (s *Store) chunksWithPinPrefixes(prefixes []string) (chunks []*chunk) {
 	return chunks
 }
 
-// Parts returns each chunk of the pins that begin with a prefix, once.
+// Chunks describes the distinct chunks of all pins that match one of the prefixes.
 func (s *Store) Chunks(prefixes ...string) []ChunkInfo {
 	s.lock.Lock()
 	defer s.lock.Unlock()
 	return describeChunks(s.chunksWithPinPrefixes(prefixes))
 }
 
-// Bytes adds up those chunks. With isAlone, only those count that no other pin has.
+// PinnedBytes returns the total size of the chunks of all pins that match one of the prefixes. With
+// isExclusive, it counts only chunks that no other pin refers to.
 func (s *Store) PinnedBytes(prefixes []string, isExclusive bool) (bytes int64) {
 	s.lock.Lock()
 	defer s.lock.Unlock()
@@ -175,7 +187,7 @@ func (s *Store) PinnedBytes(prefixes []string, isExclusive bool) (bytes int64) {
 	return bytes
 }
 
-// Page returns some chunks of one pin, in the order in which they came.
+// ChunkPage returns up to limit chunks of a pin, starting at offset, in the order in which they were added.
 func (s *Store) ChunkPage(name string, offset, limit int) []ChunkInfo {
 	s.lock.Lock()
 	defer s.lock.Unlock()
@@ -194,21 +206,24 @@ func describeChunks(chunks []*chunk) []ChunkInfo {
 	return parts
 }
 
-// Pins describes the pins of a scope, by name.
+// Pins describes the pins that match the filter, sorted by name.
 func (s *Store) Pins(filter PinFilter) []PinInfo {
 	s.lock.Lock()
 	defer s.lock.Unlock()
 	found := []PinInfo{}
 	for name, p := range s.pins {
 		if filter.matches(name) {
-			found = append(found, PinInfo{name, len(p.chunks), p.bytes, p.changedAt.UnixMilli(), max(0, p.readAt.UnixMilli())})
+			found = append(
+				found,
+				PinInfo{name, len(p.chunks), p.bytes, p.changedAt.UnixMilli(), max(0, p.readAt.UnixMilli())},
+			)
 		}
 	}
 	slices.SortFunc(found, func(a, b PinInfo) int { return strings.Compare(a.Name, b.Name) })
 	return found
 }
 
-// Drop removes pins. It returns when the chunks that no other pin has are deleted.
+// DropPins removes pins, and deletes the chunks that no other pin refers to before it returns.
 func (s *Store) DropPins(names ...string) (err error) {
 	for _, name := range names {
 		err = errors.Join(err, s.PrunePin(name, func(ChunkID) bool { return false }))
@@ -216,7 +231,7 @@ func (s *Store) DropPins(names ...string) (err error) {
 	return err
 }
 
-// Keep removes the chunks of a pin that do not pass a test, and the pin with its last one.
+// PrunePin unpins the chunks for which keep returns false, and removes the pin if that leaves it empty.
 func (s *Store) PrunePin(name string, keep func(ChunkID) bool) error {
 	s.lock.Lock()
 	freed, err := s.prunePinLocked(s.pins[name], keep)
@@ -225,6 +240,7 @@ func (s *Store) PrunePin(name string, keep func(ChunkID) bool) error {
 	return err
 }
 
+// prunePinLocked updates a pin and its file, and returns the chunks that have lost their last pin.
 func (s *Store) prunePinLocked(p *pin, keep func(ChunkID) bool) (freed []ChunkID, err error) {
 	if p == nil {
 		return nil, nil
@@ -243,7 +259,8 @@ func (s *Store) prunePinLocked(p *pin, keep func(ChunkID) bool) (freed []ChunkID
 		}
 		delete(s.pins, p.name)
 	} else if len(removed) > 0 {
-		// On a full disk the old file stays. It names more than the pin has, and only what is still here counts at the next start.
+		// If the disk is full, the old pin file stays. That is harmless, because the next start ignores IDs
+		// of deleted chunks.
 		if s.writeAtomically(s.pinPath(p.name), encodeChunkIDs(kept)) == nil {
 			p.recordCount = int64(len(kept))
 		}
@@ -251,7 +268,8 @@ func (s *Store) prunePinLocked(p *pin, keep func(ChunkID) bool) (freed []ChunkID
 	p.chunks = kept
 	for _, c := range removed {
 		p.bytes -= c.size
-		if c.pins = slices.DeleteFunc(c.pins, func(other *pin) bool { return other == p }); len(c.pins) == 0 {
+		c.pins = slices.DeleteFunc(c.pins, func(other *pin) bool { return other == p })
+		if len(c.pins) == 0 {
 			delete(s.chunks, c.name)
 			freed = append(freed, c.name)
 		}
@@ -268,7 +286,7 @@ func (s *Store) writeAtomically(path string, content []byte) error {
 	return os.Rename(tempPath, path)
 }
 
-// Sync makes the pins of a scope and their chunks survive a power cut.
+// Sync flushes the matching pins and their chunks to disk, so that they survive a power cut.
 func (s *Store) Sync(filter PinFilter) error {
 	err := syncPath(filepath.Join(s.dir, "parts"))
 	for _, p := range s.Pins(filter) {

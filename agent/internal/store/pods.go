@@ -14,12 +14,15 @@ import (
 )
 
 const (
-	// mostFrames bounds the memory for a pod that names chunks without end. They are the chunks of 4 TiB of the smallest size.
+	// maxSnapshotChunks bounds the memory that a pod can consume by listing chunks endlessly. It allows for 4
+	// TiB in chunks of 1 MiB.
 	maxSnapshotChunks = 4 << 20
-	maxMessageBytes  = 4 << 10
+	// maxMessageBytes limits the size of HTTP headers and error messages from other programs.
+	maxMessageBytes = 4 << 10
 )
 
-// pod is the address of a pod's agent, and the token with which the daemon moves chunks there. They are encrypted, so this needs no TLS.
+// podEndpoint is the address of a pod's agent, and the token that authorizes chunk transfers. The chunks are
+// already encrypted, so the connection does not use TLS.
 type podEndpoint struct{ Address, Token string }
 
 var podTransport = &http.Transport{
@@ -29,8 +32,14 @@ var podTransport = &http.Transport{
 	DisableCompression:  true,
 }
 
-// ask sends a request to the agent. The error is PEER_UNREACHABLE if the daemon should take another way.
-func (p podEndpoint) request(ctx context.Context, method, path string, body io.Reader, size int64) (io.ReadCloser, error) {
+// request sends an HTTP request to the agent. The error code PEER_UNREACHABLE tells the daemon to try another
+// route to the pod.
+func (p podEndpoint) request(
+	ctx context.Context,
+	method, path string,
+	body io.Reader,
+	size int64,
+) (io.ReadCloser, error) {
 	request, err := http.NewRequestWithContext(ctx, method, "http://"+p.Address+path, body)
 	if err != nil {
 		return nil, err
@@ -60,12 +69,14 @@ func (p podEndpoint) request(ctx context.Context, method, path string, body io.R
 }
 
 type sendToPodRequest struct {
+	// Transfer is the ID under which progress is reported to the daemon.
 	Transfer int64
 	Pod      podEndpoint
 	Names    []ChunkID
 }
 
-// send puts chunks into a pod, over several connections. The kernel copies them from the files.
+// sendToPod uploads chunks to a pod over several connections. The kernel copies them straight from their
+// files.
 func (s *service) sendToPod(ctx context.Context, r sendToPodRequest) (any, error) {
 	t := s.newTransfer(ctx, r.Transfer, make(chan struct{}, transferConcurrency()))
 	for _, name := range r.Names {
@@ -88,26 +99,29 @@ func (s *service) sendToPod(ctx context.Context, r sendToPodRequest) (any, error
 }
 
 type receiveSnapshotRequest struct {
+	// Transfer is the ID under which progress is reported to the daemon.
 	Transfer int64
 	Pod      podEndpoint
-	// Wish is the body of the agent's `POST /snapshot`, without `have`.
+	// Wish holds the snapshot options: the body of the agent's `POST /snapshot`, except for `have`.
 	Wish map[string]json.RawMessage
-	// Known are the prefixes of the pins whose chunks the agent need not send.
+	// Known lists the prefixes of the pins whose chunks the agent does not need to send.
 	Known []string
-	// Arriving is the pin of the new chunks, so that an interrupted snapshot need not send them again.
+	// Arriving names the pin that collects new chunks, so that an interrupted snapshot need not send them
+	// again.
 	Arriving string
-	// Trees and the root's name are the pin of the whole tree.
+	// Trees is the prefix of the finished snapshot's pin. The ID of the root chunk is appended to it.
 	Trees string
 }
 
 type storedTree struct {
-	Root ChunkID  `json:"root"`
-	Size int64 `json:"size"`
+	Root ChunkID `json:"root"`
+	Size int64   `json:"size"`
 }
 
 var chunkBufferPool = sync.Pool{New: func() any { return new([maxChunkBytes]byte) }}
 
-// receive stores a snapshot of a pod's folder. It returns nothing if the agent has nothing to keep.
+// receiveSnapshot requests a snapshot of a pod's folder and pins it. It returns nil if the agent has nothing
+// to save.
 func (s *service) receiveSnapshot(ctx context.Context, r receiveSnapshotRequest) (any, error) {
 	var known []ChunkID
 	for _, chunk := range s.Chunks(append(r.Known, r.Arriving)...) {
@@ -127,7 +141,8 @@ func (s *service) receiveSnapshot(ctx context.Context, r receiveSnapshotRequest)
 		t.cancel(withErrorCode(err, "OUTPUT_UNREADABLE"))
 	}
 	if err := t.wait(); err != nil || root == (ChunkID{}) {
-		// Files come by age. So what an earlier try has left, and this one has not named before its new chunks, is superseded.
+		// The agent sends the oldest files first. Once it has reached new chunks, any chunk from an earlier
+		// attempt that it has not listed is obsolete, and can be unpinned.
 		if named := setOf(names); t.hasNewChunks {
 			_ = s.PrunePin(r.Arriving, func(name ChunkID) bool { return named[name] })
 		}
@@ -146,8 +161,14 @@ func (s *service) receiveSnapshot(ctx context.Context, r receiveSnapshotRequest)
 	return stored, s.Sync(PinFilter{pin, pin})
 }
 
-// readFrames reads the agent's answer: see `POST /snapshot` in agent/README.md.
-func (s *service) readFrames(t *transfer, frames io.Reader, known map[ChunkID]bool, arriving string) (root ChunkID, names []ChunkID, err error) {
+// readFrames stores the new chunks of a snapshot stream, and returns the IDs of its root and of all its
+// chunks. agent/README.md describes the format under `POST /snapshot`.
+func (s *service) readFrames(
+	t *transfer,
+	frames io.Reader,
+	known map[ChunkID]bool,
+	arriving string,
+) (root ChunkID, names []ChunkID, err error) {
 	unreadableError := func(why any) error {
 		return codedErrorf("OUTPUT_UNREADABLE", "The folder could not be read from the pod: %v.", why)
 	}
@@ -156,14 +177,16 @@ func (s *service) readFrames(t *transfer, frames io.Reader, known map[ChunkID]bo
 		if _, err := io.ReadFull(frames, header[:]); err != nil {
 			return root, names, unreadableError("the answer broke off")
 		}
-		name, size := ChunkID(header[:]), int64(binary.BigEndian.Uint32(header[len(ChunkID{}):]))
+		name := ChunkID(header[:])
+		size := int64(binary.BigEndian.Uint32(header[len(ChunkID{}):]))
 		if size == 0 {
 			return name, names, nil
 		}
 		if size > maxChunkBytes {
 			return root, names, unreadableError("a part is too large")
 		}
-		if names = append(names, name); known[name] {
+		names = append(names, name)
+		if known[name] {
 			continue
 		}
 		t.hasNewChunks = true

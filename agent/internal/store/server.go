@@ -22,20 +22,22 @@ import (
 )
 
 const (
-	maxConnections = 1024
+	maxConnections   = 1024
 	handshakeTimeout = 10 * time.Second
-	// Only silence ends a request, not a slow connection.
+	// idleTimeout aborts a request when no byte has been transferred for this long. Slow transfers have no
+	// time limit.
 	idleTimeout = time.Minute
 )
 
 type listenRequest struct {
 	Host string
 	Port int
-	// Secret is that of the running daemon. The certificate and the keys of all tickets follow from it.
+	// Secret belongs to the running daemon. The TLS certificate and the keys of all tickets are derived from
+	// it.
 	Secret []byte
 }
 
-// socketKey finds a request's TCP connection in its context.
+// connContextKey is the context key for a request's underlying TCP connection.
 type connContextKey struct{}
 
 // listen serves chunks over HTTPS, and relays ssh on the same port.
@@ -51,7 +53,9 @@ func (s *service) listen(_ context.Context, r listenRequest) (any, error) {
 		return nil, err
 	}
 	server := &http.Server{
-		Handler:           http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) { s.handleRequest(w, request, r.Secret) }),
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+			s.handleRequest(w, request, r.Secret)
+		}),
 		ReadHeaderTimeout: handshakeTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxMessageBytes,
@@ -67,12 +71,17 @@ func (s *service) listen(_ context.Context, r listenRequest) (any, error) {
 			}
 		},
 	}
-	config := &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{identity}, GetConfigForClient: s.relayIfTicketed}
+	config := &tls.Config{
+		MinVersion:         tls.VersionTLS13,
+		Certificates:       []tls.Certificate{identity},
+		GetConfigForClient: s.relayIfTicketed,
+	}
 	go server.Serve(tls.NewListener(recordingListener{listener.(*net.TCPListener)}, config))
 	return map[string]any{"port": listener.Addr().(*net.TCPAddr).Port, "certificate": identity.Certificate[0]}, nil
 }
 
-// certificateOf makes the same certificate for the same secret. No authority signs it: clients get it from the daemon.
+// deriveCertificate derives a self-signed certificate from the secret, deterministically. Clients get it from
+// the daemon and pin it.
 func deriveCertificate(secret []byte) (tls.Certificate, error) {
 	key := ed25519.NewKeyFromSeed(deriveKey(secret, "certificate"))
 	template := &x509.Certificate{
@@ -89,10 +98,12 @@ func deriveKey(secret []byte, purpose string) []byte {
 	return key.Sum(nil)
 }
 
-// ticket says what its bearer may do: all that a consumer may, or read one tree of the consumer's.
+// ticket is a verified access token. It grants all of a consumer's rights, or, if tree is set, only read
+// access to that tree.
 type ticket struct{ consumer, tree string }
 
-// ticketOf checks `Authorization: Bearer IDENTITY KEY`.
+// authenticate verifies the header `Authorization: Bearer IDENTITY KEY`, and returns the ticket that it
+// stands for.
 func authenticate(r *http.Request, secret []byte) (ticket, error) {
 	identity, given, _ := strings.Cut(strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "), " ")
 	var key ChunkID
@@ -103,7 +114,8 @@ func authenticate(r *http.Request, secret []byte) (ticket, error) {
 	return ticket{consumer, tree}, nil
 }
 
-// scope has the pins that the ticket opens. Uploads are not among them, because consumers choose their names.
+// readablePins selects the pins that the ticket may read. Uploads are excluded, because a consumer can add
+// any chunk ID to an upload.
 func (t ticket) readablePins() PinFilter { return PinFilter{"saved/" + t.consumer + "/", t.tree} }
 
 func (s *service) handleRequest(w http.ResponseWriter, r *http.Request, secret []byte) {
@@ -139,7 +151,8 @@ func (s *service) handleRequest(w http.ResponseWriter, r *http.Request, secret [
 		coded = codedError{"INTERNAL", "The node failed. Its log shows the reason."}
 		s.daemon.notify("failed", err.Error())
 	}
-	if bearer.consumer != "" { // A client that is still sending would miss the answer.
+	// Drain the request body first, because a client that is still sending would miss the response.
+	if bearer.consumer != "" {
 		_, _ = io.CopyN(io.Discard, stream, maxChunkBytes)
 	}
 	writeJSON(stream, http.StatusBadRequest, map[string]codedError{"failure": coded})
@@ -162,22 +175,25 @@ func (s *service) handleDownload(w idleTimeoutStream, name ChunkID, bearer ticke
 	defer copyBufferPool.Put(buffer)
 	w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
 	if _, err := io.CopyBuffer(w, io.LimitReader(file, size), buffer[:]); err != nil {
-		panic(http.ErrAbortHandler) // After the first bytes, only a broken stream can report an error.
+		// The status line may already be sent, so aborting the response is the only way to report the error.
+		panic(http.ErrAbortHandler)
 	}
 	s.countTraffic(&s.sentBytes, size)
 	return nil
 }
 
-// patient is a request and its answer, which fail if no byte moves for `silentFor`.
+// idleTimeoutStream reads a request and writes its response, and fails if no byte is transferred for
+// idleTimeout.
 type idleTimeoutStream struct {
 	http.ResponseWriter
-	body    io.Reader
+	body       io.Reader
 	controller *http.ResponseController
 }
 
 func (s idleTimeoutStream) extendDeadline() {
 	deadline := time.Now().Add(idleTimeout)
-	_, _ = s.controller.SetReadDeadline(deadline), s.controller.SetWriteDeadline(deadline)
+	_ = s.controller.SetReadDeadline(deadline)
+	_ = s.controller.SetWriteDeadline(deadline)
 }
 
 func (s idleTimeoutStream) Read(buffer []byte) (int, error) {

@@ -17,30 +17,36 @@ import (
 )
 
 const (
-	// Half of the connections stay for chunks.
+	// maxSSHConnections leaves half of the port's connections for chunk transfers.
 	maxSSHConnections = maxConnections / 2
-	// As many as the streams that the daemon allows a consumer.
+	// maxSSHConnectionsPerConsumer matches the number of streams that the daemon allows each consumer.
 	maxSSHConnectionsPerConsumer = 64
 )
 
-// route is where a consumer's ssh connection leads: `Address` is that of a pod's agent.
+// sshRoute names a consumer, and the address of the pod agent to which their SSH connection is relayed.
 type sshRoute struct{ Consumer, Address string }
 
-// relay passes a connection whose TLS hello has a ticket as its server name on to a pod. TLS ends there, not in the store.
+// sshRelay forwards a connection to a pod if the server name in its TLS ClientHello is a valid ticket. TLS is
+// terminated in the pod, so the store sees no plaintext.
 type sshRelay struct {
 	routes tickets.Set[sshRoute]
 
-	lock       sync.Mutex // Guards the fields below.
-	openCount       int
+	lock           sync.Mutex // lock guards the fields below.
+	openCount      int
 	openByConsumer map[string]int
 }
 
-// issue returns the ticket for a route.
-func (r *sshRelay) issueTicket(_ context.Context, to sshRoute) (any, error) { return r.routes.Issue(to), nil }
+// issueTicket returns a single-use ticket for one SSH connection to a pod.
+func (r *sshRelay) issueTicket(_ context.Context, to sshRoute) (any, error) {
+	return r.routes.Issue(to), nil
+}
 
+// errRelayed aborts the store's own TLS handshake on a connection that was relayed to a pod.
 var errRelayed = errors.New("the connection was a pod's")
 
-// divert is tls.Config.GetConfigForClient for the connections of a `recording` listener. With a ticket, it returns when the session has ended.
+// relayIfTicketed is the server's tls.Config.GetConfigForClient hook. If the server name is a ticket, it
+// relays the connection to a pod, and blocks until the session ends. Otherwise the handshake continues as
+// usual.
 func (s *service) relayIfTicketed(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	client := hello.Conn.(*recordingConn)
 	received := client.stopRecording()
@@ -49,7 +55,8 @@ func (s *service) relayIfTicketed(hello *tls.ClientHelloInfo) (*tls.Config, erro
 		return nil, nil
 	}
 	s.clients.markAuthenticated(client)
-	defer client.Close() // Before TLS sends its alert.
+	// Close the connection before returning, or the TLS server would write an alert into the relayed stream.
+	defer client.Close()
 	if s.relay.acquireSlot(to.Consumer) {
 		defer s.relay.releaseSlot(to.Consumer)
 		if pod, err := openTunnel(to.Address, received); err == nil {
@@ -78,12 +85,13 @@ func (r *sshRelay) releaseSlot(consumer string) {
 	r.lock.Lock()
 	defer r.lock.Unlock()
 	r.openCount--
-	if r.openByConsumer[consumer]--; r.openByConsumer[consumer] == 0 {
+	r.openByConsumer[consumer]--
+	if r.openByConsumer[consumer] == 0 {
 		delete(r.openByConsumer, consumer)
 	}
 }
 
-// openTunnel makes an agent expect TLS, and sends it the client's hello.
+// openTunnel connects to a pod's agent, upgrades the connection to TLS, and replays the client's ClientHello.
 func openTunnel(address string, hello []byte) (*net.TCPConn, error) {
 	pod, err := (&net.Dialer{Timeout: handshakeTimeout, Control: mesh.Unpace}).Dial("tcp", address)
 	if err != nil {
@@ -106,19 +114,22 @@ func openTunnel(address string, hello []byte) (*net.TCPConn, error) {
 	return pod.(*net.TCPConn), nil
 }
 
-// join returns when the pod has ended the connection, or has not done so in time after the client. Keep-alives find a side that has vanished.
+// spliceBothWays copies data in both directions until the pod closes the connection, or until idleTimeout
+// after the client has. TCP keep-alives detect a side that has vanished.
 func spliceBothWays(client, pod *net.TCPConn, count func(bytes int64)) {
 	defer pod.Close()
 	go func() {
 		_ = rawio.Splice(pod, client, count)
 		_ = pod.CloseWrite()
 		deadline := time.Now().Add(idleTimeout)
-		_, _ = pod.SetDeadline(deadline), client.SetDeadline(deadline)
+		_ = pod.SetDeadline(deadline)
+		_ = client.SetDeadline(deadline)
 	}()
 	_ = rawio.Splice(client, pod, count)
 }
 
-// recording is a listener whose connections keep their first bytes, which TLS has read when it knows the server name.
+// recordingListener accepts connections that record what is read from them, so that the ClientHello can be
+// replayed to a pod.
 type recordingListener struct{ *net.TCPListener }
 
 func (l recordingListener) Accept() (net.Conn, error) {
@@ -131,7 +142,8 @@ func (l recordingListener) Accept() (net.Conn, error) {
 
 type recordingConn struct {
 	*net.TCPConn
-	received  []byte // TLS refuses a hello of more than 64 KiB.
+	// received stays small, because crypto/tls rejects a ClientHello of more than 64 KiB.
+	received  []byte
 	isStopped bool
 }
 

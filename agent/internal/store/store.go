@@ -1,5 +1,6 @@
-// Package store keeps a node's encrypted chunks, and moves them to and from pods, consumers and other nodes. The daemon starts it,
-// and decides what stays and who may read it. README.md has its calls.
+// Package store keeps a node's encrypted chunks, and transfers them to and from pods, consumers and other
+// nodes. The daemon starts it, and decides what is retained and who may read it. README.md lists the calls
+// between them.
 package store
 
 import (
@@ -15,29 +16,35 @@ import (
 	"time"
 )
 
-// orphans is the pin of the chunks that had none at the start. The daemon may still claim them.
+// orphansPin collects the chunks that no pin referred to at start-up, so that the daemon can still claim
+// them.
 const orphansPin = "spare/orphans"
 
-// chunk is a file of the store. It is deleted with its last pin.
+// chunk is one encrypted file in the store. It is deleted when its last pin is removed.
 type chunk struct {
 	name ChunkID
 	size int64
 	pins []*pin
 }
 
-// Store is a folder of chunks. A file gets its name only after its bytes were checked and synced, so each is right after any crash.
+// Store is a content-addressed folder of chunks. A chunk is renamed into place only after it has been
+// verified and synced, so a crash never leaves a corrupt one.
 type Store struct {
-	dir     string
+	dir          string
 	minFreeBytes int64
-	dirLock    *os.File      // Keeps a second process out.
-	writeSlots chan struct{} // Bounds the chunks that wait in memory for the disk.
+	// dirLock holds the flock that keeps a second process from opening the store.
+	dirLock *os.File
+	// writeSlots is a semaphore that limits how many chunks wait in memory to be written to disk.
+	writeSlots chan struct{}
 
-	lock   sync.Mutex // Guards the fields below, and the names of the files.
+	// lock guards the fields below, and is held while chunk files are renamed or removed.
+	lock   sync.Mutex
 	chunks map[ChunkID]*chunk
 	pins   map[string]*pin
 }
 
-// Open reads a folder, once the process that had it before has ended. The store leaves minFree bytes of its disk free.
+// Open loads the store in dir, after waiting for any other process to release it. The store refuses chunks
+// that would leave less than minFreeBytes free on its disk.
 func Open(dir string, minFreeBytes int64) (*Store, error) {
 	s := &Store{
 		dir: dir, minFreeBytes: minFreeBytes, writeSlots: make(chan struct{}, transferConcurrency()),
@@ -66,7 +73,8 @@ func Open(dir string, minFreeBytes int64) (*Store, error) {
 // Close lets another process open the folder.
 func (s *Store) Close() error { return s.dirLock.Close() }
 
-// lanes is how many chunks are moved at once. Half of them wait for the disk or the network.
+// transferConcurrency returns how many chunks are transferred at once. It is about twice the number of cores,
+// because half of the transfers are waiting for I/O.
 func transferConcurrency() int { return min(2*runtime.GOMAXPROCS(0)+2, 64) }
 
 func (s *Store) loadChunks() error {
@@ -88,7 +96,7 @@ func (s *Store) newTempPath() string { return filepath.Join(s.dir, "new", rand.T
 
 var copyBufferPool = sync.Pool{New: func() any { return new([256 << 10]byte) }}
 
-// Put stores `size` bytes as a chunk of a pin.
+// Put verifies content against its name, stores it as a chunk, and adds it to a pin.
 func (s *Store) Put(pin string, name ChunkID, size int64, content io.Reader) error {
 	if size < 0 || size > maxChunkBytes {
 		return codedErrorf("BLOB_CORRUPT", "A part has %d bytes, at most %d.", size, maxChunkBytes)
@@ -105,7 +113,7 @@ func (s *Store) Put(pin string, name ChunkID, size int64, content io.Reader) err
 	return s.verifyAndCommit(pin, name, file, content, file)
 }
 
-// Adopt makes a file of the folder `new` a chunk of a pin.
+// PutFile is like Put for a file that is already in the store's folder `new`. The file is moved, not copied.
 func (s *Store) PutFile(pin string, name ChunkID, path string) error {
 	file, err := os.Open(path)
 	if err != nil {
@@ -115,7 +123,8 @@ func (s *Store) PutFile(pin string, name ChunkID, path string) error {
 	return s.verifyAndCommit(pin, name, file, file, io.Discard)
 }
 
-// adopt checks content while it copies it to `out`, and then gives the file its name. Otherwise it deletes the file.
+// verifyAndCommit hashes content while copying it to out. If the hash matches name, it renames file into
+// place and pins it. Otherwise it deletes the file.
 func (s *Store) verifyAndCommit(pin string, name ChunkID, file *os.File, content io.Reader, out io.Writer) error {
 	defer os.Remove(file.Name())
 	buffer := copyBufferPool.Get().(*[256 << 10]byte)
@@ -123,7 +132,8 @@ func (s *Store) verifyAndCommit(pin string, name ChunkID, file *os.File, content
 	hash, size := sha256.New(), int64(0)
 	for isLast := false; !isLast && size <= maxChunkBytes; {
 		length, err := fillBuffer(content, buffer[:])
-		if isLast = err == io.EOF; err != nil && !isLast {
+		isLast = err == io.EOF
+		if err != nil && !isLast {
 			return err
 		}
 		hash.Write(buffer[:length])
@@ -155,7 +165,8 @@ func (s *Store) verifyAndCommit(pin string, name ChunkID, file *os.File, content
 	return err
 }
 
-// fill reads until a buffer is full. Unlike io.ReadFull, it tells the end of a stream from a break.
+// fillBuffer reads until the buffer is full. Unlike io.ReadFull, it passes on io.EOF unchanged, so that the
+// caller can tell a short stream from a broken one.
 func fillBuffer(content io.Reader, buffer []byte) (filled int, err error) {
 	for filled < len(buffer) && err == nil {
 		var length int
@@ -165,7 +176,8 @@ func fillBuffer(content io.Reader, buffer []byte) (filled int, err error) {
 	return filled, err
 }
 
-// Read opens a chunk that a pin of the scope has, and notes that these pins are being read.
+// OpenPinned opens a chunk only if one of its pins matches the filter, and updates the read time of those
+// pins.
 func (s *Store) OpenPinned(name ChunkID, filter PinFilter) (file *os.File, size int64, err error) {
 	s.lock.Lock()
 	defer s.lock.Unlock()
@@ -186,7 +198,7 @@ func (s *Store) OpenPinned(name ChunkID, filter PinFilter) (file *os.File, size 
 	return file, found.size, err
 }
 
-// open opens a chunk for the node itself.
+// openChunk opens a chunk for the node's own use, without an access check.
 func (s *Store) openChunk(name ChunkID) (*os.File, int64, error) {
 	file, err := os.Open(s.chunkPath(name))
 	if errors.Is(err, os.ErrNotExist) {
@@ -201,7 +213,7 @@ func (s *Store) openChunk(name ChunkID) (*os.File, int64, error) {
 	return file, info.Size(), nil
 }
 
-// Lacks returns the names of which the store has no chunk.
+// MissingChunks returns those of the named chunks that the store does not have.
 func (s *Store) MissingChunks(names []ChunkID) []ChunkID {
 	s.lock.Lock()
 	defer s.lock.Unlock()
@@ -221,11 +233,14 @@ func (s *Store) lookUp(names []ChunkID) (found []*chunk, missing []ChunkID) {
 	return found, missing
 }
 
-// erase deletes the files of chunks that have lost their last pin, unless they have come again.
+// deleteChunkFiles deletes chunks that have lost their last pin, unless they have been stored again in the
+// meantime.
 func (s *Store) deleteChunkFiles(names []ChunkID) {
 	for _, name := range names {
 		s.lock.Lock()
-		var file *os.File // Freeing a file's blocks takes long. That happens when it is closed, without the lock.
+		// Freeing a file's blocks is slow. Keeping the file open postpones that until Close, outside the
+		// lock.
+		var file *os.File
 		if s.chunks[name] == nil {
 			file, _ = os.Open(s.chunkPath(name))
 			os.Remove(s.chunkPath(name))

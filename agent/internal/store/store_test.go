@@ -36,7 +36,7 @@ func putChunks(t *testing.T, s *Store, pin string, texts ...string) {
 	}
 }
 
-// onDisk returns the contents of all chunks and drafts, sorted.
+// contentsOnDisk returns the sorted contents of all chunks and temporary files in the store.
 func contentsOnDisk(s *Store) string {
 	var texts []string
 	for _, folder := range []string{"parts", "new"} {
@@ -64,7 +64,8 @@ func TestChunkIsDeletedWithItsLastPinEvenAfterRestart(t *testing.T) {
 	}
 	must(t, s.PrunePin("saved/a/2", func(name ChunkID) bool { return name == chunkIDOf("base") }))
 	putChunks(t, s, "saved/a/2", "third")
-	if s = reopen(t, s); contentsOnDisk(s) != "base third" || len(s.Pins(PinFilter{})) != 1 || len(s.ChunkPage("saved/a/2", 0, 9)) != 2 {
+	s = reopen(t, s)
+	if contentsOnDisk(s) != "base third" || len(s.Pins(PinFilter{})) != 1 || len(s.ChunkPage("saved/a/2", 0, 9)) != 2 {
 		t.Errorf("got %q in %v", contentsOnDisk(s), s.Pins(PinFilter{}))
 	}
 }
@@ -94,7 +95,8 @@ func TestChunkIsReadableOnlyThroughMatchingPin(t *testing.T) {
 		{"saved/ada/", ""}: true, {"saved/ada/", "tree1"}: true, {"saved/ada/", "tree2"}: false, {"saved/bob/", ""}: false,
 	} {
 		file, _, err := s.OpenPinned(chunkIDOf("hers"), filter)
-		if file.Close(); (err == nil) != isAllowed {
+		file.Close()
+		if (err == nil) != isAllowed {
 			t.Errorf("%v: got %v", filter, err)
 		}
 	}

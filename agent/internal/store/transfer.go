@@ -6,20 +6,21 @@ import (
 	"time"
 )
 
-// transfer moves chunks side by side, and tells the daemon which ones have moved. The first failure ends it.
+// transfer copies chunks concurrently, and reports its progress to the daemon. The first error cancels it.
 type transfer struct {
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	slots chan struct{}
+	ctx      context.Context
+	cancel   context.CancelCauseFunc
+	slots    chan struct{}
 	inFlight sync.WaitGroup
-	daemon *rpcConn
-	id int64 // The daemon's name for it. 0: it wants no reports.
-	// hasNews: a snapshot has brought a chunk that the store lacked.
+	daemon   *rpcConn
+	// id identifies the transfer in progress reports. It is 0 if the daemon wants none.
+	id int64
+	// hasNewChunks is true once a snapshot has delivered a chunk that the store did not have.
 	hasNewChunks bool
 
-	lock     sync.Mutex // Guards the fields below.
-	unreportedChunks    []ChunkInfo
-	reportTimer *time.Timer
+	lock             sync.Mutex // lock guards the fields below.
+	unreportedChunks []ChunkInfo
+	reportTimer      *time.Timer
 }
 
 func (s *service) newTransfer(ctx context.Context, id int64, slots chan struct{}) *transfer {
@@ -28,7 +29,8 @@ func (s *service) newTransfer(ctx context.Context, id int64, slots chan struct{}
 	return t
 }
 
-// start waits for a place, and moves a chunk in the background. `move` returns its size. It returns false if the transfer has failed.
+// start waits for a free slot, and then runs move, which transfers one chunk and returns its size, in the
+// background. It returns false if the transfer has already failed.
 func (t *transfer) start(name ChunkID, move func() (int64, error)) bool {
 	select {
 	case t.slots <- struct{}{}:
@@ -44,7 +46,8 @@ func (t *transfer) start(name ChunkID, move func() (int64, error)) bool {
 		}
 		t.lock.Lock()
 		defer t.lock.Unlock()
-		if t.unreportedChunks = append(t.unreportedChunks, ChunkInfo{name, size}); t.reportTimer == nil {
+		t.unreportedChunks = append(t.unreportedChunks, ChunkInfo{name, size})
+		if t.reportTimer == nil {
 			t.reportTimer = time.AfterFunc(progressReportInterval, t.reportProgress)
 		}
 	})
@@ -60,7 +63,7 @@ func (t *transfer) reportProgress() {
 	t.unreportedChunks, t.reportTimer = nil, nil
 }
 
-// wait returns when all chunks have moved, or with the first failure.
+// wait blocks until all started chunks are done, and returns the first error.
 func (t *transfer) wait() error {
 	t.inFlight.Wait()
 	t.reportProgress()

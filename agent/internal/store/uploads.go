@@ -10,35 +10,39 @@ import (
 	"time"
 )
 
-// grantsLast is how long the daemon's word on an upload holds.
+// grantLifetime is how long the daemon's permission for an upload is cached.
 const grantLifetime = 2 * time.Second
 
-// upload names the lease for which chunks come. Rank is the only worker that needs them, or -1.
+// uploadTarget identifies the lease for which chunks are uploaded. Rank is the only worker that needs them,
+// or -1 if all do.
 type uploadTarget struct {
-	Consumer string `json:"consumer"`
-	TaskID   string `json:"taskId"`
-	LeaseIndex    int    `json:"index"`
-	Rank     int    `json:"rank"`
+	Consumer   string `json:"consumer"`
+	TaskID     string `json:"taskId"`
+	LeaseIndex int    `json:"index"`
+	Rank       int    `json:"rank"`
 }
 
-// grant is the daemon's permission to store so many bytes in a pin.
+// uploadGrant is the daemon's permission to add up to Bytes bytes to a pin.
 type uploadGrant struct {
-	Pin   string
-	Bytes int64
+	Pin       string
+	Bytes     int64
 	expiresAt time.Time
 }
 
-// uploads remembers the daemon's grants, so that it need not be asked for each chunk.
+// grantCache remembers the daemon's upload permissions, to avoid one call per chunk.
 type grantCache struct {
 	lock   sync.Mutex
 	grants map[uploadTarget]*uploadGrant
 }
 
-// pinFor returns the pin that takes `size` more bytes of an upload, or the daemon's refusal.
+// reserveUpload deducts size bytes from an upload's grant, asking the daemon for a new grant if necessary. It
+// returns the pin that receives the chunk.
 func (s *service) reserveUpload(ctx context.Context, target uploadTarget, size int64) (string, error) {
 	cache := &s.grants
 	cache.lock.Lock()
-	maps.DeleteFunc(cache.grants, func(_ uploadTarget, old *uploadGrant) bool { return time.Now().After(old.expiresAt) })
+	maps.DeleteFunc(cache.grants, func(_ uploadTarget, old *uploadGrant) bool {
+		return time.Now().After(old.expiresAt)
+	})
 	if cached := cache.grants[target]; cached != nil && cached.Bytes >= size {
 		defer cache.lock.Unlock()
 		cached.Bytes -= size
@@ -59,7 +63,7 @@ func (s *service) reserveUpload(ctx context.Context, target uploadTarget, size i
 	return granted.Pin, nil
 }
 
-// offer adds a chunk to an upload if the store has it.
+// pinIfStored adds a chunk to an upload if the store already has it, so that it need not be sent.
 func (s *service) pinIfStored(ctx context.Context, target uploadTarget, name ChunkID) (isStored bool, err error) {
 	pin, err := s.reserveUpload(ctx, target, 0)
 	if err != nil {
@@ -69,8 +73,14 @@ func (s *service) pinIfStored(ctx context.Context, target uploadTarget, name Chu
 	return len(missing) == 0, err
 }
 
-// accept stores a chunk of an upload.
-func (s *service) storeUploadedChunk(ctx context.Context, target uploadTarget, name ChunkID, size int64, content io.Reader) error {
+// storeUploadedChunk stores a chunk if the daemon permits the upload, and counts its traffic.
+func (s *service) storeUploadedChunk(
+	ctx context.Context,
+	target uploadTarget,
+	name ChunkID,
+	size int64,
+	content io.Reader,
+) error {
 	if size < 0 || size > maxChunkBytes {
 		return codedErrorf("MESSAGE_INVALID", "size: got %d, expected at most %d.", size, maxChunkBytes)
 	}
@@ -84,8 +94,13 @@ func (s *service) storeUploadedChunk(ctx context.Context, target uploadTarget, n
 	return err
 }
 
-// take answers POST, which offers a chunk, and PUT, which brings its bytes.
-func (s *service) handleUpload(r *http.Request, body io.Reader, name ChunkID, bearer ticket) (isStored bool, err error) {
+// handleUpload handles POST, which asks whether the store already has a chunk, and PUT, which uploads it.
+func (s *service) handleUpload(
+	r *http.Request,
+	body io.Reader,
+	name ChunkID,
+	bearer ticket,
+) (isStored bool, err error) {
 	query := r.URL.Query()
 	target := uploadTarget{Consumer: bearer.consumer, TaskID: query.Get("taskId"), Rank: -1}
 	target.LeaseIndex, _ = strconv.Atoi(query.Get("index"))

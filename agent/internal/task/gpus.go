@@ -15,21 +15,24 @@ import (
 	"dekuper.io/agent/internal/userland/stats"
 )
 
-// gpusVariable has the number of GPUs that the task's container must have. The daemon sets it for the helper.
+// gpuCountVariable is the environment variable in which the daemon says how many GPUs the task's container
+// must have.
 const gpuCountVariable = "DEKUPER_GPUS"
 
-// rdmaVariable is set if it must have RDMA too.
+// rdmaVariable is the environment variable that is set if the task's container must have an RDMA device.
 const rdmaVariable = "DEKUPER_RDMA"
 
-// idleVariable has the MiB that may be in use on an idle GPU. Without it, nothing checks whether the GPUs are idle.
+// gpuIdleMiBVariable is the environment variable that says how much memory may be in use on an idle GPU. If
+// it is unset, the idle check is skipped.
 const gpuIdleMiBVariable = "DEKUPER_GPU_IDLE_MIB"
 
 const (
-	gpuCheckInterval = 5 * time.Second
+	gpuCheckInterval    = 5 * time.Second
 	maxCheckOutputBytes = 16 << 10
 )
 
-// becomeReady reports the worker as ready, once its container has the GPUs that were ordered, and they are idle.
+// becomeReady reports the worker as ready, once its container has the GPUs that were ordered, and they are
+// idle.
 func (a *Attempts) becomeReady() {
 	for {
 		devices, problem := a.checkGPUs()
@@ -39,7 +42,9 @@ func (a *Attempts) becomeReady() {
 			isInUse = problem != ""
 		}
 		a.change(func(state *State) {
-			state.Ready, state.GPUProblem, state.IsGPUInUse = problem == "", problem, isInUse
+			state.Ready = problem == ""
+			state.GPUProblem = problem
+			state.IsGPUInUse = isInUse
 			state.GPUs, state.Architecture = devices, runtime.GOARCH
 		})
 		if problem == "" {
@@ -53,7 +58,8 @@ func (a *Attempts) becomeReady() {
 	}
 }
 
-// checkGPUs returns the container's GPUs, which the daemon compares with the order, and why they cannot be used, or "".
+// checkGPUs lists the container's GPUs, for the daemon to compare with the order. problem says why they are
+// unusable, and is empty if they work.
 func (a *Attempts) checkGPUs() (devices []stats.Device, problem string) {
 	wanted := os.Getenv(gpuCountVariable)
 	if wanted == "" {
@@ -79,7 +85,8 @@ func (a *Attempts) runCheck(command []string, stdout io.Writer) string {
 	}
 	defer check.Close()
 	var stderr bytes.Buffer
-	if exitCode, err := frames.Join(io.LimitReader(check, maxCheckOutputBytes), stdout, &stderr); err == nil && exitCode == 0 {
+	exitCode, err := frames.Join(io.LimitReader(check, maxCheckOutputBytes), stdout, &stderr)
+	if err == nil && exitCode == 0 {
 		return ""
 	}
 	return cmp.Or(strings.TrimPrefix(strings.TrimSpace(stderr.String()), "dekuper: "), "their check has failed")

@@ -12,27 +12,32 @@ import (
 )
 
 const (
-	// masked stands in the log for a secret.
+	// secretPlaceholder replaces each secret in the log.
 	secretPlaceholder = "***"
-	// A part of a secret that has fewer bytes is not masked by itself, because ordinary output contains it too.
+	// minSecretFragmentBytes is the shortest fragment of a secret that is masked by itself. Shorter ones also
+	// occur in ordinary output.
 	minSecretFragmentBytes = 8
 )
 
 var apostrophesPattern = regexp.MustCompile(`'+`)
 
-// Mask passes output on with secrets replaced. It holds back only an end of the output that is the beginning of a secret.
+// Mask is a writer that redacts secrets. A secret may be split across writes, so it buffers any trailing
+// bytes that could be the start of one.
 type Mask struct {
-	out      io.Writer
-	lock    sync.Mutex // Guards the fields below.
+	out     io.Writer
+	lock    sync.Mutex // lock guards the fields below.
 	secrets [][]byte
-	pending    []byte
-	maskedPrefixBytes int // Bytes at the beginning of held that belong to a secret whose mask is written.
+	pending []byte
+	// maskedPrefixBytes counts the leading bytes of pending that belong to a secret whose placeholder was
+	// already written.
+	maskedPrefixBytes int
 }
 
-// NewMask makes a Mask that knows no secret yet.
+// NewMask returns a Mask without any secrets. Register them with Add.
 func NewMask(to io.Writer) *Mask { return &Mask{out: to} }
 
-// Add masks a value from now on: as a whole, each of its lines, and as shells, Python, JSON and URLs quote it.
+// Add registers a secret. Its individual lines are masked too, as are its quoted forms in shells, Python,
+// JSON and URLs.
 func (m *Mask) Add(value string) {
 	value = strings.TrimSpace(value)
 	var quoted bytes.Buffer
@@ -42,11 +47,14 @@ func (m *Mask) Add(value string) {
 	forms := []string{
 		value, strings.ReplaceAll(value, "'", `'\''`), string(quoted.Bytes()[1 : quoted.Len()-2]),
 		url.QueryEscape(value), strings.ReplaceAll(url.QueryEscape(value), "+", "%20"),
-		apostrophesPattern.ReplaceAllString(strings.Trim(value, "'"), `'"$0"'`),                               // The trace of busybox.
-		strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace(value), strings.ReplaceAll(value, `\`, `\\`), // Python's repr.
+		// This is how BusyBox quotes a value under `set -x`.
+		apostrophesPattern.ReplaceAllString(strings.Trim(value, "'"), `'"$0"'`),
+		// These are the two ways in which Python's repr escapes a string.
+		strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace(value), strings.ReplaceAll(value, `\`, `\\`),
 	}
 	for line := range strings.Lines(value) {
-		if line = strings.TrimSpace(line); len(line) >= minSecretFragmentBytes {
+		line = strings.TrimSpace(line)
+		if len(line) >= minSecretFragmentBytes {
 			forms = append(forms, line)
 		}
 	}
@@ -70,7 +78,8 @@ func (m *Mask) Write(text []byte) (int, error) {
 	return len(text), m.writeMasked(safeLength)
 }
 
-// Flush writes what is held back, after the command has ended. It masks that if it is much of a secret.
+// Flush writes the buffered bytes after the command has ended. They are masked if they are a long enough
+// prefix of a secret.
 func (m *Mask) Flush() error {
 	m.lock.Lock()
 	defer m.lock.Unlock()
@@ -85,29 +94,34 @@ func (m *Mask) Flush() error {
 	return err
 }
 
-// release writes the first bytes that are held. Secrets that overlap get one mask.
+// writeMasked writes the first length pending bytes with their secrets replaced. Overlapping secrets share
+// one placeholder.
 func (m *Mask) writeMasked(length int) error {
-	var found [][2]int
+	type span struct{ start, end int }
+	var matches []span
 	for _, secret := range m.secrets {
 		for from := 0; ; from++ {
 			i := bytes.Index(m.pending[from:], secret)
-			if from += i; i < 0 || from >= length {
+			if i < 0 || from+i >= length {
 				break
 			}
-			found = append(found, [2]int{from, from + len(secret)})
+			from += i
+			matches = append(matches, span{from, from + len(secret)})
 		}
 	}
-	slices.SortFunc(found, func(a, b [2]int) int { return a[0] - b[0] })
+	slices.SortFunc(matches, func(a, b span) int { return a.start - b.start })
 	var out []byte
 	done := m.maskedPrefixBytes
-	for _, secret := range found {
-		if secret[0] >= done {
-			out = append(append(out, m.pending[done:secret[0]]...), secretPlaceholder...)
+	for _, match := range matches {
+		if match.start >= done {
+			out = append(out, m.pending[done:match.start]...)
+			out = append(out, secretPlaceholder...)
 		}
-		done = max(done, secret[1])
+		done = max(done, match.end)
 	}
 	out = append(out, m.pending[min(done, length):length]...)
-	m.pending, m.maskedPrefixBytes = append(m.pending[:0], m.pending[length:]...), max(0, done-length)
+	m.pending = append(m.pending[:0], m.pending[length:]...)
+	m.maskedPrefixBytes = max(0, done-length)
 	if len(out) == 0 {
 		return nil
 	}
@@ -115,14 +129,16 @@ func (m *Mask) writeMasked(length int) error {
 	return err
 }
 
-// unfinished returns where the longest end of text starts that is the beginning of the secret, or the length of text.
+// partialSecretStart returns the index of the longest suffix of text that is a proper prefix of secret, or
+// len(text) if there is none.
 func partialSecretStart(text, secret []byte) int {
 	for from := max(0, len(text)-len(secret)+1); ; from++ {
 		i := bytes.IndexByte(text[from:], secret[0])
 		if i < 0 {
 			return len(text)
 		}
-		if from += i; bytes.HasPrefix(secret, text[from:]) {
+		from += i
+		if bytes.HasPrefix(secret, text[from:]) {
 			return from
 		}
 	}

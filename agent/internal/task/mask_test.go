@@ -37,7 +37,8 @@ func TestSecretsAreMaskedHoweverTheOutputIsSplit(t *testing.T) {
 				mask.Write([]byte(rest[:length]))
 				rest = rest[length:]
 			}
-			if mask.Flush(); log.String() != want {
+			mask.Flush()
+			if log.String() != want {
 				t.Fatalf("seed %d: got %q, wanted %q", seed, log, want)
 			}
 		}
@@ -48,7 +49,8 @@ func TestOnlyTheBeginningOfASecretIsHeldBack(t *testing.T) {
 	mask, log := newTestMask(token)
 	for _, step := range [][2]string{{"\r 10%|#", "\r 10%|#"}, {"Name: hf_", "Name: "}, {"x", "hf_x"}, {token, "***"}} {
 		log.Reset()
-		if mask.Write([]byte(step[0])); log.String() != step[1] {
+		mask.Write([]byte(step[0]))
+		if log.String() != step[1] {
 			t.Errorf("after %q: got %q, wanted %q", step[0], log, step[1])
 		}
 	}
@@ -58,7 +60,8 @@ func TestLongPrefixOfSecretIsMaskedOnFlush(t *testing.T) {
 	for text, want := range map[string]string{"path": "path", "is " + token[:12]: "is ***"} {
 		mask, log := newTestMask(token)
 		mask.Write([]byte(text))
-		if mask.Flush(); log.String() != want {
+		mask.Flush()
+		if log.String() != want {
 			t.Errorf("got %q, wanted %q", log, want)
 		}
 	}
@@ -81,7 +84,8 @@ func TestRealShellsAndPythonShowNoSecretWithQuotes(t *testing.T) {
 			if err := command.Run(); err != nil {
 				t.Fatal(err)
 			}
-			if mask.Flush(); strings.Contains(log.String(), "pass99") || !strings.Contains(log.String(), secretPlaceholder) {
+			mask.Flush()
+			if strings.Contains(log.String(), "pass99") || !strings.Contains(log.String(), secretPlaceholder) {
 				t.Errorf("%s printed %q", program[0], log)
 			}
 		}

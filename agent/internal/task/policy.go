@@ -5,14 +5,16 @@ import (
 	"os"
 )
 
-// awaitPolicyVariable is set if nothing from the task's image may run until the daemon confirms the pod's network policy.
+// awaitPolicyVariable is set if nothing from the task's image may run until the daemon confirms the pod's
+// network policy.
 const awaitPolicyVariable = "DEKUPER_AWAIT_POLICY"
 
 var errAwaitsPolicy = errors.New("the pod's network policy is not in force yet")
 
 func mustAwaitPolicy() bool { return os.Getenv(awaitPolicyVariable) == "true" }
 
-// ConfirmPolicy lets programs from the task's image run.
+// ConfirmPolicy records that the pod's network policy is in force, which allows programs from the task's
+// image to run.
 func (a *Attempts) ConfirmPolicy() {
 	a.change(func(state *State) { state.AwaitsPolicy = false })
 }

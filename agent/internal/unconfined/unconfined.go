@@ -1,5 +1,6 @@
-// Package unconfined adapts commands to a pod without namespaces, which only a light local market has. Such a pod is a folder and
-// a loopback address on the user's machine, so it has no /output, no /etc/hosts and no ports of its own.
+// Package unconfined adapts commands to pods that run as plain processes, as they do in a local market
+// without Kubernetes. Such a pod is only a folder and a loopback address on the user's machine, so it has no
+// /output, /etc/hosts or ports of its own.
 package unconfined
 
 import (
@@ -13,11 +14,13 @@ import (
 	"dekuper.io/agent/internal/userland"
 )
 
-// RootVariable names the folder of such a pod. It contains no character that a shell would interpret.
+// RootVariable is the environment variable with the root folder of a pod that runs without a container. The
+// path contains no shell metacharacters.
 const RootVariable = "DEKUPER_ROOT"
 
-// IgnoreInContainer removes these settings unless the agent really runs from such a folder. A consumer's image can set any
-// variable, and must not lift the limit on processes or move the daemon's socket.
+// IgnoreInContainer unsets the variables of unconfined mode unless the agent really runs from an unconfined
+// pod's folder. A consumer's image can set any variable, and must not be able to lift the process limit or
+// move the daemon's socket.
 func IgnoreInContainer(pid int, executable string) {
 	if pid == 1 || executable != os.Getenv(RootVariable)+paths.Root("/").Agent() {
 		_ = os.Unsetenv(RootVariable)
@@ -25,16 +28,18 @@ func IgnoreInContainer(pid int, executable string) {
 	}
 }
 
-// Pod says where the things are that a container has at fixed places.
+// Pod holds an unconfined pod's replacements for the paths and addresses that are fixed in a container.
 type Pod struct {
-	Root       string
-	Folders    []string // The paths that lie below Root, as a container would see them.
-	Hosts      string   // What a container would have in /etc/hosts.
+	Root string
+	// Folders lists the container paths, such as /output, that are relocated below Root.
+	Folders []string
+	// Hosts is the text that a container would have in /etc/hosts.
+	Hosts      string
 	MasterPort string
 	ProxyURL   string
 }
 
-// Current reads the settings that the light cluster has given this process.
+// CurrentPod reads the pod's settings from this process's environment and the pod's hosts file.
 func CurrentPod(root paths.Root) Pod {
 	hosts, _ := os.ReadFile(root.Hosts())
 	return Pod{
@@ -46,10 +51,11 @@ func CurrentPod(root paths.Root) Pod {
 	}
 }
 
-// Relocate returns a command and its variables with the pod's real paths and addresses. A variable of the user's changes only if
-// it is a path, or a list of paths.
+// Relocate rewrites a command and its environment to use the pod's real paths and addresses. A user-defined
+// variable is rewritten only if it is a path or a list of paths.
 func (p Pod) Relocate(command []string, env map[string]string) ([]string, map[string]string) {
-	arguments, variables := make([]string, len(command)), make(map[string]string, len(env))
+	arguments := make([]string, len(command))
+	variables := make(map[string]string, len(env))
 	for i, argument := range command {
 		arguments[i] = p.relocatePaths(argument)
 	}
@@ -69,8 +75,8 @@ func (p Pod) Relocate(command []string, env map[string]string) ([]string, map[st
 	return arguments, variables
 }
 
-// absolutePath matches a path at the start of a shell word, an option's value or a list's entry. A quote counts only if it opens
-// there: "$HOME"/output continues another path.
+// absolutePathPattern matches an absolute path at the start of a shell word, an option's value or a list
+// entry. It allows an opening quote before the path, but not a closing one, so "$HOME"/output does not match.
 var absolutePathPattern = regexp.MustCompile(`(?:^|[\s=<>:;,|&(\[{]|:-)\\?["']*(/[\pL\pN_./+@~-]*)`)
 
 func (p Pod) relocatePaths(text string) string {
@@ -88,7 +94,7 @@ func (p Pod) relocatePaths(text string) string {
 
 func isWithin(path, folder string) bool { return strings.HasPrefix(path+"/", folder+"/") }
 
-// resolve replaces the workers' names in a comma-separated list with their addresses.
+// resolveHostnames replaces the workers' names in a comma-separated list with their addresses.
 func (p Pod) resolveHostnames(list string) string {
 	names := strings.Split(list, ",")
 	for line := range strings.Lines(p.Hosts) {

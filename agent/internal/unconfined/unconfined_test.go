@@ -13,7 +13,8 @@ var pod = Pod{
 }
 
 func TestOnlyPathsInThePodsFoldersAreRelocated(t *testing.T) {
-	for _, marked := range []string{ // § stands where the root belongs.
+	// In each case, § marks where the pod's root folder should be inserted.
+	for _, marked := range []string{
 		`§/input/train.py`, `--out=§/output`, `echo 42 >§/output/a; cp "§/input/a b" '§/mnt/data'`, `PATH="$PATH:§/tmp/a:§/tmp/b"`,
 		`open("§/output/a")`, `${OUT:-§/output}`, `cd §/tmp&&ls §/input §/output`,
 		`/outputs /output.txt /output-1 /mnt /usr/tmp ./output a/output ~/tmp $HOME/tmp "$HOME"/tmp ${A}/input $(pwd)/output`,

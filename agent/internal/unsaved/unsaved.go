@@ -1,4 +1,5 @@
-// Package unsaved finds what a command has written into places that no snapshot includes, so that it is not lost in silence.
+// Package unsaved finds files that a command has written outside the folders that snapshots include, so that
+// the user can be warned before they are lost.
 package unsaved
 
 import (
@@ -18,50 +19,57 @@ import (
 )
 
 const (
-	// MinBytes is the size from which a place is named. In the folder where the command starts, any file is.
+	// MinReportedBytes is the size from which unsaved files are reported. In the folder where the command
+	// starts, even the smallest file is.
 	MinReportedBytes = 1 << 20
 	// TimeLimit bounds one search, because an image may hold a whole dataset.
 	TimeLimit = 20 * time.Second
 
 	minReportedCacheBytes = 64 << 20
-	maxFindings     = 20
-	readOnlyMount = 1 // ST_RDONLY
+	maxFindings           = 20
+	// readOnlyMount is the flag ST_RDONLY of statfs(2).
+	readOnlyMount = 1
 )
 
-// Search says what to look for.
+// Search holds the parameters of a search for unsaved files.
 type Search struct {
+	// Since is when the command started. Older files are ignored.
 	Since time.Time
-	// Private has the folders that snapshots include apart from their caches.
+	// Private lists the home and temporary folders, which snapshots include except for their caches.
 	Private  []string
 	HasEnded bool
 }
 
-// Place is a file, or the deepest folder that has several.
+// Finding is an unsaved file, or the deepest folder that contains a group of them, with their total size.
 type Finding struct {
-	Path  string
+	Path string
+	// Bytes is the total size of the unsaved files at Path.
 	Bytes int64
 
 	minBytes int64
 }
 
+// finder holds the state of one search for unsaved files.
 type finder struct {
 	Search
-	root     paths.Root
-	startDir    string
-	skipped  []string
-	deadline time.Time
-	findingsByGroup   map[string]*Finding
+	root            paths.Root
+	startDir        string
+	skipped         []string
+	deadline        time.Time
+	findingsByGroup map[string]*Finding
 }
 
-// Find must run in the task's container. It returns the largest places first. `written` is the growth of WrittenBytes during the
-// command, which spares a short one the walk through the image.
+// Find returns the unsaved files, largest first. It must run in the task's container. written is how much
+// WrittenBytes grew during the command; if a finished command wrote little, only its starting folder is
+// searched.
 func Find(root paths.Root, search Search, written int64) []Finding {
 	f := finder{Search: search, root: root, deadline: time.Now().Add(TimeLimit), findingsByGroup: map[string]*Finding{}}
 	f.skipped = append(root.Mounts(), root.Output(), root.Checkpoint())
 	for _, name := range []string{"proc", "sys", "dekuper", "etc/hosts"} {
 		f.skipped = append(f.skipped, filepath.Join(string(root), name))
 	}
-	if !search.HasEnded { // Data loaders pass their batches through it.
+	// Skip /dev while the command runs, because data loaders pass their batches through /dev/shm.
+	if !search.HasEnded {
 		f.skipped = append(f.skipped, filepath.Join(string(root), "dev"))
 	}
 	f.startDir, _ = syscall.Getwd()
@@ -69,7 +77,8 @@ func Find(root paths.Root, search Search, written int64) []Finding {
 	if slices.ContainsFunc(slices.Concat(root.Saved(), search.Private), isSaved) {
 		f.startDir = ""
 	}
-	if !search.HasEnded || written >= MinReportedBytes || written == 0 { // 0: the kernel does not count.
+	// A count of zero means that the kernel keeps no I/O statistics, so anything may have been written.
+	if !search.HasEnded || written >= MinReportedBytes || written == 0 {
 		f.walk(string(root), string(root), MinReportedBytes)
 	} else if f.startDir != "" {
 		f.walk(f.startDir, f.startDir, 1)
@@ -84,7 +93,8 @@ func Find(root paths.Root, search Search, written int64) []Finding {
 	return findings[:min(len(findings), maxFindings)]
 }
 
-// walk counts the new files below a folder towards a group.
+// walk adds the new files below folder to the finding for group, which is reported once it reaches minBytes.
+// Top-level folders and caches start groups of their own.
 func (f *finder) walk(folder, group string, minBytes int64) {
 	for path, entry := range f.searchableEntries(folder) {
 		switch {
@@ -104,7 +114,7 @@ func (f *finder) walk(folder, group string, minBytes int64) {
 	}
 }
 
-// walkSaved looks for the folders that the snapshots of `top` leave out.
+// walkSaved searches a folder below top, which snapshots include, for the subfolders that they exclude.
 func (f *finder) walkSaved(top, folder string) {
 	for path, entry := range f.searchableEntries(folder) {
 		isWork := top == f.root.Input()
@@ -124,6 +134,7 @@ func (f *finder) walkSaved(top, folder string) {
 	}
 }
 
+// searchableEntries lists a folder by path. It returns nothing for a read-only mount, or after the deadline.
 func (f *finder) searchableEntries(folder string) map[string]os.DirEntry {
 	var mount syscall.Statfs_t
 	if time.Now().After(f.deadline) || syscall.Statfs(folder, &mount) != nil || mount.Flags&readOnlyMount != 0 {
@@ -132,7 +143,8 @@ func (f *finder) searchableEntries(folder string) map[string]os.DirEntry {
 	all, _ := os.ReadDir(folder)
 	entries := map[string]os.DirEntry{}
 	for _, entry := range all {
-		name, path := entry.Name(), filepath.Join(folder, entry.Name())
+		name := entry.Name()
+		path := filepath.Join(folder, entry.Name())
 		if name != "__pycache__" && !strings.HasPrefix(name, ".dekuper") && !slices.Contains(f.skipped, path) {
 			entries[path] = entry
 		}
@@ -140,6 +152,7 @@ func (f *finder) searchableEntries(folder string) map[string]os.DirEntry {
 	return entries
 }
 
+// addIfNew adds a file to its group's finding if the command created or rewrote it.
 func (f *finder) addIfNew(path string, entry os.DirEntry, group string, minBytes int64) {
 	info, err := entry.Info()
 	if err != nil || !info.Mode().IsRegular() {
@@ -155,7 +168,8 @@ func (f *finder) addIfNew(path string, entry os.DirEntry, group string, minBytes
 		finding = &Finding{Path: path, minBytes: minBytes}
 		f.findingsByGroup[group] = finding
 	}
-	for finding.Bytes += info.Size(); !isWithin(path, finding.Path); {
+	finding.Bytes += info.Size()
+	for !isWithin(path, finding.Path) {
 		finding.Path = filepath.Dir(finding.Path)
 	}
 }
@@ -164,8 +178,8 @@ func isWithin(path, folder string) bool {
 	return strings.HasPrefix(path+"/", strings.TrimSuffix(folder, "/")+"/")
 }
 
-// WrittenBytes returns how much the container's processes have written, by system calls or through mmap. The kernel adds a
-// child's figures to its parent's when it ends.
+// WrittenBytes returns how much the container's processes have written, by system calls or through mmap. The
+// kernel adds a child's figures to its parent's when it ends.
 func WrittenBytes() (bytes int64) {
 	counters := []string{"/proc/self/io"}
 	if os.Getpid() == 1 {

@@ -10,46 +10,51 @@ import (
 )
 
 const (
-	// keptCaches is the variable that names the caches which outlive the run.
+	// persistentCachesVariable is the environment variable that lists the caches that outlive the run.
 	persistentCachesVariable = "DEKUPER_CACHES"
-	// hubInputs is the variable that lists the inputs from Hugging Face, as JSON.
+	// hubInputsVariable is the variable that lists the inputs from Hugging Face, as JSON.
 	hubInputsVariable = "DEKUPER_HUB_INPUTS"
 )
 
-// usualCaches are the caches' default places below the user's cache. Hugging Face keeps its token beside `hub`.
+// defaultCachePaths maps each tool to its cache below the user's cache folder. For Hugging Face it is only
+// `hub`, because the parent folder holds the user's token.
 var defaultCachePaths = map[string]string{"pip": "pip", "uv": "uv", "huggingface": "huggingface/hub"}
 
 func userCacheDir() string {
 	return cmp.Or(os.Getenv("XDG_CACHE_HOME"), filepath.Join(os.Getenv("HOME"), ".cache"))
 }
 
-// LinkCaches makes the default place of each kept cache lead into `kept`. It sets no variable for that, so an image or a
-// script that has its own cache keeps it.
+// LinkCaches replaces the default location of each persistent cache with a symlink into persistentDir. It
+// does not redirect caches with variables, so an image or script that configures its own cache keeps it.
 func LinkCaches(persistentDir string) {
 	for name := range strings.FieldsSeq(os.Getenv(persistentCachesVariable)) {
 		cachePath, isKnown := defaultCachePaths[name]
 		if !isKnown {
 			continue
 		}
-		cachePath, target := filepath.Join(userCacheDir(), cachePath), filepath.Join(persistentDir, name)
+		cachePath = filepath.Join(userCacheDir(), cachePath)
+		target := filepath.Join(persistentDir, name)
 		if os.MkdirAll(filepath.Dir(cachePath), 0o755) != nil || os.MkdirAll(target, 0o755) != nil {
 			continue
 		}
 		if info, err := os.Lstat(cachePath); err == nil && info.IsDir() {
-			_ = os.Remove(cachePath) // Only an empty one goes.
+			// Remove succeeds only for an empty folder, so a cache that came with the image is kept.
+			_ = os.Remove(cachePath)
 		}
 		_ = os.Symlink(target, cachePath)
-		// uv would warn that it cannot link files across mounts.
+		// Tell uv to copy files, or it would warn that it cannot hard-link them from the cache's mount.
 		if current, _ := os.Readlink(cachePath); name == "uv" && current == target && os.Getenv("UV_LINK_MODE") == "" {
 			_ = os.Setenv("UV_LINK_MODE", "copy")
 		}
 	}
 }
 
-// hubInput is a repository, or the part of it at Path, that lies at To below the inputs.
+// hubInput is an input from the Hugging Face Hub. Path selects a part of the repository, and To is its
+// location in the input folder.
 type hubInput struct{ Repository, Commit, Path, To string }
 
-// LinkHubInputs enters the inputs from Hugging Face into that library's cache, as the newest version of their repositories.
+// LinkHubInputs symlinks the inputs from Hugging Face into that library's cache, as the latest revision of
+// their repositories.
 func LinkHubInputs(inputs string) {
 	var all []hubInput
 	if json.Unmarshal([]byte(os.Getenv(hubInputsVariable)), &all) != nil {
@@ -63,7 +68,8 @@ func LinkHubInputs(inputs string) {
 			name = "models/" + name
 		}
 		folder := filepath.Join(cache, strings.ReplaceAll(name, "/", "--"))
-		source, snapshot := filepath.Join(inputs, input.To), filepath.Join(folder, "snapshots", input.Commit, input.Path)
+		source := filepath.Join(inputs, input.To)
+		snapshot := filepath.Join(folder, "snapshots", input.Commit, input.Path)
 		_ = filepath.WalkDir(source, func(path string, entry fs.DirEntry, err error) error {
 			link := snapshot + strings.TrimPrefix(path, source)
 			if err == nil && !entry.IsDir() && os.MkdirAll(filepath.Dir(link), 0o755) == nil {
@@ -72,7 +78,8 @@ func LinkHubInputs(inputs string) {
 			return nil
 		})
 		ref := filepath.Join(folder, "refs", "main")
-		if current, _ := os.ReadFile(ref); string(current) != input.Commit && os.MkdirAll(filepath.Dir(ref), 0o755) == nil {
+		if current, _ := os.ReadFile(ref); string(current) != input.Commit &&
+			os.MkdirAll(filepath.Dir(ref), 0o755) == nil {
 			_ = os.WriteFile(ref, []byte(input.Commit), 0o644)
 		}
 	}

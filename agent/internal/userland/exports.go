@@ -7,13 +7,16 @@ import (
 	"strings"
 )
 
-// setupHook is the variable with the shell text that records a setup's exports. A setup that changes to another shell runs it there.
+// setupHook is the environment variable with the shell code that records a setup script's exports. A script
+// that switches to another shell runs the code again there.
 const setupHook = "DEKUPER_SETUP_HOOK"
 
-// ofTheShell are variables that describe a shell and not its work.
+// shellInternalVariables describe the shell's own state, so they are not passed on from the setup script to
+// the command.
 var shellInternalVariables = []string{"PWD", "OLDPWD", "SHLVL", "_", setupHook}
 
-// exports are the changes that a setup has made to its environment. Nil stands for a variable that it has removed.
+// environmentChanges maps the variables that a setup script changed to their new values, or to nil if it
+// unset them.
 type environmentChanges map[string]*string
 
 // Environment returns this process's variables, each ended by a zero byte.
@@ -21,20 +24,22 @@ func Environment() string {
 	return strings.Join(os.Environ(), "\x00") + "\x00"
 }
 
-// hookFor returns shell text that makes the agent write the shell's last environment into a file.
+// hookFor returns shell code for an EXIT trap that writes the shell's final environment to file.
 func hookFor(agent, file string) string {
 	return "trap " + shellQuote(shellQuote(agent)+" environment >"+shellQuote(file)) + " EXIT; "
 }
 
 func shellQuote(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
 
-// exportsIn compares a text of Environment with this process's variables. An empty text has no changes.
+// exportsIn returns how a dump made by Environment differs from this process's environment. An empty dump
+// means no changes.
 func exportsIn(environment string) environmentChanges {
 	changes := environmentChanges{}
 	if environment == "" {
 		return changes
 	}
-	before, after := parseEnvironment(Environment()), parseEnvironment(environment)
+	before := parseEnvironment(Environment())
+	after := parseEnvironment(environment)
 	for name, value := range after {
 		if old, had := before[name]; !had || old != value {
 			changes[name] = &value
@@ -48,7 +53,8 @@ func exportsIn(environment string) environmentChanges {
 	return changes
 }
 
-// variablesIn leaves out names that a shell cannot export, because some shells drop them.
+// parseEnvironment parses a dump made by Environment. It skips names that are not valid in a shell, because
+// some shells drop those variables.
 func parseEnvironment(environment string) map[string]string {
 	variables := map[string]string{}
 	for _, entry := range strings.Split(environment, "\x00") {
@@ -60,7 +66,8 @@ func parseEnvironment(environment string) map[string]string {
 	return variables
 }
 
-// TakeExports gives this process what the setup has exported, if that has succeeded. `done` is as for Setup.
+// TakeExports applies the environment changes that a successful setup script left in exportsFile to this
+// process.
 func TakeExports(exportsFile string) {
 	var changes environmentChanges
 	if text, err := os.ReadFile(exportsFile); err != nil || json.Unmarshal(text, &changes) != nil {

@@ -7,10 +7,11 @@ import (
 	"strings"
 )
 
-// pythonBeside is the folder of Dekuper's Python package, in the agent's image and in a task's container.
+// pythonPackageDir returns the folder of Dekuper's Python package, which lies next to the agent's executable.
 func pythonPackageDir(agent string) string { return filepath.Join(filepath.Dir(agent), "python") }
 
-// ownPython returns that folder for this program, if it exists.
+// bundledPythonDir returns the folder of the Python package next to the running executable, and whether it
+// exists.
 func bundledPythonDir() (folder string, exists bool) {
 	agent, err := os.Executable()
 	if err != nil {
@@ -20,19 +21,21 @@ func bundledPythonDir() (folder string, exists bool) {
 	return pythonPackageDir(agent), err == nil
 }
 
-// CopyPython puts the Python package beside a copy of this program.
+// CopyPython copies the Python package next to the copy of the agent at the given path.
 func CopyPython(agent string) error {
 	folder, exists := bundledPythonDir()
 	if !exists || folder == pythonPackageDir(agent) {
 		return nil
 	}
-	if err := os.RemoveAll(pythonPackageDir(agent)); err != nil { // Daemons up to 0.2.0 make an init container, which may run twice.
+	// Remove any earlier copy, because daemons up to 0.2.0 run this in an init container, which may run
+	// twice.
+	if err := os.RemoveAll(pythonPackageDir(agent)); err != nil {
 		return err
 	}
 	return os.CopyFS(pythonPackageDir(agent), os.DirFS(folder))
 }
 
-// offerPython lets every Python of the image import the package. The task's own folders come first.
+// offerPython appends Dekuper's Python package to PYTHONPATH, after the task's own folders.
 func offerPython() {
 	folder, exists := bundledPythonDir()
 	if path := filepath.SplitList(os.Getenv("PYTHONPATH")); exists && !slices.Contains(path, folder) {

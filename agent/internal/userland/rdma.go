@@ -9,9 +9,11 @@ import (
 	"syscall"
 )
 
-const rlimitMemlock = 8 // RLIMIT_MEMLOCK, which package syscall lacks.
+// rlimitMemlock is RLIMIT_MEMLOCK, which package syscall does not define.
+const rlimitMemlock = 8
 
-// allowLockedMemory lets a command lock as much memory as the container runtime allows. Only the machine's owner can allow more.
+// allowLockedMemory lets a command lock as much memory as the container runtime allows. Only the machine's
+// owner can allow more.
 func allowLockedMemory() {
 	var limit syscall.Rlimit
 	if syscall.Getrlimit(rlimitMemlock, &limit) == nil {
@@ -20,12 +22,15 @@ func allowLockedMemory() {
 	}
 }
 
-// CheckRDMA returns why NCCL could not use InfiniBand or RoCE in this container. If the task has not ordered RDMA, having a device
-// is the error, because it bypasses network policies. root is the folder under which /dev lies.
+// CheckRDMA returns an error if NCCL could not use InfiniBand or RoCE in this container. If the task did not
+// order RDMA, it returns an error if a device is present, because RDMA bypasses network policies. root is the
+// folder that contains /dev.
 func CheckRDMA(root string, isOrdered bool) error {
 	if !isOrdered {
 		if devices, _ := os.ReadDir(filepath.Join(root, "dev", "infiniband")); len(devices) > 0 {
-			return errors.New("it has RDMA devices that were not ordered; the provider must set MOFED_ENABLED=false for NVIDIA's device plugin")
+			return errors.New(
+				"it has RDMA devices that were not ordered; the provider must set MOFED_ENABLED=false for NVIDIA's device plugin",
+			)
 		}
 		return nil
 	}
@@ -42,7 +47,7 @@ func checkRDMA(root string, lockedBytes uint64) error {
 		return errors.New("it has no RDMA device")
 	}
 	for _, path := range paths {
-		// A simulated device is a plain file, and pins no memory.
+		// A simulated RDMA device is a regular file, and needs no locked memory.
 		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
 			continue
 		}

@@ -5,10 +5,18 @@ import (
 	"slices"
 )
 
-// What NVIDIA's images have in /workspace.
-var nvidiaSampleFiles = []string{"README.md", "NVIDIA_Deep_Learning_Container_License.pdf", "license.txt", "docker-examples", "examples", "tutorials"}
+// nvidiaSampleFiles are the entries that NVIDIA's images ship in /workspace.
+var nvidiaSampleFiles = []string{
+	"README.md",
+	"NVIDIA_Deep_Learning_Container_License.pdf",
+	"license.txt",
+	"docker-examples",
+	"examples",
+	"tutorials",
+}
 
-// removeSamples removes a folder that has only NVIDIA's samples, so that it can become the task's working folder.
+// removeSamples removes a folder that has only NVIDIA's samples, so that it can become the task's working
+// folder.
 func removeSamples(folder string) {
 	if info, err := os.Lstat(folder); err != nil || !info.IsDir() {
 		return

@@ -20,14 +20,16 @@ func createBridge() error {
 	return nil
 }
 
-// attach connects this namespace to the bridge. Pods have loopback addresses, which the daemon can reach without a route.
+// attachToBridge connects this namespace to the bridge. Pods have loopback addresses, which the daemon can
+// reach without a route.
 func attachToBridge(bridgePID int, cidr string) error {
 	address, subnet, err := net.ParseCIDR(cidr)
 	if err != nil {
 		return err
 	}
 	eth := netlink.NewVeth(enabledLinkAttrs("eth0"))
-	eth.PeerName, eth.PeerNamespace = fmt.Sprint("pod", os.Getpid()), netlink.NsPid(bridgePID)
+	eth.PeerName = fmt.Sprint("pod", os.Getpid())
+	eth.PeerNamespace = netlink.NsPid(bridgePID)
 	if err := netlink.LinkAdd(eth); err != nil {
 		return fmt.Errorf("cannot create a veth pair: %w", err)
 	}
@@ -36,7 +38,8 @@ func attachToBridge(bridgePID int, cidr string) error {
 		netlink.LinkSetUp(&netlink.Device{LinkAttrs: enabledLinkAttrs("lo")}),
 		addBridgePort(bridgePID, eth.PeerName),
 		netlink.AddrAdd(eth, &netlink.Addr{IPNet: netlink.NewIPNet(address)}),
-		// The local table is searched first, and has all of 127.0.0.0/8.
+		// The route must go into the local table, which is consulted first and would otherwise claim all of
+		// 127.0.0.0/8.
 		netlink.RouteAdd(&netlink.Route{
 			LinkIndex: eth.Index, Dst: subnet, Src: address, Scope: netlink.SCOPE_LINK, Table: syscall.RT_TABLE_LOCAL,
 		}),
@@ -55,7 +58,10 @@ func addBridgePort(bridgePID int, name string) error {
 	}
 	defer links.Close()
 	port := &netlink.Device{LinkAttrs: enabledLinkAttrs(name)}
-	return errors.Join(links.LinkSetMaster(port, &netlink.Device{LinkAttrs: enabledLinkAttrs(bridgeName)}), links.LinkSetUp(port))
+	return errors.Join(
+		links.LinkSetMaster(port, &netlink.Device{LinkAttrs: enabledLinkAttrs(bridgeName)}),
+		links.LinkSetUp(port),
+	)
 }
 
 func enabledLinkAttrs(name string) netlink.LinkAttrs {

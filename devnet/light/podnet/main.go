@@ -1,9 +1,11 @@
-// Command podnet sets up the new network namespace in which it starts, prints a line, and holds the namespace until stdin ends.
+// Command podnet sets up the new network namespace in which it starts, prints a line, and holds the namespace
+// until stdin ends.
 //
 //	podnet bridge                          the switch between the pods of one lease
 //	podnet pod BRIDGE_PID ADDRESS/BITS     a pod's interface, attached to that switch
 //
-// Without root, no route can lead into or out of these namespaces. Two Unix sockets in the working folder take its place.
+// Without root, no route can lead into or out of these namespaces, so traffic crosses through two Unix
+// sockets in the working folder instead.
 package main
 
 import (
@@ -43,6 +45,7 @@ func setUp(args []string) error {
 	)
 }
 
+// forward listens on address, and relays each connection to target in the background.
 func forward(network, address, targetNetwork, target string) error {
 	listener, err := net.Listen(network, address)
 	if err != nil {

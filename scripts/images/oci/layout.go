@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// containerd names an imported image by this annotation.
+// nameAnnotation is the annotation from which containerd takes the name of an imported image.
 const nameAnnotation = "io.containerd.image.name"
 
 type imageSpec struct {
@@ -25,13 +25,14 @@ type imageSpec struct {
 
 type platformSpec struct {
 	Architecture string
-	// Paths of tar files, the lowest layer first.
+	// Layers lists the paths of the layers' tar files, starting with the base layer.
 	Layers []string
 }
 
-// add lists the image under a tag, and under its digest: a kubelet finds an imported image only by the name in the pod.
-// The tag has a part of the digest, so that a later build takes it from no image that a market uses. Registries delete
-// images without a tag.
+// addImage builds an image and adds it to the OCI layout in folder under two names. The digest is needed
+// because a kubelet finds an imported image only by the exact name in the pod. The tag is needed because
+// registries delete untagged images; it includes part of the digest, so that a later build never takes it
+// from an image in use.
 func addImage(folder string, in io.Reader, out io.Writer) error {
 	var spec imageSpec
 	if err := json.NewDecoder(in).Decode(&spec); err != nil {
@@ -86,7 +87,7 @@ func buildImage(spec platformSpec, config v1.Config) (v1.Image, error) {
 	return image, nil
 }
 
-// find returns the image that add has listed under this name.
+// findImage returns the image with the given name from the OCI layout in folder.
 func findImage(folder, name string) (v1.ImageIndex, error) {
 	all, err := layout.ImageIndexFromPath(folder)
 	if err != nil {

@@ -23,7 +23,7 @@ import (
 
 const exitDenied = 3
 
-// Some registries answer strangers as if a private repository did not exist.
+// accessDeniedStatuses includes 404, because some registries hide private repositories from anonymous users.
 var accessDeniedStatuses = []int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound}
 
 func main() {
@@ -32,7 +32,8 @@ func main() {
 		return
 	}
 	fmt.Fprintln(os.Stderr, err)
-	if registryErr, ok := errors.AsType[*transport.Error](err); ok && slices.Contains(accessDeniedStatuses, registryErr.StatusCode) {
+	if registryErr, ok := errors.AsType[*transport.Error](err); ok &&
+		slices.Contains(accessDeniedStatuses, registryErr.StatusCode) {
 		os.Exit(exitDenied)
 	}
 	os.Exit(1)

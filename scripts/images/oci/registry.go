@@ -17,19 +17,21 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// The parts of a chart in a registry: https://helm.sh/docs/topics/registries/
+// These are the media types of a Helm chart in a registry. See https://helm.sh/docs/topics/registries/.
 const (
 	chartConfig  types.MediaType = "application/vnd.cncf.helm.config.v1+json"
 	chartContent types.MediaType = "application/vnd.cncf.helm.chart.content.v1.tar+gzip"
 )
 
-// logins has that of the environment first, and then those of Docker and Podman with their credential helpers.
+// registryKeychain looks for credentials in the environment first, and then in the configuration of Docker
+// and Podman.
 var registryKeychain = authn.NewMultiKeychain(environmentKeychain{}, authn.DefaultKeychain)
 
 type environmentKeychain struct{}
 
 func (environmentKeychain) Resolve(authn.Resource) (authn.Authenticator, error) {
-	user, password := os.Getenv("DEKUPER_REGISTRY_USER"), os.Getenv("DEKUPER_REGISTRY_PASSWORD")
+	user := os.Getenv("DEKUPER_REGISTRY_USER")
+	password := os.Getenv("DEKUPER_REGISTRY_PASSWORD")
 	if password == "" {
 		return authn.Anonymous, nil
 	}
@@ -51,7 +53,8 @@ func forEachReference(references []string, act referenceAction) error {
 	return nil
 }
 
-// shortened leaves out the request, whose address has a digest, and the details that the registry meant for programs.
+// simplifyRegistryError reduces a registry's error to its first code and message, without the long request
+// URL and the machine-readable details.
 func simplifyRegistryError(err error) error {
 	registryErr, ok := errors.AsType[*transport.Error](err)
 	if !ok || len(registryErr.Errors) == 0 {
@@ -97,7 +100,12 @@ func pushChart(file string, metadata io.Reader) referenceAction {
 			}
 			descriptors = append(descriptors, *descriptor)
 		}
-		manifest := v1.Manifest{SchemaVersion: 2, MediaType: types.OCIManifestSchema1, Config: descriptors[0], Layers: descriptors[1:]}
+		manifest := v1.Manifest{
+			SchemaVersion: 2,
+			MediaType:     types.OCIManifestSchema1,
+			Config:        descriptors[0],
+			Layers:        descriptors[1:],
+		}
 		return remote.Put(tag, chartManifest{manifest}, login)
 	}
 }
@@ -107,7 +115,8 @@ type chartManifest struct{ manifest v1.Manifest }
 func (m chartManifest) RawManifest() ([]byte, error)        { return json.Marshal(m.manifest) }
 func (m chartManifest) MediaType() (types.MediaType, error) { return m.manifest.MediaType, nil }
 
-// pullWith reads every manifest, and begins to read every blob: registries often serve those from another host.
+// pullWith returns an action that checks whether an image can be pulled. It reads every manifest, and also
+// opens every blob, because registries often serve blobs from another host.
 func pullWith(keychain authn.Keychain) referenceAction {
 	login := remote.WithAuthFromKeychain(keychain)
 	var pull referenceAction
@@ -123,9 +132,11 @@ func pullWith(keychain authn.Keychain) referenceAction {
 		if err := json.Unmarshal(found.Manifest, &lists); err != nil {
 			return err
 		}
-		descriptors, read := lists.Manifests, func(descriptor name.Digest) error { return pull(descriptor) }
+		descriptors := lists.Manifests
+		read := func(descriptor name.Digest) error { return pull(descriptor) }
 		if !found.MediaType.IsIndex() {
-			descriptors, read = append(lists.Layers, lists.Config), func(descriptor name.Digest) error { return checkBlobAccess(descriptor, login) }
+			descriptors = append(lists.Layers, lists.Config)
+			read = func(descriptor name.Digest) error { return checkBlobAccess(descriptor, login) }
 		}
 		for _, descriptor := range descriptors {
 			if err := read(reference.Context().Digest(descriptor.Digest.String())); err != nil {

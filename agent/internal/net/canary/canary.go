@@ -1,7 +1,8 @@
 // Package canary tests whether a pod's network policy is in force.
 //
-// A canary is a listener in another pod of the same machine, which the policy forbids. The worker tries to connect to it, and the
-// canary's own pod then confirms that it is listening, because a dead listener looks just like a blocked one.
+// A canary is a listener in another pod of the same machine, which the policy forbids. The worker tries to
+// connect to it, and the canary's own pod then confirms that it is listening, because a dead listener looks
+// just like a blocked one.
 package canary
 
 import (
@@ -17,20 +18,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Many network plugins drop packets without an answer. Within one machine the kernel completes a handshake in microseconds, without
-// the listening process, so this much silence means a filter. A second connection covers a lost packet.
+// Many network plugins drop forbidden packets silently. Within one machine, the kernel completes a TCP
+// handshake in microseconds, so even a short timeout indicates a filter. The second attempt covers a lost
+// packet.
 const (
-	connectTimeout = 50 * time.Millisecond
-	connectAttempts          = 2
+	connectTimeout  = 50 * time.Millisecond
+	connectAttempts = 2
 )
 
-// filterErrors are the errors that a packet filter can cause. Any other, such as too many open files, proves nothing.
+// filterErrors are the errors that a packet filter can cause. Any other, such as too many open files, proves
+// nothing.
 var filterErrors = []error{unix.ECONNREFUSED, unix.EHOSTUNREACH, unix.ENETUNREACH, unix.EACCES, unix.EPERM}
 
-// Reaches tells whether a connection to one of the addresses succeeds. Each is IP:PORT.
+// CanReach reports whether a connection to one of the addresses succeeds. Each is IP:PORT.
 //
-// It asks the kernel for the state of each socket after the wait. With net.DialTimeout, a process that gets no CPU for that long would
-// see a timeout, and take an open network for a closed one.
+// It asks the kernel for the state of each socket after the wait. With net.DialTimeout, a process that gets
+// no CPU for that long would see a timeout, and take an open network for a closed one.
 func CanReach(addresses []string) (bool, error) {
 	if len(addresses) == 0 {
 		return false, errors.New("the canary has no address")
@@ -62,15 +65,17 @@ func CanReach(addresses []string) (bool, error) {
 	return false, nil
 }
 
-// beginConnect sends the first packet of a connection, and returns its socket.
+// beginConnect starts a non-blocking TCP connection, and returns its socket.
 func beginConnect(address string) (int, error) {
 	target, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return 0, err
 	}
-	family, peer := unix.AF_INET6, unix.Sockaddr(&unix.SockaddrInet6{Addr: target.Addr().As16(), Port: int(target.Port())})
+	family := unix.AF_INET6
+	peer := unix.Sockaddr(&unix.SockaddrInet6{Addr: target.Addr().As16(), Port: int(target.Port())})
 	if target.Addr().Is4() {
-		family, peer = unix.AF_INET, &unix.SockaddrInet4{Addr: target.Addr().As4(), Port: int(target.Port())}
+		family = unix.AF_INET
+		peer = &unix.SockaddrInet4{Addr: target.Addr().As4(), Port: int(target.Port())}
 	}
 	socket, err := unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -83,7 +88,7 @@ func beginConnect(address string) (int, error) {
 	return socket, nil
 }
 
-// awaitAnswer returns when the connection is accepted or refused, or at the deadline.
+// awaitHandshake returns when the connection is accepted or refused, or at the deadline.
 func awaitHandshake(socket int, deadline time.Time) error {
 	for {
 		timeout := max(0, time.Until(deadline).Milliseconds())
@@ -98,7 +103,8 @@ func isConnected(socket int) bool {
 	return err == nil
 }
 
-// Main runs in the canary's pod. It answers each line on stdin with whether all of the addresses accept connections.
+// Main runs in the canary's pod. It answers each line on stdin with whether all of the addresses accept
+// connections.
 func Main(addresses []string) error { return answerListeningChecks(addresses, os.Stdin, os.Stdout) }
 
 func answerListeningChecks(addresses []string, questions io.Reader, answers io.Writer) error {

@@ -20,7 +20,8 @@ func listen(t *testing.T) *net.TCPListener {
 	return listener.(*net.TCPListener)
 }
 
-// dropping returns the address of a listener whose packets the kernel discards, because their TTL is too low.
+// blackholeAddress returns the address of a listener whose packets the kernel discards, because their TTL is
+// too low.
 func blackholeAddress(t *testing.T) string {
 	t.Helper()
 	listener := listen(t)

@@ -5,10 +5,11 @@ import (
 	"slices"
 )
 
-// features names what this release can do, for its daemon and for other doors. A name never changes its meaning.
+// features lists the capabilities of this mesh relay, which it announces to its daemon and to other relays. A
+// name never changes its meaning between releases.
 var features = []string{"pipe", "control", "measure"}
 
-// feature returns the feature that serves a connection.
+// feature returns the name of the capability that the connection's hello message asks for.
 func (h hello) feature() string {
 	switch {
 	case h.Measure:
@@ -20,7 +21,8 @@ func (h hello) feature() string {
 	}
 }
 
-// requireFeatures refuses a connection of a newer door, which would otherwise be taken for a pipe.
+// requireFeatures returns an error if a newer relay needs a capability that this one lacks. Without this
+// check, its connection would be mistaken for an ordinary data pipe.
 func requireFeatures(needs []string) error {
 	for _, name := range needs {
 		if !slices.Contains(features, name) {

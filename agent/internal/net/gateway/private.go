@@ -6,10 +6,12 @@ import (
 	"strings"
 )
 
-// advice follows a refusal that the provider could lift. The plan's warning in packages/client/src/task/needed-hosts.ts says the same.
+// advice is appended to the error for a blocked host that the provider could allow. Keep it in line with the
+// warning in packages/client/src/task/needed-hosts.ts.
 const advice = "Send what you need as inputs, such as wheels, or ask the provider to name the host in `internet.privateHosts`."
 
-// parsePrivate reads words such as `mirror.example.net:443=10.0.0.8`, one for each address. The daemon has chosen them.
+// parsePrivate parses the daemon's list of allowed private hosts. The list has one space-separated entry per
+// address, such as `mirror.example.net:443=10.0.0.8`.
 func parsePrivate(text string) (map[string][]netip.Addr, error) {
 	hosts := map[string][]netip.Addr{}
 	for entry := range strings.FieldsSeq(text) {
@@ -23,7 +25,8 @@ func parsePrivate(text string) (map[string][]netip.Addr, error) {
 	return hosts, nil
 }
 
-// redirectToLoopback replaces the address that stands for a local market's machine. A light cluster's gateway runs on that machine.
+// redirectToLoopback replaces the address alias with 127.0.0.1. In a local market, the alias stands for the
+// developer's machine, on which the gateway itself runs.
 func redirectToLoopback(hosts map[string][]netip.Addr, alias string) {
 	for _, addresses := range hosts {
 		for i, address := range addresses {

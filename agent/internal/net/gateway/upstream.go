@@ -13,14 +13,15 @@ import (
 	"strings"
 )
 
-// Maximum length of the head of a proxy's answer, in bytes.
+// maxProxyHeaderBytes limits the size of the upstream proxy's response header.
 const maxProxyHeaderBytes = 16 << 10
 
-// Upstream is the provider's own HTTP proxy. The gateway asks it for the address that it has checked, never for a name: the
-// proxy would resolve that again, perhaps to a host of the provider's network.
+// Upstream is the provider's own HTTP proxy. The gateway always gives it the IP address that it has checked,
+// because the proxy could resolve a hostname differently, to a host in the provider's private network.
 type Upstream struct {
 	Addresses []netip.AddrPort
-	Credentials     string // `USER:PASSWORD` in base64, or empty.
+	// Credentials is USER:PASSWORD in base64, or empty if the proxy needs no login.
+	Credentials string
 }
 
 func parseUpstream(addresses, login string) (Upstream, error) {
@@ -46,7 +47,8 @@ func (s *Server) dialPublic(ctx context.Context, network, target string) (conn n
 		}
 	}
 	if err != nil {
-		return nil, errors.New("the provider's proxy cannot be reached") // The error would show its address to the task.
+		// The original error is withheld because it would reveal the proxy's address to the task.
+		return nil, errors.New("the provider's proxy cannot be reached")
 	}
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	status, err := s.Upstream.connect(conn, target)
@@ -62,7 +64,8 @@ func (s *Server) dialPublic(ctx context.Context, network, target string) (conn n
 	return nil, err
 }
 
-// connect asks for a tunnel, and returns the status. It reads no byte beyond the answer's head, because the host may speak first.
+// connect sends an HTTP CONNECT request and returns the status code. It reads nothing beyond the response
+// header, because the next bytes may already come from the target host.
 func (u Upstream) connect(conn net.Conn, target string) (int, error) {
 	request := fmt.Sprintf("CONNECT %s HTTP/1.1\r\nHost: %s\r\n", target, target)
 	if u.Credentials != "" {

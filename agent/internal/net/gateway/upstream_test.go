@@ -14,7 +14,8 @@ import (
 
 const proxyAddress = "88.99.1.3:3128"
 
-// proxied makes a server whose proxy gives this answer, in memory. It returns what the proxy is asked, and what else is dialed.
+// newProxiedServer returns a gateway whose upstream proxy is an in-memory fake that sends answer. It also
+// returns the requests that the proxy receives, and the addresses that are dialled directly.
 func newProxiedServer(t *testing.T, answer string, found ...string) (*Server, chan *http.Request, *[]string) {
 	server, direct := dialed([]string{"*"}, found...)
 	var err error
@@ -55,7 +56,7 @@ func TestAFailureOfTheProxyIsNamedAndNotBypassed(t *testing.T) {
 	for answer, why := range map[string]string{
 		"HTTP/1.1 407 Who\r\nContent-Length: 0\r\n\r\n": "answered 407 Proxy Authentication Required",
 		"HTTP/1.1 200 OK\r\n":                           "gave no answer",
-		strings.Repeat("x", 2*maxProxyHeaderBytes):                 "gave no answer",
+		strings.Repeat("x", 2*maxProxyHeaderBytes):      "gave no answer",
 	} {
 		server, _, direct := newProxiedServer(t, answer, publicAddress)
 		_, err := server.open("example.org:443", server.Names)

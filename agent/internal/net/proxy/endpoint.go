@@ -8,13 +8,16 @@ import (
 	"os"
 )
 
-// URLVariable moves the proxy to http://USER:PASSWORD@HOST:PORT. A pod that shares its machine's loopback interface needs an
-// address of its own, and a login that keeps other accounts out.
+// URLVariable is the environment variable that overrides the proxy's address, as
+// http://USER:PASSWORD@HOST:PORT. A pod that shares its machine's loopback interface needs its own address,
+// and a login to keep other users out.
 const URLVariable = "DEKUPER_PROXY_URL"
 
+// endpoint is the address on which the proxy listens, and the login that it requires.
 type endpoint struct {
-	address       string
-	authorization string // Empty if no login is needed.
+	address string
+	// authorization is the expected Proxy-Authorization header, or empty if no login is needed.
+	authorization string
 }
 
 func configuredEndpoint() endpoint {
@@ -25,6 +28,7 @@ func configuredEndpoint() endpoint {
 	return endpoint{configured.Host, "Basic " + base64.StdEncoding.EncodeToString([]byte(configured.User.String()))}
 }
 
+// admits reports whether a request carries the required proxy credentials.
 func (e endpoint) admits(r *http.Request) bool {
 	given := r.Header.Get("Proxy-Authorization")
 	return e.authorization == "" || subtle.ConstantTimeCompare([]byte(given), []byte(e.authorization)) == 1

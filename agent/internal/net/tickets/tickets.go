@@ -1,4 +1,4 @@
-// Package tickets gives out random words that count once, and only for a short time.
+// Package tickets issues random, single-use tokens that expire after a short time.
 package tickets
 
 import (
@@ -8,16 +8,18 @@ import (
 	"time"
 )
 
-// ValidFor is the time in which a client must use its ticket.
+// Lifetime is how long a ticket stays valid after it is issued.
 const Lifetime = 30 * time.Second
 
-// Set holds what the unused tickets open. The zero value is ready to use.
+// Set maps outstanding tickets to the values that they grant access to. The zero value is ready to use.
 type Set[Value any] struct {
-	lock   sync.Mutex
-	outstanding map[[sha256.Size]byte]Value // By hash, so that the time of a look-up says nothing about a ticket.
+	lock sync.Mutex
+	// outstanding is keyed by the ticket's hash, so that the timing of a lookup reveals nothing about a
+	// ticket.
+	outstanding map[[sha256.Size]byte]Value
 }
 
-// Issue returns a new ticket, as long as those of rand.Text.
+// Issue returns a new ticket for value. Tickets have the same length as the result of rand.Text.
 func (s *Set[Value]) Issue(value Value) string {
 	ticket := rand.Text()
 	s.lock.Lock()
@@ -30,7 +32,7 @@ func (s *Set[Value]) Issue(value Value) string {
 	return ticket
 }
 
-// Use returns what a ticket opens, unless it is unknown, used or expired.
+// Redeem invalidates a ticket and returns its value. isValid is false for an unknown, used or expired ticket.
 func (s *Set[Value]) Redeem(ticket string) (value Value, isValid bool) {
 	hash := sha256.Sum256([]byte(ticket))
 	s.lock.Lock()

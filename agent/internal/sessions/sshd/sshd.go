@@ -1,5 +1,6 @@
-// Package sshd speaks SSH on its standard streams, so that OpenSSH's clients work in any image. It asks for no login: only the task's
-// consumer can start it, over a connection that is encrypted already, and whose ends have proved who they are.
+// Package sshd serves SSH on its standard streams, so that OpenSSH clients work with any image. It requires
+// no login, because only the task's consumer can start it, over a connection that is already encrypted and
+// mutually authenticated.
 package sshd
 
 import (
@@ -22,15 +23,18 @@ import (
 	gossh "golang.org/x/crypto/ssh"
 )
 
-// pieceBytes move with one system call.
+// bufferBytes is how much is read or written per system call.
 const bufferBytes = 256 << 10
 
-// Serve answers the client on stdin and stdout until it leaves. It needs a process of its own.
+// Serve serves one client on stdin and stdout until it disconnects. It changes runtime settings, so it needs
+// its own process.
 func Serve() error {
-	// Each packet is allocated anew, and passes four goroutines. Collecting them and waking threads would cost more than the cipher.
+	// Each SSH packet is newly allocated and passes through four goroutines. With the default settings,
+	// garbage collection and thread wake-ups would cost more than the encryption.
 	runtime.GOMAXPROCS(1)
 	debug.SetGCPercent(200)
-	in, out := nonBlocking(os.Stdin), nonBlocking(os.Stdout)
+	in := nonBlocking(os.Stdin)
+	out := nonBlocking(os.Stdout)
 	_, key, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		return err
@@ -44,7 +48,10 @@ func Serve() error {
 		HostSigners:       []ssh.Signer{signer},
 		Handler:           serveCommand,
 		SubsystemHandlers: map[string]ssh.SubsystemHandler{"sftp": serveSFTP},
-		ChannelHandlers:   map[string]ssh.ChannelHandler{"session": ssh.DefaultSessionHandler, "direct-tcpip": ssh.DirectTCPIPHandler},
+		ChannelHandlers: map[string]ssh.ChannelHandler{
+			"session":      ssh.DefaultSessionHandler,
+			"direct-tcpip": ssh.DirectTCPIPHandler,
+		},
 		RequestHandlers: map[string]ssh.RequestHandler{
 			"tcpip-forward":        forwards.HandleSSHRequest,
 			"cancel-tcpip-forward": forwards.HandleSSHRequest,
@@ -56,9 +63,11 @@ func Serve() error {
 	return nil
 }
 
-// polled returns a standard stream that does not hold the only thread while it waits.
+// nonBlocking registers a standard stream with Go's poller, so that waiting on it does not block the only
+// thread.
 func nonBlocking(standard *os.File) *os.File {
-	if standard.SetDeadline(time.Time{}) == nil { // Only a polled file has deadlines.
+	// SetDeadline succeeds only if the file is already non-blocking.
+	if standard.SetDeadline(time.Time{}) == nil {
 		return standard
 	}
 	fd := standard.Fd()
@@ -95,8 +104,10 @@ func serveCommand(session ssh.Session) {
 }
 
 func runOnPipes(command *exec.Cmd, session ssh.Session) error {
-	command.Stdout, command.Stderr = session, session.Stderr()
-	input, err := command.StdinPipe() // With `Stdin`, Run would wait for the client's next byte.
+	command.Stdout = session
+	command.Stderr = session.Stderr()
+	// If command.Stdin were set instead, Run would not return until the client sent another byte.
+	input, err := command.StdinPipe()
 	if err != nil {
 		return err
 	}
@@ -108,11 +119,14 @@ func runOnPipes(command *exec.Cmd, session ssh.Session) error {
 	return command.Run()
 }
 
-// widen lets a pipe hold a whole piece. A narrow one is only slower.
+// growPipeBuffer raises a pipe's capacity to bufferBytes. Errors are ignored, because a smaller pipe is only
+// slower.
 func growPipeBuffer(pipe any) {
 	if file, ok := pipe.(syscall.Conn); ok {
 		if raw, err := file.SyscallConn(); err == nil {
-			_ = raw.Control(func(fd uintptr) { syscall.Syscall(syscall.SYS_FCNTL, fd, syscall.F_SETPIPE_SZ, bufferBytes) })
+			_ = raw.Control(func(fd uintptr) {
+				syscall.Syscall(syscall.SYS_FCNTL, fd, syscall.F_SETPIPE_SZ, bufferBytes)
+			})
 		}
 	}
 }
@@ -130,7 +144,8 @@ func runOnTerminal(command *exec.Cmd, session ssh.Session, terminal ssh.Pty, res
 		}
 	}()
 	go func() { _, _ = io.Copy(device, session) }()
-	_, _ = io.Copy(session, device) // It ends with an error when the last program has closed the terminal.
+	// The copy normally ends with an error, when the last program closes the terminal.
+	_, _ = io.Copy(session, device)
 	return command.Wait()
 }
 
@@ -138,10 +153,10 @@ func terminalSize(window ssh.Window) *pty.Winsize {
 	return &pty.Winsize{Cols: uint16(window.Width), Rows: uint16(window.Height)}
 }
 
-// end tells the client the exit code, as a shell would give it.
+// sendExitStatus sends the client the exit code that a shell would report for err.
 func sendExitStatus(session ssh.Session, err error) {
 	code := 0
-	if exitErr := (*exec.ExitError)(nil); errors.As(err, &exitErr) {
+	if exitErr, ok := errors.AsType[*exec.ExitError](err); ok {
 		code = exitErr.ExitCode()
 		if status, ok := exitErr.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 			code = 128 + int(status.Signal())
@@ -153,7 +168,7 @@ func sendExitStatus(session ssh.Session, err error) {
 	_ = session.Exit(code)
 }
 
-// pipes is a connection without addresses and deadlines.
+// stdioConn adapts the standard streams to net.Conn. It has no real addresses, and ignores deadlines.
 type stdioConn struct {
 	io.Reader
 	io.Writer

@@ -9,40 +9,42 @@ import (
 	"time"
 )
 
-// DiskUse is what a container has written, in bytes, counted as the kubelet does.
+// DiskUsage is the disk space that a container uses, in bytes, counted in the same way as by the kubelet.
 type DiskUsage struct {
 	Total int64
-	// Largest is the most in one volume, or in the container's own file system.
+	// Largest is the usage of the fullest volume, or of the container's own file system if that is higher.
 	Largest int64
-	// Caches is what the caches take that outlive the run. The other figures do not include it.
+	// Caches is the size of the caches that outlive the run. Total and Largest do not include it.
 	Caches int64
 }
 
 // DiskMeter measures the volumes of a container, and what was written into the file system of its image.
 type DiskMeter struct {
-	root    string
-	volumes []string
-	startedAt   time.Time
+	root      string
+	volumes   []string
+	startedAt time.Time
 }
 
-// NewDiskMeter must be called when the container starts. Files outside the volumes count if they were created since,
-// which includes the copies of the image's files that a write makes.
+// NewDiskMeter must be called when the container starts. Outside the volumes, the meter counts only files
+// created after that, including files of the image that were copied on write.
 func NewDiskMeter(root string, volumes ...string) *DiskMeter {
 	return &DiskMeter{root, volumes, time.Now()}
 }
 
-// Measure walks through all files.
+// Measure walks the container's file system and volumes, and returns their disk usage.
 func (m *DiskMeter) Measure() DiskUsage {
 	largest := m.sumFileBlocks(m.root, m.startedAt)
 	total := largest
 	for _, volume := range m.volumes {
 		bytes := m.sumFileBlocks(volume, time.Time{})
-		total, largest = total+bytes, max(largest, bytes)
+		total += bytes
+		largest = max(largest, bytes)
 	}
 	return DiskUsage{total, largest, m.sumFileBlocks(filepath.Join(m.root, "dekuper/cache"), time.Time{})}
 }
 
-// count adds up the blocks of the files below top that were created since a time. It enters no volume and no other mount.
+// sumFileBlocks returns the disk space of the files below top that were created after since. It does not
+// descend into volumes or other mounts.
 func (m *DiskMeter) sumFileBlocks(top string, since time.Time) (bytes int64) {
 	mount, err := os.Stat(top)
 	if err != nil {
@@ -59,7 +61,8 @@ func (m *DiskMeter) sumFileBlocks(top string, since time.Time) (bytes int64) {
 			return nil
 		}
 		stat := info.Sys().(*syscall.Stat_t)
-		if entry.IsDir() && (stat.Dev != mount.Sys().(*syscall.Stat_t).Dev || path == agentDir || slices.Contains(m.volumes, path)) {
+		isOtherMount := stat.Dev != mount.Sys().(*syscall.Stat_t).Dev
+		if entry.IsDir() && (isOtherMount || path == agentDir || slices.Contains(m.volumes, path)) {
 			return filepath.SkipDir
 		}
 		if !seenInodes[stat.Ino] && (since.IsZero() || IsCreatedSince(path, stat, since)) {

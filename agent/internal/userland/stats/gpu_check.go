@@ -9,11 +9,12 @@ import (
 	"time"
 )
 
-// A driver that is not loaded yet takes seconds for each GPU.
+// gpuCheckTimeout is generous, because a driver that is not yet loaded takes seconds to initialize each GPU.
 const gpuCheckTimeout = time.Minute
 
-// CheckGPUs lists the container's GPUs, and returns an error too if they are fewer than wanted, or not healthy. root is the folder
-// under which /dev lies. An image in which nvidia-smi cannot start gets only its device files checked.
+// CheckGPUs lists the container's GPUs, and returns an error too if they are fewer than wanted, or not
+// healthy. root is the folder under which /dev lies. An image in which nvidia-smi cannot start gets only its
+// device files checked.
 func CheckGPUs(root string, wanted int) ([]Device, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), gpuCheckTimeout)
 	defer cancel()
@@ -45,11 +46,13 @@ func checkHealth(ctx context.Context) error {
 	return nil
 }
 
-// A GPU under at least this load, in percent, is in use even by a program that takes little memory.
+// busyUtilizationPercent is the utilization from which a GPU counts as in use even if little of its memory
+// is.
 const busyUtilizationPercent = 50
 
-// CheckGPUsIdle returns which GPU another program is using, before the container has run any. Up to idleMiB may belong to the
-// driver or a display. It finds nothing where nvidia-smi cannot start, and skips MIG, whose figures cover the other slices too.
+// CheckGPUsIdle returns an error if a program outside the container is using one of its GPUs. Call it before
+// the task starts. Up to idleMiB of memory may belong to the driver or a display. The check passes if
+// nvidia-smi cannot start, and skips GPUs in MIG mode, whose figures include other slices.
 func CheckGPUsIdle(idleMiB int64) error {
 	ctx, cancel := context.WithTimeout(context.Background(), gpuCheckTimeout)
 	defer cancel()
@@ -60,8 +63,10 @@ func CheckGPUsIdle(idleMiB int64) error {
 		if len(cells) != 3 || strings.TrimSpace(cells[2]) == "Enabled" {
 			continue
 		}
-		// Load alone proves nothing: a driver that has just been loaded scrubs the memory.
-		if used := number(cells[0]); used > idleMiB || (used > idleMiB/4 && number(cells[1]) >= busyUtilizationPercent) {
+		used := number(cells[0])
+		// Utilization alone proves nothing, because a newly loaded driver is busy scrubbing the memory.
+		isComputing := used > idleMiB/4 && number(cells[1]) >= busyUtilizationPercent
+		if used > idleMiB || isComputing {
 			return fmt.Errorf("GPU %d has %d MiB in use outside Kubernetes", i, used)
 		}
 	}
@@ -87,5 +92,5 @@ func runNvidiaSMI(ctx context.Context, args ...string) (string, error) {
 	return "", fmt.Errorf("nvidia-smi says: %s", first)
 }
 
-// Exit code of a loader that lacks a library.
+// exitMissingLibrary is the exit code of the dynamic loader when it cannot find a shared library.
 const exitMissingLibrary = 127

@@ -17,9 +17,9 @@ type Device struct {
 	IsSlice   bool   `json:"isSlice,omitempty"`
 }
 
-// The lines of `nvidia-smi -L`. A GPU's slices follow it.
+// These patterns match the lines of `nvidia-smi -L`, which lists each GPU followed by its MIG slices.
 var (
-	gpuLinePattern   = regexp.MustCompile(`^GPU \d+: (.*) \(UUID: (GPU-[^)]+)\)`)
+	gpuLinePattern = regexp.MustCompile(`^GPU \d+: (.*) \(UUID: (GPU-[^)]+)\)`)
 	migLinePattern = regexp.MustCompile(`\(UUID: (MIG-[^)]+)\)`)
 )
 
@@ -59,8 +59,8 @@ func listDevices(ctx context.Context) ([]Device, error) {
 	return gpus, nil
 }
 
-// assignedUUIDs returns the GPUs that CUDA_VISIBLE_DEVICES names by UUID, or nil. A pod of plain processes gets its GPUs that way, but
-// nvidia-smi ignores the variable and shows the whole machine.
+// assignedUUIDs returns the GPUs that CUDA_VISIBLE_DEVICES names by UUID, or nil. A pod of plain processes
+// gets its GPUs that way, but nvidia-smi ignores the variable and shows the whole machine.
 func assignedUUIDs() []string {
 	if visible := os.Getenv("CUDA_VISIBLE_DEVICES"); strings.HasPrefix(visible, "GPU-") {
 		return strings.Split(visible, ",")
@@ -68,7 +68,8 @@ func assignedUUIDs() []string {
 	return nil
 }
 
-// queryOf returns the arguments with which nvidia-smi prints these fields, in one row for each of the pod's GPUs.
+// queryOf returns the arguments with which nvidia-smi prints these fields, in one row for each of the pod's
+// GPUs.
 func queryOf(fields string) []string {
 	arguments := []string{"--query-gpu=" + fields, "--format=csv,noheader,nounits"}
 	if assigned := assignedUUIDs(); assigned != nil {
@@ -87,7 +88,7 @@ func listDeviceFiles(root string) ([]Device, error) {
 		}
 		device.Close()
 	}
-	// Slices of one GPU share its device file, and each has two of these.
+	// MIG slices share their GPU's device file, so they are counted by their two capability files each.
 	sliceFiles, _ := filepath.Glob(filepath.Join(root, "dev", "nvidia-caps", "*"))
 	return make([]Device, max(len(paths), len(sliceFiles)/2)), nil
 }

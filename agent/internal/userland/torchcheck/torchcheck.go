@@ -1,5 +1,5 @@
-// Package torchcheck ends a command that would compute on the CPU because its torch sees none of the pod's GPUs. The Python files
-// beside this one run in the command's own processes, and report through a file.
+// Package torchcheck ends a command that would compute on the CPU because its torch sees none of the pod's
+// GPUs. The Python files beside this one run in the command's own processes, and report through a file.
 package torchcheck
 
 import (
@@ -11,19 +11,22 @@ import (
 	"strings"
 )
 
-// Variable names the file for the report. Only a process that has it checks its torch.
+// Variable is the environment variable with the path of the report file. Only processes that have it run the
+// check.
 const Variable = "DEKUPER_TORCH_CHECK"
 
-// The versions of Python 3 whose user folders get the check.
+// The check is installed in the user's site-packages for this range of Python 3 versions.
 const minPythonMinor, maxPythonMinor = 8, 16
 
 //go:embed *.py
 var pythonFiles embed.FS
 
-// Fault is why torch sees no GPU.
+// Fault explains why PyTorch sees no GPU. The zero value means that there is no fault.
 type Fault struct {
-	Reason string // For the daemon. Empty: there is no fault.
-	Message  string // For the log.
+	// Reason is the machine-readable code that is reported to the daemon.
+	Reason string
+	// Message is the explanation that is written to the task's log.
+	Message string
 }
 
 var knownReasons = []string{"no-gpu", "no-gpu-cpu-build", "no-gpu-old-driver"}
@@ -32,13 +35,14 @@ func installDir(agent string) string { return filepath.Join(filepath.Dir(agent),
 
 // Install puts the Python files beside a copy of the agent.
 func Install(agent string) error {
-	if err := os.RemoveAll(installDir(agent)); err != nil { // An init container may run twice.
+	// Remove any earlier copy, because an init container may run twice.
+	if err := os.RemoveAll(installDir(agent)); err != nil {
 		return err
 	}
 	return os.CopyFS(installDir(agent), pythonFiles)
 }
 
-// HasRealGPUs tells whether a container has GPUs that CUDA can use. A simulated one is a plain file.
+// HasRealGPUs reports whether a container has GPUs that CUDA can use. A simulated one is a plain file.
 func HasRealGPUs(root string) bool {
 	devices, _ := filepath.Glob(filepath.Join(root, "dev", "nvidia[0-9]*"))
 	devices = append(devices, filepath.Join(root, "dev", "dxg")) // WSL has one file for all cards.
@@ -48,7 +52,8 @@ func HasRealGPUs(root string) bool {
 	})
 }
 
-// Offer makes the Pythons that this process starts load the check, if it has the Variable.
+// Offer makes the Python interpreters that this process starts load the check. It does nothing unless
+// Variable is set.
 func Offer(agent string) {
 	if os.Getenv(Variable) == "" {
 		return
@@ -57,17 +62,22 @@ func Offer(agent string) {
 	if path := filepath.SplitList(os.Getenv("PYTHONPATH")); !slices.Contains(path, folder) {
 		_ = os.Setenv("PYTHONPATH", strings.Join(append(path, folder), ":"))
 	}
-	// Many commands replace PYTHONPATH. Python also reads the user's folder, except in a virtual environment without the system's packages.
+	// Many commands overwrite PYTHONPATH, so also add a .pth file to the user's site-packages. Python reads
+	// those except in an isolated virtual environment.
 	home, err := os.UserHomeDir()
 	for minor := minPythonMinor; err == nil && minor <= maxPythonMinor; minor++ {
 		site := filepath.Join(home, fmt.Sprintf(".local/lib/python3.%d/site-packages", minor))
 		if err = os.MkdirAll(site, 0o755); err == nil {
-			err = os.WriteFile(filepath.Join(site, "dekuper-torch-check.pth"), []byte(folder+"\nimport dekuper_torch_check\n"), 0o644)
+			err = os.WriteFile(
+				filepath.Join(site, "dekuper-torch-check.pth"),
+				[]byte(folder+"\nimport dekuper_torch_check\n"),
+				0o644,
+			)
 		}
 	}
 }
 
-// Read returns the fault in a report, if there is one.
+// Read parses the report file. It returns the zero Fault if the file is missing or invalid.
 func Read(report string) Fault {
 	file, err := os.Open(report)
 	if err != nil {

@@ -1,5 +1,6 @@
-// Command nvidia-runtime is the handler of the RuntimeClass `nvidia`. Like NVIDIA's container runtime in CDI mode, it adds the
-// devices that NVIDIA_VISIBLE_DEVICES names to a container, and leaves the rest to runc. CDI_DIR is the folder of their CDI file.
+// Command nvidia-runtime is the handler of the RuntimeClass `nvidia`. Like NVIDIA's container runtime in CDI
+// mode, it adds the devices that NVIDIA_VISIBLE_DEVICES names to a container, and leaves the rest to runc.
+// CDI_DIR is the folder of their CDI file.
 package main
 
 import (
@@ -21,7 +22,7 @@ func main() {
 	os.Exit(1)
 }
 
-// run returns only if it fails.
+// run adds the GPUs to a container that is being created, and then executes runc. It returns only on failure.
 func run(args []string) error {
 	if i := slices.Index(args, "--bundle"); slices.Contains(args, "create") && i >= 0 && i+1 < len(args) {
 		if err := addDevices(filepath.Join(args[i+1], "config.json")); err != nil {

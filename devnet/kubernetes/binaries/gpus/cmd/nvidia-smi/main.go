@@ -1,5 +1,5 @@
-// Command nvidia-smi stands in for NVIDIA's program where GPUs are simulated. The device file of such a GPU holds the values of
-// `--query-gpu` as JSON.
+// Command nvidia-smi stands in for NVIDIA's program where GPUs are simulated. The device file of such a GPU
+// holds the values of `--query-gpu` as JSON.
 package main
 
 import (
@@ -35,7 +35,7 @@ func main() {
 }
 
 func readGPUs() ([]map[string]string, error) {
-	// A pod of plain processes has its devices below a folder of its own.
+	// A pod that runs without a container has its device files below DEKUPER_ROOT.
 	paths, _ := filepath.Glob(os.Getenv("DEKUPER_ROOT") + "/dev/nvidia[0-9]*")
 	gpus := make([]map[string]string, len(paths))
 	for i, path := range paths {

@@ -8,17 +8,20 @@ import (
 	"sync"
 )
 
-// batchBytes move with one system call. TLS alone makes one for each record of 16 KiB, and each wakes the next process.
+// batchBytes is how much is read or written per system call. TLS by itself makes one call per 16 KiB record,
+// and each call wakes the process at the other end.
 const batchBytes = 128 << 10
 
-// batched is the connection under TLS, with what `copyIn` and `copyOut` need.
+// batchingConn sits underneath a TLS connection, and combines several records into one system call.
 type batchingConn struct {
 	net.Conn
-	reader io.Reader // Replaces the connection's Read, unless it is nil.
+	// reader replaces the connection's own Read method if it is not nil.
+	reader io.Reader
 
-	lock      sync.Mutex // Guards the fields below. TLS also writes while it reads.
+	// lock guards the fields below. It is needed because TLS may also write from within a Read.
+	lock       sync.Mutex
 	isBatching bool
-	pending      []byte
+	pending    []byte
 }
 
 func (b *batchingConn) Read(buffer []byte) (int, error) {
@@ -38,7 +41,7 @@ func (b *batchingConn) Write(bytes []byte) (int, error) {
 	return len(bytes), nil
 }
 
-// hold starts or ends a batch of writes.
+// setBatching flushes pending writes, and sets whether later writes are buffered.
 func (b *batchingConn) setBatching(isBatching bool) (err error) {
 	b.lock.Lock()
 	defer b.lock.Unlock()
@@ -49,14 +52,18 @@ func (b *batchingConn) setBatching(isBatching bool) (err error) {
 	return err
 }
 
-// copyIn is io.Copy from a TLS connection over a `batched` one. It writes whenever it has decrypted all that has arrived.
+// copyFromTLS is like io.Copy from a TLS connection that wraps a batchingConn. It buffers the plaintext, and
+// flushes it whenever it has to read from the network again.
 func copyFromTLS(to io.Writer, from *tls.Conn) {
-	transport, out := from.NetConn().(*batchingConn), bufio.NewWriterSize(struct{ io.Writer }{to}, 2*batchBytes)
+	transport := from.NetConn().(*batchingConn)
+	out := bufio.NewWriterSize(struct{ io.Writer }{to}, 2*batchBytes)
 	transport.reader = bufio.NewReaderSize(flushingReader{transport.Conn, out}, batchBytes)
+	// The anonymous structs hide ReadFrom, which would bypass the buffer.
 	_, _ = io.Copy(struct{ io.Writer }{out}, from)
 	_ = out.Flush()
 }
 
+// flushingReader flushes out before each read from in, so that no data stays buffered while the read blocks.
 type flushingReader struct {
 	in  io.Reader
 	out *bufio.Writer
@@ -69,7 +76,7 @@ func (f flushingReader) Read(buffer []byte) (int, error) {
 	return f.in.Read(buffer)
 }
 
-// copyOut is io.Copy to such a connection.
+// copyToTLS is like io.Copy to a TLS connection that wraps a batchingConn.
 func copyToTLS(to *tls.Conn, from io.Reader) {
 	transport := to.NetConn().(*batchingConn)
 	for buffer := make([]byte, batchBytes); ; {
@@ -78,7 +85,9 @@ func copyToTLS(to *tls.Conn, from io.Reader) {
 			return
 		}
 		_ = transport.setBatching(true)
-		if _, err = to.Write(buffer[:length]); transport.setBatching(false) != nil || err != nil {
+		_, err = to.Write(buffer[:length])
+		flushErr := transport.setBatching(false)
+		if err != nil || flushErr != nil {
 			return
 		}
 	}

@@ -26,13 +26,15 @@ func freeze(t *testing.T, watcher *activity.Watcher, folders ...*Folder) {
 	t.Helper()
 	for {
 		instant, err := Freeze(watcher, Wish{}, folders...)
-		if must(t, err); instant != nil {
+		must(t, err)
+		if instant != nil {
 			return
 		}
 	}
 }
 
-// frozen returns the held files by their paths, or nil if the snapshot is void.
+// frozenFiles takes a snapshot of a frozen folder, and returns the files' contents by path, or nil if the
+// snapshot was discarded.
 func (b *box) frozenFiles(folder *Folder) map[string]string {
 	got, _ := b.snapshotWith(folder, Wish{IsFrozen: true})
 	if got.root == nothing {
@@ -91,10 +93,12 @@ func TestATruncationCountsAsASaveBeforeItsEventArrives(t *testing.T) {
 	output := NewOutput(b.dir, t.TempDir())
 	defer output.Thaw()
 	watcher := startWatcher(t, output)
-	if freeze(t, watcher, output); watcher.Estimate(nil).Phase != activity.Calm {
+	freeze(t, watcher, output)
+	if watcher.Estimate(nil).Phase != activity.Calm {
 		t.Fatal("a file that was always empty counts as a save")
 	}
-	writer, err := os.Create(unwatched) // The watched folder gets no event for this name.
+	// Truncating the file through a hard link elsewhere causes no event in the watched folder.
+	writer, err := os.Create(unwatched)
 	must(t, err)
 	defer writer.Close()
 	freeze(t, watcher, output)
@@ -143,7 +147,8 @@ func TestARescanFindsWritesThroughMmap(t *testing.T) {
 	must(t, err)
 	defer syscall.Munmap(memory)
 	output.written.expiresAt = time.Time{}
-	for _, value := range []string{"1", "2"} { // The second write leaves the file's date as it is.
+	// The second write through the mapping does not change the file's modification time.
+	for _, value := range []string{"1", "2"} {
 		copy(memory, value)
 		freeze(t, watcher, output)
 		if got := b.frozenFiles(output)["table"]; got != value {
@@ -199,7 +204,8 @@ func TestAHalfWrittenFileOfAVolumeStaysAtTheVersionThatTheReceiverHas(t *testing
 	volume := NewVolume(b.dir)
 	first := b.snapshot(volume, 100)
 	b.rewrite("model", "the second")
-	b.snapshot(volume, 100, first.tree...) // The receiver loses it.
+	// The test pretends that this snapshot never reaches the node.
+	b.snapshot(volume, 100, first.tree...)
 	b.rewrite("model", "3")
 	b.rewrite("log", "12")
 	b.rewrite("new", "PK\x03\x04 and half")

@@ -8,23 +8,27 @@ import (
 	"slices"
 )
 
-// providerAuthority is the variable with the certificates, in PEM, that sign the provider's private hosts.
+// providerCAVariable is the environment variable with the CA certificates, in PEM, of the provider's private
+// hosts.
 const providerCAVariable = "DEKUPER_PRIVATE_CA"
 
-// trustVariables name the file of trusted certificates for OpenSSL, Go and uv; requests; curl; pip; git; conda; mamba; Node.js; botocore.
+// caBundleVariables are the environment variables through which common tools find their CA bundle: OpenSSL,
+// Go, uv, requests, curl, pip, git, conda, mamba, Node.js and botocore.
 var caBundleVariables = []string{
 	"SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "PIP_CERT", "GIT_SSL_CAINFO",
 	"CONDA_SSL_VERIFY", "MAMBA_SSL_VERIFY", "NODE_EXTRA_CA_CERTS", "AWS_CA_BUNDLE",
 }
 
-// usualBundles are where images keep the public authorities: Debian's and Alpine's, Red Hat's, SUSE's, conda's, and pip's own.
+// systemCABundlePatterns are the locations of the public CA bundle in Debian, Alpine, Red Hat, SUSE, conda
+// and pip.
 var systemCABundlePatterns = []string{
 	"etc/ssl/certs/ca-certificates.crt", "etc/pki/tls/certs/ca-bundle.crt", "etc/ssl/ca-bundle.pem", "etc/ssl/cert.pem",
 	"opt/*/ssl/cacert.pem", "usr/local/lib/python3*/*-packages/pip/_vendor/certifi/cacert.pem",
 }
 
-// TrustProvider makes programs trust the provider's authority beside those that they trusted before. Most take only one file, so it
-// joins all in a new one in `folder`. A variable that names no file, such as CONDA_SSL_VERIFY=false, stays. root is as for MoveIn.
+// TrustProvider makes programs trust the provider's CA in addition to those that they already trust. Most
+// tools accept only one bundle, so it writes a combined one to folder. It leaves variables alone that do not
+// name a file, such as CONDA_SSL_VERIFY=false. root is the root of the image's file system.
 func TrustProvider(root, folder string) error {
 	authority := os.Getenv(providerCAVariable)
 	if authority == "" {
@@ -35,7 +39,8 @@ func TrustProvider(root, folder string) error {
 	var variables []string
 	for _, name := range caBundleVariables {
 		if value := os.Getenv(name); value == "" || isFile(value) {
-			files, variables = append(files, value), append(variables, name)
+			files = append(files, value)
+			variables = append(variables, name)
 		}
 	}
 	slices.Sort(files)
@@ -71,7 +76,8 @@ func isFile(path string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// writeOnce never shows half a file, because commands start side by side.
+// writeOnce creates a file unless it exists. It does so atomically, because several commands may start at
+// once.
 func writeOnce(path string, content []byte) error {
 	if isFile(path) {
 		return nil

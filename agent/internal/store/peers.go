@@ -13,17 +13,17 @@ import (
 	"time"
 )
 
-// mostNodes is the number of other nodes to which connections are kept.
+// maxCachedPeers limits the number of other nodes to which connections are kept open.
 const maxCachedPeers = 64
 
-// way is a ticket for another node's store.
+// peerEndpoint is the address of another node's store, with the credentials for reading from it.
 type peerEndpoint struct {
 	Host, Identity, Key string
 	Port                int
 	Certificate         []byte
 }
 
-// nodes keeps the connections to other nodes, by their certificates.
+// peerTransports caches one HTTP transport for each other node, keyed by that node's certificate.
 type peerTransports struct {
 	lock       sync.Mutex
 	transports map[string]*http.Transport
@@ -36,15 +36,17 @@ func (p *peerTransports) transportTo(certificate []byte) *http.Transport {
 		return cached
 	}
 	if p.transports == nil || len(p.transports) == maxCachedPeers {
-		p.transports = map[string]*http.Transport{} // Their idle connections end by themselves.
+		// The dropped transports need no cleanup, because their idle connections time out.
+		p.transports = map[string]*http.Transport{}
 	}
 	transport := &http.Transport{
 		DialContext:         (&net.Dialer{Timeout: handshakeTimeout}).DialContext,
 		TLSHandshakeTimeout: handshakeTimeout, ResponseHeaderTimeout: idleTimeout, IdleConnTimeout: idleTimeout / 2,
 		MaxResponseHeaderBytes: maxMessageBytes, MaxIdleConnsPerHost: 4 * transferConcurrency(), DisableCompression: true,
 		TLSClientConfig: &tls.Config{
-			MinVersion:         tls.VersionTLS13,
-			InsecureSkipVerify: true, // The certificate is compared instead.
+			MinVersion: tls.VersionTLS13,
+			// VerifyConnection checks the pinned certificate instead of a chain of trust.
+			InsecureSkipVerify: true,
 			VerifyConnection: func(state tls.ConnectionState) error {
 				if !bytes.Equal(state.PeerCertificates[0].Raw, certificate) {
 					return errors.New("another program answers there")
@@ -63,7 +65,7 @@ type copyRequest struct {
 	From   peerEndpoint
 }
 
-// copy gets the chunks of an upload from another node, over several connections.
+// copyFromPeer downloads the chunks of an upload from another node, over several connections.
 func (s *service) copyFromPeer(ctx context.Context, r copyRequest) (any, error) {
 	t := s.newTransfer(ctx, 0, make(chan struct{}, transferConcurrency()))
 	for _, name := range r.Names {
@@ -103,7 +105,7 @@ func peerUnreachableError(err error) error {
 	return codedErrorf("PEER_UNREACHABLE", "The other node's part server does not answer: %v.", err)
 }
 
-// watched is a stream whose every byte sets a timer back.
+// peerReader resets an idle timer on every read, and reports read errors as PEER_UNREACHABLE.
 type peerReader struct {
 	io.Reader
 	idleTimer *time.Timer
@@ -111,7 +113,8 @@ type peerReader struct {
 
 func (r peerReader) Read(buffer []byte) (int, error) {
 	length, err := r.Reader.Read(buffer)
-	if r.idleTimer.Reset(idleTimeout); err != nil && err != io.EOF {
+	r.idleTimer.Reset(idleTimeout)
+	if err != nil && err != io.EOF {
 		err = peerUnreachableError(err)
 	}
 	return length, err

@@ -7,12 +7,14 @@ import (
 )
 
 type pinBySaltRequest struct {
-	Pin  string
-	From []string // Prefixes of pins.
+	Pin string
+	// From selects the pins to search by the prefixes of their names.
+	From []string
 	Salt ChunkID
 }
 
-// addSalted adds to a pin those chunks of other pins that are sealed under a salt. A chunk has its salt behind its first byte.
+// pinBySalt adds to a pin those chunks of other pins that were encrypted with the given salt. The salt
+// follows the first byte of each chunk.
 func (s *Store) pinBySalt(ctx context.Context, r pinBySaltRequest) (any, error) {
 	var names []ChunkID
 	header := make([]byte, 1+len(r.Salt))
@@ -22,7 +24,8 @@ func (s *Store) pinBySalt(ctx context.Context, r pinBySaltRequest) (any, error) 
 		}
 		file, _, err := s.openChunk(chunk.Name)
 		if err != nil {
-			continue // whoever reads the pin hears that it is missing
+			// The chunk is reported as missing later, when a client tries to read it.
+			continue
 		}
 		_, err = io.ReadFull(file, header)
 		file.Close()

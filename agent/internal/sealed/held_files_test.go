@@ -7,10 +7,11 @@ import (
 	"testing"
 )
 
-// More than the parts that are read ahead, of which there is one for each core and one to spare.
+// modelBytes exceeds what a snapshot reads ahead, which is one chunk per core plus one.
 var modelBytes = (runtime.GOMAXPROCS(0) + 3) * MaxPart
 
-// saveTwice takes a checkpoint of a large model and its step, while `next` saves again.
+// snapshotDuringNextSave takes a snapshot of a large checkpoint, and calls next partway through to simulate
+// another save.
 func snapshotDuringNextSave(t *testing.T, scratchDir string, next func(b *box)) (*box, sent) {
 	b := newBox(t)
 	b.write("model.pt", strings.Repeat("1", modelBytes))

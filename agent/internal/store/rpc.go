@@ -7,9 +7,11 @@ import (
 	"sync"
 )
 
-// message is one line between the daemon and the store. oracle/src/store/calls.ts is the other side.
+// rpcMessage is one line of JSON between the daemon and the store. The daemon's side is
+// oracle/src/storage/chunks/calls.ts.
 type rpcMessage struct {
-	Kind    string          `json:"kind"` // ask, stop, answer or failure
+	// Kind is "ask" for a request, "stop" to cancel one, and "answer" or "failure" for a reply.
+	Kind    string          `json:"kind"`
 	ID      int64           `json:"id"`
 	Name    string          `json:"name,omitempty"`
 	Request json.RawMessage `json:"request,omitempty"`
@@ -18,10 +20,10 @@ type rpcMessage struct {
 	Message string          `json:"message,omitempty"`
 }
 
-// work answers a call. Its context ends when the caller gives up.
+// rpcHandler handles one call from the daemon. Its context is cancelled if the daemon cancels the call.
 type rpcHandler func(ctx context.Context, request json.RawMessage) (any, error)
 
-// taking makes work of a function with a request of its own type.
+// typedHandler wraps a function as an rpcHandler that decodes the JSON request into the function's own type.
 func typedHandler[Request any](handle func(context.Context, Request) (any, error)) rpcHandler {
 	return func(ctx context.Context, text json.RawMessage) (any, error) {
 		var request Request
@@ -32,28 +34,33 @@ func typedHandler[Request any](handle func(context.Context, Request) (any, error
 	}
 }
 
-// calls lets the daemon and the store call each other. Calls run side by side.
+// rpcConn is the connection over which the daemon and the store call each other. Calls run concurrently.
 type rpcConn struct {
 	writeLock sync.Mutex
-	encoder     *json.Encoder
+	encoder   *json.Encoder
 
-	lock   sync.Mutex // Guards the fields below.
-	lastID int64
-	outgoingCalls  map[int64]chan rpcMessage
-	incomingCalls  map[int64]context.CancelFunc
+	lock          sync.Mutex // lock guards the fields below.
+	lastID        int64
+	outgoingCalls map[int64]chan rpcMessage
+	incomingCalls map[int64]context.CancelFunc
 }
 
 func newRPCConn(out io.Writer) *rpcConn {
-	return &rpcConn{encoder: json.NewEncoder(out), outgoingCalls: map[int64]chan rpcMessage{}, incomingCalls: map[int64]context.CancelFunc{}}
+	return &rpcConn{
+		encoder:       json.NewEncoder(out),
+		outgoingCalls: map[int64]chan rpcMessage{},
+		incomingCalls: map[int64]context.CancelFunc{},
+	}
 }
 
 func (c *rpcConn) send(message rpcMessage) {
 	c.writeLock.Lock()
 	defer c.writeLock.Unlock()
-	_ = c.encoder.Encode(message) // If the daemon is gone, `serve` ends.
+	// A write fails only if the daemon has exited, which also ends serve.
+	_ = c.encoder.Encode(message)
 }
 
-// serve answers the daemon until it closes the stream.
+// serve dispatches the daemon's messages until the daemon closes the stream.
 func (c *rpcConn) serve(in io.Reader, handlers map[string]rpcHandler) error {
 	for decoder := json.NewDecoder(in); ; {
 		var message rpcMessage
@@ -89,7 +96,9 @@ func (c *rpcConn) handleCall(ctx context.Context, call rpcMessage, handle rpcHan
 	}
 	if err != nil {
 		coded := withErrorCode(err, "")
-		message.Kind, message.Code, message.Message = "failure", coded.Code, coded.Message
+		message.Kind = "failure"
+		message.Code = coded.Code
+		message.Message = coded.Message
 	}
 	c.lock.Lock()
 	c.incomingCalls[call.ID]()
@@ -98,13 +107,13 @@ func (c *rpcConn) handleCall(ctx context.Context, call rpcMessage, handle rpcHan
 	c.send(message)
 }
 
-// tell calls the daemon, and waits for no answer.
+// notify sends the daemon a request without waiting for a reply.
 func (c *rpcConn) notify(name string, request any) {
 	text, _ := json.Marshal(request)
 	c.send(rpcMessage{Kind: "ask", Name: name, Request: text})
 }
 
-// ask calls the daemon.
+// call sends the daemon a request, waits for the reply, and decodes it into result.
 func (c *rpcConn) call(ctx context.Context, name string, request, result any) error {
 	text, _ := json.Marshal(request)
 	reply := make(chan rpcMessage, 1)

@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// Adopt lets the next snapshot name the parts of trees that were just restored, without reading unchanged files again.
+// Adopt remembers the chunks of trees that were just restored, so that the next snapshot can refer to them
+// without reading unchanged files again.
 func (f *Folder) Adopt(key *Key, store *Store, roots ...string) error {
 	f.lock.Lock()
 	defer f.lock.Unlock()
@@ -30,7 +31,8 @@ func (f *Folder) reuseChunksOf(index *tree, root *os.Root) {
 	add := func(number int64, pieces []piece) {
 		chunk := sealedPart{identity: identityOf(pieces), name: index.Parts[number], size: headBytes + tagBytes}
 		for _, piece := range pieces {
-			chunk.lengths, chunk.size = append(chunk.lengths, piece.length), chunk.size+int(piece.length)
+			chunk.lengths = append(chunk.lengths, piece.length)
+			chunk.size += int(piece.length)
 		}
 		f.parts[chunk.identity] = chunk
 	}
@@ -44,10 +46,14 @@ func (f *Folder) reuseChunksOf(index *tree, root *os.Root) {
 		if err != nil || saved.Unfinished || info.Size() != saved.Size || info.ModTime().UnixMilli() != saved.MTime {
 			continue
 		}
-		file, offset := fileOf(root, saved.location(), info), int64(0)
+		file := fileOf(root, saved.location(), info)
+		offset := int64(0)
 		for _, extent := range saved.Parts {
 			if file.Size < ownParts {
-				shared[extent[0]] = append(shared[extent[0]], positionedPiece{piece{file, offset, extent[2]}, extent[1]})
+				shared[extent[0]] = append(
+					shared[extent[0]],
+					positionedPiece{piece{file, offset, extent[2]}, extent[1]},
+				)
 			} else if extent[1] == 0 {
 				add(extent[0], []piece{{file, offset, extent[2]}})
 			}
@@ -59,8 +65,10 @@ func (f *Folder) reuseChunksOf(index *tree, root *os.Root) {
 		var pieces []piece
 		end := int64(0)
 		for _, candidate := range all {
-			if candidate.chunkOffset == end { // With a gap, the part has other content than these files alone.
-				pieces, end = append(pieces, candidate.piece), end+candidate.length
+			// Only contiguous pieces count. A gap means that the chunk also holds data of other files.
+			if candidate.chunkOffset == end {
+				pieces = append(pieces, candidate.piece)
+				end += candidate.length
 			}
 		}
 		add(number, pieces)

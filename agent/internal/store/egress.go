@@ -18,31 +18,35 @@ import (
 	"dekuper.io/agent/internal/net/gateway"
 )
 
-// closed says why a consumer's URL may not be asked.
+// forbiddenURLError explains why the store refuses to request a URL that a consumer supplied.
 type forbiddenURLError string
 
 func (e forbiddenURLError) Error() string { return string(e) }
 
-// isPublic is the gateway's rule, without the IPv6 forms of IPv4 addresses: `isPublicAddress` of the protocol package.
+// isPublic reports whether an address is on the public Internet. Unlike gateway.IsPublic, it rejects IPv4
+// addresses embedded in IPv6, to match `isPublicAddress` in the protocol package.
 func isPublic(address netip.Addr) bool {
 	return gateway.IsPublic(address) && (address.Is4() || netip.MustParsePrefix("2000::/3").Contains(address))
 }
 
 func isMailPort(port string) bool { return strings.TrimLeft(port, "0") == "25" }
 
-// outside sends requests to consumers' URLs, with the guards of `publicRequest` in oracle/src/downloads/get.ts. It follows no redirects.
+// egressClient requests URLs that consumers supply, and guards against server-side request forgery as
+// `publicRequest` in oracle/src/storage/downloads/get.ts does. It follows no redirects.
 type egressClient struct {
 	isPublic func(netip.Addr) bool
-	proxyFor  func(*http.Request) (*url.URL, error)
-	// authorities returns the certificates that the daemon trusts, as PEM. Its image may have no others.
+	proxyFor func(*http.Request) (*url.URL, error)
+	// loadRootCAs returns the CA certificates that the daemon trusts, as PEM. The store's image may have none
+	// of its own.
 	loadRootCAs func(context.Context) ([]string, error)
 
-	lock            sync.Mutex // Guards the fields below.
-	providerAddresses             []string   // For which the transports were made.
-	direct, proxied *http.Transport
+	lock sync.Mutex // lock guards the fields below.
+	// providerAddresses lists the addresses that the cached transports were built to refuse.
+	providerAddresses []string
+	direct, proxied   *http.Transport
 }
 
-// check refuses an address that is not public, or is one of the provider's own.
+// checkAddress refuses an address that is not public, or is one of the provider's own.
 func (c *egressClient) checkAddress(host string, address netip.Addr, providerAddresses []string) error {
 	isOwn := func(text string) bool { parsed, _ := netip.ParseAddr(text); return parsed.Unmap() == address }
 	if !c.isPublic(address) || slices.ContainsFunc(providerAddresses, isOwn) {
@@ -51,7 +55,12 @@ func (c *egressClient) checkAddress(host string, address netip.Addr, providerAdd
 	return nil
 }
 
-func (c *egressClient) transports(ctx context.Context, providerAddresses []string) (direct, proxied *http.Transport, err error) {
+// transports returns the HTTP transports for direct and proxied requests. They are rebuilt when the
+// provider's addresses change.
+func (c *egressClient) transports(
+	ctx context.Context,
+	providerAddresses []string,
+) (direct, proxied *http.Transport, err error) {
 	c.lock.Lock()
 	defer c.lock.Unlock()
 	if c.direct != nil && slices.Equal(c.providerAddresses, providerAddresses) {
@@ -64,12 +73,14 @@ func (c *egressClient) transports(ctx context.Context, providerAddresses []strin
 	trusted := x509.NewCertPool()
 	trusted.AppendCertsFromPEM([]byte(strings.Join(certificates, "\n")))
 	c.providerAddresses, c.direct = providerAddresses, &http.Transport{
-		TLSClientConfig: &tls.Config{RootCAs: trusted}, TLSHandshakeTimeout: bucketIdleTimeout, IdleConnTimeout: bucketIdleTimeout,
+		TLSClientConfig: &tls.Config{
+			RootCAs: trusted,
+		}, TLSHandshakeTimeout: bucketIdleTimeout, IdleConnTimeout: bucketIdleTimeout,
 		MaxResponseHeaderBytes: 4 * maxMessageBytes, MaxIdleConnsPerHost: 64, DisableCompression: true, WriteBufferSize: 256 << 10,
 	}
 	c.proxied = c.direct.Clone()
 	c.proxied.Proxy = c.proxyFor
-	// The check is made on the address that is really dialled, whatever a name has led to before.
+	// Check the address that is actually dialled, so that DNS rebinding cannot get around the guard.
 	c.direct.DialContext = func(ctx context.Context, network, target string) (net.Conn, error) {
 		host, _, _ := net.SplitHostPort(target)
 		dialer := net.Dialer{Timeout: bucketIdleTimeout, Control: func(_, dialled string, _ syscall.RawConn) error {
@@ -81,9 +92,11 @@ func (c *egressClient) transports(ctx context.Context, providerAddresses []strin
 	return c.direct, c.proxied, nil
 }
 
-// ask sends a request. `own` are the provider's public addresses. Errors never show the URL's query.
+// roundTrip sends a request unless it targets a private address, one of providerAddresses, or the mail port.
+// Its errors never include the URL's query, which holds the signature.
 func (c *egressClient) roundTrip(request *http.Request, providerAddresses []string) (*http.Response, error) {
-	ctx, host := request.Context(), request.URL.Hostname()
+	ctx := request.Context()
+	host := request.URL.Hostname()
 	if address, err := netip.ParseAddr(host); err == nil {
 		if err := c.checkAddress(request.URL.Host, address, providerAddresses); err != nil {
 			return nil, err
@@ -97,11 +110,13 @@ func (c *egressClient) roundTrip(request *http.Request, providerAddresses []stri
 		return nil, err
 	}
 	if proxy, err := c.proxyFor(request); err != nil {
-		return nil, errors.New("the node's HTTPS_PROXY is no address") // The error would show its password.
+		// The original error is withheld because it would reveal the proxy's password.
+		return nil, errors.New("the node's HTTPS_PROXY is no address")
 	} else if proxy == nil || request.URL.Scheme != "https" {
 		return direct.RoundTrip(request)
 	}
-	// A proxy resolves names itself. One that this machine cannot resolve is left to it, and to the host's certificate.
+	// The proxy resolves the name itself, so it can only be checked in advance. A name that does not resolve
+	// here is passed on, relying on the proxy and on TLS verification.
 	found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	for _, address := range found {
 		if err = c.checkAddress(host, address.Unmap(), providerAddresses); err == nil {

@@ -13,24 +13,29 @@ import (
 )
 
 const (
-	// A listing catches up with a busy writer in at most so many rounds. It starts over at most so often.
-	maxCatchUpRounds, maxListingAttempts = 1000, 3
-	// Without events, files count as quiet after this time.
+	// maxCatchUpRounds limits how many times a listing is patched with the changes of a busy writer.
+	maxCatchUpRounds = 1000
+	// maxListingAttempts limits how many times Freeze lists the folders from scratch.
+	maxListingAttempts = 3
+	// unwatchedQuietPeriod is how old all files must be to count as settled when inotify is unavailable.
 	unwatchedQuietPeriod = 2 * time.Second
 )
 
-// Instant describes the files that Freeze holds.
+// FreezeResult summarizes the files that Freeze has captured.
 type FreezeResult struct {
-	// States and IsEmpty have an entry for each folder. A state stays the same as long as no file changes.
-	Fingerprints  []string
-	IsEmpty []bool
-	// IsQuiet is false if the kernel reports no writes, and a file has just changed.
+	// Fingerprints and IsEmpty have one element per folder. A fingerprint changes whenever a file in the
+	// folder does.
+	Fingerprints []string
+	IsEmpty      []bool
+	// IsQuiet is false if inotify is unavailable and the files' metadata suggests that a save is under way.
 	IsQuiet bool
 }
 
-// Freeze holds the files of several folders as they are at one instant, for the next snapshot of each or until Thaw. It lists and
-// holds them, and then does so again for whatever has changed meanwhile, until nothing has. It returns nil if that never happens.
-// The watcher may be nil.
+// Freeze captures the files of several folders as they are at a single instant, without pausing the command.
+// The files stay protected until each folder's next snapshot, or until Thaw.
+//
+// It lists and holds all files, and then repeats that for whatever changed in the meantime, until a round
+// passes without changes. It returns nil if that never happens. watcher may be nil.
 func Freeze(watcher *activity.Watcher, options Wish, ordinary ...*Folder) (*FreezeResult, error) {
 	var folders []*Folder
 	for _, f := range ordinary {
@@ -39,25 +44,32 @@ func Freeze(watcher *activity.Watcher, options Wish, ordinary ...*Folder) (*Free
 	for _, f := range folders {
 		f.lock.Lock()
 		defer f.lock.Unlock()
-		if f.thaw(); f.isFilling {
+		f.thaw()
+		if f.isFilling {
 			return nil, nil
 		}
 	}
 	time.Sleep(clockTick)
 	for attempt := 1; attempt <= maxListingAttempts; attempt++ {
 		changed, isComplete := watcher.Changes()
-		isConsistent, err := true, error(nil)
+		isConsistent := true
+		var err error
 		for _, f := range folders {
-			if f.recordChanges(changed, isComplete && attempt == 1); err == nil {
+			f.recordChanges(changed, isComplete && attempt == 1)
+			if err == nil {
 				f.frozen, err = f.listAndHold(options)
 			}
 		}
 		mustBeConsistent := folders
-		if attempt == maxListingAttempts { // A busy temporary folder must not prevent the snapshot.
+		// The last attempt tolerates changes in the home and temporary folders, which must not prevent a
+		// snapshot.
+		if attempt == maxListingAttempts {
 			mustBeConsistent = ordinary
 		}
 		if err == nil && watcher.HasUnwatchedFolders() {
-			isConsistent = !slices.ContainsFunc(mustBeConsistent, func(f *Folder) bool { return f.differsFrom(f.frozen, options) })
+			isConsistent = !slices.ContainsFunc(mustBeConsistent, func(f *Folder) bool {
+				return f.differsFrom(f.frozen, options)
+			})
 		} else if err == nil {
 			isConsistent = catchUpWithChanges(watcher, mustBeConsistent)
 		}
@@ -66,8 +78,10 @@ func Freeze(watcher *activity.Watcher, options Wish, ordinary ...*Folder) (*Free
 				f.written = nil
 			}
 		}
-		// A result must not depend on programs that a command has left in the background.
-		if err == nil && (isConsistent || options.Ended && attempt == maxListingAttempts) {
+		// After the command has ended, the last attempt always counts, so that background processes that keep
+		// writing cannot block the result.
+		isLastChance := options.Ended && attempt == maxListingAttempts
+		if err == nil && (isConsistent || isLastChance) {
 			for _, f := range folders {
 				watcher.NoteEmpty(f.frozen.emptyFiles())
 			}
@@ -94,7 +108,8 @@ func (l *listing) emptyFiles() (paths []string) {
 	return paths
 }
 
-// catchUp reports whether a round has passed without a change.
+// catchUpWithChanges patches the frozen listings with the changes that the watcher reports. It returns true
+// once a round passes without changes, which proves that the listings show a single instant.
 func catchUpWithChanges(watcher *activity.Watcher, folders []*Folder) (isConsistent bool) {
 	patches := make([]map[location]*listing, len(folders))
 	for i := range patches {
@@ -103,7 +118,8 @@ func catchUpWithChanges(watcher *activity.Watcher, folders []*Folder) (isConsist
 	for range maxCatchUpRounds {
 		changed, isComplete := watcher.Changes()
 		isChanged := func(f *Folder) bool { return f.isListed() && len(f.affectedEntries(changed)) > 0 }
-		if isConsistent = isComplete && !slices.ContainsFunc(folders, isChanged); isConsistent || !isComplete {
+		isConsistent = isComplete && !slices.ContainsFunc(folders, isChanged)
+		if isConsistent || !isComplete {
 			break
 		}
 		for i, f := range folders {
@@ -125,12 +141,14 @@ func catchUpWithChanges(watcher *activity.Watcher, folders []*Folder) (isConsist
 	return isConsistent
 }
 
-// isListed is false for an Area until the command begins.
+// isListed reports whether the frozen listing covers the folder. The home and temporary folders are not
+// covered until the command starts.
 func (f *Folder) isListed() bool {
 	return f.area == nil || !f.filled.IsZero() && len(f.frozen.sources) > 0
 }
 
-// differsFrom lists the folder again. Files that are open for writing may have grown.
+// differsFrom lists the folder again, and reports whether it has changed. Changes to files that were open for
+// writing are ignored.
 func (f *Folder) differsFrom(before *listing, options Wish) bool {
 	f.written = nil
 	now, err := f.list(options)
@@ -141,9 +159,11 @@ func (f *Folder) differsFrom(before *listing, options Wish) bool {
 	isSame := func(old, current *treeFile) bool {
 		return old.Path == current.Path && (old.isOpen || old.listed == current.listed)
 	}
-	return !slices.EqualFunc(before.Files, now.Files, isSame) || !slices.Equal(before.Links, now.Links) || !maps.Equal(before.filled, now.filled)
+	return !slices.EqualFunc(before.Files, now.Files, isSame) || !slices.Equal(before.Links, now.Links) ||
+		!maps.Equal(before.filled, now.filled)
 }
 
+// summarizeFrozen computes the fingerprint of each folder's frozen listing.
 func summarizeFrozen(folders []*Folder, options Wish, isUnwatched bool) *FreezeResult {
 	result := &FreezeResult{IsQuiet: true}
 	for _, f := range folders {
@@ -151,7 +171,9 @@ func summarizeFrozen(folders []*Folder, options Wish, isUnwatched bool) *FreezeR
 		for _, file := range f.frozen.Files {
 			fmt.Fprintln(hash, file.location(), file.listed, file.Mode, file.variant)
 			isRecent := time.Since(time.UnixMilli(file.MTime)).Abs() < unwatchedQuietPeriod
-			if isUnwatched && (file.isOpen && file.Size >= ownParts || !file.isOpen && isRecent) {
+			isLargeAndOpen := file.isOpen && file.Size >= ownParts
+			wasJustWritten := !file.isOpen && isRecent
+			if isUnwatched && (isLargeAndOpen || wasJustWritten) {
 				result.IsQuiet = false
 			}
 		}
@@ -165,7 +187,8 @@ func summarizeFrozen(folders []*Folder, options Wish, isUnwatched bool) *FreezeR
 			isEmpty = isEmpty && private.frozen.isEmpty()
 		}
 		if f.work != "" && options.Ended {
-			// The last snapshot adds these, so it must not pass for the one before.
+			// Only the final snapshot includes symlink targets and the list of unsaved paths, so its
+			// fingerprint must differ from that of the previous snapshot.
 			if links := len(f.frozen.Links) + len(f.frozen.outside); links+len(options.LeftBehind) > 0 {
 				fmt.Fprintln(hash, links, options.LeftBehind)
 				isEmpty = false
@@ -186,6 +209,7 @@ func (f *Folder) Thaw() {
 	}
 }
 
+// thaw releases the frozen files of this folder alone. The caller must hold the lock.
 func (f *Folder) thaw() {
 	if f.frozen != nil {
 		f.frozen.close()

@@ -10,34 +10,39 @@ import (
 	"dekuper.io/agent/internal/userland/torchcheck"
 )
 
-// Questions that only a process of the task's container can answer.
+// These are the queries that the helper container sends to `agent run`, because they can only be handled
+// inside the task's container.
 const (
-	queryDiskUsage    = "disk"
-	queryTorchFault   = "torch"
-	queryClearCaches = "clear"
-	queryKillAll  = "kill"
-	queryPrivateLayout  = "layout"
-	queryUnsavedFiles = "unsaved"
+	queryDiskUsage     = "disk"
+	queryTorchFault    = "torch"
+	queryClearCaches   = "clear"
+	queryKillAll       = "kill"
+	queryPrivateLayout = "layout"
+	queryUnsavedFiles  = "unsaved"
 )
 
-// Maximum time for an answer. Counting a disk with millions of files takes longer than the others.
+// Queries that may walk through millions of files get a longer timeout than the others.
 const (
-	queryTimeout = 10 * time.Second
-	diskQueryTimeout   = 5 * time.Minute
+	queryTimeout     = 10 * time.Second
+	diskQueryTimeout = 5 * time.Minute
 )
 
-// Disk measures what the container has written.
+// MeasureDiskUsage returns how much disk space the container's files take.
 func (c *Container) MeasureDiskUsage() (use stats.DiskUsage, err error) {
 	err = c.query(queryDiskUsage, diskQueryTimeout, &use)
 	return use, err
 }
 
 // ClearCaches deletes the download caches that would outlive the run.
-func (c *Container) ClearCaches() error { return c.query(queryClearCaches, diskQueryTimeout, &struct{}{}) }
+func (c *Container) ClearCaches() error {
+	return c.query(queryClearCaches, diskQueryTimeout, &struct{}{})
+}
 
 // Kill ends all processes of the container at once, without a grace period.
 func (c *Container) Kill() error { return c.query(queryKillAll, 2*killPatience, &struct{}{}) }
 
+// query sends a query to the task's container and decodes the reply. It returns ErrGone if the container is
+// not ready.
 func (c *Container) query(question string, timeout time.Duration, answer any) error {
 	select {
 	case <-c.Ready:
@@ -57,7 +62,8 @@ func (c *Container) roundTrip(order Order, timeout time.Duration, answer any) er
 	return json.NewDecoder(command).Decode(answer)
 }
 
-// answer answers a question of the helper. It starts no process, so it works while the task uses all that it may have.
+// answer handles a query from the helper container. It starts no process, so it works even when the task has
+// reached its process limit.
 func (f *first) answer(c command) {
 	defer closeAll(c.orders, c.streams)
 	var answer any = struct{}{}
@@ -73,7 +79,8 @@ func (f *first) answer(c command) {
 	case queryKillAll:
 		killEverything()
 	case queryClearCaches:
-		os.RemoveAll(f.root.Caches()) // It empties the volume, and fails only for the volume itself.
+		// This empties the cache volume. The error is expected, because the mount point cannot be removed.
+		os.RemoveAll(f.root.Caches())
 	}
 	json.NewEncoder(c.streams).Encode(answer)
 }

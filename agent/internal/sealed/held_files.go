@@ -15,45 +15,56 @@ import (
 	"time"
 )
 
-// mostHeld bounds the open files of one snapshot. The others are read by their paths.
+// maxHeldFiles limits how many files a snapshot keeps open. Any others are opened by path when they are read.
 const maxHeldFiles = 16_384
 
-// mostBuffered bounds the bytes of one snapshot's files that lie in memory.
+// maxBufferedBytes limits how much file content a snapshot copies into memory.
 const maxBufferedBytes = 8 << 20
 
-// stamp tells the versions of a file apart.
+// stamp identifies a version of a file by its inode, size and modification time.
 type stamp struct {
-	inode          uint64
-	size, modified int64 // Bytes, and Unix nanoseconds.
+	inode uint64
+	// size is in bytes, and modified in Unix nanoseconds.
+	size, modified int64
 }
 
+// stampOf returns the inode, size and modification time that identify a file's current version.
 func stampOf(info fs.FileInfo) stamp {
 	return stamp{info.Sys().(*syscall.Stat_t).Ino, info.Size(), info.ModTime().UnixNano()}
 }
 
-// heldFile keeps a file's content as it was listed. The open file outlives a rename or a removal. A lease (fcntl(2)) makes a program
-// that opens it for writing wait, until the part that has not been read lies in a copy. A file that is open for writing
-// already gets no lease: a small one is read at once, and a large one is only right if its writer appends.
+// heldFile preserves a file's content as it was when listed, until the snapshot has read it.
+//
+// Keeping the file open protects it from renames and deletions. A read lease (fcntl(2)) protects it from
+// rewrites: the kernel blocks the writer while the agent copies the unread bytes to a scratch file. A file
+// that is already open for writing cannot be leased. If it is small, it is read into memory at once; if it is
+// large, its snapshot is correct only if the writer appends.
 type heldFile struct {
-	listedVersion  stamp
+	listedVersion stamp
 	endsChecksum  uint32
-	hasWriter  bool
-	content []byte       // If it was read at once.
-	scratchDir   string       // The folder for the copy.
-	unread  atomic.Int64 // Where the bytes begin that are still needed.
+	hasWriter     bool
+	// content is set if the file was read into memory instead of being kept open.
+	content []byte
+	// scratchDir is where the file is copied if a writer breaks the lease.
+	scratchDir string
+	// unread is the offset of the first byte that the snapshot has yet to read.
+	unread atomic.Int64
 
-	lock      sync.RWMutex // Guards the fields below.
-	file      *os.File     // nil after the release.
-	isCopy    bool
+	lock sync.RWMutex // lock guards the fields below.
+	// file is nil once it has been released.
+	file        *os.File
+	isCopy      bool
 	isCorrupted bool
 }
 
-// leased has the files with a lease. The kernel does not say which one it wants back.
+// leasedFiles is the set of files with a read lease. It is searched on each SIGIO, because the signal does
+// not say which lease is being broken.
 var leasedFiles = struct {
 	sync.Mutex
 	files map[*heldFile]bool
 }{files: map[*heldFile]bool{}}
 
+// startLeaseBreakHandler starts the goroutine that copies a leased file as soon as a writer wants to open it.
 var startLeaseBreakHandler = sync.OnceFunc(func() {
 	leaseBreaks := make(chan os.Signal, 1)
 	signal.Notify(leaseBreaks, syscall.SIGIO)
@@ -91,25 +102,33 @@ func fcntl(file *os.File, command, argument int) (result int, err error) {
 	return result, nil
 }
 
-// hold returns nil if the file cannot be opened. Where the file system has no leases, a rewrite in place spoils a large file.
+// holdFile opens a file and protects its content from changes, or returns nil if it cannot be opened. On a
+// file system without leases, a large file is not protected from being rewritten in place.
 func holdFile(file *treeFile, scratchDir string, mayBuffer bool) *heldFile {
 	open, err := piece{file: file}.open()
 	if err != nil {
 		return nil
 	}
-	held := &heldFile{listedVersion: file.listed, scratchDir: scratchDir, file: open, endsChecksum: checksumEnds(open, file.Size)}
+	held := &heldFile{
+		listedVersion: file.listed,
+		scratchDir:    scratchDir,
+		file:          open,
+		endsChecksum:  checksumEnds(open, file.Size),
+	}
 	startLeaseBreakHandler()
 	leasedFiles.Lock()
 	_, err = fcntl(open, syscall.F_SETLEASE, syscall.F_RDLCK)
 	held.hasWriter = errors.Is(err, syscall.EAGAIN)
-	if err == nil && scratchDir != "" && !file.sparse { // A copy would fill the holes.
+	// Sparse files give up their lease, because copying them would fill in their holes.
+	if err == nil && scratchDir != "" && !file.sparse {
 		leasedFiles.files[held] = true
 	} else if err == nil {
 		_, _ = fcntl(open, syscall.F_SETLEASE, syscall.F_UNLCK)
 	}
 	leasedFiles.Unlock()
 	file.isOpen, file.sample = held.hasWriter, held.endsChecksum
-	// The next write may leave the date as it is: through mmap, or within one tick of the clock.
+	// The next write may not change the modification time, if it uses mmap or falls within the same clock
+	// tick. Setting variant keeps this version from being mistaken for the final one.
 	if held.hasWriter || time.Since(time.Unix(0, file.listed.modified)).Abs() < clockTick {
 		file.variant = 1
 	}
@@ -117,7 +136,8 @@ func holdFile(file *treeFile, scratchDir string, mayBuffer bool) *heldFile {
 		content := make([]byte, file.Size)
 		if _, err := open.ReadAt(content, 0); err == nil {
 			held.release()
-			if held.content = content; held.hasWriter {
+			held.content = content
+			if held.hasWriter {
 				file.variant = sumOf(content) | 1
 			}
 		}
@@ -125,6 +145,7 @@ func holdFile(file *treeFile, scratchDir string, mayBuffer bool) *heldFile {
 	return held
 }
 
+// isLeaseBreaking reports whether a writer is waiting for the file's lease to be released.
 func (h *heldFile) isLeaseBreaking() bool {
 	h.lock.RLock()
 	defer h.lock.RUnlock()
@@ -141,7 +162,8 @@ func (h *heldFile) untrackLease() {
 	delete(leasedFiles.files, h)
 }
 
-// copyAside lets a writer go on. The kernel does that by itself after 45 s, and the file is then spoiled.
+// copyAndReleaseLease copies the unread bytes to a scratch file, and then unblocks the waiting writer. If
+// that takes over 45 seconds, the kernel unblocks the writer by itself, and the copy may be corrupted.
 func (h *heldFile) copyAndReleaseLease() {
 	h.lock.Lock()
 	defer h.lock.Unlock()
@@ -163,15 +185,20 @@ func (h *heldFile) copyAndReleaseLease() {
 	}
 }
 
+// wasOverwritten reports whether the listed content has changed. Appending to the file does not count.
 func (h *heldFile) wasOverwritten() bool {
 	info, err := h.file.Stat()
 	if err != nil || info.Size() < h.listedVersion.size {
 		return true
 	}
-	return stampOf(info) != h.listedVersion && !h.hasWriter && (info.Size() == h.listedVersion.size || checksumEnds(h.file, h.listedVersion.size) != h.endsChecksum)
+	if stampOf(info) == h.listedVersion || h.hasWriter {
+		return false
+	}
+	wasAppendedTo := info.Size() > h.listedVersion.size && checksumEnds(h.file, h.listedVersion.size) == h.endsChecksum
+	return !wasAppendedTo
 }
 
-// ReadAt reads the content as it was listed.
+// ReadAt implements io.ReaderAt for the content that the file had when it was listed.
 func (h *heldFile) ReadAt(buffer []byte, offset int64) (int, error) {
 	if h.content != nil {
 		return bytes.NewReader(h.content).ReadAt(buffer, offset)
@@ -181,7 +208,7 @@ func (h *heldFile) ReadAt(buffer []byte, offset int64) (int, error) {
 	return h.file.ReadAt(buffer, offset)
 }
 
-// release closes the file. It returns whether all that was read is what was listed.
+// release closes the file, and reports whether its content stayed intact while it was held.
 func (h *heldFile) release() (isIntact bool) {
 	h.untrackLease()
 	h.lock.Lock()
@@ -194,7 +221,7 @@ func (h *heldFile) release() (isIntact bool) {
 	return !h.isCorrupted
 }
 
-// hasChanged tells whether what was read of a file may differ from what was listed.
+// hasChanged releases the file, and reports whether it may have changed between being listed and being read.
 func (f *treeFile) hasChanged() bool {
 	if f.held != nil {
 		return !f.held.release()
@@ -203,7 +230,8 @@ func (f *treeFile) hasChanged() bool {
 	return err != nil || stampOf(now) != f.listed
 }
 
-// listAndHold holds the files that the next snapshot has to read, the largest first.
+// listAndHold lists the folder, and protects the files that the next snapshot must read from changes (see
+// heldFile). If there are too many, the largest take priority.
 func (f *Folder) listAndHold(options Wish) (*listing, error) {
 	l, err := f.list(options)
 	if err != nil {
@@ -217,7 +245,7 @@ func (f *Folder) listAndHold(options Wish) (*listing, error) {
 			}
 		}
 	}
-	// Of the small files, the newest are the likeliest to change again.
+	// Among small files, prefer the newest, because they are the most likely to change again.
 	slices.Reverse(unread)
 	unread = slices.Compact(unread)
 	slices.SortStableFunc(unread, func(a, b *treeFile) int { return int(b.Size/ownParts - a.Size/ownParts) })
@@ -231,12 +259,15 @@ func (l *listing) holdFiles(files []*treeFile, scratchDir string) {
 		if file.Size == 0 {
 			continue
 		}
-		if file.held = holdFile(file, scratchDir, buffered < maxBufferedBytes); file.held != nil {
-			l.held, buffered = append(l.held, file.held), buffered+len(file.held.content)
+		file.held = holdFile(file, scratchDir, buffered < maxBufferedBytes)
+		if file.held != nil {
+			l.held = append(l.held, file.held)
+			buffered += len(file.held.content)
 		}
 	}
 }
 
+// release closes all files that the listing holds. The listing may be nil.
 func (l *listing) release() {
 	if l != nil {
 		for _, file := range l.held {

@@ -9,16 +9,20 @@ import (
 	"syscall"
 )
 
-// sampleBytes from each end of a file tell whether a later version only has more at its end.
+// sampleBytes is how much of each end of a file is hashed to detect whether it was later only appended to.
 const sampleBytes = 4 << 10
 
 const (
-	// With more files than this, the agent keeps no track of the small ones in crowded folders. That bounds its memory.
-	minDatasetFiles     = 20_000
+	// minDatasetFiles is the file count above which the agent stops remembering the saved versions of dataset
+	// items, to bound its memory.
+	minDatasetFiles = 20_000
+	// minDatasetFolderFiles is the file count from which the small files in a folder are taken for dataset
+	// items.
 	minDatasetFolderFiles = 50
 )
 
-// markBulk marks the files that are items of a data set rather than saves.
+// markBulk sets isBulk on the files that look like items of a dataset: small files with many siblings, in a
+// very large tree.
 func markBulk(files []*treeFile) {
 	if len(files) <= minDatasetFiles {
 		return
@@ -33,24 +37,26 @@ func markBulk(files []*treeFile) {
 	}
 }
 
-// savedCopy is a whole version of a file, as the receiver of snapshots has it.
+// savedCopy describes a complete version of a file that an earlier snapshot sent to the node.
 type savedCopy struct {
 	mode, endsChecksum uint32
-	mtime, size  int64
-	diskBytes         int64
-	pieces       []savedPiece
-	// before is the copy that the receiver still has if the snapshot with this one has not arrived.
+	mtime, size        int64
+	diskBytes          int64
+	pieces             []savedPiece
+	// previous is the version that the node still has if the snapshot with this version never arrived.
 	previous *savedCopy
 }
 
-// savedPiece is a range of a part's plain bytes.
+// savedPiece is a byte range in the plaintext of the named chunk.
 type savedPiece struct {
-	name           string
-	size           int // Sealed bytes of the part.
+	name string
+	// size is the encrypted size of the whole chunk.
+	size           int
 	offset, length int64
 }
 
-// copyOf describes a file of a tree. names are the tree's parts, and sizes their sealed bytes.
+// newSavedCopy describes a file of a tree. names lists the tree's chunks, and sizes gives their encrypted
+// sizes.
 func newSavedCopy(file *treeFile, names []string, sizes map[string]int) *savedCopy {
 	saved := &savedCopy{mode: file.Mode, mtime: file.MTime, size: file.Size, diskBytes: file.room}
 	for _, piece := range file.Parts {
@@ -59,23 +65,26 @@ func newSavedCopy(file *treeFile, names []string, sizes map[string]int) *savedCo
 	return saved
 }
 
-// held returns the newest copy whose parts the receiver has, or nil. With `has` nil, it has all.
+// newestStored returns the newest version whose chunks are all in storedChunks, or nil if there is none. A
+// nil set means that every chunk is stored.
 func (c *savedCopy) newestStored(storedChunks map[string]bool) *savedCopy {
-	for c != nil && storedChunks != nil && slices.ContainsFunc(c.pieces, func(piece savedPiece) bool { return !storedChunks[piece.name] }) {
+	isMissing := func(piece savedPiece) bool { return !storedChunks[piece.name] }
+	for c != nil && storedChunks != nil && slices.ContainsFunc(c.pieces, isMissing) {
 		c = c.previous
 	}
 	return c
 }
 
-// matches tells whether a file is still this version.
+// matches reports whether file still has the size and modification time of this version.
 func (c *savedCopy) matches(file *treeFile) bool { return c.size == file.Size && c.mtime == file.MTime }
 
-// isContinuedBy tells whether a file begins with this version.
+// isPrefixOf reports whether file seems to start with this version's content, as a growing log does.
 func (c *savedCopy) isPrefixOf(file *treeFile) bool {
 	return file.Size >= c.size && checksumFileEnds(file.root, file.Path, c.size) == c.endsChecksum
 }
 
-// sampleOf hashes both ends of a file's first `size` bytes.
+// checksumFileEnds hashes the start and the end of a file's first size bytes. It returns 0 if the file is
+// unreadable.
 func checksumFileEnds(root *os.Root, name string, size int64) (sample uint32) {
 	file, err := root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
@@ -96,21 +105,23 @@ func checksumEnds(file io.ReaderAt, size int64) (sample uint32) {
 	return crc32.ChecksumIEEE(ends[:])
 }
 
-// ownAmong returns the paths of those files of a tree that are the last whole copies of the folder's own.
+// filesSavedFromHere returns the paths of those files that are identical to the version that this folder last
+// saved.
 func (f *Folder) filesSavedFromHere(files map[string]*treeFile) map[string]bool {
 	own := map[string]bool{}
 	for name, file := range files {
 		isSame := func(saved savedPiece, piece [3]int64) bool {
 			return saved.name == file.names[piece[0]] && saved.offset == piece[1] && saved.length == piece[2]
 		}
-		if last := f.copies[location{name, false}]; last != nil && last.matches(file) && slices.EqualFunc(last.pieces, file.Parts, isSame) {
+		last := f.copies[location{name, false}]
+		if last != nil && last.matches(file) && slices.EqualFunc(last.pieces, file.Parts, isSame) {
 			own[name] = true
 		}
 	}
 	return own
 }
 
-// rememberRestored records restored files as the last whole copies.
+// rememberRestored records each restored file as the last saved version of its path.
 func (f *Folder) rememberRestored(dir string, files []*treeFile, sizes map[string]int) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -138,7 +149,7 @@ func (f *Folder) rememberRestored(dir string, files []*treeFile, sizes map[strin
 	}
 }
 
-// remember records the whole files of a snapshot that was sent.
+// remember records the complete files of a snapshot that was just sent as their last saved versions.
 func (f *Folder) remember(files []*treeFile, s *snapshot) {
 	copies := map[location]*savedCopy{}
 	markBulk(files)
@@ -150,14 +161,19 @@ func (f *Folder) remember(files []*treeFile, s *snapshot) {
 		case file.isBulk || file.Unfinished:
 		default:
 			saved := newSavedCopy(file, s.names, s.sizes)
-			if saved.endsChecksum = file.sample; file.held == nil && last != nil && last.matches(file) {
+			saved.endsChecksum = file.sample
+			if file.held == nil && last != nil && last.matches(file) {
 				saved.endsChecksum = last.endsChecksum
 			}
 			if held := last.newestStored(s.has); held != nil && !slices.Equal(held.pieces, saved.pieces) {
 				saved.previous, held.previous = held, nil
 			}
-			if last != nil && last.matches(file) && last.mode == saved.mode && slices.Equal(last.pieces, saved.pieces) && last.newestStored(s.has) == last {
-				saved, last.previous = last, nil // Most files are unchanged, and there may be a million.
+			isUnchanged := last != nil && last.matches(file) && last.mode == saved.mode &&
+				slices.Equal(last.pieces, saved.pieces)
+			if isUnchanged && last.newestStored(s.has) == last {
+				// Reusing the existing record saves memory when there are a million unchanged files.
+				last.previous = nil
+				saved = last
 			}
 			copies[file.location()] = saved
 		}

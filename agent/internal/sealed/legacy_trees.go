@@ -1,0 +1,58 @@
+package sealed
+
+import (
+	"path"
+	"regexp"
+	"slices"
+)
+
+// Releases up to 0.3.0 included half-written checkpoint files in snapshots, marked as unfinished. They relied
+// on the restore to recognize them by these extensions and folder names, and to skip them.
+var (
+	legacyCheckpointExtensions = []string{
+		".ckpt",
+		".keras",
+		".msgpack",
+		".npz",
+		".pkl",
+		".pt",
+		".pth",
+		".safetensors",
+	}
+	legacyCheckpointFolderPattern = regexp.MustCompile(
+		`(?i)^(.*(?:checkpoint|ckpt|step|epoch|iter|iteration)s?[-_=]?\d+)/`,
+	)
+)
+
+// hasReleasedEnding reports whether releases up to 0.3.0 treated the file's extension as that of a
+// checkpoint.
+func hasReleasedEnding(name string) bool {
+	return slices.Contains(legacyCheckpointExtensions, path.Ext(name))
+}
+
+// isLegacyPartialFile reports whether a file is a half-written checkpoint as releases up to 0.3.0 marked it.
+// Later releases put no such file in a snapshot from which a run restarts.
+func isLegacyPartialFile(file *treeFile) bool { return file.Unfinished && hasReleasedEnding(file.Path) }
+
+// withoutLegacyPartialFiles removes the half-written checkpoint files from trees of releases up to 0.3.0. It
+// also removes their numbered folder, such as checkpoint-2, if every file in it is unfinished.
+func withoutLegacyPartialFiles(trees []*tree) []*tree {
+	kept := filterTrees(trees, func(location) bool { return true })
+	for _, index := range kept {
+		if !slices.ContainsFunc(index.Files, isLegacyPartialFile) {
+			continue
+		}
+		hasPartial := map[string]bool{}
+		hasComplete := map[string]bool{"": true}
+		for _, file := range index.Files {
+			folder := legacyCheckpointFolderPattern.FindString(file.Path)
+			hasPartial[folder] = hasPartial[folder] || isLegacyPartialFile(file)
+			hasComplete[folder] = hasComplete[folder] || !file.Unfinished
+		}
+		index.Files = slices.DeleteFunc(index.Files, func(file *treeFile) bool {
+			folder := legacyCheckpointFolderPattern.FindString(file.Path)
+			return isLegacyPartialFile(file) || hasPartial[folder] && !hasComplete[folder]
+		})
+	}
+	return kept
+}
