@@ -1,10 +1,9 @@
 /** The suites that start markets or clusters, and what is prepared for them. */
 
-import { basename, dirname } from "node:path";
+import { basename } from "node:path";
 import { unless } from "./lib/needs.ts";
 import type { Need, Prepared, Suite } from "./lib/suite.ts";
 import { filesOf, type NodeTests, nodeTests } from "./lib/test-files.ts";
-import { frontend, type Inputs, kubernetes, network, oracle } from "./suite-inputs.ts";
 
 const KUBERNETES = "devnet/kubernetes/src/main.ts";
 const LIGHT = "devnet/light/src/prepare-main.ts";
@@ -48,14 +47,7 @@ function eachFile(
 ): Suite[] {
   return filesOf(...common.files).flatMap((file) => {
     const [stem = ""] = basename(file).split(".");
-    const inputs = [...common.inputs, dirname(file)];
-    return nodeTests({
-      ...common,
-      name: `${common.group}/${stem}`,
-      files: [file],
-      inputs,
-      ...overrides[stem],
-    });
+    return nodeTests({ ...common, name: `${common.group}/${stem}`, files: [file], ...overrides[stem] });
   });
 }
 
@@ -66,44 +58,26 @@ const isolatedLightPods: readonly Need[] = [...lightPods, "user-namespaces"];
 /** The kind that `npm start` picks on this machine. */
 const defaultPods: readonly Need[] = unless("kubernetes") ? ["contracts", "light-torch"] : realPods;
 const standInDriver: readonly Need[] = ["root", "gcc", "program:mmdebstrap"];
-const withApp: Inputs = [...network, ...frontend];
 
 /** The longest come first, so that short ones fill the end. */
 export const marketSuites: readonly Suite[] = [
   eachFile(
-    {
-      group: "end-to-end",
-      files: ["test/end-to-end/*.test.ts"],
-      needs: realPods,
-      inputs: [...withApp, "test/integration", "docs", "README.md"],
-    },
+    { group: "end-to-end", files: ["test/end-to-end/*.test.ts"], needs: realPods },
     { start: { name: "npm start", needs: [...defaultPods, "program:script"] } },
   ),
   eachFile(
-    { group: "light", files: ["test/light/*.test.ts"], needs: lightPods, inputs: network },
+    { group: "light", files: ["test/light/*.test.ts"], needs: lightPods },
     {
       "conformance-kubernetes": { tier: "ci", needs: realPods },
       "conformance-namespaces": { needs: isolatedLightPods },
-      guides: {
-        needs: [...isolatedLightPods, "light-torch"],
-        inputs: [...network, "README.md", "docs", "test/end-to-end", "test/light"],
-      },
-      manual: { needs: isolatedLightPods, inputs: [...network, "docs", "test/end-to-end", "test/light"] },
-      start: {
-        tier: "ci",
-        needs: [...lightPods, "light-torch", "chromium"],
-        inputs: [...withApp, "test/light"],
-      },
+      guides: { needs: [...isolatedLightPods, "light-torch"] },
+      manual: { needs: isolatedLightPods },
+      start: { tier: "ci", needs: [...lightPods, "light-torch", "chromium"] },
       tools: { tier: "ci", needs: [] },
     },
   ),
   eachFile(
-    {
-      group: "integration",
-      files: ["test/integration/*.test.ts"],
-      needs: realPods,
-      inputs: [...network, "test/gpu", "test/managed"],
-    },
+    { group: "integration", files: ["test/integration/*.test.ts"], needs: realPods },
     {
       "light-market": { needs: lightPods },
       receipts: { needs: lightPods },
@@ -116,36 +90,18 @@ export const marketSuites: readonly Suite[] = [
       volumes: { needs: isolatedLightPods },
     },
   ),
-  eachFile({
-    group: "cases",
-    files: ["test/cases/*.test.ts"],
-    needs: [...realPods, "python-venv"],
-    inputs: [...network, "frontend/features/draft", "README.md", "docs"],
-  }),
+  eachFile({ group: "cases", files: ["test/cases/*.test.ts"], needs: [...realPods, "python-venv"] }),
   eachFile(
-    {
-      group: "releases",
-      files: ["test/releases/*.slow.test.ts"],
-      needs: [...realPods, "releases"],
-      inputs: [...network, "test/integration"],
-    },
+    { group: "releases", files: ["test/releases/*.slow.test.ts"], needs: [...realPods, "releases"] },
     {
       together: { isHeavy: true },
       // These install their one release themselves.
-      allowances: {
-        needs: [...isolatedLightPods, "git-history"],
-        inputs: [...network, "test/managed", "test/releases"],
-      },
+      allowances: { needs: [...isolatedLightPods, "git-history"] },
       newest: { tier: "ci", needs: [...realPods, "git-history"] },
     },
   ),
   eachFile(
-    {
-      group: "chain",
-      files: ["test/chain/*.test.ts"],
-      needs: [...realPods, "geth"],
-      inputs: [...network, "test/packages", "scripts"],
-    },
+    { group: "chain", files: ["test/chain/*.test.ts"], needs: [...realPods, "geth"] },
     {
       allowances: { needs: ["contracts", "geth"] },
       deploy: { needs: ["contracts", "geth"] },
@@ -153,12 +109,7 @@ export const marketSuites: readonly Suite[] = [
     },
   ),
   eachFile(
-    {
-      group: "provider",
-      files: ["test/provider/*.test.ts"],
-      needs: realPods,
-      inputs: [...withApp, "test/chain", "test/packages", "scripts", "docs"],
-    },
+    { group: "provider", files: ["test/provider/*.test.ts"], needs: realPods },
     {
       chart: { needs: ["go"] },
       "found-a-market": { needs: [...realPods, "geth"] },
@@ -171,26 +122,14 @@ export const marketSuites: readonly Suite[] = [
     group: "app",
     files: ["frontend/test/pods/*.test.ts"],
     needs: [...realPods, "light", "chromium"],
-    inputs: withApp,
   }),
-  eachFile({
-    group: "app",
-    files: ["frontend/test/light/*.test.ts"],
-    needs: [...lightPods, "chromium"],
-    inputs: withApp,
-  }),
-  eachFile({
-    group: "histories",
-    files: ["test/histories/*.test.ts"],
-    needs: [...realPods, "chromium"],
-    inputs: withApp,
-  }),
+  eachFile({ group: "app", files: ["frontend/test/light/*.test.ts"], needs: [...lightPods, "chromium"] }),
+  eachFile({ group: "histories", files: ["test/histories/*.test.ts"], needs: [...realPods, "chromium"] }),
   eachFile(
     {
       group: "gpu",
       files: ["test/gpu/*.slow.test.ts"],
       needs: [...isolatedLightPods, "light-torch", ...standInDriver],
-      inputs: network,
     },
     { kubernetes: { needs: [...realPods, ...standInDriver] } },
   ),
@@ -198,20 +137,14 @@ export const marketSuites: readonly Suite[] = [
     group: "nvidia",
     files: ["test/nvidia/*.slow.test.ts"],
     needs: [...realPods, ...standInDriver],
-    inputs: [...network, "test/gpu"],
   }),
-  eachFile({ group: "saves", files: ["test/saves/*.slow.test.ts"], needs: lightPods, inputs: network }),
+  eachFile({ group: "saves", files: ["test/saves/*.slow.test.ts"], needs: lightPods }),
   eachFile(
-    {
-      group: "managed",
-      files: ["test/managed/*.test.ts"],
-      needs: [...realPods, "python"],
-      inputs: network,
-    },
+    { group: "managed", files: ["test/managed/*.test.ts"], needs: [...realPods, "python"] },
     { lab: { needs: lightPods }, money: { needs: lightPods }, bucket: { needs: [...lightPods, "root"] } },
   ),
   eachFile(
-    { group: "bench", files: ["bench/test/*.slow.test.ts"], needs: realPods, inputs: [...withApp, "bench"] },
+    { group: "bench", files: ["bench/test/*.slow.test.ts"], needs: realPods },
     { benches: { needs: [...realPods, "chromium"] }, "runs-list": { needs: ["contracts", "chromium"] } },
   ),
   nodeTests({
@@ -222,24 +155,13 @@ export const marketSuites: readonly Suite[] = [
     // In one process, so that all files share one cluster.
     flags: ["--test-isolation=none"],
     needs: realPods,
-    inputs: [...oracle, ...kubernetes],
   }),
   eachFile(
-    {
-      group: "cluster",
-      files: ["oracle/test/integration/*.slow.test.ts"],
-      needs: realPods,
-      inputs: [...oracle, ...kubernetes],
-    },
+    { group: "cluster", files: ["oracle/test/integration/*.slow.test.ts"], needs: realPods },
     { gangs: { needs: [...realPods, "newest-kubernetes"] } },
   ),
   eachFile(
-    {
-      group: "cluster",
-      files: ["devnet/kubernetes/test/integration/*.test.ts"],
-      needs: ["kubernetes"],
-      inputs: kubernetes,
-    },
+    { group: "cluster", files: ["devnet/kubernetes/test/integration/*.test.ts"], needs: ["kubernetes"] },
     { newest: { needs: ["kubernetes", "newest-kubernetes"] } },
   ),
 ].flat();

@@ -1,6 +1,12 @@
 /** Runs a tier of tests, and ends with "N passed, N failed, N skipped". */
 import { setMaxListeners } from "node:events";
 import { parseArgs } from "node:util";
+import { type ChangedPlan, planFor } from "./lib/changed-plan.ts";
+import { remainingReport } from "./lib/changed-report.ts";
+import { changesIn } from "./lib/changes.ts";
+import { Checkout } from "./lib/checkout.ts";
+import { Dependencies } from "./lib/dependencies.ts";
+import { parallelismFor } from "./lib/parallelism.ts";
 import { Passes, passesFolder } from "./lib/passes.ts";
 import { progress } from "./lib/progress.ts";
 import { root } from "./lib/run-suite.ts";
@@ -15,6 +21,9 @@ import { preparations, suites } from "./suites.ts";
 
 const USAGE = `npm test -- [options]
 
+  --changed [BASE]
+               run types, lint and the light tests near uncommitted changes;
+               with BASE, such as main, also near this branch's commits
   --only A,B   run these groups or suites
   --list       name the suites with their tiers, and run nothing
   --ci         add the CI tier, reuse no pass, and fail what cannot run here
@@ -28,10 +37,12 @@ const USAGE = `npm test -- [options]
 const CI_LIMIT_MINUTES = 85;
 
 const flag = { type: "boolean", default: false } as const;
-const { values } = orExit(() =>
+const { values, positionals } = orExit(() =>
   parseArgs({
+    allowPositionals: true,
     options: {
-      only: { type: "string" },
+      changed: flag,
+      only: { type: "string", multiple: true },
       list: flag,
       ci: flag,
       slow: flag,
@@ -45,8 +56,20 @@ const { values } = orExit(() =>
 );
 
 if (values.help) console.log(USAGE);
-else if (values.list) list(orExit(chooseSuites));
-else process.exitCode = await run(orExit(chooseSuites));
+else process.exitCode = await main();
+
+async function main(): Promise<number> {
+  orExit(checkArguments);
+  const plan = values.changed ? orExit(planChanges) : undefined;
+  if (values.changed && plan === undefined) return 0;
+  const only = values.only?.flatMap((names) => names.split(","));
+  const selected = plan ? [...plan.tests, ...plan.checks] : orExit(() => select(suites, chooseTiers(), only));
+  const chosen = values.stress ? underStress(selected, Number(values.stress), Number(values.seed)) : selected;
+  if (!values.list) return run(chosen, plan);
+  list(chosen);
+  if (plan) printRemaining(plan);
+  return 0;
+}
 
 /** Reports a mistake in the arguments or declarations without a stack. */
 function orExit<T>(read: () => T): T {
@@ -65,14 +88,44 @@ function chooseTiers(): Tier[] {
   return values.only === undefined ? ["slow"] : ["ci", "slow"];
 }
 
-function chooseSuites(): Suite[] {
+function checkArguments(): void {
+  const [unexpected] = positionals.slice(Number(values.changed));
+  if (unexpected !== undefined)
+    throw new Error(`Unexpected argument "${unexpected}". --help lists the options.`);
+  if (values.changed && (values.only || values.ci || values.slow))
+    throw new Error(
+      "--changed chooses the suites itself, so it cannot be combined with --only, --ci or --slow.",
+    );
   if (![values.stress ?? "1", values.seed].every((text) => /^[1-9]\d{0,8}$/.test(text)))
     throw new Error("--stress and --seed take whole numbers from 1.");
   const unassigned = unassignedFiles(suites, root).join(", ");
   if (unassigned !== "")
     throw new Error(`No suite runs ${unassigned}. Declare one in test/suites.ts or test/market-suites.ts.`);
-  const selected = select(suites, chooseTiers(), values.only?.split(","));
-  return values.stress ? underStress(selected, Number(values.stress), Number(values.seed)) : selected;
+}
+
+/** Says what has changed. Returns undefined if nothing has. */
+function planChanges(): ChangedPlan | undefined {
+  const [base] = positionals;
+  const changes = changesIn(root, base);
+  const count = changes.present.length + changes.deleted.length;
+  const since = `since ${base ?? "the last commit"}`;
+  if (count === 0) {
+    console.log(wrap(`No test ran: nothing has changed ${since}.`));
+    if (base === undefined) console.log("To include this branch's commits: npm test -- --changed main");
+    return undefined;
+  }
+  const dependencies = Dependencies.of(new Checkout(root, passesFolder), changes.deleted);
+  if (dependencies === undefined) throw new Error("git cannot list the files of this checkout.");
+  const plan = planFor(changes, suites, dependencies);
+  const selected = plan.tests.flatMap(({ files = [] }) => files);
+  console.log(wrap(`Files changed ${since}: ${count}. Test files selected: ${selected.length}.`));
+  if (values.list || values.verbose) for (const file of selected) console.log(`  ${file}`);
+  console.log();
+  return plan;
+}
+
+function printRemaining({ remaining }: ChangedPlan): void {
+  if (remaining.length > 0) console.log(`\n${remainingReport(remaining, suites)}`);
 }
 
 function list(chosen: readonly Suite[]): void {
@@ -84,7 +137,7 @@ function list(chosen: readonly Suite[]): void {
 }
 
 /** Returns the exit code: 1 after a failure, and 130 if the user interrupted a run that had none. */
-async function run(chosen: readonly Suite[]): Promise<number> {
+async function run(chosen: readonly Suite[], plan?: ChangedPlan): Promise<number> {
   const isCi = values.ci || process.env.CI === "true";
   const interrupted = new AbortController();
   for (const name of ["SIGINT", "SIGTERM"] as const) process.on(name, () => interrupted.abort());
@@ -96,18 +149,21 @@ async function run(chosen: readonly Suite[]): Promise<number> {
   for (const folder of await TemporaryFolder.sweep())
     console.log(`Ended what a killed test run left running in ${folder}.`);
 
+  const { jobs, clusters } = parallelismFor();
   console.log(HEADER);
   const results = await runSuites(chosen, {
     preparations,
     passes: new Passes(passesFolder, root),
     reusesPasses: !isCi,
     isStrict: values.ci,
-    jobs: values.stress ? 6 : 3,
+    jobs: values.stress ? 2 * jobs : jobs,
+    clusters,
     signal,
     ...progress({ isVerbose: values.verbose, showsFailures: !isCi }),
   });
   // A CI log is read from its end.
   if (isCi) for (const result of results) if (result.report !== "") console.log(reportOf(result));
+  if (plan) printRemaining(plan);
 
   const finished = results.filter(({ suite, state }) => !suite.prepares && state !== "interrupted");
   const unfinished = `${chosen.length - finished.length} of ${chosen.length} suites unfinished`;
@@ -119,6 +175,8 @@ async function run(chosen: readonly Suite[]): Promise<number> {
     interrupted.signal.aborted &&
       `Interrupted with ${unfinished}.${isCi ? "" : " The same command resumes."}`,
     `The run took ${(performance.now() / 60_000).toFixed(1)} minutes.`,
+    plan?.tests.length === 0 &&
+      "No test ran: the change has no light tests. The total counts only static checks.",
   ].filter((note) => typeof note === "string");
   console.log(`\n${summaryOf(results, notes, values.verbose)}`);
   if (limit?.aborted || results.some(({ failed }) => failed > 0)) return 1;

@@ -1,19 +1,15 @@
 /** Declares every suite, with its tier and what it needs. Those that start markets are in market-suites.ts. */
+import { statSync } from "node:fs";
+import { join } from "node:path";
+import type { Changes } from "./lib/changes.ts";
+import { isWithin } from "./lib/checkout.ts";
+import { isConfiguration } from "./lib/dependencies.ts";
+import { isModule } from "./lib/references.ts";
+import { root } from "./lib/run-suite.ts";
 import type { Need, Suite } from "./lib/suite.ts";
 import { filesOf, type NodeTests, nodeTests } from "./lib/test-files.ts";
+import { exempt, languageOf } from "./lint/files.ts";
 import { marketPreparations, marketSuites } from "./market-suites.ts";
-import {
-  agent,
-  client,
-  contracts,
-  everything,
-  frontend,
-  type Inputs,
-  kubernetes,
-  network,
-  oracle,
-  protocol,
-} from "./suite-inputs.ts";
 
 const bin = (name: string): string => `node_modules/.bin/${name}`;
 
@@ -21,19 +17,58 @@ const check = (
   group: string,
   name: string,
   command: Suite["command"],
-  inputs: Inputs,
   needs: readonly Need[] = [],
-): Suite => ({ group, name, command, counts: "command", inputs, needs });
+): Suite => ({ group, name, command, counts: "command", needs });
 
 /** TypeScript 7 checks in a tenth of the time. Version 5 stays for tools that call it as a library. */
-const types = (what: string, project: string, inputs: Inputs): Suite =>
-  check(
+const types = (what: string, project: string): Suite => ({
+  ...check(
     "types",
     `types of ${what}`,
-    ["node", "node_modules/typescript-7/bin/tsc", "--project", project],
-    inputs,
+    // Each of its parallel checkers would repeat the work on the libraries' types.
+    ["node", "node_modules/typescript-7/bin/tsc", "--singleThreaded", "--project", project],
     ["contracts"],
-  );
+  ),
+  env: { GOGC: "400" },
+  forChanges: ({ present, deleted }) =>
+    [...present, ...deleted].some((file) => isModule(file) || /\.(json|sol)$/.test(file)) && {},
+});
+
+/** With `--changed`, a linter gets only the changed files that it `reads`, unless a configuration has changed. */
+const linter = (
+  name: string,
+  command: Suite["command"],
+  targets: readonly string[],
+  reads: (file: string) => boolean,
+): Suite => ({
+  ...check("lint", name, [...command, ...targets]),
+  forChanges({ present, deleted }) {
+    if ([...present, ...deleted].some(isConfiguration)) return {};
+    // The prefix keeps a name such as "-x.ts" from being read as an option.
+    const files = present.filter(reads).map((file) => `./${file}`);
+    return files.length > 0 && { command: [...command, ...files] };
+  },
+});
+
+const LINTER_NEEDS = {
+  go: ["go"],
+  python: ["python-venv"],
+  shell: ["program:shellcheck"],
+  workflows: ["go", "program:shellcheck"],
+} as const;
+
+/** Lints only the changed files, unless the linters themselves have changed. */
+function lintOtherLanguages({ present }: Changes): Partial<Suite> | false {
+  if (present.some((file) => isWithin(file, "test/lint"))) return {};
+  const files = present.filter((file) => !exempt.includes(file) && statSync(join(root, file)).isFile());
+  const languages = files.flatMap((file) => languageOf(join(root, file)) ?? []);
+  if (languages.length === 0) return false;
+  return {
+    command: ["node", "test/lib/lint-files.ts", ...files],
+    counts: "command",
+    needs: languages.flatMap((language) => LINTER_NEEDS[language]),
+  };
+}
 
 /** Unit tests whose files share one process, and so load the same modules only once. */
 const inOneProcess = ({ flags = [], ...tests }: Omit<NodeTests, "group">): Suite[] =>
@@ -49,7 +84,6 @@ const goTests = (name: string, ...flags: string[]): Suite => ({
   command: ["go", "-C", "agent", "test", ...flags, "-count=1", "-v", "./..."],
   counts: "go-test",
   files: filesOf("agent/**/*_test.go"),
-  inputs: [...agent, "packages/protocol/test/vectors", "examples/train-ddp"],
 });
 
 /** Each takes up to minutes on a new machine, and seconds later. */
@@ -72,7 +106,6 @@ const waiting: readonly Suite[] = [
     files: ["frontend/test/browser/**/*.test.ts"],
     concurrency: 2,
     needs: ["contracts", "chromium"],
-    inputs: [...network, ...frontend],
   }),
   ...(
     [
@@ -85,7 +118,6 @@ const waiting: readonly Suite[] = [
       name,
       files: [`oracle/test/${folders}*.test.ts`],
       needs: ["contracts", "go"],
-      inputs: [...oracle, ...client, ...contracts],
       isInMemory: true,
     }),
   ),
@@ -95,7 +127,6 @@ const waiting: readonly Suite[] = [
       files: ["cli/test/**/*.test.ts"],
       flags: [`--test-shard=${shard}`],
       needs: ["contracts"],
-      inputs: [...network, "frontend/test", "docs", "README.md"],
     }),
   ),
   nodeTests({
@@ -104,14 +135,12 @@ const waiting: readonly Suite[] = [
     files: ["test/packages/*.test.ts"],
     concurrency: 2,
     needs: ["contracts", "go"],
-    inputs: [...network, "frontend/test", "test/packages", "test/setup", "scripts", "package.json"],
   }),
   // Apart from the client's other tests, which mock the clock.
   inOneProcess({
     name: "client with a chain and peers",
     files: ["packages/client/test/loopback/*.test.ts"],
     needs: ["contracts"],
-    inputs: [...client, ...contracts],
   }),
 ].flat();
 
@@ -123,7 +152,7 @@ const inGo: readonly Suite[] = [
     tier: "ci",
     files: ["test/lint/*.test.ts"],
     needs: ["go", "python-venv", "program:shellcheck"],
-    inputs: everything,
+    forChanges: lintOtherLanguages,
   }),
   // The linters and the race tests run vet, which on a new machine analyses the whole standard library.
   { ...goTests("programs in pods", "-vet=off"), needs: ["go"] },
@@ -140,49 +169,27 @@ const units: readonly Suite[] = [
     name: "client",
     files: ["packages/client/test/{,!(loopback|simulation)/**/}*.test.ts"],
     needs: ["contracts"],
-    inputs: client,
   }),
   inOneProcess({
     name: "simulation of the supervisor",
     files: ["packages/client/test/simulation/*.test.ts"],
-    inputs: client,
   }),
-  isolated({
-    name: "set-up and test run",
-    files: ["test/setup/*.test.ts"],
-    inputs: ["scripts", "cli/bin", "test", "packages/protocol/test/scratch.ts", ...kubernetes],
-  }),
-  isolated({
-    name: "what releases offer",
-    files: ["test/releases/!(*.slow).test.ts"],
-    needs: ["contracts"],
-    inputs: [...network, ...frontend, "test/releases", "package.json"],
-  }),
-  inOneProcess({ name: "protocol", files: ["packages/protocol/test/**/*.test.ts"], inputs: protocol }),
+  isolated({ name: "set-up and test run", files: ["test/setup/*.test.ts"] }),
+  isolated({ name: "what releases offer", files: ["test/releases/!(*.slow).test.ts"], needs: ["contracts"] }),
+  inOneProcess({ name: "protocol", files: ["packages/protocol/test/**/*.test.ts"] }),
   inOneProcess({
     name: "app without a browser",
     files: ["frontend/test/{,!(browser|light|pods)/**/}*.test.ts"],
     needs: ["contracts"],
-    inputs: [...network, ...frontend],
   }),
   isolated({
     name: "local market",
     files: ["devnet/{light,machine,market}/test/**/*.test.ts"],
     needs: ["contracts"],
-    inputs: network,
   }),
-  inOneProcess({
-    name: "benchmarks",
-    files: ["bench/test/!(*.slow).test.ts"],
-    needs: ["contracts"],
-    inputs: [...network, "bench", "docs/reference/benchmarks.md"],
-  }),
-  inOneProcess({ name: "the judge's savers", files: ["test/saves/saver.test.ts"], inputs: ["test/saves"] }),
-  inOneProcess({
-    name: "kubernetes",
-    files: ["devnet/kubernetes/test/{,!(integration)/**/}*.test.ts"],
-    inputs: kubernetes,
-  }),
+  inOneProcess({ name: "benchmarks", files: ["bench/test/!(*.slow).test.ts"], needs: ["contracts"] }),
+  inOneProcess({ name: "the judge's savers", files: ["test/saves/saver.test.ts"] }),
+  inOneProcess({ name: "kubernetes", files: ["devnet/kubernetes/test/{,!(integration)/**/}*.test.ts"] }),
 ].flat();
 
 const ofContracts: readonly Suite[] = [
@@ -193,16 +200,9 @@ const ofContracts: readonly Suite[] = [
     counts: "mocha",
     files: filesOf("test/contracts/**/*.test.ts", "contracts/**/*.t.sol"),
     needs: ["contracts"],
-    inputs: [...contracts, ...protocol, "test/contracts"],
   },
   {
-    ...check(
-      "contracts",
-      "Slither",
-      ["node", "scripts/slither.ts"],
-      ["contracts", "scripts/slither*", "scripts/mutation"],
-      ["contracts", "python-venv"],
-    ),
+    ...check("contracts", "Slither", ["node", "scripts/slither.ts"], ["contracts", "python-venv"]),
     tier: "slow",
   },
 ];
@@ -215,31 +215,42 @@ const SOURCES = filesOf(
 );
 
 const checks: readonly Suite[] = [
-  types("the app", "frontend", frontend),
-  types("all else", ".", everything),
-  check("lint", "Biome", [bin("biome"), "check", "--error-on-warnings", "."], everything),
-  check(
-    "lint",
-    "import directions",
-    [bin("depcruise"), "--config", ".dependency-cruiser.cjs", ...SOURCES],
-    [...network, ...frontend, "bench", "scripts", ".dependency-cruiser.cjs"],
+  types("the app", "frontend"),
+  types("all else", "."),
+  linter(
+    "Biome",
+    [bin("biome"), "check", "--error-on-warnings", "--no-errors-on-unmatched"],
+    ["."],
+    (file) => isModule(file) || /\.(jsonc?|css|html|svg)$/.test(file),
   ),
-  check(
-    "lint",
+  linter(
+    "import directions",
+    [bin("depcruise"), "--config", ".dependency-cruiser.cjs"],
+    SOURCES,
+    (file) => isModule(file) && SOURCES.some((folder) => isWithin(file, folder)),
+  ),
+  linter(
     "solhint",
-    [bin("solhint"), "--config", ".solhintrc.yaml", "--max-warnings", "0", "contracts/**/*.sol"],
-    [...contracts, ".solhintrc.yaml"],
+    [bin("solhint"), "--config", ".solhintrc.yaml", "--max-warnings", "0"],
+    ["contracts/**/*.sol"],
+    (file) => file.endsWith(".sol"),
   ),
   ...nodeTests({
     group: "lint",
     name: "the repository's own rules",
     files: ["test/docs/*.test.ts"],
     flags: ["--test-isolation=none"],
-    inputs: everything,
+    forChanges: () => ({}),
   }),
-  check("generated", "generated files are fresh", ["node", "scripts/generate.ts", "--check"], everything, [
-    "contracts",
-  ]),
+  {
+    ...check(
+      "generated",
+      "generated files are fresh",
+      ["node", "scripts/generate.ts", "--check"],
+      ["contracts"],
+    ),
+    forChanges: () => ({}),
+  },
 ];
 
 /** The longest come first, so that short ones fill the end. */

@@ -1,59 +1,63 @@
-import { execFile } from "node:child_process";
-import { createHash } from "node:crypto";
-import { readFileSync, statSync } from "node:fs";
+import { hash } from "node:crypto";
 import { mkdir, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { promisify } from "node:util";
+import { Checkout } from "./checkout.ts";
+import { Dependencies } from "./dependencies.ts";
+import { describeEnvironment } from "./environment.ts";
 import { stillHolds } from "./needs.ts";
 import { lacksSomething } from "./outcomes.ts";
 import type { SuiteResult } from "./run-suite.ts";
 import type { Suite } from "./suite.ts";
 
-/** Files that every suite depends on. */
-const COMMON_INPUTS = ["package-lock.json", "tsconfig.base.json", "test/kit", "test/lib"];
 /** How long to remember that a suite has passed, in milliseconds. */
 const KEPT_MS = 30 * 86_400_000;
 
 /** Where passes are remembered for all checkouts of this user. */
 export const passesFolder = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "dekuper", "tests");
 
-/** Variables that change what a suite tests. */
-const VARIABLES = ["DEKUPER_TEST_FULL", "DEKUPER_LIGHT_ISOLATION", "DEKUPER_KUBERNETES", "SEEDS", "MANAGED"];
+export interface Fingerprint {
+  /** Of the suite's command, its environment and the content of its inputs. */
+  readonly digest: string;
+  /** Differs once an input has been written to, even if its content was restored. */
+  readonly stamp: string;
+}
 
+type Settings = Pick<Suite, "command" | "env" | "files" | "needs" | "prepares" | "alwaysRuns">;
 type Pass = Pick<SuiteResult, "passed" | "skipped" | "tests">;
 
 /** Remembers which suites have passed, by the content of the files on which they depend. */
 export class Passes {
   readonly #folder: string;
-  readonly #checkout: string;
+  readonly #checkout: Checkout;
 
   constructor(folder: string, checkout: string) {
     this.#folder = folder;
-    this.#checkout = checkout;
+    this.#checkout = new Checkout(checkout, folder);
   }
 
-  /**
-   * Digest of the suite's command and variables, of Node's version and of all files that the suite depends on. Undefined if the suite names
-   * none, or if the checkout is no git repository.
-   */
-  async digestOf({
-    command,
-    env,
-    inputs,
-  }: Pick<Suite, "command" | "env" | "inputs">): Promise<string | undefined> {
-    if (inputs === undefined) return undefined;
-    const files = await this.#filesIn([...COMMON_INPUTS, ...inputs]);
-    if (files === undefined) return undefined;
-    const variables = VARIABLES.map((name) => process.env[name]);
-    const hash = createHash("sha256").update(JSON.stringify([process.version, command, env, variables]));
-    for (const file of files) {
-      const path = join(this.#checkout, file);
-      if (!statSync(path, { throwIfNoEntry: false })?.isFile()) continue;
-      const content = readFileSync(path);
-      hash.update(`\0${file}\0${content.length}\0`).update(content);
-    }
-    return hash.digest("hex");
+  /** The suites' fingerprints at this moment. Suites that always run have none, and outside of a git repository no suite has one. */
+  fingerprintsOf(suites: readonly Settings[]): Map<Settings, Fingerprint> {
+    const reusable = suites.filter(({ prepares, alwaysRuns }) => !prepares && !alwaysRuns);
+    const dependencies = reusable.length > 0 && Dependencies.of(this.#checkout);
+    if (!dependencies) return new Map();
+    return new Map(
+      reusable.map((suite) => {
+        const inputs = dependencies.inputsOf(suite);
+        const settings = [suite.command, suite.env, suite.needs, describeEnvironment(suite.needs)];
+        const hashOf = (key: keyof Fingerprint): string =>
+          hash(
+            "sha256",
+            JSON.stringify([settings, inputs.map((file) => [file, dependencies.files.get(file)?.[key]])]),
+          );
+        return [suite, { digest: hashOf("digest"), stamp: hashOf("stamp") }];
+      }),
+    );
+  }
+
+  /** The key under which a pass of the suite would be remembered now. */
+  digestOf(suite: Settings): string | undefined {
+    return this.fingerprintsOf([suite]).get(suite)?.digest;
   }
 
   /** The pass with this digest, with its skipped tests. Undefined if there is none, or if one of those tests may run here now. */
@@ -79,13 +83,5 @@ export class Passes {
       );
       if (age > KEPT_MS) await rm(file, { force: true });
     }
-  }
-
-  /** Tracked and new files below the paths, sorted; what git ignores is left out. */
-  async #filesIn(paths: readonly string[]): Promise<readonly string[] | undefined> {
-    const args = ["ls-files", "-z", "--cached", "--others", "--exclude-standard", "--", ...paths];
-    const options = { cwd: this.#checkout, maxBuffer: 16 * 1024 * 1024 };
-    const found = await promisify(execFile)("git", args, options).catch(() => undefined);
-    return found && [...new Set(found.stdout.split("\0").filter(Boolean))].sort();
   }
 }

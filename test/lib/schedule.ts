@@ -1,12 +1,10 @@
+import type { Parallelism } from "./parallelism.ts";
 import { preparationsOf, type Suite, startsClusters } from "./suite.ts";
-
-/** Most suites with clusters at a time. They often wait, so two of them and another suite keep two cores busy. */
-const CLUSTER_SUITES = 2;
 
 /** Keeps up to `jobs` suites running, always starting the first that may run. Starts no more once `signal` aborts. */
 export async function schedule(
   suites: readonly Suite[],
-  jobs: number,
+  { jobs, clusters }: Parallelism,
   run: (suite: Suite) => Promise<void>,
   signal: AbortSignal,
 ): Promise<void> {
@@ -18,7 +16,8 @@ export async function schedule(
     // Clusters wait for every preparation: next to a compiler, they would spend much of the processor on idling.
     if (unfinished.some(({ prepares }) => prepares)) return false;
     const others = [...running.keys()].filter(startsClusters);
-    return others.length < ([suite, ...others].some(({ isHeavy }) => isHeavy) ? 1 : CLUSTER_SUITES);
+    const load = [suite, ...others].reduce((sum, { isHeavy }) => sum + (isHeavy ? 2 : 1), 0);
+    return others.length === 0 || load <= clusters;
   };
   while (waiting.length > 0 && !signal.aborted) {
     const next = running.size < jobs ? waiting.find(mayRun) : undefined;

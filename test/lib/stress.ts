@@ -19,14 +19,14 @@ export function underStress(suites: readonly Suite[], rounds: number, firstSeed:
 
 const rankOf = ({ name }: Suite): string => createHash("sha256").update(name).digest("hex");
 
-/** It has no `inputs`, so an earlier pass never stands in for it. */
-function stressed({ inputs: _, ...suite }: Suite, seed: number): Suite {
+function stressed(suite: Suite, seed: number): Suite {
   const [program, ...args] = suite.command;
   // The tests of a file with a cluster are the steps of one story.
   const order = suite.counts === "node-test" && !startsClusters(suite) ? [`--test-random-seed=${seed}`] : [];
   return {
     ...suite,
     name: `${suite.name}, seed ${seed}`,
+    alwaysRuns: true,
     command: [program, ...order, ...args],
     env: {
       ...suite.env,

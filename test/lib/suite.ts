@@ -1,3 +1,4 @@
+import type { Changes } from "./changes.ts";
 import type { MachineNeed } from "./needs.ts";
 
 /** `npm test` runs the quick tier, `.ci/run` adds the CI tier, and `npm run test:slow` runs the rest. */
@@ -29,22 +30,21 @@ export interface Suite {
   readonly needs?: readonly Need[];
   /** Set for a preparation, which runs before the suites that need one of these, and only for them. */
   readonly prepares?: readonly Prepared[];
-  /** The test files that it runs. */
+  /** The test files that it runs, from which its inputs follow. A suite without them depends on every file. */
   readonly files?: readonly string[];
-  /**
-   * Files and folders that the suite depends on, as `git ls-files` takes them. A suite that passed is not run again while they
-   * stay the same. A suite without them always runs.
-   */
-  readonly inputs?: readonly string[];
+  /** True if an earlier pass never stands in for it. */
+  readonly alwaysRuns?: boolean;
+  /** Set for a check that `--changed` runs. Returns the settings that differ then, or false if the changes do not concern it. */
+  readonly forChanges?: (changes: Changes) => Partial<Suite> | false;
   /** Variables that differ from those of the test run. */
   readonly env?: NodeJS.ProcessEnv;
   /** True if its temporary folder is in memory: it syncs at every commit, which takes seconds while a cluster starts. */
   readonly isInMemory?: boolean;
-  /** True if it keeps both cores busy by itself, so that another suite's cluster would only cause time-outs. */
+  /** True if it keeps two cores busy by itself, and so counts as two suites with clusters. */
   readonly isHeavy?: boolean;
 }
 
-export const startsClusters = ({ needs = [], prepares }: Suite): boolean =>
+export const startsClusters = ({ needs = [], prepares }: Pick<Suite, "needs" | "prepares">): boolean =>
   prepares === undefined &&
   needs.some((need) => need === "kubernetes" || need === "light" || need === "light-torch");
 

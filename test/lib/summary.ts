@@ -3,7 +3,7 @@ import { styleText } from "node:util";
 import type { Counts } from "./outcomes.ts";
 import type { SuiteResult } from "./run-suite.ts";
 
-const COLUMNS = 80;
+export const COLUMNS = 80;
 const INDENT = " ".repeat(5);
 const SLOWEST_TESTS = 15;
 const LARGEST_SUITES = 5;

@@ -1,14 +1,13 @@
 /** Assigns test files to suites. */
-import { spawnSync } from "node:child_process";
 import { existsSync, globSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join, relative } from "node:path";
+import { listFiles } from "./checkout.ts";
 import { root } from "./run-suite.ts";
 import type { Suite } from "./suite.ts";
 
 export interface NodeTests extends Omit<Suite, "command" | "counts" | "prepares"> {
   /** Paths or globs. */
   readonly files: readonly string[];
-  readonly inputs: readonly string[];
   /** More options for `node --test`. */
   readonly flags?: readonly string[];
   /** How many files run at a time; one by default. */
@@ -38,12 +37,27 @@ export function nodeTests({ flags = [], concurrency = 1, ...suite }: NodeTests):
   }));
 }
 
+/** Cuts a suite of Node or Go tests down to some of its files, without shards. Go runs their whole packages. */
+export function withFiles(suite: Suite, files: readonly string[]): Suite {
+  const [program, ...args] = suite.command;
+  const options = args.filter(
+    (arg) => !suite.files?.includes(arg) && arg !== "./..." && !arg.startsWith("--test-shard"),
+  );
+  const packageOf = (file: string): string =>
+    `./${relative(args[args.indexOf("-C") + 1] ?? ".", dirname(file))}`;
+  const targets = suite.counts === "go-test" ? new Set(files.map(packageOf)) : files;
+  return {
+    ...suite,
+    name: suite.name.replace(/ \d+\/\d+$/, ""),
+    files,
+    command: [program, ...options, ...targets],
+  };
+}
+
 /** Returns the checkout's test files that no suite runs. Finds none outside of a git repository. */
 export function unassignedFiles(suites: readonly Suite[], checkout: string): string[] {
   const assigned = new Set(suites.flatMap(({ files = [] }) => files));
-  const args = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
-  return (spawnSync("git", args, { cwd: checkout, encoding: "utf8" }).stdout ?? "")
-    .split("\0")
+  return (listFiles(checkout) ?? [])
     .filter((file) => /(\.test\.[cm]?[jt]sx?|_test\.go|\.t\.sol)$/.test(file))
-    .filter((file) => !assigned.has(file) && existsSync(join(checkout, file)));
+    .filter((file) => !assigned.has(file));
 }

@@ -1,19 +1,19 @@
+import { isDeepStrictEqual } from "node:util";
 import { lacksSomething } from "./outcomes.ts";
-import type { Passes } from "./passes.ts";
+import type { Parallelism } from "./parallelism.ts";
+import type { Fingerprint, Passes } from "./passes.ts";
 import { runSuite, type SuiteResult } from "./run-suite.ts";
 import { schedule } from "./schedule.ts";
 import { preparationsFor, whyBlocked } from "./selection.ts";
 import { preparationsOf, type Suite } from "./suite.ts";
 
-export interface TestRunOptions {
+export interface TestRunOptions extends Parallelism {
   readonly preparations: readonly Suite[];
   readonly passes: Passes;
   /** Whether an earlier pass with the same files stands in for a suite. */
   readonly reusesPasses: boolean;
   /** Whether a suite or test fails, rather than being skipped, if the machine lacks what it needs. */
   readonly isStrict: boolean;
-  /** Suites that run at a time. */
-  readonly jobs: number;
   readonly signal: AbortSignal;
   onStart(suite: Suite): void;
   onOutput(suite: Suite, text: string): void;
@@ -27,10 +27,20 @@ export async function runSuites(suites: readonly Suite[], options: TestRunOption
     results.push(result);
     options.onResult(result);
   };
-  const due: Suite[] = [];
+  const runnable: Suite[] = [];
   for (const suite of suites) {
-    const known = await resultWithoutRunning(suite, options);
-    if (known) record(known);
+    const reason = await whyBlocked(suite, options.preparations);
+    const state = options.isStrict ? "failed" : "skipped";
+    if (reason) record({ ...notRun(suite, state), [state]: 1, reason });
+    else runnable.push(suite);
+  }
+  // Taken before the preparations, so that a file which changes after it was compiled is noticed too.
+  const fingerprints = options.passes.fingerprintsOf(runnable);
+  const due: Suite[] = [];
+  for (const suite of runnable) {
+    const digest = fingerprints.get(suite)?.digest;
+    const earlier = options.reusesPasses && digest && (await options.passes.find(digest));
+    if (earlier) record({ ...notRun(suite, "unchanged"), ...earlier });
     else due.push(suite);
   }
   const run = async (suite: Suite): Promise<void> => {
@@ -39,36 +49,29 @@ export async function runSuites(suites: readonly Suite[], options: TestRunOption
     record(
       broken
         ? { ...notRun(suite, "skipped"), skipped: 1, reason: `"${broken.name}" failed` }
-        : await runAndRemember(suite, options),
+        : await runAndRemember(suite, fingerprints.get(suite), options),
     );
   };
-  await schedule([...preparationsFor(due, options.preparations), ...due], options.jobs, run, options.signal);
+  await schedule([...preparationsFor(due, options.preparations), ...due], options, run, options.signal);
   return results;
 }
 
-async function resultWithoutRunning(
+async function runAndRemember(
   suite: Suite,
-  { preparations, passes, reusesPasses, isStrict }: TestRunOptions,
-): Promise<SuiteResult | undefined> {
-  const reason = await whyBlocked(suite, preparations);
-  if (reason) {
-    const state = isStrict ? "failed" : "skipped";
-    return { ...notRun(suite, state), [state]: 1, reason };
-  }
-  const digest = reusesPasses ? await passes.digestOf(suite) : undefined;
-  const earlier = digest === undefined ? undefined : await passes.find(digest);
-  return earlier && { ...notRun(suite, "unchanged"), ...earlier };
-}
-
-async function runAndRemember(suite: Suite, options: TestRunOptions): Promise<SuiteResult> {
+  before: Fingerprint | undefined,
+  options: TestRunOptions,
+): Promise<SuiteResult> {
   const { passes, isStrict, signal } = options;
-  const digest = await passes.digestOf(suite);
   options.onStart(suite);
   const ran = await runSuite(suite, (text) => options.onOutput(suite, text), signal);
   const result = isStrict ? failUnmetNeeds(ran) : ran;
   // Files may have changed while the suite ran.
-  if (digest !== undefined && result.state === "passed" && digest === (await passes.digestOf(suite)))
-    await passes.remember(digest, result);
+  if (
+    before &&
+    result.state === "passed" &&
+    isDeepStrictEqual(before, passes.fingerprintsOf([suite]).get(suite))
+  )
+    await passes.remember(before.digest, result);
   return result;
 }
 

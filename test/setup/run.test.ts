@@ -202,7 +202,7 @@ it("a test run ends what a killed one left running", async () => {
 });
 
 describe("the passes that this machine remembers", () => {
-  const suite = { command: ["node", "test.js"], inputs: ["part"] } as const;
+  const suite = { command: ["node", "test.js"], files: ["a.test.ts"] } as const;
 
   function checkout(): { root: string; write(file: string, text: string): void } {
     const root = scratchFolder();
@@ -213,6 +213,7 @@ describe("the passes that this machine remembers", () => {
     };
     write("part/code.ts", "one");
     write("other.ts", "one");
+    write("a.test.ts", 'readdirSync("part");');
     return { root, write };
   }
 
@@ -220,28 +221,28 @@ describe("the passes that this machine remembers", () => {
     const folder = scratchFolder();
     const [first, second] = [checkout(), checkout()];
     const [here, there] = [new Passes(folder, first.root), new Passes(folder, second.root)];
-    const digest = await here.digestOf(suite);
+    const digest = here.digestOf(suite);
     assert.ok(digest);
     assert.equal(await here.find(digest), undefined);
     const pass = { passed: 7, skipped: 0, tests: [] };
     await here.remember(digest, pass);
     second.write("other.ts", "two");
-    assert.equal(await there.digestOf(suite), digest);
+    assert.equal(there.digestOf(suite), digest);
     assert.deepEqual(await there.find(digest), pass);
     second.write("part/code.ts", "two");
-    assert.notEqual(await there.digestOf(suite), digest);
+    assert.notEqual(there.digestOf(suite), digest);
     second.write("part/code.ts", "one");
     second.write("part/new.ts", "");
-    assert.notEqual(await there.digestOf(suite), digest);
+    assert.notEqual(there.digestOf(suite), digest);
   });
 
   it("do not stand in for a run with full sizes or other variables", async (t) => {
     const passes = new Passes(scratchFolder(), checkout().root);
     t.mock.property(process, "env", { PATH: process.env.PATH });
-    const digest = await passes.digestOf(suite);
-    assert.notEqual(await passes.digestOf({ ...suite, env: { MODE: "other" } }), digest);
+    const digest = passes.digestOf(suite);
+    assert.notEqual(passes.digestOf({ ...suite, env: { MODE: "other" } }), digest);
     process.env.DEKUPER_TEST_FULL = "1";
-    assert.notEqual(await passes.digestOf(suite), digest);
+    assert.notEqual(passes.digestOf(suite), digest);
   });
 
   it("expire once the machine has what a skipped test needed", async () => {
@@ -255,9 +256,9 @@ describe("the passes that this machine remembers", () => {
     assert.equal(await findAfterSkip("needs git"), undefined);
   });
 
-  it("are not used for a suite that names no files, or outside of a git repository", async () => {
+  it("are not used for a suite that always runs, or outside of a git repository", async () => {
     const folder = scratchFolder();
-    assert.equal(await new Passes(folder, checkout().root).digestOf({ command: ["node"] }), undefined);
-    assert.equal(await new Passes(folder, folder).digestOf(suite), undefined);
+    assert.equal(new Passes(folder, checkout().root).digestOf({ ...suite, alwaysRuns: true }), undefined);
+    assert.equal(new Passes(folder, folder).digestOf(suite), undefined);
   });
 });

@@ -1,12 +1,13 @@
 /** Which suites a test run has, what it skips, and what it prints. */
 import assert from "node:assert/strict";
-import { execFileSync, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { stripVTControlCharacters } from "node:util";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { parallelismFor } from "../lib/parallelism.ts";
 import { Passes } from "../lib/passes.ts";
 import { root, type SuiteResult } from "../lib/run-suite.ts";
 import { schedule } from "../lib/schedule.ts";
@@ -16,6 +17,7 @@ import { HEADER, lineOf, summaryOf } from "../lib/summary.ts";
 import { filesOf, unassignedFiles } from "../lib/test-files.ts";
 import { runSuites, type TestRunOptions } from "../lib/test-run.ts";
 import { preparations, suites } from "../suites.ts";
+import { repository } from "./repository.ts";
 
 const never = new AbortController().signal;
 const suiteOf = (name: string, more: Partial<Suite> = {}): Suite => ({
@@ -23,19 +25,12 @@ const suiteOf = (name: string, more: Partial<Suite> = {}): Suite => ({
   name,
   command: ["true"],
   counts: "command",
-  inputs: ["."],
   ...more,
 });
 const namesOf = (some: readonly Suite[]): string[] => some.map(({ name }) => name);
 const statesOf = (results: readonly SuiteResult[]): string[] =>
   results.map(({ suite, state }) => `${suite.name} ${state}`);
 const totalOf = (results: readonly SuiteResult[]) => summaryOf(results, []).split("\n").at(-1);
-
-function repository(files: Record<string, string> = {}): string {
-  const folder = scratchFolder(files);
-  execFileSync("git", ["init", "--quiet", folder]);
-  return folder;
-}
 
 function nodeSuite(code: string): Suite {
   const file = join(scratchFolder({ "a.test.mjs": `import { it } from "node:test"; ${code}` }), "a.test.mjs");
@@ -48,9 +43,17 @@ function nodeSuite(code: string): Suite {
 
 /** Returns a function that runs suites, and remembers their passes from one call to the next. */
 function newRunner() {
-  const passes = new Passes(scratchFolder(), repository());
+  const passes = new Passes(scratchFolder(), repository({ "code.ts": "" }));
   const silent = { onStart: () => undefined, onOutput: () => undefined, onResult: () => undefined };
-  const defaults = { preparations: [], passes, reusesPasses: true, isStrict: false, jobs: 1, signal: never };
+  const defaults = {
+    preparations: [],
+    passes,
+    reusesPasses: true,
+    isStrict: false,
+    jobs: 1,
+    clusters: 1,
+    signal: never,
+  };
   return (chosen: readonly Suite[], options: Partial<TestRunOptions> = {}) =>
     runSuites(chosen, { ...defaults, ...silent, ...options });
 }
@@ -142,11 +145,66 @@ describe("a need", () => {
 it("at most two suites have clusters at a time, and another suite takes the third slot", async () => {
   const chosen = [..."abc"].map((name) => suiteOf(name, { needs: ["light"] })).concat(suiteOf("d"));
   const started: Suite[] = [];
-  await schedule(chosen, 3, (suite) => setImmediate(void started.push(suite)), never);
+  await schedule(chosen, { jobs: 3, clusters: 2 }, (suite) => setImmediate(void started.push(suite)), never);
   assert.deepEqual(namesOf(started), ["a", "b", "d", "c"]);
 });
 
-it("a heavy suite never runs beside another one with a cluster", async () => {
+it("parallelism follows the cores, as far as the memory allows", () => {
+  const on = (cores: number, gib: number) =>
+    Object.values(parallelismFor({ cores, memoryBytes: gib * 2 ** 30 }));
+  assert.deepEqual(on(2, 23), [3, 2]);
+  assert.deepEqual(on(1, 23), [2, 1]);
+  assert.deepEqual(on(16, 64), [17, 4]);
+  assert.deepEqual(on(16, 4), [2, 1]);
+  assert.deepEqual(on(2, 0.5), [1, 1]);
+});
+
+it("a cgroup's memory limit counts instead of the machine's memory", (t) => {
+  t.mock.method(process, "constrainedMemory", () => 2 ** 30);
+  assert.deepEqual(parallelismFor(), { jobs: 1, clusters: 1 });
+});
+
+it("heavy suites run on the smallest machine, and side by side on a large one", async () => {
+  const chosen = [..."abc"].map((name) => suiteOf(name, { needs: ["light"], isHeavy: true }));
+  for (const [clusters, expected] of [
+    [1, 1],
+    [4, 2],
+  ] as const) {
+    let [running, most] = [0, 0];
+    const run = async (): Promise<void> => {
+      most = Math.max(most, ++running);
+      await setImmediate();
+      running--;
+    };
+    await schedule(chosen, { jobs: 9, clusters }, run, never);
+    assert.equal(most, expected);
+  }
+});
+
+describe("a pass is not remembered", () => {
+  for (const [when, preparation, test] of [
+    ["while the suite ran", "true", "echo two > $0"],
+    ["and restored while the suite ran", "true", "echo two > $0; printf one > $0"],
+    ["after its preparation began", "echo two > $0", "true"],
+  ] as const) {
+    it(`if a file was edited ${when}`, async () => {
+      const checkout = repository({ "code.txt": "one" });
+      const passes = new Passes(scratchFolder(), checkout);
+      const commandOf = (script: string) => ["sh", "-c", script, join(checkout, "code.txt")] as const;
+      const suite = suiteOf("user", { needs: ["geth"], command: commandOf(test) });
+      const build = suiteOf("build", { prepares: ["geth"], command: commandOf(preparation) });
+      const before = passes.digestOf(suite);
+      assert.deepEqual(statesOf(await newRunner()([suite], { passes, preparations: [build] })), [
+        "build passed",
+        "user passed",
+      ]);
+      for (const digest of [before, passes.digestOf(suite)])
+        assert.equal(await passes.find(digest ?? assert.fail()), undefined);
+    });
+  }
+});
+
+it("on two cores, a heavy suite never runs beside another one with a cluster", async () => {
   const chosen = [..."abcd"].map((name) => suiteOf(name, { needs: ["light"], isHeavy: "ac".includes(name) }));
   const [running, groups] = [new Set<string>(), [] as string[]];
   const run = async ({ name }: Suite): Promise<void> => {
@@ -154,7 +212,7 @@ it("a heavy suite never runs beside another one with a cluster", async () => {
     await setImmediate();
     running.delete(name);
   };
-  await schedule(chosen, 3, run, never);
+  await schedule(chosen, { jobs: 3, clusters: 2 }, run, never);
   assert.deepEqual(groups, ["a", "b", "bd", "c"]);
 });
 
