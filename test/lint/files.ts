@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { extname, join } from "node:path";
 
-export type Language = "go" | "python" | "shell";
+export type Language = "go" | "python" | "shell" | "workflows";
 
 /** Paths of the files that are older than the linters. */
 export const exempt: readonly string[] = readFileSync(join(import.meta.dirname, "exempt.txt"), "utf8")
@@ -22,6 +22,7 @@ export function filesToLint(checkout: string, language: Language): string[] {
 
 /** A file without an extension says its language in its `#!` line. */
 export function languageOf(file: string): Language | undefined {
+  if (/\/\.github\/workflows\/[^/]+\.ya?ml$/.test(file)) return "workflows";
   if (extname(file) !== "") return BY_EXTENSION[extname(file)];
   const [, program] = /^#!.*\b(sh|bash|python3?)\b/.exec(readFileSync(file, "utf8")) ?? [];
   if (program === undefined) return undefined;

@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, it } from "node:test";
+import { parse, stringify } from "yaml";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { files } from "../docs/checkout.ts";
 import { root } from "../lib/run-suite.ts";
@@ -14,12 +17,19 @@ function findings(language: Language, content: Readonly<Record<string, string>>)
 }
 
 describe("the repository", () => {
-  for (const language of ["go", "python", "shell"] as const) {
+  for (const language of ["go", "python", "shell", "workflows"] as const) {
     it(`has nothing that the linters of ${language} object to`, () => {
       const found = lint(root, language);
       assert.ok(found.length === 0, found.join("\n"));
     });
   }
+
+  it("publishes a release only after `npm test` has passed", () => {
+    const jobsOf = (path: string) => parse(readFileSync(join(root, path), "utf8")).jobs;
+    const release = jobsOf(".github/workflows/release.yaml");
+    const { test } = jobsOf(release[release.publish.needs].uses);
+    assert.equal(test.steps.at(-1).run, "npm test");
+  });
 });
 
 describe("the linters", () => {
@@ -62,5 +72,16 @@ describe("the linters", () => {
     const code = "#!/bin/sh\nrm $1\n";
     const found = findings("shell", { "fresh.sh": code, "bin/tool": code, ".ci/run": code });
     assert.deepEqual(found.match(/^\S+(?=:2:.*SC2086)/gm), ["bin/tool", "fresh.sh"]);
+  });
+
+  it("find a workflow's unknown job, its unquoted variable, and its call of one that is not reusable", () => {
+    const workflow = (job: object) => stringify({ on: "push", jobs: { job } });
+    const found = findings("workflows", {
+      ".github/workflows/a.yml": workflow({ "runs-on": "ubuntu-24.04", steps: [{ run: "rm $FILE" }] }),
+      ".github/workflows/b.yaml": workflow({ needs: "missing", uses: "./.github/workflows/a.yml" }),
+    });
+    assert.match(found, /a\.yml:.*SC2086/);
+    assert.match(found, /b\.yaml:.*needs job "missing"/);
+    assert.match(found, /b\.yaml:.*"workflow_call"/);
   });
 });

@@ -6,6 +6,7 @@ import { GO_BUILD } from "../lib/run-suite.ts";
 import { filesToLint, type Language } from "./files.ts";
 
 const STATICCHECK = "honnef.co/go/tools/cmd/staticcheck@v0.8.2";
+const ACTIONLINT = "github.com/rhysd/actionlint/cmd/actionlint@v1.7.12";
 const env = { ...process.env, ...GO_BUILD };
 
 /** Checks files, given by their paths in the checkout. Returns what it finds, as text. */
@@ -54,6 +55,8 @@ const linters: Readonly<Record<Language, Linter>> = {
   },
 
   shell: (checkout, files) => failuresOf(checkout, "shellcheck", ["--format=gcc", ...files]),
+
+  workflows: (checkout, files) => failuresOf(checkout, "go", ["run", ACTIONLINT, "-oneline", ...files]),
 };
 
 const isSource = (path: string): boolean =>
