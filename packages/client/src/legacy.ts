@@ -3,6 +3,31 @@
  * They keep working, and this list never grows. A symbol that has been renamed since is exported under its released name.
  */
 
+import * as runList from "./chain/list-runs.ts";
+import * as result from "./data/fetch-result.ts";
+import * as project from "./data/volumes/project.ts";
+import * as move from "./lease/move/move.ts";
+import * as replace from "./lease/move/replace.ts";
+import * as extend from "./lease/order/extend.ts";
+import * as offers from "./lease/order/find.ts";
+import * as order from "./lease/order/order.ts";
+import * as pickedTask from "./lease/order/picked-task.ts";
+import * as reuse from "./lease/order/rerun.ts";
+import type * as startOptions from "./lease/order/start-options.ts";
+import * as stop from "./lease/order/stop.ts";
+import * as lastOutput from "./lease/resume/fetch-last-output.ts";
+import * as saved from "./lease/resume/find-saved.ts";
+import * as resume from "./lease/resume/resume-task.ts";
+import * as warnings from "./lease/watch/warnings.ts";
+import * as watch from "./lease/watch/watch.ts";
+import type * as watchOptions from "./lease/watch/watch-options.ts";
+import * as ends from "./model/ends.ts";
+import * as status from "./model/whole-status.ts";
+import * as runSearch from "./run/find-run.ts";
+import * as logCauses from "./run/read/log-causes.ts";
+import * as task from "./task/task.ts";
+import * as trials from "./task/trials.ts";
+
 export { type Allowance, activeOrdersOf as runningOf } from "./account/allowance.ts";
 export { returnAllowance } from "./account/allowance-return.ts";
 export type { ClosedAllowance } from "./account/allowances.ts";
@@ -37,7 +62,6 @@ export type { DepositOptions } from "./chain/deposit.ts";
 export { chainError } from "./chain/errors.ts";
 export type { MarketFacts } from "./chain/inspect.ts";
 export type { LeaseState, TaskState } from "./chain/leases.ts";
-export { listRuns, type NamedRun } from "./chain/list-runs.ts";
 export type { LogStore, ScanOptions } from "./chain/log-cache.ts";
 export { createMarket, type Market, type MarketOptions } from "./chain/market.ts";
 export {
@@ -63,7 +87,7 @@ export type {
 export type { CheckpointBucket } from "./data/bucket-checkpoints.ts";
 export type { CheckpointStore, Checkpoints, StoredCheckpoint as HeldCheckpoint } from "./data/checkpoint.ts";
 export type { DownloadSummary as Delivered } from "./data/download.ts";
-export { type FetchedRun, fetchRun, type SignedResult } from "./data/fetch-result.ts";
+export type { SignedResult } from "./data/fetch-result.ts";
 export { fetchSpec } from "./data/fetch-spec.ts";
 export type { SkippedEntry as Skipped } from "./data/layout.ts";
 export { describeSkippedFile as skipWords } from "./data/layout.ts";
@@ -82,41 +106,30 @@ export {
 export { blobFile, bytesFile } from "./data/sources.ts";
 export { describeConflict as conflictWords } from "./data/volumes/conflicts.ts";
 export { type FoundVolumes, listVolumes, removeVolumes, type Volume } from "./data/volumes/list.ts";
-export { locateVolumes, type Project } from "./data/volumes/project.ts";
-export { type MoveOptions, moveRun } from "./lease/move/move.ts";
-export { type ReplaceOptions, replaceRun } from "./lease/move/replace.ts";
-export { type ExtendedRun, type ExtendOptions, type ExtensionCost, extendRun } from "./lease/order/extend.ts";
-export { type FoundOffers, findOffers } from "./lease/order/find.ts";
+export type { Project } from "./data/volumes/project.ts";
+export type { ExtendedRun, ExtensionCost } from "./lease/order/extend.ts";
 export { affordableSeconds, totalRateOf as rateOfAll } from "./lease/order/limits.ts";
 export { wasOrdered } from "./lease/order/mining.ts";
-export { findRun, startRun } from "./lease/order/order.ts";
-export { loadPickedTask, loginsOf } from "./lease/order/picked-task.ts";
-export { type RerunOptions, rerun, whyNotReusable as whyNotKept } from "./lease/order/rerun.ts";
+export { loginsOf } from "./lease/order/picked-task.ts";
 export { resolveImageAtNodes } from "./lease/order/resolve-image.ts";
 export type { SiteRoute as Way } from "./lease/order/routes.ts";
-export type { StartOptions, StartProgress } from "./lease/order/start-options.ts";
-export { stopRun } from "./lease/order/stop.ts";
+export type { StartProgress } from "./lease/order/start-options.ts";
 export { fetchCheckpoint } from "./lease/resume/fetch-checkpoint.ts";
 export { type EarlierSave, fetchEarlier } from "./lease/resume/fetch-earlier.ts";
-export { fetchLastOutput } from "./lease/resume/fetch-last-output.ts";
-export { findSavedWork, type SavedWork, type SavedWorkOptions } from "./lease/resume/find-saved.ts";
+export type { SavedWork } from "./lease/resume/find-saved.ts";
 export {
   formatPathList as listedPaths,
-  type ResumeOptions,
   type ResumeSummary as ResumeFacts,
-  resumeTask,
 } from "./lease/resume/resume-task.ts";
 export { MAX_FOLLOWED_LOGS as FOLLOWED_LOGS } from "./lease/watch/logs.ts";
-export { warningsOfSites } from "./lease/watch/warnings.ts";
-export { watchRun } from "./lease/watch/watch.ts";
-export type { Notice, RunEvent, WatchOptions } from "./lease/watch/watch-options.ts";
+export type { Notice } from "./lease/watch/watch-options.ts";
 export { suggestResources as resourcesFor } from "./model/default-resources.ts";
 export {
   describeEnd as endWords,
   describeMove as moveWords,
   describeStop as stopWords,
 } from "./model/end-messages.ts";
-export { endKindOf, endRuleOf as ruleOf } from "./model/ends.ts";
+export { endRuleOf as ruleOf } from "./model/ends.ts";
 export type { InputSummary as InputFacts } from "./model/input-facts.ts";
 export { newSpendingKey, runName, type SpendingKey, spendingKeyOf, taskKeyOf } from "./model/keys.ts";
 export type { DeclinedOffer, FoundOffer, ProviderTrackRecord as ProviderRecord } from "./model/offer.ts";
@@ -142,15 +155,12 @@ export { isEarlierSaveSuperseded as isEarlierPassed } from "./model/steps.ts";
 export { decodeRun, encodeRun, type ListableRuns, readableRuns } from "./model/stored-run.ts";
 export type { TaskWarning } from "./model/task-problems.ts";
 export type { LeaseVolumes, VolumeName } from "./model/volume-keys.ts";
-export { mergeSiteStatuses as wholeStatus } from "./model/whole-status.ts";
 export type { ExtensionProposal } from "./run/extension.ts";
-export { findRunByNameOrId as findIn } from "./run/find-run.ts";
 export type { Host } from "./run/host.ts";
 export type { IfRunningChoice as Choice, Namesake } from "./run/namesakes.ts";
 export { readNote } from "./run/note.ts";
 export { newRecord } from "./run/phase.ts";
 export { describeGoodput as goodputWords, type Goodput, goodputOf } from "./run/read/goodput.ts";
-export { type Shortage as Lack, shortageInLog as lackOf } from "./run/read/log-causes.ts";
 export { type RunRecord, stopRequestOf as stopOf } from "./run/record.ts";
 export { recordText } from "./run/record-format.ts";
 export { type RunSpending, type Spending, spendingCsv, spendingOf } from "./run/spending.ts";
@@ -187,14 +197,8 @@ export { goalOf, rankTrials } from "./task/ranking.ts";
 export type { LegacyWork as ReleasedWork } from "./task/released-work.ts";
 export { isSameWork, type Work } from "./task/same-work.ts";
 export { type EarlierRuns, type RunInputs, runInputsOf } from "./task/sources/run-inputs.ts";
-export { imageNameOf, imageOf, type PreparedTask, prepareTask } from "./task/task.ts";
-export {
-  describeTrial as trialWords,
-  isOverride,
-  type TrialValues,
-  taskOfTrial,
-  trialsOf,
-} from "./task/trials.ts";
+export { imageNameOf, imageOf, type PreparedTask } from "./task/task.ts";
+export { describeTrial as trialWords, isOverride, type TrialValues } from "./task/trials.ts";
 export { callWebhook, type RunNotification as RunNews } from "./task/webhook.ts";
 export {
   type ConnectionOptions as LinksOptions,
@@ -204,3 +208,83 @@ export {
   type SessionKind,
   type UnaryRequestKind as AskedKind,
 } from "./transport/connections.ts";
+
+// These have a successor. Each is an alias, because an editor's tooltip omits a tag on a re-export, and a tag on the
+// original would also deprecate it in `internal.ts`.
+
+/** @deprecated Use `BrowserDekuper.run` or `BrowserDekuper.plan`, which load the task. */
+export const loadPickedTask = pickedTask.loadPickedTask;
+/** @deprecated Use `NodeDekuper.run` or `BrowserDekuper.run`, which prepare the task. */
+export const prepareTask = task.prepareTask;
+/** @deprecated Use `NodeDekuper.plan` or `BrowserDekuper.plan`. */
+export const findOffers = offers.findOffers;
+/** @deprecated Use `Proposal`. */
+export type FoundOffers = offers.FoundOffers;
+/** @deprecated Use `NodeDekuper.run` or `BrowserDekuper.run`. */
+export const startRun = order.startRun;
+/** @deprecated Use `NodeDekuper.run` or `BrowserDekuper.run`, which attach to an active run of the same task. */
+export const findRun = order.findRun;
+/** @deprecated Use `RunOptions`. */
+export type StartOptions = startOptions.StartOptions;
+/** @deprecated Use `NodeDekuper.run`, which finds the task's volumes. */
+export const locateVolumes = project.locateVolumes;
+/** @deprecated Use `NodeDekuper.run`, which reuses a kept machine. */
+export const rerun = reuse.rerun;
+/** @deprecated Use `RunOptions`. */
+export type RerunOptions = reuse.RerunOptions;
+/** @deprecated Use `Proposal.warm`, which is set if the task can reuse a kept machine. */
+export const whyNotKept = reuse.whyNotReusable;
+/** @deprecated Use `NodeDekuper.sweep`. */
+export const trialsOf = trials.trialsOf;
+/** @deprecated Use `NodeDekuper.sweep`. */
+export const taskOfTrial = trials.taskOfTrial;
+/** @deprecated Use `RunDetails.canResume` and `RunOptions.resume`. */
+export const findSavedWork = saved.findSavedWork;
+/** @deprecated Use `RunOptions.resume`. */
+export type SavedWorkOptions = saved.SavedWorkOptions;
+/** @deprecated Use `RunOptions.resume`. */
+export const resumeTask = resume.resumeTask;
+/** @deprecated Use `RunOptions.resume`. */
+export type ResumeOptions = resume.ResumeOptions;
+/** @deprecated Use `Dekuper.list`. */
+export const listRuns = runList.listRuns;
+/** @deprecated Use `RunOverview`. */
+export type NamedRun = runList.NamedRun;
+/** @deprecated Use `Dekuper.find`. */
+export const findIn = runSearch.findRunByNameOrId;
+/** @deprecated Use `RunHandle.events`, or `RunHandle.logs` for the logs alone. */
+export const watchRun = watch.watchRun;
+/** @deprecated Use `RunOptions`. */
+export type WatchOptions = watchOptions.WatchOptions;
+/** @deprecated Use `SupervisorEvent`. */
+export type RunEvent = watchOptions.RunEvent;
+/** @deprecated Use `RunDetails.status`, from `RunHandle.details`. */
+export const wholeStatus = status.mergeSiteStatuses;
+/** @deprecated Use `RunDetails.warnings`, from `RunHandle.details`. */
+export const warningsOfSites = warnings.warningsOfSites;
+/** @deprecated Use `RunDetails.endKind`, from `RunHandle.details`. */
+export const endKindOf = ends.endKindOf;
+/** @deprecated Use `RunHandle.advice`. */
+export const lackOf = logCauses.shortageInLog;
+/** @deprecated Use `Advice`. */
+export type Lack = logCauses.Shortage;
+/** @deprecated Use `RunHandle.extend`. */
+export const extendRun = extend.extendRun;
+/** @deprecated Use the arguments of `RunHandle.extend`. */
+export type ExtendOptions = extend.ExtendOptions;
+/** @deprecated Use `RunHandle.move`. */
+export const moveRun = move.moveRun;
+/** @deprecated Use the arguments of `RunHandle.move`. */
+export type MoveOptions = move.MoveOptions;
+/** @deprecated Use `RunHandle.events` or `RunHandle.result`, which replace a lost provider. */
+export const replaceRun = replace.replaceRun;
+/** @deprecated Use `RunOptions`. */
+export type ReplaceOptions = replace.ReplaceOptions;
+/** @deprecated Use `RunHandle.stop`. */
+export const stopRun = stop.stopRun;
+/** @deprecated Use `RunHandle.fetch`, or `RunHandle.files` to download into memory. */
+export const fetchRun = result.fetchRun;
+/** @deprecated Use `Delivery`. */
+export type FetchedRun = result.FetchedRun;
+/** @deprecated Use `RunHandle.files`. */
+export const fetchLastOutput = lastOutput.fetchLastOutput;

@@ -3,9 +3,12 @@
  * They keep working, and this list never grows. A symbol that has been renamed since is exported under its released name.
  */
 
+import * as checkpoints from "./checkpoint-folder.ts";
+import * as runs from "./run-folder.ts";
+import * as taskFile from "./task-file.ts";
+
 export { resolveImage } from "@dekuper/protocol/node";
 export { checkpointBucket } from "./bucket/checkpoints.ts";
-export { checkpointFolder } from "./checkpoint-folder.ts";
 export { openChunkConnection as openPartLine } from "./chunk-connection.ts";
 export { originOf } from "./connect.ts";
 export { createNodeConnections as createNodeLinks } from "./connections.ts";
@@ -24,7 +27,14 @@ export { projectNameOf } from "./project-name.ts";
 export { isSharedFolder, projectRootOf } from "./project-root.ts";
 export { readRecord, tryReadRecord, writeRecord } from "./record-file.ts";
 export { copyResult } from "./results.ts";
-export { runFolder } from "./run-folder.ts";
 export { readSettingsFile } from "./settings-file.ts";
 export { connectSsh, type SshStreams } from "./ssh-connection.ts";
-export { loadTask } from "./task-file.ts";
+
+// These have a successor. `../legacy.ts` explains why they are aliases.
+
+/** @deprecated Use `NodeDekuper.run` or `NodeDekuper.plan`, which load the task. */
+export const loadTask = taskFile.loadTask;
+/** @deprecated Use `connect`, which stores runs in `ConnectOptions.stateFolder`. */
+export const runFolder = runs.runFolder;
+/** @deprecated Use `NodeDekuper.run`, which copies checkpoints, and `NodeDekuper.copies` to manage the copies. */
+export const checkpointFolder = checkpoints.checkpointFolder;
