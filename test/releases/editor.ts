@@ -2,8 +2,13 @@
 import { join } from "node:path";
 import ts from "typescript";
 
-/** The types of libraries take seconds to read, and decide nothing here. */
 const LIBRARY = /\/node_modules\/(?!@dekuper\/)/;
+
+/** Only lists of exports and files with the tag can deprecate a name. All others count as empty, which saves seconds. */
+function read(path: string): string {
+  const text = ts.sys.readFile(path) ?? "";
+  return /@deprecated|^export (\*|(type )?\{[^}]*\}) from/m.test(text) && !LIBRARY.test(path) ? text : "";
+}
 
 /**
  * Opens a program in `folder` with these imports. Returns the names that the editor strikes through, such
@@ -15,7 +20,6 @@ export function deprecationsOf(
 ): Map<string, string> {
   const file = join(folder, "program.mts");
   const lines = imports.map(([entry, name], line) => `import { ${name} as name${line} } from "${entry}";`);
-  const read = (path: string) => (LIBRARY.test(path) ? "" : (ts.sys.readFile(path) ?? ""));
   const service = ts.createLanguageService({
     ...ts.sys,
     useCaseSensitiveFileNames: () => true,

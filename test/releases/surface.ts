@@ -25,17 +25,17 @@ host.getSourceFile = (file, ...rest) => {
   return parsed.get(file);
 };
 
-/** Reads source files with the compiler. */
+const programs = new Map<string, ts.Program>();
+
+/** Reads source files with the compiler, once for each list. */
 function compile(
   { folder }: Version,
   paths: readonly string[],
 ): { checker: ts.TypeChecker; exportsIn(path: string): ts.Symbol[] } {
   const options = { module: ts.ModuleKind.NodeNext, target: ts.ScriptTarget.ESNext, strict: true, types: [] };
-  const program = ts.createProgram(
-    paths.map((path) => join(folder, pathIn(folder, path))),
-    options,
-    host,
-  );
+  const files = paths.map((path) => join(folder, pathIn(folder, path)));
+  const program = programs.get(files.join()) ?? ts.createProgram(files, options, host);
+  programs.set(files.join(), program);
   const checker = program.getTypeChecker();
   const exportsIn = (path: string): ts.Symbol[] => {
     const source = program.getSourceFile(join(folder, pathIn(folder, path)));
