@@ -26,6 +26,7 @@ import { tcp } from "@libp2p/tcp";
 import { type Address, bytesToHex, type Hex } from "viem";
 import { sendTask } from "../../../packages/client/src/lease/upload/inputs.ts";
 import type { TestAccount } from "../../../packages/client/test/chain.ts";
+import { growingPauses } from "../until.ts";
 import { chain } from "./chain.ts";
 
 const PATIENCE_MS = 400_000;
@@ -93,7 +94,8 @@ export async function startConsumer(t: Pick<TestContext, "after">, given?: TestA
   const prepare = async (node: Address, { order, spec, ...data }: PreparedTask): Promise<void> => {
     const envelope = envelopeOf(spec);
     const lease = { taskId: taskIdOf(network.deployment, address, order), index: 0 };
-    for (const end = Date.now() + PATIENCE_MS; ; await sleep(50)) {
+    const pause = growingPauses(50);
+    for (const end = Date.now() + PATIENCE_MS; ; await pause()) {
       const answer = await again(() => links.ask(node, "prepare", { order, index: 0, envelope }));
       if (isPassing(answer) && Date.now() < end) continue;
       assert.ok(!("refused" in answer) && Date.now() < end, inspect(answer));

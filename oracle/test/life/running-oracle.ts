@@ -2,10 +2,9 @@ import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { inspect } from "node:util";
 import { DekuperError } from "@dekuper/protocol";
-import { encryptKeystore, LIGHT_SCRYPT, Secret, writeKeystore } from "@dekuper/protocol/node";
+import { encryptKeystore, Secret, writeKeystore } from "@dekuper/protocol/node";
 import { parseEther } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
 import { freePort } from "../../../devnet/market/src/processes.ts";
@@ -15,10 +14,12 @@ import { type OracleConfigInput, oracleConfigSchema } from "../../src/config/sch
 import { type OracleHandle, runOracle } from "../../src/oracle.ts";
 import { RpcServer } from "../chain/rpc-server.ts";
 import { storeProgram } from "../stores.ts";
+import { growingPauses } from "../until.ts";
 import { chain } from "./chain.ts";
 import { MemoryCluster } from "./memory-cluster.ts";
 
 const PASSWORD = "test";
+const CHEAP_SCRYPT = { n: 2, r: 8, p: 1 };
 /** Longest time that a test waits for one thing, in seconds. */
 const PATIENCE = 400;
 
@@ -60,7 +61,7 @@ export async function startOracle(t: Pick<TestContext, "after">, change: OracleC
   const keystore = join(dir, "key.json");
   await writeKeystore(
     keystore,
-    await encryptKeystore(new Secret(operator), new Secret(PASSWORD), LIGHT_SCRYPT),
+    await encryptKeystore(new Secret(operator), new Secret(PASSWORD), CHEAP_SCRYPT),
   );
 
   const program = await storeProgram();
@@ -183,6 +184,7 @@ function severable(cluster: ClusterDriver, isDead: () => boolean): ClusterDriver
 
 /** Waits until it is so. Otherwise fails with what was awaited, and with what the daemons said last. */
 export async function until(what: string, isSo: () => boolean | Promise<boolean>): Promise<void> {
-  for (const end = Date.now() + PATIENCE * 1000; !(await isSo()); await sleep(100))
+  const pause = growingPauses(100);
+  for (const end = Date.now() + PATIENCE * 1000; !(await isSo()); await pause())
     assert.ok(Date.now() < end, `it has not come to this: ${what}\n${said.slice(-40).join("\n")}`);
 }
