@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { mkdir, readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { join } from "node:path";
@@ -46,6 +47,13 @@ export const CHROMIUM_FLAGS: readonly string[] = [
   "--disable-sync",
   `--disable-features=${DISABLED_FEATURES.join(",")}`,
 ];
+
+/** The same engine without the browser's own interface, which a headless Chromium still draws for each profile. */
+const HEADLESS_SHELL = `${CHROMIUM}-headless-shell`;
+
+/** Starts a browser for tests of a page alone. It lacks Chromium's permission prompts and extensions, and takes less CPU time. */
+export const launchHeadlessShell = (): Promise<Browser> =>
+  launchBrowser(existsSync(HEADLESS_SHELL) ? HEADLESS_SHELL : CHROMIUM);
 
 export function launchBrowser(executablePath = CHROMIUM, args: readonly string[] = []): Promise<Browser> {
   return chromium.launch({ executablePath, args: [...CHROMIUM_FLAGS, ...args] });

@@ -8,7 +8,7 @@ import { describe, it } from "node:test";
 import { startDapp } from "../../devnet/market/src/dapp.ts";
 import { noProgress } from "../../devnet/market/src/progress.ts";
 import { NetworkState } from "../../devnet/market/src/state.ts";
-import { launchBrowser, newProfile } from "../../frontend/test/browser.ts";
+import { launchHeadlessShell, newProfile } from "../../frontend/test/browser.ts";
 import { endOfRun, field, openDraft, openTab, runDraft } from "../../frontend/test/task-path.ts";
 import { testMove } from "../integration/move.ts";
 import { testResumeByCommand } from "../integration/resume.ts";
@@ -80,7 +80,7 @@ async function openEarly(state: NetworkState): Promise<void> {
   );
   served.catch(printed.reject);
   const link = (await printed.promise).replace("app at ", "");
-  await using browser = await launchBrowser();
+  await using browser = await launchHeadlessShell();
   const page = await (await newProfile(browser)).newPage();
   await page.goto(link);
   await page.getByText("The local market is starting").waitFor();
@@ -93,7 +93,7 @@ async function openEarly(state: NetworkState): Promise<void> {
 }
 
 async function runInBrowser(url: string): Promise<void> {
-  await using browser = await launchBrowser();
+  await using browser = await launchHeadlessShell();
   const page = await (await newProfile(browser)).newPage();
   await page.goto(url);
   await page

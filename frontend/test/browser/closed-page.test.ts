@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { launchBrowser, newProfile } from "../browser.ts";
+import { launchHeadlessShell, newProfile } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
 import { startLocalMarket } from "../local-market.ts";
 import { startSimulatedNode } from "../simulated-node.ts";
@@ -11,7 +11,7 @@ async function withRun(stack: AsyncDisposableStack) {
   const market = stack.adopt(await startLocalMarket(), (open) => open.stop());
   stack.adopt(await startSimulatedNode(market, {}, { slots: 1 }), (node) => node.stop());
   const { url } = stack.adopt(await serveDapp(market.network), (served) => served.stop());
-  const profile = await newProfile(stack.use(await launchBrowser()));
+  const profile = await newProfile(stack.use(await launchHeadlessShell()));
   const page = await profile.newPage();
   await orderRun(page, url, { script: "sleep 3600", wallet: "Local test account" });
   await untilRunning(page);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
 import type { Browser, Page } from "playwright-core";
 import { aNetwork } from "../../../packages/client/test/builders.ts";
-import { launchBrowser, looksRight, newProfile } from "../browser.ts";
+import { launchHeadlessShell, looksRight, newProfile } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
 import { firstViewKb } from "../scripts-size.ts";
 import { button, field, unfold } from "../task-path.ts";
@@ -26,7 +26,7 @@ describe("the dApp while the chain does not answer", () => {
 
   before(async () => {
     dapp = await serveDapp(NETWORK);
-    browser = await launchBrowser();
+    browser = await launchHeadlessShell();
   });
 
   beforeEach(async () => {

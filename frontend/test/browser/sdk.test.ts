@@ -11,7 +11,7 @@ import { promisify } from "node:util";
 import { connect, writeKeyFile } from "@dekuper/client";
 import { build } from "esbuild";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import { launchBrowser } from "../browser.ts";
+import { launchHeadlessShell } from "../browser.ts";
 import { startLocalMarket } from "../local-market.ts";
 import { startSimulatedNode } from "../simulated-node.ts";
 
@@ -97,7 +97,7 @@ it("a page launches a run without its excluded files, and gets the result", asyn
   );
   await once(server, "listening");
   t.after(() => server.close());
-  await using browser = await launchBrowser();
+  await using browser = await launchHeadlessShell();
   const page = await browser.newPage();
   await page.goto(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
   await page.addScriptTag({ content: outputFiles[0]?.text ?? "" });

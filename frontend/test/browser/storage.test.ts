@@ -12,7 +12,7 @@ import type { Page } from "playwright-core";
 import { aNetwork, aRun } from "../../../packages/client/test/builders.ts";
 import { whyMissing } from "../../../test/releases/history.ts";
 import { firstRelease } from "../../../test/releases/releases.ts";
-import { launchBrowser, looksRight, newProfile } from "../browser.ts";
+import { launchHeadlessShell, looksRight, newProfile } from "../browser.ts";
 import type { StoragePage } from "./storage-page.tsx";
 
 /** Globals of the pages. */
@@ -61,7 +61,7 @@ const server = createServer(({ url = "" }, response) => {
   response.setHeader("content-type", `text/${type}; charset=utf-8`).end(content);
 }).listen(0, "127.0.0.1");
 await once(server, "listening");
-const browser = await launchBrowser();
+const browser = await launchHeadlessShell();
 after(async () => {
   await browser.close();
   server.close();
