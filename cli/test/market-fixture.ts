@@ -10,6 +10,7 @@ import { until } from "../../oracle/test/until.ts";
 import { awaitAllOffers } from "../../packages/client/test/all-offers.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { runHere, startHere } from "../../test/kit/in-process.ts";
+import { killSupervisors } from "../../test/kit/supervisors.ts";
 import { User } from "../../test/kit/user.ts";
 import type { RunJson as Listed } from "../src/running/run-view.ts";
 
@@ -25,6 +26,7 @@ export class MarketFixture {
   private chain: LocalMarket | undefined;
   private readonly nodes: SimulatedNode[] = [];
   private readonly commands: AsyncDisposable[] = [];
+  private readonly stateDirs: string[] = [];
   private slots = 0;
 
   /**
@@ -42,6 +44,7 @@ export class MarketFixture {
     });
     after(async () => {
       for (const command of this.commands.splice(0)) await command[Symbol.asyncDispose]();
+      for (const stateDir of this.stateDirs.splice(0)) await killSupervisors(stateDir, this.market.network);
       await Promise.all(this.nodes.splice(0).map((node) => node.stop()));
       await this.chain?.stop();
       this.chain = undefined;
@@ -53,6 +56,7 @@ export class MarketFixture {
   async newConsumer(deposit = 20): Promise<void> {
     const burnerKey = await this.newAccount(1_000_000_000n);
     this.stateDir = scratchFolder({ "network.json": JSON.stringify({ ...this.market.network, burnerKey }) });
+    this.stateDirs.push(this.stateDir);
     process.chdir(this.stateDir);
     if (deposit > 0) await this.run(["account", "deposit", `${deposit}`, "--yes"]);
   }
@@ -113,7 +117,7 @@ export class MarketFixture {
   }
 
   untilPhase(name: string, phase: string): Promise<void> {
-    return until(async () => (await this.listed(name)).phase === phase, `${name} is ${phase}`, 200);
+    return until(async () => (await this.listed(name)).phase === phase, `${name} is ${phase}`, 1_000);
   }
 
   /** Writes a file into the state folder and returns its path. */

@@ -11,6 +11,7 @@ import { entriesOf } from "../../packages/client/src/data/saved-tree.ts";
 import { readOutputCopy } from "../../packages/client/src/node/output-copy.ts";
 import { resultFiles } from "../../packages/client/src/node/result-files.ts";
 import { drain, loseProvider } from "../kit/faults.ts";
+import { jsonHere, outputHere } from "../kit/in-process.ts";
 import { TestMarket } from "../kit/market.ts";
 import { sharingFault } from "../kit/shared-fault.ts";
 import { HOLD } from "../kit/tasks.ts";
@@ -37,7 +38,11 @@ it("`node status` warns an owner who has set ownerFirst without restarting the d
   t.after(() => writeFile(config, original));
   await writeFile(config, JSON.stringify({ ...JSON.parse(original), ownerFirst: true }));
   const warning = /^warning +changes to ownerFirst are not in effect\n +Restart the daemon/m;
-  await until("it warns", async () => warning.test(await user.run("node", "status", "--config", config)));
+  await until(
+    "it warns",
+    async () => warning.test(await outputHere(user, "node", "status", "--config", config)),
+    { intervalMs: 2_000 },
+  );
 });
 
 it("what a command saves at home comes back in a private folder, and a resume finds it", async () => {
@@ -78,8 +83,10 @@ it("an installed environment reaches the next run while the first still runs, un
     "--yes",
     "--wait",
   );
-  await until("the provider has it", async () =>
-    /environment/.test(await user.run("volume", "list", "--json")),
+  await until(
+    "the provider has it",
+    async () => /environment/.test(await outputHere(user, "volume", "list", "--json")),
+    { intervalMs: 2_000 },
   );
   const look = (cache: boolean) =>
     user.run("run", user.task("next", `cat ${archive} || echo none`, { only, cache }), "--wait");
@@ -111,7 +118,7 @@ describe("when its provider is lost", { concurrency: true }, () => {
     await strike();
     assert.match(await command.said(), /begins at step [1-9].* is lost\./);
     assert.equal(user.read("got/output/weights"), UNDISTURBED);
-    const { leases } = await user.json<Shown>("show", "followed");
+    const { leases } = await jsonHere<Shown>(user, "show", "followed");
     assert.equal(leases[0]?.node, spare.operator.address);
   });
 
@@ -122,14 +129,15 @@ describe("when its provider is lost", { concurrency: true }, () => {
         env: { HOLD: "1" },
       });
       const before = await funds();
-      const { controller: planned } = await user.json<{ controller: { total: string } }>(
+      const { controller: planned } = await jsonHere<{ controller: { total: string } }>(
+        user,
         "plan",
         path,
         ...managedBy(trusted),
       );
       const command = user.start("run", path, ...managedBy(trusted), "--yes");
       await command.until(/step 10/);
-      const { controller, leases } = await user.json<Shown>("show", "train");
+      const { controller, leases } = await jsonHere<Shown>(user, "show", "train");
       assert.equal(leases[0]?.node, lost.operator.address);
       await user.untilLogged(controller.taskId, COPIED);
       command.child.kill("SIGKILL");
@@ -139,10 +147,10 @@ describe("when its provider is lost", { concurrency: true }, () => {
       const after = await funds();
       const other = user.otherMachine();
       const to = other.path("got");
-      await other.json("fetch", "train", "--to", to);
+      await jsonHere(other, "fetch", "train", "--to", to);
       assert.equal(await readFile(join(to, "output", "weights"), "utf8"), UNDISTURBED);
       assert.match(await readFile(join(to, "log"), "utf8"), /begins at step [1-9]/);
-      const [run, ...others] = await other.json<Shown[]>("list");
+      const [run, ...others] = await jsonHere<Shown[]>(other, "list");
       assert.deepEqual(
         [run?.end?.kind, run?.leases[0]?.node, others],
         ["succeeded", spare.operator.address, []],
@@ -150,7 +158,8 @@ describe("when its provider is lost", { concurrency: true }, () => {
       const fallen = before - after;
       assert.ok(fallen <= BigInt(planned.total), `${fallen} is more than the plan's ${planned.total}`);
       assert.equal(fallen, BigInt(run?.cost ?? 0), "all that was not used is back");
-      const allowances = await other.json<{ isClosed: boolean; left: string }[]>(
+      const allowances = await jsonHere<{ isClosed: boolean; left: string }[]>(
+        other,
         "allowance",
         "list",
         "--all",

@@ -6,6 +6,7 @@ import { it } from "node:test";
 import { fetchCheckpoint, memorySink, placeOf, stopRun } from "@dekuper/client";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import { killWorker } from "../kit/faults.ts";
+import { outputHere } from "../kit/in-process.ts";
 import type { TestMarket } from "../kit/market.ts";
 import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
@@ -74,7 +75,7 @@ export function testRuns(network: TestMarket, provider: LocalProvider): void {
     await consumer.release(run);
     const { output } = await consumer.result(run);
     const shown = await until("`show` has the provider's answer", async () => {
-      const text = await consumer.user.run("show", run.taskId);
+      const text = await outputHere(consumer.user, "show", run.taskId);
       return /no answer from/.test(text) ? undefined : text;
     });
     assert.match(shown, /^restarts +1$/m);

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import type { Volume } from "@dekuper/client";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import type { Consumer } from "../kit/consumer.ts";
+import { jsonHere } from "../kit/in-process.ts";
 import type { Program } from "../kit/program.ts";
 import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
@@ -48,12 +49,12 @@ export class VolumeUser {
   }
 
   async copies(): Promise<Volume[]> {
-    const { volumes } = await this.consumer.user.json<{ volumes: Volume[] }>("volume", "list");
+    const { volumes } = await jsonHere<{ volumes: Volume[] }>(this.consumer.user, "volume", "list");
     return volumes.filter(({ kind }) => kind === "named");
   }
 
   async untilSaved(): Promise<void> {
-    await until("a save of the volume", async () => (await this.copies()).length > 0);
+    await until("a save of the volume", async () => (await this.copies()).length > 0, { intervalMs: 2_000 });
   }
 }
 

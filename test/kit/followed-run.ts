@@ -3,6 +3,7 @@ import type { Goodput, Run } from "@dekuper/client";
 import type { RunStatus } from "@dekuper/protocol";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import type { Consumer } from "./consumer.ts";
+import { jsonHere } from "./in-process.ts";
 import type { TestMarket } from "./market.ts";
 import type { Env, Program } from "./program.ts";
 import type { User } from "./user.ts";
@@ -69,7 +70,7 @@ export class FollowedRun implements AsyncDisposable {
   }
 
   async goodput(): Promise<Goodput> {
-    return (await this.ask<{ goodput: Goodput }>("show")).goodput;
+    return (await jsonHere<{ goodput: Goodput }>(this.user, "show", this.name)).goodput;
   }
 
   async record(): Promise<Run> {

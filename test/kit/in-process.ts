@@ -1,5 +1,6 @@
 /** The command in the test's own process, which saves the start of one. A `User` serves as the options. */
 
+import assert from "node:assert/strict";
 import { PassThrough, type Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { finished } from "node:stream/promises";
@@ -25,6 +26,21 @@ export async function runHere(args: readonly string[], options: RunOptions) {
   const [out, err] = await Promise.all([text(stdout), text(stderr)]);
   const json = <Value = Record<string, unknown>>(): Value => JSON.parse(out);
   return { code: await code, stdout: out, stderr: err, json };
+}
+
+/** Like `User.run`, for a command that does not depend on the working folder. */
+export async function outputHere(user: RunOptions, ...args: string[]): Promise<string> {
+  const { code, stdout, stderr } = await runHere(["--yes", ...args], user);
+  assert.equal(code, 0, `dekuper ${args.join(" ")}\n${stderr}\n${stdout}`);
+  return stdout;
+}
+
+/** Like `User.json`, for a command that does not depend on the working folder. */
+export async function jsonHere<Value = Record<string, unknown>>(
+  user: RunOptions,
+  ...args: string[]
+): Promise<Value> {
+  return JSON.parse(await outputHere(user, "--json", ...args));
 }
 
 /** Starts a command line that goes on until it is disposed of, as with Ctrl-C. */

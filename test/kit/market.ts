@@ -3,13 +3,10 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createMarket, walletClientOf } from "@dekuper/client";
-import { backgroundSupervisorsIn } from "@dekuper/client/node";
 import { privateKeyToAccount } from "viem/accounts";
-import { runsFolder } from "../../cli/src/folders.ts";
 import { admitConsumers } from "../../devnet/market/src/admission.ts";
 import { stopNetwork } from "../../devnet/market/src/down.ts";
 import { fundAccounts } from "../../devnet/market/src/funding.ts";
-import { stopProcess } from "../../devnet/market/src/processes.ts";
 import { noProgress } from "../../devnet/market/src/progress.ts";
 import {
   freshAccount,
@@ -20,6 +17,7 @@ import {
 import { startNetwork, type UpOptions } from "../../devnet/market/src/up.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { Consumer, connectTo } from "./consumer.ts";
+import { killSupervisors } from "./supervisors.ts";
 import { User } from "./user.ts";
 
 export type MarketOptions = Partial<Omit<UpOptions, "state">>;
@@ -85,10 +83,7 @@ export class TestMarket extends Consumer {
     const { network } = this.record;
     const { privateKey: burnerKey } = await this.account(deposit);
     const stateDir = scratchFolder({ "network.json": JSON.stringify({ ...network, burnerKey }) });
-    this.cleanUp.defer(async () => {
-      for (const identity of backgroundSupervisorsIn(runsFolder(stateDir, network)))
-        await stopProcess({ name: "run", identity, logFile: "" }, 0);
-    });
+    this.cleanUp.defer(() => killSupervisors(stateDir, network));
     return this.use(new Consumer(await connectTo(this.state, new User({ stateDir }), burnerKey)));
   }
 

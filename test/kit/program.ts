@@ -18,7 +18,7 @@ export interface ProgramOptions {
 
 /** The developer's own settings, and what npm, CI and the test runner leave behind. They would change what a command does. */
 const NOT_INHERITED =
-  /^(npm_|NODE_(?!EXTRA_CA_CERTS)|DEKUPER_(?!LIGHT_|REAL_GPUS|DEBIAN_MIRROR)|(NO_COLOR|FORCE_COLOR|CI)$)/;
+  /^(npm_|NODE_(?!EXTRA_CA_CERTS|COMPILE_CACHE)|DEKUPER_(?!LIGHT_|REAL_GPUS|DEBIAN_MIRROR)|(NO_COLOR|FORCE_COLOR|CI)$)/;
 
 // Also where one test file runs alone, its markets leave this machine's cards alone.
 process.env.DEKUPER_REAL_GPUS ??= "none";

@@ -128,6 +128,8 @@ describe("runs that wait", () => {
       );
       await until(
         async () => Object.values(await phases()).filter((phase) => phase === "ended").length === 4,
+        "four runs have ended",
+        1_000,
       );
       assert.deepEqual(await phases(), { first: "running", second: "waiting", ...ended });
     });
