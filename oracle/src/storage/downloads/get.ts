@@ -63,7 +63,7 @@ type RequestSender = (
 
 /**
  * Returns a request function that connects only to IP addresses that `isOpen` allows, whatever a host name resolves to.
- * agent/internal/store/outside.go applies the same checks to buckets. `isDirect` bypasses the daemon's proxy.
+ * agent/internal/store/egress.go applies the same checks to buckets. `isDirect` bypasses the daemon's proxy.
  */
 function createRestrictedSender(
   isOpen: (address: string) => boolean,
