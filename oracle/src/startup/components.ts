@@ -25,7 +25,7 @@ import type { DaemonState } from "./state.ts";
 
 /** Services shared by all components of the daemon. */
 export interface DaemonContext {
-  /** `config` is fixed at startup. `settings()` also has the latest values of the reloadable `LIVE_SETTINGS`. */
+  /** `config` is fixed at startup. `settings()` also has the latest values of the reloadable `RELOADABLE_SETTINGS`. */
   readonly config: OracleConfig;
   readonly settings: () => OracleConfig;
   readonly ledger: Ledger;
