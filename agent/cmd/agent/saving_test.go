@@ -54,7 +54,7 @@ func (n *fakeNode) takeSnapshot(p *pod) {
 	}
 }
 
-// readFile returns a file of the last snapshot as the consumer gets it.
+// readFile returns the decrypted content of a file in the last snapshot.
 func (n *fakeNode) readFile(t *testing.T, name string) string {
 	t.Helper()
 	// These bytes equal the seed and salt that the tests give to their pods.
@@ -155,7 +155,8 @@ func TestSnapshotsIncludeFilesThatStayOpen(t *testing.T) {
 	saved.takeSnapshot(p)
 	p.resumeFromStep("first")
 	p.awaitStep("second")
-	// The first round takes a snapshot while the command runs, and the second after it has been stopped.
+	// The first iteration takes a snapshot while the command runs, and the second after the command has been
+	// stopped.
 	for range 2 {
 		saved.takeSnapshot(p)
 		for name, want := range map[string]string{"metrics": "1\n2\n", "events": "1\n2\n", "train.log": "2\n", "new.pt": "2\n"} {

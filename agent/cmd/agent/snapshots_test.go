@@ -17,8 +17,8 @@ func (p *pod) freeze(action string) activity.Phase {
 	return moment.Activity.Phase
 }
 
-// saveScript defines the shell function `save`, which rewrites a file in each saved folder in place, as
-// torch.save does, and runs its second argument partway through. The script then saves once.
+// saveScript defines the shell function `save TEXT COMMAND`, and calls it once. Like torch.save, the function
+// overwrites files in place, one in each saved folder. It runs COMMAND while the files are partly written.
 const saveScript = stepShellFunction + `put() { for fd in 3 4 5; do yes $1 | head -n $2 >&$fd; done; }
 open() { eval "$1" 3>checkpoint/last.pt 4>output/best.pt 5>input/work.pt; }
 save() { open "put $1 100; $2; put $1 400"; }

@@ -11,8 +11,8 @@ import (
 	"dekuper.io/agent/internal/task"
 )
 
-// fakeTorchSource imitates the parts of PyTorch that the check uses. test/integration/machine.slow.test.ts
-// tests the real library.
+// fakeTorchSource imitates the parts of PyTorch that package torchcheck uses.
+// test/integration/machine.slow.test.ts tests the real library.
 const fakeTorchSource = `import os, types
 __version__ = "2.9.0"
 space = types.SimpleNamespace
@@ -32,7 +32,7 @@ const deviceChoiceScript = `import torch
 print("on", "cuda" if torch.cuda.is_available() else "cpu", torch.cuda.is_available.__code__.co_name)
 `
 
-// startTorchPod starts a pod with a GPU, and with torch beside the script train.py.
+// startTorchPod starts a pod that has a GPU, the script train.py and a fake torch package.
 func startTorchPod(t *testing.T, isSimulated bool) *pod {
 	t.Helper()
 	requireCommand(t, "gcc with the C library", "echo '#include <stdlib.h>' | cc -E -")

@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	// torchrunKillDelay is how long torchrun before 2.12 waits after SIGTERM until it kills its workers,
-	// regardless of the task's grace period.
+	// torchrunKillDelay is how long torchrun (before PyTorch 2.12) waits after SIGTERM before killing its
+	// workers. It ignores the task's grace period.
 	torchrunKillDelay = 30 * time.Second
-	// minProgressBytes is how much must be written to sockets or pipes to count as progress in a save.
-	// Ordinary logging stays below it.
+	// minProgressBytes is how much a terminating command must write to sockets or pipes to count as still
+	// saving its state. Ordinary logging stays below this threshold.
 	minProgressBytes = 1 << 20
 	// saveStallTimeout cuts the grace period short if a terminating command writes nothing for this long.
 	saveStallTimeout = 2 * time.Minute
@@ -28,11 +28,11 @@ var launcherPattern = regexp.MustCompile(
 	`(^|[/\x00])(torchrun|torch\.distributed\.(run|launch)|accelerate\x00launch)\x00`,
 )
 
-// end sends SIGTERM to a process group, and waits until the group has exited, the grace period is over, or
-// its save has stalled.
+// end sends SIGTERM to a process group and waits for the group to exit. It stops waiting when the grace
+// period is over, or when the processes have stopped writing (see stallDetector).
 //
-// If the grace period is longer than torchrun would allow its workers, they are signalled first, and torchrun
-// itself only after they have exited.
+// torchrun would cut short a grace period longer than torchrunKillDelay. In that case, end signals torchrun's
+// workers first, and signals torchrun only after they have exited.
 func end(group int, grace time.Duration) {
 	deadline := time.Now().Add(grace)
 	saving := stallDetector{readCounters: func() writeCounters { return sumWriteCounters(descendants()) }}

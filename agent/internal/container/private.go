@@ -13,8 +13,8 @@ import (
 	"dekuper.io/agent/internal/unsaved"
 )
 
-// privateLayout holds the paths of the home and temporary folders inside the task's container. Home is empty
-// if it needs no snapshot of its own, for example because it lies in one of the Saved folders.
+// privateLayout holds the paths of the home and temporary folders inside the task's container. Home is "" if
+// the home folder needs no separate snapshot, for example because it is inside one of the Saved folders.
 type privateLayout struct {
 	Home, Temporary string
 	// Saved lists the folders that snapshots include anyway, such as /output.

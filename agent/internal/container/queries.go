@@ -10,8 +10,8 @@ import (
 	"dekuper.io/agent/internal/userland/torchcheck"
 )
 
-// These are the queries that the helper container sends to `agent run`, because they can only be handled
-// inside the task's container.
+// The helper container sends these queries to `agent run`, the agent's process in the task's container,
+// because they cannot be handled from outside that container.
 const (
 	queryDiskUsage     = "disk"
 	queryTorchFault    = "torch"

@@ -9,7 +9,7 @@ import (
 	"dekuper.io/agent/internal/userland/torchcheck"
 )
 
-// exitNoGPU is the exit code of a command whose torch sees no GPU: EX_UNAVAILABLE.
+// exitNoGPU (EX_UNAVAILABLE in sysexits.h) is the command's exit code when PyTorch detects no GPU.
 const exitNoGPU = 69
 
 const torchReportPollInterval = time.Second

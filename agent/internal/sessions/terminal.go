@@ -9,14 +9,15 @@ import (
 )
 
 const (
-	// scrollbackBytes is how much recent output a terminal retains at least. It holds up to twice as much.
+	// scrollbackBytes is how much recent output a terminal is guaranteed to retain. The buffer can grow to
+	// twice this size.
 	scrollbackBytes = 256 << 10
 
 	skippedNotice = "\r\n[Output was skipped, because it came faster than this connection carries it.]\r\n"
 )
 
-// terminal is a command that outlives its callers, as in tmux. It never waits for them, so a job that nobody
-// watches is not blocked by its own output.
+// terminal is a command that keeps running after its callers disconnect, like a tmux session. The terminal
+// never waits for callers to read its output, so an unattended job does not block.
 type terminal struct {
 	// inputLock is held while a frame is written to the command, so that callers' frames do not interleave.
 	inputLock sync.Mutex
@@ -33,8 +34,10 @@ type terminal struct {
 	hasEnded   bool
 }
 
-// Attach returns the streams of the terminal with this name, as frames, and calls start if there is none. The
-// first frame is the scrollback. Closing the streams only detaches. Each write must be one whole frame.
+// Attach connects to the named terminal, calling start to create the terminal if it does not exist.
+//
+// The returned stream carries frames (see package frames). The first frame read is the scrollback, and each
+// write must be one whole frame. Closing the stream detaches the caller and leaves the command running.
 func (s *Set) Attach(name string, start func() (io.ReadWriteCloser, error)) (io.ReadWriteCloser, error) {
 	s.attaching.Lock()
 	defer s.attaching.Unlock()
@@ -59,7 +62,8 @@ func (s *Set) Attach(name string, start func() (io.ReadWriteCloser, error)) (io.
 	first := started.attach()
 	go func() {
 		endPayload := started.recordOutput()
-		// Free the name first, so that a caller who sees the end can start a new terminal at once.
+		// Free the name before announcing that the command has ended, so that a caller can immediately start
+		// a new terminal with the same name.
 		s.attaching.Lock()
 		delete(s.terminals, name)
 		s.attaching.Unlock()
@@ -78,8 +82,8 @@ func (t *terminal) update(change func()) {
 	t.changed.Broadcast()
 }
 
-// recordOutput adds the command's output to the scrollback. It returns the End frame's payload, or nil if the
-// streams broke.
+// recordOutput adds the command's output to the scrollback. It returns the End frame's payload, or nil if a
+// read fails before that frame arrives.
 func (t *terminal) recordOutput() []byte {
 	for {
 		stream, payload, err := frames.Read(t.command)

@@ -10,8 +10,8 @@ import (
 	"dekuper.io/agent/internal/sessions/frames"
 )
 
-// attachTo attaches a caller to the test's terminal. If that starts the terminal, it also returns the
-// command's end of the streams.
+// attachTo attaches a caller to the test's terminal. If the call starts a new terminal, command is the
+// command's side of the connection. Otherwise command is nil.
 func attachTo(t *testing.T, set *Set) (caller, command io.ReadWriteCloser) {
 	t.Helper()
 	caller, err := set.Attach("first", func() (streams io.ReadWriteCloser, _ error) {

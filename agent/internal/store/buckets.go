@@ -55,8 +55,8 @@ func (r bucketReader) Read(buffer []byte) (int, error) {
 	return length, err
 }
 
-// requestBucket sends a PUT with size bytes of body, or a GET if body is nil. If the response has the
-// expected status, its body is passed to handleBody.
+// requestBucket sends a PUT that uploads size bytes from body, or a GET if body is nil. If the response has
+// the expected status, the response body is passed to handleBody.
 func (s *service) requestBucket(
 	ctx context.Context,
 	to presignedURL,

@@ -7,9 +7,9 @@ import (
 	"sync"
 )
 
-// connectionLimiter caps the number of connections to the store's port. At the limit, it evicts a connection
-// of the host that has the most. A fixed limit per host would throttle a node whose load balancer makes all
-// clients look like one host.
+// connectionLimiter caps the number of connections to the store's port. When the cap is exceeded, it evicts a
+// connection from the host with the most connections. A fixed per-host limit would throttle a node behind a
+// load balancer, where all clients appear to be one host.
 type connectionLimiter struct {
 	lock sync.Mutex
 	// open lists the current connections, oldest first.
@@ -22,8 +22,8 @@ type clientConn struct {
 	isAuthenticated bool
 }
 
-// guaranteedPerHost is the number of connections up to which a host's authenticated connections are never
-// evicted.
+// guaranteedPerHost protects light users: if a host has at most this many connections, its authenticated
+// connections are never evicted.
 const guaranteedPerHost = maxConnections / 8
 
 func (c *connectionLimiter) add(conn net.Conn) {
@@ -37,8 +37,8 @@ func (c *connectionLimiter) add(conn net.Conn) {
 	}
 }
 
-// chooseVictim returns the index of the connection to evict: the busiest host's oldest unauthenticated
-// connection, or its newest one if all are authenticated.
+// chooseVictim returns the index of the connection to evict. It picks the busiest host's oldest
+// unauthenticated connection. If all of that host's connections are authenticated, it picks the newest.
 func (c *connectionLimiter) chooseVictim() int {
 	counts := map[netip.Prefix]int{}
 	for _, client := range c.open {

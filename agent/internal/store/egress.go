@@ -115,8 +115,9 @@ func (c *egressClient) roundTrip(request *http.Request, providerAddresses []stri
 	} else if proxy == nil || request.URL.Scheme != "https" {
 		return direct.RoundTrip(request)
 	}
-	// The proxy resolves the name itself, so it can only be checked in advance. A name that does not resolve
-	// here is passed on, relying on the proxy and on TLS verification.
+	// The proxy does its own DNS lookup, so the address that it dials cannot be checked. Check the result of
+	// a local lookup instead. If that lookup fails, send the request anyway, and rely on the proxy and on TLS
+	// verification.
 	found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	for _, address := range found {
 		if err = c.checkAddress(host, address.Unmap(), providerAddresses); err == nil {

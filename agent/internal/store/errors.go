@@ -18,8 +18,8 @@ func codedErrorf(code, format string, values ...any) error {
 	return codedError{code, fmt.Sprintf(format, values...)}
 }
 
-// withErrorCode converts err to a codedError, using defaultCode unless it has a code or means that the disk
-// is full.
+// withErrorCode converts err to a codedError. An existing code is kept, out-of-space errors get DISK_FULL,
+// and all others get defaultCode.
 func withErrorCode(err error, defaultCode string) codedError {
 	var coded codedError
 	switch {

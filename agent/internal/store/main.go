@@ -51,14 +51,14 @@ func Main(args []string) error {
 }
 
 // pinRequest holds the arguments of the daemon's calls that read or change pins. Each call uses only some of
-// them.
+// the fields.
 type pinRequest struct {
 	Pin   string
 	Names []ChunkID
 	// From selects pins by the prefixes of their names.
 	From          []string
 	Offset, Limit int
-	// IsAlone counts only the chunks that no other pin refers to.
+	// IsAlone excludes chunks that are shared with unselected pins from the byte count.
 	IsAlone bool
 }
 

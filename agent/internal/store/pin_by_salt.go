@@ -13,8 +13,8 @@ type pinBySaltRequest struct {
 	Salt ChunkID
 }
 
-// pinBySalt adds to a pin those chunks of other pins that were encrypted with the given salt. The salt
-// follows the first byte of each chunk.
+// pinBySalt searches the pins selected by r.From for chunks encrypted with r.Salt, and adds the matches to
+// r.Pin. A chunk's salt starts at byte offset 1.
 func (s *Store) pinBySalt(ctx context.Context, r pinBySaltRequest) (any, error) {
 	var names []ChunkID
 	header := make([]byte, 1+len(r.Salt))

@@ -13,7 +13,8 @@ import (
 
 var pinNamePattern = regexp.MustCompile(`^[a-z][0-9A-Za-z/.-]{0,250}$`)
 
-// pin is a named set of chunks that protects them from deletion. It is stored as a file of 32-byte chunk IDs.
+// pin is a named set of chunks. A chunk is protected from deletion while any pin contains it. Each pin is
+// stored as a file of 32-byte chunk IDs.
 type pin struct {
 	name   string
 	chunks []*chunk
@@ -49,7 +50,7 @@ func (s *Store) pinPath(name string) string {
 	return filepath.Join(s.dir, "pins", strings.ReplaceAll(name, "/", "_"))
 }
 
-// loadPins reads all pin files, and puts the chunks that none of them refers to into the orphans' pin.
+// loadPins reads all pin files. Chunks that belong to no pin are added to orphansPin.
 func (s *Store) loadPins() error {
 	files, err := os.ReadDir(filepath.Join(s.dir, "pins"))
 	if err != nil {
@@ -72,7 +73,7 @@ func (s *Store) loadPins() error {
 		}
 		s.pins[p.name] = p
 	}
-	// The orphans' pin exists only in memory, so that a full disk cannot keep the store from starting.
+	// orphansPin exists only in memory, so that a full disk cannot keep the store from starting.
 	orphans := &pin{name: orphansPin, changedAt: time.Now()}
 	for _, c := range s.chunks {
 		if len(c.pins) == 0 {
@@ -223,7 +224,7 @@ func (s *Store) Pins(filter PinFilter) []PinInfo {
 	return found
 }
 
-// DropPins removes pins, and deletes the chunks that no other pin refers to before it returns.
+// DropPins removes the named pins. Chunks that are left without a pin are deleted before the call returns.
 func (s *Store) DropPins(names ...string) (err error) {
 	for _, name := range names {
 		err = errors.Join(err, s.PrunePin(name, func(ChunkID) bool { return false }))
@@ -231,7 +232,7 @@ func (s *Store) DropPins(names ...string) (err error) {
 	return err
 }
 
-// PrunePin unpins the chunks for which keep returns false, and removes the pin if that leaves it empty.
+// PrunePin unpins the chunks for which keep returns false. A pin that ends up empty is removed.
 func (s *Store) PrunePin(name string, keep func(ChunkID) bool) error {
 	s.lock.Lock()
 	freed, err := s.prunePinLocked(s.pins[name], keep)
@@ -259,8 +260,8 @@ func (s *Store) prunePinLocked(p *pin, keep func(ChunkID) bool) (freed []ChunkID
 		}
 		delete(s.pins, p.name)
 	} else if len(removed) > 0 {
-		// If the disk is full, the old pin file stays. That is harmless, because the next start ignores IDs
-		// of deleted chunks.
+		// If the disk is full, the write fails and the old pin file stays. The stale file is harmless,
+		// because the store ignores IDs of deleted chunks at start-up.
 		if s.writeAtomically(s.pinPath(p.name), encodeChunkIDs(kept)) == nil {
 			p.recordCount = int64(len(kept))
 		}

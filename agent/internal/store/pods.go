@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// maxSnapshotChunks bounds the memory that a pod can consume by listing chunks endlessly. It allows for 4
-	// TiB in chunks of 1 MiB.
+	// maxSnapshotChunks keeps a pod from exhausting the store's memory with an endless list of chunks. The
+	// limit is enough for 4 TiB in 1 MiB chunks.
 	maxSnapshotChunks = 4 << 20
 	// maxMessageBytes limits the size of HTTP headers and error messages from other programs.
 	maxMessageBytes = 4 << 10
@@ -75,8 +75,8 @@ type sendToPodRequest struct {
 	Names    []ChunkID
 }
 
-// sendToPod uploads chunks to a pod over several connections. The kernel copies them straight from their
-// files.
+// sendToPod uploads chunks to a pod over several connections. The kernel copies each chunk directly from its
+// file to the socket.
 func (s *service) sendToPod(ctx context.Context, r sendToPodRequest) (any, error) {
 	t := s.newTransfer(ctx, r.Transfer, make(chan struct{}, transferConcurrency()))
 	for _, name := range r.Names {
@@ -106,10 +106,11 @@ type receiveSnapshotRequest struct {
 	Wish map[string]json.RawMessage
 	// Known lists the prefixes of the pins whose chunks the agent does not need to send.
 	Known []string
-	// Arriving names the pin that collects new chunks, so that an interrupted snapshot need not send them
-	// again.
+	// Arriving names the pin that collects new chunks, so that the agent need not resend them if the snapshot
+	// is interrupted.
 	Arriving string
-	// Trees is the prefix of the finished snapshot's pin. The ID of the root chunk is appended to it.
+	// Trees is the name prefix for the pin of the finished snapshot. The full name is Trees followed by the
+	// root chunk's ID.
 	Trees string
 }
 
@@ -141,8 +142,8 @@ func (s *service) receiveSnapshot(ctx context.Context, r receiveSnapshotRequest)
 		t.cancel(withErrorCode(err, "OUTPUT_UNREADABLE"))
 	}
 	if err := t.wait(); err != nil || root == (ChunkID{}) {
-		// The agent sends the oldest files first. Once it has reached new chunks, any chunk from an earlier
-		// attempt that it has not listed is obsolete, and can be unpinned.
+		// The agent sends the oldest files first, so it lists reusable chunks before new ones. Once a new
+		// chunk has arrived, unlisted chunks from earlier attempts are obsolete and can be unpinned.
 		if named := setOf(names); t.hasNewChunks {
 			_ = s.PrunePin(r.Arriving, func(name ChunkID) bool { return named[name] })
 		}

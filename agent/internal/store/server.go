@@ -32,8 +32,8 @@ const (
 type listenRequest struct {
 	Host string
 	Port int
-	// Secret belongs to the running daemon. The TLS certificate and the keys of all tickets are derived from
-	// it.
+	// Secret is the running daemon's secret, from which the TLS certificate and the keys of all access tokens
+	// (tickets) are derived.
 	Secret []byte
 }
 
@@ -80,8 +80,8 @@ func (s *service) listen(_ context.Context, r listenRequest) (any, error) {
 	return map[string]any{"port": listener.Addr().(*net.TCPAddr).Port, "certificate": identity.Certificate[0]}, nil
 }
 
-// deriveCertificate derives a self-signed certificate from the secret, deterministically. Clients get it from
-// the daemon and pin it.
+// deriveCertificate deterministically derives a self-signed certificate from the secret. Clients get the
+// certificate from the daemon, and accept no other.
 func deriveCertificate(secret []byte) (tls.Certificate, error) {
 	key := ed25519.NewKeyFromSeed(deriveKey(secret, "certificate"))
 	template := &x509.Certificate{
@@ -98,8 +98,8 @@ func deriveKey(secret []byte, purpose string) []byte {
 	return key.Sum(nil)
 }
 
-// ticket is a verified access token. It grants all of a consumer's rights, or, if tree is set, only read
-// access to that tree.
+// ticket is a verified access token. If tree is empty, the ticket grants all of the consumer's rights.
+// Otherwise it grants only read access to the snapshot that tree identifies.
 type ticket struct{ consumer, tree string }
 
 // authenticate verifies the header `Authorization: Bearer IDENTITY KEY`, and returns the ticket that it
@@ -114,8 +114,8 @@ func authenticate(r *http.Request, secret []byte) (ticket, error) {
 	return ticket{consumer, tree}, nil
 }
 
-// readablePins selects the pins that the ticket may read. Uploads are excluded, because a consumer can add
-// any chunk ID to an upload.
+// readablePins selects the pins that the ticket may read. Upload pins are excluded: a consumer can add any
+// chunk ID to an upload, and could otherwise read other consumers' chunks.
 func (t ticket) readablePins() PinFilter { return PinFilter{"saved/" + t.consumer + "/", t.tree} }
 
 func (s *service) handleRequest(w http.ResponseWriter, r *http.Request, secret []byte) {

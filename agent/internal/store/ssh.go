@@ -114,8 +114,8 @@ func openTunnel(address string, hello []byte) (*net.TCPConn, error) {
 	return pod.(*net.TCPConn), nil
 }
 
-// spliceBothWays copies data in both directions until the pod closes the connection, or until idleTimeout
-// after the client has. TCP keep-alives detect a side that has vanished.
+// spliceBothWays copies data in both directions until the pod closes its connection. If the client closes
+// first, the pod gets idleTimeout to finish. TCP keep-alives detect dead peers.
 func spliceBothWays(client, pod *net.TCPConn, count func(bytes int64)) {
 	defer pod.Close()
 	go func() {

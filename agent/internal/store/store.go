@@ -1,6 +1,7 @@
 // Package store keeps a node's encrypted chunks, and transfers them to and from pods, consumers and other
-// nodes. The daemon starts it, and decides what is retained and who may read it. README.md lists the calls
-// between them.
+// nodes. The daemon starts the store, and decides which chunks are retained and who may read them. To retain
+// chunks, the daemon adds them to a named set called a pin. README.md lists the calls between the daemon and
+// the store.
 package store
 
 import (
@@ -16,8 +17,8 @@ import (
 	"time"
 )
 
-// orphansPin collects the chunks that no pin referred to at start-up, so that the daemon can still claim
-// them.
+// orphansPin names the pin that collects chunks found without a pin at start-up, so that the daemon can still
+// add them to other pins.
 const orphansPin = "spare/orphans"
 
 // chunk is one encrypted file in the store. It is deleted when its last pin is removed.
@@ -123,8 +124,8 @@ func (s *Store) PutFile(pin string, name ChunkID, path string) error {
 	return s.verifyAndCommit(pin, name, file, file, io.Discard)
 }
 
-// verifyAndCommit hashes content while copying it to out. If the hash matches name, it renames file into
-// place and pins it. Otherwise it deletes the file.
+// verifyAndCommit hashes content while copying it to out. If the hash matches name, file is renamed into
+// place and pinned. Otherwise file is deleted.
 func (s *Store) verifyAndCommit(pin string, name ChunkID, file *os.File, content io.Reader, out io.Writer) error {
 	defer os.Remove(file.Name())
 	buffer := copyBufferPool.Get().(*[256 << 10]byte)
@@ -176,8 +177,8 @@ func fillBuffer(content io.Reader, buffer []byte) (filled int, err error) {
 	return filled, err
 }
 
-// OpenPinned opens a chunk only if one of its pins matches the filter, and updates the read time of those
-// pins.
+// OpenPinned opens a chunk only if one of its pins matches the filter. It updates the read time of each
+// matching pin.
 func (s *Store) OpenPinned(name ChunkID, filter PinFilter) (file *os.File, size int64, err error) {
 	s.lock.Lock()
 	defer s.lock.Unlock()
@@ -213,7 +214,7 @@ func (s *Store) openChunk(name ChunkID) (*os.File, int64, error) {
 	return file, info.Size(), nil
 }
 
-// MissingChunks returns those of the named chunks that the store does not have.
+// MissingChunks returns the IDs in names that the store does not have.
 func (s *Store) MissingChunks(names []ChunkID) []ChunkID {
 	s.lock.Lock()
 	defer s.lock.Unlock()
@@ -238,8 +239,8 @@ func (s *Store) lookUp(names []ChunkID) (found []*chunk, missing []ChunkID) {
 func (s *Store) deleteChunkFiles(names []ChunkID) {
 	for _, name := range names {
 		s.lock.Lock()
-		// Freeing a file's blocks is slow. Keeping the file open postpones that until Close, outside the
-		// lock.
+		// Freeing a file's disk blocks is slow. Keep the file open while removing it, so that the blocks are
+		// freed by Close, after the lock is released.
 		var file *os.File
 		if s.chunks[name] == nil {
 			file, _ = os.Open(s.chunkPath(name))

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// transfer copies chunks concurrently, and reports its progress to the daemon. The first error cancels it.
+// transfer copies chunks concurrently, and reports progress to the daemon. The first error cancels the whole
+// transfer.
 type transfer struct {
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
@@ -29,8 +30,8 @@ func (s *service) newTransfer(ctx context.Context, id int64, slots chan struct{}
 	return t
 }
 
-// start waits for a free slot, and then runs move, which transfers one chunk and returns its size, in the
-// background. It returns false if the transfer has already failed.
+// start waits for a free slot and runs move in the background, or returns false if the transfer has already
+// failed. move must transfer one chunk and return the chunk's size.
 func (t *transfer) start(name ChunkID, move func() (int64, error)) bool {
 	select {
 	case t.slots <- struct{}{}:

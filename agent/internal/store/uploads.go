@@ -13,8 +13,8 @@ import (
 // grantLifetime is how long the daemon's permission for an upload is cached.
 const grantLifetime = 2 * time.Second
 
-// uploadTarget identifies the lease for which chunks are uploaded. Rank is the only worker that needs them,
-// or -1 if all do.
+// uploadTarget identifies the lease for which chunks are uploaded. Rank is the rank of the one worker that
+// needs the chunks, or -1 if every worker needs them.
 type uploadTarget struct {
 	Consumer   string `json:"consumer"`
 	TaskID     string `json:"taskId"`
@@ -63,7 +63,7 @@ func (s *service) reserveUpload(ctx context.Context, target uploadTarget, size i
 	return granted.Pin, nil
 }
 
-// pinIfStored adds a chunk to an upload if the store already has it, so that it need not be sent.
+// pinIfStored adds an already stored chunk to an upload's pin, which avoids transferring the chunk again.
 func (s *service) pinIfStored(ctx context.Context, target uploadTarget, name ChunkID) (isStored bool, err error) {
 	pin, err := s.reserveUpload(ctx, target, 0)
 	if err != nil {

@@ -31,8 +31,8 @@ const (
 	maxCheckOutputBytes = 16 << 10
 )
 
-// becomeReady reports the worker as ready, once its container has the GPUs that were ordered, and they are
-// idle.
+// becomeReady waits until the container has all the ordered GPUs and they are idle. It then reports the
+// worker as ready.
 func (a *Attempts) becomeReady() {
 	for {
 		devices, problem := a.checkGPUs()
@@ -58,8 +58,8 @@ func (a *Attempts) becomeReady() {
 	}
 }
 
-// checkGPUs lists the container's GPUs, for the daemon to compare with the order. problem says why they are
-// unusable, and is empty if they work.
+// checkGPUs lists the container's GPUs, so that the daemon can compare them with what was ordered. If the
+// GPUs are unusable, problem says why. Otherwise problem is empty.
 func (a *Attempts) checkGPUs() (devices []stats.Device, problem string) {
 	wanted := os.Getenv(gpuCountVariable)
 	if wanted == "" {
@@ -77,7 +77,7 @@ func (a *Attempts) checkGPUs() (devices []stats.Device, problem string) {
 	return devices, problem
 }
 
-// runCheck runs a command in the task's container, and returns why it failed, or "".
+// runCheck runs a command in the task's container. It returns an error message, or "" on success.
 func (a *Attempts) runCheck(command []string, stdout io.Writer) string {
 	check, err := a.container.Start(container.Order{Command: command})
 	if err != nil {

@@ -21,8 +21,8 @@ const (
 
 var apostrophesPattern = regexp.MustCompile(`'+`)
 
-// Mask is a writer that redacts secrets. A secret may be split across writes, so it buffers any trailing
-// bytes that could be the start of one.
+// Mask is a writer that redacts secrets. Because a secret may be split across writes, Mask holds back any
+// trailing bytes that could be the start of a secret.
 type Mask struct {
 	out     io.Writer
 	lock    sync.Mutex // lock guards the fields below.
@@ -78,8 +78,8 @@ func (m *Mask) Write(text []byte) (int, error) {
 	return len(text), m.writeMasked(safeLength)
 }
 
-// Flush writes the buffered bytes after the command has ended. They are masked if they are a long enough
-// prefix of a secret.
+// Flush writes the buffered bytes after the command has ended. These bytes may be a truncated secret, so they
+// are masked if there are at least minSecretFragmentBytes of them.
 func (m *Mask) Flush() error {
 	m.lock.Lock()
 	defer m.lock.Unlock()
@@ -94,7 +94,7 @@ func (m *Mask) Flush() error {
 	return err
 }
 
-// writeMasked writes the first length pending bytes with their secrets replaced. Overlapping secrets share
+// writeMasked writes m.pending[:length], replacing each secret with a placeholder. Overlapping secrets share
 // one placeholder.
 func (m *Mask) writeMasked(length int) error {
 	type span struct{ start, end int }

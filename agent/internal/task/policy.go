@@ -5,8 +5,8 @@ import (
 	"os"
 )
 
-// awaitPolicyVariable is set if nothing from the task's image may run until the daemon confirms the pod's
-// network policy.
+// awaitPolicyVariable is the environment variable that, when "true", keeps programs in the task's image from
+// running until the daemon confirms that the pod's network policy is in force.
 const awaitPolicyVariable = "DEKUPER_AWAIT_POLICY"
 
 var errAwaitsPolicy = errors.New("the pod's network policy is not in force yet")

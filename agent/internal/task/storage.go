@@ -10,32 +10,36 @@ import (
 )
 
 const (
-	// The disk is polled as often as a fast writer could use up the remaining storage, within these bounds.
+	// The disk polling interval is the time that a fast writer would need to fill the remaining storage,
+	// clamped to this minimum and maximum.
 	minDiskPollInterval  = 100 * time.Millisecond
 	maxDiskPollInterval  = 2 * time.Second
 	fastWriterBytesPerMs = 1 << 20
-	// firstScanDelay postpones the first scan of the container's files, so that short commands need none.
+	// firstScanDelay postpones the first scan of the container's files, so that short commands finish without
+	// a scan.
 	firstScanDelay = 500 * time.Millisecond
-	// urgentExcessBytes is how far disk usage may grow beyond the remaining storage before a scan starts
-	// without waiting for its cooldown.
+	// urgentExcessBytes is the threshold for skipping the cooldown between scans. If disk growth exceeds the
+	// task's remaining storage by this much, a scan starts immediately.
 	urgentExcessBytes = 4 << 30
-	// Even if disk usage has not grown, the files are scanned again after rescanInterval, or after
-	// rescanIntervalFactor times the last scan's duration if that is longer.
+	// The files are rescanned periodically even if disk usage has not grown. The period is
+	// max(rescanInterval, rescanIntervalFactor * duration of the last scan).
 	rescanInterval, rescanIntervalFactor = time.Minute, 1000
-	// storageToleranceBytes is how far the task's total may exceed its storage. It is the unused half of the
-	// 32 MiB that a pod reserves for the agent.
+	// storageToleranceBytes is how far the task's total disk usage may exceed its storage limit. A pod
+	// reserves 32 MiB for the agent, and this tolerance is the unused half.
 	storageToleranceBytes = 16 << 20
 )
 
-// remainingStorage returns how many more bytes the container may write. The storage limit applies to each
-// volume and to their sum. Caches count only where they exceed their own allowance.
+// remainingStorage returns how many more bytes the container may write. The storage limit applies both to
+// each volume and to the total. Caches have a separate allowance, order.CacheBytes, and only their excess
+// counts towards the total.
 func remainingStorage(usage stats.DiskUsage, order Order) int64 {
 	excess := max(0, usage.Caches-order.CacheBytes)
 	return min(order.StorageBytes-usage.Largest, order.StorageBytes+storageToleranceBytes-usage.Total-excess)
 }
 
-// watchStorage stops the command when its files exceed its storage, and kills it if it keeps writing. The
-// kubelet's own limit is set much higher, because an eviction would delete all of the pod's files.
+// watchStorage stops the command when its files exceed the storage limit. A command that keeps writing is
+// then killed. The kubelet's own limit is set much higher, because an eviction would delete all of the pod's
+// files.
 func (a *Attempts) watchStorage(order Order, ended <-chan struct{}) {
 	usage, isFull := a.awaitStorageFull(ended, func(usage stats.DiskUsage) int64 {
 		return remainingStorage(usage, order)
@@ -55,8 +59,8 @@ func (a *Attempts) watchStorage(order Order, ended <-chan struct{}) {
 	if order.GraceBytes == 0 {
 		return
 	}
-	// The limit is based on the first scan after SIGTERM, because a fast writer is already well past the
-	// previous scan.
+	// The command may write GraceBytes more while it shuts down. Count from the first scan after SIGTERM,
+	// because a fast writer may have written a lot between the previous scan and the signal.
 	var limit int64
 	if _, isFull = a.awaitStorageFull(ended, func(usage stats.DiskUsage) int64 {
 		limit = cmp.Or(limit, usage.Total+usage.Caches+order.GraceBytes)
@@ -74,9 +78,9 @@ func (a *Attempts) watchStorage(order Order, ended <-chan struct{}) {
 // awaitStorageFull waits until remainingBytes is negative for the container's files. It returns false if the
 // command ends first.
 //
-// Scanning the files is expensive, whereas asking for the usage of the machine's whole disk is cheap. It
-// therefore polls the disk, and scans when usage has grown by as much as the task had left. A cooldown keeps
-// scans to a fifth of the time.
+// Scanning the files is expensive, but reading the usage of the machine's whole disk is cheap. So this
+// function polls the disk's usage, and scans once the growth could have used up the task's remaining storage.
+// A cooldown limits scanning to 20% of the elapsed time.
 func (a *Attempts) awaitStorageFull(
 	ended <-chan struct{},
 	remainingBytes func(stats.DiskUsage) int64,
@@ -94,8 +98,8 @@ func (a *Attempts) awaitStorageFull(
 		}
 		used := UsedBytes(a.root.Output())
 		startedAt := time.Now()
-		// Lower the reference point when other pods free space, which would otherwise hide this task's
-		// growth.
+		// Lower the baseline when other pods free space. Otherwise the freed space would hide this task's
+		// writes.
 		usedAtLastScan = min(usedAtLastScan, used)
 		excess := used - usedAtLastScan - remaining
 		interval = min(
@@ -127,7 +131,7 @@ func (a *Attempts) awaitStorageFull(
 	}
 }
 
-// UsedBytes returns the space in use on the file system that contains folder, or 0 if that is unknown.
+// UsedBytes returns the space in use on the file system that contains folder, or 0 on error.
 func UsedBytes(folder string) int64 {
 	var disk syscall.Statfs_t
 	if syscall.Statfs(folder, &disk) != nil {

@@ -18,9 +18,9 @@ import (
 // path contains no shell metacharacters.
 const RootVariable = "DEKUPER_ROOT"
 
-// IgnoreInContainer unsets the variables of unconfined mode unless the agent really runs from an unconfined
-// pod's folder. A consumer's image can set any variable, and must not be able to lift the process limit or
-// move the daemon's socket.
+// IgnoreInContainer unsets the environment variables for unconfined mode, unless the agent really runs from
+// an unconfined pod's folder. Otherwise a consumer's image could set these variables to lift the process
+// limit or move the daemon's socket.
 func IgnoreInContainer(pid int, executable string) {
 	if pid == 1 || executable != os.Getenv(RootVariable)+paths.Root("/").Agent() {
 		_ = os.Unsetenv(RootVariable)

@@ -26,9 +26,9 @@ var systemCABundlePatterns = []string{
 	"opt/*/ssl/cacert.pem", "usr/local/lib/python3*/*-packages/pip/_vendor/certifi/cacert.pem",
 }
 
-// TrustProvider makes programs trust the provider's CA in addition to those that they already trust. Most
-// tools accept only one bundle, so it writes a combined one to folder. It leaves variables alone that do not
-// name a file, such as CONDA_SSL_VERIFY=false. root is the root of the image's file system.
+// TrustProvider adds the provider's CA to the CAs that programs trust. Most tools accept only one CA bundle,
+// so it writes a combined bundle to folder. Variables that do not name a file, such as
+// CONDA_SSL_VERIFY=false, are left unchanged. root is the root of the image's file system.
 func TrustProvider(root, folder string) error {
 	authority := os.Getenv(providerCAVariable)
 	if authority == "" {
@@ -76,8 +76,8 @@ func isFile(path string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// writeOnce creates a file unless it exists. It does so atomically, because several commands may start at
-// once.
+// writeOnce creates a file if it does not exist yet. The write is atomic, because several commands may start
+// at once.
 func writeOnce(path string, content []byte) error {
 	if isFile(path) {
 		return nil

@@ -16,16 +16,16 @@ const (
 	hubInputsVariable = "DEKUPER_HUB_INPUTS"
 )
 
-// defaultCachePaths maps each tool to its cache below the user's cache folder. For Hugging Face it is only
-// `hub`, because the parent folder holds the user's token.
+// defaultCachePaths maps each tool to its cache path, relative to the user's cache folder. The Hugging Face
+// entry covers only the `hub` subfolder, because the parent folder holds the user's token.
 var defaultCachePaths = map[string]string{"pip": "pip", "uv": "uv", "huggingface": "huggingface/hub"}
 
 func userCacheDir() string {
 	return cmp.Or(os.Getenv("XDG_CACHE_HOME"), filepath.Join(os.Getenv("HOME"), ".cache"))
 }
 
-// LinkCaches replaces the default location of each persistent cache with a symlink into persistentDir. It
-// does not redirect caches with variables, so an image or script that configures its own cache keeps it.
+// LinkCaches replaces the default location of each persistent cache with a symlink into persistentDir. Unlike
+// environment variables, symlinks do not override a cache location that an image or script has configured.
 func LinkCaches(persistentDir string) {
 	for name := range strings.FieldsSeq(os.Getenv(persistentCachesVariable)) {
 		cachePath, isKnown := defaultCachePaths[name]
@@ -42,19 +42,20 @@ func LinkCaches(persistentDir string) {
 			_ = os.Remove(cachePath)
 		}
 		_ = os.Symlink(target, cachePath)
-		// Tell uv to copy files, or it would warn that it cannot hard-link them from the cache's mount.
+		// Tell uv to copy files. Otherwise uv warns that it cannot create hard links, because the cache is on
+		// a different mount.
 		if current, _ := os.Readlink(cachePath); name == "uv" && current == target && os.Getenv("UV_LINK_MODE") == "" {
 			_ = os.Setenv("UV_LINK_MODE", "copy")
 		}
 	}
 }
 
-// hubInput is an input from the Hugging Face Hub. Path selects a part of the repository, and To is its
-// location in the input folder.
+// hubInput is an input from the Hugging Face Hub. Path selects a part of the repository. To is the
+// destination within the input folder.
 type hubInput struct{ Repository, Commit, Path, To string }
 
-// LinkHubInputs symlinks the inputs from Hugging Face into that library's cache, as the latest revision of
-// their repositories.
+// LinkHubInputs symlinks the task's Hugging Face inputs into the huggingface_hub cache. Each input appears in
+// the cache as the latest revision of its repository.
 func LinkHubInputs(inputs string) {
 	var all []hubInput
 	if json.Unmarshal([]byte(os.Getenv(hubInputsVariable)), &all) != nil {

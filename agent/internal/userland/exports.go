@@ -7,19 +7,20 @@ import (
 	"strings"
 )
 
-// setupHook is the environment variable with the shell code that records a setup script's exports. A script
-// that switches to another shell runs the code again there.
+// setupHook is the environment variable that holds the shell code for recording a setup script's exports (see
+// hookFor). The code sets a trap, which does not survive exec, so a script that switches to another shell
+// must run the code again in the new shell.
 const setupHook = "DEKUPER_SETUP_HOOK"
 
 // shellInternalVariables describe the shell's own state, so they are not passed on from the setup script to
 // the command.
 var shellInternalVariables = []string{"PWD", "OLDPWD", "SHLVL", "_", setupHook}
 
-// environmentChanges maps the variables that a setup script changed to their new values, or to nil if it
-// unset them.
+// environmentChanges maps each variable that a setup script changed to its new value. A nil value means that
+// the script unset the variable.
 type environmentChanges map[string]*string
 
-// Environment returns this process's variables, each ended by a zero byte.
+// Environment returns this process's environment as NUL-terminated NAME=VALUE entries.
 func Environment() string {
 	return strings.Join(os.Environ(), "\x00") + "\x00"
 }
@@ -66,8 +67,8 @@ func parseEnvironment(environment string) map[string]string {
 	return variables
 }
 
-// TakeExports applies the environment changes that a successful setup script left in exportsFile to this
-// process.
+// TakeExports updates this process's environment with the changes that a successful setup script recorded in
+// exportsFile.
 func TakeExports(exportsFile string) {
 	var changes environmentChanges
 	if text, err := os.ReadFile(exportsFile); err != nil || json.Unmarshal(text, &changes) != nil {

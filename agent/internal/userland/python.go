@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// pythonPackageDir returns the folder of Dekuper's Python package, which lies next to the agent's executable.
+// pythonPackageDir returns the folder of Dekuper's Python package, which is next to the agent's executable.
 func pythonPackageDir(agent string) string { return filepath.Join(filepath.Dir(agent), "python") }
 
 // bundledPythonDir returns the folder of the Python package next to the running executable, and whether it
@@ -21,14 +21,15 @@ func bundledPythonDir() (folder string, exists bool) {
 	return pythonPackageDir(agent), err == nil
 }
 
-// CopyPython copies the Python package next to the copy of the agent at the given path.
+// CopyPython copies Dekuper's Python package into the folder that holds agent, a copy of the agent's
+// executable.
 func CopyPython(agent string) error {
 	folder, exists := bundledPythonDir()
 	if !exists || folder == pythonPackageDir(agent) {
 		return nil
 	}
-	// Remove any earlier copy, because daemons up to 0.2.0 run this in an init container, which may run
-	// twice.
+	// Remove any earlier copy. Daemons up to version 0.2.0 copy the package in an init container, which may
+	// run twice.
 	if err := os.RemoveAll(pythonPackageDir(agent)); err != nil {
 		return err
 	}

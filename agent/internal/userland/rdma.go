@@ -12,8 +12,8 @@ import (
 // rlimitMemlock is RLIMIT_MEMLOCK, which package syscall does not define.
 const rlimitMemlock = 8
 
-// allowLockedMemory lets a command lock as much memory as the container runtime allows. Only the machine's
-// owner can allow more.
+// allowLockedMemory raises the soft limit on locked memory to the hard limit set by the container runtime.
+// Only the machine's owner can raise the hard limit.
 func allowLockedMemory() {
 	var limit syscall.Rlimit
 	if syscall.Getrlimit(rlimitMemlock, &limit) == nil {
@@ -22,9 +22,9 @@ func allowLockedMemory() {
 	}
 }
 
-// CheckRDMA returns an error if NCCL could not use InfiniBand or RoCE in this container. If the task did not
-// order RDMA, it returns an error if a device is present, because RDMA bypasses network policies. root is the
-// folder that contains /dev.
+// CheckRDMA checks that the container has RDMA only if the task ordered it. If isOrdered is true, NCCL must
+// be able to use InfiniBand or RoCE. Otherwise no RDMA device may be present, because RDMA bypasses network
+// policies. root is the folder that contains /dev.
 func CheckRDMA(root string, isOrdered bool) error {
 	if !isOrdered {
 		if devices, _ := os.ReadDir(filepath.Join(root, "dev", "infiniband")); len(devices) > 0 {

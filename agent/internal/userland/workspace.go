@@ -15,8 +15,8 @@ var nvidiaSampleFiles = []string{
 	"tutorials",
 }
 
-// removeSamples removes a folder that has only NVIDIA's samples, so that it can become the task's working
-// folder.
+// removeSamples removes folder if it contains only NVIDIA's samples, which frees the path for the task's
+// working folder.
 func removeSamples(folder string) {
 	if info, err := os.Lstat(folder); err != nil || !info.IsDir() {
 		return

@@ -10,7 +10,7 @@ HELD_OUT_ROWS = 1024
 
 
 def read_rows() -> tuple[torch.Tensor, torch.Tensor]:
-    """Returns the training and validation sets, as rows of tokens that do not overlap."""
+    """Returns the training and validation sets. Each row of tokens is a separate slice of the corpus."""
     text = b"".join(file.read_bytes() for file in sorted(Path(os.__file__).parent.glob("*.py")))
     tokens = torch.frombuffer(bytearray(text), dtype=torch.uint8).clamp(max=VOCABULARY_SIZE - 1)
     rows = tokens.unfold(0, CONTEXT_LENGTH + 1, CONTEXT_LENGTH + 1)

@@ -1,10 +1,10 @@
-// Command podnet sets up the new network namespace in which it starts, prints a line, and holds the namespace
-// until stdin ends.
+// Command podnet is started in a new network namespace. It configures the namespace, prints a line when
+// ready, and keeps the namespace alive until stdin is closed.
 //
 //	podnet bridge                          the switch between the pods of one lease
 //	podnet pod BRIDGE_PID ADDRESS/BITS     a pod's interface, attached to that switch
 //
-// Without root, no route can lead into or out of these namespaces, so traffic crosses through two Unix
+// Routing traffic into or out of these namespaces would require root, so the traffic goes through two Unix
 // sockets in the working folder instead.
 package main
 
@@ -40,7 +40,8 @@ func setUp(args []string) error {
 	return errors.Join(
 		attachToBridge(bridgePID, args[2]),
 		forward("unix", "agent.sock", "tcp", "127.0.0.1:29399"),
-		// A gateway has a loopback address outside the pods' subnet, so connections to it arrive here.
+		// The gateway's address is a loopback address outside the pods' subnet, so connections to the gateway
+		// stay in this namespace and reach this listener.
 		forward("tcp", ":29397", "unix", "gateway.sock"),
 	)
 }

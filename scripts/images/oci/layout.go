@@ -29,10 +29,11 @@ type platformSpec struct {
 	Layers []string
 }
 
-// addImage builds an image and adds it to the OCI layout in folder under two names. The digest is needed
-// because a kubelet finds an imported image only by the exact name in the pod. The tag is needed because
-// registries delete untagged images; it includes part of the digest, so that a later build never takes it
-// from an image in use.
+// addImage builds an image and adds it to the OCI layout in folder under two names: a digest and a tag.
+//
+// The digest is needed because a kubelet finds an imported image only by the exact name in the pod spec. The
+// tag is needed because registries delete untagged images. The tag includes part of the digest, so that a
+// later build never moves the tag away from an image that is still in use.
 func addImage(folder string, in io.Reader, out io.Writer) error {
 	var spec imageSpec
 	if err := json.NewDecoder(in).Decode(&spec); err != nil {

@@ -1,13 +1,13 @@
-// Command oci is the part of `npm run images` that knows the formats of images and speaks to registries.
+// Command oci handles image formats and registry access for `npm run images`.
 //
 //	oci add LAYOUT < image.json          adds an image to an OCI layout, and prints its names
-//	oci may-push TAG...                  fails unless the login may push these
-//	oci push LAYOUT TAG...               pushes these images of a layout
+//	oci may-push TAG...                  fails unless the credentials allow pushing these tags
+//	oci push LAYOUT TAG...               pushes the tagged images from a layout
 //	oci push-chart FILE TAG < Chart.json pushes a packed Helm chart
-//	oci pull REFERENCE...                fails unless the login gets every part of these
-//	oci pull-as-stranger REFERENCE...    the same without a login
+//	oci pull REFERENCE...                fails unless the credentials can read every manifest and blob
+//	oci pull-as-stranger REFERENCE...    like pull, but without credentials
 //
-// The exit code is 3 if the registry denies the access.
+// The exit code is 3 if the registry denies access.
 package main
 
 import (

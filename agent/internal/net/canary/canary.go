@@ -1,8 +1,8 @@
 // Package canary tests whether a pod's network policy is in force.
 //
-// A canary is a listener in another pod of the same machine, which the policy forbids. The worker tries to
-// connect to it, and the canary's own pod then confirms that it is listening, because a dead listener looks
-// just like a blocked one.
+// A canary is a listener in another pod on the same machine. The policy should block connections to the
+// canary, so the worker tries to open one. A dead listener looks just like a blocked one, so the canary's own
+// pod then confirms that the canary is listening.
 package canary
 
 import (
@@ -26,14 +26,14 @@ const (
 	connectAttempts = 2
 )
 
-// filterErrors are the errors that a packet filter can cause. Any other, such as too many open files, proves
-// nothing.
+// filterErrors are the connection errors that a packet filter can cause. Other errors, such as "too many open
+// files", say nothing about the network policy.
 var filterErrors = []error{unix.ECONNREFUSED, unix.EHOSTUNREACH, unix.ENETUNREACH, unix.EACCES, unix.EPERM}
 
 // CanReach reports whether a connection to one of the addresses succeeds. Each is IP:PORT.
 //
-// It asks the kernel for the state of each socket after the wait. With net.DialTimeout, a process that gets
-// no CPU for that long would see a timeout, and take an open network for a closed one.
+// It waits, and then asks the kernel whether each socket is connected. net.DialTimeout would be unreliable: a
+// CPU-starved process could time out after a successful handshake, and report an open network as blocked.
 func CanReach(addresses []string) (bool, error) {
 	if len(addresses) == 0 {
 		return false, errors.New("the canary has no address")

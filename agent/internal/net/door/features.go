@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// features lists the capabilities of this mesh relay, which it announces to its daemon and to other relays. A
-// name never changes its meaning between releases.
+// features lists the capabilities that this mesh relay announces to its daemon and to other relays. Each name
+// must mean the same in every release.
 var features = []string{"pipe", "control", "measure"}
 
 // feature returns the name of the capability that the connection's hello message asks for.
@@ -21,8 +21,8 @@ func (h hello) feature() string {
 	}
 }
 
-// requireFeatures returns an error if a newer relay needs a capability that this one lacks. Without this
-// check, its connection would be mistaken for an ordinary data pipe.
+// requireFeatures returns an error if a newer relay needs a capability that this relay lacks. Without this
+// check, the newer relay's connection would be mistaken for an ordinary data pipe.
 func requireFeatures(needs []string) error {
 	for _, name := range needs {
 		if !slices.Contains(features, name) {

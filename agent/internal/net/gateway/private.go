@@ -25,8 +25,8 @@ func parsePrivate(text string) (map[string][]netip.Addr, error) {
 	return hosts, nil
 }
 
-// redirectToLoopback replaces the address alias with 127.0.0.1. In a local market, the alias stands for the
-// developer's machine, on which the gateway itself runs.
+// redirectToLoopback replaces every address in hosts that equals alias with 127.0.0.1. In a local market,
+// alias stands for the developer's machine, which is also where the gateway runs.
 func redirectToLoopback(hosts map[string][]netip.Addr, alias string) {
 	for _, addresses := range hosts {
 		for i, address := range addresses {

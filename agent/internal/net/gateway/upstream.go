@@ -16,8 +16,8 @@ import (
 // maxProxyHeaderBytes limits the size of the upstream proxy's response header.
 const maxProxyHeaderBytes = 16 << 10
 
-// Upstream is the provider's own HTTP proxy. The gateway always gives it the IP address that it has checked,
-// because the proxy could resolve a hostname differently, to a host in the provider's private network.
+// Upstream is the provider's own HTTP proxy. The gateway sends the proxy a validated IP address, never a
+// hostname, because the proxy might resolve the name to a host in the provider's private network.
 type Upstream struct {
 	Addresses []netip.AddrPort
 	// Credentials is USER:PASSWORD in base64, or empty if the proxy needs no login.
@@ -36,7 +36,7 @@ func parseUpstream(addresses, login string) (Upstream, error) {
 	return proxy, nil
 }
 
-// dialPublic connects to a public address: through the provider's proxy, if it has one.
+// dialPublic connects to a public address, using the provider's proxy if one is configured.
 func (s *Server) dialPublic(ctx context.Context, network, target string) (conn net.Conn, err error) {
 	if len(s.Upstream.Addresses) == 0 {
 		return s.Dial(ctx, network, target)

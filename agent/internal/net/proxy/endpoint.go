@@ -8,9 +8,9 @@ import (
 	"os"
 )
 
-// URLVariable is the environment variable that overrides the proxy's address, as
-// http://USER:PASSWORD@HOST:PORT. A pod that shares its machine's loopback interface needs its own address,
-// and a login to keep other users out.
+// URLVariable is the environment variable that overrides the proxy's address, in the form
+// http://USER:PASSWORD@HOST:PORT. When pods share the machine's loopback interface, each proxy needs a
+// separate address, and credentials to keep the machine's other users out.
 const URLVariable = "DEKUPER_PROXY_URL"
 
 // endpoint is the address on which the proxy listens, and the login that it requires.

@@ -1,5 +1,5 @@
-// Package sshd serves SSH on its standard streams, so that OpenSSH clients work with any image. It requires
-// no login, because only the task's consumer can start it, over a connection that is already encrypted and
+// Package sshd serves SSH on stdin and stdout, so that OpenSSH clients work with any image. No login is
+// required: only the task's consumer can start the server, and their connection is already encrypted and
 // mutually authenticated.
 package sshd
 
@@ -26,8 +26,8 @@ import (
 // bufferBytes is how much is read or written per system call.
 const bufferBytes = 256 << 10
 
-// Serve serves one client on stdin and stdout until it disconnects. It changes runtime settings, so it needs
-// its own process.
+// Serve handles one client on stdin and stdout until the client disconnects. Run it in a dedicated process,
+// because it changes global settings of the Go runtime.
 func Serve() error {
 	// Each SSH packet is newly allocated and passes through four goroutines. With the default settings,
 	// garbage collection and thread wake-ups would cost more than the encryption.

@@ -7,8 +7,8 @@ import (
 	"unsafe"
 )
 
-// statxSyscallNumber is the number of statx(2), which package syscall does not define. It is 0 on other
-// architectures.
+// statxSyscallNumber is the number of statx(2), which package syscall does not define. It is 0 on
+// architectures other than amd64 and arm64.
 var statxSyscallNumber = map[string]uintptr{"amd64": 332, "arm64": 291}[runtime.GOARCH]
 
 // These are AT_FDCWD, AT_SYMLINK_NOFOLLOW and STATX_BTIME from the kernel's headers.
@@ -27,8 +27,8 @@ type statxResult struct {
 	_                [164]byte
 }
 
-// IsCreatedSince reports whether a file was created after the given time. A newer ctime does not prove that,
-// because sharing an image's files by hard links updates it too.
+// IsCreatedSince reports whether a file was created after the given time. Checking ctime is not enough,
+// because ctime also changes when an image's files are shared through hard links.
 func IsCreatedSince(path string, stat *syscall.Stat_t, since time.Time) bool {
 	if !time.Unix(stat.Ctim.Unix()).After(since) {
 		return false

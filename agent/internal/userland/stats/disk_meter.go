@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// DiskUsage is the disk space that a container uses, in bytes, counted in the same way as by the kubelet.
+// DiskUsage is the disk space that a container uses, in bytes, counted the way the kubelet counts it.
 type DiskUsage struct {
 	Total int64
 	// Largest is the usage of the fullest volume, or of the container's own file system if that is higher.
@@ -18,7 +18,7 @@ type DiskUsage struct {
 	Caches int64
 }
 
-// DiskMeter measures the volumes of a container, and what was written into the file system of its image.
+// DiskMeter measures the disk usage of a container's volumes and writable layer.
 type DiskMeter struct {
 	root      string
 	volumes   []string
@@ -26,7 +26,7 @@ type DiskMeter struct {
 }
 
 // NewDiskMeter must be called when the container starts. Outside the volumes, the meter counts only files
-// created after that, including files of the image that were copied on write.
+// created after this call, including copy-on-write copies of the image's files.
 func NewDiskMeter(root string, volumes ...string) *DiskMeter {
 	return &DiskMeter{root, volumes, time.Now()}
 }
@@ -43,8 +43,8 @@ func (m *DiskMeter) Measure() DiskUsage {
 	return DiskUsage{total, largest, m.sumFileBlocks(filepath.Join(m.root, "dekuper/cache"), time.Time{})}
 }
 
-// sumFileBlocks returns the disk space of the files below top that were created after since. It does not
-// descend into volumes or other mounts.
+// sumFileBlocks returns the disk space used by the files under the folder `top` that were created after the
+// time `since`. It does not descend into volumes or other mounts.
 func (m *DiskMeter) sumFileBlocks(top string, since time.Time) (bytes int64) {
 	mount, err := os.Stat(top)
 	if err != nil {

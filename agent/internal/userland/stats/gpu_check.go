@@ -12,9 +12,9 @@ import (
 // gpuCheckTimeout is generous, because a driver that is not yet loaded takes seconds to initialize each GPU.
 const gpuCheckTimeout = time.Minute
 
-// CheckGPUs lists the container's GPUs, and returns an error too if they are fewer than wanted, or not
-// healthy. root is the folder under which /dev lies. An image in which nvidia-smi cannot start gets only its
-// device files checked.
+// CheckGPUs lists the container's GPUs. It also returns an error if there are fewer than wanted, or if any is
+// unhealthy. If nvidia-smi cannot start in the image, only the device files are checked. root is the folder
+// that contains /dev.
 func CheckGPUs(root string, wanted int) ([]Device, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), gpuCheckTimeout)
 	defer cancel()
@@ -46,17 +46,19 @@ func checkHealth(ctx context.Context) error {
 	return nil
 }
 
-// busyUtilizationPercent is the utilization from which a GPU counts as in use even if little of its memory
-// is.
+// busyUtilizationPercent is the utilization at or above which a GPU counts as busy, even if its memory usage
+// is low.
 const busyUtilizationPercent = 50
 
-// CheckGPUsIdle returns an error if a program outside the container is using one of its GPUs. Call it before
-// the task starts. Up to idleMiB of memory may belong to the driver or a display. The check passes if
-// nvidia-smi cannot start, and skips GPUs in MIG mode, whose figures include other slices.
+// CheckGPUsIdle returns an error if an outside program is using one of the container's GPUs. Call it before
+// the task starts. Up to idleMiB of memory may belong to the driver or a display.
+//
+// The check passes if nvidia-smi cannot start. Partitioned (MIG) GPUs are skipped, because their figures
+// include other slices of the same GPU.
 func CheckGPUsIdle(idleMiB int64) error {
 	ctx, cancel := context.WithTimeout(context.Background(), gpuCheckTimeout)
 	defer cancel()
-	// A container cannot list the processes of other PID namespaces, but it sees their memory.
+	// A container cannot list processes in other PID namespaces, but it can see how much GPU memory they use.
 	rows, _ := runNvidiaSMI(ctx, queryOf("memory.used,utilization.gpu,mig.mode.current")...)
 	for i, row := range strings.Split(rows, "\n") {
 		cells := strings.Split(row, ",")

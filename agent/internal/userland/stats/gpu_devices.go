@@ -23,7 +23,8 @@ var (
 	migLinePattern = regexp.MustCompile(`\(UUID: (MIG-[^)]+)\)`)
 )
 
-// listDevices returns the container's MIG slices if it has any, or else its GPUs, each only once.
+// listDevices returns the container's MIG slices, or its GPUs if there are no slices. The result has no
+// duplicates.
 func listDevices(ctx context.Context) ([]Device, error) {
 	list, err := runNvidiaSMI(ctx, "-L")
 	if err != nil {
@@ -59,8 +60,9 @@ func listDevices(ctx context.Context) ([]Device, error) {
 	return gpus, nil
 }
 
-// assignedUUIDs returns the GPUs that CUDA_VISIBLE_DEVICES names by UUID, or nil. A pod of plain processes
-// gets its GPUs that way, but nvidia-smi ignores the variable and shows the whole machine.
+// assignedUUIDs returns the GPU UUIDs in CUDA_VISIBLE_DEVICES, or nil if there are none. This variable
+// assigns GPUs to a pod that runs without a container, but nvidia-smi ignores it and lists all of the
+// machine's GPUs.
 func assignedUUIDs() []string {
 	if visible := os.Getenv("CUDA_VISIBLE_DEVICES"); strings.HasPrefix(visible, "GPU-") {
 		return strings.Split(visible, ",")
@@ -68,8 +70,7 @@ func assignedUUIDs() []string {
 	return nil
 }
 
-// queryOf returns the arguments with which nvidia-smi prints these fields, in one row for each of the pod's
-// GPUs.
+// queryOf returns the nvidia-smi arguments for printing the given fields, with one row per GPU in the pod.
 func queryOf(fields string) []string {
 	arguments := []string{"--query-gpu=" + fields, "--format=csv,noheader,nounits"}
 	if assigned := assignedUUIDs(); assigned != nil {
@@ -88,7 +89,7 @@ func listDeviceFiles(root string) ([]Device, error) {
 		}
 		device.Close()
 	}
-	// MIG slices share their GPU's device file, so they are counted by their two capability files each.
+	// MIG slices share their GPU's device file, so count them by their capability files. Each slice has two.
 	sliceFiles, _ := filepath.Glob(filepath.Join(root, "dev", "nvidia-caps", "*"))
 	return make([]Device, max(len(paths), len(sliceFiles)/2)), nil
 }

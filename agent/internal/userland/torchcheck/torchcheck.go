@@ -1,5 +1,6 @@
-// Package torchcheck ends a command that would compute on the CPU because its torch sees none of the pod's
-// GPUs. The Python files beside this one run in the command's own processes, and report through a file.
+// Package torchcheck stops a command that would fall back to the CPU because PyTorch detects none of the
+// pod's GPUs. The Python files in this package run inside the command's processes, and write any fault to a
+// report file.
 package torchcheck
 
 import (
@@ -11,8 +12,8 @@ import (
 	"strings"
 )
 
-// Variable is the environment variable with the path of the report file. Only processes that have it run the
-// check.
+// Variable is the environment variable that holds the report file's path. The check runs only in processes
+// where this variable is set.
 const Variable = "DEKUPER_TORCH_CHECK"
 
 // The check is installed in the user's site-packages for this range of Python 3 versions.
@@ -33,7 +34,7 @@ var knownReasons = []string{"no-gpu", "no-gpu-cpu-build", "no-gpu-old-driver"}
 
 func installDir(agent string) string { return filepath.Join(filepath.Dir(agent), "torch-check") }
 
-// Install puts the Python files beside a copy of the agent.
+// Install writes the check's Python files to a folder next to the given agent executable.
 func Install(agent string) error {
 	// Remove any earlier copy, because an init container may run twice.
 	if err := os.RemoveAll(installDir(agent)); err != nil {
@@ -42,7 +43,8 @@ func Install(agent string) error {
 	return os.CopyFS(installDir(agent), pythonFiles)
 }
 
-// HasRealGPUs reports whether a container has GPUs that CUDA can use. A simulated one is a plain file.
+// HasRealGPUs reports whether a container has GPUs that CUDA can use. A real GPU is a character device,
+// whereas a simulated GPU is a regular file.
 func HasRealGPUs(root string) bool {
 	devices, _ := filepath.Glob(filepath.Join(root, "dev", "nvidia[0-9]*"))
 	devices = append(devices, filepath.Join(root, "dev", "dxg")) // WSL has one file for all cards.
@@ -52,8 +54,8 @@ func HasRealGPUs(root string) bool {
 	})
 }
 
-// Offer makes the Python interpreters that this process starts load the check. It does nothing unless
-// Variable is set.
+// Offer arranges for the check to be loaded by Python interpreters started from this process. It does nothing
+// unless Variable is set.
 func Offer(agent string) {
 	if os.Getenv(Variable) == "" {
 		return
@@ -62,8 +64,8 @@ func Offer(agent string) {
 	if path := filepath.SplitList(os.Getenv("PYTHONPATH")); !slices.Contains(path, folder) {
 		_ = os.Setenv("PYTHONPATH", strings.Join(append(path, folder), ":"))
 	}
-	// Many commands overwrite PYTHONPATH, so also add a .pth file to the user's site-packages. Python reads
-	// those except in an isolated virtual environment.
+	// Many commands overwrite PYTHONPATH, so also add a .pth file to the user's site-packages. Python loads
+	// this file at start-up, except in an isolated virtual environment.
 	home, err := os.UserHomeDir()
 	for minor := minPythonMinor; err == nil && minor <= maxPythonMinor; minor++ {
 		site := filepath.Join(home, fmt.Sprintf(".local/lib/python3.%d/site-packages", minor))

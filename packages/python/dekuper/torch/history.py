@@ -111,7 +111,10 @@ class PeerStatus:
     phase: str
     """What the process is doing: `joining`, `downloading`, `training` or `finished`."""
     steps: int
-    """The number of steps that the process has made under its current origin ID, including unsent ones."""
+    """The number of steps that the process has taken under its current origin ID.
+
+    This includes steps whose updates have not been sent yet.
+    """
     hears: Mapping[str, str]
     """The peers that this process can reach directly, as a map from their origin ID to their phase."""
 

@@ -1,6 +1,6 @@
-// Command nvidia-runtime is the handler of the RuntimeClass `nvidia`. Like NVIDIA's container runtime in CDI
-// mode, it adds the devices that NVIDIA_VISIBLE_DEVICES names to a container, and leaves the rest to runc.
-// CDI_DIR is the folder of their CDI file.
+// Command nvidia-runtime is the handler of the RuntimeClass `nvidia`. It imitates NVIDIA's container runtime
+// in CDI (Container Device Interface) mode: it adds the devices listed in NVIDIA_VISIBLE_DEVICES to a
+// container, and leaves the rest to runc. CDI_DIR is the folder that holds the devices' CDI file.
 package main
 
 import (

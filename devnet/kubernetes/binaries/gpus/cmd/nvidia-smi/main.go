@@ -1,5 +1,5 @@
-// Command nvidia-smi stands in for NVIDIA's program where GPUs are simulated. The device file of such a GPU
-// holds the values of `--query-gpu` as JSON.
+// Command nvidia-smi is a fake of NVIDIA's tool for simulated GPUs. Each simulated GPU's device file holds,
+// as JSON, the values that `--query-gpu` reports.
 package main
 
 import (
