@@ -22,16 +22,18 @@ const (
 const (
 	// maxLogBytesPerBurst separates logs from saves: a log grows by less than this per burst of writes.
 	maxLogBytesPerBurst = 256 << 10
-	// minLogAge is how long the command must keep printing after it opens a slowly growing file before that
-	// file counts as a log.
+	// minLogAge helps to recognize logs: a slowly growing file counts as a log if the command is still
+	// printing output this long after opening the file.
 	minLogAge = 15 * time.Second
 	// maxSaveDuration is the longest that saving one file is expected to take. A file that stays open longer
 	// without growing fast, such as a database, is treated like a log.
 	maxSaveDuration = 10 * time.Minute
-	// crashDetectionWindow is how long a shrunken or deleted file is suspected to come from a crashed writer.
-	// A crash shows late, because torchrun outlives a dead worker by up to 30 seconds.
+	// crashDetectionWindow is how long after a file shrinks or is deleted the agent suspects that the writer
+	// has crashed. A crash may not be visible at once, because torchrun outlives a dead worker by up to 30
+	// seconds.
 	crashDetectionWindow = time.Minute
-	// minSaveBytes is the size below which shrinking is no sign of damage, because status files often shrink.
+	// minSaveBytes is how large a file must have been for shrinking to suggest damage. Smaller files are
+	// often status files, which shrink in normal use.
 	minSaveBytes = 512
 	// sigtermExitDelay is how long SIGTERM may take to kill a process. Any later write comes from a process
 	// that handles the signal.
@@ -182,7 +184,8 @@ func (h *history) phaseAfterExit(exit CommandExit, now time.Time, hasModel bool)
 
 	printedAt := h.PrintedAt()
 	if gotSigterm && !wroteAfterSigterm {
-		// The time that the command took to exit is not a pause in its work, so judge it as of the signal.
+		// Evaluate the state at the time of SIGTERM, so that a slow shutdown is not mistaken for the quiet
+		// period after a complete save.
 		now, printedAt = h.sigterm.sentAt, h.sigterm.printedAt
 	}
 	quietPeriod := time.Duration(0)
@@ -256,13 +259,14 @@ func (h *history) hasHandledSigterm(exit CommandExit, lastWriteAt time.Time) boo
 	return survivedSignal || exitedCleanly
 }
 
-// wasOverwritingSave reports whether the command's last write replaced an existing file, and it has printed
-// nothing since then to show that it moved on.
+// wasOverwritingSave reports whether the command's last write replaced an existing file, and the command has
+// printed nothing since. Later output would suggest that the save was over.
 func (h *history) wasOverwritingSave(printedAt time.Time) bool {
 	return printedAt.Before(h.changedAt) && h.lastSaveWrite().previousSize > 0
 }
 
-// mayBeStalled reports whether the command has gone silent at a point where earlier saves wrote more files.
+// mayBeStalled reports whether the command has stopped writing and printing, although earlier saves suggest
+// that the current save has more files to come.
 func (h *history) mayBeStalled(now, printedAt time.Time) bool {
 	if !h.hasUnconfirmedSave() || printedAt.After(h.changedAt) {
 		return false
@@ -288,8 +292,8 @@ func (h *history) hasJustDeletedSave(now time.Time) bool {
 	return isRecent && h.saveDeletedAt.After(latest(lastWriteEnd(h.saveWrites), h.confirmedAt))
 }
 
-// classifyWritesSince reports whether a large file was saved after the given time, and whether any file saved
-// since then looks like model weights, because it is large or has a known tensor format.
+// classifyWritesSince inspects the files that were saved after the given time. isLarge is true if any of them
+// is large. hasModel is true if any looks like model weights, by being large or having a known tensor format.
 func (h *history) classifyWritesSince(since time.Time) (isLarge, hasModel bool) {
 	for _, write := range h.saveWrites[max(0, len(h.saveWrites)-maxInspectedWrites):] {
 		if write.endedAt.After(since) {

@@ -11,15 +11,16 @@ import (
 )
 
 const (
-	// largeFileBytes is the size from which a file is assumed to hold saved state rather than a status
-	// update.
+	// largeFileBytes is the minimum size of a "large" file, which is assumed to hold saved state rather than
+	// a status update.
 	largeFileBytes = 1 << 20
 	// minBurstGap groups writes into bursts: writes within this time of a burst's start belong to that burst.
 	minBurstGap = 200 * time.Millisecond
 
 	// Small files that are written at a steady rate, such as a status file or rows of results, are called
-	// routine and do not count as saves. A series becomes routine after minRoutineBursts bursts that span at
-	// least minRoutineDuration, with no gap longer than maxRoutineGap.
+	// routine and do not count as saves. A series of files (see SeriesOf) becomes routine after
+	// minRoutineBursts bursts of writes that span at least minRoutineDuration, with no gap longer than
+	// maxRoutineGap.
 	minRoutineBursts   = 4
 	minRoutineDuration = 3 * time.Second
 	maxRoutineGap      = 1500 * time.Millisecond
@@ -47,19 +48,19 @@ type fileVersion struct {
 	measuredAt time.Time
 }
 
-// sizeBaseline is the size that a rewritten file is expected to reach again, together with the time when the
-// first rewrite that fell short of it began.
+// sizeBaseline is the size that a file had before a rewrite, and is expected to reach again. since is the
+// start of the first rewrite that has not reached this size.
 type sizeBaseline struct {
 	size  int64
 	since time.Time
 }
 
-// baselineForRewrite returns the baseline for a write that replaces this version.
+// baselineForRewrite returns the size that the file is expected to reach when this version is overwritten.
 //
-// Events arrive late, so the size measured for one write's close may be that of the next write, which has
-// already truncated the file. Taking it as the baseline would make any half-written file look complete. The
-// earlier baseline therefore carries over if the next write follows at once, but only for a while, because
-// the file may really have shrunk.
+// Normally that is v.size. However, inotify events arrive late, so v.size may have been measured after the
+// next write had already truncated the file. Such a low baseline would make any half-written file look
+// complete. The size from before the file shrank is therefore used if the next write follows within maxGap.
+// That older size expires after maxAge, because the file may really have shrunk.
 func (v fileVersion) baselineForRewrite(now time.Time) sizeBaseline {
 	var maxGap, maxAge time.Duration
 	switch wasLarge, isEmpty := v.shrunkFrom.size >= largeFileBytes, v.size == 0; {
@@ -148,8 +149,8 @@ type history struct {
 	versions      map[string]fileVersion
 	open          map[string]*openFile
 	series        map[string]*seriesStats
-	// saveWrites holds the recent writes that may belong to a save, and routineWrites those to steadily
-	// updated small files. Both are ordered by end time.
+	// saveWrites holds the recent writes that may belong to a save. routineWrites holds the recent writes to
+	// small, steadily updated files, such as a status file. Both are ordered by end time.
 	saveWrites, routineWrites []fileWrite
 	// changedAt is when a file of a save was last written or removed.
 	changedAt time.Time
@@ -160,7 +161,7 @@ type history struct {
 	lastLargeWriteAt time.Time
 	// confirmedAt is when the script last declared a save complete.
 	confirmedAt time.Time
-	// committedAt is when the script last requested a snapshot with a commit.
+	// committedAt is when the script last requested a snapshot, for example by running dekuper-commit.
 	committedAt time.Time
 	// sigterm is nil until the command is sent SIGTERM.
 	sigterm *sigtermState
@@ -187,9 +188,9 @@ func (h *history) reset() {
 
 // mayBelongToSave reports whether a write to path can be part of a save.
 //
-// Programs constantly write scratch files to the home and temporary folders, and those must not delay
-// snapshots. A folder there therefore counts only after it has received a large file. The temporary folder is
-// ignored entirely once the command is known to save somewhere else.
+// Programs constantly write scratch files to the home and temporary folders, and scratch files must not delay
+// snapshots. Within these two folders, a write counts only if its directory has received a large file. The
+// temporary folder is ignored entirely once the command is known to save somewhere else.
 func (h *history) mayBelongToSave(path string) bool {
 	isTemporary := isBelow(path, h.Temporary)
 	folder := filepath.Dir(path)
@@ -253,13 +254,14 @@ func (h *history) recordClose(path string, now time.Time) {
 	if h.isLogLike(path, file, now) {
 		return
 	}
-	// A file that is already gone was a temporary one. It is recorded when its rename event arrives.
+	// The file is already gone, so it was temporary. If it was renamed, recordRename records the write.
 	if current.changedAt.IsZero() {
 		return
 	}
 	// Events arrive late, so the file's own change time is the better measure of when the write ended.
 	ended := earliest(now, current.changedAt)
-	// File times come from a coarser clock, which must not date a write that followed SIGTERM before it.
+	// File timestamps come from a coarse clock, so a write just after SIGTERM can appear to precede the
+	// signal. Correct the time in that case.
 	if h.sigterm != nil && file.modifiedAt.After(h.sigterm.sentAt) {
 		ended = latest(ended, h.sigterm.sentAt.Add(time.Nanosecond))
 	}
@@ -299,7 +301,8 @@ func (h *history) recordScannedFile(path string, now time.Time) {
 }
 
 func (h *history) recordNewFolder(path string, isRenamed bool, now time.Time) {
-	// The event arrives late, so backdate the folder to sort it before its files, whose times are exact.
+	// The inotify event arrives late, whereas the times of file writes are exact. Backdate the folder's
+	// creation so that it sorts before the writes to its files.
 	if !isRenamed {
 		now = latest(now.Add(-eventReadInterval), h.changedAt)
 	}
@@ -318,10 +321,11 @@ func (h *history) recordRemove(path string, now time.Time) {
 	delete(h.open, path)
 }
 
-// recordWrite classifies a completed write as routine or as part of a save.
+// recordWrite classifies a completed write as part of a save, or as routine, like a status file's update.
 //
-// Every series starts out as part of a save. Once its files have proved to be small and steadily written, it
-// becomes routine, and its earlier writes are dropped from the saves. A large file resets that.
+// Writes are grouped by series (see SeriesOf), and at first all count as saves. A series whose files prove to
+// be small and steadily written becomes routine, and its earlier writes are removed from saveWrites. Writing
+// a large file makes the series count as a save again.
 func (h *history) recordWrite(write fileWrite) {
 	if !h.mayBelongToSave(write.path) {
 		return
@@ -350,8 +354,8 @@ func (h *history) recordWrite(write fileWrite) {
 	if write.size >= largeFileBytes {
 		h.lastLargeWriteAt = write.endedAt
 	} else if !wasRoutine && fileSeries.bursts > 0 && !h.lastLargeWriteAt.Before(fileSeries.lastBurstAt) {
-		// A small file that accompanies each large one belongs to the save, so it does not count as a new
-		// burst.
+		// A small file that is written along with each large file belongs to the save. Do not count a new
+		// burst, or the small file could be classified as routine.
 		fileSeries.lastBurstAt = write.endedAt
 	}
 	fileSeries.countWrite(write.endedAt)
@@ -379,7 +383,8 @@ func insertByEndTime(writes []fileWrite, write fileWrite) []fileWrite {
 	return writes[max(0, len(writes)-maxRememberedWrites):]
 }
 
-// writeCountsBelow returns the number of writes to each series in folder whose newest file is not empty.
+// writeCountsBelow returns the number of writes to each series of files (see SeriesOf) below folder. A series
+// is omitted if its newest file is empty.
 func (h *history) writeCountsBelow(folder string) map[string]int {
 	counts := map[string]int{}
 	for _, series := range h.series {

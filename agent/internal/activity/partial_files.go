@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// filesBeingSaved returns the files that are open for writing, except for logs and for files that the script
-// has committed since it opened them.
+// filesBeingSaved returns the files that are open for writing, except for logs. It also omits files that were
+// opened before the script's last dekuper-commit, which declared them complete.
 func (h *history) filesBeingSaved(now time.Time) (paths []string) {
 	for path, file := range h.open {
 		// No close event arrives for a new hard link or after a queue overflow, so ask the kernel as well.
@@ -24,10 +24,13 @@ func (h *history) filesBeingSaved(now time.Time) (paths []string) {
 
 // isLogLike reports whether a file stays open by design, like a log or a database.
 //
-// Waiting for such a file to be closed would postpone snapshots forever. File names are unreliable, so it is
-// recognized by its behaviour: it grows slowly, and stays open while the command does other work. A slow save
-// can look the same, so a file is not a log if earlier saves wrote it in one go, if it is replacing a larger
-// file, or if it has a tensor format. Those exceptions end after maxSaveDuration.
+// Waiting for such a file to be closed would postpone snapshots forever. File names are unreliable, so a log
+// is recognized by its behaviour: it grows slowly, and stays open while the command does other work.
+//
+// A slow save can look the same. Until a file has been open for maxSaveDuration, it is not a log if:
+//   - earlier saves wrote it in one go,
+//   - it has recently begun to replace a larger file, or
+//   - it has a tensor format.
 func (h *history) isLogLike(path string, file *openFile, now time.Time) bool {
 	openFor := now.Sub(file.firstBurstAt)
 	if openFor < maxRoutineGap {
@@ -49,9 +52,9 @@ func (h *history) isLogLike(path string, file *openFile, now time.Time) bool {
 	return h.staysOpenDuringOtherWork(file) && checkFormat(path) == formatUnknown
 }
 
-// wasWrittenByEarlierSaves reports whether an open file belongs to a series that the script has saved before.
-// If the writer appends, that takes several earlier writes at irregular intervals, because logs are reopened
-// too.
+// wasWrittenByEarlierSaves reports whether the script has already saved a file of the same series (see
+// SeriesOf). A file that is being appended to could be a reopened log, so it qualifies only after several
+// earlier writes at irregular intervals.
 func (h *history) wasWrittenByEarlierSaves(path string, file *openFile) bool {
 	series := h.series[SeriesOf(path)]
 	if series == nil || series.newestSize == 0 {
@@ -74,8 +77,8 @@ func (h *history) staysOpenDuringOtherWork(file *openFile) bool {
 // damagedFiles returns the recently closed files whose writer seems to have died halfway.
 //
 // The kernel closes the files of a dead process, so a close event does not prove that a file is complete. A
-// file counts as damaged if its format shows that it is truncated, or for a while after it has shrunk
-// suspiciously.
+// file counts as damaged if its format shows that it is truncated, or if it shrank suspiciously within the
+// last crashDetectionWindow.
 func (h *history) damagedFiles(writes []fileWrite, exit *CommandExit, now time.Time) (paths []string) {
 	seen := map[string]bool{}
 	for _, write := range slices.Backward(writes[max(0, len(writes)-maxInspectedWrites):]) {
@@ -96,9 +99,10 @@ func (h *history) damagedFiles(writes []fileWrite, exit *CommandExit, now time.T
 
 // hasShrunkSuspiciously reports whether a rewrite left a file smaller in a way that suggests a crash.
 //
-// An emptied file is always suspicious. So is a large file that shrank, unless a SIGTERM handler wrote it,
-// which may save less than usual on purpose. Small files often shrink by design, so they count only if the
-// command was killed.
+// These cases are suspicious:
+//   - The file is now empty.
+//   - A large file shrank, except in a SIGTERM handler, which may deliberately save less than usual.
+//   - A small file shrank and the command was killed. Otherwise it is normal for small files to shrink.
 func (h *history) hasShrunkSuspiciously(write fileWrite, exit *CommandExit) bool {
 	if !isClearlySmaller(write.size, write.previousSize) {
 		return false
@@ -142,10 +146,13 @@ func (h *history) isIntactAfterSigterm(path string, now time.Time) bool {
 	return h.mayBeNewLog(path, file, current.size) || h.isLogLike(path, file, now) || writerSurvived
 }
 
-// mayBeNewLog reports whether a file that was open at SIGTERM may be a log too young for isLogLike.
+// mayBeNewLog reports whether a file that was open at SIGTERM may be a log that was opened too recently for
+// isLogLike to recognize.
 //
-// A file that has grown little is more often a log than a save. The exception is a file that was started from
-// scratch together with other files of a save, if the command saved nothing after the signal.
+// A file that has grown only a little is assumed to be a log, unless all of the following are true:
+//   - The file was opened at about the time when another file was saved.
+//   - The file was written from the start rather than appended to.
+//   - The command saved nothing after SIGTERM.
 func (h *history) mayBeNewLog(path string, file *openFile, size int64) bool {
 	if size-file.appendOffset >= maxLogBytesPerBurst {
 		return false

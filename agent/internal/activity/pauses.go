@@ -8,7 +8,7 @@ import (
 const (
 	// defaultQuietPeriod is how long nothing must be written before a save may be complete.
 	defaultQuietPeriod = 2 * time.Second
-	// shortQuietPeriod replaces defaultQuietPeriod after the file with which earlier saves ended.
+	// shortQuietPeriod replaces defaultQuietPeriod when the file just written is usually the last of a save.
 	shortQuietPeriod = 400 * time.Millisecond
 	// maxSaveStall is how much longer than usual a busy disk or a slow rank may delay the next file of a
 	// save.
@@ -16,11 +16,12 @@ const (
 	// continuousWriteDuration is how long a script must write without a real pause to count as a continuous
 	// writer.
 	continuousWriteDuration = 8 * time.Second
-	// maxPrecedents is how many earlier writes of a series are used to predict what follows its next write.
+	// maxPrecedents is how many earlier writes of similarly named files (see SeriesOf) are used to predict
+	// the pause after a write.
 	maxPrecedents = 3
 )
 
-// writePause is the idle time between the write of a file in the given series and the next write.
+// writePause is the idle time between two writes. series is SeriesOf the file written before the pause.
 type writePause struct {
 	series   string
 	duration time.Duration
@@ -58,8 +59,8 @@ func (h *history) pauses() []writePause {
 	return all[max(0, len(all)-maxRememberedWrites):]
 }
 
-// quietPeriodAfter returns how long nothing must be written after a file before its save counts as complete,
-// and where in a save that file usually comes.
+// quietPeriodAfter returns how long the command must go without writing, after the write last, for the save
+// to count as complete. It also returns that file's usual position in a save.
 func quietPeriodAfter(last fileWrite, pauses []writePause) (time.Duration, savePosition) {
 	return quietPeriodWithSlack(last, pauses, defaultQuietPeriod)
 }
@@ -67,9 +68,11 @@ func quietPeriodAfter(last fileWrite, pauses []writePause) (time.Duration, saveP
 // quietPeriodWithSlack is like quietPeriodAfter, but allows slack for delays in the middle of a save.
 //
 // Scripts write the same files in the same order in every save, with short pauses between the files and a
-// long one between the saves. The pauses that followed earlier files of the same series, its precedents,
-// therefore predict what comes next. If all were much shorter than the longest recent pause, more files will
-// follow. If all were long, the save is over. Otherwise the position is unknown.
+// long one between the saves. The pauses after earlier files of the same series (see SeriesOf), called
+// precedents here, therefore predict what comes next:
+//   - If all precedents are much shorter than the longest recent pause, more files will follow.
+//   - If all precedents are long, the save is over.
+//   - Otherwise the file's position in the save is unknown.
 func quietPeriodWithSlack(last fileWrite, pauses []writePause, slack time.Duration) (time.Duration, savePosition) {
 	var precedents []time.Duration
 	var longestPause, saveInterval time.Duration
@@ -98,9 +101,9 @@ func quietPeriodWithSlack(last fileWrite, pauses []writePause, slack time.Durati
 
 // mayBeShard reports whether a large file may be one shard of a save rather than a whole save.
 //
-// Evenly spaced files such as model-1 and model-2 can be either. They are taken for shards if the script
-// printed nothing between them, or if it has made a much longer pause since the series began, which would be
-// the real interval between its saves.
+// Files such as model-1 and model-2, written at even intervals, can be either. They count as shards if the
+// script printed nothing between them. They also count as shards if there has been a long pause since the
+// first such file, because that pause is probably the real interval between saves.
 func mayBeShard(last fileWrite, pauses []writePause) bool {
 	previous := pauses[len(pauses)-1]
 	if previous.series != last.series {
@@ -115,8 +118,8 @@ func mayBeShard(last fileWrite, pauses []writePause) bool {
 // detectContinuousWriter reports whether the script writes small files all the time, and returns its longest
 // recent pause if so.
 //
-// Such a script may never stay quiet for the default period, and would then never get a snapshot. The caller
-// settles for half of its longest pause instead.
+// Such a script may never stay quiet for defaultQuietPeriod, and would then never get a snapshot. The caller
+// waits for half of longestPause instead.
 func detectContinuousWriter(writes []fileWrite) (longestPause time.Duration, isContinuous bool) {
 	for i, pause := range slices.Backward(pausesBetween(writes)) {
 		longestPause = max(longestPause, pause.duration)

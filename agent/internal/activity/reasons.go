@@ -26,8 +26,8 @@ const (
 	// exited well after its last write.
 	reasonNoSavePending reason = "NoSavePending"
 
-	// reasonLastFileWritten means that the latest file is the one with which earlier saves ended, or that a
-	// script that writes continuously is in one of its longer pauses.
+	// reasonLastFileWritten means that the file just written is usually the last of a save. For a script that
+	// writes continuously, it means that the script is in one of its longer pauses.
 	reasonLastFileWritten reason = "LastFileWritten"
 
 	// reasonNoPrecedent means that earlier saves do not show whether more files will follow. This is typical
@@ -54,15 +54,16 @@ const (
 	reasonAbandonedOnSigterm reason = "AbandonedOnSigterm"
 
 	// reasonSavedBySignalHandler means that the command caught SIGTERM, wrote files, and exited without being
-	// killed. It had all the time it wanted, so its save is complete.
+	// killed. Nothing cut the handler short, so the save is complete.
 	reasonSavedBySignalHandler reason = "SavedBySignalHandler"
 
-	// reasonMoreFilesExpected means that the command exited soon after a file that earlier saves followed
-	// with further files.
+	// reasonMoreFilesExpected means that the command exited soon after writing a file that usually comes in
+	// the middle of a save.
 	reasonMoreFilesExpected reason = "MoreFilesExpected"
 
-	// reasonWroteAfterSigterm means that a write ended just after SIGTERM, and nothing suggests that more
-	// were due. This is weak evidence, so it is not accepted from a script that normally commits its saves.
+	// reasonWroteAfterSigterm means that a write ended just after SIGTERM, and no more files were expected.
+	// This is only weak evidence of a complete save, so it does not apply to a script that normally confirms
+	// its saves with dekuper-commit.
 	reasonWroteAfterSigterm reason = "WroteAfterSigterm"
 
 	// reasonNoModelWritten means that the last files before the exit were small and in no tensor format. They
@@ -74,8 +75,8 @@ const (
 	// back to the previous snapshot. The save is therefore treated as incomplete.
 	reasonInterruptedOverwrite reason = "InterruptedOverwrite"
 
-	// reasonTooCostlyToRerun means that a long run failed by itself just after what seems to be its first
-	// save. The failure is blamed on a bug in the code after the save, because falling back would repeat all
-	// the work.
+	// reasonTooCostlyToRerun means that a long run failed on its own just after what seems to be its first
+	// save. The agent assumes that the save is complete and that later code failed, because discarding the
+	// save would mean repeating the whole run.
 	reasonTooCostlyToRerun reason = "TooCostlyToRerun"
 )

@@ -60,13 +60,13 @@ type Watcher struct {
 	// hasUnwatchedFolders is true if the kernel refused to watch at least one folder.
 	hasUnwatchedFolders bool
 	eventCount          int64
-	// finalEstimate caches the first estimate after the command's exit, so that later output cannot change
-	// it.
+	// finalEstimate caches the first estimate after the command's exit, so that later log output cannot
+	// change the answer.
 	finalEstimate *Estimate
 }
 
-// Watch starts a Watcher. If previous, the Watcher of the last attempt, is not nil, it is stopped, and what
-// it learned about the timing of saves is carried over.
+// Watch starts a Watcher. previous is the Watcher of the last attempt, or nil. Watch stops previous, and
+// carries over its observations about the timing of saves.
 func Watch(options Options, previous *Watcher) *Watcher {
 	w := &Watcher{
 		isExcluded:      options.IsExcluded,
@@ -109,9 +109,11 @@ func (w *Watcher) Changes() (paths map[string]bool, isComplete bool) {
 	return paths, isComplete
 }
 
-// NoteEmpty is given files that a listing found empty, and treats those that used to have content as being
-// rewritten. A truncation changes a file's size at once, but its event arrives only after the blocks are
-// freed, which takes seconds for a large checkpoint.
+// NoteEmpty tells the Watcher about files that were found to be empty. Any that previously had content and
+// are open for writing are recorded as being rewritten.
+//
+// This is needed because truncating a file changes its size at once, but the inotify event arrives only after
+// the disk blocks are freed. For a large checkpoint, that takes seconds.
 func (w *Watcher) NoteEmpty(paths []string) {
 	if w == nil {
 		return

@@ -14,7 +14,7 @@ var cacheMarkers = []string{"CACHEDIR.TAG", "pyvenv.cfg", "conda-meta"}
 var packageFolders = []string{"__pycache__", "dist-packages", "node_modules", "site-packages"}
 
 // unmarkedCaches lists well-known caches that have no marker file, as patterns relative to the home or
-// temporary folder. An omission is harmless: that cache is merely saved.
+// temporary folder. A cache that is missing from this list only makes snapshots larger.
 var unmarkedCaches = []string{
 	".cache/dekuper", ".cache/go-build", ".cache/matplotlib", ".cache/pip", ".cache/pypoetry", ".cache/rattler",
 	".cache/huggingface/datasets", ".cache/huggingface/hub", ".cache/huggingface/modules", ".cache/huggingface/xet",

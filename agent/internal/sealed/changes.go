@@ -20,8 +20,8 @@ const (
 	maxTrackedChanges = 1 << 16
 )
 
-// written is the set of entries in the working folder that may differ from the inputs. Until it expires, a
-// snapshot checks only these entries instead of walking through all inputs.
+// written is the set of paths in the working folder that may differ from the task's inputs. Until expiresAt,
+// a snapshot checks only these paths instead of walking the whole folder.
 type written struct {
 	names               map[string]bool
 	expiresAt           time.Time
@@ -39,8 +39,8 @@ func (f *Folder) Excludes(dir string) bool {
 	return f.work != "" && isInWork && (name == staging || slices.Contains(madeByTools, path.Base(name)))
 }
 
-// affectedEntries converts absolute paths into the folder's entries. It includes their parent folders, which
-// may have become empty.
+// affectedEntries converts absolute paths into locations relative to f.dir or f.work, and ignores paths
+// outside both. It also includes each path's parent folder, which may have become empty.
 func (f *Folder) affectedEntries(paths map[string]bool) map[location]bool {
 	entries := map[location]bool{}
 	for absolute := range paths {
@@ -57,8 +57,8 @@ func (f *Folder) affectedEntries(paths map[string]bool) map[location]bool {
 	return entries
 }
 
-// recordChanges adds paths to the set of changed entries. If the watcher missed events, it discards the set,
-// which forces a full walk.
+// recordChanges adds paths to f.written, the set of changed entries. If the watcher missed events, the set is
+// discarded instead, so that the next snapshot walks the whole folder.
 func (f *Folder) recordChanges(paths map[string]bool, isComplete bool) {
 	if f.written == nil || !isComplete || len(f.written.names) > maxTrackedChanges {
 		f.written = nil
@@ -89,7 +89,8 @@ func (f *Folder) list(options Wish) (*listing, error) {
 	}
 	err := l.add(f.dir, false, time.Time{})
 	if err == nil && f.work != "" {
-		// The staging folder exists only until the command starts, so an error here is expected.
+		// Include restored files that are still in the staging folder. The error is ignored because the
+		// staging folder exists only until the command starts.
 		_ = l.add(filepath.Join(f.work, staging), true, time.Time{})
 		err = f.listWorkingFolder(l, options)
 	}
@@ -109,7 +110,7 @@ func (f *Folder) listPrivate(l *listing, options Wish) (*listing, error) {
 		_ = f.listWorkingFolder(l, options)
 	}
 	if l.isCrowded() {
-		f.area.excludeLargestFolder(l)
+		f.area.excludeFolderWithMostFiles(l)
 		l.close()
 		f.written = nil
 		return f.list(options)
@@ -120,8 +121,8 @@ func (f *Folder) listPrivate(l *listing, options Wish) (*listing, error) {
 	return l, nil
 }
 
-// listWorkingFolder adds what commands have written to the working folder. It checks only the entries known
-// to have changed if that set is still valid, and otherwise walks the folder and rebuilds the set.
+// listWorkingFolder lists what commands have written to the working folder. While f.written is valid, only
+// the paths in that set are checked. Otherwise the whole folder is walked, and f.written is rebuilt.
 func (f *Folder) listWorkingFolder(l *listing, options Wish) error {
 	known, withLeftovers := f.written, l.leftovers != nil
 	if known != nil && !options.Ended && known.includesEarlierRuns == withLeftovers &&
@@ -157,8 +158,8 @@ func (f *Folder) listWorkingFolder(l *listing, options Wish) error {
 	return nil
 }
 
-// visitEntry lists a single entry without descending into it, and reports whether a full walk would have
-// reached it.
+// visitEntry adds one file, symlink or folder to the listing, without recursing. It returns false if a full
+// walk would not reach the entry, for example because the entry was deleted or its parent is excluded.
 func (l *listing) visitEntry(from source, name string) bool {
 	for parent := path.Dir(name); parent != "."; parent = path.Dir(parent) {
 		if info, err := from.root.Lstat(parent); err != nil || !info.IsDir() || from.skips(parent) ||

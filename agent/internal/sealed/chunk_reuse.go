@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Adopt remembers the chunks of trees that were just restored, so that the next snapshot can refer to them
-// without reading unchanged files again.
+// Adopt records which chunks hold the files that were just restored, so that the next snapshot can reuse
+// those chunks instead of reading unchanged files again. roots holds the hashes of the restored snapshots.
 func (f *Folder) Adopt(key *Key, store *Store, roots ...string) error {
 	f.lock.Lock()
 	defer f.lock.Unlock()

@@ -13,11 +13,12 @@ import (
 )
 
 const (
-	// maxCatchUpRounds limits how many times a listing is patched with the changes of a busy writer.
+	// maxCatchUpRounds limits how many times Freeze updates a listing while files keep changing.
 	maxCatchUpRounds = 1000
 	// maxListingAttempts limits how many times Freeze lists the folders from scratch.
 	maxListingAttempts = 3
-	// unwatchedQuietPeriod is how old all files must be to count as settled when inotify is unavailable.
+	// unwatchedQuietPeriod applies when inotify is unavailable. A file that was modified within this period
+	// suggests that a save is still under way.
 	unwatchedQuietPeriod = 2 * time.Second
 )
 
@@ -34,8 +35,9 @@ type FreezeResult struct {
 // Freeze captures the files of several folders as they are at a single instant, without pausing the command.
 // The files stay protected until each folder's next snapshot, or until Thaw.
 //
-// It lists and holds all files, and then repeats that for whatever changed in the meantime, until a round
-// passes without changes. It returns nil if that never happens. watcher may be nil.
+// Freeze lists the files and protects their contents (see heldFile). It then does the same for any files that
+// changed in the meantime, until a round finds no changes. If the files never stop changing, the result is
+// nil. watcher may be nil.
 func Freeze(watcher *activity.Watcher, options Wish, ordinary ...*Folder) (*FreezeResult, error) {
 	var folders []*Folder
 	for _, f := range ordinary {
@@ -78,8 +80,8 @@ func Freeze(watcher *activity.Watcher, options Wish, ordinary ...*Folder) (*Free
 				f.written = nil
 			}
 		}
-		// After the command has ended, the last attempt always counts, so that background processes that keep
-		// writing cannot block the result.
+		// Once the command has ended, accept the last attempt even if files were still changing. Otherwise a
+		// background process that keeps writing could block the result.
 		isLastChance := options.Ended && attempt == maxListingAttempts
 		if err == nil && (isConsistent || isLastChance) {
 			for _, f := range folders {
@@ -147,8 +149,8 @@ func (f *Folder) isListed() bool {
 	return f.area == nil || !f.filled.IsZero() && len(f.frozen.sources) > 0
 }
 
-// differsFrom lists the folder again, and reports whether it has changed. Changes to files that were open for
-// writing are ignored.
+// differsFrom reports whether a new listing of the folder differs from before. Changes to files that were
+// open for writing are ignored.
 func (f *Folder) differsFrom(before *listing, options Wish) bool {
 	f.written = nil
 	now, err := f.list(options)
@@ -209,7 +211,8 @@ func (f *Folder) Thaw() {
 	}
 }
 
-// thaw releases the frozen files of this folder alone. The caller must hold the lock.
+// thaw is like Thaw, but leaves the home and temporary folders in f.private alone. The caller must hold
+// f.lock.
 func (f *Folder) thaw() {
 	if f.frozen != nil {
 		f.frozen.close()

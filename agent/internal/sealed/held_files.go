@@ -35,17 +35,18 @@ func stampOf(info fs.FileInfo) stamp {
 
 // heldFile preserves a file's content as it was when listed, until the snapshot has read it.
 //
-// Keeping the file open protects it from renames and deletions. A read lease (fcntl(2)) protects it from
-// rewrites: the kernel blocks the writer while the agent copies the unread bytes to a scratch file. A file
-// that is already open for writing cannot be leased. If it is small, it is read into memory at once; if it is
-// large, its snapshot is correct only if the writer appends.
+// Keeping the file open protects against renames and deletions. A read lease (fcntl(2)) protects against
+// rewrites: the kernel blocks the writer while the agent copies the unread bytes to a scratch file.
+//
+// A file that is already open for writing cannot be leased, so a small one is read into memory at once. A
+// large one is captured correctly only if the writer does nothing but append.
 type heldFile struct {
 	listedVersion stamp
 	endsChecksum  uint32
 	hasWriter     bool
 	// content is set if the file was read into memory instead of being kept open.
 	content []byte
-	// scratchDir is where the file is copied if a writer breaks the lease.
+	// scratchDir is the folder to which the file is copied when a process tries to open it for writing.
 	scratchDir string
 	// unread is the offset of the first byte that the snapshot has yet to read.
 	unread atomic.Int64
@@ -119,7 +120,7 @@ func holdFile(file *treeFile, scratchDir string, mayBuffer bool) *heldFile {
 	leasedFiles.Lock()
 	_, err = fcntl(open, syscall.F_SETLEASE, syscall.F_RDLCK)
 	held.hasWriter = errors.Is(err, syscall.EAGAIN)
-	// Sparse files give up their lease, because copying them would fill in their holes.
+	// Release the lease on a sparse file, because a scratch copy would fill in the file's holes.
 	if err == nil && scratchDir != "" && !file.sparse {
 		leasedFiles.files[held] = true
 	} else if err == nil {
@@ -127,8 +128,8 @@ func holdFile(file *treeFile, scratchDir string, mayBuffer bool) *heldFile {
 	}
 	leasedFiles.Unlock()
 	file.isOpen, file.sample = held.hasWriter, held.endsChecksum
-	// The next write may not change the modification time, if it uses mmap or falls within the same clock
-	// tick. Setting variant keeps this version from being mistaken for the final one.
+	// A later write may leave the modification time unchanged, if the write uses mmap or falls within the
+	// same clock tick. A nonzero variant keeps later snapshots from mistaking this version for the final one.
 	if held.hasWriter || time.Since(time.Unix(0, file.listed.modified)).Abs() < clockTick {
 		file.variant = 1
 	}
@@ -185,7 +186,7 @@ func (h *heldFile) copyAndReleaseLease() {
 	}
 }
 
-// wasOverwritten reports whether the listed content has changed. Appending to the file does not count.
+// wasOverwritten reports whether the file's content has changed since it was listed. Appends do not count.
 func (h *heldFile) wasOverwritten() bool {
 	info, err := h.file.Stat()
 	if err != nil || info.Size() < h.listedVersion.size {
@@ -230,8 +231,8 @@ func (f *treeFile) hasChanged() bool {
 	return err != nil || stampOf(now) != f.listed
 }
 
-// listAndHold lists the folder, and protects the files that the next snapshot must read from changes (see
-// heldFile). If there are too many, the largest take priority.
+// listAndHold lists the folder, and calls holdFile for each file that the next snapshot must read. If there
+// are more than maxHeldFiles such files, the largest take priority.
 func (f *Folder) listAndHold(options Wish) (*listing, error) {
 	l, err := f.list(options)
 	if err != nil {

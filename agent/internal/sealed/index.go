@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// When a snapshot exceeds its size limit, files are admitted in this order.
+// When the files exceed a snapshot's size limit, those whose priority comes first in this list are kept.
 const (
 	priorityOutputFile = iota
 	priorityWorkingFile
@@ -14,8 +14,9 @@ const (
 	priorityFromEarlierRun
 )
 
-// fit trims the listing to maxBytes, and returns the size of the files that it reports as too large. It
-// admits files by priority, and then from smallest to largest. It also drops unreadable files.
+// fit drops files until the listing fits in maxBytes, and also drops unreadable files. Files are kept in
+// order of priority, and then from smallest to largest. leftOut is the total size of the files that were
+// skipped as tooLarge.
 func (l *listing) fit(maxBytes int64) (leftOut int64) {
 	delivered := places{}
 	for _, file := range l.Files {
@@ -63,9 +64,11 @@ func (l *listing) fit(maxBytes int64) (leftOut int64) {
 	return leftOut
 }
 
-// index builds the tree for a listing whose file contents have been sent. names lists the chunks that the
-// files refer to by number. If the output folder and the working folder have the same path, the output's
-// entry is delivered, and the other one is shadowed.
+// index builds a snapshot's table of contents, after the listed files have been sent. Files refer to their
+// chunks by position in names.
+//
+// If a path exists in both the output folder and the working folder, the user receives the output folder's
+// entry. The other entry goes into Shadowed, whose entries are restored but not delivered.
 func (l *listing) index(names []string) *tree {
 	t := &tree{
 		Version: version,
@@ -128,8 +131,8 @@ func (l *listing) index(names []string) *tree {
 	return t
 }
 
-// renumberChunks sets t.Parts to the chunks in names that the tree's files use, and updates the files'
-// references.
+// renumberChunks sets t.Parts to names without the chunks that no file uses, and updates each file's chunk
+// numbers to match.
 func (t *tree) renumberChunks(names []string) {
 	files := t.all().Files
 	isUsed := make([]bool, len(names))

@@ -13,22 +13,26 @@ import (
 // Inputs manages the task's input folder. In a pod that is reused, it holds the inputs of each run in turn.
 type Inputs struct {
 	Dir string
-	// Rank is the worker's rank in the run, which selects its share of split inputs.
+	// Rank is the worker's rank in the run. If the inputs are split among workers, it selects this worker's
+	// files.
 	Rank int
-	// paths holds the paths of the most recently unpacked tree.
+	// paths holds the paths of the most recently unpacked inputs.
 	paths places
-	// contentHashes holds the sorted hashes of the current tree's files, and nextContentHashes those of the
-	// tree that is being unpacked.
+	// contentHashes holds the contentHash of each current input file, sorted. nextContentHashes is the same
+	// for the inputs that are being unpacked.
 	contentHashes, nextContentHashes []uint64
-	// Others lists the subpaths that are filled from separate trees, which have their own keys.
+	// Others lists the subpaths of Dir whose contents are unpacked separately, with their own encryption
+	// keys.
 	Others []string
 	// removed is the set of input files that Folder.RollBack has deleted, and that Reopen must restore.
 	removed map[string]bool
 }
 
-// Open unpacks a tree into the input folder, or returns the chunks that are still missing. If the folder
-// holds an earlier tree, it writes only the differences, and keeps the files that commands have added. An
-// empty root stands for an empty tree.
+// Open unpacks a run's inputs into the input folder, or returns the chunks that are still missing. root is
+// the hash that identifies the inputs, or "" if there are none.
+//
+// If the folder already holds earlier inputs, only the differences are written. Files that commands have
+// added are kept.
 func (i *Inputs) Open(
 	ctx context.Context,
 	key *Key,
@@ -39,7 +43,8 @@ func (i *Inputs) Open(
 	name := fmt.Sprint(i.Dir, root, i.Rank)
 	var desired *union
 	if job := store.unpacking.Load(); job != nil && job.id == name {
-		// Reuse the index of the unpacking in progress, because it may have millions of entries.
+		// This call resumes an earlier one. Avoid parsing the file index again, because it may have millions
+		// of entries.
 		desired = job.unions[0]
 	} else if desired, missing, err = i.readDesiredContent(key, store, root, keep); err != nil || len(missing) > 0 {
 		return missing, err
@@ -87,8 +92,8 @@ func (i *Inputs) recordRemoved(name string) {
 	i.removed[name] = true
 }
 
-// readDesiredContent returns what the folder should contain, or the index chunks that are needed to find that
-// out.
+// readDesiredContent reads the inputs' file index, and returns what the folder should contain. If chunks of
+// the index are missing, it returns their names instead.
 func (i *Inputs) readDesiredContent(
 	key *Key,
 	store *Store,

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// sealIndex stores only the index and the root of a tree.
+// sealIndex encrypts and stores a file index without the files' contents, and returns the hash for opening
+// it.
 func (b *box) sealIndex(index *tree) string {
 	var out bytes.Buffer
 	root, err := newSnapshot(b.key, &out, nil, nil).sendIndex(index)

@@ -32,8 +32,8 @@ func (f *Folder) NextRun(inputs *Inputs) {
 	f.WorkIsFilled()
 }
 
-// has reports whether an entry that the current run has not changed was written by an earlier run, and can be
-// saved. For a symlink, target is where it points.
+// has reports whether an entry is a leftover of an earlier run that snapshots can include. Call it only for
+// entries that the current run has not changed. target is the entry's symlink target, if any.
 func (l *leftovers) has(name string, info fs.FileInfo, target string) bool {
 	if l == nil || l.inputs[name] || !changedAt(info).After(l.since) {
 		return false

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Releases up to 0.3.0 included half-written checkpoint files in snapshots, marked as unfinished. They relied
-// on the restore to recognize them by these extensions and folder names, and to skip them.
+// Releases up to 0.3.0 included half-written checkpoint files in snapshots, marked as unfinished. A restore
+// must skip such files, and recognizes them by these extensions and folder names.
 var (
 	legacyCheckpointExtensions = []string{
 		".ckpt",
@@ -34,8 +34,9 @@ func hasReleasedEnding(name string) bool {
 // Later releases put no such file in a snapshot from which a run restarts.
 func isLegacyPartialFile(file *treeFile) bool { return file.Unfinished && hasReleasedEnding(file.Path) }
 
-// withoutLegacyPartialFiles removes the half-written checkpoint files from trees of releases up to 0.3.0. It
-// also removes their numbered folder, such as checkpoint-2, if every file in it is unfinished.
+// withoutLegacyPartialFiles removes the half-written checkpoint files from snapshots taken by releases up to
+// 0.3.0. If such a file is in a numbered folder like checkpoint-2 that has no complete file, all files of
+// that folder are removed.
 func withoutLegacyPartialFiles(trees []*tree) []*tree {
 	kept := filterTrees(trees, func(location) bool { return true })
 	for _, index := range kept {

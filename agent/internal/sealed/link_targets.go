@@ -113,7 +113,8 @@ func (t *linkTargetCollector) collect(target string, depth int) {
 	}
 }
 
-// markListed counts an entry against the limit, and reports whether it was not yet listed.
+// markListed marks an entry as listed, and counts it against maxLinkedEntries. It returns false if the entry
+// was already listed.
 func (t *linkTargetCollector) markListed(name string) (isNew bool) {
 	loc := location{name, true}
 	isNew = !t.listed[loc]

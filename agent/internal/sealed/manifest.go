@@ -10,25 +10,27 @@ import (
 	"strings"
 )
 
-// A manifest commits to the plain content of an output's delivered files and links, so that a receipt can
-// prove them to somebody who lacks the task's key. docs/reference/receipts.md has the format, and
-// packages/protocol/src/receipt/manifest.ts reads it.
+// A manifest is a cryptographic commitment to the plaintext of a task's delivered files and symlinks. It lets
+// a receipt prove what was delivered to somebody who lacks the task's key. The format is described in
+// docs/reference/receipts.md, and parsed by packages/protocol/src/receipt/manifest.ts.
 //
-// No content is hashed for it: the digests are those from which the chunks' labels are derived. They are
-// stored beside the index, so only a client that writes a receipt downloads them.
+// Building a manifest needs no extra pass over the files, because it reuses the digests that were computed to
+// encrypt the chunks. The digests are stored separately from the file index, so a client downloads them only
+// to write a receipt.
 type manifest struct {
-	// Root is the hash of the sorted leaves, of which each file and symlink has one.
+	// Root is the hash of all leaves in sorted order. A leaf is the salted hash of one file or symlink.
 	Root string `json:"root"`
 	// Seed is the AES-CTR key whose key stream provides the salt of each leaf.
 	Seed string `json:"seed"`
-	// Digests names the chunks that hold the files' digests, in the order of the index.
+	// Digests names the chunks that hold the files' digests. The digests are in the same order as the files
+	// in the snapshot's index.
 	Digests []string `json:"digests"`
 }
 
 const leafSaltBytes = 16
 
-// manifestOf returns a tree's manifest, and the digests that the caller must store for it. indexNames are the
-// chunks of the index. It returns nil if a file has no digest.
+// manifestOf returns a snapshot's manifest and the concatenated digests of its files, which the caller must
+// store. Both are nil if any file has no digest. indexNames names the chunks that hold the snapshot's index.
 func manifestOf(key *Key, index *tree, indexNames []string) (found *manifest, digests []byte) {
 	seed := key.label([]byte("manifest" + strings.Join(indexNames, "")))
 	leaves := make([][sha256.Size]byte, 0, len(index.Files)+len(index.Links))
@@ -66,8 +68,8 @@ func manifestOf(key *Key, index *tree, indexNames []string) (found *manifest, di
 }
 
 // digest returns the SHA-256 of a file that fits in one chunk, and otherwise the SHA-256 of its chunks'
-// digests. ok is false if the file shrank and grew again while it was read, because a verifier would split it
-// at different offsets.
+// digests. ok is false if the file shrank and grew again while being read: that leaves a short chunk in the
+// middle, so a verifier would split the file at different offsets.
 func (f *treeFile) digest() (digest [sha256.Size]byte, ok bool) {
 	isShort := func(piece [3]int64) bool { return piece[2] != MaxPart }
 	switch count := len(f.Parts); {
@@ -92,8 +94,8 @@ func (f *treeFile) addDigest(chunk sealedPart, i int) {
 	}
 }
 
-// pieceDigests returns the concatenated SHA-256 digests of a chunk's pieces. An unreadable piece counts as
-// empty.
+// pieceDigests returns the concatenated SHA-256 digests of a chunk's pieces, the file ranges that are packed
+// into the chunk. An unreadable piece has a negative length, and is hashed as empty.
 func pieceDigests(plain []byte, lengths []int64) []byte {
 	digests := make([]byte, 0, sha256.Size*len(lengths))
 	for _, length := range lengths {

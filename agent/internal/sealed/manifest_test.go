@@ -21,7 +21,7 @@ func (b *box) manifest(root string) *manifest {
 	return decoded.Manifest
 }
 
-// requireDigests compares a tree's stored digests with the files on disk.
+// requireDigests compares a snapshot's stored digests with the files on disk.
 func (b *box) requireDigests(root string) {
 	b.t.Helper()
 	var want []byte
@@ -101,8 +101,8 @@ func cpuSeconds() float64 {
 
 func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
-// BenchmarkManifest compares the CPU time of snapshots with a manifest and without, in turns. `npm run bench
-// -- data/receipts` runs it.
+// BenchmarkManifest alternates between snapshots with and without a manifest, and compares their CPU time. To
+// run it, use `npm run bench -- data/receipts`.
 func BenchmarkManifest(b *testing.B) {
 	for _, shape := range []struct{ files, size int }{{1, 256 << 20}, {1_000, 256 << 10}, {10_000, 1 << 10}} {
 		b.Run(fmt.Sprintf("%dx%d", shape.files, shape.size), func(b *testing.B) {

@@ -19,8 +19,8 @@ const (
 	maxBaselineEntries = 20_000
 )
 
-// Area is the home or temporary folder of the task's container. What a command writes there may hold
-// credentials, so the output's tree keeps it apart from the ordinary files.
+// Area is the home or temporary folder of the task's container. These folders are called private because
+// their files may contain credentials, so snapshots store them separately from the ordinary output.
 type Area struct {
 	// Name is "home" or "tmp".
 	Name string
@@ -32,8 +32,9 @@ type Area struct {
 	// container.
 	Excluded []string
 
-	// baseline records the entries that existed before the first command. A newer ctime alone does not prove
-	// a write, because sharing an image's files by hard links updates it too.
+	// baseline records the entries that existed before the first command, so that unchanged ones are not
+	// saved. Checking ctime is not enough, because ctime also changes when an image's files are shared
+	// through hard links.
 	baseline map[string]stamp
 	// oversizedFolders is the set of folders that are excluded for having too many files.
 	oversizedFolders sync.Map
@@ -67,8 +68,8 @@ func (a *Area) skips(folder string) bool {
 
 func belongsToAgent(name string) bool { return strings.HasPrefix(name, ".dekuper") }
 
-// holds reports whether a changed entry is worth saving. It rejects what only has meaning on this machine:
-// sockets, symlinks that point outside the folder, and empty top-level files, which are usually locks.
+// holds reports whether a changed entry is worth saving. It rejects entries that would be useless on another
+// machine: sockets, symlinks that point outside the folder, and empty top-level files (usually lock files).
 func (a *Area) holds(name string, info fs.FileInfo, target string) bool {
 	_, isCrowded := a.oversizedFolders.Load(topVisibleFolder(name))
 	switch {
@@ -80,7 +81,8 @@ func (a *Area) holds(name string, info fs.FileInfo, target string) bool {
 	return info.Mode().IsRegular() && (info.Size() > 0 || strings.Contains(name, "/"))
 }
 
-// topVisibleFolder returns a file's topmost folder that is not hidden, such as `data` or `.cache/tool`.
+// topVisibleFolder returns a file's path up to its first non-hidden folder. For example, data/a/b.txt gives
+// `data`, and .cache/tool/a/b.txt gives `.cache/tool`.
 func topVisibleFolder(name string) string {
 	folders := strings.Split(path.Dir(name), "/")
 	visible := slices.IndexFunc(folders, func(folder string) bool { return !strings.HasPrefix(folder, ".") })
@@ -90,9 +92,9 @@ func topVisibleFolder(name string) string {
 	return path.Join(folders...)
 }
 
-// excludeLargestFolder excludes the top-level folder with the most files from all later listings. It is
-// excluded as a whole, because a script would mistake a partly restored dataset for a complete one.
-func (a *Area) excludeLargestFolder(listed *listing) {
+// excludeFolderWithMostFiles excludes the top-level folder with the most files from all later listings. The
+// whole folder is excluded, because a script would mistake a partly restored dataset for a complete one.
+func (a *Area) excludeFolderWithMostFiles(listed *listing) {
 	counts := map[string]int{}
 	for entry := range listed.locations() {
 		counts[topVisibleFolder(entry.path)]++
@@ -103,7 +105,8 @@ func (a *Area) excludeLargestFolder(listed *listing) {
 }
 
 // preparePrivateFolder moves restored files into the home or temporary folder, on top of what the setup
-// script wrote. For the run's first command, since becomes the time from which changes are saved.
+// script wrote. isFirst is true for the run's first command, and makes snapshots include every change after
+// the time given in since.
 func (f *Folder) preparePrivateFolder(since time.Time, isFirst bool) error {
 	f.lock.Lock()
 	defer f.lock.Unlock()
@@ -119,8 +122,8 @@ func (f *Folder) preparePrivateFolder(since time.Time, isFirst bool) error {
 	if f.area.baseline == nil {
 		f.area.baseline = f.area.scanBaseline(root)
 	}
-	// Update the ctime of every restored file so that it is saved again. Moving its parent folder would not
-	// do that.
+	// Snapshots detect changes by ctime, and moving a folder does not update the ctime of its files. This
+	// no-op chown does, so the next snapshot includes every restored file.
 	_ = fs.WalkDir(root.FS(), staging, func(name string, _ fs.DirEntry, _ error) error {
 		_ = root.Lchown(name, -1, -1)
 		return nil
@@ -156,8 +159,8 @@ func (f *Folder) resetPrivateForNextRun() {
 	f.parts, f.filled = nil, time.Time{}
 }
 
-// removeNewerPrivate removes the files that commands have added since a snapshot, and the folders that they
-// leave empty.
+// removeNewerPrivate deletes the files that commands have added to the home or temporary folder since the
+// snapshot described by desired. It also deletes any folders that become empty.
 func (f *Folder) removeNewerPrivate(desired *union, skipped map[string]bool) error {
 	f.lock.Lock()
 	defer f.lock.Unlock()

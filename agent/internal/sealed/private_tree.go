@@ -7,23 +7,25 @@ import (
 	"strings"
 )
 
-// privatePrefix is the path under which a tree stores the files of the home and temporary folders, as in
-// packages/protocol/src/sealed/path.ts. They are shadowed entries, so a reader that does not know the prefix
-// never delivers them. It cannot collide with real files, because snapshots exclude the working folder's
-// .cache.
+// privatePrefix is the path under which a snapshot stores the files of the home and temporary folders. It
+// must match packages/protocol/src/sealed/path.ts. The prefix cannot collide with real files, because
+// snapshots exclude the working folder's .cache.
+//
+// The files are listed in tree.Shadowed, so a client that does not know the prefix never delivers them.
 const privatePrefix = ".cache/.dekuper/"
 
-// prefix returns the path below which a tree stores the area's files.
+// prefix returns the path under which a snapshot stores the files of this home or temporary folder.
 func (a *Area) prefix() string { return privatePrefix + a.Name + "/" }
 
-// isPrivate reports whether a tree's entry comes from the home or temporary folder.
+// isPrivate reports whether a snapshot's entry comes from the home or temporary folder.
 func (f *Folder) isPrivate(loc location) bool {
 	return loc.isWork && slices.ContainsFunc(f.private, func(private *Folder) bool {
 		return strings.HasPrefix(loc.path, private.area.prefix())
 	})
 }
 
-// extractEntries returns only the entries of the trees that belong to this area, with paths relative to it.
+// extractEntries filters snapshot indexes down to the entries of this home or temporary folder, and strips
+// a.prefix() from their paths.
 func (a *Area) extractEntries(trees []*tree) []*tree {
 	picked := filterTrees(trees, func(loc location) bool {
 		return loc.isWork && strings.HasPrefix(loc.path, a.prefix())
@@ -41,8 +43,9 @@ func (a *Area) extractEntries(trees []*tree) []*tree {
 	return picked
 }
 
-// sendPrivate sends as many files of the home or temporary folder as fit in the space that the output leaves,
-// and adds them to the output's listing. They never share a chunk with ordinary files.
+// sendPrivate sends the files of the home or temporary folder, and adds them to the output's listing. They
+// are limited to the part of options.MaxBytes that the output has not used, and never share a chunk with
+// ordinary files.
 func (f *Folder) sendPrivate(ctx context.Context, s *snapshot, listed, output *listing, options Wish) error {
 	remainingBytes := options.MaxBytes - output.diskBytes()
 	listed.fit(remainingBytes)
@@ -67,7 +70,7 @@ func (f *Folder) sendPrivate(ctx context.Context, s *snapshot, listed, output *l
 		output.isLeftover[location{link.Path, true}] = true
 	}
 	for _, entry := range listed.Skipped {
-		// An entry skipped as tooLarge makes the whole run fail, which a scratch file must not do.
+		// Report noRoom instead, because tooLarge would fail the whole run over a scratch file.
 		if entry.Reason == tooLarge {
 			entry.Reason = noRoom
 		}

@@ -18,20 +18,20 @@ const staging = ".dekuper-restore"
 
 // Restored describes what a restore had to leave out.
 type Restored struct {
-	// NoRoomFor is the size in bytes of the other workers' files if their shards were skipped for lack of
-	// disk space, and 0 otherwise.
+	// NoRoomFor is the disk space in bytes that the other workers' checkpoint files would have needed. It is
+	// 0 unless their shards were skipped for lack of space.
 	NoRoomFor int64
 }
 
-// Restore unpacks snapshots into the folder, or returns the chunks that are still missing. Entries of the
-// working folder are only staged, until Unstage is called.
+// Restore unpacks the snapshots whose hashes are in roots, or returns the chunks that are still missing.
+// Files that belong in the working folder stay in a staging folder until Unstage is called.
 func (f *Folder) Restore(ctx context.Context, key *Key, store *Store, roots []string) (missing []string, err error) {
 	missing, _, err = f.RestoreShare(ctx, key, store, roots, Share{})
 	return missing, err
 }
 
-// RestoreShare is like Restore for a checkpoint of several workers. share says which of its files this worker
-// gets.
+// RestoreShare is like Restore, but for a checkpoint that several workers wrote. share selects the files that
+// this worker gets.
 func (f *Folder) RestoreShare(
 	ctx context.Context,
 	key *Key,
@@ -49,8 +49,8 @@ func (f *Folder) RestoreShare(
 	sizes := chunkSizes(trees)
 	trees = withoutLegacyPartialFiles(trees)
 	name := fmt.Sprint(f.dir, roots, share)
-	// A resumed restore keeps its earlier decision, because the chunks received since then have reduced the
-	// free space.
+	// When resuming a restore, do not check again whether the other workers' shards fit on the disk. The
+	// chunks received since the first check have reduced the free space.
 	if f.isFilling && f.filling == name {
 		share.OwnShards = share.OwnShards || f.noRoomFor > 0
 		share.isSpaceChecked = true
@@ -84,7 +84,7 @@ func (f *Folder) RestoreShare(
 	}
 	files := make([][]*treeFile, len(unions))
 	for i, desired := range unions {
-		// Copy the list first, because unpack removes the files that are already up to date from it.
+		// Copy desired.files now, because unpack deletes the map's entries for files that are up to date.
 		files[i] = slices.Collect(maps.Values(desired.files))
 	}
 	if missing, err = unpack(ctx, name, key, store, unions...); err != nil || len(missing) > 0 {
@@ -116,8 +116,7 @@ func (f *Folder) RestoreShare(
 }
 
 // Unstage moves the files that Restore staged in dir to their final paths, replacing existing ones. It runs
-// after the task's setup script, so that a `git clone` or `mkdir` there finds the folder as it was in the
-// first pod.
+// after the setup script, so that the script's `git clone` or `mkdir` does not collide with restored files.
 func Unstage(dir string) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -163,7 +162,7 @@ func filterTrees(trees []*tree, keep func(location) bool) []*tree {
 	return picked
 }
 
-// chunkSizes computes the encrypted size of each chunk from the byte ranges that the trees' files use.
+// chunkSizes computes the encrypted size of each chunk from the byte ranges that files occupy in it.
 func chunkSizes(trees []*tree) map[string]int {
 	sizes := map[string]int{}
 	for _, index := range trees {

@@ -7,7 +7,7 @@ import (
 )
 
 // writeWithPreciseMtime writes a file whose modification time is more precise than the milliseconds that a
-// tree stores.
+// snapshot stores.
 func (b *box) writeWithPreciseMtime(name, content string, after time.Duration) {
 	b.t.Helper()
 	b.write(name, content)

@@ -17,8 +17,8 @@ func (f *Folder) CanRollBack() bool {
 }
 
 // RollBack undoes what commands in this pod have written since a snapshot of the output, or returns the
-// chunks that are still missing. It keeps entries that snapshots cannot include. Call Inputs.Reopen
-// afterwards to restore any modified inputs that it deleted.
+// chunks that are still missing. Entries that snapshots cannot include are left alone. Modified input files
+// may be deleted, so call Inputs.Reopen afterwards to restore the originals.
 //
 // isOwn is false for another worker's snapshot, whose files may differ from the local ones despite equal
 // sizes and modification times.
@@ -68,8 +68,8 @@ func (f *Folder) RollBack(
 	return missing, err
 }
 
-// removeEntriesNotInSnapshot deletes what commands or an earlier restore have written, unless the trees
-// contain it or list it as skipped.
+// removeEntriesNotInSnapshot deletes the entries that commands or an earlier restore have written, except for
+// those that the snapshot contains or lists as skipped.
 func (f *Folder) removeEntriesNotInSnapshot(
 	trees []*tree,
 	unions map[bool]*union,
@@ -79,7 +79,7 @@ func (f *Folder) removeEntriesNotInSnapshot(
 ) error {
 	skipped := map[string]bool{}
 	for _, index := range trees {
-		// The snapshot skipped more entries than it lists, so no entry is known to be safe to delete.
+		// The snapshot's list of skipped entries is incomplete, so no entry is known to be safe to delete.
 		if index.Unnamed > 0 {
 			return nil
 		}

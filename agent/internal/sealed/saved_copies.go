@@ -9,20 +9,19 @@ import (
 	"syscall"
 )
 
-// sampleBytes is how much of each end of a file is hashed to detect whether it was later only appended to.
+// sampleBytes is how many bytes are hashed at each end of a file, to tell a later append from a rewrite.
 const sampleBytes = 4 << 10
 
 const (
 	// minDatasetFiles is the file count above which the agent stops remembering the saved versions of dataset
 	// items, to bound its memory.
 	minDatasetFiles = 20_000
-	// minDatasetFolderFiles is the file count from which the small files in a folder are taken for dataset
-	// items.
+	// minDatasetFolderFiles is how many files a folder needs before its small files count as dataset items.
 	minDatasetFolderFiles = 50
 )
 
 // markBulk sets isBulk on the files that look like items of a dataset: small files with many siblings, in a
-// very large tree.
+// snapshot of more than minDatasetFiles files.
 func markBulk(files []*treeFile) {
 	if len(files) <= minDatasetFiles {
 		return
@@ -43,7 +42,7 @@ type savedCopy struct {
 	mtime, size        int64
 	diskBytes          int64
 	pieces             []savedPiece
-	// previous is the version that the node still has if the snapshot with this version never arrived.
+	// previous is the version to fall back on if the snapshot with this version never reached the node.
 	previous *savedCopy
 }
 
@@ -55,8 +54,8 @@ type savedPiece struct {
 	offset, length int64
 }
 
-// newSavedCopy describes a file of a tree. names lists the tree's chunks, and sizes gives their encrypted
-// sizes.
+// newSavedCopy records where a snapshot stores a file. names lists the snapshot's chunks, and sizes gives
+// their encrypted sizes.
 func newSavedCopy(file *treeFile, names []string, sizes map[string]int) *savedCopy {
 	saved := &savedCopy{mode: file.Mode, mtime: file.MTime, size: file.Size, diskBytes: file.room}
 	for _, piece := range file.Parts {
@@ -105,8 +104,8 @@ func checksumEnds(file io.ReaderAt, size int64) (sample uint32) {
 	return crc32.ChecksumIEEE(ends[:])
 }
 
-// filesSavedFromHere returns the paths of those files that are identical to the version that this folder last
-// saved.
+// filesSavedFromHere takes the files that are about to be restored, and returns the path of each one that is
+// identical to the version that this folder last saved.
 func (f *Folder) filesSavedFromHere(files map[string]*treeFile) map[string]bool {
 	own := map[string]bool{}
 	for name, file := range files {

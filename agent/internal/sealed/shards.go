@@ -12,13 +12,12 @@ import (
 // STORAGE_HEADROOM_MIB in oracle/src/cluster/objects/resources.ts.
 const storageHeadroomBytes = 8 << 30
 
-// Share says which trees of a distributed checkpoint belong to this worker, and whether it also needs the
-// other workers' shards.
+// Share selects what this worker restores from a distributed checkpoint, which has one snapshot per worker.
 type Share struct {
-	// IsOwn says for each tree whether it belongs to this worker. If it is nil, all trees do.
+	// IsOwn says for each snapshot whether it belongs to this worker. A nil slice means that all of them do.
 	IsOwn []bool
-	// OwnShards skips the other workers' shards. A file is a shard if several workers have one whose path
-	// differs only in its numbers.
+	// OwnShards skips the other workers' shards. Files count as shards if several workers saved them under
+	// paths that match apart from numbers, such as rank0.pt and rank1.pt.
 	OwnShards bool
 
 	// isSpaceChecked is true if an earlier call for the same restore has already checked the free disk space.
@@ -33,8 +32,9 @@ func (b borrowedFile) matches(info os.FileInfo) bool {
 	return info.Mode().IsRegular() && info.Size() == b.size && info.ModTime().UnixMilli() == b.mtime
 }
 
-// selectShards marks the other workers' files as borrowed, and removes their shards from the trees if they
-// are not wanted or do not fit on the disk. If they do not fit, it returns the bytes that were needed.
+// selectShards marks the other workers' files as borrowed (see borrowedFile). It leaves their shards out of
+// the restore if OwnShards is set or the disk is too full. In the second case it returns the bytes that would
+// have been needed, and otherwise 0.
 func (s Share) selectShards(trees []*tree, dir string) (omittedBytes int64) {
 	if len(s.IsOwn) != len(trees) {
 		return 0
@@ -70,8 +70,8 @@ func (s Share) selectShards(trees []*tree, dir string) (omittedBytes int64) {
 	return neededBytes
 }
 
-// usableDiskBytes returns how much can be written to dir before its disk has less than 15% free, the highest
-// default threshold at which the kubelet evicts pods. Tests replace it.
+// usableDiskBytes returns how much can be written to dir while leaving 15% of the disk free. With less free
+// space, a kubelet with default settings may evict pods. This is a variable so that tests can replace it.
 var usableDiskBytes = func(dir string) int64 {
 	var disk syscall.Statfs_t
 	if syscall.Statfs(dir, &disk) != nil {

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// restoreAsSecondWorker restores a checkpoint of two workers at rank 1, and returns the names of the restored
-// files.
+// restoreAsSecondWorker restores a two-worker checkpoint as the worker with rank 1, and returns the names of
+// the restored files.
 func restoreAsSecondWorker(t *testing.T, ownShards bool) (b *box, folder *Folder, found []string) {
 	b = newBox(t)
 	var roots []string

@@ -8,24 +8,26 @@ import (
 	"strconv"
 )
 
-// Each entry of a volume's tree has a stamp: the name of the save that changed it last. The consumer merges
-// saves by these stamps: see packages/client/src/data/volumes/merge.ts.
+// Each file, symlink and folder in a volume carries a version stamp: the ID of the snapshot that last changed
+// it. The client uses these IDs to merge snapshots (see packages/client/src/data/volumes/merge.ts). They are
+// unrelated to the type stamp in held_files.go.
 
-// stamped describes an entry in a volume's latest tree, together with its stamp.
+// stamped describes a file, symlink or folder as of the volume's latest snapshot.
 type stamped struct {
 	entryAttributes
 	mtime int64
-	// savedBy is the entry's stamp, which names the save that last changed it.
+	// savedBy is the ID of the snapshot that last changed the entry.
 	savedBy  string
 	checksum string
 }
 
-// entryAttributes holds the metadata that must be equal for an entry to count as unchanged. Its modification
-// time or its checksum must match as well.
+// entryAttributes holds the metadata that is compared between snapshots. An entry counts as unchanged if all
+// these fields match, and so does either its modification time or its checksum.
 type entryAttributes struct {
 	// kind is 'f' for a file, 'l' for a symlink and 'd' for a folder.
 	kind byte
-	// isPartial marks a half-written file. It is never restored, so it counts as new once it is complete.
+	// isPartial marks a half-written file. Such a file is never restored, so its completed version must count
+	// as a change.
 	isPartial bool
 	// mode holds the permission bits that the entry gets when it is restored.
 	mode   uint32
@@ -33,8 +35,8 @@ type entryAttributes struct {
 	target string
 }
 
-// forEachEntry calls visit for every file, symlink and folder. by points to the entry's stamp in the tree,
-// and file is nil for symlinks and folders.
+// forEachEntry calls visit for every file, symlink and folder. by points to the entry's By field, the ID of
+// the snapshot that last changed the entry. file is nil for symlinks and folders.
 func (t *tree) forEachEntry(visit func(name string, current stamped, by *string, file *treeFile)) {
 	for _, file := range t.Files {
 		attributes := entryAttributes{
@@ -63,8 +65,8 @@ func (t *tree) forEachEntry(visit func(name string, current stamped, by *string,
 	}
 }
 
-// stamp labels the changed entries of a volume's snapshot with the name of the current save. Unchanged
-// entries keep their label, even if they were rewritten with the same bytes.
+// stamp sets the By field of each changed entry in index to the given snapshot ID. Unchanged entries keep
+// their earlier ID, as do files that were rewritten with the same bytes.
 func (f *Folder) stamp(index *tree, stamp string) *tree {
 	if stamp == "" {
 		return index
@@ -117,9 +119,12 @@ func (c *contentSum) add(chunk sealedPart, i int) {
 	c.sum *= fnvPrime
 }
 
-// RestoreVolume unpacks a tree into a volume, or returns the chunks that are still missing. Later calls keep
-// files that were never part of a tree. An empty root stands for an empty tree. Entries without a stamp get
-// defaultStamp; if that is empty too, they count as changed.
+// RestoreVolume unpacks a snapshot into a volume, or returns the chunks that are still missing. root is the
+// snapshot's hash, or "" for an empty volume. Restoring a volume again keeps local files that were never part
+// of a snapshot.
+//
+// defaultStamp is the snapshot ID to assume for entries that do not record which snapshot last changed them.
+// If defaultStamp is empty, the next snapshot treats those entries as changed.
 func (f *Folder) RestoreVolume(
 	ctx context.Context,
 	key *Key,
@@ -155,14 +160,15 @@ func (f *Folder) RestoreVolume(
 	return nil, nil
 }
 
-// lastRoot returns the root chunk of the tree that the volume last restored or saved.
+// lastRoot returns the hash of the snapshot that the volume last restored or saved.
 func (f *Folder) lastRoot() string {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	return f.root
 }
 
-// lastTreePaths returns the paths in the volume's latest tree, or nil if it has never had one.
+// lastTreePaths returns the paths in the snapshot that the volume last restored or saved, or nil if there has
+// been none.
 func (f *Folder) lastTreePaths() places {
 	if f.entries == nil {
 		return nil
@@ -174,7 +180,7 @@ func (f *Folder) lastTreePaths() places {
 	return former
 }
 
-// sendNothing ends a snapshot without a tree, because the folder is empty or must not be saved.
+// sendNothing tells the receiver that there is no snapshot, because the folder is empty or must not be saved.
 func (f *Folder) sendNothing(out io.Writer) error {
 	f.root = ""
 	clear(f.entries)

@@ -28,9 +28,11 @@ type unpacking struct {
 	pendingChunks map[string][]stretch
 }
 
-// unpack writes each union of trees to its folder, or returns the chunks that are still missing. Each chunk
-// is read only once. A call with the same name resumes the work; with an empty name, no file is written until
-// all chunks are in the store.
+// unpack fills each destination folder in unions, or returns the chunks that are still missing. Each chunk is
+// read only once.
+//
+// name identifies the restore, so that another call with the same name resumes it. If name is empty, no file
+// is written until all chunks are in the store.
 func unpack(ctx context.Context, name string, key *Key, store *Store, unions ...*union) (missing []string, err error) {
 	job := store.unpacking.Load()
 	if job == nil || job.id != name || name == "" {
@@ -42,7 +44,8 @@ func unpack(ctx context.Context, name string, key *Key, store *Store, unions ...
 		}
 		store.unpacking.Store(job)
 	}
-	// Wait for the chunks that are being written, because one that fails becomes pending again.
+	// Taking closeLock waits for chunk writes in progress. A failed write puts its chunk back in
+	// pendingChunks.
 	job.closeLock.Lock()
 	wanted := job.pendingChunkNames()
 	job.closeLock.Unlock()
@@ -64,14 +67,16 @@ func unpack(ctx context.Context, name string, key *Key, store *Store, unions ...
 	store.unpacking.Swap(nil).close()
 	for _, desired := range unions {
 		for _, name := range desired.parts {
-			// This includes the chunks of files that were already up to date.
+			// Delete every content chunk from the store, including those of files that were already up to
+			// date.
 			store.remove(name)
 		}
 	}
 	return nil, nil
 }
 
-// prepareFolders deletes the entries that do not belong in the folders, and creates those that need no chunk.
+// prepareFolders deletes unwanted entries from the destination folders, and creates the entries that need no
+// chunk data, such as subfolders and symlinks.
 func (w *unpacking) prepareFolders(store *Store) (missing []string, err error) {
 	for _, desired := range w.unions {
 		if desired.root, err = os.OpenRoot(desired.dir); err != nil {
@@ -112,7 +117,7 @@ func (w *unpacking) wants(name string) bool {
 	return w.pendingChunks[name] != nil
 }
 
-// write decrypts a chunk in place, and writes it into its files.
+// write decrypts a chunk in place, and writes the plaintext to the files that use the chunk.
 func (w *unpacking) write(name string, chunk []byte) error {
 	w.closeLock.RLock()
 	defer w.closeLock.RUnlock()

@@ -8,7 +8,8 @@ import (
 )
 
 // keepLastVersions replaces each half-written file in a volume's listing with its last saved version, and
-// returns their paths. Runs share a volume and merge it file by file, so no restart could undo the damage.
+// returns the replaced paths. Runs share a volume and merge it file by file, so a half-written file would
+// spread to other runs, and restarting this run would not repair it.
 //
 // A file that was only appended to is probably a log, and is saved as it is. A file without an earlier
 // version is skipped if its format shows that it is truncated.

@@ -42,8 +42,8 @@ type frozenFolder struct {
 	IsEmpty     bool   `json:"isEmpty"`
 }
 
-// estimateActivity estimates whether a save is under way in the folders of the named watcher. It also returns
-// the task's state, and the snapshot options that follow from both.
+// estimateActivity returns the options for a snapshot taken now, the task's state, and an estimate of whether
+// a save is under way. name selects the folders to examine: it is a volume's name or taskWatcherKey.
 func (s *server) estimateActivity(name string) (sealed.Wish, task.State, activity.Estimate) {
 	state, _ := s.Now()
 	var exit *activity.CommandExit
@@ -68,9 +68,10 @@ func (s *server) estimateActivity(name string) (sealed.Wish, task.State, activit
 	return options, state, estimate
 }
 
-// freeze handles `POST /freeze`, which reports whether the task is saving. The action "hold" also captures
-// the files for the next snapshots, and "confirm" unblocks the commits that those files cover. Daemons of
-// release 0.3.0 send no action, which captures the checkpoint unless a save is under way.
+// freeze handles `POST /freeze`, which reports whether the task is saving. The request's action adds to that:
+//   - "hold" captures the checkpoint and output files for the next snapshots.
+//   - "confirm" unblocks the dekuper-commit calls that were made before the last "hold".
+//   - No action, as sent by daemons of release 0.3.0, captures the checkpoint unless a save is under way.
 func (s *server) freeze(w http.ResponseWriter, r *http.Request) error {
 	var request struct{ Action string }
 	if err := json.NewDecoder(r.Body).Decode(&request); err != nil && err != io.EOF {

@@ -12,11 +12,12 @@ import (
 	"dekuper.io/agent/internal/userland"
 )
 
-// taskWatcherKey is the key of the watcher for the working folder, /output and CHECKPOINT_DIR. Each named
-// volume has its own.
+// taskWatcherKey is the key in saves.watchers for the watcher of the working folder, /output and
+// CHECKPOINT_DIR. Each named volume has a separate watcher, keyed by the volume's name.
 const taskWatcherKey = ""
 
-// saves tracks the file watchers and pending commits of the current attempt.
+// saves tracks the file watchers and pending commits of the current attempt. A commit is a program's request
+// for a snapshot (see package commit).
 type saves struct {
 	sync.Mutex
 	watchers      map[string]*activity.Watcher
@@ -27,8 +28,8 @@ type saves struct {
 	unsavedPaths []string
 	// pendingCommits holds one channel per program that is blocked in a commit, oldest first.
 	pendingCommits []chan struct{}
-	// frozenCommitCount is how many of pendingCommits were requested before the last freeze, and so are
-	// covered by it.
+	// frozenCommitCount is how many of pendingCommits were requested before the files were last captured.
+	// Only these commits are unblocked when the daemon confirms the capture.
 	frozenCommitCount int
 }
 
@@ -105,7 +106,7 @@ func (s *server) beforeTerm() {
 	s.releaseCommits(len(s.saves.pendingCommits))
 }
 
-// releaseCommits unblocks the count oldest pending commits. The caller must hold the lock of s.saves.
+// releaseCommits unblocks the first count entries of pendingCommits. The caller must hold the s.saves lock.
 func (s *server) releaseCommits(count int) {
 	for _, waiting := range s.saves.pendingCommits[:count] {
 		close(waiting)
@@ -151,7 +152,8 @@ func (s *server) awaitCommit() error {
 	if isEnding || isInSetup {
 		return nil
 	}
-	// Wait for a start in progress, because a command can commit before its start has been recorded.
+	// A command can request a commit before the agent has recorded that the command started. Taking s.Turn
+	// waits until the start is recorded.
 	s.Turn.Lock()
 	_, order := s.Now()
 	s.Turn.Unlock()

@@ -52,8 +52,8 @@ func (b *batchingConn) setBatching(isBatching bool) (err error) {
 	return err
 }
 
-// copyFromTLS is like io.Copy from a TLS connection that wraps a batchingConn. It buffers the plaintext, and
-// flushes it whenever it has to read from the network again.
+// copyFromTLS is like io.Copy from a TLS connection that wraps a batchingConn. The plaintext is buffered, and
+// flushed before each read from the network.
 func copyFromTLS(to io.Writer, from *tls.Conn) {
 	transport := from.NetConn().(*batchingConn)
 	out := bufio.NewWriterSize(struct{ io.Writer }{to}, 2*batchBytes)
@@ -63,7 +63,7 @@ func copyFromTLS(to io.Writer, from *tls.Conn) {
 	_ = out.Flush()
 }
 
-// flushingReader flushes out before each read from in, so that no data stays buffered while the read blocks.
+// flushingReader flushes its writer before each read, so that no data stays buffered while the read blocks.
 type flushingReader struct {
 	in  io.Reader
 	out *bufio.Writer

@@ -18,8 +18,9 @@ const (
 	searchIntervalFactor  = 1000
 )
 
-// watchUnsaved periodically warns about files that no snapshot includes, while the user can still act on it.
-// A search walks the whole image, so it runs only after the machine's disk usage has grown.
+// watchUnsaved periodically warns about files that no snapshot includes, so that the user finds out while the
+// command is still running. Each search walks the container's whole file system, so searches happen only
+// after the machine's disk usage has grown.
 func (s *server) watchUnsaved(attempt int) {
 	used := task.UsedBytes(s.root.Output())
 	for interval := initialSearchInterval; ; {

@@ -17,8 +17,8 @@ var volumeNamePattern = regexp.MustCompile(`^(cache/[a-z]+|volume/\d+)$`)
 type volumeOrder struct {
 	Folder     string
 	Seed, Salt hexadecimal
-	// Line identifies the run whose saves the volume holds. The volume is restored again when it changes; if
-	// it is empty, the volume is restored only once.
+	// Line identifies the run that is using the volume. When Line changes, the volume is restored again. If
+	// Line is empty, the volume is restored only once.
 	Line string
 	// From is the volume's initial content, or nil if it starts empty.
 	From *volumeSource
@@ -26,9 +26,10 @@ type volumeOrder struct {
 
 type volumeSource struct {
 	keyedTree
-	// By names the save to which entries without a stamp of their own are attributed.
+	// By is the snapshot ID to assume for entries that do not record which snapshot last changed them.
 	By string
-	// Keys holds additional decryption keys, because a merged tree contains chunks from several providers.
+	// Keys holds additional decryption keys, because a merged snapshot contains chunks from several
+	// providers.
 	Keys []struct{ Seed, Salt hexadecimal }
 }
 
@@ -43,9 +44,10 @@ type volume struct {
 
 func isCache(folder string) bool { return strings.HasPrefix(folder, "cache/") }
 
-// openVolumes restores the volumes, or returns the chunks that are still missing. A restarted command finds a
-// volume unchanged, unless this worker has taken over rank 0. A new run gets what other runs have saved in
-// the meantime.
+// openVolumes restores the volumes, or returns the chunks that are still missing. A volume that is already
+// open is left as it is when the command restarts. It is restored again in only two cases:
+//   - A new run starts, and needs what other runs have saved in the meantime.
+//   - This worker has taken over rank 0, whose copy of the volume is the one that gets saved.
 func (s *server) openVolumes(ctx context.Context, orders []volumeOrder, rank int) (missing []string, err error) {
 	for _, order := range orders {
 		s.lock.Lock()

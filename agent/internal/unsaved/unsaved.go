@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// MinReportedBytes is the size from which unsaved files are reported. In the folder where the command
-	// starts, even the smallest file is.
+	// MinReportedBytes is the minimum total size at which unsaved files are reported. It does not apply in
+	// the folder where the command starts.
 	MinReportedBytes = 1 << 20
 	// TimeLimit bounds one search, because an image may hold a whole dataset.
 	TimeLimit = 20 * time.Second
@@ -59,9 +59,10 @@ type finder struct {
 	findingsByGroup map[string]*Finding
 }
 
-// Find returns the unsaved files, largest first. It must run in the task's container. written is how much
-// WrittenBytes grew during the command; if a finished command wrote little, only its starting folder is
-// searched.
+// Find returns the unsaved files, largest first. It must run in the task's container.
+//
+// written is how many bytes the command wrote, as measured by WrittenBytes. If the command has ended and
+// wrote less than MinReportedBytes, only the folder in which it started is searched.
 func Find(root paths.Root, search Search, written int64) []Finding {
 	f := finder{Search: search, root: root, deadline: time.Now().Add(TimeLimit), findingsByGroup: map[string]*Finding{}}
 	f.skipped = append(root.Mounts(), root.Output(), root.Checkpoint())
@@ -93,8 +94,8 @@ func Find(root paths.Root, search Search, written int64) []Finding {
 	return findings[:min(len(findings), maxFindings)]
 }
 
-// walk adds the new files below folder to the finding for group, which is reported once it reaches minBytes.
-// Top-level folders and caches start groups of their own.
+// walk adds up the new files below folder in the Finding whose key is group. That Finding is reported only if
+// its total reaches minBytes. Each top-level folder and each cache gets a separate Finding.
 func (f *finder) walk(folder, group string, minBytes int64) {
 	for path, entry := range f.searchableEntries(folder) {
 		switch {
@@ -114,7 +115,8 @@ func (f *finder) walk(folder, group string, minBytes int64) {
 	}
 }
 
-// walkSaved searches a folder below top, which snapshots include, for the subfolders that they exclude.
+// walkSaved looks for subfolders that snapshots exclude, such as caches, inside a folder that is otherwise
+// saved. top is the working, home or temporary folder in which the walk began.
 func (f *finder) walkSaved(top, folder string) {
 	for path, entry := range f.searchableEntries(folder) {
 		isWork := top == f.root.Input()
@@ -134,7 +136,8 @@ func (f *finder) walkSaved(top, folder string) {
 	}
 }
 
-// searchableEntries lists a folder by path. It returns nothing for a read-only mount, or after the deadline.
+// searchableEntries returns a folder's entries, keyed by full path. It returns nil for a read-only mount, or
+// after the deadline.
 func (f *finder) searchableEntries(folder string) map[string]os.DirEntry {
 	var mount syscall.Statfs_t
 	if time.Now().After(f.deadline) || syscall.Statfs(folder, &mount) != nil || mount.Flags&readOnlyMount != 0 {
@@ -178,8 +181,8 @@ func isWithin(path, folder string) bool {
 	return strings.HasPrefix(path+"/", strings.TrimSuffix(folder, "/")+"/")
 }
 
-// WrittenBytes returns how much the container's processes have written, by system calls or through mmap. The
-// kernel adds a child's figures to its parent's when it ends.
+// WrittenBytes returns how much the container's processes have written, by system calls or through mmap.
+// Processes that have exited are included, because the kernel adds their counters to their parent's.
 func WrittenBytes() (bytes int64) {
 	counters := []string{"/proc/self/io"}
 	if os.Getpid() == 1 {
