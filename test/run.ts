@@ -39,6 +39,7 @@ const CI_LIMIT_MINUTES = 85;
 const flag = { type: "boolean", default: false } as const;
 const { values, positionals } = orExit(() =>
   parseArgs({
+    args: process.argv.slice(2).flatMap((word) => /^(--changed)=(.+)/.exec(word)?.slice(1) ?? word),
     allowPositionals: true,
     options: {
       changed: flag,
@@ -76,7 +77,10 @@ function orExit<T>(read: () => T): T {
   try {
     return read();
   } catch (error) {
-    console.error(wrap((error as Error).message));
+    // Node's advice on an unknown option is about positional arguments that start with a dash.
+    console.error(
+      wrap((error as Error).message.replace(/To specify a positional.*/s, "--help lists the options.")),
+    );
     process.exit(2);
   }
 }
@@ -163,7 +167,9 @@ async function run(chosen: readonly Suite[], plan?: ChangedPlan): Promise<number
   });
   // A CI log is read from its end.
   if (isCi) for (const result of results) if (result.report !== "") console.log(reportOf(result));
-  if (plan) printRemaining(plan);
+  const hasFailed = results.some(({ failed }) => failed > 0);
+  // The list of heavier suites would push a failure off the screen.
+  if (plan && !hasFailed) printRemaining(plan);
 
   const finished = results.filter(({ suite, state }) => !suite.prepares && state !== "interrupted");
   const unfinished = `${chosen.length - finished.length} of ${chosen.length} suites unfinished`;
@@ -179,6 +185,6 @@ async function run(chosen: readonly Suite[], plan?: ChangedPlan): Promise<number
       "No test ran: the change has no light tests. The total counts only static checks.",
   ].filter((note) => typeof note === "string");
   console.log(`\n${summaryOf(results, notes, values.verbose)}`);
-  if (limit?.aborted || results.some(({ failed }) => failed > 0)) return 1;
+  if (limit?.aborted || hasFailed) return 1;
   return interrupted.signal.aborted ? 130 : 0;
 }

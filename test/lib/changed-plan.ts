@@ -90,13 +90,14 @@ function testsOfFolder(
   return isTestCode(file) ? [] : testsMirroring(file, tests, dependencies.workspaces);
 }
 
-/** Whether a changed file is the test, one of its helpers, data that they read, or a module that the test itself imports by path. */
+/** Whether a changed file is the test, one of its helpers, data that they read, or a module that the test itself imports. */
 function usesDirectly(test: string, changed: readonly string[], dependencies: Dependencies): boolean {
   return [...dependencies.helpersOf(test)].some((user) => {
     const { paths = [], mentions = [] } = dependencies.files.get(user)?.references ?? {};
     return changed.some((file) => {
       if (file === user) return true;
-      if (isModule(file) && dependencies.isProduct(file)) return user === test && paths.includes(file);
+      if (isModule(file) && dependencies.isProduct(file))
+        return user === test && imports(test, file, dependencies);
       // Many tests share a helper that knows a folder of the product, and few of them use it.
       const countsFolders = isTestCode(file) || (user === test && isModule(test));
       return [...paths, ...mentions].some(
@@ -106,4 +107,13 @@ function usesDirectly(test: string, changed: readonly string[], dependencies: De
       );
     });
   });
+}
+
+/** Whether a test imports a module by its path, or one of the module's exports through an index file. */
+function imports(test: string, module: string, dependencies: Dependencies): boolean {
+  const { paths = [], importedNames = [] } = dependencies.files.get(test)?.references ?? {};
+  const { exportedNames = [] } = dependencies.files.get(module)?.references ?? {};
+  if (paths.includes(module)) return true;
+  const sharesName = exportedNames.some((name) => importedNames.includes(name));
+  return sharesName && dependencies.knownInputsOf({ files: [test] }).has(module);
 }

@@ -23,7 +23,7 @@ export function changesIn(root: string, base = "HEAD"): Changes {
     });
     if (status === 0) return stdout;
     throw new Error(
-      `Cannot compare with "${base}": ${stderr.replace(/^fatal: /, "").trim() || "it shares no commit with HEAD"}`,
+      `Cannot compare with "${base}": ${stderr.replace(/^fatal: /, "").trim() || "it shares no commit with HEAD"}. --changed takes a branch or a commit.`,
     );
   };
   const commit = git("merge-base", "--end-of-options", base, "HEAD").trim();

@@ -41,7 +41,13 @@ export interface FileState {
   readonly references: References;
 }
 
-const NO_REFERENCES: References = { paths: [], mentions: [], packages: [], importedNames: [] };
+const NO_REFERENCES: References = {
+  paths: [],
+  mentions: [],
+  packages: [],
+  importedNames: [],
+  exportedNames: [],
+};
 
 /** A second write within the resolution of a file system's clock leaves the same time stamp. */
 const CLOCK_RESOLUTION_MS = 2_000;

@@ -27,16 +27,17 @@ export function coverageReports(
   const measured = suites.filter(
     ({ group, tier = "quick" }) => tier === "quick" && ["units", "contracts"].includes(group),
   );
-  // The contracts' tests are in two folders, and "contracts" means both.
+  // A source folder means the tests that mirror it. The contracts' tests are in two folders, and "contracts" means both.
   const isBelow = (file: string, path: string): boolean =>
     file !== GAS_TESTS &&
-    (isWithin(file, path) || (path === "contracts" && isWithin(file, "test/contracts")));
+    (isWithin(file, path.replace(/\/src(?=\/|$)/, "/test")) ||
+      (path === "contracts" && isWithin(file, "test/contracts")));
   const empty = paths.find(
     (path) => !measured.some(({ files }) => files?.some((file) => isBelow(file, path))),
   );
   if (empty !== undefined)
     throw new Error(
-      `There are no tests to measure in "${empty}". Name a package, a folder of tests or a test file, such as packages/protocol.`,
+      `There are no tests to measure in "${empty}". Name a package, a folder of source or tests, or a test file, such as packages/protocol.`,
     );
   const chosen = measured
     .map((suite) => ({

@@ -16,19 +16,21 @@ export interface References {
   readonly packages: string[];
   /** The names of the values that it imports. */
   readonly importedNames: string[];
+  /** The names of the values that it declares and exports. */
+  readonly exportedNames: string[];
 }
 
 export const isModule = (file: string): boolean => /\.[cm]?[jt]sx?$/.test(file);
 export const isSourceCode = (file: string): boolean => isModule(file) || /\.(go|mod|py|sh|c|h)$/.test(file);
 
 export function referencesIn(file: string, text: string): References {
-  const { paths, mentions, packages, importedNames } = (isModule(file) ? inModule : inOtherCode)(file, text);
+  const { paths, mentions, packages, ...names } = (isModule(file) ? inModule : inOtherCode)(file, text);
   const normalized = (all: string[]) => [...new Set(all.map((path) => posix.join(path, ".")))];
   return {
     paths: normalized(paths.map((path) => (/^\.\.(\/\.\.)*\/?$/.test(path) ? "." : path))),
     mentions: normalized(mentions),
     packages: [...new Set(packages)],
-    importedNames,
+    ...names,
   };
 }
 
@@ -42,7 +44,13 @@ function inOtherCode(file: string, text: string): References {
     text,
   );
   const paths = [...upward, ...parents].map((path) => posix.join(posix.dirname(file), path));
-  return { paths: climbsInSteps ? [...paths, "."] : paths, mentions: [], packages: [], importedNames: [] };
+  return {
+    paths: climbsInSteps ? [...paths, "."] : paths,
+    mentions: [],
+    packages: [],
+    importedNames: [],
+    exportedNames: [],
+  };
 }
 
 /** Stands for the computed part of a string. As in a glob, the folder before it is all that is known. */
@@ -56,7 +64,7 @@ function inModule(file: string, text: string): References {
   // The compiler takes half a second to load, and most test runs find all references in the cache.
   const ts: typeof TypeScript = createRequire(import.meta.url)("typescript");
   type Node = TypeScript.Node;
-  const found: References = { paths: [], mentions: [], packages: [], importedNames: [] };
+  const found: References = { paths: [], mentions: [], packages: [], importedNames: [], exportedNames: [] };
   const folder = posix.dirname(file);
   const ownLocation = new Map([
     ...["import.meta.url", "import.meta.filename", "__filename"].map((name) => [name, file] as const),
@@ -211,6 +219,13 @@ function inModule(file: string, text: string): References {
       if (modifiers === undefined) privateConstants.add(declaration);
     }
   }
+  const declarations = source.statements.flatMap((statement): readonly TypeScript.NamedDeclaration[] => {
+    if (ts.isVariableStatement(statement)) return statement.declarationList.declarations;
+    return ts.isFunctionDeclaration(statement) || ts.isClassDeclaration(statement) ? [statement] : [];
+  });
+  for (const declaration of declarations)
+    if (declaration.name && ts.getCombinedModifierFlags(declaration) & ts.ModifierFlags.Export)
+      found.exportedNames.push(declaration.name.getText());
   visit(source);
   return found;
 }

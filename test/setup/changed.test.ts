@@ -47,7 +47,7 @@ describe("the changed files", () => {
     git(folder, "checkout", "-b", "work", "HEAD~");
     writeFiles(commit(folder, { ours: "" }), { uncommitted: "" });
     assert.deepEqual(changesIn(folder, "main"), { present: ["ours", "uncommitted"], deleted: [] });
-    assert.throws(() => changesIn(folder, "mian"), /Cannot compare with "mian"/);
+    assert.throws(() => changesIn(folder, "mian"), /Cannot compare with "mian".*takes a branch or a commit/);
   });
 
   it("cannot be told without git", () => {
@@ -123,6 +123,12 @@ describe("in this repository", { skip: !dependencies && "needs a git checkout" }
     assert.ok(!namesOf(remaining).includes("programs in pods"));
   });
 
+  it("a shared rule runs the tests of other packages that import it by name", () => {
+    const files = plan("src/chain/price.ts").tests.flatMap(({ files = [] }) => files);
+    assert.ok(files.includes(find("plan/prices.test.ts")));
+    assert.ok(!files.includes(find("plan/instant.test.ts")));
+  });
+
   it("an embedded file runs its Go package", () => {
     const { tests } = plan("gateway/closed.txt");
     assert.deepEqual(tests.find(({ counts }) => counts === "go-test")?.command.slice(-2), [
@@ -183,6 +189,8 @@ describe("the command", () => {
 
   it("refuses a stray argument, and other ways to choose suites", () => {
     assert.match(run(["main"]).stderr, /Unexpected argument "main"/);
+    assert.equal(run(["--chnaged"]).stderr, "Unknown option '--chnaged'. --help lists the options.\n");
+    assert.match(run(["--changed=main", "--slow"]).stderr, /cannot be combined/);
     assert.match(run(["--changed", "--slow"]).stderr, /cannot be combined/);
   });
 });

@@ -12,6 +12,10 @@ it("coverage is measured for each language that has tests below the paths", () =
     coverageReports(suites, paths, "out").map(({ language }) => language);
   assert.deepEqual(languagesOf("."), ["TypeScript", "Go", "Solidity"]);
   assert.deepEqual(languagesOf("agent/internal/store", "contracts"), ["Go", "Solidity"]);
+  assert.deepEqual(
+    coverageReports(suites, ["oracle/src/offers/plan"], "out"),
+    coverageReports(suites, ["oracle/test/offers/plan"], "out"),
+  );
   assert.throws(() => languagesOf("agent", "docs"), /no tests to measure in "docs"/);
 });
 
