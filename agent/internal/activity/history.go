@@ -129,7 +129,7 @@ type openFile struct {
 	burstCounter
 	modifiedAt time.Time
 	baseline   sizeBaseline
-	// appendOffset is the size that the file already had if the writer appends to it, and 0 otherwise.
+	// appendOffset is the file's size before the writer began to append. It is 0 for any other kind of write.
 	appendOffset int64
 }
 

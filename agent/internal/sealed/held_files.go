@@ -24,7 +24,7 @@ const maxBufferedBytes = 8 << 20
 // stamp identifies a version of a file by its inode, size and modification time.
 type stamp struct {
 	inode uint64
-	// size is in bytes, and modified in Unix nanoseconds.
+	// The size is in bytes, and the modification time is in Unix nanoseconds.
 	size, modified int64
 }
 

@@ -24,8 +24,8 @@ var (
 	)
 )
 
-// hasReleasedEnding reports whether releases up to 0.3.0 treated the file's extension as that of a
-// checkpoint.
+// hasReleasedEnding reports whether name has an extension by which releases up to 0.3.0 recognized
+// checkpoints.
 func hasReleasedEnding(name string) bool {
 	return slices.Contains(legacyCheckpointExtensions, path.Ext(name))
 }

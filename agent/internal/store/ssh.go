@@ -44,9 +44,9 @@ func (r *sshRelay) issueTicket(_ context.Context, to sshRoute) (any, error) {
 // errRelayed aborts the store's own TLS handshake on a connection that was relayed to a pod.
 var errRelayed = errors.New("the connection was a pod's")
 
-// relayIfTicketed is the server's tls.Config.GetConfigForClient hook. If the server name is a ticket, it
-// relays the connection to a pod, and blocks until the session ends. Otherwise the handshake continues as
-// usual.
+// relayIfTicketed is the tls.Config.GetConfigForClient hook. If the client sends a relay ticket as its SNI
+// name, the hook relays the connection to a pod, and blocks until the session ends. Otherwise the handshake
+// continues as usual.
 func (s *service) relayIfTicketed(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	client := hello.Conn.(*recordingConn)
 	received := client.stopRecording()

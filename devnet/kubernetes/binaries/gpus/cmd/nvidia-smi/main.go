@@ -35,7 +35,7 @@ func main() {
 }
 
 func readGPUs() ([]map[string]string, error) {
-	// A pod that runs without a container has its device files below DEKUPER_ROOT.
+	// When a local cluster runs a pod as a plain process, its device files are in $DEKUPER_ROOT/dev.
 	paths, _ := filepath.Glob(os.Getenv("DEKUPER_ROOT") + "/dev/nvidia[0-9]*")
 	gpus := make([]map[string]string, len(paths))
 	for i, path := range paths {
