@@ -22,7 +22,7 @@ export const BUILDS: readonly TorchBuild[] = [
     capabilities: { x64: [7.5, 12.9], arm64: [8, 12.9] },
     gigabytes: 4.8,
   },
-  { torch: "2.10.0", torchvision: "0.25.0", cuda: "12.8", capabilities: { x64: [7, 12.9] }, gigabytes: 7 },
+  { torch: "2.10.0", torchvision: "0.25.0", cuda: "12.8", capabilities: { x64: [7, 12.9] }, gigabytes: 7.2 },
   { torch: "2.7.1", torchvision: "0.22.1", cuda: "12.6", capabilities: { x64: [5, 9] }, gigabytes: 5.3 },
 ];
 
