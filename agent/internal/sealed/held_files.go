@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"io/fs"
 	"maps"
 	"os"
 	"os/signal"
@@ -20,18 +19,6 @@ const maxHeldFiles = 16_384
 
 // maxBufferedBytes limits how much file content a snapshot copies into memory.
 const maxBufferedBytes = 8 << 20
-
-// stamp identifies a version of a file by its inode, size and modification time.
-type stamp struct {
-	inode uint64
-	// The size is in bytes, and the modification time is in Unix nanoseconds.
-	size, modified int64
-}
-
-// stampOf returns the inode, size and modification time that identify a file's current version.
-func stampOf(info fs.FileInfo) stamp {
-	return stamp{info.Sys().(*syscall.Stat_t).Ino, info.Size(), info.ModTime().UnixNano()}
-}
 
 // heldFile preserves a file's content as it was when listed, until the snapshot has read it.
 //
@@ -130,7 +117,7 @@ func holdFile(file *treeFile, scratchDir string, mayBuffer bool) *heldFile {
 	file.isOpen, file.sample = held.hasWriter, held.endsChecksum
 	// A later write may leave the modification time unchanged, if the write uses mmap or falls within the
 	// same clock tick. A nonzero variant keeps later snapshots from mistaking this version for the final one.
-	if held.hasWriter || time.Since(time.Unix(0, file.listed.modified)).Abs() < clockTick {
+	if held.hasWriter || time.Since(time.Unix(0, file.listed.changed)).Abs() < clockTick {
 		file.variant = 1
 	}
 	if err != nil && mayBuffer && file.Size < ownParts {
@@ -192,7 +179,7 @@ func (h *heldFile) wasOverwritten() bool {
 	if err != nil || info.Size() < h.listedVersion.size {
 		return true
 	}
-	if stampOf(info) == h.listedVersion || h.hasWriter {
+	if stampOf(info).withoutCtime() == h.listedVersion.withoutCtime() || h.hasWriter {
 		return false
 	}
 	wasAppendedTo := info.Size() > h.listedVersion.size && checksumEnds(h.file, h.listedVersion.size) == h.endsChecksum

@@ -73,7 +73,7 @@ func belongsToAgent(name string) bool { return strings.HasPrefix(name, ".dekuper
 func (a *Area) holds(name string, info fs.FileInfo, target string) bool {
 	_, isCrowded := a.oversizedFolders.Load(topVisibleFolder(name))
 	switch {
-	case isCrowded || belongsToAgent(name) || a.baseline[name] == stampOf(info):
+	case isCrowded || belongsToAgent(name) || a.baseline[name].withoutCtime() == stampOf(info).withoutCtime():
 		return false
 	case info.Mode().Type() == fs.ModeSymlink:
 		return staysInside(name, target)

@@ -1,7 +1,6 @@
 package sealed
 
 import (
-	"context"
 	"path"
 	"slices"
 	"strings"
@@ -43,29 +42,15 @@ func (a *Area) extractEntries(trees []*tree) []*tree {
 	return picked
 }
 
-// sendPrivate sends the files of the home or temporary folder, and adds them to the output's listing. They
-// are limited to the part of options.MaxBytes that the output has not used, and never share a chunk with
-// ordinary files.
-func (f *Folder) sendPrivate(ctx context.Context, s *snapshot, listed, output *listing, options Wish) error {
-	remainingBytes := options.MaxBytes - output.diskBytes()
-	listed.fit(remainingBytes)
-	s.before, s.parts = f.parts, map[identity]sealedPart{}
-	changedDuringRead, err := f.send(ctx, s, listed)
-	if err != nil {
-		return err
-	}
-	listed.fit(remainingBytes)
+// addTo adds the entries of this home or temporary folder to the output's listing.
+func (a *Area) addTo(output, listed *listing) {
 	for _, file := range listed.Files {
-		if changedDuringRead[file] && !options.Ended {
-			listed.skip(file.Path, unfinished)
-			continue
-		}
-		file.Path = f.area.prefix() + file.Path
+		file.Path = a.prefix() + file.Path
 		output.Files = append(output.Files, file)
 		output.isLeftover[file.location()] = true
 	}
 	for _, link := range listed.Links {
-		link.Path = f.area.prefix() + link.Path
+		link.Path = a.prefix() + link.Path
 		output.Links = append(output.Links, link)
 		output.isLeftover[location{link.Path, true}] = true
 	}
@@ -74,16 +59,7 @@ func (f *Folder) sendPrivate(ctx context.Context, s *snapshot, listed, output *l
 		if entry.Reason == tooLarge {
 			entry.Reason = noRoom
 		}
-		output.skip(path.Join(f.area.Place, entry.Path), entry.Reason)
+		output.skip(path.Join(a.Place, entry.Path), entry.Reason)
 	}
 	output.Unnamed += listed.Unnamed
-	return nil
-}
-
-// diskBytes returns the total size of the listed files, not counting the holes of sparse files.
-func (l *listing) diskBytes() (bytes int64) {
-	for _, file := range l.Files {
-		bytes += file.room
-	}
-	return bytes
 }

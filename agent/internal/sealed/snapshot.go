@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"hash/crc32"
 	"io"
 	"io/fs"
@@ -31,14 +30,17 @@ type piece struct {
 	offset, length int64
 }
 
-// identity identifies a part's content before it is read, by its files with their sizes, dates and modes.
+// identity identifies a part's content before it is read, by the versions of its files.
 type identity [sha256.Size]byte
 
 func identityOf(pieces []piece) identity {
 	hash := sha256.New()
 	for _, piece := range pieces {
-		fmt.Fprintf(hash, "%q %t %d %d %o %d %d\n",
-			piece.file.Path, piece.file.Work, piece.file.listed.modified, piece.file.Size, piece.file.Mode, piece.offset, piece.file.variant)
+		listed := piece.file.listed
+		binary.Write(hash, binary.LittleEndian, []uint64{
+			listed.device, listed.inode, uint64(listed.size), uint64(listed.modified), uint64(listed.changed),
+			uint64(piece.offset), piece.file.variant,
+		})
 	}
 	return identity(hash.Sum(nil))
 }

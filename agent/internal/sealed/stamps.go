@@ -10,7 +10,7 @@ import (
 
 // Each file, symlink and folder in a volume carries a version stamp: the ID of the snapshot that last changed
 // it. The client uses these IDs to merge snapshots (see packages/client/src/data/volumes/merge.ts). They are
-// unrelated to the type stamp in held_files.go.
+// unrelated to the type stamp in file_version.go.
 
 // stamped describes a file, symlink or folder as of the volume's latest snapshot.
 type stamped struct {
