@@ -219,3 +219,6 @@ func (f *Folder) thaw() {
 		f.frozen = nil
 	}
 }
+
+// captures holds what Freeze has captured of a folder.
+type captures struct{ frozen *listing }

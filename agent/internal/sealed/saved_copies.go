@@ -179,3 +179,16 @@ func (f *Folder) remember(files []*treeFile, s *snapshot) {
 	}
 	f.copies = copies
 }
+
+// sendEarlier makes a file's entry that of its last saved version, and names the parts of that.
+func (s *snapshot) sendEarlier(file *treeFile) error {
+	file.Mode, file.MTime, file.Size, file.Parts = file.earlier.mode, file.earlier.mtime, file.earlier.size, [][3]int64{}
+	for _, piece := range file.earlier.pieces {
+		number, err := s.sendPart(piece.name, piece.size, nil)
+		if err != nil {
+			return err
+		}
+		file.Parts = append(file.Parts, [3]int64{number, piece.offset, piece.length})
+	}
+	return nil
+}
