@@ -5,6 +5,7 @@ import {
   staysInside,
   type TreeFile,
   type TreeIndex,
+  utf8Length,
 } from "@dekuper/protocol";
 import { PRIVATE_TREE_PREFIX } from "@dekuper/protocol/internal";
 import { parentsOf } from "../base/paths.ts";
@@ -142,13 +143,17 @@ function fileFromRanges(path: string, pieces: readonly ChunkRange[]): ChunkedFil
   return { path, mode: 0o644, mtime: 0, size: 0, pieces, content: digestOf(canonicalJson(pieces)) };
 }
 
+/** The longest name that Linux allows, and so that a worker can have written. */
+const MAX_NAME_BYTES = 255;
+
 /** Tracks the paths in use, so that no path is both a file and a folder. */
 class UsedPaths {
   private readonly files = new Set<string>();
   private readonly folders = new Set<string>();
 
-  /** Claims a path. Returns false if it is taken, or if one of its parents is a file. An existing folder can be claimed again. */
+  /** Claims a path. Returns false if it is taken or too long, or if one of its parents is a file. An existing folder can be claimed again. */
   take(path: string, isFolder: boolean): boolean {
+    if (path.split("/").some((name) => utf8Length(name) > MAX_NAME_BYTES)) return false;
     const parents = parentsOf(path);
     if ([path, ...parents].some((part) => this.files.has(part))) return false;
     if (!isFolder && this.folders.has(path)) return false;

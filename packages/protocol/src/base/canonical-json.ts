@@ -8,10 +8,25 @@ export function canonicalJson(value: unknown): Uint8Array {
   return new TextEncoder().encode(text);
 }
 
+/**
+ * Like `canonicalJson`, for data that nobody hashes. It accepts text that was shortened in the middle of a surrogate pair,
+ * which RFC 8785 forbids.
+ */
+export function messageJson(value: unknown): Uint8Array {
+  return canonicalJson(parseWellFormed(JSON.stringify(value)));
+}
+
+const JSON_ESCAPE = /\\ud[89ab]\w\w\\ud[c-f]\w\w|(\\ud[89a-f][\da-f]{2})|\\\\/gi;
+
+/** Replaces each lone surrogate with U+FFFD, as Go's parser does, so that the value can be encoded again. */
+function parseWellFormed(json: string): unknown {
+  return JSON.parse(json.replace(JSON_ESCAPE, (match, lone?: string) => (lone ? "\ufffd" : match)));
+}
+
 /** Parses JSON from UTF-8 bytes. Throws `MESSAGE_INVALID` if they are not valid. */
 export function parseJson(bytes: Uint8Array, what: string): unknown {
   try {
-    return JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
+    return parseWellFormed(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
   } catch (cause) {
     throw new DekuperError("MESSAGE_INVALID", `The ${what} is not JSON in UTF-8.`, { cause });
   }

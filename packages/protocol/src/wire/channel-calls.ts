@@ -5,7 +5,7 @@
  */
 
 import { z } from "zod";
-import { canonicalJson, parseJson } from "../base/canonical-json.ts";
+import { messageJson, parseJson } from "../base/canonical-json.ts";
 import type { Digest } from "../base/digest.ts";
 import { catalogue, type ErrorCode } from "../base/error-catalogue.ts";
 import { DekuperError, isDekuperError } from "../base/errors.ts";
@@ -35,7 +35,7 @@ export function encodeRequest<Kind extends ChannelKind>(
   to?: RecipientStream,
 ): Uint8Array {
   const json = z.encode(channels[kind].request as z.ZodType, request);
-  return canonicalJson(to && isLegacyPeer(to) ? toLegacyRequest(kind, json) : json);
+  return messageJson(to && isLegacyPeer(to) ? toLegacyRequest(kind, json) : json);
 }
 
 /** Parses a request from an untrusted peer. Throws as `checkRequest` does. */
@@ -55,7 +55,7 @@ export function checkRequest<Kind extends ChannelKind>(kind: Kind, value: unknow
   const issue = parsed.error.issues[0];
   throw new DekuperError(
     "MESSAGE_INVALID",
-    `The ${kind} request's ${issue?.path.join(".") || "root"}: ${issue?.message}.`,
+    withoutControls(`The ${kind} request's ${issue?.path.join(".") || "root"}: ${issue?.message}.`),
   );
 }
 
@@ -66,7 +66,7 @@ export function encodeAnswer<Kind extends ChannelKind>(
   to?: RecipientStream,
 ): Uint8Array {
   const json = z.encode(channels[kind].answer as z.ZodType, answer);
-  return canonicalJson({ answer: to && isLegacyPeer(to) ? toLegacyResponse(kind, json) : json });
+  return messageJson({ answer: to && isLegacyPeer(to) ? toLegacyResponse(kind, json) : json });
 }
 
 /** Encodes an error response. The reason is revealed to the peer only if the error is a `DekuperError`. */
@@ -76,7 +76,7 @@ export function encodeFailure(error: unknown, to?: RecipientStream): Uint8Array 
       ? error
       : { code: "INTERNAL", message: "The node failed. Its log shows the reason." };
   const known = to && isLegacyPeer(to) ? toLegacyErrorCode(code) : code;
-  return canonicalJson({ failure: { code: known, message: message.slice(0, 512) } });
+  return messageJson({ failure: { code: known, message: message.slice(0, 512) } });
 }
 
 /** Sends a request and reads the answer's header. Throws the peer's error, or `PEER_UNREACHABLE`. */
@@ -172,12 +172,12 @@ export function decodeAnswer<Kind extends ChannelKind>(kind: Kind, frame: Uint8A
   if (parsed.success) return parsed.data.answer as AnswerOf<Kind>;
   const field = parsed.error.issues[0]?.path.slice(1).join(".");
   throw new DekuperError("MESSAGE_INVALID", `The peer's answer to ${kind} is not valid.`, {
-    details: field ? { field } : {},
+    details: field ? { field: withoutControls(field) } : {},
   });
 }
 
 function peerFailureError({ code, message }: z.output<typeof failureSchema>["failure"]): DekuperError {
-  const text = `The node says: ${message.replace(/\p{C}/gu, " ")}`;
+  const text = `The node says: ${withoutControls(message)}`;
   if (Object.hasOwn(catalogue, code))
     return new DekuperError(code as ErrorCode, text, { details: { from: "node" } });
   return new DekuperError("VERSION_UNSUPPORTED", text, {
@@ -185,3 +185,6 @@ function peerFailureError({ code, message }: z.output<typeof failureSchema>["fai
     hint: "This error is of a newer release. Upgrade Dekuper here for a hint.",
   });
 }
+
+/** A peer chooses its messages and the keys of its records, and a terminal may show them. */
+const withoutControls = (text: string): string => text.replace(/\p{C}/gu, " ");

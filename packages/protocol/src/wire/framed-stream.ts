@@ -180,6 +180,8 @@ export class FramedStream {
   }
 
   private onBytes(bytes: Uint8Array): void {
+    // An empty packet would read as the end of the stream, and would escape the limit on the queue.
+    if (bytes.length === 0) return;
     this.chunks.push(bytes);
     this.queued += bytes.length;
     this.lastActive = Date.now();

@@ -1,3 +1,5 @@
+import { z } from "zod";
+import { parseJson } from "../base/canonical-json.ts";
 import { DekuperError } from "../base/errors.ts";
 import type { FramedStream } from "./framed-stream.ts";
 
@@ -25,6 +27,8 @@ const FRAME_HEADER_BYTES = 5;
 const MAX_PAYLOAD_BYTES = 64 * 1024 - FRAME_HEADER_BYTES;
 const MAX_END_FRAME_BYTES = 1024;
 const MAX_SCROLLBACK_BYTES = 2 ** 20;
+
+const endSchema = z.object({ exitCode: z.int() });
 
 /** The stream that carries a session's frames. */
 export type SessionStream = Pick<FramedStream, "write" | "bytes" | "abort">;
@@ -84,8 +88,10 @@ export class WorkerSession {
     for (;;) {
       const { number, length } = await this.#head();
       if (number === sessionStreams.end) {
-        const { exitCode } = JSON.parse(new TextDecoder().decode(await this.#whole(length)));
-        return yield { exitCode: Number(exitCode) };
+        const { data } = endSchema.safeParse(parseJson(await this.#whole(length), "session's last frame"));
+        if (data === undefined)
+          throw new DekuperError("MESSAGE_INVALID", "The session ended without an exit code.");
+        return yield data;
       }
       if (number === sessionStreams.scrollback && this.onScrollback !== undefined) {
         await this.onScrollback(await this.#whole(length, MAX_SCROLLBACK_BYTES));
