@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { AgentState } from "../../src/cluster/agents/agent-state.ts";
+import { renderGateway } from "../../src/cluster/objects/gateway.ts";
 import { renderJob, renderPodGroup } from "../../src/cluster/objects/job.ts";
 import { retainEvicted } from "../../src/cluster/workers/eviction.ts";
 import { observationOf } from "../../src/cluster/workers/observe.ts";
@@ -46,6 +47,29 @@ describe("an interruptible lease", () => {
     };
     assert.deepEqual(render(true), ["guest", "guest", 45]);
     assert.deepEqual(render(false), [undefined, undefined, 3_605]);
+  });
+
+  it("is left out of the usage that Kueue counts, unlike a lease that nobody can preempt", () => {
+    const annotationsOf = (ownerFirst: boolean): (string | undefined)[] => {
+      const options = { ownerFirst, guestPriorityClass: "guest", agentImage: "agent", userNamespaces: true };
+      return [
+        renderJob(node, anOrder(), { resource: "gpu" }, { ...options, gangs: false }),
+        renderGateway(node, anOrder(), { ...options, machines: [], token: "secret" }),
+      ].map(
+        ({ spec }) => spec?.template.metadata?.annotations?.["kueue.x-k8s.io/podset-unconstrained-topology"],
+      );
+    };
+    assert.deepEqual(annotationsOf(true), ["true", "true"]);
+    assert.deepEqual(annotationsOf(false), [undefined, undefined]);
+  });
+
+  it("names Kueue's setting if its Job was suspended from the start", () => {
+    const messageAt = (generation: number): string => {
+      const job = { ...aJob(1, { suspend: true }), metadata: { generation } };
+      return observationOf(aLease([], { job }), saying())?.message ?? "";
+    };
+    assert.match(messageAt(1), /Kueue.*managedJobsNamespaceSelector/);
+    assert.match(messageAt(2), /released/);
   });
 
   it("ends when one pod is preempted, also if the commands have already saved and exited with 0", () => {

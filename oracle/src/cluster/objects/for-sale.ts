@@ -111,6 +111,17 @@ export function priorityFields({ ownerFirst, guestPriorityClass }: MachineSelect
   return ownerFirst && guestPriorityClass ? { priorityClassName: guestPriorityClass } : {};
 }
 
+/**
+ * Returns the annotations that go with a guest's priority. Kueue's topology-aware scheduling subtracts other pods from a
+ * machine's capacity whatever their priority, so it would never admit the job that preempts them. It skips the pods that
+ * have this annotation: see `IsTAS` and `belongsToNonTASCache` in its source.
+ */
+export function guestAnnotations(sale: MachineSelection): Record<string, string> {
+  return priorityFields(sale).priorityClassName
+    ? { "kueue.x-k8s.io/podset-unconstrained-topology": "true" }
+    : {};
+}
+
 /** Returns the priority, node selector and tolerations that put a pod on the machines for sale. Workers, gateways and probes use them. */
 export function podSchedulingFields({ nodeSelector = {}, tolerations = [], ...sale }: MachineSelection) {
   return {

@@ -12,7 +12,7 @@ import type { Address } from "viem";
 import type { KubeNodeJson, PodJson } from "../api/kubernetes-api.ts";
 import type { LeasePodsRequest, PrivateHost } from "../driver.ts";
 import { isLive } from "../workers/pods.ts";
-import { podSchedulingFields } from "./for-sale.ts";
+import { guestAnnotations, podSchedulingFields } from "./for-sale.ts";
 import { MAX_BACKOFF_LIMIT, maxPodLifetimeSeconds } from "./job.ts";
 import { pullSecretsOf } from "./login.ts";
 import { labels, leaseLabels, names, namespaceOf } from "./names.ts";
@@ -66,7 +66,7 @@ export function renderGateway(
       backoffLimit: MAX_BACKOFF_LIMIT,
       activeDeadlineSeconds: maxPodLifetimeSeconds(order.envelope),
       template: {
-        metadata,
+        metadata: { ...metadata, annotations: guestAnnotations(options) },
         spec: {
           ...restrictedPodSettings(options),
           ...pullSecretsOf(options),

@@ -20,7 +20,12 @@ import type { Address } from "viem";
 import { AGENT_PATH, taskPaths } from "../agents/environment.ts";
 import type { PodJson } from "../api/kubernetes-api.ts";
 import type { LeasePodsRequest } from "../driver.ts";
-import { type MachineSelection, podSchedulingFields, type RdmaSettings } from "./for-sale.ts";
+import {
+  guestAnnotations,
+  type MachineSelection,
+  podSchedulingFields,
+  type RdmaSettings,
+} from "./for-sale.ts";
 import { type AgentImage, pullSecretsOf } from "./login.ts";
 import { leaseLabels, names, podAnnotations } from "./names.ts";
 import type { PodPlacement } from "./place.ts";
@@ -119,6 +124,7 @@ export function renderPodTemplate(
   const network = rdmaOf(order, options)?.network;
   const annotations = {
     ...doNotDisruptAnnotations,
+    ...guestAnnotations(options),
     ...(place.gpuKinds && { [podAnnotations.gpuKinds]: JSON.stringify(place.gpuKinds) }),
     ...(network && { "k8s.v1.cni.cncf.io/networks": network }),
   };

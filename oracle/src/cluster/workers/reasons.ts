@@ -87,6 +87,13 @@ export function whyPodPending(
 /** Returns why a lease's pods are gone for good, or undefined while its Job is active. */
 export function whyJobEnded(job: JobJson | undefined): PodStatusReason | undefined {
   if (job === undefined) return { reason: "JobDeleted", message: "The pods were deleted." };
+  // The daemon only suspends a Job that exists, which raises its generation.
+  if (job.spec?.suspend === true && job.metadata?.generation === 1)
+    return {
+      reason: "JobQueued",
+      message:
+        "A queue such as Kueue has suspended the Job. The provider must exclude Dekuper's namespaces from it (managedJobsNamespaceSelector).",
+    };
   if (job.spec?.suspend === true) return { reason: "Completed", message: "The pods were released." };
   const end = job.status?.conditions?.find(
     ({ type, status }) => status === "True" && /^(Failed|FailureTarget|Complete)$/.test(type),

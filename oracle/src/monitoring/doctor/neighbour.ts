@@ -7,7 +7,11 @@ import { applyAgentPullSecret } from "../../cluster/agent-login.ts";
 import { isConflict } from "../../cluster/api/api-errors.ts";
 import { execText } from "../../cluster/api/exec.ts";
 import type { KubernetesApi, PodJson } from "../../cluster/api/kubernetes-api.ts";
-import { type MachineSelection, podSchedulingFields } from "../../cluster/objects/for-sale.ts";
+import {
+  guestAnnotations,
+  type MachineSelection,
+  podSchedulingFields,
+} from "../../cluster/objects/for-sale.ts";
 import { type AgentImage, pullSecretsOf } from "../../cluster/objects/login.ts";
 import { labels, MANAGED_BY } from "../../cluster/objects/names.ts";
 import { restrictedSecurityContext } from "../../cluster/objects/pod.ts";
@@ -102,7 +106,7 @@ export class NeighbourPods {
     return {
       apiVersion: "v1",
       kind: "Pod",
-      metadata: { name, namespace: this.namespace },
+      metadata: { name, namespace: this.namespace, annotations: guestAnnotations(this.wish.sale) },
       spec: {
         ...podSchedulingFields(this.wish.sale),
         ...pullSecretsOf(this.wish.sale),
