@@ -135,7 +135,9 @@ export async function download(from: {
     sink.copy !== undefined || (sink.takesPrivate === true && isPrivate(entry));
   const hidden = shadowed.filter(isTaken);
   for (const file of [...files, ...hidden]) if (!(await sink.has(file))) missing.push(file);
-  sink.expect?.(distinctBytes(missing));
+  const missingBytes = distinctBytes(missing);
+  sink.expect?.(missingBytes);
+  if (spec !== undefined) await sink.limit?.(totalLimitOf(spec), missingBytes);
   await sink.reserve?.(missing.reduce((sum, { size }) => sum + size, 0));
   const read: ReadPart = (name, memory) => (readers.get(name) ?? throwMissingChunk)(name, memory);
   await writeFiles(
@@ -159,6 +161,14 @@ export async function download(from: {
     skipped,
     unnamed,
   };
+}
+
+/**
+ * Returns the most that a run's sink may hold, in bytes. One version can take twice the output limit with its private files.
+ * There is room for four: the current one, the next, a snapshot, and what restarts have left. The extra GiB is for logs.
+ */
+function totalLimitOf({ workers, output }: Pick<TaskSpec, "workers" | "output">): number {
+  return workers * (8 * output.maxBytes + 2 ** 30);
 }
 
 async function readTree(taskKey: TaskKey, tree: Digest, read: ReadPart): Promise<OpenedTree> {

@@ -44,6 +44,8 @@ export interface ResultSink {
   expect?(bytes: number): void;
   /** @internal Like `expect`, for a sink that has to measure its space first. */
   reserve?(bytes: number): Promise<void>;
+  /** @internal Limits all that the sink holds, with what it retains of earlier versions. Throws `DISK_FULL`, as later writes may. */
+  limit?(maxBytes: number, missingBytes: number): Promise<void>;
   /** Opens a missing file for writing. */
   file(file: ResultFile): Promise<ByteSink>;
   /** Creates a symlink. `target` must stay inside the output. */
@@ -210,6 +212,7 @@ export function subfolderSink(folder: string, sink: ResultSink, hasBegun: boolea
     has: (file) => sink.has(moved(file)),
     expect: (bytes) => sink.expect?.(bytes),
     reserve: async (bytes) => sink.reserve?.(bytes),
+    limit: async (maxBytes, missingBytes) => sink.limit?.(maxBytes, missingBytes),
     file: (file) => sink.file(moved(file)),
     link: (path, target, origin) => sink.link(placed(path), target, origin),
     makeFolder: (path, mode, origin) => sink.makeFolder(placed(path), mode, origin),

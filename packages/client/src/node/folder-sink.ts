@@ -36,6 +36,7 @@ import {
   SNAPSHOT_PREFIX,
 } from "../data/sink.ts";
 import { isDiskFullError, requireDiskSpace, type SpaceRequirement, translateDiskError } from "./disk.ts";
+import { ENTRY_BYTES, FolderQuota } from "./folder-quota.ts";
 import {
   type Entry,
   type FileEntry,
@@ -86,6 +87,7 @@ export class FolderSink implements ResultSink {
   /** @internal */
   readonly takesReceipt: boolean = true;
   private readonly incoming: string;
+  private readonly quota: FolderQuota;
   private readonly isReplaced: boolean;
   private state: FolderState | undefined;
   private salt: Hex = "0x";
@@ -97,6 +99,7 @@ export class FolderSink implements ResultSink {
   constructor(folder: string, state: FolderState | undefined, isReplaced: boolean) {
     this.folder = folder;
     this.incoming = join(folder, METADATA_FOLDER, "incoming");
+    this.quota = new FolderQuota(folder);
     this.state = state;
     this.starts = [...(state?.starts ?? [])];
     this.isReplaced = isReplaced;
@@ -132,6 +135,12 @@ export class FolderSink implements ResultSink {
     requireDiskSpace(this.need(bytes));
   }
 
+  /** @internal */
+  async limit(maxBytes: number, missingBytes: number): Promise<void> {
+    this.quota.maxBytes = maxBytes;
+    await this.quota.require(missingBytes);
+  }
+
   async has(file: ResultFile): Promise<boolean> {
     const isHere =
       (await this.isInPlace(file)) ||
@@ -143,10 +152,12 @@ export class FolderSink implements ResultSink {
 
   async file(file: ResultFile): Promise<ByteSink> {
     const place = this.placeOf(file);
+    await this.quota.take(ENTRY_BYTES);
     const handle = await open(`${place}.part`, "w", 0o600).catch(this.failed);
     let size = 0;
     return {
       write: async (bytes) => {
+        await this.quota.take(bytes.length);
         for (let at = 0; at < bytes.length; )
           at += (await handle.write(bytes, at, bytes.length - at, size + at).catch(this.failed)).bytesWritten;
         size += bytes.length;
@@ -176,6 +187,14 @@ export class FolderSink implements ResultSink {
     // Make sure that the state file fits. Files that it does not list would later count as edited by the user.
     const bytes = STATE_ENTRY_BYTES * (this.next.size + this.files.length);
     requireDiskSpace(this.need(bytes), 0);
+    const added = [...this.next.keys(), ...this.files.map(({ path }) => path)].filter(
+      (path) => this.state?.entries[path] === undefined,
+    );
+    const unstaged = new Set([
+      ...added.filter((path) => this.next.has(path)),
+      ...added.flatMap((path) => parentsOf(path)),
+    ]);
+    await this.quota.take(ENTRY_BYTES * unstaged.size);
     await this.show().catch(this.failed);
   }
 
@@ -265,6 +284,7 @@ export class FolderSink implements ResultSink {
     const twin = { ...file, path: to + file.path.slice(from.length) };
     const source = (await this.isInPlace(twin)) ? localPathIn(this.folder, twin.path) : this.placeOf(twin);
     const place = this.placeOf(file);
+    this.quota.add(ENTRY_BYTES + (file.size ?? 0));
     return copyFile(source, `${place}.part`, constants.COPYFILE_FICLONE)
       .then(() => rename(`${place}.part`, place))
       .then(

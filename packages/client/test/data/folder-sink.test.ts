@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import { mkdir, readdir, readFile, readlink, stat, symlink, writeFile } from "node:fs/promises";
+import { randomBytes } from "node:crypto";
+import { mkdir, readdir, readFile, readlink, rm, stat, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { bytesFile, newSpendingKey, taskKeyOf } from "@dekuper/client";
@@ -141,5 +142,57 @@ describe("a folder that takes results", () => {
       message: /in the way/,
     });
     deepEqual(await readdir(outside), []);
+  });
+});
+
+describe("the total limit of a result folder", () => {
+  const spec = { workers: 1, output: { maxBytes: 100_000 } };
+  const overLimit = { code: "DISK_FULL", message: /would grow beyond 781.* KiB/ };
+  const aModel = (name = "model"): Written[] => [
+    { files: { files: [bytesFile(name, randomBytes(100_000))] } },
+  ];
+
+  /** Opens a folder without the GiB for logs, which leaves room for seven models and their metadata. */
+  async function openSmall(name: string): Promise<FolderSink> {
+    const sink = await folderSink(join(folder, name), { salt });
+    const limit = sink.limit.bind(sink);
+    sink.limit = (maxBytes, missingBytes) => limit(maxBytes - 2 ** 30, missingBytes);
+    return sink;
+  }
+
+  it("never stops snapshots that replace each other", async () => {
+    const sink = await openSmall("replacing");
+    for (let step = 0; step < 20; step++) {
+      await bring(sink, aModel(`step-${step}`), salt, spec);
+      await sink.commit();
+    }
+    deepEqual(await visible(join(sink.folder, "output")), ["step-19"]);
+  });
+
+  it("stops restarts from adding up, across processes, until the user makes room", async () => {
+    const restart = async (id: number): Promise<void> => {
+      const sink = await openSmall("restarting");
+      await sink.preserve({ id: `${id}`, isRestored: false });
+      await bring(sink, aModel(), salt, spec);
+      await sink.commit();
+    };
+    for (let id = 0; id < 7; id++) await restart(id);
+    await rejects(restart(7), overLimit);
+    await rm(join(folder, "restarting", "earlier-1"), { recursive: true });
+    await restart(7);
+  });
+
+  it("counts downloads that were never committed", async () => {
+    const sink = await openSmall("staging");
+    for (let count = 0; count < 7; count++) await bring(sink, aModel(), salt, spec);
+    await rejects(bring(sink, aModel(), salt, spec), overLimit);
+  });
+
+  it("counts logs and empty folders", async () => {
+    const sink = await openSmall("sizeless");
+    await rejects(bring(sink, [{ log: "x".repeat(900_000) }], salt, spec), overLimit);
+    const folders = Array.from({ length: 4_000 }, (_, at) => ({ path: `${at}`, mode: 0o755 }));
+    await bring(sink, [{ files: { files: [], folders } }], salt, spec);
+    await rejects(sink.commit(), overLimit);
   });
 });
