@@ -13,7 +13,7 @@ import {
   rpcWordsOf,
 } from "@dekuper/protocol";
 import { chainNameAndId } from "@dekuper/protocol/internal";
-import { type Address, BaseError, createPublicClient } from "viem";
+import { BaseError, createPublicClient } from "viem";
 import { shellQuote } from "../cli/src/invocation.ts";
 import { keyFromFlagOrEnv } from "../cli/src/keys.ts";
 import { printMarket } from "../cli/src/market/join.ts";
@@ -31,6 +31,7 @@ import {
   ignite,
   igniteAllowanceRegistry,
   type MarketTerms,
+  type RegistryDeployment,
 } from "./founding/ignite.ts";
 import { type Founding, readFounding, usage } from "./founding/options.ts";
 import { Signer } from "./founding/signer.ts";
@@ -85,10 +86,7 @@ async function found(wish: Founding): Promise<void> {
   const isAdding = wish.addsAllowanceRegistry && deployment.allowanceRegistry === undefined;
   if (isAdding) {
     await market.requireRevision(2, "have allowances");
-    network.deployment = {
-      ...deployment,
-      allowanceRegistry: await deploy(wish, own, allowanceRegistryPlan()),
-    };
+    network.deployment = { ...deployment, ...(await deploy(wish, own, allowanceRegistryPlan())) };
   }
   const { allowanceRegistry } = network.deployment;
   if (before === undefined) await writeVerification(join(folder, "verification"), deployment, facts);
@@ -129,7 +127,7 @@ interface DeploymentPlan<Result> {
   ignite(run: Ignition): Promise<Result>;
 }
 
-function allowanceRegistryPlan(): DeploymentPlan<Address> {
+function allowanceRegistryPlan(): DeploymentPlan<RegistryDeployment> {
   const transactions = [["AllowanceRegistry"]];
   return {
     what: "add the allowance registry",

@@ -46,7 +46,7 @@ export interface Ignition extends MarketTerms {
 
 /** Deploys a market with the Ignition module. */
 export async function ignite(wish: Ignition): Promise<Deployment> {
-  const { token, feeRecipient, feeBps, provider, folder } = wish;
+  const { token, feeRecipient, feeBps, provider } = wish;
   const client = createPublicClient({ transport: custom(provider, { retryCount: 0 }) });
   if (token?.startsWith("0x")) await checkToken(client, token as Address, wish.tokenSetting);
   const result = await deployModule(wish, {
@@ -57,35 +57,51 @@ export async function ignite(wish: Ignition): Promise<Deployment> {
   });
   const addressOf = (name: string) => result.contracts[`Market#${name}`]?.address;
   const taskRegistry = addressOf("TaskRegistry");
-  const transactions = await listTransactions(folder, new HardhatArtifactResolver(hre.artifacts));
-  // After a higher fee, there are several transactions for the same contract. One is mined.
-  const hashes = transactions
-    .filter(({ address }) => address === taskRegistry)
-    .map(({ txHash }) => txHash as Hex);
-  // Only the receipt surely has the rollup's own block number.
-  const receipts = await Promise.all(
-    hashes.map((hash) => client.request({ method: "eth_getTransactionReceipt", params: [hash] })),
-  );
-  const receipt = receipts.find((found) => found !== null);
+  const allowanceRegistry = addressOf("AllowanceRegistry");
+  const block = await creationBlockOf(wish, taskRegistry);
   return deploymentSchema.parse({
     chainId: await client.getChainId(),
     nodeRegistry: addressOf("NodeRegistry"),
     taskRegistry,
     paymentEscrow: addressOf("PaymentEscrow"),
     token: addressOf("Token") ?? addressOf(token ?? "DemoDollar"),
-    allowanceRegistry: addressOf("AllowanceRegistry"),
-    deploymentBlock: Number(receipt?.blockNumber),
-    deploymentBlockHash: receipt?.blockHash,
+    allowanceRegistry,
+    allowanceRegistryBlock: (await creationBlockOf(wish, allowanceRegistry)).number,
+    deploymentBlock: block.number,
+    deploymentBlockHash: block.hash,
   });
 }
 
-/** Deploys an allowance registry for an existing market, and returns its address. */
-export async function igniteAllowanceRegistry(run: Ignition): Promise<Address> {
+async function creationBlockOf(
+  { provider, folder }: Ignition,
+  contract: string | undefined,
+): Promise<{ number: number; hash: Hex }> {
+  const client = createPublicClient({ transport: custom(provider, { retryCount: 0 }) });
+  const transactions = await listTransactions(folder, new HardhatArtifactResolver(hre.artifacts));
+  // After a higher fee, there are several transactions for the same contract. One is mined.
+  const hashes = transactions
+    .filter(({ address }) => address === contract)
+    .map(({ txHash }) => txHash as Hex);
+  // Only the receipt surely has the rollup's own block number.
+  const receipts = await Promise.all(
+    hashes.map((hash) => client.request({ method: "eth_getTransactionReceipt", params: [hash] })),
+  );
+  const receipt = receipts.find((found) => found !== null);
+  if (receipt === undefined) throw new Error(`The RPC has no receipt for the creation of ${contract}.`);
+  return { number: Number(receipt.blockNumber), hash: receipt.blockHash };
+}
+
+export type RegistryDeployment = Pick<Deployment, "allowanceRegistry" | "allowanceRegistryBlock">;
+
+/** Deploys an allowance registry for an existing market. */
+export async function igniteAllowanceRegistry(run: Ignition): Promise<RegistryDeployment> {
   const { contracts } = await deployModule(run, {
     ignitionModule: allowancesModule,
     deploymentParameters: {},
   });
-  return getAddress(contracts["Allowances#AllowanceRegistry"]?.address ?? "");
+  const address = contracts["Allowances#AllowanceRegistry"]?.address ?? "";
+  const { number } = await creationBlockOf(run, address);
+  return { allowanceRegistry: getAddress(address), allowanceRegistryBlock: number };
 }
 
 async function deployModule(

@@ -112,7 +112,10 @@ describe("npm run deploy", { concurrency: 2 }, () => {
     assert.match(await add(), /Added the allowance registry/);
     assert.match(await add(), /nothing was deployed/);
     const allowanceRegistry = getContractAddress({ from: address, nonce: 0n });
-    assert.deepEqual(network().deployment, { ...before, allowanceRegistry });
+    const allowanceRegistryBlock = Number(
+      await chain.deployer.market.publicClient.getBlockNumber({ cacheTime: 0 }),
+    );
+    assert.deepEqual(network().deployment, { ...before, allowanceRegistry, allowanceRegistryBlock });
     assert.partialDeepStrictEqual(JSON.parse(read("verification/contracts.json")), [
       { address: allowanceRegistry },
     ]);

@@ -81,6 +81,9 @@ export function printMarket(out: Terminal, network: Network, facts: MarketFacts)
       "Its contracts are those of release 0.1.0: runs cannot be extended, and commands need its old logs.",
     !isCreationChecked &&
       "The RPC has pruned the block that made the contracts, so nothing shows that they began without balances.",
+    facts.isRegistryUnchecked &&
+      "Nothing shows that its allowance registry began empty, so providers with `consumers` must trust the founder. " +
+        "To check it, join again with an archive node in DEKUPER_RPC_URL.",
   ];
   for (const warning of warnings) if (warning) out.paragraph(warning, "yellow");
 }

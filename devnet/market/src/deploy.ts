@@ -62,6 +62,7 @@ export async function deployMarket(options: {
       paymentEscrow: await client.readContract({ ...registry, functionName: "escrow" }),
       token: token.address,
       allowanceRegistry: allowances.address,
+      allowanceRegistryBlock: Number(allowances.blockNumber),
       deploymentBlock: Number(tasks.blockNumber),
       deploymentBlockHash: tasks.blockHash,
     });

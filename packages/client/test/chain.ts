@@ -178,13 +178,17 @@ export async function deployMarket(
     client.readContract({ ...registry, functionName: "nodes" }),
     client.readContract({ ...registry, functionName: "escrow" }),
   ]);
+  const allowances = isReleased ? undefined : await deploy("AllowanceRegistry", []);
   const deployment = {
     chainId,
     nodeRegistry,
     taskRegistry: tasks.address,
     paymentEscrow,
     token: token.address,
-    ...(!isReleased && { allowanceRegistry: (await deploy("AllowanceRegistry", [])).address }),
+    ...(allowances && {
+      allowanceRegistry: allowances.address,
+      allowanceRegistryBlock: Number(allowances.blockNumber),
+    }),
     deploymentBlock: Number(tasks.blockNumber),
     deploymentBlockHash: tasks.blockHash,
   };

@@ -10,3 +10,4 @@ export const currentRevision: KnownRevision = {
 };
 
 export const allowanceRegistryFingerprint: Fingerprint = {"hash":"0x7dc375dbe66baa07882db4fd7b5f797b86f8c1784e3a3eca99e4c727106462c1","immutables":[[2649],[2697],[2936],[2978],[3020],[3101],[3141]]};
+export const allowanceRegistryCreation = "0xe8cd5de9b1efd209bb24e85adb2093e3112ca22699f828d5213d26a413e692d9";

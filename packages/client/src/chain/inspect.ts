@@ -12,11 +12,16 @@ import {
   TOKEN_DECIMALS,
   taskRegistryAbi,
 } from "@dekuper/protocol";
-import { type Address, BlockNotFoundError, getContractAddress, type Hex, isAddressEqual } from "viem";
+import { type Address, type Hex, isAddressEqual } from "viem";
 import { readToken, type TokenInfo } from "./account.ts";
 import { checkNetwork } from "./check.ts";
-import { allowanceRegistryFingerprint, currentRevision } from "./current-revision.ts";
-import { failedTo, isRpcRefusal } from "./errors.ts";
+import { findFirstBlockWith, readCreationCode } from "./creation.ts";
+import {
+  allowanceRegistryCreation,
+  allowanceRegistryFingerprint,
+  currentRevision,
+} from "./current-revision.ts";
+import { failedTo } from "./errors.ts";
 import { hashOfCode, type KnownRevision } from "./fingerprint.ts";
 import type { ChainAccess } from "./logs.ts";
 import { releasedRevisions } from "./released-revisions.ts";
@@ -32,6 +37,8 @@ export interface MarketFacts {
   readonly feeRecipient: Address;
   /** False if the RPC cannot show the transaction that created the contracts. A modified one could have preset balances. */
   readonly isCreationChecked: boolean;
+  /** Set if the RPC cannot show the transaction that created the allowance registry. A modified one could have preset entries. */
+  readonly isRegistryUnchecked?: true | undefined;
 }
 
 const CONTRACTS = ["taskRegistry", "nodeRegistry", "paymentEscrow"] as const;
@@ -51,16 +58,25 @@ export async function inspectMarket(access: ChainAccess): Promise<MarketFacts> {
   );
   const tasks = { address: network.deployment.taskRegistry, abi: taskRegistryAbi } as const;
   const credits = { address: network.deployment.token, abi: creditsAbi } as const;
-  const [token, issuer, feeBps, feeRecipient, isCreationChecked] = await Promise.all([
+  const [token, issuer, feeBps, feeRecipient, isCreationChecked, isRegistryChecked] = await Promise.all([
     readToken(client, network),
     client.readContract({ ...credits, functionName: "issuer" }).catch(() => undefined),
     client.readContract({ ...tasks, functionName: "feeBps" }),
     client.readContract({ ...tasks, functionName: "feeRecipient" }),
     checkCreation(access, known),
+    checkRegistryCreation(access),
   ]).catch(failedTo("read the contracts", network));
   if (token.decimals !== TOKEN_DECIMALS)
     throw mismatchError(`its token has ${token.decimals} decimals`, "token");
-  return { revision: known.revision, token, issuer, feeBps: Number(feeBps), feeRecipient, isCreationChecked };
+  return {
+    revision: known.revision,
+    token,
+    issuer,
+    feeBps: Number(feeBps),
+    feeRecipient,
+    isCreationChecked,
+    ...(!isRegistryChecked && { isRegistryUnchecked: true }),
+  };
 }
 
 async function revisionOf({ client, network }: ChainAccess): Promise<KnownRevision> {
@@ -76,7 +92,6 @@ async function revisionOf({ client, network }: ChainAccess): Promise<KnownRevisi
   throw mismatchError(`the code at ${network.deployment[name]} is no ${name} that this release knows`, name);
 }
 
-/** Its creation is not checked: it holds no money, and clients ignore entries whose key they cannot derive. */
 async function checkAllowanceRegistry({ client, network }: ChainAccess): Promise<void> {
   const address = network.deployment.allowanceRegistry;
   const { hash, immutables } = allowanceRegistryFingerprint;
@@ -110,21 +125,27 @@ async function checkCreation(
   { client, network: { deployment } }: ChainAccess,
   known: KnownRevision,
 ): Promise<boolean> {
-  const block = await client
-    .getBlock({ blockNumber: BigInt(deployment.deploymentBlock), includeTransactions: true })
-    .catch((cause) => {
-      if (!(isRpcRefusal(cause) || cause instanceof BlockNotFoundError)) throw cause;
-    });
-  if (block === undefined) return false;
-  const creation = block.transactions.find(
-    ({ to, from, nonce }) =>
-      !to && isAddressEqual(getContractAddress({ from, nonce: BigInt(nonce) }), deployment.taskRegistry),
-  );
-  if (creation && hashOfCode(creation.input.slice(0, -CONSTRUCTOR_ARGS_LENGTH) as Hex) === known.creation)
+  const code = await readCreationCode(client, deployment.taskRegistry, deployment.deploymentBlock);
+  if (code === "pruned") return false;
+  if (code !== "absent" && hashOfCode(code.slice(0, -CONSTRUCTOR_ARGS_LENGTH) as Hex) === known.creation)
     return true;
   throw mismatchError(
-    `Dekuper's own code did not create its contracts in block ${block.number}`,
+    `Dekuper's own code did not create its contracts in block ${deployment.deploymentBlock}`,
     "deploymentBlock",
+  );
+}
+
+/** Like `checkCreation`, for the allowance registry. Providers would admit the accounts that a constructor had preset. */
+async function checkRegistryCreation({ client, network: { deployment } }: ChainAccess): Promise<boolean> {
+  const { allowanceRegistry: address, allowanceRegistryBlock: named, deploymentBlock } = deployment;
+  if (address === undefined) return true;
+  const block = named ?? (await findFirstBlockWith(client, address, deploymentBlock));
+  const code = await readCreationCode(client, address, block);
+  if (code === "pruned" || (code === "absent" && named === undefined)) return false;
+  if (code !== "absent" && hashOfCode(code) === allowanceRegistryCreation) return true;
+  throw mismatchError(
+    `Dekuper's own code did not create its allowance registry in block ${block}`,
+    "allowanceRegistry",
   );
 }
 

@@ -1,10 +1,11 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { after, describe, it, type TestContext } from "node:test";
-import { createMarket, type MarketOptions } from "@dekuper/client";
+import { createMarket, type MarketOptions, walletClientOf } from "@dekuper/client";
 import { logFolder } from "@dekuper/client/node";
 import { CLAIM_SECONDS, taskIdOf } from "@dekuper/protocol";
-import { bytesToHex, type Hex } from "viem";
+import { bytesToHex, concat, type Hex, size, toHex } from "viem";
 import { scratchFolder, writeFiles } from "../../../protocol/test/scratch.ts";
+import { inspectMarket } from "../../src/chain/inspect.ts";
 import { deployMarket, startTestChain, type TestAccount, type TestChain, testChainAt } from "../chain.ts";
 import { type Operator, registerNode } from "../operator.ts";
 import { type Limits, startPublicRpc } from "../public-rpc.ts";
@@ -267,6 +268,38 @@ describe("a network file", () => {
     await rejects(inspect({ nodeRegistry: other.token }), /is no nodeRegistry that this release knows/);
     const { deploymentBlock, deploymentBlockHash } = other;
     await rejects(inspect({ deploymentBlock, deploymentBlockHash }), /own code did not create its contracts/);
+  });
+
+  it("is refused if another constructor has preset the storage of its allowance registry", async () => {
+    const {
+      key,
+      market: { publicClient },
+    } = await current.account();
+    const code =
+      (await publicClient.getCode({ address: current.network.deployment.allowanceRegistry ?? "0x" })) ?? "0x";
+    // SSTORE(0, 1), and then return the genuine code, which follows these 14 bytes.
+    const data = concat(["0x60015f5561", toHex(size(code), { size: 2 }), "0x80600e5f395ff3", code]);
+    const hash = await walletClientOf(current.network, key.account).sendTransaction({ chain: null, data });
+    const { contractAddress, blockNumber } = await publicClient.waitForTransactionReceipt({ hash });
+    for (const allowanceRegistryBlock of [Number(blockNumber), 1, undefined])
+      await rejects(
+        inspect({ allowanceRegistry: contractAddress, allowanceRegistryBlock }),
+        /own code did not create its allowance registry/,
+      );
+  });
+
+  it("is accepted without the registry's block, and says so if the RPC cannot show that creation", async () => {
+    const { deployment } = await deployMarket(current.rpcUrl, "test/DemoDollar");
+    await current.control.mine({ blocks: 5 });
+    const older = { ...deployment, allowanceRegistryBlock: undefined };
+    equal((await inspect(older)).isRegistryUnchecked, undefined);
+    const network = { ...current.network, deployment: older };
+    const archive = current.deployer.market.publicClient;
+    const getCode: typeof archive.getCode = (query) =>
+      query.blockNumber === undefined
+        ? archive.getCode(query)
+        : Promise.reject(new Error("missing trie node"));
+    equal((await inspectMarket({ network, client: { ...archive, getCode } })).isRegistryUnchecked, true);
   });
 
   it("is refused if a contract names one escrow and pays into another", async () => {

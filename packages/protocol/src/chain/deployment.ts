@@ -15,6 +15,8 @@ export const deploymentSchema = z.object({
   token: typedAddress,
   /** Unset in a market that was founded without one, until its founder adds it. */
   allowanceRegistry: typedAddress.optional(),
+  /** The block that created it. Without this, only an archive RPC can show that the registry began empty. */
+  allowanceRegistryBlock: z.int().nonnegative().optional(),
   /** The number and hash of the block that deployed the contracts. A different hash at that height means a different chain. */
   deploymentBlock: z.int().nonnegative(),
   deploymentBlockHash: hex32,
