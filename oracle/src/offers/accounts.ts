@@ -1,5 +1,6 @@
 import { type Deployment, isOpenAllowance, paymentEscrowAbi } from "@dekuper/protocol";
-import { type Address, getAddress, type PublicClient } from "viem";
+import { type Address, getAddress } from "viem";
+import { type RpcSet, readAgreed } from "../chain/agreement.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { AccessPolicy } from "../peers/peer.ts";
 import type { DiskAllocator } from "../storage/disk/disk-capacity.ts";
@@ -13,12 +14,16 @@ type ContractAddresses = Pick<Deployment, "paymentEscrow" | "taskRegistry" | "to
 
 /** Reads consumers' escrow balances, and checks which account an allowance belongs to. */
 export class Accounts {
-  private readonly reader: Pick<ChainReader, "read">;
+  private readonly reader: Pick<ChainReader, "read"> & RpcSet;
   private readonly deployment: ContractAddresses;
   private readonly clock: { now(): number };
   private readonly answers = new Map<string, { readonly at: number; readonly answer: Promise<unknown> }>();
 
-  constructor(reader: Pick<ChainReader, "read">, deployment: ContractAddresses, clock: { now(): number }) {
+  constructor(
+    reader: Pick<ChainReader, "read"> & RpcSet,
+    deployment: ContractAddresses,
+    clock: { now(): number },
+  ) {
     this.reader = reader;
     this.deployment = deployment;
     this.clock = clock;
@@ -27,13 +32,15 @@ export class Accounts {
   /** Returns an account's available escrow balance, in token base units. Throws `RPC_UNAVAILABLE`. */
   freeOf(consumer: Address): Promise<bigint> {
     const account = getAddress(consumer);
-    return this.cached(account, (client) =>
-      client.readContract({
-        address: this.deployment.paymentEscrow,
-        abi: paymentEscrowAbi,
-        functionName: "balanceOf",
-        args: [account],
-      }),
+    return this.cached(account, () =>
+      this.reader.read((client) =>
+        client.readContract({
+          address: this.deployment.paymentEscrow,
+          abi: paymentEscrowAbi,
+          functionName: "balanceOf",
+          args: [account],
+        }),
+      ),
     );
   }
 
@@ -43,16 +50,19 @@ export class Accounts {
    */
   async isServed(consumer: Address, consumers: readonly Address[] | undefined): Promise<boolean> {
     if (consumers === undefined || consumers.includes(consumer)) return true;
-    return this.cached(`served ${consumer}`, (client) =>
-      isOpenAllowance(client, this.deployment, consumer, consumers),
+    return this.cached(`served ${consumer}`, () =>
+      readAgreed(this.reader, {
+        what: "whose allowance this account is",
+        read: (client) => isOpenAllowance(client, this.deployment, consumer, consumers),
+      }),
     );
   }
 
-  private cached<Answer>(name: string, read: (client: PublicClient) => Promise<Answer>): Promise<Answer> {
+  private cached<Answer>(name: string, read: () => Promise<Answer>): Promise<Answer> {
     const at = this.clock.now();
     const known = this.answers.get(name);
     if (known !== undefined && at - known.at < CACHE_TTL_MS) return known.answer as Promise<Answer>;
-    const answer = this.reader.read(read);
+    const answer = read();
     answer.catch(() => this.answers.delete(name));
     this.answers.delete(name);
     this.answers.set(name, { at, answer });

@@ -140,7 +140,7 @@ export class ChannelServer {
       this.onRequest(peer);
       const consumer = this.callers.consumerOf(peer);
       const node = registeredNode(peer, this.context.directory)?.node;
-      const caller: Caller = { consumer, node, peerId: peer.toString(), signal: gone.signal };
+      const caller: Caller = { consumer, node, peerId: peer.toString(), host, signal: gone.signal };
       await serve(frame, { caller, peer, host, stream, touch: () => place.touch() });
     };
     void answered()

@@ -21,6 +21,8 @@ export interface Caller {
   readonly node?: Address | undefined;
   /** The libp2p peer id, which the connection's handshake has proved. */
   readonly peerId?: string;
+  /** Where the connection comes from: see `connectionSourceOf`. */
+  readonly host?: string;
   /** Fires when the request's stream closes. */
   readonly signal: AbortSignal;
 }

@@ -19,7 +19,7 @@ export function createOwnerService(
   watcher: ConfigWatcher,
 ): OwnerService {
   const { network, state, health, life } = base;
-  const shared = { ...base, deployment: network.deployment, reader };
+  const shared = { ...base, deployment: network.deployment, reader, configuredOwner: watcher.current.owner };
   const report = async (): Promise<NodeReport> =>
     reportOf({
       cluster: await Promise.race([
@@ -30,6 +30,7 @@ export function createOwnerService(
       formerKeys: formerKeys?.found ?? [],
       gpusInUse: gpuHolds.inUse(),
       leases: state.leases.live().filter(holdsMachines).map(leaseStatusOf),
+      unfetched: state.leases.unfetchedResults(),
       rates: watcher.current.rates,
     });
   return new OwnerService({ ...shared, verifier: new OwnerVerifier(shared), watcher, report });

@@ -1,10 +1,21 @@
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
-import { openOwnerConsole } from "@dekuper/client/internal";
+import { type OwnerConsole, openOwnerConsole, walletClientOf } from "@dekuper/client/internal";
 import { envelopeOf, type RequestOf } from "@dekuper/protocol";
 import { type OwnerCommand, ownerCommandTypedData, ownerSessionTypedData } from "@dekuper/protocol/internal";
+import {
+  type Address,
+  concat,
+  encodeDeployData,
+  getContractAddress,
+  type Hex,
+  serializeErc6492Signature,
+  type TypedDataDefinition,
+  zeroHash,
+} from "viem";
+import type { TestAccount } from "../../../packages/client/test/chain.ts";
 import { readDrain } from "../../src/offers/availability/drain.ts";
 import { chain } from "./chain.ts";
 import { startConsumer } from "./consumer.ts";
@@ -185,5 +196,85 @@ it("an owner's console", async (t) => {
     await assert.rejects(status(), refusal(/has not signed/));
     await send(current);
     assert.deepEqual(readDrain(daemon.stateDir()), {});
+  });
+});
+
+/** The CREATE2 factory that anvil and most public chains have. */
+const FACTORY = "0x4e59b44847b379578588920cA78FbF26c0B4956C";
+const WALLET_ARTIFACT = new URL(
+  "../../../artifacts/contracts/test/SmartWallet.sol/SmartWallet.json",
+  import.meta.url,
+);
+
+interface SmartWallet {
+  readonly address: Address;
+  /** The call to the factory that deploys it. */
+  readonly data: Hex;
+  sign(typedData: TypedDataDefinition): Promise<Hex>;
+}
+
+function aSmartWallet(...signers: TestAccount[]): SmartWallet {
+  const args = [signers.map(({ address }) => address)];
+  const bytecode = encodeDeployData({ ...JSON.parse(readFileSync(WALLET_ARTIFACT, "utf8")), args });
+  return {
+    address: getContractAddress({ opcode: "CREATE2", from: FACTORY, salt: zeroHash, bytecode }),
+    data: concat([zeroHash, bytecode]),
+    sign: async (typedData) =>
+      concat(await Promise.all(signers.map(({ key }) => key.account.signTypedData(typedData)))),
+  };
+}
+
+it("the console of a smart wallet", async (t) => {
+  const { network } = chain;
+  const [one, other] = [await chain.account(), await chain.account()];
+  const [wallet, foreign] = [aSmartWallet(one, other), aSmartWallet(one, one)];
+  const daemon = await startOracle(t, { config: { owner: wallet.address } });
+  const { node } = daemon;
+  const { links, market } = await startConsumer(t);
+  await until("it answers", () => links.ask(node, "allowance", {}).then(Boolean, () => false));
+  const open = (sign: SmartWallet["sign"], isMultisig = false): Promise<OwnerConsole> =>
+    openOwnerConsole({ links, deployment: network.deployment, nodes: [node], sign, isMultisig });
+  const wrapped =
+    ({ data, sign }: SmartWallet): SmartWallet["sign"] =>
+    async (typedData) =>
+      serializeErc6492Signature({ address: FACTORY, data, signature: await sign(typedData) });
+
+  await t.test("refuses another wallet, other signers and a malformed signature", async () => {
+    const malformed = async (): Promise<Hex> => `0x01${"6492".repeat(16)}`;
+    for (const sign of [wrapped(foreign), wrapped({ ...wallet, sign: foreign.sign }), malformed])
+      await assert.rejects((await open(sign)).status(node), refusal(/has not signed/));
+  });
+
+  await t.test("opens and takes a command before the wallet is deployed", async () => {
+    await (await open(wrapped(wallet))).send(node, { action: "drain" });
+    assert.deepEqual(readDrain(daemon.stateDir()), {});
+    assert.equal(await market.publicClient.getCode({ address: wallet.address }), undefined);
+  });
+
+  await t.test("takes both forms of signature once it is deployed", async () => {
+    const hash = await walletClientOf(network, one.key.account).sendTransaction({
+      chain: null,
+      to: FACTORY,
+      data: wallet.data,
+    });
+    await market.publicClient.waitForTransactionReceipt({ hash });
+    await (await open(wrapped(wallet))).send(node, { action: "resume" });
+    assert.equal(readDrain(daemon.stateDir()), undefined);
+    await (await open(wallet.sign)).send(node, { action: "drain" });
+    assert.deepEqual(readDrain(daemon.stateDir()), {});
+  });
+
+  await t.test("gives a multisig three days to sign, and no more", async () => {
+    const days: number[] = [];
+    const access = await open((typedData) => {
+      days.push(Math.round((Number(typedData.message.expiry) - now()) / 86_400));
+      return wallet.sign(typedData);
+    }, true);
+    await access.send(node, { action: "resume" });
+    assert.deepEqual([days, readDrain(daemon.stateDir())], [[3, 3], undefined]);
+    const nonce = (await access.status(node)).nonce ?? assert.fail();
+    const request = { command: { action: "drain" }, nonce, expiry: now() + 4 * 86_400 } as const;
+    const signature = await wallet.sign(ownerCommandTypedData(network.deployment, node, request));
+    await assert.rejects(links.ask(node, "control", { ...request, signature }), refusal(/expires too late/));
   });
 });

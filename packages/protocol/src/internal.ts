@@ -90,6 +90,7 @@ export {
 } from "./wire/owner.ts";
 export {
   decimalPrices,
+  MULTISIG_SIGNATURE_SECONDS,
   OWNER_SIGNATURE_SECONDS,
   ownerCommandTypedData,
   ownerSessionTypedData,

@@ -9,6 +9,7 @@ import { type AnswerOf, DekuperError, type Deployment, type RequestOf } from "@d
 import {
   decimalPrices,
   groupEarnings,
+  MULTISIG_SIGNATURE_SECONDS,
   type NodePrices,
   OWNER_SIGNATURE_SECONDS,
   type OwnerCommand,
@@ -40,6 +41,7 @@ export interface OwnerServiceDeps {
 }
 
 const DAY_SECONDS = 86_400;
+const MAX_CLOCK_SKEW_SECONDS = 3_600;
 const randomNonce = (): Hex => toHex(randomBytes(32));
 
 export class OwnerService {
@@ -83,7 +85,8 @@ export class OwnerService {
     // Only the owner can read the nonce, so this check keeps strangers from causing RPC calls.
     this.requireAcceptable(request);
     const typedData = ownerCommandTypedData(deployment, node, request);
-    await verifier.verifyCommand(hashTypedData(typedData), request.signature);
+    const signer = await verifier.verifyCommand(hashTypedData(typedData), request.signature);
+    if (signer === "key") this.requireFresh(request.expiry, OWNER_SIGNATURE_SECONDS.command);
     // A copy of the request may have been accepted meanwhile.
     this.requireAcceptable(request);
     this.nonce = randomNonce();
@@ -112,21 +115,22 @@ export class OwnerService {
     throw new DekuperError("CONFIG_INVALID", "GPUs need a price above 0. To stop selling, drain the node.");
   }
 
-  private async authorize(session: OwnerSession, { peerId = "" }: Caller): Promise<void> {
+  private async authorize(session: OwnerSession, { peerId = "", host = "" }: Caller): Promise<void> {
     const { deployment, node, verifier, watcher } = this.deps;
     if (watcher.current.remoteControl === false)
       throw new DekuperError("NOT_ALLOWED", "The console is turned off by the setting remoteControl.");
     if (!session.nodes.includes(node))
       throw new DekuperError("NOT_ALLOWED", "The signature is for other nodes.");
-    this.requireFresh(session.expiry, OWNER_SIGNATURE_SECONDS.session);
+    this.requireFresh(session.expiry, MULTISIG_SIGNATURE_SECONDS);
     const hash = hashTypedData(ownerSessionTypedData(deployment, { ...session, peerId }));
-    await verifier.verifySession(hash, session.signature);
+    const signer = await verifier.verifySession(hash, session.signature, { peerId, host });
+    if (signer === "key") this.requireFresh(session.expiry, OWNER_SIGNATURE_SECONDS.session);
   }
 
   private requireAcceptable({ nonce, expiry }: RequestOf<"control">): void {
     if (this.deps.watcher.current.remoteControl !== true)
       throw new DekuperError("NOT_ALLOWED", "Changes are turned off by the setting remoteControl.");
-    this.requireFresh(expiry, OWNER_SIGNATURE_SECONDS.command);
+    this.requireFresh(expiry, MULTISIG_SIGNATURE_SECONDS);
     if (nonce !== this.nonce)
       throw new DekuperError(
         "NOT_ALLOWED",
@@ -137,7 +141,7 @@ export class OwnerService {
   private requireFresh(expiry: number, lifetime: number): void {
     const now = this.deps.clock.now();
     const left = expiry - now / 1000;
-    if (left > 0 && left <= 2 * lifetime) return;
+    if (left > 0 && left <= lifetime + Math.min(lifetime, MAX_CLOCK_SKEW_SECONDS)) return;
     const time = new Date(now).toISOString();
     const problem = left > 0 ? "expires too late" : "has expired";
     throw new DekuperError("NOT_ALLOWED", `The signature ${problem}. The node's clock shows ${time}.`);

@@ -17,6 +17,7 @@ export interface NodeFacts {
   readonly leases: readonly LeaseStatus[];
   /** Undefined if the cluster does not answer. */
   readonly cluster: Pick<SellableCapacity, "machines" | "free"> | undefined;
+  readonly unfetched?: OwnerStatus["unfetched"];
   readonly rates: PriceList;
 }
 
@@ -42,6 +43,7 @@ export function reportOf(facts: NodeFacts): NodeReport {
       ...inUseWarningOf(gpusInUse),
     ]),
     drain: health.drain,
+    unfetched: facts.unfetched,
     machines: cluster?.machines
       .slice(0, MAX_STATUS_ROWS)
       .map((machine) => ({ ...machine, gpuHour: gpuHourlyPrice(machine, rates) })),

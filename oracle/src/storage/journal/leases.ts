@@ -1,4 +1,12 @@
-import type { AttemptTime, Digest, EndReason, LeaseRef, Member, Refusal } from "@dekuper/protocol";
+import {
+  type AttemptTime,
+  type Digest,
+  type EndReason,
+  KEPT_SECONDS,
+  type LeaseRef,
+  type Member,
+  type Refusal,
+} from "@dekuper/protocol";
 import type { Usage } from "@dekuper/protocol/internal";
 import { type Address, getAddress } from "viem";
 import type { Database } from "./database.ts";
@@ -309,6 +317,19 @@ export class LeaseJournal {
     return this.db
       .all("SELECT * FROM leases WHERE consumer = ? ORDER BY created_at, rowid", getAddress(consumer))
       .map((row) => this.records.read(row));
+  }
+
+  /** Counts the stored results that no consumer has downloaded. `until` is the Unix time at which the last one expires. */
+  unfetchedResults(): { readonly count: number; readonly until: number } {
+    const now = this.now();
+    const row = this.db.get(
+      `SELECT count(*) AS results, max(coalesce(over_at, ?)) AS newest FROM leases
+       WHERE (over_at IS NULL OR over_at >= ?) AND facts ->> 'result' IS NOT NULL AND facts ->> 'fetchedAt' IS NULL`,
+      now,
+      now - KEPT_SECONDS * 1000,
+    );
+    const count = Number(row?.results);
+    return { count, until: count === 0 ? 0 : Math.ceil(Number(row?.newest) / 1000) + KEPT_SECONDS };
   }
 
   /** Marks a lease as finished. Deletes the task's key, and keeps the rest until `sweep`. */

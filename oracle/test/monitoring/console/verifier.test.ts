@@ -36,11 +36,16 @@ async function aVerifier(t: TestContext, ...owners: Address[]) {
   const reader = new ChainReader({ rpcUrls: rpcs.map(({ url }) => url), clock });
   const verifier = new OwnerVerifier({
     node: zeroAddress,
+    configuredOwner: owner.address,
     deployment: { nodeRegistry: zeroAddress },
     reader,
     clock,
   });
   return { verifier, rpcs, clock };
+}
+
+function keepUp(rpcs: readonly RpcServer[], count: number): void {
+  for (const [at, rpc] of rpcs.entries()) rpc.mood = at < count ? "answers" : "down";
 }
 
 describe("the check of an owner's signature", () => {
@@ -57,6 +62,56 @@ describe("the check of an owner's signature", () => {
     const { verifier } = await aVerifier(t, owner.address, WALLET);
     await assert.rejects(verifier.verifyCommand(hash, signature), /RPCs disagree/);
     await assert.rejects(verifier.verifySession(hash, signature), /RPCs disagree/);
+  });
+
+  it("takes a new owner only from a majority of its RPCs, and then from any one", async (t) => {
+    const heir = privateKeyToAccount(generatePrivateKey());
+    const signed = await heir.sign({ hash });
+    const { verifier, rpcs } = await aVerifier(t, heir.address, heir.address, heir.address);
+    keepUp(rpcs, 1);
+    await assert.rejects(verifier.verifyCommand(hash, signed), /majority of its 3 RPCs, and only 1/);
+    await assert.rejects(verifier.verifySession(hash, signed), /majority/);
+    for (const count of [2, 1]) {
+      keepUp(rpcs, count);
+      assert.equal(await verifier.verifyCommand(hash, signed), "key");
+    }
+  });
+
+  it("obeys the configured owner while one RPC is left", async (t) => {
+    const { verifier, rpcs } = await aVerifier(t, owner.address, owner.address);
+    keepUp(rpcs, 1);
+    assert.equal(await verifier.verifyCommand(hash, signature), "key");
+  });
+
+  it("does not let the last RPC approve a signature in a wallet's name", async (t) => {
+    const { verifier, rpcs } = await aVerifier(t, WALLET, WALLET);
+    await verifier.owner();
+    keepUp(rpcs, 1);
+    await assert.rejects(verifier.verifyCommand(hash, "0xc0ffee"), /owner's wallet.*majority/);
+  });
+
+  it("admits a contract wallet while a stranger at another host, or at the same relay, is over the limit", async (t) => {
+    for (const [host, ownersHost] of [
+      ["192.0.2.1", "192.0.2.2"],
+      ["relay:a", "relay:a"],
+    ] as const) {
+      const { verifier } = await aVerifier(t, WALLET);
+      for (let n = 0; n < 9; n++)
+        await assert.rejects(verifier.verifySession(hash, "0x", { host, peerId: "stranger" }), {
+          code: n < 8 ? "NOT_ALLOWED" : "TIMED_OUT",
+        });
+      assert.equal(
+        await verifier.verifySession(hash, "0xc0ffee", { host: ownersHost, peerId: "owner" }),
+        "contract",
+      );
+    }
+  });
+
+  it("asks the wallet about a session again after an hour", async (t) => {
+    const { verifier, clock } = await aVerifier(t, WALLET);
+    await verifier.verifySession(hash, "0xc0ffee");
+    clock.time += 3_600_000;
+    await assert.rejects(verifier.verifySession(hash, "0x"), { code: "NOT_ALLOWED" });
   });
 
   it("asks a contract wallet", async (t) => {

@@ -27,6 +27,21 @@ const aBundle = (fill: number) => ({
 });
 
 describe("the journal of leases", () => {
+  it("counts a result as unfetched until it is downloaded or expires", (t) => {
+    const { journal, clock } = open(t);
+    assert.equal(journal.unfetchedResults().count, 0);
+    journal.recordResult(LEASE, aResult());
+    assert.equal(journal.unfetchedResults().count, 1);
+    journal.close(LEASE);
+    const until = 1 + 7 * 86_400;
+    clock.now = until * 1000 + 1;
+    assert.equal(journal.unfetchedResults().count, 0);
+    clock.now--;
+    assert.deepEqual(journal.unfetchedResults(), { count: 1, until });
+    journal.recordResultSaved(LEASE);
+    assert.equal(journal.unfetchedResults().count, 0);
+  });
+
   it("has everything on disk when a method returns", (t) => {
     const { journal, afterCrash } = open(t);
     const quote = { ratePerHour: 5n, expiry: 60, nonce: 2n ** 64n };

@@ -1,6 +1,7 @@
 import { DekuperError, type Deployment } from "@dekuper/protocol";
 import {
   type DailyEarning,
+  MULTISIG_SIGNATURE_SECONDS,
   OWNER_SIGNATURE_SECONDS,
   type OwnerCommand,
   type OwnerStatus,
@@ -31,6 +32,8 @@ export interface OwnerConsoleOptions {
   readonly nodes: readonly Address[];
   /** Signs with the owner's wallet. */
   readonly sign: (typedData: TypedDataDefinition) => Promise<Hex>;
+  /** Makes each signature last three days. Daemons accept that only from contract wallets, and since release 0.5.0. */
+  readonly isMultisig?: boolean | undefined;
 }
 
 /** Asks the owner for one signature, which lets only these connections read the nodes. */
@@ -39,11 +42,11 @@ export async function openOwnerConsole({
   deployment,
   nodes,
   sign,
+  isMultisig,
 }: OwnerConsoleOptions): Promise<OwnerConsole> {
-  const terms = {
-    nodes: [...nodes],
-    expiry: Math.floor(Date.now() / 1000) + OWNER_SIGNATURE_SECONDS.session,
-  };
+  const expiryOf = (kind: keyof typeof OWNER_SIGNATURE_SECONDS): number =>
+    Math.floor(Date.now() / 1000) + (isMultisig ? MULTISIG_SIGNATURE_SECONDS : OWNER_SIGNATURE_SECONDS[kind]);
+  const terms = { nodes: [...nodes], expiry: expiryOf("session") };
   const peerId = await links.peerId();
   const session = {
     ...terms,
@@ -62,11 +65,7 @@ export async function openOwnerConsole({
           "NOT_ALLOWED",
           "The node takes no changes: its setting remoteControl is read-only.",
         );
-      const request = {
-        command,
-        nonce,
-        expiry: Math.floor(Date.now() / 1000) + OWNER_SIGNATURE_SECONDS.command,
-      };
+      const request = { command, nonce, expiry: expiryOf("command") };
       const signature = await sign(ownerCommandTypedData(deployment, node, request));
       await links.ask(node, "control", { ...request, signature }, signal);
     },

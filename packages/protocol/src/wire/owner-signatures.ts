@@ -11,6 +11,8 @@ import type { NodePrices, OwnerCommand } from "./owner.ts";
 
 /** How long signatures are valid, in seconds. Daemons accept twice as long, to allow for clock skew. */
 export const OWNER_SIGNATURE_SECONDS = { session: 3_600, command: 600 } as const;
+/** How long both kinds may be valid if a contract wallet signs, which may have to collect approvals from several people. */
+export const MULTISIG_SIGNATURE_SECONDS: number = 3 * 86_400;
 
 export function ownerSessionTypedData(
   domain: SigningDomain,
