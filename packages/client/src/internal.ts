@@ -114,6 +114,7 @@ export { newSpendingKey, type SpendingKey, spendingKeyOf, taskKeyOf } from "./mo
 export type { FoundOffer, ProviderTrackRecord } from "./model/offer.ts";
 export type { ProviderChoice } from "./model/provider-choice.ts";
 export { decodeRecord, encodeRecord, isUnreadableRecord, type RecordFormat } from "./model/record-format.ts";
+export { describeRetirementLoss } from "./model/retirement.ts";
 export {
   formatProviderNames,
   leaseAt,

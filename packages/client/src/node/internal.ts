@@ -1,6 +1,7 @@
 /** `@dekuper/client/node/internal`: what Dekuper's own packages need. Any release may change it. */
 
 export { originOf } from "./connect.ts";
+export { createNodeConnections } from "./connections.ts";
 export { runController } from "./controller.ts";
 export { earlierLogs } from "./earlier-logs.ts";
 export { folderSink } from "./folder-sink.ts";
