@@ -10,7 +10,8 @@ import { usePolledQuery } from "../market/market-queries.ts";
 import { usePeerConnections } from "../peers/links-provider.tsx";
 
 /** Badges for what the browser can check by itself: whether it reaches a node, and how long the node's gas lasts. */
-export function NodeChecks({ address, heartbeat }: { address: Address; heartbeat: Heartbeat | undefined }) {
+export function NodeChecks(props: { address: Address; heartbeat: Heartbeat | undefined; showsGas: boolean }) {
+  const { address, heartbeat, showsGas } = props;
   const { publicClient, network } = useMarket();
   const links = usePeerConnections();
   const reach = useQuery({
@@ -38,7 +39,7 @@ export function NodeChecks({ address, heartbeat }: { address: Address; heartbeat
     <>
       {reach.isSuccess && <Badge tone="good">Browsers reach it</Badge>}
       {reach.isError && <Badge tone="warning">This browser does not reach it</Badge>}
-      {days !== undefined && (
+      {showsGas && days !== undefined && (
         <Badge tone={days < 3 ? "bad" : "neutral"}>
           Gas for {days > 365 ? "over a year" : `about ${counted(days, "day")}`}
         </Badge>

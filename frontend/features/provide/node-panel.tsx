@@ -27,12 +27,14 @@ import { nameOf } from "./use-owned-nodes.ts";
 export function NodePanel(props: {
   node: MarketNode;
   isOwner: boolean;
+  /** False if it may be a stranger's node, for which the panel must not solicit gas. */
+  isConfirmed: boolean;
   access: OwnerConsole | undefined;
   models: readonly GpuModel[];
   peers: PresenceState;
   token: Token;
 }) {
-  const { node, isOwner, access, models, peers, token } = props;
+  const { node, isOwner, isConfirmed, access, models, peers, token } = props;
   const { address, offer, isRetired } = node;
   const { status, error } = useOwnerStatus(access, address);
   const heartbeat = peers.presence.get(address)?.heartbeat;
@@ -45,7 +47,11 @@ export function NodePanel(props: {
             <ExplorerLink kind="node" id={address} name={nameOf(node)} />
           </h2>
           {status ? <HealthBadge health={status.health} /> : <NodeStatus node={node} peers={peers} />}
-          <HexText value={address} label="node's address" />
+          {isConfirmed || isRetired ? (
+            <HexText value={address} label="node's address" />
+          ) : (
+            <Badge tone="warning">Unconfirmed</Badge>
+          )}
         </div>
         <div className="row">
           {access && status?.nonce && (
@@ -54,15 +60,13 @@ export function NodePanel(props: {
               <DrainButtons {...{ access, node, status }} />
             </>
           )}
-          {isOwner && !isRetired && (
-            <RetireButton node={node} leases={status?.leases.length ?? heartbeat?.leases} />
-          )}
+          {isOwner && !isRetired && <RetireButton node={node} status={status} leases={heartbeat?.leases} />}
         </div>
       </header>
       {!isRetired && (
         <>
           <div className="row">
-            <NodeChecks address={address} heartbeat={heartbeat} />
+            <NodeChecks address={address} heartbeat={heartbeat} showsGas={isConfirmed} />
             {offer?.interruptible && (
               <Badge>Owner first, {formatSeconds(offer.interruptible.noticeSeconds)} notice</Badge>
             )}

@@ -1,4 +1,5 @@
-import type { MarketNode } from "@dekuper/client/internal";
+import { describeRetirementLoss, type MarketNode } from "@dekuper/client/internal";
+import type { OwnerStatus } from "@dekuper/protocol/internal";
 import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
@@ -12,7 +13,13 @@ import { useWallet } from "../wallet/use-wallet.ts";
 import { nameOf, OWNED_NODES_KEY } from "./use-owned-nodes.ts";
 
 /** Retires a node on the chain, so it also works when the daemon is gone or its key is stolen. */
-export function RetireButton({ node, leases = 0 }: { node: MarketNode; leases: number | undefined }) {
+export function RetireButton(props: {
+  node: MarketNode;
+  status: OwnerStatus | undefined;
+  leases: number | undefined;
+}) {
+  const { node, status, leases = 0 } = props;
+  const loss = status && describeRetirementLoss(status);
   const wallet = useWallet();
   const queries = useQueryClient();
   const [isOpen, setOpen] = useState(false);
@@ -31,18 +38,26 @@ export function RetireButton({ node, leases = 0 }: { node: MarketNode; leases: n
             This removes <code>{shortHex(node.address)}</code> from the market, and cannot be undone. You keep
             its earnings.
           </p>
-          <Notice tone="warning">
-            {leases > 0 && `It still has ${counted(leases, "lease")}. `}
-            Afterwards, consumers cannot connect to fetch their results. Unless its key is stolen, drain it
-            first.
-          </Notice>
+          {loss ? (
+            <Notice tone="bad">{loss} Unless its key is stolen, drain it and wait.</Notice>
+          ) : status?.unfetched ? (
+            <Notice>
+              It has no runs and no unfetched results. Consumers lose any volumes that it stores.
+            </Notice>
+          ) : (
+            <Notice tone="warning">
+              {leases > 0 && `It still has ${counted(leases, "lease")}. `}
+              Afterwards, consumers cannot connect to fetch their results. Unless its key is stolen, drain it
+              first.
+            </Notice>
+          )}
           {retiring.error !== null && <ErrorNotice error={retiring.error} />}
           <Button
             variant="danger"
             busy={retiring.isPending || retiring.isSuccess}
             onClick={() => retiring.mutate()}
           >
-            Retire permanently
+            {loss ? "Retire anyway" : "Retire permanently"}
           </Button>
         </div>
       </Dialog>

@@ -1,8 +1,9 @@
 import { type OwnerConsole, openOwnerConsole, type PeerConnections } from "@dekuper/client/internal";
 import type { OwnerCommand } from "@dekuper/protocol/internal";
-import { skipToken, useQueryClient } from "@tanstack/react-query";
+import { skipToken, useQuery, useQueryClient } from "@tanstack/react-query";
 import type { Address } from "viem";
 import { useNow } from "../../ui/use-now.ts";
+import { useMarket } from "../market/market-provider.tsx";
 import { usePolledQuery } from "../market/market-queries.ts";
 import { useAction } from "../market/use-action.ts";
 import { useNetwork } from "../network/network-provider.tsx";
@@ -10,6 +11,9 @@ import { usePeerConnections } from "../peers/links-provider.tsx";
 import { useWallet } from "../wallet/use-wallet.ts";
 
 const STATUS_KEY = "owner status";
+
+/** How the code of an ordinary key begins if it delegates to a contract (EIP-7702). */
+const DELEGATION_PREFIX = "0xef0100";
 
 /** A session is bound to the tab's peer key. So it outlasts navigation, but there is no point in storing it. */
 const sessions = new WeakMap<PeerConnections, { readonly owner: Address; readonly access: OwnerConsole }>();
@@ -20,11 +24,12 @@ export function useConsole(owner: Address, nodes: readonly Address[]) {
   const wallet = useWallet();
   const { deployment } = useNetwork();
   const now = useNow();
-  const opening = useAction(async () => {
+  const opening = useAction(async ({ isMultisig }: { isMultisig: boolean }) => {
     const access = await openOwnerConsole({
       links,
       deployment,
       nodes,
+      isMultisig,
       sign: async (typedData) => (await wallet.open()).signTypedData(typedData),
     });
     sessions.set(links, { owner, access });
@@ -32,6 +37,19 @@ export function useConsole(owner: Address, nodes: readonly Address[]) {
   const session = sessions.get(links);
   const isValid = session?.owner === owner && wallet.address === owner && now < session.access.expiry;
   return { access: isValid ? session.access : undefined, opening };
+}
+
+/** Tells whether an owner is a deployed contract, and so may be a multisig. */
+export function useIsContractWallet(address: Address): boolean {
+  const { publicClient } = useMarket();
+  const { data = false } = useQuery({
+    queryKey: ["is contract wallet", address],
+    queryFn: async () => {
+      const code = await publicClient.getCode({ address });
+      return code !== undefined && !code.startsWith(DELEGATION_PREFIX);
+    },
+  });
+  return data;
 }
 
 /** Polls a daemon's status. Once the daemon fails to answer, there is only the error. */

@@ -43,16 +43,37 @@ it("the provider's console", async (t) => {
   const task = user.task("job", `echo begun; ${HOLD}`, { gpu: 2 });
   const run = user.start("run", task, "--yes");
 
-  await t.test("finds the owner by a node's address, and opens with one signature", async () => {
+  await t.test("finds the owner by a node's address", async () => {
     await page.goto(`${url}/provide`);
     await field(page, "Owner's address").fill(node);
     await shows("Online");
     assert.equal(await button(page, /^(Retire|Open the console)$/).count(), 0);
     await button(page, /^Browser wallet/).click();
+    await button(page, "Retire").waitFor();
+  });
+
+  await t.test("shows neither the address nor the advice of a node until the owner confirms it", async () => {
+    await field(page, "Your node's address").fill(node.slice(0, -1));
+    await page.getByText("No unconfirmed node of this owner has that address.").waitFor();
+    await shows("Unconfirmed");
+    assert.doesNotMatch(await panel.innerText(), /0x|Gas for/);
+    assert.equal(await button(page, "Open the console").count(), 0);
+  });
+  await look("unconfirmed", true);
+
+  await t.test("opens with one signature", async () => {
+    await field(page, "Your node's address").fill(`node ${node.toLowerCase()}`);
     await button(page, "Open the console").click();
     await run.until(/^begun$/m);
     for (const text of ["2 rented", "6 free", "2 × H100", "Running"]) await shows(text);
     assert.deepEqual(prompts, ["connect", "sign"]);
+  });
+
+  await t.test("says what retiring would cut off", async () => {
+    await button(page, "Retire").click();
+    await shows(/cuts consumers off from 1 running lease\./);
+    await button(page, "Retire anyway").waitFor();
+    await page.keyboard.press("Escape");
   });
 
   await t.test("refuses a mistyped price", async () => {
