@@ -94,7 +94,9 @@ export function printError(out: Terminal, error: DekuperError, debug: boolean): 
 
 /** Returns true if an error detail is worth printing. Amounts in base units are not, because the message gives them in tokens. */
 function shouldPrintDetail(value: ErrorDetails[string]): boolean {
-  return value !== undefined && value !== null && value !== "" && typeof value !== "bigint";
+  // An error from a record, a controller or a node has passed through JSON, which turns amounts into strings of digits.
+  const isAmount = typeof value === "bigint" || (typeof value === "string" && /^-?\d+$/.test(value));
+  return value !== undefined && value !== null && value !== "" && !isAmount;
 }
 
 function describeCause(cause: unknown): string {

@@ -116,6 +116,15 @@ describe("an error", () => {
     assert.equal(printed(), "");
   });
 
+  it("prints no amount in base units, also after it has passed through a record or a controller's report", () => {
+    const { out, noted } = recorded();
+    const { details } = JSON.parse(JSON.stringify(error));
+    assert.equal(details.free, "1000000");
+    printError(out, new DekuperError(error.code, error.message, { details }), false);
+    assert.match(noted(), /account {2}Bob/);
+    assert.doesNotMatch(noted(), /1000000/);
+  });
+
   it("breaks its lines between words where the terminal ends", () => {
     const { out, noted } = recorded();
     Object.assign(out.streams.stderr, { isTTY: true, columns: 40 });

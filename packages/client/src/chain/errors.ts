@@ -195,7 +195,10 @@ function toDetailValue(value: unknown): string | number | boolean | bigint {
 }
 
 function humanizeErrorName(name: string, values: ErrorDetails): string {
-  const shown = Object.entries(values).map(([key, value]) => `${key} ${value}`);
+  // The unit of a large integer is unknown here, so only the error's details have it.
+  const shown = Object.entries(values).flatMap(([key, value]) =>
+    typeof value === "bigint" ? [] : `${key} ${value}`,
+  );
   const words = name.replace(/([a-z])([A-Z])/g, "$1 $2").toLowerCase();
   return shown.length === 0 ? words : `${words} (${shown.join(", ")})`;
 }

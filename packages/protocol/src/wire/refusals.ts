@@ -1,11 +1,17 @@
 import { type Message, msg, plainText, setting } from "../base/message.ts";
+import { formatAmount } from "../base/units.ts";
+import { TOKEN_DECIMALS } from "../chain/money.ts";
 import type { Refusal } from "./run-status.ts";
+
+/** Nodes send amounts in base units. */
+const inTokens = (amount: string, symbol: string): string =>
+  /^\d+$/.test(amount) ? formatAmount(BigInt(amount), { symbol, decimals: TOKEN_DECIMALS }).trim() : amount;
 
 /**
  * The message for each reason why a node refuses an order or aborts a lease. `needs` and `has` are the required and the
  * actual value.
  */
-const refusalMessages = (needs: string, has: string) =>
+const refusalMessages = (needs: string, has: string, symbol: string) =>
   ({
     // The node cannot meet the task's requirements
     isolation: `needs ${needs} isolation, the node has ${has}`,
@@ -37,7 +43,7 @@ const refusalMessages = (needs: string, has: string) =>
     // The order is not acceptable
     duration: `the order lasts ${needs} s, the task takes up to ${has} s`,
     prepaid: `${has} s are prepaid, the node wants ${needs} s`,
-    balance: `the account's free balance is ${has}, the prepaid time costs ${needs}`,
+    balance: `the account's free balance is ${inTokens(has, symbol)}, the prepaid time costs ${inTokens(needs, symbol)}`,
     "not-served": "the node serves only the accounts that its owner lists",
     "not-prepared": "the node has not prepared this order",
     "no-links": "the node does not connect its workers to those of other providers",
@@ -114,8 +120,9 @@ export function isPassing({ reason }: Pick<Refusal, "reason">): boolean {
 /** Returns a refusal as part of a sentence, such as `needs 8 GPUs, its largest machine has 4`. */
 export const refusalWords = (refusal: Refusal): string => plainText(refusalMessage(refusal));
 
-export function refusalMessage({ reason, needs = "?", has }: Refusal): Message {
-  const messages = refusalMessages(needs, has ?? "?");
+/** `symbol` is that of the market's token, for the refusals that name an amount. */
+export function refusalMessage({ reason, needs = "?", has }: Refusal, symbol = ""): Message {
+  const messages = refusalMessages(needs, has ?? "?", symbol);
   if (Object.hasOwn(messages, reason)) return messages[reason as RefusalReason];
   return [reason.replaceAll("-", " "), has].filter(Boolean).join(": ");
 }

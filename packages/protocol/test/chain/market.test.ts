@@ -14,6 +14,7 @@ import {
   refusalWords,
   worth,
 } from "../../src/index.ts";
+import { refusalMessage } from "../../src/wire/refusals.ts";
 import { spec } from "../builders.ts";
 
 const machine: Machine = {
@@ -130,3 +131,9 @@ describe("a node's offer on chain", () => {
 
 it("shows an unknown refusal as it is, even if every object has a member of that name", () =>
   assert.equal(refusalWords({ reason: "constructor" }), "constructor"));
+
+it("shows the amounts of a refusal in tokens, and leaves other text as it is", () => {
+  const refusal = { reason: "balance", has: "1533333", needs: "1700000" };
+  assert.match(`${refusalMessage(refusal, "dUSD")}`, /is 1\.533333 dUSD, .* costs 1\.7 dUSD$/);
+  assert.match(refusalWords({ ...refusal, has: "little" }), /is little, .* costs 1\.7$/);
+});

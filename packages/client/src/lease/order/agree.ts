@@ -192,7 +192,8 @@ async function requestQuote(
   signal: AbortSignal,
 ): Promise<Quote> {
   const answer = await links.ask(offer.node, "quote", lease, timeoutSignal(REQUEST_TIMEOUT_MS, signal));
-  if ("refused" in answer) throw nodeNotReadyError(offer, refusalMessage(answer.refused));
+  if ("refused" in answer)
+    throw nodeNotReadyError(offer, refusalMessage(answer.refused, (await market.token()).symbol));
   const { quote } = answer;
   const signer = await quoteSigner(market.network.deployment, lease, quote);
   if (signer === undefined || !isAddressEqual(signer, offer.node))

@@ -49,7 +49,7 @@ const MAX_RPC_LAG_MS = 15_000;
 const KEEP_ALIVE_INTERVAL_MS = 20_000;
 
 export interface PrepareNodeOptions extends Partial<Pick<ProjectUploadContext, "otherKeys">> {
-  readonly market?: Pick<Market, "runs"> & Partial<Pick<Market, "network">>;
+  readonly market?: Pick<Market, "runs"> & Partial<Pick<Market, "network" | "token">>;
   readonly links: Pick<PeerConnections, "ask" | "put"> & Partial<Pick<PeerConnections, "get">>;
   /** Needed for a task with a `project`, as are `market` and `links.get`. */
   readonly key?: SpendingKey;
@@ -186,8 +186,10 @@ async function waitUntilReady(from: PrepareNodeOptions, upload: Upload): Promise
         await pause(POLL_MS, signal);
         continue;
       }
-      if ("refused" in answer)
-        throw nodeNotReadyError(offer, refusalMessage(answer.refused), answer.refused.reason);
+      if ("refused" in answer) {
+        const why = refusalMessage(answer.refused, (await from.market?.token?.())?.symbol);
+        throw nodeNotReadyError(offer, why, answer.refused.reason);
+      }
       requireSecretMasking(from, answer.features);
       reachedAt = Date.now();
       if (answer.isQueued === true)
