@@ -10,12 +10,13 @@ import { killDaemon, restartDaemon } from "../kit/faults.ts";
 import { TestMarket } from "../kit/market.ts";
 import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
-import { aTraining, managedBy, type Shown } from "./training.ts";
+import { aTraining, managedBy, type Shown, UNDISTURBED } from "./training.ts";
 
 const webhook = await startWebhook({ after });
 const notify = webhook.url.replace("127.0.0.1", LOCAL_MARKET.host);
 const network = await TestMarket.open({
   mode: "light",
+  providers: 3,
   images: ["busybox", "dekuper"],
   hosts: { privateHosts: [new URL(notify).host] },
 });
@@ -45,6 +46,39 @@ describe("a managed run", { concurrency: true }, () => {
     const { free, coin } = await market.funds(own?.address ?? assert.fail());
     assert.equal(free, 0n);
     assert.ok(10n * coin < (await market.coinFor(3)), `${coin} wei are left`);
+  });
+
+  it("moves on a budget that cannot prepay two leases, after a plan without warnings", async () => {
+    const fields = { ...HOLDING, resources: { gpu: 1, duration: "30m" }, budget: 2.5 };
+    const { user, path } = await aTraining(network, "tight", fields);
+    const warningsWith = async (...flags: string[]): Promise<string[]> =>
+      (await user.json<{ controller: { warnings: string[] } }>("plan", path, ...MANAGED, ...flags)).controller
+        .warnings;
+    assert.deepEqual(await warningsWith(), []);
+    assert.match((await warningsWith("--budget", "1.5")).join(), /may not cover a move/);
+    await user.json("run", path, ...MANAGED, "--detach");
+    await user.untilLogged("tight", /step 10/);
+    assert.match(await user.run("move", "tight"), /moved from provider1 to provider3, with its checkpoint/);
+    await user.untilLogged("tight", /begins at step 10/);
+  });
+
+  it("resumes with a new key each time, with or without a controller, and any machine reads the result", async () => {
+    const { user, path, market, when } = await aTraining(network, "again", HOLDING);
+    await user.json("run", path, ...MANAGED, "--detach");
+    await user.untilLogged("again", /step 10/);
+    await user.json("stop", "again");
+    await when("its end", ({ phase }) => phase === "ended");
+    assert.match(await user.run("run", path, ...MANAGED, "--resume", "--yes"), /begins at step 10/);
+    // That run has succeeded, so its allowance is closed.
+    assert.match(await user.run("run", path, "--resume", "--yes"), /begins at step 20/);
+    const other = user.otherMachine();
+    const orders = await Promise.all(
+      (await other.json<Shown[]>("list")).map(({ leases }) => market.run(leases[0]?.taskId ?? assert.fail())),
+    );
+    assert.equal(new Set(orders.map(({ consumer }) => consumer)).size, 3);
+    await other.json("fetch", orders[0]?.taskId ?? "", "--to", other.path("got"));
+    assert.equal(other.read("got/output/weights"), UNDISTURBED);
+    for (const { consumer } of orders) assert.equal((await market.funds(consumer)).free, 0n);
   });
 
   it("keeps a private RPC from its controller, and refunds the new key after a rotation", async () => {

@@ -83,7 +83,11 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
     ) {
       context.progress.clear();
       const restart = stages.length > 0 ? " Its command starts again from what it has saved." : "";
-      context.out.tell(`${name} stays at ${old.provider}.${restart}`);
+      const isEnded = stages.length > 0 && (await handle.overview()).leases[site]?.state !== "running";
+      const fate = isEnded
+        ? `has left ${old.provider}, and goes to the next free provider`
+        : `stays at ${old.provider}`;
+      context.out.tell(`${name} ${fate}.${restart}`);
     }
     throw error;
   });

@@ -30,7 +30,11 @@ export function managedFlagsToArgs(flags: ManagedFlags): string[] {
 export function controllerFields({ controller, token, trials }: Proposal): [string, string][] {
   if (controller === undefined) return [];
   const { provider, ratePerHour, atMost, seconds, waitSeconds, roomBytes, allowance, total } = controller;
-  const { bucket, coinText, feeHeadroom } = controller;
+  const { bucket, coinText, feeHeadroom, overtimeSeconds } = controller;
+  const overtime =
+    overtimeSeconds > 0
+      ? ` The budget lets it wait another ${formatSeconds(overtimeSeconds)} after preemptions.`
+      : "";
   const urls =
     bucket?.seconds === undefined ? "" : ` It can use your bucket for ${formatSeconds(bucket.seconds)}.`;
   const login = bucket?.access === "login" ? " It gets your access key for the bucket." : "";
@@ -39,13 +43,16 @@ export function controllerFields({ controller, token, trials }: Proposal): [stri
   return [
     [
       "controller",
-      `${provider}, ${money(ratePerHour)} an hour, ${money(atMost)} at most in ${formatSeconds(seconds)}. It waits up to ${formatSeconds(waitSeconds)} for a provider, and has ${formatBytes(roomBytes)} for copies.${urls}`,
+      `${provider}, ${money(ratePerHour)} an hour, ${money(atMost)} at most in ${formatSeconds(seconds)}. It waits up to ${formatSeconds(waitSeconds)} for a provider, and has ${formatBytes(roomBytes)} for copies.${overtime}${urls}`,
     ],
     [
       "trust",
       `${provider} could take ${budget}, ${money(allowance)}, and read your data and secrets.${login}`,
     ],
-    ["gas", `${coinText}, enough for ${feeHeadroom} times today's fee. The rest comes back.`],
+    [
+      "gas",
+      `${coinText}, enough for ${feeHeadroom > 1 ? `${feeHeadroom} times ` : ""}today's fee. The rest comes back.`,
+    ],
     ["total", `${money(total)} at most, taken from your balance now. The rest comes back.`],
   ];
 }

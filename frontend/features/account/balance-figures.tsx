@@ -6,6 +6,7 @@ import { Figures } from "../../ui/facts.tsx";
 import { Skeleton } from "../../ui/page.tsx";
 import { useMarket } from "../market/market-provider.tsx";
 import { useAccountInfo, useCommitments, useFunds, usePaymentToken } from "../market/market-queries.ts";
+import { useRuns } from "../supervisor/run-queries.ts";
 
 /** A deposit includes enough gas for this many orders. */
 const ORDERS_PER_GAS_TOP_UP = 20;
@@ -27,9 +28,14 @@ export function useGasTopUp(): bigint | undefined {
   return coin * 2n > gas ? 0n : roundCoinUp(gas - coin);
 }
 
-/** Returns how many seconds the balance will last at the rate of the active runs, or undefined if nothing is running. */
+/**
+ * Returns how many seconds the balance will last at the rate of the active runs, or undefined if none draws on it. Managed
+ * runs never do: their budget and their controller are paid at the launch.
+ */
 export function useBalanceRunwaySeconds(): number | undefined {
-  const { free = 0n, leases = [] } = useCommitments().data ?? {};
+  const { free = 0n, leases: all = [] } = useCommitments().data ?? {};
+  const controllers = new Set(useRuns().data?.map(({ controller }) => controller?.taskId));
+  const leases = all.filter(({ taskId }) => !controllers.has(taskId));
   const rate = leases.reduce((sum, { ratePerHour }) => sum + ratePerHour, 0n);
   const ahead = leases.reduce(
     (sum, { ratePerHour, funded }) => sum + ratePerHour * BigInt(Math.max(0, funded)),

@@ -20,11 +20,14 @@ const describeBalanceShortfall = (shortfall: ExtensionProposal["shortfall"]): st
   shortfall && `Your balance lasts for only ${formatSeconds(shortfall.lastsSeconds)} of it.`;
 
 function controllerFacts(controller: NonNullable<Proposal["controller"]>, token: Token): Fact[] {
-  const { allowance, provider, node, ratePerHour, atMost, roomBytes, coinText } = controller;
+  const { allowance, provider, node, ratePerHour, atMost, roomBytes, coinText, overtimeSeconds } = controller;
+  const overtime: Fact[] =
+    overtimeSeconds > 0 ? [["Its wait after preemptions", formatSeconds(overtimeSeconds)]] : [];
   return [
     ["Budget", formatCost(allowance, token)],
     ["Controller", `${provider} (${shortHex(node)})`],
     ["Its price", `${formatCost(ratePerHour, token)} an hour, ${formatCost(atMost, token)} at most`],
+    ...overtime,
     ["Its disk, for two checkpoints", formatBytes(roomBytes)],
     ["Its gas, returned if unused", coinText],
   ];

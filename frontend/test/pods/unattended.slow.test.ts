@@ -116,6 +116,7 @@ it("the form launches a managed run, which has a shell and moves", async () => {
   await button(page, RUN).click();
   await page.getByText("Porto could take the whole budget").waitFor();
   assert.match(await page.getByRole("dialog").innerText(), /checkpoints\s+1\.0 GiB\s+Its gas.*\s+[\d.]+ /);
+  assert.doesNotMatch(await page.getByRole("dialog").innerText(), /run out of gas|may not cover/);
   await looksRight(page, "managed-price");
   await button(page, PAY).click();
   await page.getByText("You may close this page.").waitFor();
@@ -127,6 +128,7 @@ it("the form launches a managed run, which has a shell and moves", async () => {
   await openTab(page, "My runs");
   await page.getByRole("link", { name: "night" }).click();
   await untilRunning(page);
+  assert.equal(await page.getByText(/free, lasts/).count(), 0, "a managed run does not draw on the balance");
   await openTab(page, "Shell");
   await typeInShell(page, "echo managed-$((6*7))", "managed-42");
   await openTab(page, "Overview");

@@ -53,8 +53,28 @@ export function activeOrdersOf(allowance: Pick<Allowance, "runs" | "children">):
 
 export const ALLOWANCE_NAME = /^[a-z0-9][a-z0-9._-]{0,31}$/;
 
-/** Matches the name shared by a managed run's allowance and its controller's order. Task names cannot contain the dot. */
-export const isManagedName = (name: string): boolean => /^managed\.[0-9a-f]{8}$/.test(name);
+/**
+ * Matches the name shared by a managed run's allowance and its controller's order. Task names cannot contain the dot. The
+ * allowance of a resumed run is named after that of the first run, with a suffix of its own.
+ */
+export const isManagedName = (name: string): boolean => /^managed(\.[0-9a-f]{8}){1,2}$/.test(name);
+
+/** Returns the name of the managed allowance whose key encrypts the data of this one's runs. */
+export const originNameOf = (name: string): string => name.split(".").slice(0, 2).join(".");
+
+/** Gives the allowances of resumed runs their `dataKey`. The names are on the chain, so this works on every machine. */
+export function withDataKeys(allowances: readonly Allowance[]): Allowance[] {
+  return allowances.map((one) => {
+    const { name, key, children } = one;
+    const origin = isManagedName(name) ? originNameOf(name) : name;
+    const dataKey = origin === name ? undefined : allowances.find((other) => other.name === origin)?.key;
+    return {
+      ...one,
+      ...(dataKey && { key: { ...key, dataKey } }),
+      ...(children && { children: withDataKeys(children) }),
+    };
+  });
+}
 
 /** Returns the controllers that a key has ordered for any of these allowances. */
 export async function controllerOrdersOf(

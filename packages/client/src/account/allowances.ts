@@ -16,6 +16,7 @@ import {
   type Allowance,
   controllerOrdersOf,
   isManagedName,
+  withDataKeys,
   withDescendants,
 } from "./allowance.ts";
 import { type CloseOptions, Closing, type ClosingResult } from "./allowance-closing.ts";
@@ -72,7 +73,7 @@ export class Allowances {
       this.#forgottenKeys().then((keys) => this.#read(keys)),
       this.#read(known),
     ]);
-    const all = [...inherited, ...own];
+    const all = withDataKeys([...inherited, ...own]);
     this.#found = new Map(withDescendants(all).map((one) => [one.address, one]));
     return all;
   }
@@ -188,7 +189,7 @@ export class Allowances {
   /** @internal Returns the signer of an allowance that an earlier `list` or `give` call found. */
   signerAt(address: Address): Signer | undefined {
     const found = this.#found.get(address);
-    return found && this.#signerOf(found.key);
+    return found && { ...this.#signerOf(found.key), key: found.key };
   }
 
   /** @internal Closes the connections of all signers. */

@@ -4,7 +4,11 @@ import { PARALLEL_TRANSFERS } from "../base/prefetch.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 
 /** A chunk that is stored on another node. */
-export type RemoteChunk = Pick<TreePart, "name" | "rank"> & { readonly at: NonNullable<TreePart["at"]> };
+export interface RemoteChunk extends Pick<TreePart, "name" | "rank"> {
+  readonly at: NonNullable<TreePart["at"]>;
+  /** The connections of the key that owns the chunk, which alone gets a ticket. Default: those of the lease's key. */
+  readonly owner?: Pick<PeerConnections, "ask"> | undefined;
+}
 
 /** Chunks per request. The batch grows only while requests are fast, so that none takes long on a slow connection. */
 const BATCH_SIZE = { first: 2, most: 64 } as const;
@@ -52,12 +56,11 @@ export class NodeToNodeCopier {
   }
 
   async #request(group: readonly RemoteChunk[], signal: AbortSignal | undefined): Promise<boolean> {
-    const [{ at, rank }] = group as [RemoteChunk];
+    const [{ at, rank, owner = this.#links }] = group as [RemoteChunk];
     if (this.#failed.has(at.tree)) return false;
     const began = Date.now();
     try {
-      const ticket =
-        this.#tickets.get(at.tree) ?? this.#links.ask(at.node, "parts", { tree: at.tree }, signal);
+      const ticket = this.#tickets.get(at.tree) ?? owner.ask(at.node, "parts", { tree: at.tree }, signal);
       this.#tickets.set(at.tree, ticket);
       const request = {
         ...this.#lease,

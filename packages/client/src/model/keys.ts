@@ -21,6 +21,8 @@ export interface SpendingKey {
   readonly account: PrivateKeyAccount;
   /** Returns the 32-byte secret. It is a method so that the secret never appears in logs or JSON. */
   reveal(): Uint8Array;
+  /** @internal The key from which task keys are derived instead. A resumed managed run pays with a new key, but keeps its data. */
+  readonly dataKey?: SpendingKey | undefined;
 }
 
 /** Makes a spending key from 32 secret bytes. Throws `KEYSTORE_INVALID` if they are not a valid secp256k1 key. */
@@ -56,7 +58,7 @@ export function keyOfSignature(signed: Hex): SpendingKey {
 /** Derives the key that encrypts all of a task's data. `salt` is the spec's salt, which also prefixes every encrypted chunk. */
 export function taskKeyOf(key: SpendingKey, salt: Hex): TaskKey {
   const info = textEncoder.encode("dekuper task key");
-  return new TaskKey(hkdf(sha256, key.reveal(), hexToBytes(salt), info, KEY_BYTES), salt);
+  return new TaskKey(hkdf(sha256, (key.dataKey ?? key).reveal(), hexToBytes(salt), info, KEY_BYTES), salt);
 }
 
 /** Caches decrypted run names. The app lists runs every few seconds, and decrypting hundreds of names would stall rendering. */

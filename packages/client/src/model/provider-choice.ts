@@ -7,6 +7,8 @@ export interface ProviderChoice {
   /** If set, only these nodes may be chosen. */
   readonly only?: readonly Address[] | undefined;
   readonly never?: readonly Address[] | undefined;
+  /** @internal The nodes that are in `never` because they host the run's controller, or that of a run which it resumes. */
+  readonly controllers?: readonly Address[] | undefined;
   /**
    * A node's region, or one of its comma-separated components, must be in this list. Regions are self-declared and
    * unverified.
@@ -42,10 +44,12 @@ export function mergeProviderChoices(
 ): ProviderChoice | undefined {
   const [only, region] = [later.only ?? earlier.only, later.region ?? earlier.region];
   const never = [...new Set([...(earlier.never ?? []), ...(later.never ?? [])])];
+  const controllers = [...new Set([...(earlier.controllers ?? []), ...(later.controllers ?? [])])];
   const interruptible = later.interruptible ?? earlier.interruptible;
   const choice = {
     ...(only && { only }),
     ...(never.length > 0 && { never }),
+    ...(controllers.length > 0 && { controllers }),
     ...(region && { region }),
     ...(interruptible !== undefined && { interruptible }),
   };

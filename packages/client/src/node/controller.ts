@@ -12,7 +12,6 @@ import { isHash } from "viem";
 import { returnAllowance } from "../account/allowance-return.ts";
 import { moveBalance } from "../account/move-balance.ts";
 import { type PresignedFolder, presignedBucket } from "../data/presigned-bucket.ts";
-import { spendingKeyOf } from "../model/keys.ts";
 import { Account } from "../run/account.ts";
 import type { HostFiles } from "../run/host.ts";
 import {
@@ -20,6 +19,7 @@ import {
   CONTROLLER_PATHS,
   type ControllerBrief,
   type InputListPage,
+  keysOfBrief,
 } from "../run/managed/brief.ts";
 import { type ControllerPod, superviseManagedRuns } from "../run/managed/controller.ts";
 import { CONTROL_PORT, MAX_REPORT_BYTES, REPORT_FILE } from "../run/managed/report.ts";
@@ -49,7 +49,8 @@ export async function runController(options: {
       hint: "`dekuper run --managed` launches one.",
     });
   const stateFolder = join(work, CONTROLLER_PATHS.state);
-  await using dekuper = await connect({ network, key: spendingKeyOf(brief.key), stateFolder, env });
+  const [key, ...formerKeys] = keysOfBrief(brief);
+  await using dekuper = await connect({ network, key, formerKeys, stateFolder, env });
   const { host, signers } = dekuper.account;
   let inputs: Promise<SourceFolder> | undefined;
   const disk = new ControllerDisk(stateFolder, brief.roomBytes);

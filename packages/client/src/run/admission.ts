@@ -18,6 +18,7 @@ import { cleanUpEndedRuns, listRelevantRuns, reopenLostRun, settleOrphanedOrders
 import type { ReleaseLock } from "./host.ts";
 import { beginDelegation } from "./managed/delegate.ts";
 import { proposeManaged, requireDistinctLabels } from "./managed/proposal.ts";
+import { withPrivateAllowance } from "./managed/resume.ts";
 import { namesakesOf } from "./namesakes.ts";
 import type { RunOverview } from "./overview.ts";
 import { newRecord } from "./phase.ts";
@@ -210,7 +211,7 @@ async function admitAll(
   const shared = { sweepId: crypto.randomUUID(), inputs: undefined as Hex | undefined };
   const handles: RunHandle[] = [];
   const proposal = proposed?.proposal as Proposal;
-  const together = { runs: fresh.length, resumes: start?.resumes?.record };
+  const together = { runs: fresh.length, from: start?.resumes };
   const delegation =
     proposal?.controller && (await beginDelegation(account, proposal.controller, together, options));
   try {
@@ -219,7 +220,8 @@ async function admitAll(
       const own = entry === first && start ? start : { access: account.access(), task: entry.task };
       if (decision.follows) handles.push(await followExistingRun(account, entry, decision, options));
       else {
-        const begun = (await delegation?.startOf(own)) ?? own;
+        const begun = await (delegation?.startOf(own) ??
+          withPrivateAllowance(account, own, entry.submission, options));
         handles.push(
           await recordNewRun(account, entry.submission, begun, proposal, { ...decision, shared }, options),
         );
@@ -363,7 +365,6 @@ async function recordNewRun(
       reuses: warm?.run.record?.id,
       round: warm && (warm.run.record?.round ?? 1) + 1,
       folder: to,
-      parent: resumes?.record?.parent,
       ...managed,
     }),
   );

@@ -189,6 +189,8 @@ export interface Controller {
   readonly lease?: (NodeLeaseRef & Partial<Pick<OrderedLease, "orderBefore">>) | undefined;
   /** When the run stops waiting for its first provider. */
   readonly waitsUntil?: number | undefined;
+  /** The seconds at the end of the controller's lease that the budget pays for: see `overtime.ts`. */
+  readonly overtimeSeconds?: number | undefined;
   /** True in the controller's own copy of the record. */
   readonly isHere?: boolean | undefined;
   /** When the controller wrote the last report merged into this record, in milliseconds by its own clock. */

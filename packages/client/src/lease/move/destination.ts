@@ -1,4 +1,4 @@
-import { DekuperError, isDekuperError, type RunStatus, taskIdOf } from "@dekuper/protocol";
+import { costOf, DekuperError, isDekuperError, type RunStatus, taskIdOf } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { withRestoreFeatures } from "../../data/restore.ts";
 import { openTrees } from "../../data/saved-tree.ts";
@@ -6,6 +6,7 @@ import { kindOfReason } from "../../model/ends.ts";
 import { taskKeyOf } from "../../model/keys.ts";
 import { withStorageFor } from "../../model/sizing.ts";
 import { encryptSpecForOrder, fitToProviders, type PreparedTask } from "../../task/task.ts";
+import { partition } from "../order/asking.ts";
 import { findOffers } from "../order/find.ts";
 import { failureReasonOf, type PrepareNodeOptions, prepareNode } from "../order/prepare.ts";
 import {
@@ -17,16 +18,18 @@ import {
 
 /**
  * Finds the best alternative provider for a site, has it create the pods, and uploads the inputs. This costs nothing.
- * Throws `NO_NODE_FITS`.
+ * `freeFunds` is called first, with the amount that the order will lock. Throws `NO_NODE_FITS`.
  */
 export async function prepareDestination(
   options: SuccessorOptions & { readonly to?: Address | undefined },
   { spec, limits, members, without: partners }: SuccessorPlan,
-  { checkpoint, output, result, ended }: Pick<RunStatus, "checkpoint" | "output" | "result" | "ended"> = {},
+  { checkpoint, output, result, ended }: Pick<RunStatus, "checkpoint" | "output" | "result" | "ended">,
+  freeFunds: (prepayment: bigint) => Promise<void>,
 ): Promise<PrepareNodeOptions & { readonly task: PreparedTask }> {
   const { market, links, key, otherKeys, run, to, onProgress, onSearched, signal } = options;
-  // A provider that has preempted the run is a candidate again once it has room.
-  const mayStay = result !== undefined && kindOfReason(ended) === "preempted";
+  // A provider that has preempted the run is a candidate again once it has room. After a failed move, it is the last resort.
+  const end = result === undefined ? undefined : kindOfReason(ended);
+  const mayStay = end === "preempted" || end === "moved";
   const without = mayStay ? partners : [...partners, currentLeaseOf(options).node];
   if (to !== undefined && without.includes(to))
     throw new DekuperError("USAGE", "The run is at that provider already.");
@@ -55,10 +58,11 @@ export async function prepareDestination(
   );
   const found = await findOffers({ market, links, task: wanted, members, without, onSearched, signal });
   const declined = [...found.declined];
-  for (const offer of found.offers) {
+  for (const offer of partition(found.offers, ({ node }) => end !== "moved" || node !== source.node).flat()) {
     await options.confirmProvider?.(offer);
     const task = await fitToProviders(key, wanted, 1, offer.workers, offer.fit?.size);
     await options.fund?.({ ...task.order, ratePerHour: offer.ratePerHour });
+    await freeFunds(costOf(offer.ratePerHour, task.order.prepaid));
     const lease = { taskId: taskIdOf(market.network.deployment, key.account.address, task.order), index: 0 };
     const preparation = { market, links, key, otherKeys, offer, lease, task, onProgress, signal };
     try {
@@ -68,7 +72,7 @@ export async function prepareDestination(
       signal?.throwIfAborted();
       if (!isDekuperError(error) || error.code === "INPUT_CHANGED") throw error;
       const { node, provider } = offer;
-      declined.unshift({ node, provider, words: failureReasonOf(error), isForNow: true });
+      declined.unshift({ node, provider, words: failureReasonOf(error).replace(/\.$/, ""), isForNow: true });
     }
   }
   throw noSuccessorError(run, declined, "The run stays where it is.");

@@ -34,6 +34,7 @@ import {
 } from "../order/successor.ts";
 import { hasCommandStarted, stallReasonOf } from "../watch/standstill.ts";
 import { prepareDestination } from "./destination.ts";
+import { BILLING_OVERLAP_SECONDS, needsOldPrepayment } from "./funding.ts";
 import { askStatusWithRetry, PausedLease, requireUnfinished } from "./paused-lease.ts";
 import { streamSnapshot } from "./stream.ts";
 
@@ -42,10 +43,13 @@ export interface MoveOptions extends SuccessorOptions {
   readonly to?: Address | undefined;
   /** Called when the commands are told to save, and when they run at the new provider. */
   readonly onStage?: ((stage: "saving" | "started") => void) | undefined;
+  /**
+   * @internal Allows ending the old lease first, if its prepayment is needed for the new one. The run must have a supervisor,
+   * which finds a provider if the move fails after that.
+   */
+  readonly mayEndFirst?: boolean | undefined;
 }
 
-/** The budget must cover both providers for this long after the new order. */
-const BILLING_OVERLAP_SECONDS = 300;
 const POLL_MS = 100;
 
 /**
@@ -79,19 +83,35 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
     );
   const options = { ...given, task: await requireUnchangedTask(given) };
   const succession = await currentSuccessorPlan(options, status);
-  const destination = await prepareDestination(options, succession, status);
   const paused = new PausedLease(links, old);
   const waiting = new AbortController();
   let moved: Run | undefined;
+  let [wasPaused, isEnded] = [false, false];
+  const save = (): Promise<RunStatus> => {
+    if (!wasPaused) onStage?.("saving");
+    wasPaused = true;
+    const bytes = run.spec.resources.storageMiB * 2 ** 20 * old.workers;
+    return paused.save(savingSeconds(run.spec) + loadingSeconds(bytes), signal);
+  };
+  const endOldLease = (): Promise<void> =>
+    stopRun({ market, links, run: { leases: [old] }, why: endedBecause("moved"), signal });
+  const freeFunds = async (prepayment: bigint): Promise<void> => {
+    // A lease whose command has not started has no snapshot that would outlast it.
+    if (!given.mayEndFirst || isEnded || status.attempt === 0 || status.phase === "over") return;
+    const { paidUntil } = succession;
+    if (!(await needsOldPrepayment(market, run.consumer, { ...old, paidUntil }, prepayment))) return;
+    const saved = await save();
+    await readRestoreData(options, saved); // throws if the snapshot is incomplete, while the run can still stay
+    await paused.commit(saved);
+    isEnded = true;
+    await endOldLease();
+  };
   try {
-    onStage?.("saving");
+    const destination = await prepareDestination(options, succession, status, freeFunds);
     void keepReady(destination, waiting.signal);
     let isSaved = false;
     const streaming = streamSnapshot(links, old, destination, () => isSaved, waiting.signal);
-    const saved = await paused.save(
-      savingSeconds(run.spec) + loadingSeconds(run.spec.resources.storageMiB * 2 ** 20 * old.workers),
-      signal,
-    );
+    const saved = await save();
     isSaved = true;
     const task = {
       ...destination.task,
@@ -124,10 +144,12 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
     ]);
     await waitForCommandStart(options, currentLeaseOf({ run: moved, site }));
   } catch (error) {
+    if (!wasPaused) throw error;
     await rollBackMove(options, paused, moved);
     if (!isDekuperError(error)) throw error;
-    const hint =
-      error.code === "WRONG_STATE"
+    const hint = isEnded
+      ? `The lease at ${old.provider} was ended to pay for the move. The run continues from its save at the next free provider.`
+      : error.code === "WRONG_STATE"
         ? error.parts.hint
         : msg`${error.parts.hint}${error.hint && " "}The run stays at ${old.provider}.`;
     throw new DekuperError(error.code, error.parts.message, {
@@ -141,16 +163,21 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
   }
   onStage?.("started");
   // If this fails, the node ends the lease by itself within a minute.
-  await stopRun({ market, links, run: { leases: [old] }, why: endedBecause("moved"), signal }).catch(
-    () => undefined,
-  );
+  await endOldLease().catch(() => undefined);
   return moved;
 }
 
-async function currentSuccessorPlan(options: MoveOptions, status: RunStatus): Promise<SuccessorPlan> {
+async function currentSuccessorPlan(
+  options: MoveOptions,
+  status: RunStatus,
+): Promise<SuccessorPlan & { readonly paidUntil: number }> {
   // On an idle chain, the latest block's timestamp lags behind the real time.
   const now = Math.max(Number((await options.market.head()).timestamp), Math.floor(Date.now() / 1000));
-  return planSuccessor(options, Math.min(now, savedUntil(status) ?? now), now + BILLING_OVERLAP_SECONDS);
+  const paidUntil = now + BILLING_OVERLAP_SECONDS;
+  return {
+    ...(await planSuccessor(options, Math.min(now, savedUntil(status) ?? now), paidUntil)),
+    paidUntil,
+  };
 }
 
 /**

@@ -54,6 +54,7 @@ export class PausedLease {
    * it.
    */
   async save(seconds: number, signal?: AbortSignal): Promise<RunStatus> {
+    this.release();
     this.timer = setInterval(() => this.ask(PAUSE_TTL_SECONDS).catch(() => undefined), RENEW_INTERVAL_MS);
     let first: RunStatus | undefined = await this.ask(PAUSE_TTL_SECONDS);
     const look = async () => {

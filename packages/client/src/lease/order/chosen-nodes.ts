@@ -54,12 +54,12 @@ async function readNodesByAddress(market: NodeSource, addresses: readonly Addres
 function exclusionReason(
   { address, offer }: MarketNode,
   isolation: Isolation,
-  { only, never, region }: ProviderChoice,
+  { only, never, controllers, region }: ProviderChoice,
   network: Pick<Network, "providers"> | undefined,
 ): string | undefined {
   const isIn = (nodes: readonly Address[] | undefined) => nodes?.some((node) => getAddress(node) === address);
   if (isIn(network?.providers) === false) return UNLISTED_NODE_REASON;
-  if (isIn(never)) return "is excluded by `never`";
+  if (isIn(never)) return isIn(controllers) ? "was chosen for the controller" : "is excluded by `never`";
   if (region !== undefined && !region.some((wanted) => matchesRegion(offer?.region ?? "", wanted)))
     return `has ${offer?.region ? `the region "${offer.region}"` : "no region"}, not ${region.join(" or ")}`;
   const isListed = only !== undefined || network?.providers !== undefined;

@@ -40,6 +40,8 @@ export interface SuccessorOptions extends Omit<StartOptions, "offers"> {
   readonly site?: number | undefined;
   /** The run's task. If it is prepared again after a restart, it needs the run's salt: see `prepareTask`. */
   readonly task: PreparedTask & ResumableTask;
+  /** @internal Returns what the budget must pay besides the run's leases, if the successor's command runs for this long. */
+  readonly overheadFor?: ((seconds: number) => Promise<bigint>) | undefined;
 }
 
 /** The spec and the remaining limits for the next provider of one site. */
@@ -125,7 +127,11 @@ export async function planSuccessor(
       ...order,
       leases: order.leases.map((one) => (one === own ? { ...one, endedAt: one.endedAt ?? paidUntil } : one)),
     });
-  const budget = remainingLimit(effectiveBudget(task.budget, run.budget), sum(orders.map(mostCost)));
+  const overhead = (await options.overheadFor?.(duration)) ?? 0n;
+  const budget = remainingLimit(
+    effectiveBudget(task.budget, run.budget),
+    sum(orders.map(mostCost)) + overhead,
+  );
   if (budget === 0n)
     throw new DekuperError("WRONG_STATE", msg`The run has used up its ${setting("budget")}.`, {
       details: { limit: "budget" },

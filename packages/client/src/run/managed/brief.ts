@@ -5,6 +5,7 @@
 import type { Network, SourceFile, SourceFolder, TaskFile } from "@dekuper/protocol";
 import { type Address, type Hex, stringToBytes } from "viem";
 import { bytesFile } from "../../data/sources.ts";
+import { type SpendingKey, spendingKeyOf } from "../../model/keys.ts";
 import { encodeRecord, type RecordFormat } from "../../model/record-format.ts";
 import { cliTaskSettings } from "../../task/hiring-task.ts";
 
@@ -18,6 +19,10 @@ export interface ControllerBrief {
   readonly records: readonly string[];
   /** The record of the run to resume from, if any. */
   readonly earlier?: string | undefined;
+  /** That run's key, without which its providers hand out nothing, and the `dataKey`. Neither pays for the new run. */
+  readonly earlierKeys?: { readonly consumer: Hex; readonly data: Hex } | undefined;
+  /** See `overtime.ts`. */
+  readonly overtimeSeconds?: number | undefined;
   /** How long a run may wait for its first provider, counted from the controller's order. */
   readonly waitSeconds: number;
   /** The disk space that the controller may use for the copies of all its runs. */
@@ -32,20 +37,32 @@ export interface ControllerBrief {
 
 export const BRIEF_FORMAT: RecordFormat<ControllerBrief> = {
   name: "brief of a controller",
-  version: 2,
-  migrations: { 2: (brief) => brief },
+  version: 3,
+  migrations: { 2: (brief) => brief, 3: (brief) => brief },
   fields: {
     allowance: "string",
     key: "string",
     parent: "string",
     records: "array",
     earlier: "string?",
+    earlierKeys: "object?",
+    overtimeSeconds: "number?",
     waitSeconds: "number",
     roomBytes: "number",
     pages: "number?",
     bucket: "object?",
   },
 };
+
+/** Returns a controller's keys. The first one orders its runs. */
+export function keysOfBrief({ key, earlierKeys }: ControllerBrief): [SpendingKey, ...SpendingKey[]] {
+  if (earlierKeys === undefined) return [spendingKeyOf(key)];
+  const dataKey = spendingKeyOf(earlierKeys.data);
+  return [
+    { ...spendingKeyOf(key), dataKey },
+    { ...spendingKeyOf(earlierKeys.consumer), dataKey },
+  ];
+}
 
 /** One page of the list of input files. The first page also lists the symlinks and folders. */
 export interface InputListPage extends Omit<SourceFolder, "files"> {
@@ -74,8 +91,8 @@ export function controllerInputsOf(
 ): SourceFolder {
   const { files: own = [], ...others } = inputs ?? {};
   const pages = inputs && Math.max(1, Math.ceil(own.length / FILES_PER_PAGE));
-  // A controller that knows no buckets must refuse a brief with one, and can read all others.
-  const format = brief.bucket === undefined ? { ...BRIEF_FORMAT, version: 1 } : BRIEF_FORMAT;
+  // An older controller must refuse a brief that it would misread, and can read all others.
+  const format = { ...BRIEF_FORMAT, version: brief.earlierKeys ? 3 : brief.bucket ? 2 : 1 };
   const files = [
     bytesFile(CONTROLLER_PATHS.brief, stringToBytes(encodeRecord(format, { ...brief, pages }).text)),
   ];

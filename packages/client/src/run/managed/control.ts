@@ -1,5 +1,6 @@
 /** The rules that a managed run's controller and its user's machines share: see docs/internals/supervisor.md. */
 import { QUOTE_SECONDS } from "@dekuper/protocol";
+import { originNameOf } from "../../account/allowance.ts";
 import type { Host } from "../host.ts";
 import { type RunRecord, stopRequestOf } from "../record.ts";
 
@@ -8,7 +9,9 @@ export const ORDER_IN_FLIGHT_SECONDS = QUOTE_SECONDS + 60;
 
 export { isManagedName } from "../../account/allowance.ts";
 
-export const newManagedName = (): string => `managed.${crypto.randomUUID().slice(0, 8)}`;
+/** Names a new allowance. `earlier` names that of the run to resume. */
+export const newManagedName = (earlier?: string): string =>
+  `${earlier === undefined ? "managed" : originNameOf(earlier)}.${crypto.randomUUID().slice(0, 8)}`;
 
 /** Names the lock that a process holds while it launches a controller, until the controller has received its key. */
 export const launchLockOf = (allowance: string): string => `controller ${allowance}`;

@@ -134,12 +134,13 @@ async function restoreRecords(account: Account, brief: ControllerBrief, pod: Con
   await account.check();
   const { orderedAt, leases } = await account.access().market.run(taskId);
   const lease = { taskId, index: 0, node: leases[0]?.node as Address };
-  const { allowance, waitSeconds, records, earlier } = brief;
+  const { allowance, waitSeconds, overtimeSeconds, records, earlier } = brief;
   const controller = {
     allowance,
     runs: records.length,
     lease,
     waitsUntil: orderedAt + waitSeconds,
+    overtimeSeconds,
     isHere: true,
   };
   const reported = pod.report === undefined ? [] : decodeReport(pod.report).records;

@@ -4,6 +4,8 @@ import { bytesToHex, type Hex, stringToBytes } from "viem";
 import { MAX_PRESIGN_SECONDS } from "../../data/bucket-checkpoints.ts";
 import { bytesFile } from "../../data/sources.ts";
 import { startRun } from "../../lease/order/order.ts";
+import type { SpendingKey } from "../../model/keys.ts";
+import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import type { Run } from "../../model/run.ts";
 import { leaseAt } from "../../model/run.ts";
 import { encryptSpecForOrder, type PreparedTask, prepareTask } from "../../task/task.ts";
@@ -29,29 +31,27 @@ export interface Delegation {
   readonly release: ReleaseLock;
 }
 
-/**
- * Opens the allowance without funding it yet. A resumed run reuses the earlier run's allowance, whose key encrypted the
- * saved work.
- */
+/** Opens a new allowance without funding it yet. */
 export async function beginDelegation(
   account: Account,
   proposal: ControllerProposal,
-  { runs, resumes }: { readonly runs: number; readonly resumes: RunRecord | undefined },
+  { runs, from }: { readonly runs: number; readonly from: StartingPoint["resumes"] },
   options: RunOptions,
 ): Promise<Delegation> {
   const { allowances, controllers, host } = account;
   if (allowances === undefined) throw new DekuperError("INTERNAL", "This host cannot act for allowances.");
-  const name = (resumes && controllers.allowances.at(resumes.consumer)?.name) ?? newManagedName();
+  const earlier = from && controllers.allowances.at(from.consumer);
+  const name = newManagedName(earlier?.name);
   const release = await host.locks.take(launchLockOf(name), { signal: options.signal });
   const open = async () => {
     await reportActivity(options, "making the run's allowance");
-    const { address } = await allowances.give(name, 0n, { coin: 0n });
-    await controllers.allowances.list();
-    return account.access(address);
+    // The new controller gets the earlier key too, so take back what that still holds.
+    if (earlier !== undefined) await controllers.allowances.collect(earlier.address);
+    return account.access(await controllers.allowances.open(name));
   };
   const access = await open().catch((error: unknown) => Promise.reject(error).finally(release));
   const parent = addressOf(account.signers[0]);
-  const { bucket } = proposal;
+  const { bucket, node, overtimeSeconds } = proposal;
   const until =
     bucket?.seconds === undefined || bucket.hasFallback ? undefined : account.now() + bucket.seconds;
   return {
@@ -64,15 +64,23 @@ export async function beginDelegation(
         ...task,
         ...(await encryptSpecForOrder(access.key, task.spec, task.prepaid)),
         project: task.project && { ...task.project, isCached: false },
-        choice: { ...task.choice, never: [...new Set([...(task.choice?.never ?? []), proposal.node])] },
+        choice: mergeProviderChoices(task.choice, { never: [node], controllers: [node] }),
       },
-      managed: { parent, controller: { allowance: name, runs }, managedBucket: bucket && { until } },
+      managed: {
+        parent,
+        controller: { allowance: name, runs, overtimeSeconds },
+        managedBucket: bucket && { until },
+      },
     }),
     hire: async (ids, task) => {
       try {
         await reportActivity(options, "funding the run's allowance");
         await allowances.give(name, proposal.allowance, { coin: proposal.coin });
-        await launchController(account, { name, proposal, ids, task, resumes }, options);
+        await launchController(
+          account,
+          { name, proposal, ids, task, resumes: from?.record, earlierKey: earlier?.key },
+          options,
+        );
       } catch (thrown) {
         const error = storedError(thrown);
         const end = { kind: "not-ordered", words: error.message, error, at: account.now() } as const;
@@ -93,6 +101,8 @@ interface ControllerLaunchOptions {
   /** The task of any one trial, since all trials share their inputs. */
   readonly task: PreparedTask;
   readonly resumes: RunRecord | undefined;
+  /** The key that has ordered the run to resume. */
+  readonly earlierKey: SpendingKey | undefined;
 }
 
 /** Leaves out the stored errors, which may name the user's private RPC. */
@@ -126,8 +136,8 @@ async function launchController(
   hiring: ControllerLaunchOptions,
   { onEvent, signal }: RunOptions,
 ): Promise<void> {
-  const { name, proposal, ids, task: own, resumes } = hiring;
-  const { waitSeconds, roomBytes, offer, node, ratePerHour } = proposal;
+  const { name, proposal, ids, task: own, resumes, earlierKey } = hiring;
+  const { waitSeconds, overtimeSeconds, roomBytes, offer, node, ratePerHour } = proposal;
   const access = account.access();
   const { key, market } = access;
   const { network } = market;
@@ -139,10 +149,15 @@ async function launchController(
     allowance: name,
     parent: addressOf(access),
     waitSeconds,
+    overtimeSeconds,
     roomBytes,
     key: bytesToHex(account.access(records[0]?.consumer).key.reveal()),
     records: records.map(textOf),
     earlier: resumes && textOf(asEarlierRun(resumes)),
+    earlierKeys: earlierKey && {
+      consumer: bytesToHex(earlierKey.reveal()),
+      data: bytesToHex((earlierKey.dataKey ?? earlierKey).reveal()),
+    },
   };
   const prepared = await prepareTask({
     network,

@@ -1,6 +1,6 @@
-import { CLAIM_SECONDS, costOf, isDekuperError } from "@dekuper/protocol";
+import { CLAIM_SECONDS, costOf, DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import type { Allowance } from "../../account/allowance.ts";
+import { type Allowance, originNameOf } from "../../account/allowance.ts";
 import type { Allowances } from "../../account/allowances.ts";
 import { moveBalance } from "../../account/move-balance.ts";
 import { readCommitments, unfundedCostOf } from "../../chain/balance.ts";
@@ -14,7 +14,7 @@ import type { RecordAccess } from "./catch-up.ts";
 import { isManagedName, launchLockOf } from "./control.ts";
 import { sponsored } from "./gas.ts";
 
-/** An unfinished run can resume only with its allowance's key, so the allowance stays open as long as copies are kept. */
+/** How long an unfinished run's allowance stays open, for a resume that reuses it: see `isPrivate`. Release 0.4.0 always does. */
 const ALLOWANCE_RETENTION_SECONDS = 30 * 86_400;
 
 /** The parts of the account that managed runs need. */
@@ -74,7 +74,7 @@ export class ManagedAllowances {
     if (parent !== undefined && !isOwn && !this.#found.has(consumer)) await this.list();
   }
 
-  /** Returns the orders of an allowance's controllers, oldest first. Each managed resume adds one. */
+  /** Returns the orders of an allowance's controllers, oldest first. Up to release 0.4.0, a resume added one. */
   async controllersOf({ name }: Pick<Allowance, "name">): Promise<RunSummary[]> {
     const orders = this.#owner.signers.map(async (signer) =>
       (await signer.market.runs(addressOf(signer))).filter(
@@ -82,6 +82,22 @@ export class ManagedAllowances {
       ),
     );
     return (await Promise.all(orders)).flat().sort((one, other) => one.orderedAt - other.orderedAt);
+  }
+
+  /** Opens an allowance without funding it. */
+  async open(name: string): Promise<Address> {
+    const { allowances } = this.#owner;
+    if (allowances === undefined) throw new DekuperError("INTERNAL", "This host cannot act for allowances.");
+    const { address } = await allowances.give(name, 0n, { coin: 0n });
+    await this.list();
+    return address;
+  }
+
+  /** Tells whether an allowance is open, and no controller has had its key, to pay with or to read saved work. */
+  async isPrivate({ address, name }: Allowance): Promise<boolean> {
+    const newest = (await this.list()).findLast((one) => originNameOf(one.name) === originNameOf(name));
+    if (newest?.address !== address || newest.isClosed || newest.isOfFormerKey) return false;
+    return (await this.controllersOf(newest)).length === 0;
   }
 
   /** Sends no refund during `work`, which a stuck transaction must not delay. The next list of runs catches up. */

@@ -19,6 +19,7 @@ import {
   setting,
 } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
+import { type Commitments, unfundedCostOf } from "../../chain/balance.ts";
 import { type FoundOffers, findOffers } from "../../lease/order/find.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import { mergeProviderChoices } from "../../model/provider-choice.ts";
@@ -27,7 +28,9 @@ import { addressOf, type Signer } from "../../transport/signer.ts";
 import { labelOf } from "../record.ts";
 import { type ControllerSize, controllerTaskFile } from "./brief.ts";
 import { type BucketPlan, ownerOf, planBucketAccess } from "./bucket.ts";
+import { budgetMarginOf } from "./budget.ts";
 import { expectedOrders, FEE_HEADROOM, readGasPlan } from "./gas.ts";
+import { negotiateOvertime, planOvertime } from "./overtime.ts";
 
 const [MIB, HOUR] = [2 ** 20, 3_600];
 /** How long a managed run waits for its first provider: if it is meant to wait, if one is free now, and at the least. */
@@ -39,6 +42,8 @@ const RESERVED_DISK_MIB = 512;
 const MIN_COPY_SPACE_MIB = 512;
 /** The default space for copies where disk costs money. With small inputs, the controller then fits `SMALL_CONTROLLER`. */
 const DEFAULT_COPY_SPACE_MIB = (SMALL_CONTROLLER.storageMiB * 3) / 4;
+/** The gas of each order allows for twice today's fee. The plan warns of a larger rise only if the run lasts longer than this. */
+const STABLE_FEE_SECONDS = 24 * HOUR;
 const BASE_MEMORY_MIB = 1_024;
 /** The memory that each input file takes in the file lists of the supervisor and of the pod's agent. */
 const MEMORY_BYTES_PER_FILE = 2_560;
@@ -73,6 +78,8 @@ export interface ControllerProposal extends ControllerSize {
   readonly total: bigint;
   /** For how long the run waits for its first provider. */
   readonly waitSeconds: number;
+  /** The part of `seconds` for waiting after preemptions. What it costs counts against the budget. */
+  readonly overtimeSeconds: number;
   /** The controller's disk space for copies of checkpoints and files. A new copy must fit alongside the previous one. */
   readonly roomBytes: number;
   /** The gas that the allowance gets, in wei. What it does not use comes back. */
@@ -189,7 +196,7 @@ export const controllerMarginSeconds = (seconds: number): number => Math.max(HOU
 interface BaseProposal extends FoundOffers {
   readonly task: PreparedTask;
   readonly token: Parameters<typeof formatAmount>[1];
-  readonly account: { readonly free: bigint };
+  readonly account: Commitments;
   readonly trials: number;
   readonly isWaiting?: boolean;
   readonly problem?: DekuperError | undefined;
@@ -213,7 +220,7 @@ export async function proposeManaged<Proposal extends BaseProposal>(
   await signer.market.requireRevision(2, "have managed runs");
   const without = (nodes: readonly Address[]) => ({
     ...task,
-    choice: mergeProviderChoices(task.choice, { never: nodes }),
+    choice: mergeProviderChoices(task.choice, { never: nodes, controllers: nodes }),
   });
   const first = await propose(only.length === 1 ? without(only) : task);
   if (first.offers.length === 0) return first;
@@ -235,22 +242,42 @@ export async function proposeManaged<Proposal extends BaseProposal>(
     ? await propose(apart)
     : { ...first, task: { ...first.task, choice: apart.choice } };
   const { node, provider, ratePerHour } = offer;
-  const atMost = costOf(ratePerHour, found.orderSeconds);
   const allowance = (task.budget ?? 0n) * BigInt(trials);
   const { roomMiB, memoryMiB, storageMiB } = found;
+  const { free } = run.account;
+  const margin = budgetMarginOf(run.task, run, token);
+  // Overtime never makes a launch unaffordable, nor takes what the account's other runs are going to need.
+  const spareBalance =
+    free - unfundedCostOf(run.account.leases) - allowance - costOf(ratePerHour, found.orderSeconds);
+  const overtimeSeconds = await negotiateOvertime(
+    task.choice?.interruptible
+      ? planOvertime(time.seconds, ratePerHour, [margin.spare * BigInt(trials), spareBalance])
+      : 0,
+    async (more) => {
+      const search = { seconds: time.seconds + more, diskMiB: roomMiB, choice: { only: [node] }, signal };
+      return (await findController(signer, first, search)).offers.some(
+        (one) => one.ratePerHour <= ratePerHour,
+      );
+    },
+  );
+  const atMost = costOf(ratePerHour, found.orderSeconds + overtimeSeconds);
   const warnings = [
-    roomMiB < wantedMiB &&
+    run.offers.length > 0 && margin.warning,
+    roomMiB < Math.min(wantedMiB, DEFAULT_COPY_SPACE_MIB) &&
       diskMiB === undefined &&
       bucket === undefined &&
-      `The controller can keep checkpoints and files of about ${formatBytes(Math.floor((roomMiB * MIB) / trials / 2))}${trials > 1 ? " from each trial" : ""}. For larger ones, give --controller-disk, or name a bucket in \`checkpoints\`.`,
+      `The controller can keep checkpoints and files of about ${formatBytes(Math.floor((roomMiB * MIB) / trials / 2))}${trials > 1 ? " from each trial" : ""}. For larger ones, choose a provider with more disk for it.`,
     gas.has >= gas.needs &&
       gas.has < gas.wants &&
-      `The controller may run out of gas if fees rise more than ${gas.feeHeadroom} times. Add ${formatCoinNeeded(gas.wants - gas.has, network)} to your account to allow for ${FEE_HEADROOM} times.`,
+      first.task.spec.duration > STABLE_FEE_SECONDS &&
+      `The controller may run out of gas if fees rise${gas.feeHeadroom > 1 ? ` more than ${gas.feeHeadroom} times` : ""}. To allow for ${FEE_HEADROOM} times today's fee, send ${formatCoinNeeded(gas.wants - gas.has, network)} to ${addressOf(signer)}.`,
     time.seconds < first.task.order.duration + HOUR &&
       `The controller ends after ${formatSeconds(time.seconds)}, perhaps before the run. Your next command then takes the run over.`,
-  ].filter((words) => words !== false);
+  ].filter((words) => typeof words === "string");
   const controller = {
     ...time,
+    seconds: time.seconds + overtimeSeconds,
+    overtimeSeconds,
     memoryMiB,
     storageMiB,
     roomBytes: roomMiB * MIB,
@@ -267,7 +294,6 @@ export async function proposeManaged<Proposal extends BaseProposal>(
     bucket,
     warnings,
   };
-  const { free } = run.account;
   const shortage =
     free < controller.total
       ? insufficientFundsError(controller, free, token)

@@ -1,9 +1,13 @@
 import { DekuperError } from "@dekuper/protocol";
 import { findSavedWork, type SavedWork } from "../../lease/resume/find-saved.ts";
-import type { Account } from "../account.ts";
+import { encryptSpecForOrder, type PreparedTask } from "../../task/task.ts";
+import { addressOf } from "../../transport/signer.ts";
+import type { Account, AccountSigner } from "../account.ts";
 import type { RunOverview } from "../overview.ts";
-import { type RunOptions, shortIdOf } from "../submission.ts";
+import type { RunRecord } from "../record.ts";
+import { type RunOptions, reportActivity, type Submission, shortIdOf } from "../submission.ts";
 import { bucketOf } from "./bucket.ts";
+import { newManagedName } from "./control.ts";
 import { untilControllerEnds } from "./held.ts";
 
 /**
@@ -18,15 +22,7 @@ export async function requireResumable(
 ): Promise<void> {
   const id = shortIdOf(from);
   const allowance = account.controllers.allowances.at(from.consumer);
-  if (allowance?.isClosed)
-    throw new DekuperError(
-      "WRONG_STATE",
-      `Run ${id} was managed, and its allowance is closed, so nothing can resume with its key.`,
-      {
-        hint: `\`dekuper fetch ${id}\` and \`dekuper fetch ${id} --checkpoint\` bring its files. Upload them as inputs.`,
-      },
-    );
-  // A controller refunds its whole allowance when it ends, so nothing may be paid in before then.
+  // A later controller gets this allowance's key to read the saved work, so other trials must be done with its money.
   if (from.record?.controller && !from.isActive && !(await untilControllerEnds(account, from.record, signal)))
     throw new DekuperError("WRONG_STATE", `Run ${id} has a controller that has not ended yet.`, {
       hint: "Resume when all its trials have ended.",
@@ -49,4 +45,33 @@ export async function requireResumable(
   });
   if (far === undefined || (far.checkpointAt ?? 0) < (saved.checkpointAt ?? 0))
     throw new DekuperError("INPUT_MISSING", `Only this machine has the newest work of run ${id}.`, { hint });
+}
+
+interface PaidTask {
+  readonly access: AccountSigner;
+  readonly task: PreparedTask;
+}
+
+/**
+ * Moves a run that resumes a managed one without a controller to a new allowance, because the earlier controller's provider
+ * knows the old key. The account funds each order. Any other run is returned as it is.
+ */
+export async function withPrivateAllowance<Start extends PaidTask>(
+  account: Account,
+  start: Start,
+  submission: Submission,
+  options: RunOptions,
+): Promise<Start & { readonly managed?: Partial<RunRecord> }> {
+  const { allowances } = account.controllers;
+  const earlier = allowances.at(addressOf(start.access));
+  if (earlier === undefined) return start;
+  const managed = { parent: addressOf(account.signers[0]) };
+  if (await allowances.isPrivate(earlier)) return { ...start, managed };
+  await reportActivity(options, "making the run's allowance");
+  const access = account.access(await allowances.open(newManagedName(earlier.name)));
+  const { spec, prepaid } = start.task;
+  // Caches and volumes belong to the key that orders.
+  const { inputs, project } = await submission.load(access, spec.salt);
+  const task = { ...start.task, inputs, project, ...(await encryptSpecForOrder(access.key, spec, prepaid)) };
+  return { ...start, access, task, managed };
 }

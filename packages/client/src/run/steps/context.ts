@@ -1,6 +1,7 @@
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { ResumableTask } from "../../data/restore.ts";
 import type { StartOptions } from "../../lease/order/start-options.ts";
+import type { SuccessorOptions } from "../../lease/order/successor.ts";
 import type { RunWatch } from "../../lease/watch/run-watch.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import { leaseKey, type OrderedLease, type Run, type RunStore } from "../../model/run.ts";
@@ -8,6 +9,7 @@ import type { PreparedTask } from "../../task/task.ts";
 import type { Account, AccountSigner } from "../account.ts";
 import type { SupervisorEvent } from "../events.ts";
 import { requireSoleSupervisor } from "../managed/catch-up.ts";
+import { readOvertimeCost } from "../managed/overtime.ts";
 import { encryptNote } from "../note.ts";
 import { type PendingOrder, type RunRecord, stopRequestOf } from "../record.ts";
 
@@ -89,6 +91,7 @@ export function orderOptionsFor(
     task,
     signal,
     noteFor: (run, site) => encryptNote(context.account, planned, run, site),
+    overheadFor: (seconds) => readOvertimeCost(access.market, planned, context.account.now() + seconds),
     confirmRate: context.confirmRate,
     onSearched: context.onSearched,
     confirmProvider: async (offer: FoundOffer): Promise<void> => {
@@ -99,7 +102,7 @@ export function orderOptionsFor(
     },
     onUnordered: async (): Promise<void> => void (await context.update(withoutPendingOrder)),
     onProgress: (progress) => context.emit({ kind: "progress", progress }),
-  } satisfies Omit<StartOptions, "offers">;
+  } satisfies Omit<SuccessorOptions, "run">;
 }
 
 /** Tells whether an error means that the pending order's lease was stopped because its provider did not accept the task's key. */

@@ -154,6 +154,7 @@ export async function moveSite(context: StepContext, site: number, request?: Mov
     run,
     site,
     to: request?.to,
+    mayEndFirst: (await account.host.locks.supervisorOf(context.record)) !== undefined,
     confirmProvider: async (offer) => {
       await options.confirmProvider(offer);
       if (request?.needsConsent)

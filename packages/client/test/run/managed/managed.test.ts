@@ -4,7 +4,14 @@ import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { connect, newSpendingKey } from "@dekuper/client";
-import { type DekuperError, type Digest, digestOf, MAX_RUN_SECONDS, type RequestOf } from "@dekuper/protocol";
+import {
+  costOf,
+  type DekuperError,
+  type Digest,
+  digestOf,
+  MAX_RUN_SECONDS,
+  type RequestOf,
+} from "@dekuper/protocol";
 import { type Hex, stringToBytes } from "viem";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
 import type { CheckpointStore } from "../../../src/data/checkpoint.ts";
@@ -106,6 +113,8 @@ describe("a controller's size", () => {
       mibHour = 0n,
       settings = {},
       interruptible = false,
+      budget = 5_000_000n,
+      maxDuration = Infinity,
     } = {},
   ) {
     const [key, token] = [newSpendingKey(), { symbol: "USDC", decimals: 6 }];
@@ -127,17 +136,24 @@ describe("a controller's size", () => {
       funds: async () => ({ coin }),
       requireRevision: async () => undefined,
     };
-    const ask = async (node: Hex, _: string, { envelope }: RequestOf<"offer">) => ({
-      workers: 1,
-      ratePerHour: 36_000n * BigInt(node) + mibHour * BigInt(envelope.resources.storageMiB),
-      hasImage: true,
-    });
+    const ask = async (node: Hex, _: string, { envelope }: RequestOf<"offer">) =>
+      envelope.duration > maxDuration
+        ? { refused: { reason: "too-long" } }
+        : {
+            workers: 1,
+            ratePerHour: 36_000n * BigInt(node) + mibHour * BigInt(envelope.resources.storageMiB),
+            hasImage: true,
+          };
     const spec = aSpec({ duration, resources: { ...aSpec().resources, storageMiB: 2 ** 20 } });
-    const task = aTask({ ...(await encryptSpecForOrder(key, spec, HOUR)), choice: { interruptible } });
+    const task = aTask({
+      ...(await encryptSpecForOrder(key, spec, HOUR)),
+      budget,
+      choice: { interruptible },
+    });
     const signer = { key, market, links: { ask, isSilent: () => false } } as never;
     return proposeManaged(signer, task, settings, async (own) => {
       const offers = nodes.flatMap(({ address: node }) =>
-        own.choice?.never?.includes(node) ? [] : ({ node } as never),
+        own.choice?.never?.includes(node) ? [] : ({ node, ratePerHour: 1_200_000n } as never),
       );
       return {
         task: own,
@@ -147,7 +163,7 @@ describe("a controller's size", () => {
         declined: [],
         token,
         trials: 1,
-        account: { free },
+        account: { free, leases: [] },
         problem: undefined as DekuperError | undefined,
       };
     });
@@ -178,7 +194,6 @@ describe("a controller's size", () => {
       proposed(2 ** 22, { mibHour: 1n, settings: { controllerDisk } });
     const [usual, set] = [(await withDisk()).controller, (await withDisk("200Gi")).controller];
     deepEqual([usual?.roomBytes, set?.roomBytes, set?.warnings], [12 * 2 ** 30, 200 * 2 ** 30, []]);
-    match(usual?.warnings.join() ?? "", /about 6.0 GiB.*--controller-disk/);
     match((await withDisk("9Ti")).problem?.hint ?? "", /lower --controller-disk/);
     await rejects(withDisk("200"), { code: "USAGE", message: /such as 200Gi/ });
   });
@@ -196,10 +211,35 @@ describe("a controller's size", () => {
     equal(planGas(5, 0n, 0n).coin, 0n, "a chain without fees");
   });
 
-  it("warns if the account has gas only for a smaller rise, and is a problem if it lacks today's", async () => {
-    const { controller: own, problem } = await proposed(2 ** 22, { coin: 20_000n });
-    deepEqual([own?.coin, own?.feeHeadroom, problem], [7_500n, 1.5, undefined]);
-    match(own?.warnings.join() ?? "", /fees rise more than 1.5 times/);
+  it("raises no warning with the default disk, and any gas that a deposit leaves as it is", async () => {
+    for (const coin of [10_000n, 20_000n])
+      deepEqual(
+        (await proposed(2 ** 22, { coin, mibHour: 1n, duration: 8 * HOUR })).controller?.warnings,
+        [],
+      );
+  });
+
+  it("has as much overtime for preemptions as budget, balance, provider and the snapshot's week allow", async () => {
+    const hoursWith = async (change: Parameters<typeof proposed>[1]): Promise<number> => {
+      const { controller: own, problem } = await proposed(2 ** 22, { interruptible: true, ...change });
+      ok(own !== undefined && problem === undefined);
+      equal(own.seconds, 3 * HOUR + 600 + own.overtimeSeconds);
+      equal(own.atMost, costOf(own.ratePerHour, own.seconds + 600));
+      return own.overtimeSeconds / HOUR;
+    };
+    // The run and a move cost 1.50, the controller 0.12 without overtime, and each further hour 0.036.
+    equal(await hoursWith({ budget: 1_860_000n }), 10);
+    equal(await hoursWith({ budget: 1_400_000n }), 0);
+    equal(await hoursWith({ free: 5_120_000n }), 0);
+    equal(await hoursWith({ budget: 10n ** 8n }), 168);
+    equal(await hoursWith({ budget: 10n ** 8n, maxDuration: 72 * HOUR }), 42);
+    equal(await hoursWith({ interruptible: false }), 0);
+  });
+
+  it("warns if a long run has gas only for a smaller rise, and is a problem if it lacks today's", async () => {
+    const { controller: own, problem } = await proposed(2 ** 22, { coin: 23_000n, duration: 48 * HOUR });
+    deepEqual([own?.coin, own?.feeHeadroom, problem], [9_000n, 1.5, undefined]);
+    match(own?.warnings.join() ?? "", /fees rise more than 1.5 times.* to 0x/);
     equal((await proposed(2 ** 22, { coin: 9_999n })).problem?.code, "INSUFFICIENT_GAS");
   });
 

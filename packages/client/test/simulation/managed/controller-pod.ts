@@ -2,12 +2,13 @@ import type { Digest, SourceFolder, TreeIndex, TreeRoot } from "@dekuper/protoco
 import { returnAllowance } from "../../../src/account/allowance-return.ts";
 import { moveBalance } from "../../../src/account/move-balance.ts";
 import { bytesFile } from "../../../src/data/sources.ts";
-import { type SpendingKey, spendingKeyOf } from "../../../src/model/keys.ts";
+import type { SpendingKey } from "../../../src/model/keys.ts";
 import { Account } from "../../../src/run/account.ts";
 import {
   CONTROLLER_PATHS,
   type ControllerBrief,
   type InputListPage,
+  keysOfBrief,
 } from "../../../src/run/managed/brief.ts";
 import { type ControllerPod, superviseManagedRuns } from "../../../src/run/managed/controller.ts";
 import { REPORT_FILE } from "../../../src/run/managed/report.ts";
@@ -29,6 +30,8 @@ export class RunningController {
   readonly pod: Pod;
   machine = new Machine();
   program: Program | undefined;
+  /** The keys that its provider knows. */
+  keys: readonly SpendingKey[] = [];
   /** True if it answers with its report, and acts on no request. */
   ignoresRequests = false;
   /** How long it goes on after its lease has ended, unless chance decides otherwise. */
@@ -104,7 +107,9 @@ export class RunningController {
     this.machine.observer = around.observer;
     const host = this.machine.hostOf(program);
     const files = { ...host.files, loadInputs: async () => this.#inputs() };
-    const account = new Account({ ...host, files }, [around.signerOf(program, spendingKeyOf(brief.key))]);
+    this.keys = keysOfBrief(brief);
+    const signers = this.keys.map((key) => around.signerOf(program, key));
+    const account = new Account({ ...host, files }, signers as [Signer]);
     const own: ControllerPod = {
       ...{ taskId: pod.taskId, isRestart, report: this.#report },
       save: (report) =>

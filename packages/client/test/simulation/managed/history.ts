@@ -6,7 +6,7 @@ import { Dekuper } from "../../../src/run/dekuper.ts";
 import { hasRemoteController } from "../../../src/run/managed/control.ts";
 import { isOpenRequest } from "../../../src/run/record.ts";
 import type { RunHandle } from "../../../src/run/run-handle.ts";
-import type { Submission } from "../../../src/run/submission.ts";
+import type { RunOptions, Submission } from "../../../src/run/submission.ts";
 import { prepareTask } from "../../../src/task/task.ts";
 import type { Signer } from "../../../src/transport/signer.ts";
 import { Chain } from "../chain.ts";
@@ -30,6 +30,7 @@ const INPUTS = { files: [bytesFile("train", Buffer.from("print(1)"))] };
 const PATIENCE_MS = 30_000;
 /** Once nothing goes wrong any more, all has this long to end, in seconds. */
 const END_SECONDS = 3_600;
+const SCRIPT_SECONDS = 3 * 3_600;
 /** A stop that reaches the chain must return within this time, in seconds. Its faults last longer. */
 const STOP_SECONDS = 900;
 
@@ -73,13 +74,13 @@ class ManagedHistory {
     const env = { STEPS: `${script ? 9_999 : random.pick([60, 200, 9_999])}`, SAVES: "25" };
     const budget = script ? "3" : random.pick(["0.6", "1.5", "3"]);
     const inputs = random.chance(0.5) ? INPUTS : undefined;
-    const names = script || random.chance(0.25) ? ["train-1", "train-2"] : ["train"];
+    const names = (script ? !script.task : random.chance(0.25)) ? ["train-1", "train-2"] : ["train"];
     this.#submissions = names.map((name, at) => ({
       origin: { file: "/project/task.yaml", project: "/project" },
       trial: names.length > 1 ? { sweep: "train", number: at + 1, values: {} } : undefined,
       load: ({ key }, salt) =>
         prepareTask({
-          file: { ...FILE, name, env, budget },
+          file: { ...FILE, name, env, budget, ...script?.task },
           network: NETWORK,
           token: TOKEN,
           key,
@@ -131,10 +132,12 @@ class ManagedHistory {
     const world = this.#world;
     world.note(`the script ${script.name} begins`);
     world.isCalm = true;
-    const deadline = world.clock.after(END_SECONDS * 1_000, () =>
+    const deadline = world.clock.after(SCRIPT_SECONDS * 1_000, () =>
       world.fail("every run comes to an end", "The script still waits."),
     );
-    await script(this.#stage());
+    await script(this.#stage()).catch((error: Error) =>
+      world.fail("a managed run fits its money", error.message),
+    );
     deadline.run = undefined;
     this.#calmDown();
   }
@@ -142,14 +145,21 @@ class ManagedHistory {
   #stage(): Stage {
     const [world, invariants] = [this.#world, this.#invariants];
     const trusted = invariants.providers.at(-1) as Provider;
+    const providers = invariants.providers.slice(0, -1) as [Provider, Provider];
     const exitOf = (program: Program) => new Promise<void>((resolve) => program.atEnd(resolve));
     const wait = (seconds: number) => world.clock.delay(seconds * 1_000);
     return {
-      submit: async () => {
-        await exitOf(this.#submit(trusted));
+      submit: async (options) => {
+        await exitOf(this.#submit(trusted, options));
         await wait(30);
-        return this.#controllers[0] as RunningController;
+        return this.#controllers.at(-1) as RunningController;
       },
+      move: () => exitOf(this.#onRun("moves", (run) => run.move())),
+      providers,
+      pods: () =>
+        providers
+          .flatMap(({ pods }) => [...pods.values()].filter(({ round }) => round?.startedAt))
+          .sort((one, other) => (one.round?.startedAt ?? 0) - (other.round?.startedAt ?? 0)),
       stop: () => exitOf(this.#stop(true)),
       extend: (seconds) => exitOf(this.#extend(seconds)),
       wait,
@@ -159,7 +169,7 @@ class ManagedHistory {
         }),
       setMarket: (state) => {
         world.note(`all providers of GPUs are ${state}`);
-        for (const provider of invariants.providers.slice(0, -1)) provider.isBusy = state === "busy";
+        for (const provider of providers) provider.isBusy = state === "busy";
       },
       setControllerProvider: (state) => {
         world.note(`${trusted.name} is ${state}`);
@@ -246,16 +256,18 @@ class ManagedHistory {
     events[event]();
   }
 
-  #submit({ address }: Provider): Program {
+  #submit({ address }: Provider, options: RunOptions = {}): Program {
     return this.#at("home", "submits the task", async (dekuper) => {
       const [run] = await dekuper.submit(this.#submissions, {
         managed: true,
         controller: [address],
-        confirm: async ({ controller }) => {
-          this.#invariants.agreed += controller?.total ?? 0n;
+        ...options,
+        confirm: async ({ controller, price }) => {
+          this.#invariants.agreed += controller?.total ?? price?.atMost ?? 0n;
         },
       });
       if (run?.admission.isNew) await run.start();
+      if (run && options.managed === false) this.#follow(run.id);
     });
   }
 

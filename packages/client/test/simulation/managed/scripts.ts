@@ -1,10 +1,21 @@
-/** Histories that chance alone rarely produces. Each needs one of the `MISSING_GUARDS`, and nothing else goes wrong in it. */
+/** Histories that chance alone rarely produces. Nothing else goes wrong in them. */
+
+import { deepEqual, equal, ok } from "node:assert/strict";
+import type { TaskFile } from "@dekuper/protocol";
+import type { RunOptions } from "../../../src/run/submission.ts";
+import type { Pod } from "../pod.ts";
+import type { Provider } from "../provider.ts";
 import type { RunningController } from "./controller-pod.ts";
 
 /** What a script can do. Commands run at home, apply to the first trial, and resolve when their process exits. */
 export interface Stage {
   /** Resolves once the controller has had time to hire. */
-  submit(): Promise<RunningController>;
+  submit(options?: Pick<RunOptions, "resume" | "managed">): Promise<RunningController>;
+  move(): Promise<void>;
+  /** The providers of GPUs, cheapest first. */
+  readonly providers: readonly [Provider, Provider, ...Provider[]];
+  /** The pods that have started there, oldest first. */
+  pods(): Pod[];
   stop(): Promise<void>;
   extend(seconds: number): Promise<void>;
   wait(seconds: number): Promise<void>;
@@ -14,8 +25,11 @@ export interface Stage {
   setControllerProvider(state: "up" | "away"): void;
 }
 
-/** Each plays a sweep of two long trials, so that controller and allowance are still needed when one is stopped. */
-export type Script = (stage: Stage) => Promise<void>;
+export interface Script {
+  (stage: Stage): Promise<void>;
+  /** Plays one long run with these settings. Default: two trials, so that the controller is still needed when one is stopped. */
+  task?: Partial<TaskFile>;
+}
 
 async function losePodAfterStop(stage: Stage): Promise<void> {
   stage.setMarket("busy");
@@ -51,7 +65,79 @@ async function outliveTakeover(stage: Stage): Promise<void> {
   stage.setControllerProvider("up");
 }
 
-/** The scripts of the first seeds, from seed 1 on. Each has three, which differ in their timing. */
-export const SCRIPTS: readonly Script[] = [losePodAfterStop, losePodDuringExtension, outliveTakeover].flatMap(
-  (script) => [script, script, script],
-);
+/** The run costs at most 0.50 at its first provider and 0.60 at the next, so this cannot prepay both. */
+const TIGHT_BUDGET = { budget: "0.8" };
+
+function requireContinued(stage: Stage, at: Provider): void {
+  const [before, last] = stage.pods().slice(-2);
+  ok(last?.isWorking && last.site === at, `The run does not work at ${at.name}.`);
+  const { step = 0, startedAt = 0 } = last.round ?? {};
+  ok(before?.isOver && step > at.world.now - startedAt, "The run has lost its steps.");
+}
+
+async function moveOnTightBudget(stage: Stage): Promise<void> {
+  await stage.submit();
+  await stage.wait(30);
+  await stage.move();
+  requireContinued(stage, stage.providers[1]);
+}
+moveOnTightBudget.task = TIGHT_BUDGET;
+
+async function loseDestinationOnTightBudget(stage: Stage): Promise<void> {
+  const [first, ...others] = stage.providers;
+  await stage.submit();
+  await stage.wait(30);
+  for (const other of others) other.prepare = () => ({ refused: { reason: "busy" } });
+  await stage.move();
+  await stage.wait(60);
+  requireContinued(stage, first);
+}
+loseDestinationOnTightBudget.task = TIGHT_BUDGET;
+
+async function resumeWithNewKeys(stage: Stage): Promise<void> {
+  const leaked = new Set<string>();
+  let controller = await stage.submit();
+  for (const managed of [true, false, false, true]) {
+    for (const { account } of controller.keys) leaked.add(account.address);
+    await stage.wait(30);
+    await stage.stop();
+    controller = await stage.submit({ resume: true, managed });
+    requireContinued(stage, stage.providers[0]);
+    equal(leaked.has(stage.pods().at(-1)?.consumer ?? ""), false, "An earlier controller knows the key.");
+  }
+  const payers = stage.pods().map(({ consumer }) => consumer);
+  deepEqual(
+    payers.map((one) => payers.indexOf(one)),
+    [0, 1, 2, 2, 4],
+  );
+}
+resumeWithNewKeys.task = {};
+
+/** Without overtime, the controller would end after two hours and five minutes. */
+async function outlivePreemption(stage: Stage): Promise<void> {
+  await stage.submit();
+  await stage.wait(30);
+  stage.setMarket("busy");
+  stage.providers[0].preempt();
+  await stage.wait(2.5 * 3_600);
+  stage.setMarket("free");
+  await stage.wait(120);
+  requireContinued(stage, stage.providers[0]);
+}
+outlivePreemption.task = { interruptible: true, budget: "5" };
+
+/** Each of these needs one of the `MISSING_GUARDS`. It has three seeds, which differ in their timing. */
+const RACES = [losePodAfterStop, losePodDuringExtension, outliveTakeover].flatMap((script) => [
+  script,
+  script,
+  script,
+]);
+
+/** The scripts of the first seeds, from seed 1 on. */
+export const SCRIPTS: readonly Script[] = [
+  ...RACES,
+  moveOnTightBudget,
+  loseDestinationOnTightBudget,
+  resumeWithNewKeys,
+  outlivePreemption,
+];
