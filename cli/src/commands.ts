@@ -207,7 +207,7 @@ export const runCommands: readonly CommandDefinition[] = [
       ["--to <provider>", "the new provider's name, address or address prefix (default: the best offer)"],
       ["--from <provider>", "the one to leave, if the run has several"],
     ],
-    more: "The command gets SIGTERM, and starts again at the new provider. If that fails, it continues at the old one. The task's budget, rate and choice of providers hold.",
+    more: "The command gets SIGTERM, and starts again at the new provider. If that fails, it continues at the old one, or at the next free one if the old lease had to end to pay for the move. The task's budget, rate and choice of providers hold.",
     load: async () => (await import("./consumer/move.ts")).move,
   },
   {
