@@ -1,0 +1,150 @@
+package filetest
+
+import (
+	"cmp"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// Entry is what a script can observe about a file, folder or symlink.
+type Entry struct {
+	Type fs.FileMode
+	Mode uint32
+	// Content is a file's size and checksum, or a symlink's target.
+	Content string
+	// FirstName is the first path in the tree that is a hard link to the same file.
+	FirstName string
+	Inode     uint64
+	// Modified and Changed are the mtime and the ctime, in Unix nanoseconds.
+	Modified, Changed int64
+}
+
+// Tree has the entries of all saved folders, by their paths below the pod's root.
+type Tree map[string]Entry
+
+// Paths returns the tree's paths in order.
+func (t Tree) Paths() []string { return slices.Sorted(maps.Keys(t)) }
+
+// walk visits the entries below a saved folder, except for those of the agent and the busy writer.
+func walk(root, folder string, visit func(name string, entry fs.DirEntry) error) error {
+	entries, err := os.ReadDir(filepath.Join(root, folder))
+	for _, entry := range entries {
+		name := folder + "/" + entry.Name()
+		if err != nil || entry.Name() == BusyFolder || strings.HasPrefix(name, "tmp/.dekuper-setup") {
+			continue
+		}
+		if err = visit(name, entry); err == nil && entry.IsDir() {
+			err = walk(root, name, visit)
+		}
+	}
+	return err
+}
+
+// Scan reads the saved folders below root. It leaves out special files, which snapshots do not cover.
+func Scan(root string) (tree Tree, err error) {
+	tree = Tree{}
+	firstNames := map[uint64]string{}
+	visit := func(name string, found fs.DirEntry) (err error) {
+		var stat unix.Stat_t
+		absolute := filepath.Join(root, name)
+		if err := unix.Lstat(absolute, &stat); err != nil {
+			return fmt.Errorf("%q: %w", name, err)
+		}
+		firstNames[stat.Ino] = cmp.Or(firstNames[stat.Ino], name)
+		entry := Entry{
+			Type: found.Type(), Mode: stat.Mode & 0o7777, FirstName: firstNames[stat.Ino], Inode: stat.Ino,
+			Modified: stat.Mtim.Nano(), Changed: stat.Ctim.Nano(),
+		}
+		switch entry.Type {
+		case 0:
+			entry.Content, err = FileContent(absolute)
+		case fs.ModeSymlink:
+			entry.Content, err = os.Readlink(absolute)
+		case fs.ModeDir:
+		default:
+			return nil
+		}
+		tree[name] = entry
+		return err
+	}
+	for _, folder := range Folders {
+		err = cmp.Or(err, walk(root, folder, visit))
+	}
+	return tree, err
+}
+
+// FileContent returns the size and checksum of a file.
+func FileContent(name string) (string, error) {
+	file, err := os.Open(name)
+	if err != nil {
+		return "", err
+	}
+	defer file.Close()
+	return Content(file)
+}
+
+// Content returns the size and checksum of a stream.
+func Content(reader io.Reader) (string, error) {
+	sum := crc32.NewIEEE()
+	size, err := io.Copy(sum, reader)
+	return fmt.Sprintf("%d bytes, CRC %08x", size, sum.Sum32()), err
+}
+
+// Differences compares the names, types, bytes, modes and links of two trees.
+func Differences(got, wanted Tree) (differences []string) {
+	report := func(format string, values ...any) { differences = append(differences, fmt.Sprintf(format, values...)) }
+	for _, name := range got.Paths() {
+		if _, isWanted := wanted[name]; !isWanted {
+			report("extra: %q (%.1s)", name, got[name].Type)
+		}
+	}
+	for _, name := range wanted.Paths() {
+		original := wanted[name]
+		switch entry, exists := got[name]; {
+		case !exists:
+			report("missing: %q (%.1s %q)", name, original.Type, original.Content)
+		case entry.Type != original.Type:
+			report("type: %q is %.1s, wanted %.1s", name, entry.Type, original.Type)
+		case entry.Content != original.Content:
+			report("content: %q has %q, wanted %q", name, entry.Content, original.Content)
+		case entry.Mode != original.Mode:
+			report("mode: %q (%.1s) has %#o, wanted %#o", name, entry.Type, entry.Mode, original.Mode)
+		case entry.FirstName != original.FirstName:
+			report("hard link: %q is %q, wanted %q", name, entry.FirstName, original.FirstName)
+		}
+	}
+	return differences
+}
+
+// TimeDifferences compares the mtimes of the entries that both trees have, and the order of their ctimes
+// within each saved folder. Two ctimes may become equal, because many kernels' clocks are coarse.
+func TimeDifferences(got, wanted Tree) (differences []string) {
+	names := slices.DeleteFunc(wanted.Paths(), func(name string) bool { return got[name] == Entry{} })
+	slices.SortStableFunc(names, func(a, b string) int {
+		return cmp.Or(cmp.Compare(wanted[a].Changed, wanted[b].Changed), cmp.Compare(got[a].Changed, got[b].Changed))
+	})
+	previous := map[string]string{}
+	for _, name := range names {
+		entry := got[name]
+		if entry.Modified != wanted[name].Modified {
+			differences = append(differences,
+				fmt.Sprintf("mtime: %q (%.1s) has %d, wanted %d", name, entry.Type, entry.Modified, wanted[name].Modified))
+		}
+		folder, _, _ := strings.Cut(name, "/")
+		if older := previous[folder]; entry.Changed < got[older].Changed {
+			differences = append(differences,
+				fmt.Sprintf("ctime: %q (%.1s) has become older than %q (%.1s)", name, entry.Type, older, got[older].Type))
+		}
+		previous[folder] = name
+	}
+	return differences
+}
