@@ -106,6 +106,8 @@ func (f *first) start(order Order, standard [3]*os.File) (process int, ended <-c
 			return 0, nil, err
 		}
 		begin = func() error { return redirected.Start(command) }
+	} else if direct, err := f.direct(); err == nil && hasOwnProc() {
+		begin = func() error { return direct.Start(command) }
 	}
 	f.lock.Lock() // Locked, because the process could be reaped before it is registered.
 	defer f.lock.Unlock()

@@ -58,9 +58,14 @@ type process struct {
 	isZombie                bool
 }
 
+// readStat returns the fields of a stat file in /proc that follow the program's name.
+func readStat(path string) []string {
+	text, _ := os.ReadFile(path)
+	return strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
+}
+
 func readProcess(pid int) (found process, exists bool) {
-	text, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
+	fields := readStat("/proc/" + strconv.Itoa(pid) + "/stat")
 	if len(fields) < 3 {
 		return found, false
 	}

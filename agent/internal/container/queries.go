@@ -19,6 +19,8 @@ const (
 	queryKillAll       = "kill"
 	queryPrivateLayout = "layout"
 	queryUnsavedFiles  = "unsaved"
+	queryMappedFiles   = "mapped"
+	queryPause         = "pause"
 )
 
 // Queries that may walk through millions of files get a longer timeout than the others.
@@ -76,6 +78,11 @@ func (f *first) answer(c command) {
 		answer = unsaved.Find(f.root, c.Search, unsaved.WrittenBytes()-f.writtenBefore.Load())
 	case queryTorchFault:
 		answer = torchcheck.Read(f.root.TorchReport()).Reason
+	case queryMappedFiles:
+		answer = findMappedFiles()
+	case queryPause:
+		f.pauses.serve(c)
+		return
 	case queryKillAll:
 		killEverything()
 	case queryClearCaches:

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"dekuper.io/agent/internal/intercept"
 	"dekuper.io/agent/internal/net/mesh"
 	"dekuper.io/agent/internal/net/redirect"
 	"dekuper.io/agent/internal/paths"
@@ -34,7 +35,9 @@ type first struct {
 	commands sync.WaitGroup
 	lock     sync.Mutex
 	running  map[int]chan syscall.WaitStatus // By process.
-	redirect func() (*redirect.Redirect, error)
+	pauses   pauses
+	// These start commands, without and with Order.Redirect.
+	direct, redirect func() (*intercept.Starter, error)
 	// writtenBefore is unsaved.WrittenBytes at the start of the newest attempt.
 	writtenBefore atomic.Int64
 	// isEvicted: the kubelet has signalled this container or the helper's.
@@ -58,7 +61,10 @@ func Run(root paths.Root) (int, error) {
 		syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2)
 	disk := stats.NewDiskMeter(string(root), append(root.Saved(), root.Temporary())...)
 	f := &first{root: root, disk: disk, ends: make(chan struct{}), running: map[int]chan syscall.WaitStatus{}}
-	f.redirect = sync.OnceValues(func() (*redirect.Redirect, error) { return redirect.New(mesh.Ask(root.MeshSocket())) })
+	f.direct = sync.OnceValues(func() (*intercept.Starter, error) { return intercept.New(intercept.WaitForLeases()...) })
+	f.redirect = sync.OnceValues(func() (*intercept.Starter, error) {
+		return intercept.New(append(intercept.WaitForLeases(), redirect.Rule(mesh.Ask(root.MeshSocket())))...)
+	})
 	commands, helperGone, over := make(chan command), make(chan error, 1), make(chan struct{})
 	go func() { helperGone <- f.follow(root.MainSocket(), commands) }()
 	for {

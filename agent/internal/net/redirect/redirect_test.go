@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"dekuper.io/agent/internal/intercept"
 )
 
 const addressVariable = "REDIRECT_TEST_ADDRESS"
@@ -59,7 +61,7 @@ func TestConnectionsGoWhereDecideSays(t *testing.T) {
 		}
 	}()
 	here := listener.Addr().(*net.TCPAddr).AddrPort()
-	r, err := New(func(to netip.AddrPort) (netip.AddrPort, syscall.Errno) {
+	r, err := intercept.New(Rule(func(to netip.AddrPort) (netip.AddrPort, syscall.Errno) {
 		switch to.String() {
 		case "127.1.0.2:5000":
 			return here, 0
@@ -67,7 +69,7 @@ func TestConnectionsGoWhereDecideSays(t *testing.T) {
 			return to, syscall.EHOSTUNREACH
 		}
 		return to, 0
-	})
+	}))
 	if err != nil {
 		t.Fatal(err)
 	}
