@@ -91,7 +91,7 @@ func TestATruncationCountsAsASaveBeforeItsEventArrives(t *testing.T) {
 	b.write("empty", "")
 	must(t, os.Link(b.path("last.pt"), unwatched))
 	output := NewOutput(b.dir, t.TempDir())
-	defer output.Thaw()
+	defer output.ThawExcept()
 	watcher := startWatcher(t, output)
 	freeze(t, watcher, output)
 	if watcher.Estimate(nil).Phase != activity.Calm {

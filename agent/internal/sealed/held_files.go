@@ -4,258 +4,176 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"maps"
 	"os"
-	"os/signal"
-	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
-	"time"
 )
 
-// maxHeldFiles limits how many files a snapshot keeps open. Any others are opened by path when they are read.
-const maxHeldFiles = 16_384
+// errChanged means that a program changed a file that nothing protected.
+var errChanged = errors.New("it changed during the copy")
 
-// maxBufferedBytes limits how much file content a snapshot copies into memory.
-const maxBufferedBytes = 8 << 20
-
-// heldFile preserves a file's content as it was when listed, until the snapshot has read it.
+// preserved keeps one version of a file readable until every snapshot that needs the version has read it.
 //
-// Keeping the file open protects against renames and deletions. A read lease (fcntl(2)) protects against
-// rewrites: the kernel blocks the writer while the agent copies the unread bytes to a scratch file.
-//
-// A file that is already open for writing cannot be leased, so a small one is read into memory at once. A
-// large one is captured correctly only if the writer does nothing but append.
-type heldFile struct {
-	listedVersion stamp
-	endsChecksum  uint32
-	hasWriter     bool
-	// content is set if the file was read into memory instead of being kept open.
-	content []byte
-	// scratchDir is the folder to which the file is copied when a process tries to open it for writing.
-	scratchDir string
-	// unread is the offset of the first byte that the snapshot has yet to read.
+// A file that no program has open for writing stays where it is. Keeping it open protects against renames and
+// deletions, and a lease protects against rewrites (see leases.go). Any other file is copied at once (see
+// local_copies.go).
+type preserved struct {
+	version      stamp
+	variant      uint64
+	endsChecksum uint32
+	hasWriter    bool
+	// unread is the offset of the first byte that is still needed, unless wasShared is set.
 	unread atomic.Int64
+	// isCommitted is true if a commit depends on this version.
+	isCommitted atomic.Bool
+	// closed is closed when the last user has released the version.
+	closed chan struct{}
+	// users and wasShared are guarded by the lock of preservedVersions.
+	users     int
+	wasShared bool
 
 	lock sync.RWMutex // lock guards the fields below.
-	// file is nil once it has been released.
-	file        *os.File
-	isCopy      bool
-	isCorrupted bool
+	// The bytes are in one of three places: in content, in local from localOffset on, or in original.
+	content     []byte
+	local       *localCopy
+	localOffset int64
+	original    *os.File
+	// firstByte is the offset at which a partial local copy begins.
+	firstByte int64
+	isLeased  bool
+	// failure says why the bytes may differ from the version.
+	failure error
 }
 
-// leasedFiles is the set of files with a read lease. It is searched on each SIGIO, because the signal does
-// not say which lease is being broken.
-var leasedFiles = struct {
+// preservedVersions lets hard links and overlapping snapshots share one lease or local copy.
+var preservedVersions = struct {
 	sync.Mutex
-	files map[*heldFile]bool
-}{files: map[*heldFile]bool{}}
+	byStamp map[stamp]*preserved
+}{byStamp: map[stamp]*preserved{}}
 
-// startLeaseBreakHandler starts the goroutine that copies a leased file as soon as a writer wants to open it.
-var startLeaseBreakHandler = sync.OnceFunc(func() {
-	leaseBreaks := make(chan os.Signal, 1)
-	signal.Notify(leaseBreaks, syscall.SIGIO)
-	go func() {
-		for range leaseBreaks {
-			leasedFiles.Lock()
-			files := slices.Collect(maps.Keys(leasedFiles.files))
-			leasedFiles.Unlock()
-			for _, held := range files {
-				if held.isLeaseBreaking() {
-					held.untrackLease()
-					go held.copyAndReleaseLease()
-				}
-			}
-		}
-	}()
-})
-
-func fcntl(file *os.File, command, argument int) (result int, err error) {
-	raw, err := file.SyscallConn()
-	if err != nil {
-		return 0, err
-	}
-	var errno syscall.Errno
-	if err := raw.Control(func(fd uintptr) {
-		var value uintptr
-		value, _, errno = syscall.Syscall(syscall.SYS_FCNTL, fd, uintptr(command), uintptr(argument))
-		result = int(value)
-	}); err != nil {
-		return 0, err
-	}
-	if errno != 0 {
-		return 0, errno
-	}
-	return result, nil
+// heldFile is one listing's reference to a preserved version.
+type heldFile struct {
+	*preserved
+	isReleased atomic.Bool
 }
 
-// holdFile opens a file and protects its content from changes, or returns nil if it cannot be opened. On a
-// file system without leases, a large file is not protected from being rewritten in place.
-func holdFile(file *treeFile, scratchDir string, mayBuffer bool) *heldFile {
-	open, err := piece{file: file}.open()
-	if err != nil {
+// holdShared returns a new reference to a version, or nil if the version is not preserved yet.
+func holdShared(version stamp) *heldFile {
+	preservedVersions.Lock()
+	defer preservedVersions.Unlock()
+	found := preservedVersions.byStamp[version]
+	if found == nil {
 		return nil
 	}
-	held := &heldFile{
-		listedVersion: file.listed,
-		scratchDir:    scratchDir,
-		file:          open,
-		endsChecksum:  checksumEnds(open, file.Size),
-	}
-	startLeaseBreakHandler()
-	leasedFiles.Lock()
-	_, err = fcntl(open, syscall.F_SETLEASE, syscall.F_RDLCK)
-	held.hasWriter = errors.Is(err, syscall.EAGAIN)
-	// Release the lease on a sparse file, because a scratch copy would fill in the file's holes.
-	if err == nil && scratchDir != "" && !file.sparse {
-		leasedFiles.files[held] = true
-	} else if err == nil {
-		_, _ = fcntl(open, syscall.F_SETLEASE, syscall.F_UNLCK)
-	}
-	leasedFiles.Unlock()
-	file.isOpen, file.sample = held.hasWriter, held.endsChecksum
-	// A later write may leave the modification time unchanged, if the write uses mmap or falls within the
-	// same clock tick. A nonzero variant keeps later snapshots from mistaking this version for the final one.
-	if held.hasWriter || time.Since(time.Unix(0, file.listed.changed)).Abs() < clockTick {
-		file.variant = 1
-	}
-	if err != nil && mayBuffer && file.Size < ownParts {
-		content := make([]byte, file.Size)
-		if _, err := open.ReadAt(content, 0); err == nil {
-			held.release()
-			held.content = content
-			if held.hasWriter {
-				file.variant = sumOf(content) | 1
-			}
-		}
-	}
-	return held
+	found.users++
+	found.wasShared = true
+	return &heldFile{preserved: found}
 }
 
-// isLeaseBreaking reports whether a writer is waiting for the file's lease to be released.
-func (h *heldFile) isLeaseBreaking() bool {
-	h.lock.RLock()
-	defer h.lock.RUnlock()
-	if h.file == nil {
-		return false
-	}
-	lease, err := fcntl(h.file, syscall.F_GETLEASE, 0)
-	return err == nil && lease != syscall.F_RDLCK
+// share makes the version available to holdShared.
+func (p *preserved) share() {
+	preservedVersions.Lock()
+	defer preservedVersions.Unlock()
+	preservedVersions.byStamp[p.version] = p
 }
 
-func (h *heldFile) untrackLease() {
-	leasedFiles.Lock()
-	defer leasedFiles.Unlock()
-	delete(leasedFiles.files, h)
-}
-
-// copyAndReleaseLease copies the unread bytes to a scratch file, and then unblocks the waiting writer. If
-// that takes over 45 seconds, the kernel unblocks the writer by itself, and the copy may be corrupted.
-func (h *heldFile) copyAndReleaseLease() {
-	h.lock.Lock()
-	defer h.lock.Unlock()
-	if h.file == nil {
-		return
+// unshare reverses share. The caller must hold the lock of preservedVersions.
+func (p *preserved) unshare() {
+	if preservedVersions.byStamp[p.version] == p {
+		delete(preservedVersions.byStamp, p.version)
 	}
-	scratch, err := os.CreateTemp(h.scratchDir, "held-")
-	if err == nil {
-		os.Remove(scratch.Name())
-		_, _ = scratch.Seek(h.unread.Load(), io.SeekStart)
-		_, _ = h.file.Seek(h.unread.Load(), io.SeekStart)
-		_, err = io.Copy(scratch, h.file)
-	}
-	h.isCorrupted = err != nil || h.wasOverwritten()
-	_, _ = fcntl(h.file, syscall.F_SETLEASE, syscall.F_UNLCK)
-	if scratch != nil {
-		h.file.Close()
-		h.file, h.isCopy = scratch, true
-	}
-}
-
-// wasOverwritten reports whether the file's content has changed since it was listed. Appends do not count.
-func (h *heldFile) wasOverwritten() bool {
-	info, err := h.file.Stat()
-	if err != nil || info.Size() < h.listedVersion.size {
-		return true
-	}
-	if stampOf(info).withoutCtime() == h.listedVersion.withoutCtime() || h.hasWriter {
-		return false
-	}
-	wasAppendedTo := info.Size() > h.listedVersion.size && checksumEnds(h.file, h.listedVersion.size) == h.endsChecksum
-	return !wasAppendedTo
 }
 
 // ReadAt implements io.ReaderAt for the content that the file had when it was listed.
-func (h *heldFile) ReadAt(buffer []byte, offset int64) (int, error) {
-	if h.content != nil {
-		return bytes.NewReader(h.content).ReadAt(buffer, offset)
+func (p *preserved) ReadAt(buffer []byte, offset int64) (int, error) {
+	p.lock.RLock()
+	defer p.lock.RUnlock()
+	switch {
+	case offset < p.firstByte:
+		return 0, io.EOF
+	case p.content != nil:
+		return bytes.NewReader(p.content).ReadAt(buffer, offset)
+	case p.local != nil:
+		return p.local.ReadAt(buffer, p.localOffset+offset)
 	}
-	h.lock.RLock()
-	defer h.lock.RUnlock()
-	return h.file.ReadAt(buffer, offset)
+	return p.original.ReadAt(buffer, offset)
 }
 
-// release closes the file, and reports whether its content stayed intact while it was held.
-func (h *heldFile) release() (isIntact bool) {
-	h.untrackLease()
-	h.lock.Lock()
-	defer h.lock.Unlock()
-	if h.file != nil {
-		h.isCorrupted = h.isCorrupted || !h.isCopy && h.wasOverwritten()
-		h.file.Close()
-		h.file = nil
+// isHole reports whether a piece of a large file takes no disk space.
+func (p *preserved) isHole(part piece) bool {
+	p.lock.RLock()
+	defer p.lock.RUnlock()
+	if p.local != nil {
+		return part.offset >= p.firstByte && part.isHoleIn(p.local.File)
 	}
-	return !h.isCorrupted
+	return p.original != nil && part.isHoleIn(p.original)
 }
 
-// hasChanged releases the file, and reports whether it may have changed between being listed and being read.
-func (f *treeFile) hasChanged() bool {
+// check returns an error if the bytes that were read so far may not be those of the version.
+func (p *preserved) check() error {
+	p.lock.Lock()
+	defer p.lock.Unlock()
+	if p.original != nil && p.failure == nil && !p.isLeased && !hasVersion(p.original, p.version) {
+		p.failure = errChanged
+	}
+	return p.failure
+}
+
+func hasVersion(file *os.File, version stamp) bool {
+	info, err := file.Stat()
+	return err == nil && stampOf(info) == version
+}
+
+// release gives up the reference. Further calls do nothing.
+func (h *heldFile) release() {
+	if h.isReleased.Swap(true) {
+		return
+	}
+	preservedVersions.Lock()
+	h.users--
+	isLast := h.users == 0
+	if isLast {
+		h.unshare()
+	}
+	preservedVersions.Unlock()
+	if isLast {
+		h.close()
+	}
+}
+
+func (p *preserved) close() {
+	_ = p.check()
+	p.lock.Lock()
+	defer p.lock.Unlock()
+	p.closeOriginal()
+	p.local.release()
+	bufferedBytes.Add(-int64(len(p.content)))
+	p.content, p.local = nil, nil
+	close(p.closed)
+}
+
+// closeOriginal unblocks any writer that waits for the lease. The caller must hold p.lock.
+func (p *preserved) closeOriginal() {
+	if p.original != nil {
+		p.endLease()
+		p.original.Close()
+		p.original = nil
+	}
+}
+
+// check returns an error if what was read of the file may not be the listed version.
+func (f *treeFile) check() error {
 	if f.held != nil {
-		return !f.held.release()
+		if err := f.held.check(); err != nil || f.Size == f.listed.size {
+			return err
+		}
+	} else if now, err := f.root.Lstat(f.Path); err == nil && stampOf(now) == f.listed {
+		return nil
 	}
-	now, err := f.root.Lstat(f.Path)
-	return err != nil || stampOf(now) != f.listed
+	return errChanged
 }
 
-// listAndHold lists the folder, and calls holdFile for each file that the next snapshot must read. If there
-// are more than maxHeldFiles such files, the largest take priority.
-func (f *Folder) listAndHold(options Wish) (*listing, error) {
-	l, err := f.list(options)
-	if err != nil {
-		return nil, err
-	}
-	var unread []*treeFile
-	for _, pieces := range divide(l.Files) {
-		if _, isKnown := f.parts[identityOf(pieces)]; !isKnown {
-			for _, piece := range pieces {
-				unread = append(unread, piece.file)
-			}
-		}
-	}
-	// Among small files, prefer the newest, because they are the most likely to change again.
-	slices.Reverse(unread)
-	unread = slices.Compact(unread)
-	slices.SortStableFunc(unread, func(a, b *treeFile) int { return int(b.Size/ownParts - a.Size/ownParts) })
-	l.holdFiles(unread[:min(len(unread), maxHeldFiles)], f.Spare)
-	return l, nil
-}
-
-func (l *listing) holdFiles(files []*treeFile, scratchDir string) {
-	buffered := 0
-	for _, file := range files {
-		if file.Size == 0 {
-			continue
-		}
-		file.held = holdFile(file, scratchDir, buffered < maxBufferedBytes)
-		if file.held != nil {
-			l.held = append(l.held, file.held)
-			buffered += len(file.held.content)
-		}
-	}
-}
-
-// release closes all files that the listing holds. The listing may be nil.
+// release gives up all files that the listing holds. The listing may be nil.
 func (l *listing) release() {
 	if l != nil {
 		for _, file := range l.held {

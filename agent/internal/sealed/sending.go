@@ -1,8 +1,11 @@
 package sealed
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"io"
+	"maps"
 	"path/filepath"
 	"slices"
 	"time"
@@ -16,8 +19,18 @@ type Wish struct {
 	IsWhole  bool     // If the files do not all fit, there is nothing to keep.
 	Have     []string // Parts that it has already.
 	Ended    bool     // True if no command is running, so that the agent may change the permissions of unreadable files.
-	// IsFrozen takes the files that Freeze holds.
+	// IsFrozen takes the files that Freeze holds under the name Hold.
 	IsFrozen bool
+	Hold     string
+	// IsCommit makes Freeze protect every file until Thaw, even after a snapshot has read the file.
+	IsCommit bool
+	// IsResult is true for the last snapshot of a run.
+	IsResult bool
+	// ScratchBytes limits how much of the home and temporary folders is read, unless it is 0.
+	ScratchBytes int64
+	// KeepsEarlierScratch replaces what must be omitted of those folders with its last saved version.
+	KeepsEarlierScratch bool
+	Task                Task
 	// WithLeftovers adds what earlier runs in this pod wrote into the working folder.
 	WithLeftovers bool
 	// Stamp marks the entries of a volume that have changed. "": they get no stamps.
@@ -38,31 +51,38 @@ type Report struct {
 	HalfWritten []string
 	// Skipped describes the entries that a tree cannot have, such as links that lead outside.
 	Skipped []string
-	// PrivateLeftOut has the paths of an Area that the tree has no room for.
-	PrivateLeftOut []string
+	// Warnings describes what a restart will not find, by reason.
+	Warnings map[string]string
+	// Discarded says why there is no snapshot, or is "".
+	Discarded string
 }
 
 // Snapshot writes the parts of the folder's tree as frames, the root last. A part that the receiver has is only named. The last
 // frame is empty and has the root's name, or zeros if there is nothing to keep.
 func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wish) (Report, error) {
-	f.lock.Lock()
-	defer f.lock.Unlock()
-	s := newSnapshot(key, out, wish.Have, f.parts)
+	f.lock.RLock()
+	defer f.lock.RUnlock()
+	f.sending.Lock()
+	defer f.sending.Unlock()
+	s := newSnapshot(key, out, wish.Have, nil)
 	s.withSums, s.withManifest = wish.Stamp != "", f.hasManifest
 	found, err := f.takeListing(wish)
 	if err != nil {
 		return Report{}, err
 	}
-	defer found.close()
-	isEmpty, private := found.isEmpty(), make([]*listing, len(f.private))
+	defer found.finish()
+	isEmpty, scratch := found.isEmpty(), make([]*capture, len(f.private))
 	for at, one := range f.private {
-		one.lock.Lock()
-		defer one.lock.Unlock()
-		if private[at], err = one.takeListing(wish); err != nil {
+		one.lock.RLock()
+		defer one.lock.RUnlock()
+		if scratch[at], err = one.takeListing(wish); err != nil {
 			return Report{}, err
 		}
-		defer private[at].close()
-		isEmpty = isEmpty && private[at].isEmpty()
+		defer scratch[at].finish()
+		isEmpty = isEmpty && scratch[at].isEmpty()
+	}
+	if wish.IsFrozen {
+		wish.Ended = found.hasEnded
 	}
 	isResult := f.work != "" && wish.Ended
 	if len(found.sources) == 0 || isEmpty && (!isResult || len(wish.LeftBehind) == 0) {
@@ -83,20 +103,22 @@ func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wis
 			wish.Watcher.NoteEmpty(found.emptyFiles())
 			wish.Partial = slices.Concat(wish.Partial, wish.Watcher.Estimate(nil).Partial)
 		}
-		report.HalfWritten = f.keepLastVersions(found, isPartial, s.has)
+		report.HalfWritten = f.keepLastVersions(found.listing, isPartial, s.has)
 	}
 	if report.LeftOut = found.fit(wish.MaxBytes); wish.IsWhole && report.LeftOut > 0 {
 		return report, writeFrame(out, nothing, 0, nil)
 	}
-	spoiled, err := f.send(ctx, s, found)
+	spoiled, err := f.send(ctx, s, found, false)
 	if err != nil {
 		return Report{}, err
 	}
-	if len(spoiled) > 0 && (f.steady || wish.IsFrozen) && !wish.Ended {
-		return Report{}, writeFrame(out, nothing, 0, nil)
+	for file, cause := range spoiled {
+		if (f.steady || wish.IsFrozen) && !wish.Ended {
+			return Report{Discarded: fmt.Sprintf("%q: %v", file.Path, cause)}, writeFrame(out, nothing, 0, nil)
+		}
 	}
 	if f.isVolume {
-		f.keepLastVersions(found, func(file *treeFile) bool { return spoiled[file] }, s.has)
+		f.keepLastVersions(found.listing, func(file *treeFile) bool { return spoiled[file] != nil }, s.has)
 	}
 	report.LeftOut += found.fit(wish.MaxBytes) // A file may have been unreadable, or have given way to a larger version.
 	for _, entry := range found.Skipped {
@@ -112,20 +134,22 @@ func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wis
 			file.Path, file.Work = file.copyAt.path, file.copyAt.isWork
 		}
 	}
-	for at, one := range f.private {
-		if err := one.sendPrivate(ctx, s, private[at], found, wish); err != nil {
-			return Report{}, err
-		}
-	}
-	for _, entry := range found.Skipped {
-		if entry.Reason == noRoom || entry.Reason == tooManyFiles {
-			report.PrivateLeftOut = append(report.PrivateLeftOut, entry.Path)
-		}
+	omitted, err := f.sendScratch(ctx, s, scratch, found.listing, wish)
+	if err != nil {
+		return Report{}, err
 	}
 	if f.work == "" {
 		f.remember(found.Files, s)
 	}
-	root, err := s.sendIndex(f.stamp(found.index(s.names), wish.Stamp))
+	index := f.stamp(found.index(s.names), wish.Stamp)
+	if len(scratch) > 0 {
+		if err := f.nameOmitted(s, index, omitted, wish.KeepsEarlierScratch); err != nil {
+			return Report{}, err
+		}
+		f.rememberScratch(index, s.has)
+	}
+	report.Warnings = warnAbout(index.Skipped)
+	root, err := s.sendIndex(index)
 	if err != nil {
 		return Report{}, err
 	}
@@ -133,32 +157,88 @@ func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wis
 	return report, writeFrame(out, root, 0, nil)
 }
 
-// takeListing returns the frozen listing if the wish asks for it, and otherwise a new one. It is empty if nothing must be kept.
-func (f *Folder) takeListing(wish Wish) (found *listing, err error) {
-	if wish.IsFrozen && f.frozen != nil {
-		found, f.frozen = f.frozen, nil
-		return found, nil
+// takeListing returns the frozen listing if the wish asks for it, and otherwise a new one. It is empty if
+// nothing must be kept.
+func (f *Folder) takeListing(wish Wish) (*capture, error) {
+	if wish.IsFrozen {
+		return f.takeCapture(wish.Hold), nil
 	}
-	if f.thaw(); wish.IsFrozen || f.isFilling && f.steady {
-		return &listing{}, nil
+	if f.isFilling && f.steady {
+		return &capture{listing: &listing{}}, nil
 	}
+	f.listLock.Lock()
+	defer f.listLock.Unlock()
 	time.Sleep(clockTick)
 	f.written = nil
-	return f.listAndHold(wish)
-}
-
-// send sends the contents of files, and returns those that have changed while they were read.
-func (f *Folder) send(ctx context.Context, s *snapshot, found *listing) (spoiled map[*treeFile]bool, err error) {
-	files := slices.DeleteFunc(slices.Clone(found.Files), func(file *treeFile) bool { return file.earlier != nil })
-	if err := s.sendContents(ctx, files); err != nil {
+	listed, err := f.list(wish)
+	if err != nil {
 		return nil, err
 	}
-	spoiled = map[*treeFile]bool{}
-	for _, file := range files {
-		if file.wasRead && file.hasChanged() {
-			spoiled[file] = true
+	holding := newHolder(f.Spare, wish)
+	defer holding.close()
+	if f.isVolume {
+		holding.uncopied = wish.Partial
+	}
+	holding.holdUnsent(listed, f.knownChunks())
+	torn := map[*treeFile]bool{}
+	for _, file := range listed.Files {
+		if !holding.verify(file) {
+			torn[file] = true
 		}
 	}
-	f.parts = s.parts
-	return spoiled, nil
+	return &capture{listing: listed, torn: torn}, nil
+}
+
+// send sends the contents of the captured files. It returns those whose bytes may not be the listed version,
+// each with the cause. isPartial says that the same capture will be sent again, with more files.
+func (f *Folder) send(ctx context.Context, s *snapshot, found *capture, isPartial bool) (map[*treeFile]error, error) {
+	files := slices.DeleteFunc(slices.Clone(found.Files), func(file *treeFile) bool { return file.earlier != nil })
+	s.before, s.parts, s.releases = f.knownChunks(), map[identity]sealedPart{}, !found.isReusable
+	if found.isCommit && !isPartial {
+		s.releaseSent(files)
+	}
+	err := s.sendContents(ctx, files)
+	spoiled := map[*treeFile]error{}
+	for _, file := range files {
+		if !file.wasRead {
+			continue
+		}
+		if cause := file.check(); cause != nil || found.torn[file] {
+			spoiled[file] = cmp.Or(cause, errChanged)
+		}
+	}
+	if len(spoiled) > 0 {
+		s.forgetChunksOf(spoiled)
+	}
+	if err != nil || isPartial {
+		maps.Copy(s.parts, s.before)
+	}
+	f.setKnownChunks(s.parts)
+	return spoiled, err
+}
+
+// releaseSent releases the files that the receiver already has, so that their next writer need not wait.
+func (s *snapshot) releaseSent(files []*treeFile) {
+	isUnsent := map[*treeFile]bool{}
+	for _, piece := range unsentPieces(files, func(id identity) bool { return s.has[s.before[id].name] }) {
+		isUnsent[piece.file] = true
+	}
+	for _, file := range files {
+		if file.held != nil && !isUnsent[file] {
+			file.held.release()
+		}
+	}
+}
+
+// forgetChunksOf keeps later snapshots from reusing what was read of these files.
+func (s *snapshot) forgetChunksOf(files map[*treeFile]error) {
+	isSuspect := map[string]bool{}
+	for file := range files {
+		for _, extent := range file.Parts {
+			isSuspect[s.names[extent[0]]] = true
+		}
+	}
+	maps.DeleteFunc(s.parts, func(_ identity, chunk sealedPart) bool {
+		return isSuspect[chunk.name] || slices.Contains(chunk.lengths, 0)
+	})
 }

@@ -72,6 +72,7 @@ type snapshot struct {
 	names         []string             // Of the parts that are sent, by number.
 	numbers       map[string]int64
 	sizes         map[string]int // Sealed bytes.
+	releases      bool           // Held files are released as they are read.
 	withSums      bool
 	withManifest  bool
 }
@@ -120,7 +121,7 @@ func (s *snapshot) sendContents(ctx context.Context, files []*treeFile) error {
 			piece.file.content.add(part, at)
 			piece.file.unreadable = piece.file.unreadable || length < 0
 			piece.file.wasRead = piece.file.wasRead || !part.isKnown
-			if held := piece.file.held; held != nil {
+			if held := piece.file.held; held != nil && s.releases {
 				if held.unread.Store(piece.offset + piece.length); piece.offset+piece.length == piece.file.Size {
 					held.release()
 				}
@@ -260,9 +261,7 @@ func (p piece) isHole() bool {
 		return false
 	}
 	if held := p.file.held; held != nil {
-		held.lock.RLock()
-		defer held.lock.RUnlock()
-		return held.file != nil && p.isHoleIn(held.file)
+		return held.isHole(p)
 	}
 	file, err := p.open()
 	if err != nil {

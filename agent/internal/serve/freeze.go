@@ -16,16 +16,37 @@ import (
 // phaseStarting is reported to the daemon until the task's setup script has finished.
 const phaseStarting activity.Phase = "starting"
 
-// freezeResponse is the response to `POST /freeze`, which oracle/src/cluster/agents/moment.ts parses. Its
-// Fingerprint and IsEmpty describe the checkpoint folder.
+// freezeRequest is the body of `POST /freeze`. Daemons up to release 0.4.0 send only the action.
+type freezeRequest struct {
+	Action string
+	// Hold names the captured files. Keep names an earlier hold that the daemon is still copying.
+	Hold, Keep string
+	// IsCommit is true if a program of any worker is waiting for a commit.
+	IsCommit bool
+	// Problem makes the confirmed commits fail.
+	Problem string
+}
+
+// heldFiles describes a hold. The embedded FrozenFolder is the checkpoint folder.
+type heldFiles struct {
+	sealed.FrozenFolder
+	Output       sealed.FrozenFolder `json:"output"`
+	Hold         string              `json:"hold,omitempty"`
+	ScratchBytes int64               `json:"scratchBytes"`
+	PausedMs     int64               `json:"pausedMs"`
+	Problem      string              `json:"problem,omitempty"`
+	isQuiet      bool
+}
+
+// freezeResponse is the response to `POST /freeze`, which oracle/src/cluster/agents/moment.ts parses.
 type freezeResponse struct {
+	heldFiles
 	Activity     activity.Estimate `json:"activity"`
 	IsCommitting bool              `json:"isCommitting"`
 	HasEnded     bool              `json:"hasEnded"`
 	WriteCounts  map[string]int    `json:"saves"`
-	Fingerprint  string            `json:"state"`
-	IsEmpty      bool              `json:"isEmpty"`
-	Output       frozenFolder      `json:"output"`
+	// Commit is the newest commit that has returned, until the daemon thaws its hold.
+	Commit *heldFiles `json:"commit,omitempty"`
 
 	// The remaining fields exist only because daemons of release 0.3.0 require them.
 	IsSaving   bool `json:"isSaving"`
@@ -35,11 +56,6 @@ type freezeResponse struct {
 	// Numbered and HeldBack are always empty.
 	Numbered struct{}  `json:"numbered"`
 	HeldBack [0]string `json:"heldBack"`
-}
-
-type frozenFolder struct {
-	Fingerprint string `json:"state"`
-	IsEmpty     bool   `json:"isEmpty"`
 }
 
 // estimateActivity returns the options for a snapshot taken now, the task's state, and an estimate of whether
@@ -64,6 +80,11 @@ func (s *server) estimateActivity(name string) (sealed.Wish, task.State, activit
 		WithLeftovers: !state.IsQuickTry(time.Now()),
 		Partial:       estimate.Partial,
 		LeftBehind:    s.saves.unsavedPaths,
+		Task: sealed.Task{
+			Pause:       s.main.Pause,
+			MappedFiles: s.main.MappedFiles,
+			Warn:        func(format string, values ...any) { s.warnOnce(fmt.Sprint(state.Attempt, format), format, values...) },
+		},
 	}
 	return options, state, estimate
 }
@@ -73,16 +94,16 @@ func (s *server) estimateActivity(name string) (sealed.Wish, task.State, activit
 //   - "confirm" unblocks the dekuper-commit calls that were made before the last "hold".
 //   - No action, as sent by daemons of release 0.3.0, captures the checkpoint unless a save is under way.
 func (s *server) freeze(w http.ResponseWriter, r *http.Request) error {
-	var request struct{ Action string }
+	var request freezeRequest
 	if err := json.NewDecoder(r.Body).Decode(&request); err != nil && err != io.EOF {
 		return refusal{http.StatusBadRequest, err}
 	}
+	if request.Action == "confirm" {
+		s.confirmHold(request)
+	}
 	s.saves.Lock()
-	switch request.Action {
-	case "hold":
+	if request.Action == "hold" {
 		s.saves.frozenCommitCount = len(s.saves.pendingCommits)
-	case "confirm":
-		s.releaseCommits(s.saves.frozenCommitCount)
 	}
 	response := freezeResponse{IsCommitting: len(s.saves.pendingCommits) > 0}
 	isInSetup := s.saves.isInSetup
@@ -91,25 +112,21 @@ func (s *server) freeze(w http.ResponseWriter, r *http.Request) error {
 
 	options, _, estimate := s.estimateActivity(taskWatcherKey)
 	if request.Action == "hold" || request.Action == "" && estimate.Phase != activity.Saving {
-		folders := []*sealed.Folder{s.folders["checkpoint"]}
-		if request.Action == "hold" {
-			folders = append(folders, s.folders["output"])
-		}
-		s.SetSaved(false)
-		frozen, err := sealed.Freeze(watcher, options, folders...)
+		options.Hold, options.IsCommit = request.Hold, request.IsCommit || response.IsCommitting
+		s.thawExcept(request.Keep)
+		held, err := s.hold(options, request.Action == "hold")
 		if err != nil {
 			return err
 		}
+		response.heldFiles = held
 		_, _, estimate = s.estimateActivity(taskWatcherKey)
-		if frozen != nil {
-			response.Fingerprint = frozen.Fingerprints[0]
-			response.IsEmpty = frozen.IsEmpty[0]
-			response.Output = frozenFolder{frozen.Fingerprints[len(folders)-1], frozen.IsEmpty[len(folders)-1]}
-			if !frozen.IsQuiet && estimate.Phase == activity.Calm {
-				estimate.Phase, estimate.QuietMs = activity.Unsure, 0
-			}
+		if !held.isQuiet && estimate.Phase == activity.Calm {
+			estimate.Phase, estimate.QuietMs = activity.Unsure, 0
 		}
 	}
+	s.saves.Lock()
+	response.Commit = s.saves.commit
+	s.saves.Unlock()
 	if isInSetup && estimate.Phase != activity.Finished {
 		estimate.Phase = phaseStarting
 	}
@@ -124,13 +141,14 @@ func (s *server) freeze(w http.ResponseWriter, r *http.Request) error {
 // thaw handles `POST /thaw`, which releases the frozen files. With isTorn, it also warns in the task's log
 // that a save was interrupted.
 func (s *server) thaw(_ http.ResponseWriter, r *http.Request) error {
-	var request struct{ IsTorn bool }
+	var request struct {
+		Hold   string
+		IsTorn bool
+	}
 	if err := readJSON(r, &request); err != nil {
 		return err
 	}
-	for _, folder := range s.folders {
-		folder.Thaw()
-	}
+	s.releaseHold(request.Hold)
 	if request.IsTorn {
 		_, state, estimate := s.estimateActivity(taskWatcherKey)
 		detail := ""

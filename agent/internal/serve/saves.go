@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"errors"
 	"fmt"
 	"sync"
 
@@ -27,10 +26,16 @@ type saves struct {
 	// unsavedPaths lists what the command wrote outside the saved folders, as found by reportUnsaved.
 	unsavedPaths []string
 	// pendingCommits holds one channel per program that is blocked in a commit, oldest first.
-	pendingCommits []chan struct{}
+	pendingCommits []chan error
 	// frozenCommitCount is how many of pendingCommits were requested before the files were last captured.
 	// Only these commits are unblocked when the daemon confirms the capture.
 	frozenCommitCount int
+	// holds describes the captured files, by the name of their hold.
+	holds map[string]heldFiles
+	// commit is the hold of the newest commit that has returned, or nil once that hold is thawed.
+	commit *heldFiles
+	// newestHold names the last hold that was taken, and copying the last one that the daemon began to copy.
+	newestHold, copying string
 }
 
 func (s *server) watcher(name string) *activity.Watcher {
@@ -76,9 +81,16 @@ func (s *server) beginAttempt(order task.Order) {
 	if order.Notice != "" {
 		fmt.Fprintf(s.log, "dekuper: %s\n", order.Notice)
 	}
+	for _, warning := range s.folders["output"].TakeRestoreWarnings() {
+		fmt.Fprintf(s.log, "dekuper: %s\n", warning)
+	}
+	for _, folder := range s.folders {
+		folder.ThawExcept()
+	}
 	s.saves.Lock()
 	defer s.saves.Unlock()
-	s.releaseCommits(len(s.saves.pendingCommits))
+	s.releaseCommits(len(s.saves.pendingCommits), errEnded)
+	s.saves.holds, s.saves.commit = map[string]heldFiles{}, nil
 	s.saves.watchers, s.saves.isTerminating = watchers, false
 	s.saves.attempt = order.Attempt
 	s.saves.isInSetup = isInSetup
@@ -94,8 +106,8 @@ func (s *server) onCommandStart(attempt int) {
 	go s.watchUnsaved(attempt)
 }
 
-// beforeTerm is called just before the command is sent SIGTERM. From then on commits return at once, because
-// a snapshot is taken after the command exits anyway.
+// beforeTerm is called just before the command is sent SIGTERM. From then on commits do not wait for the
+// daemon, which takes its next snapshot only after the command exits.
 func (s *server) beforeTerm() {
 	s.saves.Lock()
 	defer s.saves.Unlock()
@@ -103,17 +115,7 @@ func (s *server) beforeTerm() {
 	for _, watcher := range s.saves.watchers {
 		watcher.RecordSigterm()
 	}
-	s.releaseCommits(len(s.saves.pendingCommits))
-}
-
-// releaseCommits unblocks the first count entries of pendingCommits. The caller must hold the s.saves lock.
-func (s *server) releaseCommits(count int) {
-	for _, waiting := range s.saves.pendingCommits[:count] {
-		close(waiting)
-	}
-	s.saves.pendingCommits = s.saves.pendingCommits[count:]
-	s.saves.frozenCommitCount = 0
-	s.SetCommitting(len(s.saves.pendingCommits) > 0)
+	s.releaseCommits(len(s.saves.pendingCommits), errTerminating)
 }
 
 // answerProgram handles a request that one of the task's programs sent over the commit socket.
@@ -140,42 +142,4 @@ func (s *server) answerProgram(request string) error {
 		return fmt.Errorf("the pod agent does not know the request %q", request)
 	}
 	return nil
-}
-
-// awaitCommit blocks until the daemon confirms that it has captured the files, or until the command ends.
-func (s *server) awaitCommit() error {
-	done := make(chan struct{})
-	s.saves.Lock()
-	isEnding := s.saves.isTerminating
-	isInSetup := s.saves.isInSetup
-	s.saves.Unlock()
-	if isEnding || isInSetup {
-		return nil
-	}
-	// A command can request a commit before the agent has recorded that the command started. Taking s.Turn
-	// waits until the start is recorded.
-	s.Turn.Lock()
-	_, order := s.Now()
-	s.Turn.Unlock()
-	if !order.TakesCommits {
-		return errors.New("the provider must upgrade its daemon to take commits")
-	}
-	s.saves.Lock()
-	s.saves.pendingCommits = append(s.saves.pendingCommits, done)
-	if s.saves.isTerminating {
-		s.releaseCommits(len(s.saves.pendingCommits))
-	}
-	s.SetCommitting(len(s.saves.pendingCommits) > 0)
-	s.saves.Unlock()
-	for {
-		changed := s.News.Wait()
-		if state, _ := s.Now(); state.Phase != task.Running {
-			return errors.New("the task's command has ended, so nothing can be committed")
-		}
-		select {
-		case <-done:
-			return nil
-		case <-changed:
-		}
-	}
 }

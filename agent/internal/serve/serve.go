@@ -99,6 +99,7 @@ func Serve(root paths.Root, peers string) error {
 	s.Borrowed, s.OnStart, s.OnTerm = s.folders["checkpoint"].BorrowedBytes, s.beginAttempt, s.beforeTerm
 	s.OnEnd = func() { s.reportUnsaved(true) }
 	s.addPrivate = sync.OnceFunc(func() { s.folders["output"].AddPrivate(main.Private...) })
+	s.saves.holds = map[string]heldFiles{}
 	s.tunnel.socket = root.DaemonSocket()
 	routes := http.NewServeMux()
 	for pattern, answer := range map[string]handler{

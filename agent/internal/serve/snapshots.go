@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 
 	"dekuper.io/agent/internal/sealed"
 	"dekuper.io/agent/internal/task"
@@ -15,10 +16,10 @@ const maxPathsInWarning = 10
 // snapshot handles `POST /snapshot`, which streams a folder as encrypted chunks.
 func (s *server) snapshot(w http.ResponseWriter, r *http.Request) error {
 	var request struct {
-		Folder, Stamp   string
-		MaxBytes        int64
-		Have            []string
-		IsFrozen, IsCut bool
+		Folder, Stamp, Hold       string
+		MaxBytes, ScratchBytes    int64
+		Have                      []string
+		IsFrozen, IsCut, IsResult bool
 	}
 	if err := readJSON(r, &request); err != nil {
 		return err
@@ -47,6 +48,17 @@ func (s *server) snapshot(w http.ResponseWriter, r *http.Request) error {
 	options.MaxBytes = request.MaxBytes
 	options.Have = request.Have
 	options.IsFrozen = request.IsFrozen
+	options.Hold = request.Hold
+	// Daemons up to release 0.4.0 name no holds, and do not say which snapshot is the last.
+	options.IsResult = request.IsResult || request.Hold == "" && options.Ended
+	options.ScratchBytes = request.ScratchBytes
+	if request.IsFrozen {
+		s.saves.Lock()
+		s.saves.copying = request.Hold
+		// A script that leaves CHECKPOINT_DIR empty may keep its only save in the home or temporary folder.
+		options.KeepsEarlierScratch = s.saves.holds[request.Hold].IsEmpty
+		s.saves.Unlock()
+	}
 	options.IsCut = request.IsCut
 	options.Stamp = request.Stamp
 	options.Watcher = s.watcher(watched)
@@ -55,6 +67,10 @@ func (s *server) snapshot(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		// The status line may already be sent, so aborting the response is the only way to report the error.
 		panic(http.ErrAbortHandler)
+	}
+	if request.ScratchBytes > 0 {
+		// A fuller snapshot usually follows. If none does, the restore says what is missing.
+		report.Warnings = nil
 	}
 	if !isVolume {
 		s.warnAboutOmittedFiles(state, request.Folder, request.MaxBytes, report)
@@ -74,12 +90,15 @@ func (s *server) snapshot(w http.ResponseWriter, r *http.Request) error {
 // warnAboutOmittedFiles tells the user, in the task's log, what did not fit into a snapshot of the output or
 // the checkpoint.
 func (s *server) warnAboutOmittedFiles(state task.State, folder string, maxBytes int64, report sealed.Report) {
-	if paths := report.PrivateLeftOut; len(paths) > 0 {
+	if report.Discarded != "" {
 		s.warnOnce(
-			fmt.Sprint(state.Attempt, "private"),
-			"%q does not come back: it has too many files, or does not fit into `output.maxSize`.",
-			paths[0],
+			fmt.Sprint(state.Attempt, "discarded", time.Now().Truncate(time.Hour)),
+			"A snapshot was discarded because of %s. The one before it stays.",
+			report.Discarded,
 		)
+	}
+	for reason, warning := range report.Warnings {
+		s.warnOnce(fmt.Sprint(state.Attempt, reason), "%s", warning)
 	}
 	if subject := fmt.Sprint(state.Attempt, folder); report.LeftOut > 0 && folder == "output" {
 		s.warnOnce(

@@ -1,0 +1,61 @@
+package sealed
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// maxPathsPerWarning limits how many entries one warning names.
+const maxPathsPerWarning = 5
+
+// omissionWarnings has a warning for each reason in tree.Skipped that affects a restart.
+var omissionWarnings = map[string]string{
+	noTime:       "The snapshot lacks %s: there was no time left to copy it.",
+	outdated:     "The snapshot has an earlier version of %s: the newest could not be copied.",
+	noRoom:       "The snapshot lacks %s: it does not fit into `output.maxSize`.",
+	tooManyFiles: "The snapshot lacks %s: it has too many files.",
+	unfinished:   "The snapshot lacks %s: it changed during the copy.",
+	unreadable:   "The snapshot lacks %s: it is not readable.",
+	special:      "The snapshot lacks %s: pipes and sockets are not saved.",
+}
+
+// warnAbout returns one warning per reason for the entries that a restart from the snapshot will not find.
+func warnAbout(skipped []treeSkip) map[string]string {
+	paths := map[string][]string{}
+	for _, entry := range skipped {
+		paths[entry.Reason] = append(paths[entry.Reason], fmt.Sprintf("%q", entry.Path))
+	}
+	warnings := map[string]string{}
+	for reason, format := range omissionWarnings {
+		if all := paths[reason]; len(all) > 0 {
+			list := strings.Join(all[:min(len(all), maxPathsPerWarning)], ", ")
+			if len(all) > maxPathsPerWarning {
+				list += fmt.Sprintf(" and %d more", len(all)-maxPathsPerWarning)
+			}
+			warnings[reason] = fmt.Sprintf(format, list)
+		}
+	}
+	return warnings
+}
+
+// rememberRestoredScratch records what a restore has brought back, and what its snapshot lacked. The caller
+// must hold f.lock.
+func (f *Folder) rememberRestoredScratch(trees []*tree) {
+	f.savedScratch, f.restoreWarnings = nil, nil
+	for _, index := range trees {
+		if len(f.private) > 0 {
+			f.rememberScratch(index, nil)
+			f.restoreWarnings = slices.Sorted(maps.Values(warnAbout(index.Skipped)))
+		}
+	}
+}
+
+// TakeRestoreWarnings returns the warnings about what the last restore could not bring back, only once.
+func (f *Folder) TakeRestoreWarnings() (warnings []string) {
+	f.sending.Lock()
+	defer f.sending.Unlock()
+	warnings, f.restoreWarnings = f.restoreWarnings, nil
+	return warnings
+}
