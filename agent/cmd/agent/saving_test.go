@@ -19,8 +19,10 @@ import (
 type fakeNode struct {
 	folder   string
 	isFrozen bool
-	root     string
-	chunks   map[string][]byte
+	// options holds further fields of the request.
+	options fields
+	root    string
+	chunks  map[string][]byte
 }
 
 func newFakeNode(folder string) *fakeNode {
@@ -31,7 +33,9 @@ func newFakeNode(folder string) *fakeNode {
 // kept.
 func (n *fakeNode) takeSnapshot(p *pod) {
 	p.t.Helper()
-	response := p.request("POST", "/snapshot", fields{"folder": n.folder, "isFrozen": n.isFrozen, "maxBytes": 1 << 30, "have": slices.Collect(maps.Keys(n.chunks))})
+	request := fields{"folder": n.folder, "isFrozen": n.isFrozen, "maxBytes": 1 << 30, "have": slices.Collect(maps.Keys(n.chunks))}
+	maps.Copy(request, n.options)
+	response := p.request("POST", "/snapshot", request)
 	chunks := map[string][]byte{}
 	for {
 		var head [36]byte

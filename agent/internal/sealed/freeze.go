@@ -84,7 +84,7 @@ func Freeze(watcher *activity.Watcher, options Wish, ordinary ...*Folder) (*Free
 		f.storeCapture(options.Hold, &capture{
 			listing:    found.listings[i],
 			isCommit:   options.IsCommit,
-			isReusable: options.IsCommit || result.ScratchBytes > firstScratchBytes,
+			isReusable: options.IsCommit || options.HasPeers || result.ScratchBytes > firstScratchBytes,
 			hasEnded:   options.Ended,
 		})
 	}

@@ -24,6 +24,8 @@ type Wish struct {
 	Hold     string
 	// IsCommit makes Freeze protect every file until Thaw, even after a snapshot has read the file.
 	IsCommit bool
+	// HasPeers is true if the run has other workers, whose scratch data may make the daemon repeat a snapshot.
+	HasPeers bool
 	// IsResult is true for the last snapshot of a run.
 	IsResult bool
 	// ScratchBytes limits how much of the home and temporary folders is read, unless it is 0.
@@ -193,7 +195,7 @@ func (f *Folder) takeListing(wish Wish) (*capture, error) {
 // each with the cause. isPartial says that the same capture will be sent again, with more files.
 func (f *Folder) send(ctx context.Context, s *snapshot, found *capture, isPartial bool) (map[*treeFile]error, error) {
 	files := slices.DeleteFunc(slices.Clone(found.Files), func(file *treeFile) bool { return file.earlier != nil })
-	s.before, s.parts, s.releases = f.knownChunks(), map[identity]sealedPart{}, !found.isReusable
+	s.before, s.parts, s.releases = f.knownChunks(), map[identity]sealedPart{}, !found.isCommit
 	if found.isCommit && !isPartial {
 		s.releaseSent(files)
 	}

@@ -68,8 +68,8 @@ func (s *server) awaitCommit() error {
 // middle of another save. Several workers cannot agree on an instant without the daemon, so they rely on the
 // snapshot after their exit.
 func (s *server) commitAlone() error {
-	options, state, _ := s.estimateActivity(taskWatcherKey)
-	if len(state.Workers) > 1 {
+	options, _, _ := s.estimateActivity(taskWatcherKey)
+	if options.HasPeers {
 		return nil
 	}
 	options.Hold, options.IsCommit = rand.Text(), true

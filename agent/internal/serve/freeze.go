@@ -78,6 +78,7 @@ func (s *server) estimateActivity(name string) (sealed.Wish, task.State, activit
 	options := sealed.Wish{
 		Ended:         exit != nil,
 		WithLeftovers: !state.IsQuickTry(time.Now()),
+		HasPeers:      len(state.Workers) > 1,
 		Partial:       estimate.Partial,
 		LeftBehind:    s.saves.unsavedPaths,
 		Task: sealed.Task{

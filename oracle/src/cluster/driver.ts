@@ -20,7 +20,7 @@ import type {
   WorkerStats,
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import type { FreezeAction, WorkerFileState } from "./agents/moment.ts";
+import type { FreezeRequest, ThawRequest, WorkerFileState } from "./agents/moment.ts";
 import type { LeaseObservation } from "./observation.ts";
 import type { ClusterMachine } from "./pools.ts";
 import type { UnsoldHardware } from "./unsold-hardware.ts";
@@ -192,6 +192,12 @@ export interface SnapshotRequest {
   readonly stamp?: string | undefined;
   /** If true, the snapshot uses the files as they were frozen by `freeze`. */
   readonly isFrozen?: boolean;
+  /** @internal The name under which the files were frozen. */
+  readonly hold?: string | undefined;
+  /** @internal Limits how much new data of the home and temporary folders is copied. */
+  readonly scratchBytes?: number | undefined;
+  /** @internal True for the last snapshot of a run. */
+  readonly isResult?: boolean | undefined;
   /** If true, files that look half-written are marked as such in the snapshot. */
   readonly isCut?: boolean;
   /** Folders to exclude from the snapshot. Only agents of Dekuper 0.3.0 honour this. */
@@ -300,18 +306,15 @@ export interface ClusterDriver {
     parts: ChunkStorage,
     signal: AbortSignal,
   ): Promise<Snapshot | undefined>;
-  /**
-   * @internal Returns the state of a worker's files, or undefined if its agent is too old. Without an `action`, it also
-   * freezes CHECKPOINT_DIR between two checkpoint writes.
-   */
+  /** @internal Describes or freezes a worker's files. Returns undefined if its agent is too old. */
   freeze?(
     key: LeaseRef,
     rank: number,
     signal: AbortSignal,
-    action?: FreezeAction,
+    request: FreezeRequest,
   ): Promise<WorkerFileState | undefined>;
-  /** @internal Undoes `freeze`. With `isTorn`, the worker's log notes that the last checkpoint was cut short. */
-  thaw?(key: LeaseRef, rank: number, isTorn: boolean, signal: AbortSignal): Promise<void>;
+  /** @internal Undoes `freeze`. */
+  thaw?(key: LeaseRef, rank: number, request: ThawRequest, signal: AbortSignal): Promise<void>;
   /**
    * Reads a worker's stdout and stderr, starting at byte `offset`. The returned `offset` is higher if the agent has
    * discarded those bytes. The stream also ends at such a gap, so call again from there. With `follow`, it continues until

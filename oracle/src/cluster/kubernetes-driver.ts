@@ -26,7 +26,7 @@ import type { AgentConnection } from "./agents/agent-link.ts";
 import { AgentConnections } from "./agents/agents.ts";
 import { type ReadyWorker, startAttempt } from "./agents/attempt.ts";
 import { connectAgents } from "./agents/mesh.ts";
-import type { FreezeAction } from "./agents/moment.ts";
+import type { FreezeRequest, ThawRequest } from "./agents/moment.ts";
 import { openSession, podReplacedError } from "./agents/session.ts";
 import { freeze, takeSnapshot } from "./agents/snapshot.ts";
 import { MAX_CONCURRENT_PODS, sendChunksToPod, unpackTreesInPod } from "./agents/trees.ts";
@@ -257,16 +257,16 @@ class KubernetesDriver implements ClusterDriver {
     key: LeaseRef,
     rank: number,
     signal: AbortSignal,
-    action?: FreezeAction,
+    request: FreezeRequest,
   ): Promise<WorkerFileState | undefined> {
     return withDriverErrors("hold the files", async () =>
-      freeze(await this.worker(key, rank, signal), signal, action),
+      freeze(await this.worker(key, rank, signal), signal, request),
     );
   }
 
-  async thaw(key: LeaseRef, rank: number, isTorn: boolean, signal: AbortSignal): Promise<void> {
+  async thaw(key: LeaseRef, rank: number, request: ThawRequest, signal: AbortSignal): Promise<void> {
     await (await this.worker(key, rank, signal)).ask(
-      { method: "POST", path: "/thaw", body: { isTorn } },
+      { method: "POST", path: "/thaw", body: request },
       signal,
     );
   }

@@ -4,14 +4,7 @@
  * the previous copy lacks. When a bundle is superseded its pins are dropped, unless a client is still downloading it.
  */
 
-import {
-  cacheBytesOf,
-  type Digest,
-  digestOf,
-  inParallel,
-  type LeaseRef,
-  sealBundle,
-} from "@dekuper/protocol";
+import { type Digest, digestOf, inParallel, type LeaseRef, sealBundle } from "@dekuper/protocol";
 import type { Clock } from "../base/clock.ts";
 import { leaseName } from "../base/lease-name.ts";
 import type { OracleLog } from "../base/log.ts";
@@ -30,6 +23,7 @@ import { currentSnapshotOf, retainedBundlesOf } from "../storage/journal/snapsho
 import type { FrozenFiles } from "./freezing.ts";
 import { retainInitialSnapshot } from "./given-save.ts";
 import type { PodRanks } from "./places.ts";
+import { maxSnapshotBytes } from "./plan/commits.ts";
 import type { CopyProgress } from "./progress/copy-progress.ts";
 import type { StallTimeout } from "./progress/silence.ts";
 import { taskKeyFromSecrets } from "./task-data.ts";
@@ -44,6 +38,19 @@ export interface BundleDeps {
   readonly progress: Pick<CopyProgress, "note">;
   readonly clock: Pick<Clock, "now">;
   readonly log: Pick<OracleLog, "info" | "warn">;
+}
+
+/** One pass over the workers' frozen files. */
+export interface CopyJob {
+  readonly places: PodRanks;
+  readonly frozen: FrozenFiles;
+  readonly limit: Pick<StallTimeout, "signal" | "touch">;
+  /** How much new scratch data each worker may send. Default: all. */
+  readonly scratchBytes?: number | undefined;
+  readonly isResult?: boolean;
+  /** If true, an unreadable checkpoint does not fail the snapshot. */
+  readonly mayLackCheckpoint?: boolean;
+  readonly onReceived?: (bytes: number) => void;
 }
 
 /** Number of workers whose folders are copied at the same time. */
@@ -77,17 +84,17 @@ export class BundleCopier {
   async copy(
     lease: LeaseRecord,
     folder: SnapshotFolderName,
-    places: PodRanks,
-    frozen: FrozenFiles,
-    limit: StallTimeout,
+    job: CopyJob,
   ): Promise<StoredBundle | "void" | undefined> {
+    const { places, frozen } = job;
     const memory = this.memoryOf(lease, folder);
     const held = places.map((_, place) => frozenFolderOf(frozen, folder, place)?.state);
-    const states = JSON.stringify([lease.attempt, frozen.kind === "cut", held]);
+    const variant = folder === "output" && [job.scratchBytes, job.isResult];
+    const states = JSON.stringify([lease.attempt, frozen.kind === "cut", variant, held]);
     if (!held.includes(undefined) && states === memory.last?.states) return memory.last.bundle;
     const arriving = places.map((_, place) => incomingPinName(lease, folder, place));
     await this.prune(lease, folder, arriving);
-    const trees = await this.treesOf(lease, folder, places, frozen, limit);
+    const trees = await this.treesOf(lease, folder, job);
     // Older agents cannot freeze files, so the two folders need not match. Reuse this one's last bundle and let the other
     // advance.
     if (trees === undefined)
@@ -99,8 +106,8 @@ export class BundleCopier {
     return bundle;
   }
 
-  /** Deletes the bundles that a new snapshot has superseded. `step` is the last training step logged before that snapshot. */
-  async supersede(before: LeaseRecord, step: number | undefined): Promise<void> {
+  /** Deletes the bundles that a new snapshot has superseded. */
+  async supersede(before: LeaseRecord, { places, frozen, scratchBytes }: CopyJob): Promise<void> {
     const { journal } = this.deps;
     const now = journal.find(before) ?? before;
     for (const folder of SNAPSHOT_FOLDERS) {
@@ -108,10 +115,13 @@ export class BundleCopier {
       const gone = folder === "checkpoint" ? before.previousCheckpoint : before.output;
       const memory = this.memoryOf(before, folder);
       if (gone !== undefined) memory.superseded = [...memory.superseded, gone];
-      if (now.snapshot?.kind !== "start" && supersedesEarlierSave(before, folder, step))
+      if (now.snapshot?.kind !== "start" && supersedesEarlierSave(before, folder, frozen.steps?.last))
         journal.recordSuperseded(before, "earlier");
     }
-    for (const folder of SNAPSHOT_FOLDERS) await this.prune(before, folder);
+    // The next pass reuses the scratch data that an interrupted one has received.
+    const arriving =
+      scratchBytes === undefined ? [] : places.map((_, at) => incomingPinName(before, "output", at));
+    for (const folder of SNAPSHOT_FOLDERS) await this.prune(before, folder, arriving);
   }
 
   /** Deletes the trees that the lease no longer needs. `arriving` names the pins of copies in progress, which are spared. */
@@ -184,10 +194,9 @@ export class BundleCopier {
   private async treesOf(
     lease: LeaseRecord,
     folder: SnapshotFolderName,
-    places: PodRanks,
-    frozen: FrozenFiles,
-    limit: StallTimeout,
+    job: CopyJob,
   ): Promise<(StoredTree | null)[] | undefined> {
+    const { places, frozen } = job;
     const before = lease[folder]?.trees ?? [];
     // When a run continues with fewer workers, they take over the missing workers' checkpoint files, but not their output.
     const trees = Array.from(
@@ -202,7 +211,7 @@ export class BundleCopier {
         if (folder === "checkpoint" && last !== null) isWhole = false;
         return;
       }
-      trees[place] = held?.isEmpty ? null : await this.treeOf(lease, folder, { place, rank }, frozen, limit);
+      trees[place] = held?.isEmpty ? null : await this.treeOf(lease, folder, { place, rank }, job);
       const mayBeEmpty = held?.isEmpty ?? (folder === "output" || (last === null && !lease.key?.checkpoint));
       if (trees[place] === null && !mayBeEmpty) isWhole = false;
     });
@@ -213,11 +222,10 @@ export class BundleCopier {
     lease: LeaseRecord,
     folder: SnapshotFolderName,
     { place, rank }: { readonly place: number; readonly rank: number },
-    frozen: FrozenFiles,
-    limit: StallTimeout,
+    { frozen, limit, scratchBytes, isResult, onReceived }: CopyJob,
   ): Promise<StoredTree | null> {
     const { driver, blobs, progress } = this.deps;
-    const { envelope, key } = lease;
+    const { key } = lease;
     const [trees, tree] = [savedPinPrefixOfKind(lease, folder), incomingPinName(lease, folder, place)];
     const saved = lease[folder]?.trees ?? [];
     const own = saved[place];
@@ -236,15 +244,16 @@ export class BundleCopier {
       trees,
       onMoved: (moved) => {
         limit.touch();
+        for (const { size } of moved) onReceived?.(size);
         progress.note(lease, moved, { rank: place, tree });
       },
     });
-    // A command may exceed its storage limit slightly before it is stopped.
-    const storage = envelope.resources.storageMiB * 2 ** 20 + cacheBytesOf(envelope.resources);
     const wish = {
       folder,
-      maxBytes:
-        folder === "output" ? envelope.outputBytes : storage * (lease.attempt > 1 ? envelope.workers : 1),
+      maxBytes: maxSnapshotBytes(lease, folder),
+      hold: frozen.hold,
+      scratchBytes,
+      isResult,
       isFrozen: frozenFolderOf(frozen, folder, place) !== undefined,
       isCut: frozen.kind === "cut",
     };

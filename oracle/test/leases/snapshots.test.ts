@@ -45,7 +45,7 @@ async function running(t: TestContext, given: Partial<LeaseSecrets> = {}) {
       const files = { ...held(folders.checkpoint[rank]), output: held(folders.output[rank]) };
       return aMoment({ hasEnded: true, ...inPhase("calm"), ...files, ...state.moments[rank] });
     },
-    thaw: async (_, __, isTorn) => {
+    thaw: async (_, __, { isTorn }) => {
       state.isTorn ||= isTorn;
     },
     snapshot: async (_, rank, { folder }, parts) => {

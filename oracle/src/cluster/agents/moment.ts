@@ -5,16 +5,50 @@ const boundedPathRecord = <Schema extends z.ZodType>(schema: Schema) =>
   z.record(pathSchema, schema).refine((all) => Object.keys(all).length <= 1024);
 
 /** `look` only reports the files' state, `hold` freezes them for a snapshot, and `confirm` resumes programs awaiting a commit. */
-export type FreezeAction = "look" | "hold" | "confirm";
+type FreezeAction = "look" | "hold" | "confirm";
+
+/** The body of `POST /freeze`. Agents up to Dekuper 0.4.0 read only the action, and have one hold at a time. */
+export interface FreezeRequest {
+  readonly action: FreezeAction;
+  /** A name for the frozen files. */
+  readonly hold?: string | undefined;
+  /** An earlier hold that is still being copied. The agent releases all others, except for the newest commit. */
+  readonly keep?: string | undefined;
+  readonly isCommit?: boolean;
+  /** With `confirm`, makes the commit fail for this reason. */
+  readonly problem?: string | undefined;
+}
+
+/** The body of `POST /thaw`. With `isTorn`, the worker's log notes that the last checkpoint was cut short. */
+export interface ThawRequest {
+  readonly hold: string | undefined;
+  readonly isTorn: boolean;
+}
 
 const frozenFolderSchema = z.object({
   /** A fingerprint that stays the same until a file changes. Empty if the files are not frozen. */
   state: z.string().max(64),
   isEmpty: z.boolean(),
+  bytes: z.number().optional(),
 });
 
-/** The state of a worker's files, from the agent's response to `POST /freeze`. `state` and `isEmpty` describe CHECKPOINT_DIR. */
-export const workerFileStateSchema = frozenFolderSchema.extend({
+/** Frozen files. The inherited fields describe CHECKPOINT_DIR. */
+const heldFilesSchema = frozenFolderSchema.extend({
+  /** The state of the working folder and /output. Agents of Dekuper 0.3.0 omit it, and those of 0.4.0 the rest. */
+  output: frozenFolderSchema.optional(),
+  hold: z.string().max(64).optional(),
+  /** How much of the home and temporary folders has yet to be copied. */
+  scratchBytes: z.int().optional(),
+  /** How long the agent paused the command. */
+  pausedMs: z.int().optional(),
+  /** Why a snapshot may lack some of the files. */
+  problem: z.string().optional(),
+});
+
+/** The state of a worker's files, from the agent's response to `POST /freeze`. */
+export const workerFileStateSchema = heldFilesSchema.extend({
+  /** The newest commit that has returned to the script, until its hold is thawed. */
+  commit: heldFilesSchema.optional(),
   hasEnded: z.boolean(),
   /** True if the command succeeded, or saved a checkpoint on SIGTERM. */
   isFinished: z.boolean(),
@@ -26,13 +60,11 @@ export const workerFileStateSchema = frozenFolderSchema.extend({
 
   /**
    * The agent's estimate of the command's write activity: see `Estimate` in agent/internal/activity. Agents of Dekuper
-   * 0.3.0 omit this field and the next two.
+   * 0.3.0 omit this field and the next.
    */
   activity: z
     .object({ phase: z.string(), quietMs: z.number(), isLarge: z.boolean(), events: z.int() })
     .optional(),
-  /** The state of the working folder and /output. */
-  output: frozenFolderSchema.optional(),
   isCommitting: z.boolean().optional(),
 
   // Agents of Dekuper 0.3.0 use the following fields to report that a checkpoint is being written.

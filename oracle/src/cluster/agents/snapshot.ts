@@ -2,7 +2,7 @@ import { DekuperError, type Digest, MAX_SEALED_BYTES } from "@dekuper/protocol";
 import { bytesToHex, zeroHash } from "viem";
 import type { ChunkStorage, Snapshot, SnapshotRequest } from "../driver.ts";
 import type { AgentConnection } from "./agent-link.ts";
-import { type FreezeAction, type WorkerFileState, workerFileStateSchema } from "./moment.ts";
+import { type FreezeRequest, type WorkerFileState, workerFileStateSchema } from "./moment.ts";
 
 const DIGEST_BYTES = 32;
 const FRAME_HEADER_BYTES = DIGEST_BYTES + 4;
@@ -36,11 +36,11 @@ export async function takeSnapshot(
 export async function freeze(
   link: AgentConnection,
   signal: AbortSignal,
-  action?: FreezeAction,
+  request: FreezeRequest,
 ): Promise<WorkerFileState | undefined> {
   if ((await link.heard(signal)).features?.includes("shards") !== true) return undefined;
   return workerFileStateSchema.parse(
-    await link.ask({ method: "POST", path: "/freeze", body: { action } }, signal),
+    await link.ask({ method: "POST", path: "/freeze", body: request }, signal),
   );
 }
 

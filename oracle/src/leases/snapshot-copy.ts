@@ -1,0 +1,70 @@
+/**
+ * Copies frozen files to the node's disk, and records them as a snapshot.
+ *
+ * When an attempt ends, its pods may vanish at any moment, and scratch data (the home and temporary folders) must not
+ * cost the run its save. Such a snapshot is therefore recorded several times, each time with more of the scratch data.
+ * Whenever the pods vanish, only the largest scratch folders are missing.
+ */
+
+import type { LeaseRecord, StoredSnapshot } from "../storage/journal/leases.ts";
+import { currentSnapshotOf, hasSameBundles } from "../storage/journal/snapshots.ts";
+import { type BundleCopier, type BundleDeps, type CopyJob, SNAPSHOT_FOLDERS } from "./bundles.ts";
+import type { FrozenFiles } from "./freezing.ts";
+
+/** The scratch data that each worker may send in the first pass. It must match agent/internal/sealed/scratch.go. */
+export const FIRST_SCRATCH_BYTES = 8 * 2 ** 20;
+const SCRATCH_GROWTH_PER_PASS = 8;
+
+/** Returns the scratch budget of each pass before the complete one. There are none unless a worker has much to send. */
+export function scratchBudgetsOf({ moments }: FrozenFiles): number[] {
+  const most = Math.max(0, ...moments.map((moment) => moment?.scratchBytes ?? 0));
+  const budgets: number[] = [];
+  for (let bytes = FIRST_SCRATCH_BYTES; bytes < most; bytes *= SCRATCH_GROWTH_PER_PASS) budgets.push(bytes);
+  return budgets;
+}
+
+/** Makes one pass. Returns undefined if the snapshot was discarded because a file changed during the copy. */
+export async function copySnapshot(
+  given: LeaseRecord,
+  job: CopyJob,
+  bundles: BundleCopier,
+  { journal, log }: Pick<BundleDeps, "journal" | "log">,
+): Promise<StoredSnapshot | undefined> {
+  const lease = journal.find(given) ?? given;
+  const { taskId, index } = lease;
+  const { frozen } = job;
+  const { takenAt, steps } = frozen;
+  const copyingCheckpoint = bundles.copy(lease, "checkpoint", job);
+  // The scratch data comes at the end of the output, and must not compete with the checkpoint.
+  if (job.scratchBytes === undefined && scratchBudgetsOf(frozen).length > 0)
+    await Promise.allSettled([copyingCheckpoint]);
+  const copies = await Promise.allSettled([copyingCheckpoint, bundles.copy(lease, "output", job)]);
+  const [checkpoint, output] = copies.map((copy, at) => {
+    if (copy.status === "fulfilled") return copy.value;
+    if (SNAPSHOT_FOLDERS[at] === "output" || !job.mayLackCheckpoint) throw copy.reason;
+    return "void" as const;
+  });
+  if (output === "void" || (checkpoint === "void" && !frozen.hasEnded)) {
+    log.warn({ taskId, index, kind: frozen.kind }, "snapshot-discarded");
+    return undefined;
+  }
+  const before = journal.find(lease) ?? lease;
+  const current = currentSnapshotOf(before);
+  const taken: StoredSnapshot = {
+    kind: checkpoint === "void" && frozen.kind !== "cut" ? "unsaved" : frozen.kind,
+    takenAt,
+    step: steps?.last ?? current.step,
+    checkpoint: checkpoint === "void" ? undefined : checkpoint,
+    output,
+  };
+  const hasNews = !hasSameBundles(taken, current);
+  if (hasNews || frozen.hasEnded || taken.kind === "commit" || before.fallback !== undefined)
+    journal.recordSnapshot(lease, taken, steps !== undefined && steps.last > steps.first);
+  for (const folder of SNAPSHOT_FOLDERS) {
+    const { digest, size } = taken[folder] ?? {};
+    if (digest !== undefined && digest !== current[folder]?.digest)
+      log.info({ taskId, index, folder, digest, size, kind: taken.kind }, "snapshot-taken");
+  }
+  await bundles.supersede(before, job);
+  return taken;
+}
