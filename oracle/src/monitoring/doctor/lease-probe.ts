@@ -189,7 +189,7 @@ function probeSpec(wish: LeaseProbeOptions, salt: Hex, inputBytes: number): Task
   const { dns, targets = [] } = wish.tries ?? {};
   const { gpus = 0, gpuModel = "" } = wish.gpus ?? {};
   const [memoryMiB, storageMiB] = program ? [program.memoryMiB, 256] : [64, 16];
-  const { status, users, limits, token, connect, resolve } = probeArguments;
+  const { status, users, limits, inotifyWatches, inotifyInstances, token, connect, resolve } = probeArguments;
   const itself = connect({ host: "127.0.0.1", port: PROBE_PORT });
   const copy = `copy=${taskPaths.input}/${INPUT_FILE_NAME}:${taskPaths.output}/${INPUT_FILE_NAME}`;
   const attempts = [
@@ -199,6 +199,8 @@ function probeSpec(wish: LeaseProbeOptions, salt: Hex, inputBytes: number): Task
     status,
     users,
     limits,
+    inotifyWatches,
+    inotifyInstances,
     token,
     ...(dns ? [resolve(dns)] : []),
   ];

@@ -13,6 +13,8 @@ export const probeArguments = {
   status: "text=/proc/self/status",
   users: "text=/proc/self/uid_map",
   limits: "text=/proc/self/limits",
+  inotifyWatches: "text=/proc/sys/fs/inotify/max_user_watches",
+  inotifyInstances: "text=/proc/sys/fs/inotify/max_user_instances",
   /** A file that exists if the pod has a service account's token. */
   token: "text=/var/run/secrets/kubernetes.io/serviceaccount/namespace",
   connect: ({ host, port }: Omit<ProbeTarget, "check">) => `tcp=${isIPv6(host) ? `[${host}]` : host}:${port}`,

@@ -13,6 +13,7 @@ import type { MachineSelection } from "../../cluster/objects/for-sale.ts";
 import type { AgentImage } from "../../cluster/objects/login.ts";
 import { checkClockSkew } from "./cluster-facts.ts";
 import { checkConfinement, checkLockedMemory, checkUserNamespace } from "./confinement.ts";
+import { checkInotify } from "./inotify.ts";
 import { LeaseProbe, type TestLeaseOptions } from "./lease-probe.ts";
 import { removeNamespace } from "./leftovers.ts";
 import { PROBE_DONE_MARKER, type ProbeOutput } from "./look-around.ts";
@@ -146,6 +147,7 @@ async function runPodChecks(
     podSecurity,
     userNamespace,
     checkConfinement(facts),
+    ...checkInotify(facts),
     ...(wish.sale.rdma ? [checkLockedMemory(facts)] : []),
     ...checkNetwork({ facts, targets, controlReached, leaseReached, controlResolved: resolves }),
     (await lease.returnsItsInput(signal))
