@@ -22,15 +22,18 @@ export const resumeOptions = [
     "resume from the newest work that a run of this name has saved, or from the run that you name",
   ],
   ["--earlier", "resume from what that run had saved before a restart instead"],
+  ["--previous", "resume from the save before the newest, if that one does not load"],
 ] as const;
 
 export interface ResumeFlags {
   readonly resume?: boolean | string | undefined;
   readonly earlier?: boolean | undefined;
+  readonly previous?: boolean | undefined;
 }
 
-/** Normalizes the resume flags: `--earlier` implies `--resume`. */
-export const normalizeResumeFlags = ({ resume, earlier }: ResumeFlags): ResumeFlags => ({
-  resume: resume ?? earlier,
+/** Normalizes the resume flags: `--earlier` and `--previous` imply `--resume`. */
+export const normalizeResumeFlags = ({ resume, earlier, previous }: ResumeFlags): ResumeFlags => ({
+  resume: resume ?? earlier ?? previous,
   earlier,
+  previous,
 });

@@ -20,6 +20,7 @@ import type { Reporter } from "../running/reporter.ts";
 import { addResumeFlag } from "../running/resume-words.ts";
 import { describeWarmMachine } from "../running/run-view.ts";
 import { adviceFor, printNextSteps } from "./advice.ts";
+import { wayOutOfFailedResume } from "./failed-resume.ts";
 import { printResult, resultExitCode, resultJson } from "./result.ts";
 
 /** Returns the command line that repeats a recorded run. Release 0.1.0 did not store the task file's path. */
@@ -83,6 +84,7 @@ export async function followToEnd(
   const resume = canResume ? addResumeFlag(again) : undefined;
   const diagnosis = await session.dekuper.read(run).advice(end.kind, { isLocalOnly: true });
   const advice = adviceFor(context.out.caller, diagnosis, record, token);
+  const wayOut = advice || !delivery ? undefined : await wayOutOfFailedResume(context, run, again);
   const first = advice === undefined ? "" : `${advice.cause} First ${advice.change}. `;
   if (delivery === undefined)
     throw new DekuperError(
@@ -116,7 +118,7 @@ export async function followToEnd(
       ...told,
       ended: end.ended ?? null,
       canResume,
-      advice: advice ?? null,
+      advice: advice ?? wayOut?.advice ?? null,
       ...resultJson(delivery, market.network),
     },
     exitCode,
@@ -130,24 +132,26 @@ export async function followToEnd(
       const reuse = `run://${name} is an input for other runs until ${formatTime(keptUntil)}`;
       printFields(out, [
         ["paid", isWarm ? undefined : `${formatCost(cost, token)}${payees}`],
-        ["cause", advice?.cause],
+        ["cause", (advice ?? wayOut?.advice)?.cause],
         [
           "resume",
-          resume && `--resume continues from what it has saved${isWarm ? ", on a new machine" : ""}`,
+          wayOut
+            ? undefined
+            : resume && `--resume continues from what it has saved${isWarm ? ", on a new machine" : ""}`,
         ],
         ["reuse", delivery.files.length > 0 && !isWarm ? reuse : undefined],
         ["kept", isWarm ? describeWarmMachine(run, warmUntil, token) : undefined],
       ]);
       if (isWarm) {
         // After an error, the usual next step is a fix and another try on the same machine.
-        const runs = end.kind === "failed" ? [again, resume] : [resume, again];
-        const [likely, ...other] = runs.filter((command) => command !== undefined);
+        const runs = end.kind === "failed" ? new Set([again, wayOut?.command ?? resume]) : [resume, again];
+        const [likely, ...other] = [...runs].filter((command) => command !== undefined);
         return printNextSteps(out, advice, likely, ...other, `dekuper shell ${name}`, `dekuper stop ${name}`);
       }
       printNextSteps(
         out,
         advice,
-        resume ?? (exitCode !== 0 && own ? again : undefined),
+        wayOut?.command ?? resume ?? (exitCode !== 0 && own ? again : undefined),
         `dekuper show ${name}`,
       );
     },

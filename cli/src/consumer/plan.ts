@@ -23,7 +23,7 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
   const wanted = await taskFromCommandLine(context, args, flags);
   const session = await context.session();
   const trials = flags.sweep && trialsOf(flags.sweep);
-  const { resume, earlier, wait } = { ...flags, ...normalizeResumeFlags(flags) };
+  const { resume, earlier, previous, wait } = { ...flags, ...normalizeResumeFlags(flags) };
   const options = await taskOptionsOf(context, wanted, { isLaunch: false });
   context.progress.step("reading the task and its inputs");
   // Validate `--metric` here too, so that the plan fails if the real sweep would.
@@ -35,6 +35,7 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
     ...swept,
     resume,
     earlier,
+    previous,
     wait,
     trials: trials?.length,
     signal: context.signal,
@@ -60,7 +61,7 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
       if (others.length > 0) out.paragraph("\nStill running under this name:", "yellow");
       for (const run of others) out.paragraph(describeActiveRun(session, run));
       const command = wanted.again;
-      if (problem === undefined) return out.next(resume ? addResumeFlag(command, resume, earlier) : command);
+      if (problem === undefined) return out.next(resume ? addResumeFlag(command, resume, flags) : command);
       out.line();
       out.paragraph(problem.message, "yellow");
       out.paragraph(problem.hint);

@@ -34,6 +34,7 @@ import { addResumeFlag } from "../running/resume-words.ts";
 import { describeWarmMachine, formatRunState, runJson } from "../running/run-view.ts";
 import { type Session, sessionForConsumer } from "../session.ts";
 import { adviceFor, printNextSteps } from "./advice.ts";
+import { wayOutOfFailedResume } from "./failed-resume.ts";
 import { rerunCommandOf } from "./follow.ts";
 import { historyOf, type TimelineEntry } from "./history.ts";
 import { paymentsOf } from "./payments.ts";
@@ -100,6 +101,9 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
     record,
     token,
   );
+  const wayOut = advice
+    ? undefined
+    : record && (await wayOutOfFailedResume(context, run, rerunCommandOf(record)));
   const earlier = statuses.find((one) => one?.earlier)?.earlier;
   const needed = statuses.find(
     (one, site) => one?.earlier && !isEarlierSaveSuperseded(record?.run ?? run, site, one),
@@ -127,7 +131,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
       ended: ended ?? null,
       shortfall: shortfall ?? null,
       canResume: resume !== undefined,
-      advice: advice ?? null,
+      advice: advice ?? wayOut?.advice ?? null,
       project: record?.origin.project ?? null,
     },
     print: (out) => {
@@ -139,7 +143,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
         ["id", run.id],
         ["allowance", run.allowance],
         ["state", `${formatRunState(out, details, kind)}${describeStateDetail(run, status, ended)}`],
-        ["cause", advice?.cause],
+        ["cause", (advice ?? wayOut?.advice)?.cause],
         ...run.leases.map(({ node }, site) => {
           const name = `${names[site] ?? "unnamed"} (${shortAddress(node)})`;
           return [
@@ -206,7 +210,12 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
       const more = warmUntil
         ? [`dekuper shell ${name}`, `dekuper stop ${name}`]
         : suggestedCommandsFor(run, name);
-      printNextSteps(out, advice, resume ?? (advice && record && rerunCommandOf(record)), ...more);
+      printNextSteps(
+        out,
+        advice,
+        wayOut?.command ?? resume ?? (advice && record && rerunCommandOf(record)),
+        ...more,
+      );
     },
   };
 };

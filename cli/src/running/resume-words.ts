@@ -2,6 +2,7 @@ import type { Proposal } from "@dekuper/client";
 import { formatPathList, type ResumeSummary } from "@dekuper/client/internal";
 import { type Message, msg, option } from "@dekuper/protocol/internal";
 import { formatBytes, formatSeconds, plural } from "../output/format.ts";
+import type { ResumeFlags } from "../resume-flag.ts";
 import { shortRunId } from "./find-run.ts";
 
 /** The maximum number of changed inputs that the plan lists. The `--json` output includes all of them. */
@@ -43,8 +44,13 @@ export const describeResumableWork = ({ unused }: Pick<Proposal, "unused">): Mes
   msg`This starts from the beginning. With ${option("resume")} it continues from what run ${shortRunId(unused)} has saved.`;
 
 /** Adds --resume to a `dekuper run` command line, before the arguments of a script. */
-export const addResumeFlag = (command: string, from: boolean | string = true, earlier = false): string =>
+export const addResumeFlag = (
+  command: string,
+  from: boolean | string = true,
+  { earlier, previous }: ResumeFlags = {},
+): string =>
   command.replace(
     /^dekuper run( (?!--)('[^']*'|\\.|[^\s'\\])+)?/,
-    (start) => `${start} --resume${from === true ? "" : ` ${from}`}${earlier ? " --earlier" : ""}`,
+    (start) =>
+      `${start} --resume${from === true ? "" : ` ${from}`}${earlier ? " --earlier" : ""}${previous ? " --previous" : ""}`,
   );

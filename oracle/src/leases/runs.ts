@@ -125,6 +125,11 @@ export class RunService
       ...(output === undefined ? {} : { output: bundleInfoOf(output) }),
       ...(record.snapshot && !record.snapshot.isGiven && { snapshot: record.snapshot }),
       ...(record.fallback && !record.fallback.isGiven && { fallback: snapshotInfoOf(record.fallback) }),
+      ...(record.previous &&
+        (record.previous.checkpoint ?? record.previous.output) && {
+          previous: snapshotInfoOf(record.previous),
+        }),
+      ...(record.slowCopy && { slowCopy: record.slowCopy }),
       ...(record.newer && {
         newer: { ...snapshotInfoOf(record.newer), isAtEnd: record.newer.attempt === attempt },
       }),

@@ -132,6 +132,7 @@ export type { TaskWarning } from "./model/task-problems.ts";
 export { mergeSiteStatuses } from "./model/whole-status.ts";
 export type { AccountSigner } from "./run/account.ts";
 export type { ExtensionProposal } from "./run/extension.ts";
+export { findPreviousWork, hasFailedToResume } from "./run/failed-resume.ts";
 export { findRunByNameOrId } from "./run/find-run.ts";
 export type { Host } from "./run/host.ts";
 export { bucketOf } from "./run/managed/bucket.ts";

@@ -147,6 +147,7 @@ def plan(
     keep: str | None = None,
     resume: bool | str = False,
     earlier: bool = False,
+    previous: bool = False,
     only: Words = (),
     never: Words = (),
     region: Words = (),
@@ -162,7 +163,8 @@ def plan(
     """
     flags = _to_flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
-    flags += _to_flags(input=input, allow_host=allow_host, interruptible=interruptible, resume=resume, earlier=earlier)
+    flags += _to_flags(input=input, allow_host=allow_host, interruptible=interruptible)
+    flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
     return answer(["plan", *flags, "--", os.fspath(file), *args], _encode_task_env(env))
@@ -189,6 +191,7 @@ def run(
     keep: str | None = None,
     resume: bool | str = False,
     earlier: bool = False,
+    previous: bool = False,
     only: Words = (),
     never: Words = (),
     region: Words = (),
@@ -213,13 +216,15 @@ def run(
         detach: Leaves that waiting to the background process, and returns immediately.
         resume: True to resume the previous run, or the name of the run to resume.
         earlier: Resumes from the files that the run saved before a restart.
+        previous: Resumes from the save before the newest, for a script that cannot load that one.
         managed: Supervises the run from a controller at a provider instead of from this machine.
         controller: The nodes that may host that controller.
         stop_on_exit: Stops the run when this program exits, unless the program is killed.
     """
     flags = _to_flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
-    flags += _to_flags(input=input, allow_host=allow_host, interruptible=interruptible, resume=resume, earlier=earlier)
+    flags += _to_flags(input=input, allow_host=allow_host, interruptible=interruptible)
+    flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
     submitted = _submit(file, args, env, if_running, [*flags, *_to_flags(to=to, wait=wait)])

@@ -28,7 +28,7 @@ import {
   uploadPinOf,
 } from "../chunks/pins.ts";
 import type { Pin, UploadGrant } from "../chunks/store-process.ts";
-import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
+import { bundleAndTreeDigests, type LeaseJournal, type LeaseRecord } from "../journal/leases.ts";
 import { retainedBundlesOf } from "../journal/snapshots.ts";
 
 export interface DiskAllocatorDeps {
@@ -240,15 +240,15 @@ export class DiskAllocator {
   private async dropPreviousCheckpoints(): Promise<void> {
     const { journal, blobs } = this.deps;
     for (const record of journal.live()) {
-      const { previousCheckpoint } = record;
-      if (previousCheckpoint === undefined) continue;
-      const needed = retainedBundlesOf(record, "checkpoint").flatMap((bundle) => bundle?.trees ?? []);
-      const alone = previousCheckpoint.trees.filter(
-        (tree) => !needed.some((one) => one?.root === tree?.root),
-      );
-      await blobs.drop(
-        alone.flatMap((tree) => (tree ? savedPinPrefixOfKind(record, "checkpoint") + tree.root : [])),
-      );
+      const { previousCheckpoint, previous, ...rest } = record;
+      if ((previousCheckpoint ?? previous) === undefined) continue;
+      const spare = { checkpoint: [previousCheckpoint, previous?.checkpoint], output: [previous?.output] };
+      for (const folder of ["checkpoint", "output"] as const) {
+        const needed = bundleAndTreeDigests(...retainedBundlesOf(rest, folder));
+        const alone = [...bundleAndTreeDigests(...spare[folder])].filter((digest) => !needed.has(digest));
+        await blobs.drop(alone.map((digest) => savedPinPrefixOfKind(record, folder) + digest));
+      }
+      journal.recordSuperseded(record, "previous");
       journal.recordSuperseded(record, "previousCheckpoint");
     }
   }

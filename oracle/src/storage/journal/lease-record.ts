@@ -14,6 +14,7 @@ import type {
   Reached,
   Refusal,
   ResultStatement,
+  RunStatus,
   VolumeKey,
   WorkerState,
 } from "@dekuper/protocol";
@@ -100,6 +101,8 @@ export interface StoredSnapshot {
   readonly kind: SnapshotKind;
   /** True for a placeholder that refers to the consumer's `LeaseSecrets.fallback` and has no bundles of its own. */
   readonly isGiven?: boolean;
+  /** True if the script has saved nothing since the snapshot before, so that only files such as logs differ. */
+  readonly isSameSave?: boolean | undefined;
   /** When the snapshot was taken, in Unix seconds. */
   readonly takenAt: number;
   /** The last training step that had been logged when the snapshot was taken. */
@@ -231,6 +234,10 @@ export interface LeaseRecord {
   readonly snapshot?: Omit<StoredSnapshot, "checkpoint" | "output">;
   /** The last good snapshot, retained while the current one is forced and so may contain a half-written checkpoint. */
   readonly fallback?: StoredSnapshot | undefined;
+  /** The last snapshot from before the script's newest save, in case that save does not load. */
+  readonly previous?: StoredSnapshot | undefined;
+  /** The first copy that took longer than an eviction would allow. */
+  readonly slowCopy?: RunStatus["slowCopy"];
   /** A newer snapshot that can be downloaded but is not safe to resume from, and the attempt that produced it. */
   readonly newer?: (StoredSnapshot & { readonly attempt: number }) | undefined;
   /**

@@ -175,6 +175,11 @@ export class LeaseJournal {
     }));
   }
 
+  /** Records that a copy was too slow for an eviction. Later ones are ignored. */
+  recordSlowCopy(lease: LeaseRef, measured: StoredLeaseState["slowCopy"]): void {
+    if (measured !== undefined) this.change(lease, ({ slowCopy = measured }) => ({ slowCopy }));
+  }
+
   recordUsage(lease: LeaseRef, usage: Usage): void {
     this.change(lease, () => ({ usage }));
   }
@@ -229,7 +234,7 @@ export class LeaseJournal {
   }
 
   /** Removes a superseded copy of the workers' files from the lease's record. */
-  recordSuperseded(lease: LeaseRef, copies: "previousCheckpoint" | "earlier"): void {
+  recordSuperseded(lease: LeaseRef, copies: "previousCheckpoint" | "previous" | "earlier"): void {
     this.change(lease, () => ({ [copies]: undefined }));
   }
 

@@ -1,7 +1,8 @@
 /**
  * Pure rules for which snapshots a lease retains, and which one a restart resumes from. A forced snapshot may contain a
  * half-written checkpoint, so the last good snapshot is retained as its fallback. Snapshots of the kinds `cut` and
- * `unsaved` are never resumed from, but the consumer can still download them.
+ * `unsaved` are never resumed from, but the consumer can still download them. Any snapshot may hold a save that does not
+ * load, so the last one from before the newest save is retained too, while there is disk space.
  */
 
 import type { BundleInfo } from "@dekuper/protocol";
@@ -59,7 +60,10 @@ export function changesForSnapshot(
       ...(!hasSameBundles(taken, kept) && { newer: { ...taken, attempt } }),
       // Drop the previous checkpoint to make disk space for the newer files.
       ...(taken.checkpoint &&
-        taken.checkpoint.digest !== kept.checkpoint?.digest && { previousCheckpoint: undefined }),
+        taken.checkpoint.digest !== kept.checkpoint?.digest && {
+          previousCheckpoint: undefined,
+          previous: undefined,
+        }),
     };
   }
   const isOnTrial = !hasStepped && taken.kind !== "commit" && isResumeUnverified(facts, taken.takenAt);
@@ -70,8 +74,22 @@ export function changesForSnapshot(
     ...asCurrentSnapshot(taken),
     fallback: isForced || isOnTrial ? (fallback ?? current) : undefined,
     ...(isNewCheckpoint && { previousCheckpoint: (isForced && fallback?.checkpoint) || facts.checkpoint }),
+    ...((isNewCheckpoint || hasNewSaveInOutput(facts, taken, hasStepped)) && {
+      previous: (isForced && fallback) || current,
+    }),
     ...(isPassed && { newer: undefined }),
   };
+}
+
+/** A restarted command may write some files before it fails to load its save, and those must not displace the previous one. */
+function hasNewSaveInOutput(facts: LeaseSnapshotState, taken: StoredSnapshot, hasStepped: boolean): boolean {
+  if (hasSameBundles(taken, currentSnapshotOf(facts))) return false;
+  if (taken.kind === "commit") return true;
+  const { attempt, round } = facts;
+  const isRestart = attempt > (round?.firstAttempt ?? 1);
+  const mayFailToLoad =
+    isRestart && !hasStepped && isResumeUnverified({ ...facts, trialAttempt: attempt }, taken.takenAt);
+  return !taken.isSameSave && !mayFailToLoad;
 }
 
 /**
@@ -96,6 +114,7 @@ export function changesForFallback(facts: LeaseSnapshotState): Partial<StoredLea
     ...asCurrentSnapshot(fallback),
     fallback: undefined,
     previousCheckpoint: undefined,
+    previous: undefined,
     newer: { ...currentSnapshotOf(facts), kind: "forced", attempt },
     fallbackAttempt: attempt + 1,
   };
@@ -106,7 +125,9 @@ export function retainedBundlesOf(
   facts: LeaseSnapshotState,
   folder: "checkpoint" | "output",
 ): (StoredBundle | undefined)[] {
-  return [facts, facts.earlier, facts.fallback, facts.newer].map((snapshot) => snapshot?.[folder]);
+  return [facts, facts.earlier, facts.fallback, facts.newer, facts.previous].map(
+    (snapshot) => snapshot?.[folder],
+  );
 }
 
 export const hasSameBundles = (one: StoredSnapshot, other: StoredSnapshot): boolean =>
@@ -115,6 +136,7 @@ export const hasSameBundles = (one: StoredSnapshot, other: StoredSnapshot): bool
 const asCurrentSnapshot = ({
   checkpoint,
   output,
+  isSameSave: _,
   ...snapshot
 }: StoredSnapshot): Partial<StoredLeaseState> => ({
   snapshot,

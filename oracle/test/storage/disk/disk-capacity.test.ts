@@ -147,29 +147,31 @@ describe("a node's disk", { skip: unless("root") }, () => {
     assert.deepEqual(evicted, [greedy.taskId]);
   });
 
-  it("gives up the checkpoint before the last when it is full, and never the last", async (t) => {
-    const { room, journal, blobs, order, hire, fill } = await aNode(t);
-    const lease = order(1, 16);
-    hire(lease);
-    for (const root of [bytes32(1), bytes32(2)]) {
-      await fill(savedPinPrefixOfKind(lease, "checkpoint") + root, 16);
-      journal.recordSnapshot(lease, {
-        kind: "preferred",
-        takenAt: 1,
-        checkpoint: {
-          digest: root,
-          size: 1,
+  for (const folder of ["checkpoint", "output"] as const)
+    it(`gives up the ${folder} before the last when it is full, and never the last`, async (t) => {
+      const { room, journal, blobs, order, hire, fill } = await aNode(t);
+      const lease = order(1, 16);
+      hire(lease);
+      for (const root of [bytes32(1), bytes32(2)]) {
+        await fill(savedPinPrefixOfKind(lease, folder) + root, 16);
+        journal.recordSnapshot(lease, {
+          kind: "preferred",
           takenAt: 1,
-          trees: [{ root, size: 1 }],
-        },
-      });
-    }
-    assert.ok((await room.make(16 * MIB)) >= 16 * MIB);
-    assert.ok((await room.make(32 * MIB)) < 32 * MIB);
-    assert.deepEqual(
-      (await blobs.pins("")).map(({ name }) => name),
-      [savedPinPrefixOfKind(lease, "checkpoint") + bytes32(2)],
-    );
-    assert.equal(journal.find(lease)?.previousCheckpoint, undefined);
-  });
+          [folder]: {
+            digest: root,
+            size: 1,
+            takenAt: 1,
+            trees: [{ root, size: 1 }],
+          },
+        });
+      }
+      assert.ok((await room.make(16 * MIB)) >= 16 * MIB);
+      assert.ok((await room.make(32 * MIB)) < 32 * MIB);
+      assert.deepEqual(
+        (await blobs.pins("")).map(({ name }) => name),
+        [savedPinPrefixOfKind(lease, folder) + bytes32(2)],
+      );
+      assert.equal(journal.find(lease)?.previousCheckpoint, undefined);
+      assert.equal(journal.find(lease)?.previous, undefined);
+    });
 });

@@ -114,8 +114,9 @@ export async function listBucketCheckpoints(
   key: TaskKey,
   run: RunRef & Pick<Run, "former">,
   site: number,
+  leases: readonly LeaseRef[] = leaseHistoryAt(run, site),
 ): Promise<BucketCheckpoint[]> {
-  for (const lease of leaseHistoryAt(run, site).toReversed()) {
+  for (const lease of leases.toReversed()) {
     const folder = leaseFolderOf(bucket, run, lease);
     const slots = Array.from({ length: MANIFEST_SLOTS }, (_, slot) =>
       readManifest(bucket, key, `${folder}/${slot}`),

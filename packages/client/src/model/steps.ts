@@ -37,6 +37,32 @@ export function isEarlierSaveSuperseded(
   return earlier?.attempt === 0 && run.leases[site]?.taskId === run.taskId;
 }
 
+/** An attempt that lasts this long has presumably loaded its save, even if its log has no steps. */
+const LOADING_SECONDS = 600;
+
+/** An attempt that started with saved files, and soon ended without a training step. */
+export interface BriefRestart {
+  /** When it began, in Unix time by the provider's clock. */
+  readonly from: number;
+  /** True if the run has never got further since it was resumed. */
+  readonly isSinceResume: boolean;
+}
+
+/** Describes the last of a lease's attempts, if that was a brief restart. `at` is the Unix time of the run's end. */
+export function briefRestartOf(
+  { attempts, at }: LeaseProgress,
+  { isResumed, hasMoved }: { readonly isResumed: boolean; readonly hasMoved: boolean },
+): BriefRestart | undefined {
+  const isBrief = ({ from, to = at, steps }: AttemptTime): boolean =>
+    to - from < LOADING_SECONDS && !(steps && steps.last > steps.first);
+  const last = attempts.at(-1);
+  if (last === undefined || !isBrief(last) || !(isResumed || hasMoved || attempts.length > 1))
+    return undefined;
+  // Times are whole seconds, so the attempt before may still have saved in the second in which this one began.
+  const from = Math.max(last.from, (attempts.at(-2)?.to ?? 0) + 1);
+  return { from, isSinceResume: isResumed && !hasMoved && attempts.every(isBrief) };
+}
+
 /** An attempt that started over instead of loading the saved state. */
 export interface ProgressReset {
   /** The attempt's first step. */

@@ -357,6 +357,7 @@ async function recordNewRun(
         waits,
         isAdded,
         isEarlier: resumes && options.earlier,
+        isPrevious: resumes && options.previous,
         ratePerHour: managed ? undefined : price?.ratePerHour.toString(), // a managed run is limited by its budget
         atMost: warm && price?.atMost.toString(),
         ...(stopped.length > 0 && { waitsUntil: account.now() + REPLACED_RUN_WAIT_SECONDS }),

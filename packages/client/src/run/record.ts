@@ -18,6 +18,7 @@ import {
   type Run,
   type RunRef,
 } from "../model/run.ts";
+import type { BriefRestart } from "../model/steps.ts";
 import type { ClientSettings } from "../task/client-settings.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { TrialValues } from "../task/trials.ts";
@@ -98,6 +99,8 @@ export interface AgreedTerms {
   readonly isAdded?: boolean | undefined;
   /** True to resume from the snapshot that the run in `resumes` saved before a restart. */
   readonly isEarlier?: boolean | undefined;
+  /** True to resume from the save before that run's newest. */
+  readonly isPrevious?: boolean | undefined;
 }
 
 /** An order that has been recorded, but is not yet known to be mined or expired. */
@@ -175,6 +178,8 @@ export interface RunEnd {
   readonly askUntil?: number | undefined;
   /** How far the run got. A run that resumes from it uses this if the provider is gone. */
   readonly reached?: Reached | undefined;
+  /** @internal Set if the last attempt was a restart or a resume, and ended before it showed that it could load its save. */
+  readonly briefRestart?: BriefRestart | undefined;
   /** Why nothing was ordered. */
   readonly error?: StoredError | undefined;
 }

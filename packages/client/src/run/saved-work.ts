@@ -8,7 +8,7 @@ import { fetchControllerCopies } from "./managed/held.ts";
 import type { RunOverview } from "./overview.ts";
 import type { Origin, RunRecord } from "./record.ts";
 
-type WorkSearchOptions = Pick<SavedWorkOptions, "earlier" | "signal">;
+type WorkSearchOptions = Pick<SavedWorkOptions, "earlier" | "previous" | "signal">;
 
 /** The maximum number of earlier runs that `--resume` searches for saved work. */
 export const MAX_SEARCHED_RUNS = 20;
@@ -30,12 +30,12 @@ export function copiesOf(
 export async function findWorkSavedBy(
   account: Account,
   { record, ...run }: Pick<RunOverview, "taskId" | "leases" | "consumer" | "record">,
-  { earlier, signal }: WorkSearchOptions,
+  { earlier, previous, signal }: WorkSearchOptions,
 ): Promise<SavedWork | undefined> {
   const { links, key } = account.access(run.consumer);
   const known: KnownRun = record?.run ?? { taskId: run.taskId, leases: run.leases };
   const find = (own: RunRecord | undefined) =>
-    findSavedWork({ links, key, run: known, ...copiesOf(account, own), earlier, signal });
+    findSavedWork({ links, key, run: known, ...copiesOf(account, own), earlier, previous, signal });
   let saved = await find(record);
   if (
     record?.controller &&
@@ -43,7 +43,9 @@ export async function findWorkSavedBy(
     (await fetchControllerCopies(account, record, signal))
   )
     saved = await find(await account.load(record.id));
-  return saved && { ...saved, reached: saved.reached ?? (earlier ? undefined : record?.end?.reached) };
+  return (
+    saved && { ...saved, reached: saved.reached ?? (earlier || previous ? undefined : record?.end?.reached) }
+  );
 }
 
 /** Like `findWorkSavedBy`, but takes the id stored in a record's `resumes`. */

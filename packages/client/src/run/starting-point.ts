@@ -11,6 +11,7 @@ import type { PreparedTask } from "../task/task.ts";
 import { addressOf } from "../transport/signer.ts";
 import { askStatus } from "../transport/status.ts";
 import type { Account, AccountSigner } from "./account.ts";
+import { findPreviousWork } from "./failed-resume.ts";
 import { findRunByNameOrId } from "./find-run.ts";
 import { requireResumable } from "./managed/resume.ts";
 import type { RunOverview } from "./overview.ts";
@@ -122,6 +123,11 @@ export async function prepareResume(
   options: RunOptions,
 ): Promise<StartingPoint> {
   const { resume: named, signal } = options;
+  if (options.earlier && options.previous)
+    throw new DekuperError(
+      "USAGE",
+      "`earlier` and `previous` name different saves, so give only one of them.",
+    );
   await reportActivity(options, "looking for saved files");
   const earlier = projectRunsNamed(
     runs,
@@ -133,9 +139,10 @@ export async function prepareResume(
       ? findRunByNameOrId(runs, named)
       : options.earlier && earlier[0];
   if (options.earlier && !one) throw noEarlierSaveError();
-  const found = one
+  const newest = one
     ? await requireSavedWork(account, one, options)
     : await findNewestSavedWork(account, earlier, signal);
+  const found = options.previous ? await requirePreviousWork(account, newest?.from, signal) : newest;
   if (found === undefined) {
     const [last] = earlier;
     const why =
@@ -162,12 +169,15 @@ export async function prepareResume(
   const fresh = await submission.load(access, saved.salt);
   const after = last.tasks.at(-1)?.taskId;
   const { task, facts } = await resumeTask({ ...access, task: fresh, saved, after, signal });
-  const skipped = earlier.slice(0, Math.max(0, earlier.indexOf(from))).find((run) => run !== passed);
+  const skipped = earlier
+    .slice(0, Math.max(0, earlier.indexOf(newest?.from ?? from)))
+    .find((run) => run !== passed);
   const { step } = saved.reached ?? {};
   const notes = [
     options.earlier
       ? `This is its save from before a restart${step === undefined ? "" : `, when its log had reached step ${step}`}.`
       : undefined,
+    options.previous && !saved.leftOut ? "This is the save before its newest." : undefined,
     passed &&
       `Run ${shortIdOf(passed)} is newer, but has no checkpoint. --resume ${shortIdOf(passed)} takes its files.`,
     skipped && `Run ${shortIdOf(skipped)} is newer, but ${NOTHING_SAVED_TEXT}.`,
@@ -186,11 +196,27 @@ async function requireSavedWork(
   from: RunOverview,
   options: RunOptions,
 ): Promise<FoundWork> {
-  const saved = from.tasks.length > 0 ? await findWorkSavedBy(account, from, options) : undefined;
+  const saved =
+    from.tasks.length > 0 ? await findWorkSavedBy(account, from, { ...options, previous: false }) : undefined;
   if (saved !== undefined) return { from, saved };
   if (options.earlier) throw noEarlierSaveError();
   throw new DekuperError("INPUT_MISSING", nothingSavedMessage(from), {
     hint: "`dekuper list` shows your other runs.",
+  });
+}
+
+async function requirePreviousWork(
+  account: Account,
+  from: RunOverview | undefined,
+  signal?: AbortSignal,
+): Promise<FoundWork> {
+  const found = from && (await findPreviousWork(account, from, signal));
+  if (found !== undefined) return found;
+  const why = from
+    ? `Neither a provider, a bucket nor this machine has a save of run ${shortIdOf(from)} before its newest.`
+    : "No earlier run of this name has saved anything.";
+  throw new DekuperError("INPUT_MISSING", why, {
+    hint: msg`With ${option("resume")} alone, the task continues from the newest save, if there is one.`,
   });
 }
 

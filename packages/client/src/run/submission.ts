@@ -29,6 +29,8 @@ export interface RunOptions extends ConfirmCallbacks, ControllerSettings {
   readonly resume?: boolean | string | undefined;
   /** With `resume`, uses the snapshot that the run saved before its commands were restarted. */
   readonly earlier?: boolean | undefined;
+  /** With `resume`, goes back to the save before the newest, for a script that cannot load that one. */
+  readonly previous?: boolean | undefined;
   /** Waits if all providers are busy. */
   readonly wait?: boolean | undefined;
   /** Launches a controller, which supervises the run while this machine is off. Needs a `budget`. See docs/guides/overnight.md. */

@@ -143,6 +143,10 @@ export const runStatusSchema = z.object({
   snapshot: snapshotMetadataSchema.optional(),
   /** The last consistent snapshot, kept as a fallback when the latest one was forced and may contain half-written files. */
   fallback: snapshotInfoSchema.optional(),
+  /** The last snapshot from before the script's newest save. */
+  previous: snapshotInfoSchema.optional(),
+  /** Set once a snapshot's copy has taken longer than an eviction would allow: the provider's notice, or else the grace period. */
+  slowCopy: z.object({ seconds: unixSeconds, limitSeconds: unixSeconds, isNotice: z.boolean() }).optional(),
   /**
    * A newer snapshot that restarts do not use. `isAtEnd` means that the latest attempt ended with these files, so the
    * result contains their output.

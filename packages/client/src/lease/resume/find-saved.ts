@@ -1,4 +1,4 @@
-import { type Digest, isDekuperError, type Reached, workersOfSite } from "@dekuper/protocol";
+import { type Digest, isDekuperError, type Reached, type TreePart, workersOfSite } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";
 import { type Checkpoints, saltOf } from "../../data/checkpoint.ts";
@@ -10,8 +10,9 @@ import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
 import type { KnownRun, NodeLeaseRef } from "../../model/run.ts";
 import { savedProgressOf } from "../../model/steps.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
+import { findPreviousSave, type OlderSnapshot } from "./previous-save.ts";
 import { type Snapshot, SnapshotList } from "./snapshot-list.ts";
-import { pickBeforeRestart, restartCandidates } from "./snapshot-picks.ts";
+import { pickBeforeRestart, previousCandidates, restartCandidates } from "./snapshot-picks.ts";
 
 /** The checkpoints and files that a run has saved. */
 export interface SavedWork extends RestoreData {
@@ -24,6 +25,8 @@ export interface SavedWork extends RestoreData {
   readonly checkpointAt?: number | undefined;
   /** When the newest of the checkpoints and files was saved, Unix time. */
   readonly savedAt?: number | undefined;
+  /** @internal With `previous`, the paths of the newest save, if no older snapshot was at hand. */
+  readonly leftOut?: readonly string[] | undefined;
   /** Nodes that did not answer, and may have newer work. */
   readonly silent?: readonly NodeLeaseRef["node"][] | undefined;
 }
@@ -45,6 +48,8 @@ export interface SavedWorkOptions {
   readonly output?: Pick<ResultSink, "copy"> | undefined;
   /** Uses the snapshot from before a restart instead of the newest, as `fetchEarlier` does. */
   readonly earlier?: boolean | undefined;
+  /** Goes back to the save before the newest, for a script that cannot load that one. */
+  readonly previous?: boolean | undefined;
   /** The site to search. Default: all sites. */
   readonly site?: number | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -84,6 +89,24 @@ export async function collectSavedWork(
     : [];
   for (const [site, at] of sites.entries())
     for (const [place, tree] of at?.output?.entries() ?? []) outputs[site * each + place] = tree;
+  const leftOut: string[] = [];
+  if (options.previous) {
+    let isFound = false;
+    const count = each || outputs.length;
+    for (const [site, at] of sites.entries()) {
+      const newest = {
+        checkpoint: at?.checkpoint ?? [],
+        output: outputs.slice(site * count, (site + 1) * count),
+      };
+      const before = at && (await findPreviousSave(taskKey, newest, at.older()));
+      if (at === undefined || before === undefined) continue;
+      isFound = true;
+      sites[site] = { ...at, ...before, reached: undefined, fallback: undefined };
+      for (let place = 0; place < count; place++) outputs[site * count + place] = before.output[place];
+      leftOut.push(...(before.leftOut ?? []));
+    }
+    if (!isFound) return undefined;
+  }
   const checkpoints = sites.map((at) => at?.checkpoint ?? []);
   if (![...outputs, ...checkpoints.flat()].some(Boolean)) return undefined;
   const checkpointAt = Math.max(...sites.map((at) => at?.takenAt ?? 0));
@@ -101,6 +124,7 @@ export async function collectSavedWork(
     key: taskKey,
     checkpoints,
     outputs: Array.from(outputs),
+    ...(leftOut.length > 0 && { leftOut: [...new Set(leftOut)] }),
     edited: copy?.edited ?? [],
     ...(sites.some((at) => at?.fallback) && {
       fallback: {
@@ -126,6 +150,8 @@ interface SiteSavedWork extends SnapshotTrees {
   readonly isSilent: boolean;
   readonly reached: Reached | undefined;
   readonly fallback?: SnapshotTrees | undefined;
+  /** Opens the other snapshots that are no newer than this one. */
+  older(): AsyncIterable<OlderSnapshot>;
 }
 
 async function findSavedAtSite(
@@ -145,11 +171,13 @@ async function findSavedAtSite(
     try {
       salt ??= saltOf(await read(digest));
       const trees = await openTrees(taskKeyOf(key, salt), digest, read, node);
-      return trees.map((tree) =>
-        tree && link
-          ? { ...tree, parts: tree.parts.map((part) => ({ ...part, link: () => link(part.name) })) }
-          : tree,
-      );
+      // Another key may order the run that gets these chunks: see `RemoteChunk`.
+      const located = (part: TreePart) => ({
+        ...part,
+        owner: options.links,
+        ...(link && { link: () => link(part.name) }),
+      });
+      return trees.map((tree) => tree && { ...tree, parts: tree.parts.map(located) });
     } catch (error) {
       signal?.throwIfAborted();
       if (!isDekuperError(error) || ["VERSION_UNSUPPORTED", "BUCKET_REFUSED"].includes(error.code))
@@ -161,10 +189,25 @@ async function findSavedAtSite(
     checkpoint: await openBundle(snapshot, snapshot.checkpoint),
     output: await openBundle(snapshot, snapshot.output),
   });
+  async function* olderThan(newestAt: number): AsyncGenerator<OlderSnapshot> {
+    for await (const snapshot of previousCandidates(list)) {
+      const { takenAt, isWhole } = snapshot;
+      if (newestAt > 0 && takenAt > newestAt) continue;
+      const { checkpoint, output } = await open(snapshot);
+      if (checkpoint && output) yield { takenAt, checkpoint, output: isWhole ? output : undefined };
+    }
+  }
   const found = (opened: SnapshotTrees, takenAt = 0): SiteSavedWork => {
     const { attempts } = list.status ?? {};
     const reached = attempts && savedProgressOf({ attempts, at: Math.floor(Date.now() / 1000) });
-    return { ...opened, salt, takenAt, reached, isSilent: list.silence !== undefined };
+    return {
+      ...opened,
+      salt,
+      takenAt,
+      reached,
+      isSilent: list.silence !== undefined,
+      older: () => olderThan(takenAt),
+    };
   };
   if (earlier) {
     const snapshot = options.links && (await pickBeforeRestart(list));

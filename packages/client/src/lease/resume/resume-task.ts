@@ -21,6 +21,7 @@ import { changedInputs } from "../upload/changed-inputs.ts";
 import type { SavedWork } from "./find-saved.ts";
 import { guessOriginalFolders } from "./guess-places.ts";
 import { resolveConflicts } from "./input-conflicts.ts";
+import { newestNumberedSave } from "./numbered-saves.ts";
 
 /** A summary of the data that a task inherits from an earlier run. */
 export interface ResumeSummary {
@@ -117,7 +118,12 @@ export async function resumeTask(
   const tooLarge = saved.outputs.flatMap((tree) => tree?.index.skipped ?? []).filter(isTooLarge);
   const silent = saved.run.leases.filter(({ node }) => saved.silent?.includes(node));
   const names = silent.map((lease) => ("provider" in lease ? lease.provider : lease.node));
+  const last = fallback ? undefined : newestNumberedSave({ checkpoint: checkpoints, output: sent });
   const notes = [
+    saved.leftOut !== undefined && `Left out, to go back by one save: ${formatPathList(saved.leftOut)}.`,
+    last !== undefined &&
+      last.missing.length > 0 &&
+      `${formatPathList([...last.paths.keys()])} looks incomplete: the save before it also has ${formatPathList(last.missing)}.${saved.leftOut ? "" : " Add --previous to resume from that one."}`,
     silent.length > 0 && `No answer from ${names.join(", ")}, which may have newer work than this copy.`,
     fallback !== undefined &&
       "The snapshot may hold half of a save. If the command fails with it, it starts once more from the snapshot before.",

@@ -106,7 +106,7 @@ export class SnapshotList {
     // A kept machine has only the work of its newest run.
     if (status === undefined || (place === "provider" && run.spec && status.round !== run.round)) return [];
     if (this.status?.attempts === undefined) this.status = status;
-    const { snapshot, checkpoint, previousCheckpoint, fallback, earlier, newer, attempts } = status;
+    const { snapshot, checkpoint, previousCheckpoint, previous, fallback, earlier, newer, attempts } = status;
     const entry = (role: Snapshot["role"], info: Partial<SnapshotInfo>): Snapshot => ({
       role,
       place,
@@ -126,16 +126,30 @@ export class SnapshotList {
     return [
       latest,
       latest.fallback,
+      previous && entry("previous", previous),
       previousCheckpoint && entry("previous", { checkpoint: previousCheckpoint }),
       earlier && entry("earlier", earlier),
       newer && entry("newer", newer),
     ].filter((one) => one !== undefined);
   }
 
-  async #inBucket(): Promise<Snapshot[]> {
+  /** Yields the snapshots that former providers have left in the bucket, newest first. */
+  async *formerUploads(): AsyncGenerator<Snapshot> {
+    const { run } = this.sources;
+    for (const former of leaseHistoryAt(run, this.#site).slice(0, -1).reverse())
+      yield* await this.#inBucket([former]);
+  }
+
+  async #inBucket(leases?: readonly SiteLease[]): Promise<Snapshot[]> {
     const { bucket, key, run } = this.sources;
     if (bucket === undefined || run.spec === undefined) return [];
-    const uploaded = await listBucketCheckpoints(bucket, taskKeyOf(key, run.spec.salt), run, this.#site);
+    const uploaded = await listBucketCheckpoints(
+      bucket,
+      taskKeyOf(key, run.spec.salt),
+      run,
+      this.#site,
+      leases,
+    );
     return uploaded.map(({ digest, takenAt, snapshot, read, link }) => ({
       role: "latest",
       place: "bucket",

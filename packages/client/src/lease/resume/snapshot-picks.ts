@@ -21,6 +21,13 @@ export async function* restartCandidates(list: SnapshotList): AsyncGenerator<Sna
   for await (const snapshot of entries) if (snapshot.role === "latest") yield snapshot;
 }
 
+/** Yields the snapshots that may have the save before the newest, best first. */
+export async function* previousCandidates(list: SnapshotList): AsyncGenerator<Snapshot> {
+  for await (const snapshot of list.entries(({ isMoved = false }) => isMoved))
+    if (snapshot.role === "latest" || snapshot.role === "previous") yield snapshot;
+  yield* list.formerUploads();
+}
+
 /** Picks the snapshot with the newest checkpoint or, with `isPrevious`, the second-newest. */
 export async function pickCheckpoint(list: SnapshotList, isPrevious: boolean): Promise<Snapshot | undefined> {
   let newest: Digest | undefined;

@@ -9,7 +9,7 @@ import type { RunEvent } from "../../lease/watch/watch-options.ts";
 import { describeEnd, describeStop } from "../../model/end-messages.ts";
 import { END_RULES, endKindOf, endRuleOf, isPreemption, kindOfReason } from "../../model/ends.ts";
 import { type KnownRun, leaseKey } from "../../model/run.ts";
-import { savedProgressOf } from "../../model/steps.ts";
+import { briefRestartOf, savedProgressOf } from "../../model/steps.ts";
 import { callWebhook, type RunNotification } from "../../task/webhook.ts";
 import type { Delivery } from "../host.ts";
 import {
@@ -44,9 +44,15 @@ export async function recordRunEnd(context: StepContext): Promise<void> {
   const { end } = await context.update((record) => {
     if (record.end !== undefined) return record;
     const reached = savedProgressOf(attempts && { attempts, at }, record.run?.leases[0]?.reached);
+    const history = {
+      isResumed: record.resumes !== undefined,
+      hasMoved: Boolean(record.run?.former?.length),
+    };
+    const briefRestart = attempts && briefRestartOf({ attempts, at }, history);
     const end = {
       ...endOf(record, over, at),
       ...(reached && { reached }),
+      ...(briefRestart && { briefRestart }),
       ...(isAwaited && { askUntil: at + RESULT_WAIT_SECONDS }),
     };
     return { ...record, end, warmUntil: over?.status?.keepsUntil };
@@ -136,6 +142,7 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
       ? now.end
       : {
           ...(now.end?.reached && { reached: now.end.reached }),
+          ...(now.end?.briefRestart && { briefRestart: now.end.briefRestart }),
           ...endOf(now, { kind: "over", status, words: describeEnd(status) } as RunOverEvent, account.now()),
         };
     // A provider also snapshots an output that has only empty folders, which is nothing to resume from.

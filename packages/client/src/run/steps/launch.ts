@@ -64,6 +64,7 @@ export async function withSavedWork(
   if (record.resumes === undefined) return task;
   const saved = await findSavedWorkById(account, record.resumes, {
     earlier: record.terms?.isEarlier,
+    previous: record.terms?.isPrevious,
     signal,
   });
   if (saved?.salt === task.spec.salt)
