@@ -44,6 +44,11 @@ const POLL_INTERVAL_MS = 1_000;
 const RETRY_BACKOFF_MS = { first: 2_000, most: 300_000 } as const;
 /** After this many failed uploads in a row, the node reports the problem to the client, or gives up if the lease is closed. */
 const MAX_UPLOAD_FAILURES = 3;
+/**
+ * The snapshot that a lease started from lies in an earlier lease's folder, where nobody renews it. It is uploaded again if
+ * the lease has taken no other within this time.
+ */
+const ADOPT_AFTER_SECONDS = 600;
 
 interface LeaseUpload {
   readonly lease: ConsumerLease;
@@ -133,7 +138,7 @@ export class Buckets {
     const { lease, uploader, failures } = entry;
     const record = journal.find(lease);
     const { isClosed = true, pause, stopCause } = record ?? {};
-    const snapshot = record && snapshotToUpload(record);
+    const snapshot = record && snapshotToUpload(record, clock.now() / 1000);
     const isNew = snapshot !== undefined && uploader.grantedAt !== undefined && !uploader.has(snapshot);
     const isMoving = pause?.sentAt !== undefined && stopCause === undefined && !isClosed; // the transfer to the next provider needs the bandwidth
     if (isClosed && (!isNew || failures >= MAX_UPLOAD_FAILURES)) this.forget(stateFileName(lease));
@@ -147,6 +152,7 @@ export class Buckets {
     const { journal, blobs, line, clock, log } = this.deps;
     const { lease, uploader } = entry;
     const { checkpoint, output } = snapshot;
+    const { previous } = journal.find(lease) ?? {};
     // Pin the chunks, because a newer snapshot may supersede this one during the upload.
     const pin = uploadPinName(lease);
     try {
@@ -160,7 +166,7 @@ export class Buckets {
       const sizes = await blobs.partsOf([pin]);
       if (![...bundleAndTreeDigests(checkpoint, output)].every((holder) => sizes.has(holder)))
         throw new Error("the node has lost a part of the snapshot");
-      await uploader.upload(snapshotInfoOf(snapshot), sizes, await line(), signal);
+      await uploader.upload(snapshotInfoOf(snapshot), sizes, await line(), signal, previous?.takenAt);
       if (checkpoint !== undefined) journal.recordKept(lease, checkpoint.digest);
       entry.failures = 0;
       this.retries.succeeded(stateFileName(lease));
@@ -181,8 +187,11 @@ export class Buckets {
     const lease = { taskId, index, consumer };
     const name = stateFileName(lease);
     if (!this.entries.has(name) && key !== undefined && envelope.bucketHost !== undefined) {
-      const uploader = new Uploader(join(this.deps.dir, name), taskKeyFromSecrets(key), ({ name, bytes }) =>
-        this.deps.blobs.put(uploadPinName(lease), name, bytes),
+      const uploader = new Uploader(
+        join(this.deps.dir, name),
+        taskKeyFromSecrets(key),
+        ({ name, bytes }) => this.deps.blobs.put(uploadPinName(lease), name, bytes),
+        this.deps.clock,
       );
       this.entries.set(name, { lease, uploader, failures: 0 });
     }
@@ -198,14 +207,15 @@ export class Buckets {
 }
 
 /**
- * Picks the snapshot to upload, if any. The one that the lease started from is already in the bucket. A forced snapshot is
- * uploaded without its fallback, so the fallback is picked instead when it is the better of the two.
+ * Picks the snapshot to upload, if any. A forced snapshot is uploaded without its fallback, so the fallback is picked
+ * instead when it is the better of the two. `now` is Unix time.
  */
-function snapshotToUpload(record: LeaseRecord): StoredSnapshot | undefined {
+export function snapshotToUpload(record: LeaseRecord, now: number): StoredSnapshot | undefined {
   const { fallback, run } = record;
   const snapshot =
     fallback && !run && isFallbackBetter(record.snapshot, fallback) ? fallback : currentSnapshotOf(record);
-  return snapshot.kind !== "start" && (snapshot.checkpoint ?? snapshot.output) ? snapshot : undefined;
+  const isDue = snapshot.kind !== "start" || now - (record.startedAt ?? now) >= ADOPT_AFTER_SECONDS;
+  return isDue && (snapshot.checkpoint ?? snapshot.output) ? snapshot : undefined;
 }
 
 /** Throws `NOT_ALLOWED` unless the URL points to the bucket host in the order, the only host that the provider agreed to. */

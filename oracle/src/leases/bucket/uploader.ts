@@ -25,9 +25,10 @@ import {
   type TaskKey,
 } from "@dekuper/protocol";
 import type { SnapshotInfo } from "@dekuper/protocol/internal";
+import { type Clock, systemClock } from "../../base/clock.ts";
 import { decrypt, encryptInPieces } from "../../storage/journal/sealed.ts";
 import type { BucketTransport } from "./bucket-line.ts";
-import { planPacks } from "./packs.ts";
+import { needsRenewal, type Pack, planPacks } from "./packs.ts";
 
 /** Packs are uploaded in parallel because S3 accepts only about 100 MB/s per connection. */
 const MAX_PARALLEL_UPLOADS = 16;
@@ -37,7 +38,7 @@ interface UploaderState {
   readonly links: BucketGrant;
   /** When the client sent the presigned URLs, in Unix seconds. */
   readonly grantedAt: number;
-  /** The last two manifests, the newest first. */
+  /** The two manifests in the bucket, the newest first, and then the one that it replaced if that had the same save. */
   readonly held: readonly Manifest[];
   /** A manifest whose packs are all uploaded, but whose own upload has not been confirmed. */
   readonly pending?: Manifest | undefined;
@@ -48,6 +49,9 @@ export class Uploader {
   private readonly file: string;
   private readonly key: TaskKey;
   private readonly store: (part: SealedPart) => Promise<void>;
+  private readonly clock: Pick<Clock, "now">;
+  /** The packs that arrived during a failed upload, so that no manifest lists them yet. */
+  private unlisted: Pack[] = [];
   private state: UploaderState | undefined;
   private saving: Promise<void> = Promise.resolve();
   private isClosed = false;
@@ -56,7 +60,8 @@ export class Uploader {
    * The state in `file` is encrypted with the task's key, which the node deletes with the lease. `store` puts a chunk in
    * the blob store for the duration of the upload.
    */
-  constructor(file: string, key: TaskKey, store: Uploader["store"]) {
+  constructor(file: string, key: TaskKey, store: Uploader["store"], clock: Uploader["clock"] = systemClock) {
+    this.clock = clock;
     this.file = file;
     this.key = key;
     this.store = store;
@@ -78,8 +83,16 @@ export class Uploader {
     return this.state?.held[0]?.checkpoint;
   }
 
-  /** Tells whether the newest manifest in the bucket already lists this checkpoint and output. */
-  has({ checkpoint, output }: Pick<SnapshotInfo, "checkpoint" | "output">): boolean {
+  private get now(): number {
+    return Math.floor(this.clock.now() / 1000);
+  }
+
+  /** Tells whether the bucket already has this checkpoint and output, in packs that need no renewal. */
+  has(snapshot: Pick<SnapshotInfo, "checkpoint" | "output">): boolean {
+    return this.lists(snapshot) && !this.state?.held[0]?.packs.some((pack) => needsRenewal(pack, this.now));
+  }
+
+  private lists({ checkpoint, output }: Pick<SnapshotInfo, "checkpoint" | "output">): boolean {
     const [newest] = this.state?.held ?? [];
     const held = newest?.snapshot ?? { checkpoint: newest?.checkpoint, output: undefined };
     return held.checkpoint?.digest === checkpoint?.digest && held.output?.digest === output?.digest;
@@ -94,30 +107,36 @@ export class Uploader {
     this.isClosed = true;
   }
 
-  /** Uploads a snapshot. `sizes` gives the size of each of its chunks, in file order. Calls must not overlap. */
+  /**
+   * Uploads a snapshot. `sizes` gives the size of each of its chunks, in file order. `previousSaveAt` is the time of the
+   * last snapshot that had the script's previous save. Calls must not overlap.
+   */
   async upload(
     snapshot: SnapshotInfo,
     sizes: Map<Digest, number>,
     line: BucketTransport,
     signal: AbortSignal,
+    previousSaveAt: number = Number.POSITIVE_INFINITY,
   ): Promise<void> {
     await this.commit(line, signal);
     if (this.state === undefined || this.has(snapshot)) return;
     const checkpoint = snapshot.checkpoint ?? (await this.addEmptyBundle(sizes, snapshot.takenAt));
     const { held, links } = this.state;
-    const { kept, fresh } = await planPacks(sizes, held, links.signatures.length);
-    const sequence = (held[0]?.sequence ?? -1) + 1;
+    const { kept, fresh } = await planPacks(sizes, held, links.signatures.length, this.unlisted, this.now);
+    this.unlisted = this.unlisted.filter((pack) => kept.includes(pack)); // the others may now be overwritten
+    // A snapshot of the same save takes over the newest manifest's slot, so that the other slot keeps the previous save.
+    const isSameSave = held.length > 1 && (held[0]?.snapshot?.takenAt ?? 0) > previousSaveAt;
+    const sequence = (held[0]?.sequence ?? -1) + (isSameSave ? MANIFEST_SLOTS : 1);
     const pending: Manifest = { version: 1, sequence, checkpoint, snapshot, packs: [...kept, ...fresh] };
     if ((await serializeManifest(pending)).length > MAX_MANIFEST_PARTS * MAX_PART_BYTES)
       throw new RangeError(`the checkpoint has ${sizes.size} chunks, which is more than a manifest can name`);
-    await inParallel(fresh, MAX_PARALLEL_UPLOADS, ({ slot, parts }) =>
-      line.put(
-        this.linkTo(slot),
-        parts.map(([name]) => name),
-        signal,
-      ),
-    );
+    await inParallel(fresh, MAX_PARALLEL_UPLOADS, async (pack) => {
+      const names = pack.parts.map(([name]) => name);
+      await line.put(this.linkTo(pack.slot), names, signal);
+      this.unlisted.push(pack);
+    });
     await this.save({ pending });
+    this.unlisted = [];
     await this.commit(line, signal);
   }
 
@@ -139,7 +158,10 @@ export class Uploader {
       parts.map(({ name }) => name),
       signal,
     );
-    await this.save({ pending: undefined, held: [pending, ...held].slice(0, MANIFEST_SLOTS) });
+    const [newest, other] = held;
+    const isSameSave = newest?.sequence === pending.sequence - MANIFEST_SLOTS;
+    const manifests = isSameSave ? [pending, other, newest] : [pending, newest];
+    await this.save({ pending: undefined, held: manifests.filter((manifest) => manifest !== undefined) });
   }
 
   private linkTo(slot: number): string {

@@ -11,6 +11,7 @@ import { unless } from "../../../../test/lib/needs.ts";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { encodeKey } from "../../src/node/bucket/address.ts";
 import { Bucket, locateBucket } from "../../src/node/bucket/bucket.ts";
+import { checkCheckpointBucket } from "../../src/node/bucket/checkpoints.ts";
 import { checkOutputTarget, copyResult } from "../../src/node/results.ts";
 import { pinRemoteInputs } from "../../src/node/sources/table.ts";
 import { type S3Server, startS3 } from "../s3-server.ts";
@@ -145,6 +146,15 @@ it("a result is copied into a bucket, a large file in parts", { skip }, async ()
   });
   await assert.rejects(checkOutputTarget("s3://none-such/x", s3.env), { message: /NoSuchBucket/ });
   await checkOutputTarget("s3://mine/new", s3.env);
+});
+
+it("the check of a checkpoint bucket leaves no file behind, and refuses a missing bucket", {
+  skip,
+}, async () => {
+  await s3.request("/saves", { method: "PUT" });
+  assert.equal(await checkCheckpointBucket("s3://saves/a b", s3.env), "127.0.0.1");
+  assert.deepEqual(await (await Bucket.open("saves", s3.env)).list("", 10), []);
+  await assert.rejects(checkCheckpointBucket("s3://none-such", s3.env), { message: /NoSuchBucket/ });
 });
 
 it("a listing has all files, whatever their names are", { skip }, async () => {

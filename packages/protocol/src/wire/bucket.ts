@@ -5,14 +5,14 @@
  */
 
 import { z } from "zod";
-import { count, hex32 } from "../base/codecs.ts";
+import { count, hex32, unixSeconds } from "../base/codecs.ts";
 import { MAX_SEALED_BYTES } from "../sealed/task-key.ts";
 import { bundleInfoSchema, snapshotInfoSchema } from "./run-status.ts";
 
 export const BUCKET_SLOTS = 512;
 /** The maximum number of slots (numbered bucket objects) on nodes with the `large-checkpoints` feature. */
 export const MAX_BUCKET_SLOTS = 8_192;
-/** Manifests alternate between the first two slots. The other slots hold packs, which are concatenated encrypted chunks. */
+/** The first two slots hold the manifests of the last two saves. The other slots hold packs, which are concatenated encrypted chunks. */
 export const MANIFEST_SLOTS = 2;
 /** Maximum size of a pack of chunks. S3 accepts at most 5 GB in one request. */
 export const MAX_PACK_BYTES = 4 * 2 ** 30;
@@ -62,7 +62,7 @@ export type BucketGrant = z.output<typeof bucketGrantSchema>;
 /** Lists where a checkpoint's chunks are in the bucket. It is encrypted with the task's key, and written after the chunks. */
 export const manifestSchema = z.object({
   version: z.literal(1),
-  /** The manifest's sequence number within the lease, starting at 0. */
+  /** The manifest's sequence number within the lease. It starts at 0, may skip numbers, and determines the slot. */
   sequence: count(2 ** 32),
   /** The checkpoint's bundle. It is empty if the snapshot contains only output files. */
   checkpoint: bundleInfoSchema,
@@ -71,6 +71,8 @@ export const manifestSchema = z.object({
   packs: z.array(
     z.object({
       slot: count(MAX_BUCKET_SLOTS - 1),
+      /** When its upload began. Nodes up to Dekuper 0.4.0 omit it. */
+      writtenAt: unixSeconds.optional(),
       parts: z.array(z.tuple([hex32, count(MAX_SEALED_BYTES)])),
     }),
   ),

@@ -19,6 +19,7 @@ import {
 import { Upload } from "@aws-sdk/lib-storage";
 import { getSignedUrl } from "@aws-sdk/s3-request-presigner";
 import { DekuperError, isDekuperError, NO_COPY } from "@dekuper/protocol";
+import { backoff, retry } from "../../base/polling.ts";
 import { type Env, encodeKey } from "./address.ts";
 import { type BucketFile, IncompleteListing, listFiles } from "./listing.ts";
 import { type BucketLogin, bucketLogin, loginMissingError } from "./login.ts";
@@ -35,6 +36,7 @@ const REGION_LOOKUP_TIMEOUT_MS = 20_000;
 const SOCKET_TIMEOUT_MS = 120_000;
 /** Maximum number of tries if the bucket is busy, or a connection breaks. */
 const MAX_ATTEMPTS = 6;
+const PREFLIGHT_RETRY_MS = 5_000;
 
 /** A bucket in S3 or a compatible store, opened with the consumer's own credentials. */
 export class Bucket {
@@ -107,6 +109,46 @@ export class Bucket {
     await this.client
       .send(new AbortMultipartUploadCommand({ ...file, UploadId }), this.options)
       .catch(() => undefined);
+  }
+
+  /** Uploads a small file exactly as a provider would: to a presigned URL, and without a checksum. Throws `BUCKET_REFUSED`. */
+  async requirePresignedPut(key: string): Promise<void> {
+    const { query, signatures } = await this.linksTo([key], { writeSeconds: PRESIGNED_URL_SECONDS });
+    const url = `${this.addressOf(key)}?${query}&X-Amz-Signature=${signatures[0]}`;
+    const headers = query.includes(NO_COPY.name) ? { [NO_COPY.name]: NO_COPY.value } : {};
+    const put = async (): Promise<void> => {
+      const signal = AbortSignal.any([
+        AbortSignal.timeout(SOCKET_TIMEOUT_MS),
+        ...(this.signal ? [this.signal] : []),
+      ]);
+      const answer = await fetch(url, {
+        method: "PUT",
+        headers,
+        body: new Uint8Array(1),
+        redirect: "manual",
+        signal,
+      });
+      const [{ status }, text] = [answer, await answer.text()];
+      if (status === 200) return;
+      const field = (tag: string): string | undefined =>
+        new RegExp(`<${tag}>([ -;=-~]{1,300})`).exec(text)?.[1];
+      const reason = field("Code") ?? `HTTP ${status}`;
+      const why = [reason, field("Message")?.replace(/\.$/, "")].filter(Boolean).join(": ");
+      throw new DekuperError(
+        "BUCKET_REFUSED",
+        `s3://${this.name}/${key}: a presigned upload failed: ${why}.`,
+        {
+          details: { bucket: this.name, key, reason },
+          hint: "Providers upload this way. Check that your login may write there, that the bucket has no Object Lock, and that its policy requires no extra headers.",
+          retryable: status === 429 || (status >= 500 && status !== 501),
+        },
+      );
+    };
+    const mayPass = (error: unknown): boolean => !isDekuperError(error) || error.retryable;
+    await this.ask(
+      key,
+      retry(put, { everyMs: backoff(200, 2_000), forMs: PREFLIGHT_RETRY_MS, mayPass, signal: this.signal }),
+    );
   }
 
   async putEmpty(Key: string): Promise<void> {

@@ -48,8 +48,8 @@ export function checkpointBucket(address: string, env?: Env, signal?: AbortSigna
 }
 
 /**
- * Checks, before anything is paid, that the user may read and write the checkpoint folder. Returns the bucket's host name.
- * Throws the same errors as `checkOutputTarget`.
+ * Checks, before anything is paid, that providers can write the checkpoint folder and the user can read it. Returns the
+ * bucket's host name. Throws the same errors as `checkOutputTarget`.
  */
 export async function checkCheckpointBucket(
   address: string,
@@ -58,7 +58,10 @@ export async function checkCheckpointBucket(
 ): Promise<string> {
   const { open, keyOf } = lazyBucketFolder(address, env, signal);
   const bucket = await open();
-  await bucket.requireWritable(keyOf("0"));
-  await bucket.read(keyOf("0"), 0, 1);
+  const probe = keyOf(".dekuper-preflight");
+  await bucket.requirePresignedPut(probe);
+  await bucket.read(probe, 0, 1);
+  await bucket.remove(probe).catch(() => undefined); // without delete permission, the one byte stays
+  await bucket.read(keyOf("0"), 0, 1); // without list permission, S3 refuses to say that a file is missing
   return new URL(bucket.addressOf("")).hostname;
 }
