@@ -6,6 +6,7 @@ import {
   type Network,
   registryPublicKey,
 } from "@dekuper/protocol";
+import { DialPolicy } from "../oracle/src/peers/guard/policy.ts";
 import type { PeerNode } from "../oracle/src/peers/peer-node.ts";
 import { createPeerNode } from "../oracle/src/peers/peer-node.ts";
 import type { RegisteredNode } from "./registered-nodes.ts";
@@ -27,6 +28,7 @@ export class HeartbeatCrowd {
     const silent = () => undefined;
     for (const { key } of nodes) {
       const peer = createPeerNode({
+        dialPolicy: new DialPolicy({ isLocalNetwork: true }),
         operatorPrivateKey: key,
         listen: ["/ip4/127.0.0.1/tcp/0"],
         deployment: network.deployment,

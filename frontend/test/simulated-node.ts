@@ -24,6 +24,7 @@ import {
 import { type Address, bytesToHex, type Hex, hexToBytes, zeroHash } from "viem";
 import { signResult } from "../../oracle/src/leases/result/statement.ts";
 import { startChunkServer } from "../../oracle/src/peers/chunk-service.ts";
+import { DialPolicy } from "../../oracle/src/peers/guard/policy.ts";
 import type { AccessPolicy, RequestHandlers } from "../../oracle/src/peers/peer.ts";
 import { createPeerNode } from "../../oracle/src/peers/peer-node.ts";
 import { readablePinPrefix } from "../../oracle/src/storage/chunks/pins.ts";
@@ -320,6 +321,7 @@ export async function startSimulatedNode(
     },
   });
   const peer = createPeerNode({
+    dialPolicy: new DialPolicy({ isLocalNetwork: true }),
     operatorPrivateKey: operatorKey,
     listen: ["/ip4/127.0.0.1/tcp/0/ws"],
     deployment,

@@ -5,9 +5,9 @@
  */
 
 import { lookup } from "node:dns/promises";
-import { BlockList, isIPv6 } from "node:net";
 import { closedTo, DekuperError, LOCAL_MARKET, namesOf } from "@dekuper/protocol";
 import { isPublicAddress } from "@dekuper/protocol/node";
+import { containsAddress, toBlockList } from "../base/ip-ranges.ts";
 import { parsePrivateHost } from "../config/private-hosts.ts";
 import type { KubeNodeJson, KubernetesApi } from "./api/kubernetes-api.ts";
 import { daemonSourceAddresses } from "./api/own-address.ts";
@@ -186,17 +186,4 @@ async function clusterAddresses(api: KubernetesApi): Promise<string[]> {
 async function resolveHost(host: string): Promise<string[]> {
   if (host === LOCAL_MARKET.host) return [LOCAL_MARKET.address];
   return (await lookup(host, { all: true })).map(({ address }) => address);
-}
-
-function toBlockList(blocks: readonly string[]): BlockList {
-  const list = new BlockList();
-  for (const block of blocks) {
-    const [address = "", length = isIPv6(address) ? 128 : 32] = block.split("/");
-    list.addSubnet(address, Number(length), isIPv6(address) ? "ipv6" : "ipv4");
-  }
-  return list;
-}
-
-function containsAddress(list: BlockList, address: string): boolean {
-  return list.check(address, isIPv6(address) ? "ipv6" : "ipv4");
 }

@@ -6,6 +6,7 @@ import { parsePrivateHost, privateCaSchema, privateHostsSchema } from "./private
 import {
   durationSchema,
   hourlyPriceSchema,
+  ipRangeSchema,
   normalizeGpuPrices,
   peerAddressSchema,
   pinnedImageSchema,
@@ -16,6 +17,8 @@ import {
   sizeSchema,
   weiAmountSchema,
 } from "./values.ts";
+
+export const DEFAULT_CHUNK_STORE_PORT = 4_003;
 
 const probeTargetsSchema = z.array(endpointSchema).optional();
 
@@ -293,6 +296,12 @@ export const oracleConfigSchema = z.strictObject({
     })
     .prefault({})
     .describe("Relays between consumers and nodes without an open port."),
+  privatePeers: z
+    .array(ipRangeSchema)
+    .optional()
+    .describe(
+      "Ranges of your own network in which the daemon may connect to other nodes, such as `[10.8.0.0/24]`. Strangers can make it probe them. Default: none.",
+    ),
   stunServers: networkSchema.shape.stunServers.describe(
     "STUN servers for WebRTC behind NAT, as `HOST:PORT`. Default: those of the network file, else Cloudflare's and Google's.",
   ),
@@ -313,7 +322,7 @@ export const oracleConfigSchema = z.strictObject({
     .optional()
     .describe("Host of the chunk store. Default: all addresses of the machine."),
   partsPort: portSchema
-    .default(4_003)
+    .default(DEFAULT_CHUNK_STORE_PORT)
     .describe(
       "TCP port of the chunk store, over which consumers send and fetch files, and use ssh. 0: any free port.",
     ),

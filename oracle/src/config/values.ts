@@ -9,6 +9,13 @@ export const pinnedImageSchema = z
   .regex(/^\S+@sha256:[0-9a-f]{64}$/, "expected host/name@sha256:<64 hex>");
 export const secondsSchema = z.int().min(1);
 export const portSchema = z.int().min(0).max(65_535);
+const addressOrCidrSchema = z.union([z.ipv4(), z.ipv6(), z.cidrv4(), z.cidrv6()]);
+export const ipRangeSchema = z
+  .string()
+  .refine(
+    (text) => addressOrCidrSchema.safeParse(text).success,
+    "expected an IP address, or a range such as 10.8.0.0/24",
+  );
 export const durationSchema = (example: string) =>
   z
     .string()

@@ -4,6 +4,7 @@ import type { Libp2p, PeerId } from "@libp2p/interface";
 import { peerIdFromPublicKey } from "@libp2p/peer-id";
 import { type Multiaddr, multiaddr } from "@multiformats/multiaddr";
 import type { Address } from "viem";
+import { refusalIn } from "./guard/policy.ts";
 import type { PeerContext } from "./options.ts";
 import { addressOfPeer, connectedPeers } from "./remote.ts";
 
@@ -88,6 +89,10 @@ export class Dialer {
       this.failures.set(node.node, { times, nextAt: Date.now() + backoff });
       this.context.count("dials_failed");
       this.context.log.debug({ node: node.node, times, reason: String(error) }, "node-dial-failed");
+      const refusal = refusalIn(error);
+      // This is no warning, because every node behind NAT publishes a private address.
+      if (refusal !== undefined && times === 1)
+        this.context.log.info({ node: node.node, reason: refusal.message }, "node-dial-refused");
       throw error;
     }
   }

@@ -13,10 +13,10 @@ import type { Connection, ConnectionGater, Libp2p, Stream, Transport } from "@li
 import { noise } from "@libp2p/noise";
 import { ping } from "@libp2p/ping";
 import { tcp } from "@libp2p/tcp";
-import { webSockets } from "@libp2p/websockets";
 import { yamux } from "@libp2p/yamux";
 import { createLibp2p } from "libp2p";
 import type { HeartbeatGossip } from "./gossip/heartbeats.ts";
+import { guarded, pinnedWebSockets } from "./guard/transports.ts";
 import type { PeerContext } from "./options.ts";
 import type { ReservationStore } from "./reach/reservations.ts";
 import type { TlsCertificate } from "./reach/tls-certificate.ts";
@@ -75,7 +75,12 @@ export async function createDaemonLibp2p(
     start: false,
     privateKey: options.key,
     addresses: { listen, appendAnnounce: [...(options.announce ?? [])] },
-    transports: [tcp(), webSockets(), ...webRtc, circuits],
+    transports: [
+      guarded(tcp(), options.dialPolicy),
+      guarded(pinnedWebSockets, options.dialPolicy),
+      ...webRtc,
+      circuits,
+    ],
     connectionEncrypters: [withWholeWrites(noise())],
     ...livenessOptions(yamux({ streamOptions, maxInboundStreams: 256 }), PING_INTERVAL_MS),
     connectionGater: parts.gater,

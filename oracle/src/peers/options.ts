@@ -5,6 +5,7 @@ import type { PeerLog } from "../base/log.ts";
 import type { peerCounters } from "../base/metrics.ts";
 import type { BlobStore } from "../storage/chunks/blob-store.ts";
 import type { LogStore } from "../storage/logs/log-store.ts";
+import type { DialPolicy } from "./guard/policy.ts";
 import type { TrustLevel, TrustLevelLimits } from "./limits/pools.ts";
 import type { AccessPolicy, RequestHandlers, SessionHandlers } from "./peer.ts";
 import type { TlsFiles } from "./reach/tls-certificate.ts";
@@ -77,6 +78,7 @@ export interface PeerNodeOptions {
   /** Enables WebRTC. The certificate file is created on the first start. */
   readonly webRtc?: { readonly certificateFile: string; readonly iceServers: { urls: string }[] } | undefined;
   readonly tls?: TlsFiles | undefined;
+  readonly dialPolicy: DialPolicy;
   readonly deployment: Deployment;
   /** The registered nodes. `lookUp` bypasses the cache and reads the on-chain registry. */
   readonly directory: PeerDirectory & {

@@ -25,12 +25,14 @@ import {
 import { privateKeyFromRaw } from "@libp2p/crypto/keys";
 import { peerIdFromPrivateKey } from "@libp2p/peer-id";
 import { type Address, hexToBytes } from "viem";
+import { DEFAULT_CHUNK_STORE_PORT } from "../config/schema.ts";
 import { PeerSessions } from "./callers.ts";
 import { ChannelServer } from "./channel-server.ts";
 import { Dialer, peerIdOfNode } from "./dialer.ts";
 import { HeartbeatGossip } from "./gossip/heartbeats.ts";
 import { checkSignaturesNatively } from "./gossip/native-signatures.ts";
 import { PeerExchange } from "./gossip/peer-exchange.ts";
+import { refusalIn } from "./guard/policy.ts";
 import { createDaemonLibp2p, type DekuperLibp2p } from "./libp2p-node.ts";
 import { ConnectionLimits } from "./limits/connections.ts";
 import { createPools, type PoolsByTrustLevel } from "./limits/pools.ts";
@@ -193,12 +195,20 @@ export class PeerNode {
     return this.gossip.lastHeardAt(node);
   }
 
-  /** Connects to a registered node, and returns the remote host of a direct connection. Throws `PEER_UNREACHABLE`. */
-  async hostOf(node: Address, signal: AbortSignal): Promise<string> {
+  /**
+   * Connects to a registered node, and returns the host at which the daemon may connect to its `port`. Throws
+   * `PEER_UNREACHABLE`.
+   */
+  async hostOf(node: Address, port: number, signal: AbortSignal): Promise<string> {
+    const { dialPolicy } = this.context;
     const { libp2p, peer } = await this.connect(node, signal);
     for (const { remoteAddr } of libp2p.getConnections(peer)) {
       const host = directHost(remoteAddr.getComponents());
-      if (host !== undefined) return host;
+      if (host === undefined) continue;
+      // A consumer chooses the port, so a listed node is exempt only on the usual one.
+      if (dialPolicy.isLocalNetwork || (dialPolicy.isListedNode(node) && port === DEFAULT_CHUNK_STORE_PORT))
+        return host;
+      return (await dialPolicy.resolve(host))[0];
     }
     throw peerUnreachableError(node, "can only be reached through a relay");
   }
@@ -251,7 +261,8 @@ export class PeerNode {
 }
 
 function peerUnreachableError(node: Address, why: string, cause?: unknown): DekuperError {
-  return new DekuperError("PEER_UNREACHABLE", `The node ${node} ${why}.`, { cause });
+  const sentences = [`The node ${node} ${why}.`, refusalIn(cause)?.message ?? []].flat();
+  return new DekuperError("PEER_UNREACHABLE", sentences.join(" "), { cause });
 }
 
 function listenError(error: unknown, listen: readonly string[]): unknown {

@@ -13,6 +13,7 @@ import { interruptionTermsOf } from "../offers/offer.ts";
 import { QuoteService } from "../offers/quote-service.ts";
 import { QuoteNonceAllocator } from "../offers/slots.ts";
 import { WaitingPods } from "../offers/waiting-pods.ts";
+import type { DialPolicy } from "../peers/guard/policy.ts";
 import { VolumeService } from "../peers/volume-service.ts";
 import { DiskAllocator } from "../storage/disk/disk-capacity.ts";
 import { diskLimitsOf, measureDisk } from "../storage/disk/disk-limits.ts";
@@ -33,6 +34,7 @@ export function createMarketServices(
   { reader, gas }: ChainServices,
   { driver, view, gpuHolds, selfTest }: ClusterServices,
   links: NodeMesh | undefined,
+  dialPolicy: DialPolicy,
 ) {
   const { config, network, state, clock, log, life, metrics, health } = base;
   const { deployment } = network;
@@ -44,7 +46,11 @@ export function createMarketServices(
     endOf: (lease) => gas.termsOf(lease)?.endsAt,
     probes: () => gpuHolds.probes(),
   });
-  const ownAddresses = async () => [...announcedIpsOf(config), ...(await driver.addresses(life.signal))];
+  const ownAddresses = async () => [
+    ...announcedIpsOf(config),
+    ...dialPolicy.ownAddresses(),
+    ...(await driver.addresses(life.signal)),
+  ];
   const disk = diskLimitsOf(config, measureDisk(config.stateDir));
   if (disk.isShared)
     health.hints["disk-full"] =

@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import type { LinksOffer } from "@dekuper/protocol";
 import { readLeases } from "../chain/leases.ts";
 import { BUNDLED_BINARY_PATH } from "../config/go-binary.ts";
+import type { DialPolicy } from "../peers/guard/policy.ts";
 import { relayAddresses } from "../peers/mesh/addresses.ts";
 import { ConnectionCache } from "../peers/mesh/connection-cache.ts";
 import { BandwidthMeter } from "../peers/mesh/measures.ts";
@@ -30,6 +31,7 @@ export async function openMesh(
   base: DaemonContext,
   { reader, directory }: ChainServices,
   { driver }: ClusterServices,
+  dialPolicy: DialPolicy,
 ): Promise<NodeMesh | undefined> {
   const { config, network, node, state, clock, log, life, metrics } = base;
   const { host, port, announce, program = BUNDLED_BINARY_PATH } = config.links;
@@ -46,7 +48,7 @@ export async function openMesh(
     program,
     host,
     port,
-    isLocalNetwork: network.local,
+    dialPolicy,
     onLinks: (lease, links) => {
       if (book.note(lease, links)) opened.onChange?.();
     },

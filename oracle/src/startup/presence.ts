@@ -13,6 +13,7 @@ import { createAccessPolicy } from "../offers/accounts.ts";
 import { NodeAnnouncer } from "../offers/presence.ts";
 import { TagResolver } from "../offers/tags.ts";
 import { startChunkServer } from "../peers/chunk-service.ts";
+import type { DialPolicy } from "../peers/guard/policy.ts";
 import type { IncrementPeerCounter } from "../peers/options.ts";
 import type { RequestHandlers } from "../peers/peer.ts";
 import type { PeerNode } from "../peers/peer-node.ts";
@@ -33,6 +34,7 @@ export async function startPeerService(
   { runs, reruns, buckets, progress, usage }: ReturnType<typeof runLeases>,
   links: NodeMesh | undefined,
   owner: OwnerService,
+  dialPolicy: DialPolicy,
 ): Promise<PeerNode> {
   const { config, network, state, clock, log, life, metrics, health, ledger } = base;
   const { deployment } = network;
@@ -85,7 +87,7 @@ export async function startPeerService(
     kept: (request, caller) => runs.kept(request, caller),
     parts: ({ tree }, { consumer }) => parts.access(consumer, tree),
     copy: async (request, { consumer, signal }) => {
-      await parts.copy(consumer, request, (node) => peer.hostOf(node, signal), signal);
+      await parts.copy(consumer, request, (node) => peer.hostOf(node, request.from.port, signal), signal);
       return {};
     },
     stats: (request, caller) => sessions.stats(request, caller),
@@ -123,6 +125,7 @@ export async function startPeerService(
           ...rtcConfigurationOf({ ...network, stunServers }),
         }
       : undefined,
+    dialPolicy,
     deployment,
     directory,
     answers,

@@ -16,7 +16,13 @@ import { type Address, getAddress, type Hex } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
 import { deployment } from "../../../packages/protocol/test/builders.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import type { IncrementPeerCounter, PeerCounter, PeerLimits } from "../../src/peers/options.ts";
+import { DialPolicy } from "../../src/peers/guard/policy.ts";
+import type {
+  IncrementPeerCounter,
+  PeerCounter,
+  PeerLimits,
+  PeerNodeOptions,
+} from "../../src/peers/options.ts";
 import type { RequestHandlers, SessionHandlers } from "../../src/peers/peer.ts";
 import { createPeerNode } from "../../src/peers/peer-node.ts";
 import { uploadPinOf } from "../../src/storage/chunks/pins.ts";
@@ -84,7 +90,7 @@ export interface TestLease {
 
 export type TestNode = Awaited<ReturnType<typeof startTestNode>>;
 
-export interface TestNodeOptions {
+export interface TestNodeOptions extends Partial<Pick<PeerNodeOptions, "dialPolicy" | "webRtc">> {
   /** Default: one in which it is alone. */
   readonly registry?: Registry;
   readonly key?: Hex;
@@ -112,6 +118,8 @@ export async function startTestNode(options: TestNodeOptions = {}) {
   };
   const silent = () => undefined;
   const peer = createPeerNode({
+    webRtc: options.webRtc,
+    dialPolicy: options.dialPolicy ?? new DialPolicy({ isLocalNetwork: true }),
     operatorPrivateKey: key,
     listen: options.listen ?? ["/ip4/127.0.0.1/tcp/0", "/ip4/127.0.0.1/tcp/0/ws"],
     deployment,

@@ -6,26 +6,32 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"sync/atomic"
 	"syscall"
 
-	"dekuper.io/agent/internal/net/gateway"
 	"dekuper.io/agent/internal/net/mesh"
 )
 
-// dialer connects to doors. Other providers choose the addresses, so only public ones are dialled, unless isPrivate.
-type dialer struct{ isPrivate bool }
-
-func (d dialer) check(_, address string, socket syscall.RawConn) error {
-	to, err := netip.ParseAddrPort(address)
-	if err == nil && !d.isPrivate && !gateway.IsPublic(to.Addr()) {
-		return fmt.Errorf("%s is no public address", to.Addr())
-	}
-	return errors.Join(err, mesh.Unpace("", "", socket))
+// dialer connects to doors. Other providers choose the addresses, so the rules apply, unless isPrivate.
+type dialer struct {
+	isPrivate bool
+	rules     *atomic.Pointer[dialRules]
 }
 
 // dial connects to another door.
 func (d dialer) dial(ctx context.Context, address string, first hello, token string) (*net.TCPConn, error) {
-	conn, err := (&net.Dialer{Timeout: dialWithin, Control: d.check}).DialContext(ctx, "tcp", address)
+	check := func(_, resolved string, socket syscall.RawConn) error {
+		to, err := netip.ParseAddrPort(resolved)
+		if err == nil && !d.isPrivate && !d.currentRules().allow(address, to.Addr()) {
+			return errRefused
+		}
+		return errors.Join(err, mesh.Unpace("", "", socket))
+	}
+	conn, err := (&net.Dialer{Timeout: dialWithin, Control: check}).DialContext(ctx, "tcp", address)
+	if errors.Is(err, errRefused) {
+		// Go's own error would tell a stranger what the name resolves to.
+		return nil, fmt.Errorf("%w: %s", errRefused, address)
+	}
 	if err != nil {
 		return nil, err
 	}

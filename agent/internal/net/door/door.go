@@ -15,6 +15,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"dekuper.io/agent/internal/net/mesh"
@@ -27,6 +28,7 @@ type order struct {
 	Far     []Far
 	Measure []string
 	ID      int
+	Rules   dialRules
 }
 
 // Pod is a worker of this provider.
@@ -73,7 +75,7 @@ func Run(listen string, isPrivate bool, orders io.Reader, reports io.Writer) err
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	var writing sync.Mutex
-	d := &door{dialer: dialer{isPrivate}, leases: map[string]*lease{}, gauge: gauge{turn: make(chan struct{}, 1)}, tell: func(line any) {
+	d := &door{dialer: dialer{isPrivate, new(atomic.Pointer[dialRules])}, leases: map[string]*lease{}, gauge: gauge{turn: make(chan struct{}, 1)}, tell: func(line any) {
 		writing.Lock()
 		defer writing.Unlock()
 		json.NewEncoder(reports).Encode(line)
@@ -88,6 +90,7 @@ func Run(listen string, isPrivate bool, orders io.Reader, reports io.Writer) err
 		} else if err != nil {
 			return fmt.Errorf("cannot read the daemon's orders: %w", err)
 		}
+		d.rules.Store(&next.Rules)
 		if next.Measure != nil {
 			go func() { d.tell(d.measure(ctx, next.Measure, next.ID)) }()
 			continue

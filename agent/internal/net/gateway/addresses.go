@@ -32,15 +32,15 @@ func IsPublic(address netip.Addr) bool {
 	if address.Zone() != "" {
 		return false
 	}
-	address = unwrapIPv4(address)
+	address = UnwrapIPv4(address)
 	if address.Is6() && !global.Contains(address) {
 		return false
 	}
 	return !slices.ContainsFunc(closed, func(prefix netip.Prefix) bool { return prefix.Contains(address) })
 }
 
-// unwrapIPv4 returns the IPv4 address that a mapped or NAT64 address leads to, and any other as it is.
-func unwrapIPv4(address netip.Addr) netip.Addr {
+// UnwrapIPv4 returns the IPv4 address that a mapped or NAT64 address leads to, and any other as it is.
+func UnwrapIPv4(address netip.Addr) netip.Addr {
 	if nat64.Contains(address) {
 		bytes := address.As16()
 		return netip.AddrFrom4([4]byte(bytes[12:]))

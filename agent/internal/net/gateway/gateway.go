@@ -213,7 +213,7 @@ func plain(host string) string { return strings.ToLower(strings.TrimSuffix(host,
 
 // isOwn counts the proxy too. A task that reached it could ask it for any host.
 func (s *Server) isOwn(address netip.Addr) bool {
-	is := func(own netip.Addr) bool { return unwrapIPv4(own) == unwrapIPv4(address) }
+	is := func(own netip.Addr) bool { return UnwrapIPv4(own) == UnwrapIPv4(address) }
 	return slices.ContainsFunc(s.Own, is) ||
 		slices.ContainsFunc(s.Upstream.Addresses, func(proxy netip.AddrPort) bool { return is(proxy.Addr()) })
 }

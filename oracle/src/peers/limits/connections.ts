@@ -34,9 +34,6 @@ export class ConnectionLimits {
 
   gater(): ConnectionGater {
     return {
-      // Allow private addresses, which local networks need. They come from the registry, and the handshake verifies the peer's
-      // key.
-      denyDialMultiaddr: () => false,
       denyInboundConnection: (raw) => !this.admit(raw),
       denyInboundEncryptedConnection: (peer, raw) => {
         if (this.held.has(raw)) this.hold(raw, peer); // Otherwise the connection has already closed.

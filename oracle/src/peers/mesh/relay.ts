@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { DekuperError, lacksFeatures, missingFeatures, tryParseJson } from "@dekuper/protocol";
+import type { DialPolicy } from "../guard/policy.ts";
 import {
   NEEDED_FEATURES,
   type RelayConnection,
@@ -18,8 +19,7 @@ export interface MeshRelayOptions {
   readonly host?: string | undefined;
   /** The port to listen on, or 0 for any free port. */
   readonly port: number;
-  /** Allows dialling private addresses. Only safe on local networks, because other nodes can announce any address. */
-  readonly isLocalNetwork: boolean;
+  readonly dialPolicy: DialPolicy;
   /** Called with a lease's connections whenever they change, and with an empty list when the process exits. */
   readonly onLinks: (lease: string, links: readonly RelayConnection[]) => void;
   readonly onProblem: (fields: object) => void;
@@ -128,9 +128,14 @@ export class MeshRelay {
 
   /** Runs the process until it exits, and returns the tail of its stderr. */
   private async run(onListening: (features: readonly string[]) => void): Promise<string> {
-    const { program, host = "", isLocalNetwork } = this.options;
+    const { program, host = "", dialPolicy } = this.options;
     const address = host.includes(":") ? `[${host}]` : host;
-    const words = ["door", ...(isLocalNetwork ? ["--private"] : []), "--listen", `${address}:${this.port}`];
+    const words = [
+      "door",
+      ...(dialPolicy.isLocalNetwork ? ["--private"] : []),
+      "--listen",
+      `${address}:${this.port}`,
+    ];
     const child = spawn(program, words, { env: {} }); // the daemon's own environment may hold secrets
     this.process = child;
     let lastWords = "";
@@ -161,6 +166,6 @@ export class MeshRelay {
   }
 
   private write(line: object): void {
-    this.process?.stdin.write(`${JSON.stringify(line)}\n`);
+    this.process?.stdin.write(`${JSON.stringify({ ...line, rules: this.options.dialPolicy.meshRules() })}\n`);
   }
 }

@@ -118,6 +118,7 @@ export class ReachabilityMaintainer {
       const address = await mapPorts(ports, this.stopped.signal);
       if (address !== this.router) log.info({ address }, "ports-mapped");
       this.router = address;
+      this.context.dialPolicy.setOwnAddresses("the router", [address]);
     } catch (error) {
       this.router = undefined;
       const hint =

@@ -33,7 +33,7 @@ describe("finding nodes", () => {
     const [seen, chain] = [new Registry(), new Registry()];
     seen.lookUp = (node) => chain.lookUp(node);
     const [one, late] = [await startTestNode({ registry: seen }), await startTestNode({ registry: chain })];
-    assert.equal(await one.peer.hostOf(late.node, AbortSignal.timeout(180_000)), "127.0.0.1");
+    assert.equal(await one.peer.hostOf(late.node, 4003, AbortSignal.timeout(180_000)), "127.0.0.1");
   });
 
   it("never brings in a peer that is not registered", async () => {

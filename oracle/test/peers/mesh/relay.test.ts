@@ -6,6 +6,7 @@ import { buildAgent, defaultCacheDir } from "@dekuper/kubernetes";
 import { signalProcess } from "@dekuper/kubernetes/processes";
 import type { DirectoryNode } from "@dekuper/protocol";
 import { systemClock } from "../../../src/base/clock.ts";
+import { DialPolicy } from "../../../src/peers/guard/policy.ts";
 import { BandwidthMeter } from "../../../src/peers/mesh/measures.ts";
 import { MeshRelay } from "../../../src/peers/mesh/relay.ts";
 import type { RelayConnection } from "../../../src/peers/mesh/relay-messages.ts";
@@ -20,7 +21,7 @@ async function startDoor(t: TestContext) {
     program,
     host: "127.0.0.1",
     port: 0,
-    isLocalNetwork: true,
+    dialPolicy: new DialPolicy({ isLocalNetwork: true }),
     onLinks: (lease, links) => void reports.set(lease, links),
     onProblem: (fields) => problems.push(fields),
   });
@@ -61,7 +62,11 @@ describe("a door", () => {
 
   it("says why it cannot listen", async (t) => {
     const { door, program } = await startDoor(t);
-    const quiet = { isLocalNetwork: true, onLinks: () => undefined, onProblem: () => undefined };
+    const quiet = {
+      dialPolicy: new DialPolicy({ isLocalNetwork: true }),
+      onLinks: () => undefined,
+      onProblem: () => undefined,
+    };
     const second = new MeshRelay({ program, host: "127.0.0.1", port: door.port, ...quiet });
     await assert.rejects(second.start(), { code: "PORT_TAKEN", message: /address already in use/ });
   });
