@@ -4,6 +4,7 @@
  * by the peer's key, which is enough to recognize a registered node.
  */
 
+import { isIP } from "node:net";
 import {
   type AnswerOf,
   addressOfPublicKey,
@@ -205,9 +206,12 @@ export class PeerNode {
     for (const { remoteAddr } of libp2p.getConnections(peer)) {
       const host = directHost(remoteAddr.getComponents());
       if (host === undefined) continue;
-      // A consumer chooses the port, so a listed node is exempt only on the usual one.
-      if (dialPolicy.isLocalNetwork || (dialPolicy.isListedNode(node) && port === DEFAULT_CHUNK_STORE_PORT))
-        return host;
+      // A listed node is exempt only on the usual port, which a consumer chooses, and not under a name that a peer has reported.
+      const isExempt =
+        dialPolicy.isListedNode(node) &&
+        port === DEFAULT_CHUNK_STORE_PORT &&
+        (isIP(host) > 0 || dialPolicy.isListedAddress(remoteAddr.toString()));
+      if (isExempt || dialPolicy.isLocalNetwork) return host;
       return (await dialPolicy.resolve(host))[0];
     }
     throw peerUnreachableError(node, "can only be reached through a relay");

@@ -79,7 +79,7 @@ export function editJson(json: unknown, edits: readonly JsonEdit[]): Uint8Array 
         configurable: true,
       });
     if (kind === "delete" || kind === "rename") Reflect.deleteProperty(parent, name);
-    if (kind === "rename" && typeof value === "string") set(value, current);
+    if (kind === "rename" && typeof value === "string" && !Array.isArray(parent)) set(value, current);
     if (kind === "set") set(name, value);
     if (kind === "copy") set(name, source.current);
     if (kind === "nudge") set(name, nudged(current, from));

@@ -88,7 +88,7 @@ export class DialPolicy {
 
   /** Tells whether a listed node has published this multiaddr. Its peer id proves nothing, because anybody can append it. */
   isListedAddress(multiaddr: string): boolean {
-    const endpointOf = (text: string): string => text.replace(/\/(p2p\/.*)?$/, "");
+    const endpointOf = (text: string): string => text.replace(/\/(p2p\/\w+)?$/, "");
     return this.listedNodes().some(({ multiaddrs }) =>
       multiaddrs.map(endpointOf).includes(endpointOf(multiaddr)),
     );
