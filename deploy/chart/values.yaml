@@ -25,6 +25,7 @@ privateCa: ""
 ownerFirst: false
 maxNotice: 2m
 # Further settings of node.yaml, such as { maxDuration: 72h, nodeSelector: { pool: rented } }.
+# To dial other nodes in your own LAN or VPN, allow their range: { privatePeers: [10.8.0.0/24] }.
 settings: {}
 
 # The volume with the node's key, its journal, and the tasks' sealed inputs and results. It outlasts `helm uninstall`.
