@@ -154,6 +154,7 @@ class ManagedHistory {
         await wait(30);
         return this.#controllers.at(-1) as RunningController;
       },
+      list: () => exitOf(this.#at("home", "lists", (dekuper) => dekuper.list())),
       move: () => exitOf(this.#onRun("moves", (run) => run.move())),
       providers,
       pods: () =>

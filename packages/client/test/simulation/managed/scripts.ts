@@ -11,6 +11,7 @@ import type { RunningController } from "./controller-pod.ts";
 export interface Stage {
   /** Resolves once the controller has had time to hire. */
   submit(options?: Pick<RunOptions, "resume" | "managed">): Promise<RunningController>;
+  list(): Promise<void>;
   move(): Promise<void>;
   /** The providers of GPUs, cheapest first. */
   readonly providers: readonly [Provider, Provider, ...Provider[]];
@@ -113,6 +114,21 @@ async function resumeWithNewKeys(stage: Stage): Promise<void> {
 }
 resumeWithNewKeys.task = {};
 
+/** The controller exits before it has ordered, as one does whose release cannot read the brief. */
+async function takeOverResumedRun(stage: Stage): Promise<void> {
+  await stage.submit();
+  await stage.wait(30);
+  await stage.stop();
+  stage.setMarket("busy");
+  (await stage.submit({ resume: true })).pod.exit();
+  await stage.wait(60);
+  stage.setMarket("free");
+  await stage.list();
+  await stage.wait(180);
+  requireContinued(stage, stage.providers[0]);
+}
+takeOverResumedRun.task = {};
+
 /** Without overtime, the controller would end after two hours and five minutes. */
 async function outlivePreemption(stage: Stage): Promise<void> {
   await stage.submit();
@@ -139,5 +155,6 @@ export const SCRIPTS: readonly Script[] = [
   moveOnTightBudget,
   loseDestinationOnTightBudget,
   resumeWithNewKeys,
+  takeOverResumedRun,
   outlivePreemption,
 ];
