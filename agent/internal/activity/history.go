@@ -2,7 +2,6 @@ package activity
 
 import (
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -169,6 +168,8 @@ type history struct {
 	saveFolders map[string]bool
 	// savesOutsideTmp is true once the command has saved something outside the temporary folder.
 	savesOutsideTmp bool
+	// savesToCheckpoint is true once the command has written to the checkpoint folder.
+	savesToCheckpoint bool
 }
 
 func newHistory(options Options) *history {
@@ -183,30 +184,8 @@ func (h *history) reset() {
 	h.saveWrites = nil
 	h.routineWrites = nil
 	h.changedAt, h.saveDeletedAt = time.Time{}, time.Time{}
-	h.saveFolders, h.savesOutsideTmp = map[string]bool{}, false
+	h.saveFolders, h.savesOutsideTmp, h.savesToCheckpoint = map[string]bool{}, false, false
 }
-
-// mayBelongToSave reports whether a write to path can be part of a save.
-//
-// Programs constantly write scratch files to the home and temporary folders, and scratch files must not delay
-// snapshots. Within these two folders, a write counts only if its directory has received a large file. The
-// temporary folder is ignored entirely once the command is known to save somewhere else.
-func (h *history) mayBelongToSave(path string) bool {
-	isTemporary := isBelow(path, h.Temporary)
-	folder := filepath.Dir(path)
-	if !isTemporary && !isBelow(path, h.Home) {
-		return true
-	}
-	if isTemporary && h.savesOutsideTmp {
-		return false
-	}
-	if !h.saveFolders[folder] && len(h.saveFolders) < maxTrackedPaths && statVersion(path).size >= largeFileBytes {
-		h.saveFolders[folder] = true
-	}
-	return h.saveFolders[folder]
-}
-
-func isBelow(path, folder string) bool { return folder != "" && strings.HasPrefix(path, folder+"/") }
 
 // recordModify handles the creation of a file or a write to it. The file counts as open until recordClose.
 func (h *history) recordModify(path string, now time.Time) {
@@ -330,10 +309,7 @@ func (h *history) recordWrite(write fileWrite) {
 	if !h.mayBelongToSave(write.path) {
 		return
 	}
-	isLargeOutsideTmp := write.size >= largeFileBytes && !isBelow(write.path, h.Temporary)
-	if isBelow(write.path, h.Checkpoint) || isLargeOutsideTmp {
-		h.savesOutsideTmp = true
-	}
+	h.learnWhereSavesGo(write)
 	write.series = SeriesOf(write.path)
 	write.printedAt = h.PrintedAt()
 	fileSeries := h.series[write.series]
