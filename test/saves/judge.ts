@@ -16,6 +16,11 @@ const USAGE = `npm run judge -- [options]
 
 const BASELINE = join(import.meta.dirname, "baseline.json");
 const PARALLEL_TRIALS = 8;
+/** Verdicts that are accepted although the baseline has a better one. */
+const EXCEPTIONS: Readonly<Record<string, Verdict>> = {
+  // The baseline restored the unfinished fourth save, which happens to have the two files that this loader reads.
+  "2/squad/move": "loaded 3",
+};
 
 const flag = { type: "boolean", default: false } as const;
 const { values } = parseArgs({
@@ -63,7 +68,7 @@ async function judge(consumer: Consumer, row: Row): Promise<void> {
   }
   const recorded = baseline[row.id] ?? [];
   const mark = passes(row, verdict) ? "right" : "wrong";
-  const isWorse = isRegression(verdict, recorded);
+  const isWorse = verdict !== EXCEPTIONS[row.id] && isRegression(verdict, recorded);
   counts[mark]++;
   if (isWorse) counts.worse++;
   print(isWorse ? "WORSE" : mark, `${verdict.padEnd(12)}${[...new Set(recorded)].join(", ")}`);
