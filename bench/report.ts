@@ -37,7 +37,7 @@ export function quantile(values: readonly number[], q: number): number {
 }
 
 /** Rounds to two decimals. */
-export const rounded = (value: number) => Number(value.toFixed(2));
+export const rounded = (value: number, decimals = 2) => Number(value.toFixed(decimals));
 
 /** Returns the number in a pattern's first group. Throws with the text if there is none. */
 export function numberIn(text: string, pattern: RegExp): number {

@@ -11,9 +11,14 @@ import { cleanedUp } from "../clean-up.ts";
 /** The last release whose daemon moves chunks itself. */
 export const BASELINE = releases.find(({ version }) => version === "0.2.0") as Release;
 
-/** Starts a market with one provider of that release and one of the checkout. */
-export async function openBesideRelease(isUnhurried: boolean): Promise<MixedMarket> {
-  const version = await versionOf(BASELINE);
+export const NEWEST_RELEASE = releases.at(-1) as Release;
+
+/** Starts a market with one provider of a release and one of the checkout. */
+export async function openBesideRelease(
+  isUnhurried: boolean,
+  release: Release = BASELINE,
+): Promise<MixedMarket> {
+  const version = await versionOf(release);
   return cleanedUp((signal) =>
     MixedMarket.open(version, { isUnhurried, signal, progress: terminalProgress() }),
   );

@@ -5,7 +5,7 @@ import { cpuMsOf } from "../daemon-meter.ts";
 import { markdownTable, quantile, type Report, rounded, say } from "../report.ts";
 import { podProcesses, textOf } from "../training/pod-processes.ts";
 import { UPTIME_LINE, uptimeMs } from "../uptime.ts";
-import { checkpointsOf, openBesideRelease } from "./beside-release.ts";
+import { checkpointsOf, NEWEST_RELEASE, openBesideRelease } from "./beside-release.ts";
 
 const LARGE_GIB = 10;
 const SAMPLE_MS = 50;
@@ -21,7 +21,7 @@ interface Cost {
 
 /** Measures the way of a checkpoint from its pod to the node's disk, at two sizes. */
 export async function measureSealing(runs = 3): Promise<Report> {
-  await using market = await openBesideRelease(true);
+  await using market = await openBesideRelease(true, NEWEST_RELEASE);
   const [before, small]: [Cost[], Cost[]] = [[], []];
   for (let run = 0; run < runs; run++) {
     before.push(await seal(market, market.released, 1));
@@ -70,9 +70,9 @@ function medianOf(costs: readonly Cost[]): Cost {
 }
 
 async function seal({ network }: MixedMarket, provider: Provider, gib: number): Promise<Cost> {
-  // No snapshot takes a name with a line break, so nothing is copied before the time begins.
-  const script = `cd $CHECKPOINT_DIR; echo begun
-dd if=/dev/urandom of='new\n' bs=1M count=${gib * 1024} conv=fsync 2>&-; mv new? model.pt; cat /proc/uptime`;
+  // No snapshot includes the folder of a restore, so nothing is copied before the time begins.
+  const script = `cd $CHECKPOINT_DIR; mkdir .dekuper-restore; echo begun
+dd if=/dev/urandom of=.dekuper-restore/new bs=1M count=${gib * 1024} conv=fsync 2>&-; mv .dekuper-restore/new model.pt; cat /proc/uptime`;
   const resources = { cpu: 2, memory: "1Gi", storage: `${gib + 1}Gi` };
   const run = await network.start({ script, resources, at: [provider] });
   await network.untilLogged(run, "begun");

@@ -5,7 +5,8 @@ import { podPids } from "../../test/kit/faults.ts";
 import { FollowedRun } from "../../test/kit/followed-run.ts";
 import type { TestMarket } from "../../test/kit/market.ts";
 import { smallTask } from "../../test/kit/tasks.ts";
-import { openLocalMarket } from "../local-market.ts";
+import type { Provider } from "../../test/releases/mixed-market.ts";
+import { NEWEST_RELEASE, openBesideRelease } from "../checkpoints/beside-release.ts";
 import { markdownTable, type Report, rounded } from "../report.ts";
 import { textOf } from "./pod-processes.ts";
 
@@ -26,23 +27,29 @@ type Task = (typeof TASKS)[keyof typeof TASKS];
 
 /** Measures the processor time of a pod's agents beside a task that saves nothing. */
 export async function measureAgent(): Promise<Report> {
-  await using market = await openLocalMarket({ providers: 1, images: ["busybox"] });
+  await using market = await openBesideRelease(true, NEWEST_RELEASE);
   await using runs = new AsyncDisposableStack();
   const tasks = Object.entries(TASKS);
-  const agents = await Promise.all(tasks.map(([name, task]) => startTask(market, runs, name, task)));
+  const agents = await Promise.all(
+    [market.current, market.released].flatMap((provider) =>
+      tasks.map(([name, task]) => startTask(market.network, provider, runs, name, task)),
+    ),
+  );
   await sleep(WARM_UP_SECONDS * 1000);
   const before = agents.map(cpuSecondsOf);
   await sleep(SECONDS * 1000);
   const shares = agents.map((pids, at) =>
-    rounded((100 * (cpuSecondsOf(pids) - (before[at] ?? 0))) / SECONDS),
+    rounded((100 * (cpuSecondsOf(pids) - (before[at] ?? 0))) / SECONDS, 3),
   );
   const table = markdownTable(
     ["The task has", "% of a core"],
     tasks.map(([, { title }], at) => [title, shares[at] ?? Number.NaN]),
   );
   const method = `Three paid runs, which print and save nothing, run side by side on Kubernetes. The figure is the CPU time of a pod's long-lived agent processes over ${SECONDS} s, beginning ${WARM_UP_SECONDS} s after the last run starts. It includes a snapshot every 20 s, but may miss the rare full scans of the inputs, which are limited to 0.2 % of the time.`;
+  const byTask = (first: number): object =>
+    Object.fromEntries(tasks.map(([name], at) => [name, shares[first + at]]));
   return {
-    figures: { agentPercent: Object.fromEntries(tasks.map(([name], at) => [name, shares[at]])) },
+    figures: { agentPercent: byTask(0), releasedAgentPercent: byTask(tasks.length) },
     section: { title: "The pod agent", table, method },
   };
 }
@@ -50,6 +57,7 @@ export async function measureAgent(): Promise<Report> {
 /** Returns the process ids of its agents. */
 async function startTask(
   market: TestMarket,
+  provider: Provider,
   runs: AsyncDisposableStack,
   name: string,
   task: Task,
@@ -59,11 +67,12 @@ async function startTask(
   const run = runs.use(
     await FollowedRun.start(market, {
       task: smallTask(name, `${task.before} echo begun; sleep 3600`, fields),
+      flags: ["--only", provider.name],
       files: Object.fromEntries(paths.map((path) => [path, ""])),
     }),
   );
   await run.line(/^begun$/, 0);
-  const { podUid } = await podOf(market.provider(0).kubeconfig, (await run.record()).taskId, 0);
+  const { podUid } = await podOf(provider.kubeconfig, (await run.record()).taskId, 0);
   const pids = await podPids("dekuper-*", podUid);
   const sleepers = pids.length - 3;
   if (task.before !== "" && sleepers < 64) throw new Error(`The task has only ${sleepers} processes.`);
