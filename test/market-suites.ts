@@ -81,6 +81,7 @@ export const marketSuites: readonly Suite[] = [
     {
       "light-market": { needs: lightPods },
       receipts: { needs: lightPods },
+      retire: { needs: lightPods },
       failures: { tier: "ci" },
       torch: { tier: "ci" },
       losses: { needs: lightPods },

@@ -5,6 +5,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { it } from "node:test";
 import { walletClientOf } from "@dekuper/client";
+import type { Page } from "playwright-core";
 import { privateKeyToAccount } from "viem/accounts";
 import { killDaemon, passTime } from "../../../test/kit/faults.ts";
 import { TestMarket } from "../../../test/kit/market.ts";
@@ -15,6 +16,20 @@ import { serveDapp } from "../dapp-server.ts";
 import { panelOf } from "../form-page.ts";
 import { button, field, openDraft, openPage } from "../task-path.ts";
 import { injectWallet } from "../test-wallet.ts";
+
+/** Makes the RPC tell this page that an address has code. */
+async function pretendContract(page: Page, rpcUrl: string, address: string): Promise<void> {
+  await page.route(rpcUrl, async (route) => {
+    const asked = [route.request().postDataJSON()]
+      .flat()
+      .find((call) => call?.method === "eth_getCode" && call.params[0] === address);
+    if (asked === undefined) return route.fallback();
+    const response = await route.fetch();
+    const json = await response.json();
+    [json].flat().find(({ id }) => id === asked.id).result = "0x00";
+    await route.fulfill({ response, json });
+  });
+}
 
 it("the provider's console", async (t) => {
   await using stack = new AsyncDisposableStack();
@@ -144,6 +159,16 @@ it("the provider's console", async (t) => {
       await shows(text);
   });
   await look("degraded", true);
+
+  await t.test("offers a contract three days, which the daemon refuses if a key signs", async () => {
+    await pretendContract(page, network.rpcUrls[0] ?? "", provider.owner.address);
+    await page.reload();
+    await button(page, /^Open for 3 days/).waitFor();
+    await looksRight(page, "console-multisig");
+    await button(page, /^Open for 3 days/).click();
+    await shows(/expires too late/);
+    await page.unrouteAll({ behavior: "wait" });
+  });
 
   await t.test("keeps a node that has been silent for days", async () => {
     await killDaemon(fixture, provider);
