@@ -37,6 +37,11 @@ The result has everything in \`${taskPaths.output}\`, and the new and changed fi
 - If a worker's files exceed \`output.maxSize\`, \`${taskPaths.output}\` has priority, and then small files. The result lists what did not fit.
 - A half-written file comes back as it is, whereas a restart uses [the last good snapshot](../concepts/checkpoints.md).
 
+### The result folder's limit
+
+On your machine, a result folder may grow to eight times \`output.maxSize\` plus 1 GiB for each worker. With \`maxSize: 10Gi\` and two workers, that is 162 GiB. Everything in it counts, including \`earlier-N/\`,
+unfinished downloads and your own files. At the limit, downloads fail with \`DISK_FULL\` and no saved file is deleted. Move some files out, or fetch into another folder with \`--to\`.
+
 ## The home and temporary folders
 
 What the command writes to \`~\` or \`/tmp\` comes back under \`private/\`:
