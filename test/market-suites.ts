@@ -84,6 +84,7 @@ export const marketSuites: readonly Suite[] = [
       retire: { needs: lightPods },
       failures: { tier: "ci" },
       torch: { tier: "ci" },
+      conditions: { needs: lightPods },
       losses: { needs: lightPods },
       moves: { needs: [...isolatedLightPods, "program:script"] },
       packages: { needs: ["root", "images"] },

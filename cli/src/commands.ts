@@ -124,6 +124,7 @@ export const runCommands: readonly CommandDefinition[] = [
       ["-f, --follow", "keep printing until the run has ended"],
       ["-n, --tail <lines>", "start with only the last lines of each worker"],
       ["--worker <number>", "print the log of one worker only, from 0 (default: all)"],
+      ["--supervisor", "print the supervisor's decisions and errors instead, for a bug report"],
     ],
     load: async () => (await import("./consumer/logs.ts")).logs,
   },

@@ -7,22 +7,31 @@ import { createMergedLog } from "../output/merged-log.ts";
 import type { Handler } from "../run.ts";
 import { findLaunchedRun, runNameOrId } from "../running/find-run.ts";
 import { readLogTail } from "../running/log-tail.ts";
+import { supervisorLog } from "./supervisor-log.ts";
 import { readRank } from "./worker.ts";
 
 interface LogsOptions {
   readonly follow?: boolean;
   readonly worker?: string;
   readonly tail?: string;
+  readonly supervisor?: boolean;
 }
 
 /** Handles `dekuper logs [RUN]`: prints or follows the logs of a run's workers. */
 export const logs: Handler<LogsOptions> = async (
   context,
   [text = ""],
-  { follow = false, worker, tail = "all" },
+  { follow = false, worker, tail = "all", supervisor = false },
 ) => {
   if (!/^(\d+|all)$/.test(tail))
     throw new DekuperError("USAGE", `--tail: got ${tail}, expected a number of lines, such as 100.`);
+  if (supervisor && (follow || worker !== undefined))
+    throw new DekuperError(
+      "USAGE",
+      `--supervisor cannot be combined with ${follow ? "--follow" : "--worker"}.`,
+    );
+  if (supervisor)
+    return supervisorLog(context, text, tail === "all" ? Number.POSITIVE_INFINITY : Number(tail));
   const { out, progress, signal } = context;
   const { run, session } = await findLaunchedRun(context, text, { waits: follow });
   const reader = session.dekuper.read(run, signal);

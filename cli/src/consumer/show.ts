@@ -2,11 +2,13 @@ import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import type { RunDetails, RunOverview } from "@dekuper/client";
 import {
+  describeCondition,
   describeEnd,
   describeShortfall,
   describeStatementLine,
   describeStop,
   describeWait,
+  describeWorkAtRisk,
   gpusOfOffers,
   isEarlierSaveSuperseded,
   isPreempted,
@@ -31,7 +33,7 @@ import type { Handler } from "../run.ts";
 import { displayPath, findRun, shortRunId, unambiguousRunName } from "../running/find-run.ts";
 import { describeController } from "../running/managed.ts";
 import { addResumeFlag } from "../running/resume-words.ts";
-import { describeWarmMachine, formatRunState, runJson } from "../running/run-view.ts";
+import { describeWarmMachine, formatRunState, printConditions, runJson } from "../running/run-view.ts";
 import { type Session, sessionForConsumer } from "../session.ts";
 import { adviceFor, printNextSteps } from "./advice.ts";
 import { wayOutOfFailedResume } from "./failed-resume.ts";
@@ -113,6 +115,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
       ...runJson(run),
       earlierSave: earlier ? { step: earlier.step ?? null } : null,
       snapshots: statuses.map((one) => one?.snapshot ?? null),
+      outsideCopy: details.outsideCopy ?? null,
       warnings,
       leases: run.leases.map((lease, site) => ({ ...lease, provider: names[site] })),
       node: run.leases[0]?.node ?? null,
@@ -161,6 +164,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
           silent.length > 0 ? `restarts and workers: no answer from ${silent.join(", ")}` : undefined,
         ],
         ["snapshot", kind === "succeeded" ? undefined : describeSnapshot(statuses, Date.now() / 1000)],
+        ["at risk", isWorking(details) ? describeWorkAtRisk(run, statuses, Date.now() / 1000) : undefined],
         [
           "newer",
           statuses.some((one) => one?.newer)
@@ -193,7 +197,9 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
           folder && existsSync(folder) ? displayPath(folder) : undefined,
         ],
       ]);
-      for (const { message } of warnings) {
+      printConditions(out, run);
+      const printed = run.conditions.map(describeCondition);
+      for (const { message } of warnings.filter((warning) => !printed.includes(warning.message))) {
         out.line();
         out.paragraph(message, "yellow");
       }
@@ -337,6 +343,9 @@ function describeStateDetail(
   if (status.startedAt === undefined) return `: ${status.phase}`;
   return phase === "running" ? ` for ${formatSeconds(Date.now() / 1000 - status.startedAt)}` : "";
 }
+
+const isWorking = ({ state, phase }: RunOverview): boolean =>
+  state === "running" && (phase === "running" || phase === "moving" || phase === "replacing");
 
 const isUnattended = ({ isActive, phase, supervisor, record }: RunOverview): boolean =>
   isActive &&

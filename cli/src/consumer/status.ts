@@ -11,7 +11,7 @@ import type { Terminal } from "../output/terminal.ts";
 import type { CommandResult, Handler } from "../run.ts";
 import { shortRunId, withAllowancePrefix } from "../running/find-run.ts";
 import { rentedGpusOf } from "../running/rented-gpus.ts";
-import { formatRunState, runJson } from "../running/run-view.ts";
+import { formatRunState, printConditions, runJson } from "../running/run-view.ts";
 
 type ActiveRun = RunOverview & { readonly gpu: string | undefined };
 
@@ -65,7 +65,9 @@ async function readActiveRuns(context: CommandContext): Promise<ActiveRuns> {
   const { options, env } = context;
   try {
     const session = await context.session();
-    const active = (await session.dekuper.list()).filter(({ isActive }) => isActive);
+    const active = (await session.dekuper.list()).filter(
+      ({ isActive, phase, conditions }) => isActive || (phase === "delivering" && conditions.length > 0),
+    );
     const runs = active.map(async (run) => ({ ...run, gpu: (await rentedGpusOf(session, run)).gpu }));
     return { runs: await Promise.all(runs), token: session.token };
   } catch (problem) {
@@ -111,4 +113,5 @@ export function printActiveRuns(out: Terminal, runs: readonly ActiveRun[], token
   out.line(
     `You are paying ${out.bold(formatCost(total, token))} an hour${controllers.size > 0 ? ", including controllers" : ""}.`,
   );
+  for (const run of runs) printConditions(out, run, withAllowancePrefix(run));
 }

@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import type { Phase, SupervisorEvent } from "@dekuper/client";
 import {
+  type Condition,
   describeMove,
   describeShortfall,
   formatProviderNames,
@@ -25,6 +26,8 @@ const PHASE_LABELS: Readonly<Record<RunPhase, string>> = {
 /** The kinds of supervisor notice that count as warnings, and so are printed even with `--json`. */
 export const WARNING_NOTICES: readonly string[] = [
   "money-short",
+  "failing",
+  "not-copied",
   "unreadable",
   "draining",
   "preempted",
@@ -81,7 +84,7 @@ export class Reporter {
       case "message":
         return this.#note(event.words, event.isWarning);
       case "notice":
-        return this.#note(event.words, WARNING_NOTICES.includes(event.notice));
+        return this.#note(event.words, WARNING_NOTICES.includes(event.notice), event.condition);
       case "status":
         return this.#showStatus(event.status);
       case "log":
@@ -98,11 +101,11 @@ export class Reporter {
     }
   };
 
-  #note(words: string, isWarning = false): void {
+  #note(words: string, isWarning = false, condition?: Condition): void {
     const { out, progress } = this.#context;
     progress.clear();
     this.#merged?.clear();
-    if (this.#isStarted) out.event("notice", { words, isWarning });
+    if (this.#isStarted) out.event("notice", { words, isWarning, ...(condition && { condition }) });
     if (isWarning || !out.json) out.warn(words);
   }
 

@@ -1,6 +1,6 @@
 /** Formats a run for `dekuper list`, `dekuper show` and `dekuper account statement`. */
 import type { RunOverview } from "@dekuper/client";
-import { endRuleOf } from "@dekuper/client/internal";
+import { describeConditionAge, endRuleOf } from "@dekuper/client/internal";
 import { MIN_SECONDS, type Token } from "@dekuper/protocol";
 import { formatCost, formatTime } from "../output/format.ts";
 import type { Terminal } from "../output/terminal.ts";
@@ -49,6 +49,20 @@ export function formatRunState(
   }
   const { label, isFailure } = endRuleOf(kind);
   return out.paint(isFailure ? "red" : kind === "succeeded" ? "green" : "yellow", label);
+}
+
+/** Prints what keeps failing for a run, with its cause and remedy. Pass `name` if the output is about several runs. */
+export function printConditions(
+  out: Terminal,
+  { conditions }: Pick<RunOverview, "conditions">,
+  name?: string,
+): void {
+  for (const condition of conditions) {
+    const age = describeConditionAge(condition, Date.now() / 1000);
+    out.line();
+    out.paragraph(`${name === undefined ? "" : `${name}: `}${age}. ${condition.message}`, "yellow");
+    out.paragraph(condition.remedy);
+  }
 }
 
 /** Describes how long a machine is kept for reuse, what it has cost so far, and what it will have cost by then. */

@@ -1,4 +1,10 @@
-import { shortfallOfRunning, UNUSED_GPU_WARNING } from "@dekuper/client/internal";
+import {
+  describeCondition,
+  describeConditionAge,
+  describeWorkAtRisk,
+  shortfallOfRunning,
+  UNUSED_GPU_WARNING,
+} from "@dekuper/client/internal";
 import { costOf, formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 import { describeSnapshot, overdueWarning, USAGE_GAP_SECONDS } from "@dekuper/protocol/internal";
 import { useState } from "react";
@@ -38,6 +44,8 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
   const isMine = watch !== undefined;
   const words = runHeadline(run, view, now, isMine);
   const isPaid = run.state === "running";
+  // Its condition says more than the notice of an unconfirmed stop.
+  const isStopFailing = run.conditions.some(({ type }) => type === "stop");
   const keptUntil = run.isActive ? (run.warmUntil ?? view.status?.keepsUntil) : undefined;
   const { gpu, samples = [] } = view.usage ?? {};
   const [sampledAt = 0, , percent = null, usedMiB] = samples.at(-1) ?? [];
@@ -86,13 +94,21 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
             {formatCost(run.ratePerHour, token)} an hour{run.controller && " plus its controller"}
           </p>
         </div>
+        {run.conditions.map((condition) => (
+          <Notice key={`${condition.type} ${condition.lease}`} tone="bad">
+            <p>
+              <strong>{describeConditionAge(condition, now)}.</strong>{" "}
+              <InlineCode text={describeCondition(condition)} />
+            </p>
+          </Notice>
+        ))}
         {isMine && words.isLive && isPaid && <ActiveRunNotices {...shown} token={token} now={now} />}
         {keptUntil && (
           <Notice tone="warning">
             The machine is kept for {formatSeconds(keptUntil - now)}. You still pay.
           </Notice>
         )}
-        {view.notice !== undefined && <Notice tone="warning">{view.notice}</Notice>}
+        {view.notice !== undefined && !isStopFailing && <Notice tone="warning">{view.notice}</Notice>}
         {view.error !== undefined && <ErrorNotice error={view.error} onRetry={() => watch?.follow()} />}
         {isMine && !words.isLive && <ResultDownload {...shown} isMain={!words.hasFailed} now={now} />}
         {isMine && <SignatureCheck {...shown} />}
@@ -123,6 +139,8 @@ function ActiveRunNotices({ run, view, token, now }: RunSectionProps & { token: 
       `Ends in ${formatSeconds(run.timeLimitAt - now)} at the latest.`,
     run.extendedSeconds > 0 && `Extended by ${formatSeconds(run.extendedSeconds)}.`,
     snapshot && `Last snapshot: ${snapshot}.`,
+    view.status?.phase === "running" &&
+      `Losing the provider would cost ${describeWorkAtRisk(run, view.sites ?? [], now)}.`,
     (view.phase ?? run.phase) === "running" &&
       view.status?.phase === "running" &&
       view.silentSince === undefined &&

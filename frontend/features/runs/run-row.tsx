@@ -68,6 +68,7 @@ export const RunRow = memo(function RunRow({ run, entry, token, now, reader, ...
   } = end && !run.isActive ? endHeadline(end) : runHeadline(run, view, now, run.allowance === undefined);
   const metric = row.metric ?? mainMetricName(last);
   const value = lastMetricValue(entry, metric ?? "");
+  const [failing] = isLive ? run.conditions : [];
   const about = [
     run.allowance,
     note?.trial ? describeTrial(note.trial.values) : START_TIME_FORMAT.format(run.startedAt * 1000),
@@ -88,11 +89,14 @@ export const RunRow = memo(function RunRow({ run, entry, token, now, reader, ...
         <small>{about.filter(Boolean).join(", ")}</small>
       </div>
       <div className={styles.state}>
-        <Badge tone={tone} pulse={isLive}>
+        <Badge tone={failing ? "warning" : tone} pulse={isLive}>
           {title}
         </Badge>
         {hasFailed && <small title={lastLine}>{lastLine.replace(/^ModuleNotFoundError: /, "")}</small>}
-        {isLive && run.timeLimitAt && <small>At most {formatSeconds(run.timeLimitAt - now)} left</small>}
+        {failing && <small title={failing.message}>{failing.message}</small>}
+        {isLive && !failing && run.timeLimitAt && (
+          <small>At most {formatSeconds(run.timeLimitAt - now)} left</small>
+        )}
         {run.warmUntil && <small>Machine kept for {formatSeconds(run.warmUntil - now)}</small>}
       </div>
       <div className={styles.machine}>

@@ -214,6 +214,7 @@ export class RunViewStore {
       case "news":
         return showNotification(event.news);
       case "notice":
+        if (event.condition !== undefined) return this.#tab.onChange(); // the page shows the record's conditions
         if (event.notice === "unreachable" || event.notice === "reachable") return;
         // Restarts, unused GPUs and a low balance are shown elsewhere on the page, so they need no warning here.
         if (event.notice === "money-short")

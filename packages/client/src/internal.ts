@@ -107,6 +107,7 @@ export { formatPathList, type ResumeSummary } from "./lease/resume/resume-task.t
 export { type LogEvent, MAX_FOLLOWED_LOGS } from "./lease/watch/logs.ts";
 export { UNUSED_GPU_WARNING, warningsOfSites } from "./lease/watch/warnings.ts";
 export { watchRun } from "./lease/watch/watch.ts";
+export { type Condition, describeCondition, describeConditionAge } from "./model/conditions.ts";
 export { describeEnd, describeMove, describeStop, endMessage } from "./model/end-messages.ts";
 export { endKindOf, endRuleOf } from "./model/ends.ts";
 export type { InputSummary } from "./model/input-facts.ts";
@@ -134,6 +135,7 @@ export type { AccountSigner } from "./run/account.ts";
 export type { ExtensionProposal } from "./run/extension.ts";
 export { findPreviousWork, hasFailedToResume } from "./run/failed-resume.ts";
 export { findRunByNameOrId } from "./run/find-run.ts";
+export { describeWorkAtRisk } from "./run/health/outside-copy.ts";
 export type { Host } from "./run/host.ts";
 export { bucketOf } from "./run/managed/bucket.ts";
 export type { ListedFile } from "./run/memory/copies.ts";

@@ -156,6 +156,7 @@ export { decodeRun, encodeRun, type ListableRuns, readableRuns } from "./model/s
 export type { TaskWarning } from "./model/task-problems.ts";
 export type { LeaseVolumes, VolumeName } from "./model/volume-keys.ts";
 export type { ExtensionProposal } from "./run/extension.ts";
+export { callWebhook } from "./run/health/notifications.ts";
 export type { Host } from "./run/host.ts";
 export type { IfRunningChoice as Choice, Namesake } from "./run/namesakes.ts";
 export { readNote } from "./run/note.ts";
@@ -199,7 +200,7 @@ export { isSameWork, type Work } from "./task/same-work.ts";
 export { type EarlierRuns, type RunInputs, runInputsOf } from "./task/sources/run-inputs.ts";
 export { imageNameOf, imageOf, type PreparedTask } from "./task/task.ts";
 export { describeTrial as trialWords, isOverride, type TrialValues } from "./task/trials.ts";
-export { callWebhook, type RunNotification as RunNews } from "./task/webhook.ts";
+export type { RunNotification as RunNews } from "./task/webhook.ts";
 export {
   type ConnectionOptions as LinksOptions,
   createConnections as createLinks,

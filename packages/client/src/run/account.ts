@@ -15,6 +15,7 @@ import { isOver, readMinedOrders } from "../chain/runs.ts";
 import { runName } from "../model/keys.ts";
 import type { Run } from "../model/run.ts";
 import { addressOf, fundFormerKey, type Signer } from "../transport/signer.ts";
+import { describeChanges, withLogEntries } from "./health/run-log.ts";
 import type { Host } from "./host.ts";
 import { hasRemoteController, withControllerLocks } from "./managed/control.ts";
 import { Controllers } from "./managed/controllers.ts";
@@ -34,7 +35,7 @@ import {
   runsReusing,
   withOpenRecords,
 } from "./record-heads.ts";
-import { concealRecord, revealRecord } from "./secrets.ts";
+import { concealRecord, redactorOf, revealRecord } from "./secrets.ts";
 
 /** One key of an account, plus what a run's steps need to know about the account's other keys and runs. */
 export interface AccountSigner extends Signer {
@@ -298,6 +299,18 @@ export class Account {
     return { ...overviewOf({ key, tasks, record, supervisor, others, controller }, this.now()), record };
   }
 
+  async #withChangesLogged(before: RunRecord | undefined, after: RunRecord): Promise<RunRecord> {
+    // A controller's report brings its own entries.
+    const isReported = after.controller?.toldAt !== before?.controller?.toldAt && after.log !== before?.log;
+    const messages = isReported ? [] : describeChanges(before, after);
+    if (messages.length === 0) return after;
+    const redact = await redactorOf(after, this.access(after.consumer).key);
+    return withLogEntries(
+      after,
+      messages.map((message) => ({ at: this.now(), message: redact(message) })),
+    );
+  }
+
   async #write(
     id: Hex,
     read: () => Promise<readonly [RunRecord | undefined, RunRecord]>,
@@ -307,7 +320,10 @@ export class Account {
       const [stored, changed] = await read();
       if (changed === stored) return stored;
       const next = withPhase({ ...changed, revision: (stored?.revision ?? 0) + 1 });
-      const concealed = await concealRecord(next, this.access(next.consumer).key);
+      const concealed = await concealRecord(
+        await this.#withChangesLogged(stored, next),
+        this.access(next.consumer).key,
+      );
       await this.host.store.save(concealed);
       return concealed;
     } finally {

@@ -16,6 +16,7 @@ import type { Account } from "./account.ts";
 import { type AdmissionDecision, decideAdmission, type LoadedSubmission } from "./decision.ts";
 import { cleanUpEndedRuns, listRelevantRuns, reopenLostRun, settleOrphanedOrders } from "./earlier-run.ts";
 import type { ReleaseLock } from "./host.ts";
+import { copyInputsOrReport } from "./input-copy.ts";
 import { beginDelegation } from "./managed/delegate.ts";
 import { proposeManaged, requireDistinctLabels } from "./managed/proposal.ts";
 import { withPrivateAllowance } from "./managed/resume.ts";
@@ -188,7 +189,7 @@ async function admitAll(
     (await account
       .access()
       .market.reclaim()
-      .catch(() => undefined))
+      .catch(() => undefined)) // the proposal then reports the missing money
   )
     proposed = await proposing(account);
   // Check that every result folder is usable before anything is stopped or paid for.
@@ -371,8 +372,9 @@ async function recordNewRun(
   );
   const source = task.inputs?.folder;
   // A run needs the copy of its inputs only to change providers. A waiting run also needs it for its first order.
-  const copying =
-    source && inputs === id ? files.dropInputs(id).then(() => files.saveInputs(id, source)) : undefined;
+  const copy =
+    source && inputs === id ? () => files.dropInputs(id).then(() => files.saveInputs(id, source)) : undefined;
+  const copying = copy && (waits ? copy() : copyInputsOrReport(account, record, copy, options.onEvent));
   if (shared) shared.inputs = inputs;
   const isAtOnce = !isWaiting && stopped.length === 0 && !trial && !managed;
   const submitted = waits && !isAtOnce ? undefined : { task, offers: isAtOnce ? proposal.offers : undefined };
@@ -381,7 +383,7 @@ async function recordNewRun(
     task,
     proposal,
     submitted,
-    copying: copying?.catch(() => undefined),
+    copying: copying?.catch(() => undefined), // a waiting run throws this error below
   });
   await handle.claim(); // claim it first: another supervisor would not find the inputs yet
   if (waits)

@@ -40,7 +40,7 @@ export function expiryOf(
  */
 export async function endedAtOf(account: Account, record: RunRecord): Promise<number | undefined> {
   if (record.isClosed) return record.end?.at ?? 0;
-  const run = await account.overview(record).catch(() => undefined);
+  const run = await account.overview(record).catch(() => undefined); // in doubt, nothing expires
   if (run === undefined || run.isActive || run.supervisor !== undefined) return undefined;
   return record.end?.at ?? run.endedAt ?? run.startedAt;
 }

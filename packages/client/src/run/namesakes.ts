@@ -36,6 +36,7 @@ export async function compareWork(
 ): Promise<Namesake["work"]> {
   if (record === undefined || record.foreign !== undefined) return "unknown";
   const { key } = account.access(record.consumer);
+  // A task that cannot be rebuilt counts as changed, so the user decides.
   const stored =
     record.run ?? (await restoreTask(account, await account.reveal(record), signal).catch(() => undefined));
   if (stored === undefined) return "changed";

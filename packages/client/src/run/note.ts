@@ -71,6 +71,7 @@ async function noteOf(
   run: Run,
   site: number,
 ): Promise<RunNote> {
+  // Without the earlier record, the note names that run by its id.
   const before = resumes && (await host.store.load(resumes).catch(() => undefined));
   const parent = (before && (before.run?.leases[0]?.taskId ?? ordersIn(before).at(-1))) ?? resumes;
   const former = (run.former ?? []).flatMap((lease) => (site === 0 && lease.site === 0 ? lease.taskId : []));

@@ -6,6 +6,7 @@ import { END_RULES, kindOfReason } from "../model/ends.ts";
 import { type KnownRun, leaseKey } from "../model/run.ts";
 import type { Account } from "./account.ts";
 import type { SupervisorEvent } from "./events.ts";
+import type { HealthReporter } from "./health/health-reporter.ts";
 import { hasRemoteController } from "./managed/control.ts";
 import { encryptNote } from "./note.ts";
 import { type Phase, type RunRecord, runOf, stopRequestOf } from "./record.ts";
@@ -21,6 +22,7 @@ export class RunObserver {
   watch: RunWatch | undefined;
   readonly #account: Account;
   readonly #id: Hex;
+  readonly #health: HealthReporter;
   readonly #onEvent: (event: SupervisorEvent) => Promise<void>;
   /** The offset up to which the current lease's log has been forwarded, by rank. */
   readonly #logEnds = new Map<number, number>();
@@ -32,9 +34,16 @@ export class RunObserver {
   #owesLog: boolean;
 
   /** `isNew` is true if this program submitted the run. */
-  constructor(account: Account, id: Hex, onEvent: (event: SupervisorEvent) => Promise<void>, isNew = false) {
+  constructor(
+    account: Account,
+    id: Hex,
+    health: HealthReporter,
+    onEvent: (event: SupervisorEvent) => Promise<void>,
+    isNew = false,
+  ) {
     this.#account = account;
     this.#id = id;
+    this.#health = health;
     this.#onEvent = onEvent;
     this.#owesLog = isNew;
   }
@@ -46,11 +55,7 @@ export class RunObserver {
   }
 
   /** Watches the run as its supervisor, which includes copying snapshots and giving up on lost providers. */
-  async supervise(
-    record: RunRecord,
-    signal: AbortSignal,
-    onWatched: (event: RunEvent) => Promise<void>,
-  ): Promise<void> {
+  async supervise(record: RunRecord, signal: AbortSignal): Promise<void> {
     const account = this.#account;
     const onStop: RunWatchOptions["onStop"] = async (lease, why) => {
       const kind = kindOfReason(why) ?? "stopped";
@@ -73,21 +78,22 @@ export class RunObserver {
       await this.wait(POLL_INTERVAL_MS, signal);
     this.#saved = record.saved;
     this.#owesLog = false;
-    if (this.watch === undefined && record.diskProblem !== undefined) await this.#noteDisk(undefined);
+    void this.#health.save();
     await this.#sync(record, signal, { mayStop: record.run !== undefined, onStop }, true, async (event) => {
       if (event.kind === "status") await this.#noteSaved(event.sites);
-      if (event.kind === "notice" && (event.notice === "disk-full" || event.notice === "copied"))
-        await this.#noteDisk(event.notice === "copied" ? undefined : event.words);
+      if (event.kind === "notice") this.#health.log(event.words);
+      if (event.kind === "notice" && event.notice === "money-short")
+        this.#health.notifySoon({ event: event.notice, words: event.words });
       if (event.kind === "checkpoint")
         this.#hasDroppedResumed ||= await dropSupersededCheckpoints(account, record);
-      await onWatched(event);
     });
   }
 
   /** Watches a run that another process supervises. Returns true when there is nothing more to see. */
   async lookOn(record: RunRecord, signal: AbortSignal): Promise<boolean> {
     await this.tellPhase(record);
-    const { diskProblem } = record;
+    this.#health.relay(record);
+    const diskProblem = record.conditions ? undefined : record.diskProblem; // from a controller of release 0.4.0
     if (hasRemoteController(record) && diskProblem !== undefined && diskProblem !== this.#diskProblem)
       await this.#onEvent({ kind: "notice", notice: "disk-full", words: diskProblem });
     this.#diskProblem = diskProblem;
@@ -141,11 +147,15 @@ export class RunObserver {
     const placed = isCopying ? await assignResultFolder(account, record) : record;
     const { checkpoints, bucket } = isCopying ? copiesOf(account, placed) : {};
     const canHire = record.run !== undefined;
+    const { duties } = this.#health;
+    duties.runId = run.taskId;
     this.watch = new RunWatch({
       ...account.access(record.consumer),
       ...rights,
       run,
       clock,
+      duties,
+      onCopy: (copy) => this.#health.noteCopy(copy),
       signal,
       checkpoints,
       bucket,
@@ -153,7 +163,9 @@ export class RunObserver {
       // Without a disk to fall back on, the run was planned to end before its URLs expire.
       bucketExpiresAt: record.managedBucket?.until === undefined ? bucket?.expiresAt : undefined,
       output: isCopying
-        ? await files.output(placed).catch((error: unknown) => this.#withoutOutput(error))
+        ? await files
+            .output(placed)
+            .catch((error: unknown) => void duties.failed({ type: "output-copy" }, error, true))
         : undefined,
       noteFor: (own, site) => encryptNote(account, record, own, site),
       canReplace: canHire,
@@ -167,12 +179,6 @@ export class RunObserver {
         if (news !== undefined) await this.#onEvent(news);
       },
     });
-  }
-
-  /** Warns that the result folder is unusable. The run is still supervised. */
-  async #withoutOutput(error: unknown): Promise<undefined> {
-    const words = `The run's output cannot be copied to this machine: ${(error as Error).message}`;
-    await this.#onEvent({ kind: "notice", notice: "not-copied", words });
   }
 
   /** Drops log bytes that were already forwarded, since a new watch reads the logs from the beginning. */
@@ -189,11 +195,6 @@ export class RunObserver {
     return { ...event, offset: offset + known, bytes: bytes.subarray(known) };
   }
 
-  /** Saves a disk problem in the record, because nobody reads the output of a background supervisor. */
-  async #noteDisk(diskProblem: string | undefined): Promise<void> {
-    await this.#account.update(this.#id, (record) => ({ ...record, diskProblem })).catch(() => undefined);
-  }
-
   async #noteSaved(sites: readonly (RunStatus | undefined)[]): Promise<void> {
     const before = this.#saved;
     const hasCheckpoint = before?.hasCheckpoint || sites.some((status) => status?.checkpoint !== undefined);
@@ -203,7 +204,7 @@ export class RunObserver {
     this.#saved = { hasCheckpoint, hasFiles };
     await this.#account
       .update(this.#id, (record) => ({ ...record, saved: this.#saved }))
-      .catch(() => undefined);
+      .catch(() => undefined); // only a hint for `canResume`, which also asks the provider
   }
 }
 

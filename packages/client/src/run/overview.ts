@@ -10,8 +10,11 @@ import { type Address, type Hex, zeroHash } from "viem";
 import { mergeOrders, type NamedRun } from "../chain/list-runs.ts";
 import { costSoFarOf, maxOrderCostOf, type RunState, type RunSummary } from "../chain/runs.ts";
 import { commandDeadlineOf, leaseExtensionSecondsOf } from "../chain/time-limit.ts";
+import type { Condition } from "../model/conditions.ts";
 import { endRuleOf } from "../model/ends.ts";
 import { runName, type SpendingKey } from "../model/keys.ts";
+import { leaseKey } from "../model/run.ts";
+import { conditionsOf } from "./health/run-conditions.ts";
 import type { LockHolder } from "./host.ts";
 import { isStopAwaitingOrder, phaseOf } from "./phase.ts";
 import { isOpenRequest, ordersIn, type Phase, type RunEnd, type RunRecord, runOf } from "./record.ts";
@@ -62,6 +65,8 @@ export interface RunOverview extends Omit<NamedRun, "state"> {
   /** The name of the sweep, if the run is a trial. */
   readonly sweep?: string | undefined;
   readonly supervisor?: LockHolder | undefined;
+  /** What keeps failing in the background, such as a stop or the copies of checkpoints. Empty if all is well. */
+  readonly conditions: readonly Condition[];
   /** Set for a managed run. The run's `cost` and `paid` include the controller, but its other amounts do not. */
   readonly controller?: ControllerOverview | undefined;
   /** The name of the allowance that ordered the run, if any. */
@@ -173,6 +178,9 @@ export function overviewOf(known: OverviewSources, now: number): RunOverview {
   const isAhead = supervisor?.isController === true && phase === "running";
   const { isFailure, label } = endRuleOf(end?.kind ?? "");
   const { controller, paid = 0n } = controllerOf(known, now) ?? {};
+  const billed = tasks.flatMap(({ leases }) =>
+    leases.filter(({ state }) => state === "running").map(leaseKey),
+  );
   return {
     ...chain,
     paid: chain.paid + paid,
@@ -191,6 +199,7 @@ export function overviewOf(known: OverviewSources, now: number): RunOverview {
     isSuperseded: next !== undefined,
     sweep: trial?.sweep,
     supervisor,
+    conditions: record === undefined ? [] : conditionsOf(record, { billed, isOver: phase === "ended" }),
     ...(controller && { controller }),
     isListed: first !== undefined || record?.terms?.waits === true,
     tasks,

@@ -11,6 +11,7 @@ import { searchBackoff } from "../lease/order/capacity-watch.ts";
 import { type ObservedSite, planSites, type SiteChange } from "../lease/watch/plan-sites.ts";
 import { isPreemption } from "../model/ends.ts";
 import { leaseAt, leaseKey } from "../model/run.ts";
+import type { StoredError } from "../model/stored-error.ts";
 import { hasRemoteController } from "./managed/control.ts";
 import {
   type ExtendRequest,
@@ -25,7 +26,6 @@ import {
   stopRequestOf,
   unassignedSitesOf,
 } from "./record.ts";
-import type { StoredError } from "./stored-error.ts";
 
 /** An action for the supervisor to take. Each step is safe to repeat, and saves its effect in the record. */
 export type Step =

@@ -24,6 +24,7 @@ export function readAhead(
   // A large market's offers are slow to decode, and a run on a kept machine does not need them.
   const mayBeKept = records.some(({ warmUntil = 0 }) => warmUntil > account.now());
   const nodes = mayBeKept ? undefined : eligibleNodes(market, spec.resources.isolation, choice);
+  // This only starts the reads. Whoever needs an answer gets its error.
   void Promise.allSettled([market.head(), market.funds(addressOf(current)), nodes]);
   return new Account(host, signers as [Signer], account);
 }

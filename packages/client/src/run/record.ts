@@ -9,6 +9,8 @@
 import type { EndReason, LeaseRef, Outcome, Reached, TaskSpec } from "@dekuper/protocol";
 import { DekuperError } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
+import type { SnapshotCopy } from "../lease/watch/copies.ts";
+import type { Condition } from "../model/conditions.ts";
 import type { EndKind } from "../model/ends.ts";
 import {
   type KnownRun,
@@ -19,10 +21,10 @@ import {
   type RunRef,
 } from "../model/run.ts";
 import type { BriefRestart } from "../model/steps.ts";
+import type { StoredError } from "../model/stored-error.ts";
 import type { ClientSettings } from "../task/client-settings.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { TrialValues } from "../task/trials.ts";
-import type { StoredError } from "./stored-error.ts";
 
 /**
  * The stage of a run's lifecycle. `hiring` means that the run is being launched, and `warm` that it has ended but its
@@ -162,6 +164,16 @@ export interface RetryState {
   /** The Unix time of the next try. Missing if the step will not be retried. */
   readonly againAt?: number | undefined;
   readonly error: StoredError;
+  /** The Unix time of the first failure. */
+  readonly since?: number | undefined;
+  /** Set once the user should hear of the failure. */
+  readonly condition?: Condition | undefined;
+}
+
+export interface RunLogEntry {
+  /** Unix time. */
+  readonly at: number;
+  readonly message: string;
 }
 
 /** How a run has ended. */
@@ -259,7 +271,13 @@ export interface RunRecord {
   readonly retries: Readonly<Record<string, RetryState>>;
   /** What the run has saved, according to its providers. */
   readonly saved?: { readonly hasCheckpoint: boolean; readonly hasFiles: boolean } | undefined;
-  /** The message to show while the supervisor's copies are waiting for local disk space. */
+  /** The supervisor's failing duties. Read them with `conditionsOf`, which adds those of `retries`. */
+  readonly conditions?: readonly Condition[] | undefined;
+  /** Each site's newest copies outside its provider. Missing if no supervisor has kept track of them. */
+  readonly copies?: readonly SnapshotCopy[] | undefined;
+  /** The run's decisions and errors, oldest first. */
+  readonly log?: readonly RunLogEntry[] | undefined;
+  /** The condition of a full disk, as commands and controllers up to release 0.4.0 read and write it. */
   readonly diskProblem?: string | undefined;
   /** The local folder for the run's result. */
   readonly folder?: string | undefined;

@@ -180,7 +180,7 @@ export class RunHandle {
     const closed = new AbortController();
     const signal = AbortSignal.any([this.#signal, closed.signal]);
     const fail = (error: unknown): void => queue.end({ error });
-    if (options.follow && this.admission.isNew) this.#follow().catch(fail);
+    if (options.follow && this.admission.isNew) this.#follow().catch(fail); // the queue throws the error
     const read = async (): Promise<void> => {
       let reader = await this.#reader(signal);
       while (options.follow && reader.run.isActive && reader.run.leases.length === 0) {
@@ -190,7 +190,7 @@ export class RunHandle {
       requireNotSuperseded(reader.run);
       await reader.logs(options, (event) => queue.push(event));
     };
-    read().then(() => queue.end(), fail);
+    read().then(() => queue.end(), fail); // the queue throws the error
     try {
       yield* queue.read();
     } finally {
@@ -378,6 +378,7 @@ export class RunHandle {
   /** Stops supervising the run, which keeps running. Another supervisor can then take it over. */
   async release(): Promise<void> {
     this.#released.abort(new DOMException("The run was released.", "AbortError"));
+    // `result` and `events` throw the supervisor's error, and a failed input copy is a condition.
     await Promise.allSettled([this.#following, this.admission.copying]);
     await this.#supervisor.release();
   }

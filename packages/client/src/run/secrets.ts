@@ -35,6 +35,30 @@ export const withTokensMasked = (text: string, mask: string): string =>
     text.replace(FINGERPRINT_PATTERN, mask),
   );
 
+const MASK = "***";
+/** Masking shorter values would garble a message, and thereby reveal them. */
+const MIN_MASKED_LENGTH = 4;
+
+/** Makes a message one line without tokens. URLs keep only their host, because RPCs and webhooks have their keys in the rest. */
+export const withoutCredentials = (text: string): string =>
+  withTokensMasked(text, MASK)
+    .replace(
+      /\b((?:http|ws)s?:\/\/)(?:[^\s/]*@)?([^\s/?#]*)(\S*)/gi,
+      (_, scheme, host, rest) => `${scheme}${host}${rest && `/${MASK}`}`,
+    )
+    .replace(/\p{C}+/gu, " ");
+
+/** Returns a function like `withoutCredentials` that also masks the run's own secrets. */
+export async function redactorOf(record: RunRecord, key: SpendingKey): Promise<(text: string) => string> {
+  // A stop must work even if the secrets cannot be decrypted, in which case no message can contain them.
+  const found: Record<string, string> = { ...(await secretsOf(record, key).catch(() => ({}))) };
+  for (const holder of [record.task, record.run]) if (holder !== undefined) conceal(holder, key, found);
+  const values = Object.values(found)
+    .filter(({ length }) => length >= MIN_MASKED_LENGTH)
+    .sort((one, other) => other.length - one.length);
+  return (text) => withoutCredentials(values.reduce((rest, value) => rest.replaceAll(value, MASK), text));
+}
+
 /** Replaces the secrets of a task or run with fingerprints, and adds their values to `found`. */
 function conceal<Task extends TaskWithSecrets>(
   task: Task,

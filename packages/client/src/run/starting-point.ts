@@ -107,7 +107,7 @@ async function waitUntilWarm(
   if (run.supervisor === undefined) return undefined;
   const { id, run: ordered } = requireStage("launched", run.record);
   const status = await askStatus(account.access(run.consumer).links, leaseAt(ordered, 0), signal).catch(
-    () => undefined,
+    () => undefined, // a machine that does not answer is not reused
   );
   if (status?.phase !== "ending" && status?.keepsUntil === undefined) return undefined;
   await untilClosed(account, run, signal);

@@ -6,6 +6,7 @@ import { createInputTrees } from "../task/input-trees.ts";
 import { withInputLayoutOfRun } from "../task/same-work.ts";
 import { encryptSpecForOrder, type PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
+import { copyInputsOrReport } from "./input-copy.ts";
 import { bucketOf } from "./managed/bucket.ts";
 import type { RunRecord, StoredTask } from "./record.ts";
 import { isConcealed } from "./secrets.ts";
@@ -39,8 +40,9 @@ export async function adoptTask(
   const { id, run } = record;
   if (run === undefined) return record;
   const task = await withInputLayoutOfRun(run, given);
-  if (task.inputs !== undefined)
-    await account.host.files.saveInputs(id, task.inputs.folder).catch(() => undefined);
+  const { inputs } = task;
+  if (inputs !== undefined)
+    await copyInputsOrReport(account, record, () => account.host.files.saveInputs(id, inputs.folder));
   const stored = storedTaskOf({ ...task, spec: { ...task.spec, salt: run.spec.salt } }, id);
   const values = Object.fromEntries(blankSecretsOf(run).map((name) => [name, task.spec.env[name] ?? ""]));
   return account.update(id, (now) => ({
@@ -66,6 +68,7 @@ export async function withLegacyTask(
     account.access(record.consumer),
     signal,
   );
+  // Without its task the run is still watched, and a change of provider reports what it lacks.
   const task = await loading?.catch(() => undefined);
   if (task === undefined) return record;
   if (record.run !== undefined) return adoptTask(account, record, task);

@@ -10,6 +10,7 @@ export async function pruneCheckpointsAtEnd(account: Account, record: RunRecord)
   const isSpare =
     hasSucceeded(record) &&
     record.run?.leases.every(({ features }) => features?.includes("previous-checkpoint"));
+  // Copies that cannot be deleted now expire later.
   await account.host.files.dropCheckpoints?.(record, isSpare ? "previous" : "partial").catch(() => undefined);
   await dropSupersededCheckpoints(account, record);
 }

@@ -8,14 +8,17 @@
 
 import { isDekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { poll, retry } from "../base/polling.ts";
+import { poll } from "../base/polling.ts";
 import { isLocalDiskFull } from "../data/sink.ts";
 import type { PendingOffer } from "../lease/order/capacity-watch.ts";
 import type { ExtendedRun } from "../lease/order/extend.ts";
 import { leaseAt } from "../model/run.ts";
+import { errorOf, type StoredError, storedError } from "../model/stored-error.ts";
 import type { Account } from "./account.ts";
 import type { SupervisorEvent } from "./events.ts";
 import { diskFullWarning, stopWithoutRecording } from "./full-disk.ts";
+import { HealthReporter } from "./health/health-reporter.ts";
+import { withStepCondition } from "./health/run-conditions.ts";
 import type { Delivery, ReleaseLock } from "./host.ts";
 import { adoptStop, catchUp } from "./managed/catch-up.ts";
 import { describeTakeover, hasRemoteController } from "./managed/control.ts";
@@ -31,6 +34,7 @@ import {
   runOf,
   stopRequestOf,
 } from "./record.ts";
+import { redactorOf } from "./secrets.ts";
 import {
   type ConfirmCallbacks,
   emitMessage,
@@ -38,11 +42,10 @@ import {
   type StepContext,
   type SubmittedTask,
 } from "./steps/context.ts";
-import { closeRun, deliver, notify, recordRunEnd } from "./steps/finish.ts";
+import { closeRun, deliver, recordRunEnd } from "./steps/finish.ts";
 import { launch, settlePendingOrder } from "./steps/launch.ts";
 import { moveEndedSite, moveSite, replaceLostProvider, unassignSites } from "./steps/relocate.ts";
 import { extend, MOVE_UNCONFIRMED_ERROR, stop, withSettledRequest } from "./steps/requests.ts";
-import { errorOf, type StoredError, storedError } from "./stored-error.ts";
 import { withLegacyTask } from "./stored-task.ts";
 import { describeWait } from "./waiting.ts";
 
@@ -72,6 +75,7 @@ export class Supervisor {
   readonly #account: Account;
   readonly #id: Hex;
   readonly #options: SupervisorOptions;
+  readonly #health: HealthReporter;
   readonly #observer: RunObserver;
   readonly #searches = new PausedSearches();
   #submitted: SubmittedTask | undefined;
@@ -85,18 +89,23 @@ export class Supervisor {
     this.#id = id;
     this.#options = options;
     this.#submitted = options.submitted;
-    this.#observer = new RunObserver(account, id, options.onEvent, options.isNew);
+    this.#health = new HealthReporter(account, id, (event) => void options.onEvent(event));
+    this.#observer = new RunObserver(account, id, this.#health, options.onEvent, options.isNew);
   }
 
   /** Becomes the run's supervisor. Returns false if the run already has another one. */
   async claim(): Promise<boolean> {
-    this.#lock ??= await this.#account.host.locks.supervise(await this.#account.load(this.#id));
+    if (this.#lock !== undefined) return true;
+    const record = await this.#account.load(this.#id);
+    this.#lock ??= await this.#account.host.locks.supervise(record);
+    if (this.#lock !== undefined) await this.#health.open(record);
     return this.#lock !== undefined;
   }
 
   /** Leaves the run to the next supervisor. No step may be in progress. */
   async release(): Promise<void> {
     await this.#observer.close();
+    await this.#health.close();
     for (const release of [this.#turn, this.#lock]) release?.();
     this.#turn = undefined;
     this.#lock = undefined;
@@ -114,10 +123,14 @@ export class Supervisor {
   /** Follows the run until it is closed. If another process supervises it, this one watches and takes over when that exits. */
   async follow(signal: AbortSignal, copying?: Promise<void>): Promise<RunRecord> {
     const account = this.#account;
-    const { clock } = account.host;
     try {
       const begin = () => this.claim().then(() => account.check());
-      await retry(begin, { everyMs: 5_000, mayPass: isRetryable, signal, clock });
+      const begun = await this.#health.duties.persist({ type: "chain" }, begin, {
+        mayRetry: isRetryable,
+        signal,
+      });
+      signal.throwIfAborted();
+      if (begun.kind === "failed") throw begun.error;
       for (let wasControlled = false; this.#lock === undefined; ) {
         const record = await account.current(this.#id);
         if (wasControlled && record.controller?.goneAt !== undefined && !account.host.onTakeover)
@@ -131,10 +144,10 @@ export class Supervisor {
         if ((record.end === undefined || isOver) && (await this.claim())) await this.#observer.close();
         else await this.#observer.wait(POLL_INTERVAL_MS, signal);
       }
-      await this.adopt(signal);
+      this.#health.takeOver(await this.adopt(signal));
       await this.#update((record) => (record.isPreparing ? { ...record, isPreparing: undefined } : record));
       const plan = async (record: RunRecord, now: number): Promise<Step> => {
-        await this.#observer.supervise(record, signal, (event) => this.#onWatched(event));
+        await this.#observer.supervise(record, signal);
         if (record.end !== undefined) await copying; // the input copy must finish before the run closes
         return this.#plan(record, now);
       };
@@ -282,9 +295,11 @@ export class Supervisor {
           ? { ...now, retries, isPreparing: undefined }
           : now;
       });
+      const { condition } = record.retries[key] ?? {};
+      if (condition !== undefined) this.#health.announce({ kind: "recovered", condition });
     } catch (error) {
       outer.throwIfAborted();
-      if (!over.signal.aborted) await this.#fail(step, key, error);
+      if (!over.signal.aborted) await this.#fail(step, record, key, error);
       this.#searches.pause(key, this.#account.access(record.consumer).links, pending, this.#account.now());
     } finally {
       over.abort(null);
@@ -391,20 +406,23 @@ export class Supervisor {
     }
   }
 
-  async #fail(step: Step, key: string, thrown: unknown): Promise<void> {
+  async #fail(step: Step, planned: RunRecord, key: string, thrown: unknown): Promise<void> {
     const account = this.#account;
     const error = storedError(thrown);
     this.#lastError = thrown;
     let before: string | undefined;
+    const redact = await redactorOf(planned, account.access(planned.consumer).key);
     const record = await this.#update((now) => {
       before = now.retries[key]?.error.message;
-      const retry = planRetry(now, key, step, error, account.now());
+      const next = planRetry(now, key, step, error, account.now());
+      const retry = withStepCondition(now, key, next, redact(error.message), account.now());
       return { ...now, isPreparing: undefined, retries: { ...now.retries, [key]: retry } };
     });
     const context = this.#contextFor(record, AbortSignal.abort());
     const { run, pending } = record;
     if (run !== undefined && pending?.kind !== "move" && isKeyRefused(thrown, record)) {
       const leases = run.leases.filter(({ taskId }) => taskId === pending?.lease.taskId);
+      // If this fails, the watch finds the stopped lease.
       await unassignSites(context, run, leases, { kind: "lost", isNews: true }).catch(() => undefined);
     }
     const isRepeated = record.retries[key]?.againAt !== undefined;
@@ -420,18 +438,13 @@ export class Supervisor {
             : "trying again";
       this.#emit({ kind: "activity", doing: activity, detail: describeWait(error, account.now()) });
     }
-    if (isSearch && error.code === "INSUFFICIENT_FUNDS" && before !== error.message) {
+    const { condition } = record.retries[key] ?? {};
+    if (isSearch && error.code === "INSUFFICIENT_FUNDS") {
+      if (before === error.message) return;
       emitMessage(context, `${error.message} Add money, and the run continues.`, true);
-      await notify(context, { event: "money-short", words: error.message });
-    }
-  }
-
-  /** Reacts to what the supervisor's own watch reports. */
-  async #onWatched(event: SupervisorEvent): Promise<void> {
-    if (event.kind !== "notice" || (event.notice !== "money-short" && event.notice !== "disk-full")) return;
-    const context = this.#contextFor(await this.#account.load(this.#id), AbortSignal.abort());
-    if (event.notice === "disk-full" && !context.record.controller?.isHere) return;
-    void notify(context, { event: event.notice, words: event.words }).catch(() => undefined);
+      this.#health.notifySoon({ event: "money-short", words: error.message, condition });
+    } else if (condition !== undefined && (isRepeated || step.kind === "drain"))
+      this.#health.announce({ kind: "failing", condition });
   }
 
   #contextFor(record: RunRecord, signal: AbortSignal): StepContext {
@@ -442,6 +455,7 @@ export class Supervisor {
       access: { ...this.#account.access(record.consumer), ...(record.controller && { fund: undefined }) },
       record,
       watch: this.#observer.watch,
+      health: this.#health,
       signal,
       confirmRate,
       confirmProvider,
@@ -457,6 +471,9 @@ export class Supervisor {
   }
 
   #emit(event: SupervisorEvent): void {
+    if (event.kind === "message") this.#health.log(event.words);
+    if (event.kind === "progress" && event.progress.step === "failed")
+      this.#health.log(`Skipped ${event.progress.provider}: ${event.progress.words}`);
     void this.#options.onEvent(event);
   }
 }

@@ -2,8 +2,8 @@
 
 import { formatSeconds } from "@dekuper/protocol";
 import { isPreemption } from "../model/ends.ts";
+import type { StoredError } from "../model/stored-error.ts";
 import { type RunRecord, unassignedSitesOf } from "./record.ts";
-import type { StoredError } from "./stored-error.ts";
 
 /** Says when a failed search expects room, if its providers know. `now` is Unix time. */
 export function describeExpectedRoom({ details }: StoredError, now: number): string | undefined {

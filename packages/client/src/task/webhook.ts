@@ -2,20 +2,20 @@ import { DekuperError } from "@dekuper/protocol";
 import { msg, subject } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { timeoutSignal } from "../base/clock.ts";
-import { poll } from "../base/polling.ts";
+import type { Condition } from "../model/conditions.ts";
 
 /** The payload sent to a webhook. */
 export interface RunNotification {
-  readonly event: "ended" | "failed" | "money-short" | "disk-full";
+  readonly event: "ended" | "failed" | "money-short" | "disk-full" | "failing" | "recovered";
   readonly name: string;
   readonly taskId: Hex;
   /** A human-readable, one-sentence message. */
   readonly words: string;
+  /** What has begun or ceased to fail. */
+  readonly condition?: Condition | undefined;
 }
 
-const MAX_ATTEMPTS = 3;
 const REQUEST_TIMEOUT_MS = 10_000;
-const RETRY_DELAY_MS = 1_000;
 
 /** Resolves a task file's `notify` to a URL. Throws `ENV_MISSING` if it names a variable that does not contain a URL. */
 export function resolveWebhookUrl(
@@ -37,10 +37,10 @@ export function resolveWebhookUrl(
 }
 
 /**
- * Posts a notification as JSON, with `text` for Slack and `content` for Discord. On failure, returns the reason, which
- * omits the URL because it is a secret.
+ * Posts a notification as JSON, with `text` for Slack and `content` for Discord. Its errors omit the URL, because it
+ * is a secret.
  */
-export async function callWebhook(url: string, news: RunNotification): Promise<string | undefined> {
+export async function postNotification(url: string, news: RunNotification): Promise<void> {
   // A provider controls part of the message, so insert zero-width spaces to prevent mentions in the chat.
   const text = `${news.name}: ${news.words}`.replace(/[<@]/g, "$&\u200b");
   const request = {
@@ -48,21 +48,15 @@ export async function callWebhook(url: string, news: RunNotification): Promise<s
     headers: { "content-type": "application/json" },
     body: JSON.stringify({ ...news, text, content: text }),
   };
-  let tries = 0;
-  const call = async () => {
-    let ofProxy: string | undefined;
-    const answer = await fetch(url, { ...request, signal: timeoutSignal(REQUEST_TIMEOUT_MS) }).catch(
-      (error) => {
-        if (error?.cause?.proxy) ofProxy = error.message.charAt(0).toLowerCase() + error.message.slice(1);
-        return undefined;
-      },
-    );
-    await answer?.body?.cancel();
-    if (answer?.ok) return {};
-    const mayPass = answer === undefined || answer.status === 429 || answer.status >= 500;
-    const problem =
-      ofProxy ?? `${new URL(url).host} ${answer ? `answered ${answer.status}` : "does not answer"}`;
-    return (!mayPass || ++tries === MAX_ATTEMPTS) && { problem };
-  };
-  return (await poll<{ problem?: string }>(call, { everyMs: (tries) => tries * RETRY_DELAY_MS }))?.problem;
+  const { host } = new URL(url);
+  const answer = await fetch(url, { ...request, signal: timeoutSignal(REQUEST_TIMEOUT_MS) }).catch(
+    (error) => {
+      const ofProxy = error?.cause?.proxy && error.message.charAt(0).toLowerCase() + error.message.slice(1);
+      throw new DekuperError("PEER_UNREACHABLE", ofProxy || `${host} does not answer`);
+    },
+  );
+  await answer.body?.cancel();
+  if (answer.ok) return;
+  const mayPass = answer.status === 429 || answer.status >= 500;
+  throw new DekuperError(mayPass ? "PEER_UNREACHABLE" : "NOT_ALLOWED", `${host} answered ${answer.status}`);
 }

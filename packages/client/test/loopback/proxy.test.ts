@@ -99,7 +99,7 @@ describe("a program behind a proxy", () => {
   it("learns which proxy refuses a webhook, and shows no path of it", async (t) => {
     const { host } = await startProxy(t, "403 Forbidden");
     const program = `(await import("${import.meta.resolve("@dekuper/protocol/node")}")).useProxy();
-      console.log(await (${source("task/webhook.ts")}).callWebhook("https://${BEHIND}/secret", {}));`;
+      console.log(await (${source("run/health/notifications.ts")}).callWebhook("https://${BEHIND}/secret", {}));`;
     assert.equal(await printedBy(program, host), `the proxy ${host} refuses ${BEHIND}:443 (403)`);
   });
 });

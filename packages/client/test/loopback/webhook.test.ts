@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { callWebhook, resolveWebhookUrl } from "../../src/task/webhook.ts";
+import { callWebhook } from "../../src/run/health/notifications.ts";
+import { resolveWebhookUrl } from "../../src/task/webhook.ts";
 import { startWebhook } from "../webhook-server.ts";
 
 const news = {

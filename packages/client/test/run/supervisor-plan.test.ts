@@ -5,12 +5,12 @@ import { DekuperError, type RunStatus } from "@dekuper/protocol";
 import { statusOfRound } from "../../src/lease/watch/lease-health.ts";
 import { endKindOf } from "../../src/model/ends.ts";
 import type { OrderedLease } from "../../src/model/run.ts";
+import { storedError } from "../../src/model/stored-error.ts";
 import { overviewOf } from "../../src/run/overview.ts";
 import { newRecord, withPhase } from "../../src/run/phase.ts";
 import { planRequest, planRetry, planRun } from "../../src/run/plan.ts";
 import type { RunRecord, RunRequest } from "../../src/run/record.ts";
 import { withSettledRequest } from "../../src/run/steps/requests.ts";
-import { storedError } from "../../src/run/stored-error.ts";
 import { aRun } from "../builders.ts";
 
 const NOW = 1_000;

@@ -5,11 +5,11 @@ import { DekuperError, envelopeOf, KEPT_SECONDS, type RunStatus } from "@dekuper
 import { savedUntil } from "../../src/lease/move/move.ts";
 import { END_RULES, endKindOf } from "../../src/model/ends.ts";
 import { leaseAt, leaseKey } from "../../src/model/run.ts";
+import { storedError } from "../../src/model/stored-error.ts";
 import { MARKET_REFRESH_SECONDS, PausedSearches } from "../../src/run/paused-searches.ts";
 import { newRecord } from "../../src/run/phase.ts";
 import { planRetry, planRun, type Step } from "../../src/run/plan.ts";
 import type { RunRecord } from "../../src/run/record.ts";
-import { storedError } from "../../src/run/stored-error.ts";
 import { address, aRun, aSpec } from "../builders.ts";
 
 const run = aRun();

@@ -1,5 +1,6 @@
 import type { Phase } from "../../src/run/record.ts";
 import { EVENTS } from "./events.ts";
+import { LONG_FAULTS } from "./long-faults.ts";
 import type { Report } from "./main.ts";
 import { MANAGED_EVENTS, STOP_FAULTS } from "./managed/events.ts";
 import { EFFECTS, MANAGED_EFFECTS } from "./world.ts";
@@ -12,6 +13,7 @@ const PHASES: Readonly<Record<Phase, true>> = {
 /** What the histories must reach, so that they prove something. */
 export const GOALS = [
   ...Object.keys(EVENTS).map((event) => `event ${event}`),
+  ...Object.keys(LONG_FAULTS).map((fault) => `shown: ${fault}`),
   ...Object.keys(PHASES).map((phase) => `phase ${phase}`),
   ...EFFECTS.flatMap((effect) => [`crash before ${effect}`, `crash after ${effect}`]),
   ...["first", "rerun", "replace", "move"].map((kind) => `order ${kind}`),

@@ -1,9 +1,11 @@
+import assert from "node:assert/strict";
 import { stopRequestOf } from "../../src/run/record.ts";
 import { Chain } from "./chain.ts";
 import { EVENTS, OPENINGS } from "./events.ts";
 import { takeOverGlobals } from "./globals.ts";
 import { Invariants } from "./invariants.ts";
 import type { Entry } from "./ledger.ts";
+import { LONG_FAULT_SECONDS, LONG_FAULTS } from "./long-faults.ts";
 import { Machine } from "./machine.ts";
 import type { Program } from "./program.ts";
 import { Provider } from "./provider.ts";
@@ -14,6 +16,8 @@ const RATES = [2_000_000n, 2_400_000n, 3_500_000n, 4_500_000n];
 /** Once nothing goes wrong any more, a stop has this long to end the pay, and all runs to end. In seconds. */
 const STOP_SECONDS = 300;
 const END_SECONDS = 3_600;
+/** One history in this many has a single long fault instead of random events. */
+const LONG_FAULT_INTERVAL = 12;
 
 /** One history: random events, then a calm in which the user finishes all runs. */
 class History {
@@ -39,7 +43,7 @@ class History {
     this.#user = new User(world, chain, machine, observer);
   }
 
-  async play(): Promise<void> {
+  async play(seed: number): Promise<void> {
     const world = this.#world;
     const { clock, random } = world;
     clock.grainMs = random.pick([1_000, 3_000, 5_000, 5_000]);
@@ -48,6 +52,14 @@ class History {
       clock.after(2_000, tick);
     };
     tick();
+    if (seed % LONG_FAULT_INTERVAL === 0) void this.#playLongFault(seed / LONG_FAULT_INTERVAL);
+    else this.#scheduleEvents();
+    await clock.run(() => this.#isOver || world.violation !== undefined);
+  }
+
+  #scheduleEvents(): void {
+    const world = this.#world;
+    const { clock, random } = world;
     if (random.chance(0.1)) this.#happen("busy market");
     this.#happen("order");
     // The next run must come while the machine is kept.
@@ -67,7 +79,43 @@ class History {
       [world.isCalm, clock.grainMs] = [true, 10_000];
       this.#settle(world.now);
     });
-    await clock.run(() => this.#isOver || world.violation !== undefined);
+  }
+
+  /** Lets a fault last for five minutes, in which another supervisor may take over, and checks what the run shows. */
+  async #playLongFault(number: number): Promise<void> {
+    const [world, chain, user, invariants] = [this.#world, this.#chain, this.#user, this.#invariants];
+    const { clock, random } = world;
+    const faults = Object.entries(LONG_FAULTS);
+    const [name, { types, code, begin }] = faults[number % faults.length] ?? assert.fail();
+    [world.isCalm, clock.grainMs] = [true, 5_000];
+    user.order(false, true);
+    await clock.delay(random.between(45_000, 90_000));
+    const [entry = assert.fail("Nothing was submitted.")] = invariants.ledger.entries.values();
+    const [lease = assert.fail("Nothing was ordered.")] = entry.leases;
+    const provider = this.#providers.find(({ address }) => address === lease.node) ?? assert.fail();
+    if (user.programs.size === 0) user.follow(entry);
+    world.note(`from now on: ${name}`);
+    const [beganAt, end] = [world.now, begin({ chain, user, lease, provider })];
+    if (random.chance(0.5))
+      clock.after(random.between(10_000, 120_000), () => {
+        for (const program of user.programs) program.end();
+        user.follow(entry);
+      });
+    await clock.delay(LONG_FAULT_SECONDS * 1_000);
+    const shown = invariants.conditionsOf(entry);
+    const isShown = shown.some(
+      (one) => types.includes(one.type) && one.code === code && one.since >= beganAt && one.remedy,
+    );
+    // A supervisor that has left the provider has ended the fault.
+    if (!isShown && chain.isPaid(lease))
+      world.fail("a fault of five minutes is visible", `The run shows ${JSON.stringify(shown)}.`);
+    world.note("the fault ends", isShown ? `shown: ${name}` : undefined);
+    end();
+    await clock.delay(90_000);
+    for (const { message } of invariants.conditionsOf(entry))
+      world.fail("a condition ends with its fault", message);
+    clock.grainMs = 10_000;
+    this.#settle(world.now);
   }
 
   #happen(event: keyof typeof EVENTS): void {
@@ -187,7 +235,7 @@ class History {
 }
 
 export const playHistory = (seed: number): Promise<World> =>
-  inWorld(seed, (world) => new History(world).play());
+  inWorld(seed, (world) => new History(world).play(seed));
 
 /** Plays the history of a seed. It takes over this process's time and randomness for good. */
 export async function inWorld(seed: number, play: (world: World) => Promise<void>): Promise<World> {

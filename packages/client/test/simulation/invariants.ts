@@ -1,7 +1,9 @@
 import { type BundleInfo, costOf, type Digest, isDekuperError, type Outcome } from "@dekuper/protocol";
 import type { Hex } from "viem";
+import type { Condition } from "../../src/model/conditions.ts";
+import type { StoredError } from "../../src/model/stored-error.ts";
+import { overviewOf } from "../../src/run/overview.ts";
 import type { RunRecord } from "../../src/run/record.ts";
-import type { StoredError } from "../../src/run/stored-error.ts";
 import { type Chain, type ChainObserver, costOfLease, type Lease } from "./chain.ts";
 import { confirmedSeconds, type Entry, Ledger, leasesOf, reachable, type Work } from "./ledger.ts";
 import type { Machine, MachineObserver } from "./machine.ts";
@@ -60,6 +62,7 @@ export class Invariants implements ChainObserver, PodObserver, MachineObserver {
 
   onError(error: unknown): void {
     const { code = "", message, stack } = error as StoredError & Error;
+    if (code === "INSUFFICIENT_GAS" && this.#chain.withoutGas.size > 0) return;
     if (!EXPECTED.test(code) || (error instanceof Error && !isDekuperError(error)))
       this.#world.fail("no error is a surprise", `${code} ${stack ?? message}`);
   }
@@ -180,6 +183,12 @@ export class Invariants implements ChainObserver, PodObserver, MachineObserver {
       if (!pod.isOver || (pod.round?.step ?? 0) >= FILE_STEP) scripts.add(script);
     }
     return undefined;
+  }
+
+  /** Returns the conditions that a list of runs would show now. */
+  conditionsOf(entry: Entry): readonly Condition[] {
+    const tasks = leasesOf(entry).map((lease) => this.#chain.summaryOf(lease));
+    return overviewOf({ key: undefined as never, tasks, record: entry.record }, this.#world.now).conditions;
   }
 
   /** Checks that a run which the user has stopped costs nothing more. */

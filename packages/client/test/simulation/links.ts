@@ -23,7 +23,7 @@ export function linksOf(
   const cut = () => new DekuperError("PEER_UNREACHABLE", "The node does not answer.");
   const reach = async (node: Address, signal?: AbortSignal): Promise<Provider> => {
     signal?.throwIfAborted();
-    if (at(node).state === "up" && !program.isCutOff) return at(node);
+    if (at(node).state === "up" && !at(node).isUnreachable && !program.isCutOff) return at(node);
     await program.wait(world.random.between(1_000, DIAL_MS - 1), signal).catch((error: Error) => {
       if (error?.name !== "TimeoutError") throw error;
     });
@@ -58,7 +58,8 @@ export function linksOf(
   const links = {
     ask,
     get: async (node: Address, name: Digest, signal?: AbortSignal) => {
-      const { parts } = await reach(node, signal);
+      const { parts, downloadError } = await reach(node, signal);
+      if (downloadError !== undefined) return program.resume(Promise.reject(downloadError));
       return program.read(() => parts.require(name));
     },
     put: async (node: Address, _lease: unknown, part: TreePart, signal?: AbortSignal) => {

@@ -1,7 +1,7 @@
 import type { Patch } from "./patches.ts";
 import type { Invariant } from "./world.ts";
 
-/** Faults that release 0.2.0 had, put back into today's source, and the invariant that each must break. */
+/** Faults that releases had, put back into today's source, and the invariant that each must break. */
 export const OLD_FAULTS: Readonly<Record<string, Patch & { readonly breaks: Invariant }>> = {
   "a move loses an extension": {
     file: "client/src/chain/time-limit.ts",
@@ -14,6 +14,12 @@ export const OLD_FAULTS: Readonly<Record<string, Patch & { readonly breaks: Inva
     from: "runs.slice(0, MAX_SEARCHED_RUNS)",
     to: "runs.slice(0, 1)",
     breaks: "the newest saved work is found",
+  },
+  "background work discards its errors": {
+    file: "client/src/lease/duties.ts",
+    from: "if (!isWithdrawn()) this.failed(duty, error);",
+    to: "await this.#clock.sleep(1_000);",
+    breaks: "a fault of five minutes is visible",
   },
   "only the runs of the current key are seen": {
     file: "client/src/run/account.ts",

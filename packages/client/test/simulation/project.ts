@@ -15,15 +15,17 @@ export class Project {
   readonly #file: TaskFile;
   readonly #hasInputs: boolean;
 
-  /** Writes a random task. `keeps`: it keeps its machine. */
-  constructor(random: Random, keeps: boolean) {
-    const duration = `${random.pick([120, 180, 300])}s`;
+  /** Writes a random task. `keeps`: it keeps its machine. `isLong`: it outlasts a long fault, and saves often. */
+  constructor(random: Random, keeps: boolean, isLong = false) {
+    const duration = isLong ? "900s" : `${random.pick([120, 180, 300])}s`;
     const env = {
       STEPS: `${random.pick(keeps ? [15, 30, 60, 9_999] : [60, 150, 9_999])}`,
       SAVES: `${random.pick([25, 45, 45, 9_999])}`,
     };
     const limit = random.pick([{}, {}, { budget: "0.6" }, { budget: "1.5" }, { rate: "2.5" }]);
-    const fields = { env, ...limit, ...(keeps && { keep: "120s" }) };
+    const fields = isLong
+      ? { env: { STEPS: "600", SAVES: "25" } }
+      : { env, ...limit, ...(keeps && { keep: "120s" }) };
     this.#file = { ...BASE, ...fields, resources: { ...BASE.resources, duration } };
     this.#hasInputs = !keeps && random.chance(0.4);
     this.words = JSON.stringify({ duration, ...fields, hasInputs: this.#hasInputs }).replaceAll('"', "");

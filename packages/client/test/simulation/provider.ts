@@ -36,6 +36,9 @@ export class Provider implements Site {
   silentAt = 0;
   drainAt: number | undefined;
   isStalled = false;
+  /** True if only other nodes reach it. */
+  isUnreachable = false;
+  downloadError: Error | undefined;
   isBusy = false;
   /** True while it answers a request to stop, and keeps working and billing. */
   ignoresStops = false;

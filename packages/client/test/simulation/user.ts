@@ -42,11 +42,11 @@ export class User {
   }
 
   /** Submits the task as it is, or an edited one, and mostly follows it. */
-  order(resume: boolean): void {
+  order(resume: boolean, isLong = false): void {
     const { random, now } = this.#world;
     const { ledger } = this.#invariants;
     if (this.#project?.isDeleted !== false || random.chance(0.5))
-      this.#project = new Project(random, this.keeps);
+      this.#project = new Project(random, this.keeps, isLong);
     const { submission, words } = this.#project;
     const ifRunning = random.pick([undefined, resume ? "replace" : "follow", "replace"] as const);
     const [wait, follows] = [random.chance(0.3), random.chance(0.85)];
@@ -125,6 +125,11 @@ export class User {
       if ((await run.overview()).supervisor !== undefined) program.note("looks on", "second supervisor");
       await run.result();
     });
+  }
+
+  /** Starts a background supervisor, which needs no RPC to find its run. */
+  follow({ record: { id } }: Entry): Program {
+    return this.#spawn(`supervises run ${short(id)}`, (dekuper) => dekuper.handle(id).result());
   }
 
   /** Follows a run to its end, or stops it if it was never ordered and does not wait. */

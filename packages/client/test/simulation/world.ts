@@ -15,6 +15,8 @@ export type Invariant =
   | "a managed run fits its money"
   | "the unused money comes back"
   | "every run comes to an end"
+  | "a fault of five minutes is visible"
+  | "a condition ends with its fault"
   | "no error is a surprise";
 
 /** What a process changes outside itself. Each completes "crashes before". */

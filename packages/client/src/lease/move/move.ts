@@ -227,6 +227,7 @@ async function notifyOtherSites(
   run: Run,
 ): Promise<void> {
   const telling = { market, links, key, otherKeys, run, signal: timeoutSignal(20_000) };
+  // The run's watch repeats a failed delivery, and reports it.
   await Promise.allSettled(run.leases.map((_, other) => other !== site && sendTaskKey(telling, other)));
 }
 

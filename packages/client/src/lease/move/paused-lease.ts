@@ -55,6 +55,7 @@ export class PausedLease {
    */
   async save(seconds: number, signal?: AbortSignal): Promise<RunStatus> {
     this.release();
+    // A pause outlasts a few failed renewals. If it expires, the node restarts the commands and the move fails.
     this.timer = setInterval(() => this.ask(PAUSE_TTL_SECONDS).catch(() => undefined), RENEW_INTERVAL_MS);
     let first: RunStatus | undefined = await this.ask(PAUSE_TTL_SECONDS);
     const look = async () => {
@@ -103,7 +104,7 @@ export class PausedLease {
     const asked = this.asking.then(() =>
       this.links.ask(node, "pause", request, timeoutSignal(REQUEST_TIMEOUT_MS)),
     );
-    this.asking = asked.catch(() => undefined);
+    this.asking = asked.catch(() => undefined); // the caller gets the error
     return asked;
   }
 }

@@ -225,7 +225,7 @@ async function forAllProviders<Result>(
       throw error;
     }),
   );
-  await Promise.allSettled(works);
+  await Promise.allSettled(works); // the first failure is thrown below
   failed.signal.throwIfAborted();
   return Promise.all(works);
 }

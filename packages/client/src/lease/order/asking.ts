@@ -70,6 +70,7 @@ export async function askInWaves<Node extends Candidate>(
       .slice(0, Math.max(0, Math.min(size, MAX_PENDING_REQUESTS - open.size)))
       .map(begin);
     const answered = wave.length === 0 ? Promise.race(open) : Promise.all(wave);
+    // The pause fails only on an abort, which ends the loop.
     await Promise.race([answered, pause(WAVE_TIMEOUT_MS, until).catch(() => undefined)]);
   }
   while (open.size > 0 && !until.aborted) await Promise.race([Promise.all(open), aborted]);

@@ -69,7 +69,7 @@ export class CapacityWatch {
     Object.assign(watched, { isAsking: true, askedAt: now, tries: watched.tries + 1 });
     const answer = await this.#links
       .ask(watched.node, "offer", watched.request, timeoutSignal(REQUEST_TIMEOUT_MS))
-      .catch(() => undefined);
+      .catch(() => undefined); // a silent node has no room to offer, and is asked again
     watched.isAsking = false;
     if (answer !== undefined && !("refused" in answer && isPassing(answer.refused))) this.#hasNews = true;
   }

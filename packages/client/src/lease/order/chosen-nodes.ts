@@ -48,6 +48,7 @@ async function readNodesByAddress(market: NodeSource, addresses: readonly Addres
     if (isDekuperError(error, "NOT_FOUND")) return [];
     throw error;
   };
+  // The caller reports the addresses that match no node.
   return (await Promise.all(addresses.map((address) => node(address).catch(unlessUnknown)))).flat();
 }
 

@@ -106,7 +106,7 @@ async function requestSignedExtension(options: ExtendOptions, { node, taskId, in
 async function waitUntilApplied(options: ExtendOptions, lease: LeaseSummary): Promise<boolean> {
   const { links, seconds, signal } = options;
   const look = async (): Promise<boolean> => {
-    const status = await askStatus(links, lease, signal).catch(() => undefined);
+    const status = await askStatus(links, lease, signal).catch(() => undefined); // the next poll asks again
     if ((status?.extendedSeconds ?? 0) >= (lease.extendedSeconds ?? 0) + seconds) return true;
     if (status?.phase !== "ending" && status?.phase !== "over") return false;
     throw runEndedError(

@@ -7,12 +7,12 @@
 import { DekuperError } from "@dekuper/protocol";
 import { bytesToHex } from "viem";
 import { timeoutSignal } from "../../base/clock.ts";
-import { backoff, retry } from "../../base/polling.ts";
 import { grantBucketAccess } from "../../data/bucket-checkpoints.ts";
 import { taskKeyOf } from "../../model/keys.ts";
-import { type NodeLeaseRef, type OrderedLease, peersOfSite, type Run } from "../../model/run.ts";
+import { leaseKey, type NodeLeaseRef, type OrderedLease, peersOfSite, type Run } from "../../model/run.ts";
 import { type OtherKeys, volumeKeysOf } from "../../model/volume-keys.ts";
 import { askStatus, isUnreadableResponse, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
+import { Duties } from "../duties.ts";
 import type { StartOptions } from "./start-options.ts";
 
 /** How long a node has to accept the task's key after the order. */
@@ -20,7 +20,7 @@ const KEY_DELIVERY_TIMEOUT_MS = 180_000;
 
 type KeyDeliveryOptions = Pick<
   StartOptions,
-  "market" | "links" | "key" | "noteFor" | "onProgress" | "signal"
+  "market" | "links" | "key" | "noteFor" | "onProgress" | "duties" | "signal"
 > & {
   readonly run: Run;
   readonly otherKeys?: OtherKeys;
@@ -32,7 +32,7 @@ export async function distributeTaskKey(
   options: KeyDeliveryOptions,
   sites: readonly number[],
 ): Promise<void> {
-  const { market, run, signal } = options;
+  const { market, run, signal, duties = new Duties(run.taskId) } = options;
   const hired = sites.flatMap((site) => run.leases[site] ?? []);
   await Promise.all(
     hired.map(async ({ taskId, index, node, provider }, at) => {
@@ -50,9 +50,11 @@ export async function distributeTaskKey(
         );
       });
       const bucket = options.task?.bucket;
-      // `watchRun` retries this, and reports any failure.
+      // The run's watch retries this.
       if (bucket !== undefined)
-        await grantBucketAccess({ ...options, bucket }, { taskId, index, node }).catch(() => undefined);
+        await duties.attempt({ type: "bucket-grant", lease: leaseKey({ taskId, index }) }, () =>
+          grantBucketAccess({ ...options, bucket }, { taskId, index, node }),
+        );
     }),
   );
 }
@@ -61,7 +63,7 @@ export async function distributeTaskKey(
 async function hasKey({ links }: KeyDeliveryOptions, lease: NodeLeaseRef): Promise<boolean> {
   return askStatus(links, lease).then(
     ({ phase }) => phase !== "waiting",
-    () => false,
+    () => false, // the caller reports why the delivery failed
   );
 }
 
@@ -86,11 +88,27 @@ export async function buildStartRequest(
   };
 }
 
-/**
- * Sends the task's key and the list of the run's other nodes to one site. Retries until the node confirms or its lease
- * ends, and throws the node's error after three minutes. Idempotent: a node applies only what is new.
- */
+/** Repeats `offerTaskKey` until it succeeds, and throws the node's error after three minutes. */
 export async function sendTaskKey(options: KeyDeliveryOptions, site: number): Promise<void> {
+  const { run, signal, duties = new Duties(run.taskId) } = options;
+  const lease = run.leases[site];
+  if (lease === undefined) return;
+  const duty = { type: "key-delivery", lease: leaseKey(lease) } as const;
+  const until = Date.now() + KEY_DELIVERY_TIMEOUT_MS;
+  const outcome = await duties.persist(duty, () => offerTaskKey(options, site), {
+    signal,
+    mayRetry: () => Date.now() < until,
+  });
+  if (outcome.kind === "done") return;
+  duties.withdraw(duty);
+  throw outcome.kind === "failed" ? outcome.error : signal?.reason;
+}
+
+/**
+ * Sends the task's key and the list of the run's other nodes to one site. It succeeds if the node confirms or its lease has
+ * ended. Idempotent: a node applies only what is new.
+ */
+export async function offerTaskKey(options: KeyDeliveryOptions, site: number): Promise<void> {
   const { market, links, run, onProgress, signal } = options;
   const lease = run.leases[site];
   if (lease === undefined) return;
@@ -104,26 +122,18 @@ export async function sendTaskKey(options: KeyDeliveryOptions, site: number): Pr
     ...(fallback && { fallback }),
     ...(members.length > 0 && { members }),
   };
-  const give = async (): Promise<void> => {
-    try {
-      await links.ask(node, "start", request, timeoutSignal(REQUEST_TIMEOUT_MS, signal));
-    } catch (error) {
-      signal?.throwIfAborted();
-      // An unreadable response means that the node probably has the key. If it is still waiting, `watchRun` resends the key.
-      if (!isUnreadableResponse(error)) {
-        // Stop retrying if the lease has ended; its status says why. Check the task too, because a lagging RPC may not have it
-        // yet.
-        if ((await market.task(taskId)) !== undefined && (await market.lease(taskId, index)) === undefined)
-          return;
-        throw error;
-      }
+  try {
+    await links.ask(node, "start", request, timeoutSignal(REQUEST_TIMEOUT_MS, signal));
+  } catch (error) {
+    signal?.throwIfAborted();
+    // An unreadable response means that the node probably has the key. If it is still waiting, `watchRun` resends the key.
+    if (!isUnreadableResponse(error)) {
+      // Stop retrying if the lease has ended; its status says why. Check the task too, because a lagging RPC may not have it
+      // yet.
+      if ((await market.task(taskId)) !== undefined && (await market.lease(taskId, index)) === undefined)
+        return;
+      throw error;
     }
-    onProgress?.({ step: "started", taskId, node });
-  };
-  await retry(give, {
-    everyMs: backoff(100, 2_000),
-    forMs: KEY_DELIVERY_TIMEOUT_MS,
-    mayPass: () => true,
-    signal,
-  });
+  }
+  onProgress?.({ step: "started", taskId, node });
 }

@@ -43,7 +43,7 @@ export async function lookUpGpus(
   price: Price & Pick<FoundOffer, "node">,
 ): Promise<string | undefined> {
   if (need.gpus === 0) return undefined;
-  const node = await market.node(price.node).catch(() => undefined);
+  const node = await market.node(price.node).catch(() => undefined); // the model's name is only for display
   return node?.offer && offeredGpus(node.offer, need, price);
 }
 

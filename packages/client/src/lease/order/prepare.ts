@@ -81,11 +81,11 @@ export async function prepareNode(from: PrepareNodeOptions): Promise<LeaseVolume
 /** Keeps a prepared node's pods alive until `done` is aborted, which happens when the other providers are ready too. */
 export async function keepReady(from: PrepareNodeOptions, done: AbortSignal): Promise<void> {
   while (!done.aborted) {
-    await pause(KEEP_ALIVE_INTERVAL_MS, done).catch(() => undefined);
+    await pause(KEEP_ALIVE_INTERVAL_MS, done).catch(() => undefined); // an abort ends the loop
     if (!done.aborted)
       await from.links
         .ask(from.offer.node, "prepare", buildPrepareRequest(from), done)
-        .catch(() => undefined);
+        .catch(() => undefined); // if the node has dropped its pods, the request for its quote fails
   }
 }
 

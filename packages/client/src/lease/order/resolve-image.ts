@@ -44,7 +44,7 @@ export async function resolveImageAtNodes(from: {
       why = refusalWords(answer.refused);
       throw new Error(why);
     });
-    const digest = await Promise.any(answers).catch(() => undefined);
+    const digest = await Promise.any(answers).catch(() => undefined); // other nodes are tried, and `why` has the refusal
     if (digest !== undefined) return withDigest(digest);
   }
   throw new DekuperError("IMAGE_NOT_FOUND", msg`${subject("image")}${image}: ${why}.`, {

@@ -8,6 +8,7 @@ import type { OrderedLease, Run, RunStore } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import type { Signer } from "../../transport/signer.ts";
+import type { Duties } from "../duties.ts";
 import type { PendingOffer } from "./capacity-watch.ts";
 
 interface NodeEventFields {
@@ -60,6 +61,8 @@ export interface StartOptions {
   readonly noteFor?: ((run: Run, site: number) => Promise<string>) | undefined;
   /** @internal Called before an order or extension, so that the caller can top up the balance. */
   readonly fund?: ((demand: FundingNeed) => Promise<void>) | undefined;
+  /** @internal Retries and reports the delivery of the task's key and the first grant for its bucket. */
+  readonly duties?: Duties | undefined;
   /** @internal Called if the order of a saved run will never be mined. */
   readonly onUnordered?: (() => Promise<void>) | undefined;
   readonly signal?: AbortSignal | undefined;

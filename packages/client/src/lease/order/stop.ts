@@ -44,6 +44,7 @@ export async function stopRun(
     await Promise.all(leases.map((lease) => stopLease(options, lease, spec)));
     return confirmStop(options, leases);
   }
+  // The transaction ends the billing, whether or not the nodes hear of it.
   const told = leases.map((lease) => sendLeaseRequest(options, lease, "stop").catch(() => undefined));
   await stopOnChain(options, leases);
   await Promise.all(told);
@@ -98,6 +99,7 @@ async function stopLease(options: StopOptions, lease: NodeLeaseRef, spec: GraceS
       const isSaving = workers.includes("running") && Date.now() < graceEnd;
       if (state !== seen.state || isSaving) seen = { state, at: Date.now() };
     } catch {
+      // A node that does not answer counts as stalled, and is then stopped on the chain.
       signal?.throwIfAborted();
       if (await isBillingStopped(market, lease)) return "unpaid";
     }
@@ -117,6 +119,7 @@ export async function ensureBillingStopped(
   lease: NodeLeaseRef,
   signal?: AbortSignal,
 ): Promise<boolean> {
+  // If the RPC stays down, the transaction below throws that error.
   const isStopped = () => isBillingStopped(market, lease).catch(() => false);
   if (await poll(isStopped, { everyMs: CHAIN_POLL_MS, forMs: STALL_TIMEOUT_MS, signal })) return false;
   await market.stopLeases(lease.taskId, [lease.index]);

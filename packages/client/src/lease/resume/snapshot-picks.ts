@@ -63,6 +63,7 @@ export async function pickBeforeRestart(list: SnapshotList): Promise<Snapshot | 
     const digest = output ?? checkpoint;
     const isEarlier = role === "earlier" || (role === "latest" && place === "former");
     if (digest === undefined || !isEarlier || !isFurther(step)) continue;
+    // A snapshot that cannot be read is no candidate.
     if (await snapshot.read(digest).then(Boolean, () => list.sources.signal?.throwIfAborted()))
       best = snapshot;
   }

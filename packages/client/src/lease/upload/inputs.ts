@@ -112,7 +112,7 @@ async function pullFromBucket(
     return link !== undefined;
   } catch {
     signal?.throwIfAborted();
-    return false;
+    return false; // the caller uploads the chunk instead
   }
 }
 

@@ -18,9 +18,13 @@ export class BalanceWatch {
     this.market = market;
   }
 
+  get isDue(): boolean {
+    return Date.now() - this.lookedAt >= BALANCE_CHECK_INTERVAL_MS;
+  }
+
   /** Returns a warning when the balance first becomes low. Checks at most once a minute. */
   async look({ leases }: Pick<RunRef, "leases">): Promise<string | undefined> {
-    if (Date.now() - this.lookedAt < BALANCE_CHECK_INTERVAL_MS) return undefined;
+    if (!this.isDue) return undefined;
     this.lookedAt = Date.now();
     const { market } = this;
     const [states, task, head] = await Promise.all([

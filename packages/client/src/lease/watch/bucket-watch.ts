@@ -1,48 +1,40 @@
-import type { RunStatus } from "@dekuper/protocol";
+import { DekuperError, type RunStatus } from "@dekuper/protocol";
 import { grantBucketAccess } from "../../data/bucket-checkpoints.ts";
-import type { NodeLeaseRef } from "../../model/run.ts";
-import type { WatchOptions } from "./watch-options.ts";
+import { leaseKey, type NodeLeaseRef } from "../../model/run.ts";
+import type { RunWatchOptions } from "./watch-options.ts";
 
 /** How often a node gets new presigned URLs, which expire with the temporary credentials that signed them. */
 const RENEW_SECONDS = 900;
-const RETRY_SECONDS = 60;
+/** How often it gets them while its uploads fail. */
+const MIN_RENEW_SECONDS = 60;
 
-/** Renews one node's presigned URLs for the task's bucket. */
+/** Renews one node's presigned URLs for the task's bucket, and reports its failed uploads. */
 export class BucketWatch {
-  private readonly options: Pick<WatchOptions, "links" | "bucket" | "run">;
-  private readonly warn: (words: string) => Promise<void>;
-  private triedAt = 0;
-  private told: string | undefined;
+  private readonly options: Pick<RunWatchOptions, "links" | "bucket" | "run" | "duties">;
+  private grantedAt = 0;
 
-  constructor(
-    options: Pick<WatchOptions, "links" | "bucket" | "run">,
-    warn: (words: string) => Promise<void>,
-  ) {
+  constructor(options: BucketWatch["options"]) {
     this.options = options;
-    this.warn = warn;
   }
 
   async follow(lease: NodeLeaseRef, { phase, bucket: state, extendedSeconds }: RunStatus): Promise<void> {
-    const { bucket } = this.options;
-    if (bucket === undefined || phase !== "running") return;
+    const { bucket, duties } = this.options;
+    if (bucket === undefined) return;
+    const upload = { type: "bucket-upload", lease: leaseKey(lease) } as const;
+    const grant = { ...upload, type: "bucket-grant" } as const;
+    if (phase !== "running") {
+      for (const duty of [upload, grant]) duties.withdraw(duty);
+      return;
+    }
+    if (state?.problem === undefined) duties.succeeded(upload);
+    else duties.failed(upload, new DekuperError("BUCKET_REFUSED", state.problem));
     const now = Date.now() / 1000;
     const isDue = state === undefined || state.problem !== undefined || now > state.grantedAt + RENEW_SECONDS;
-    if (isDue && now > this.triedAt + RETRY_SECONDS) {
-      this.triedAt = now;
-      await grantBucketAccess({ ...this.options, bucket }, lease, extendedSeconds).catch((error: Error) =>
-        state?.problem
-          ? undefined
-          : this.tell(`The provider got no new presigned URLs for the bucket: ${error.message}`),
-      );
-    }
-    if (state?.problem !== undefined)
-      await this.tell(
-        `The provider cannot write to the bucket: ${state.problem}. Checkpoints come to this machine meanwhile.`,
-      );
-  }
-
-  private async tell(words: string): Promise<void> {
-    if (words !== this.told) await this.warn(words);
-    this.told = words;
+    if (!isDue) return duties.succeeded(grant); // the node may have got a grant whose answer was lost
+    if (now <= this.grantedAt + MIN_RENEW_SECONDS) return;
+    await duties.attempt(grant, async () => {
+      await grantBucketAccess({ ...this.options, bucket }, lease, extendedSeconds);
+      this.grantedAt = now;
+    });
   }
 }

@@ -6,6 +6,7 @@
 
 import {
   type BundleInfo,
+  DekuperError,
   type Digest,
   isDekuperError,
   type RunStatus,
@@ -17,24 +18,19 @@ import { type Checkpoints, stageCheckpoint } from "../../data/checkpoint.ts";
 import { download, type SiteBundle } from "../../data/download.ts";
 import type { NewPodStart, ResultSink } from "../../data/sink.ts";
 import { isLocalDiskFull } from "../../data/sink.ts";
+import type { Duty } from "../../model/conditions.ts";
 import type { SpendingKey } from "../../model/keys.ts";
-import type { NodeLeaseRef, Run, RunRef } from "../../model/run.ts";
+import { leaseKey, type NodeLeaseRef, type Run, type RunRef } from "../../model/run.ts";
 import { lastStepOf } from "../../model/steps.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
+import type { Duties, Outcome } from "../duties.ts";
 import { isFinalResult } from "./plan-sites.ts";
-import { controllerDiskWarning, largeCheckpointWarning, localDiskWarning } from "./warnings.ts";
+import { CONTROLLER_DISK_REMEDY, LOCAL_DISK_REMEDY, largeCheckpointWarning } from "./warnings.ts";
 
 /** Minimum time between two copies of the output, in milliseconds. */
 const OUTPUT_COPY_INTERVAL_MS = 3_000;
 /** Number of tries to copy the last state of a site. */
 const FINAL_COPY_ATTEMPTS = 3;
-/** Errors that a retry cannot fix. */
-const PERMANENT_ERROR_CODES: ReadonlySet<string> = new Set([
-  "PATH_INVALID",
-  "STATE_DAMAGED",
-  "VERSION_UNSUPPORTED",
-]);
-const DISK_FULL_RETRY_MS = 10_000;
 const MIB = 2 ** 20;
 /** For checkpoints of at least this size, the user is warned that they are being copied to this machine. */
 const LARGE_CHECKPOINT_BYTES = 10 * 2 ** 30;
@@ -55,20 +51,42 @@ export interface CopyOptions {
   readonly bucketExpiresAt?: number | undefined;
 }
 
+/** A snapshot that is safe outside its provider: a local copy of its checkpoint or output, or the provider's upload to a bucket. */
+export interface SnapshotCopy {
+  readonly site: number;
+  readonly kind: CopyKind | "bucket";
+  /** The Unix time at which the provider took the snapshot. */
+  readonly takenAt: number;
+  readonly step?: number | undefined;
+}
+
+interface CopierOptions extends CopyOptions {
+  readonly duties: Duties;
+  readonly onCopy?: ((copy: SnapshotCopy) => void) | undefined;
+}
+
+/** Returns the newest snapshot that a provider says it has uploaded. */
+export function bucketCopyOf(site: number, status: RunStatus | undefined): SnapshotCopy | undefined {
+  const uploaded = status?.bucket?.checkpoint;
+  return uploaded && { site, kind: "bucket", takenAt: uploaded.takenAt };
+}
+
+const OUTPUT_COPY: Duty = { type: "output-copy" };
+const OUTPUT_BACKUP: Duty = { type: "output-backup" };
+const checkpointCopyOf = (lease: NodeLeaseRef): Duty => ({ type: "checkpoint-copy", lease: leaseKey(lease) });
+
+type SiteOutput = SiteBundle & { readonly copy: SnapshotCopy | undefined };
 type CopyKind = "output" | "checkpoint";
 /** Commits a downloaded checkpoint as the newest. Returns false if this client does not store checkpoints. */
 type CommitCheckpoint = () => Promise<boolean>;
-type Notify = (
-  notice: "not-copied" | "disk-full" | "copied" | "large-checkpoint",
-  words: string,
-) => Promise<void>;
+type Notify = (notice: "large-checkpoint", words: string) => Promise<void>;
 
 /**
  * Copies the output and checkpoints of an active run. At any time, there is at most one output download for the whole run,
- * and one checkpoint download per site. A failed copy is retried on the next status update.
+ * and one checkpoint download per site. A failed copy is retried on the first status update after its back-off.
  */
 export class RunCopier {
-  private readonly options: CopyOptions;
+  private readonly options: CopierOptions;
   private readonly signal: AbortSignal;
   private readonly stopped = new AbortController();
   private readonly onCopied: (kind: CopyKind) => Promise<void>;
@@ -77,24 +95,20 @@ export class RunCopier {
   private readonly have = new Map<string, string>();
   private readonly indexes = new Map<Digest, TreeIndex>();
   /** The newest output of each site. */
-  private readonly outputs = new Map<number, SiteBundle>();
+  private readonly outputs = new Map<number, SiteOutput>();
   /** The output bundles that have been committed to the sink. */
-  private shown = new Map<number, SiteBundle>();
+  private shown = new Map<number, SiteOutput>();
   /** Checkpoints to commit with the next copy of the output, so that both come from the same snapshot of a site. */
   private readonly paired = new Map<
     number,
-    { readonly digest: Digest; stage(): Promise<CommitCheckpoint> }
+    { readonly digest: Digest; readonly duty: Duty; stage(): Promise<CommitCheckpoint> }
   >();
   private readonly unpaired = new Set<number>();
   private outputAt = 0;
-  /** For each copy that is waiting for disk space, when it last found the disk full. */
-  private readonly fullAt = new Map<string, number>();
-  private hasFailed = false;
   private isLarge = false;
 
-  /** `notify` is called once if this machine cannot write the copies. Errors from a node are retried silently. */
   constructor(
-    options: CopyOptions,
+    options: CopierOptions,
     signal: AbortSignal,
     onCopied: (kind: CopyKind) => Promise<void>,
     notify: Notify,
@@ -108,12 +122,18 @@ export class RunCopier {
   /** Starts copying new data of one site. */
   follow(site: number, lease: NodeLeaseRef, status: RunStatus): void {
     const { snapshot, fallback, checkpoint, result, pause, ended, bucket, attempts } = status;
+    this.noteUpload(site, status);
     if (pause !== undefined || ended?.reason === "moved") return; // a move copies directly between nodes
     if (result === undefined && isFallbackBetter(snapshot, fallback)) return; // keep the last good snapshot
-    const { isController, bucketExpiresAt = Infinity } = this.options;
+    const { isController, bucketExpiresAt = Infinity, duties } = this.options;
+    const duty = checkpointCopyOf(lease);
     const isReadable = Date.now() / 1000 < bucketExpiresAt - BUCKET_EXPIRY_MARGIN_SECONDS;
     const isUploaded = bucket !== undefined && bucket.problem === undefined && isReadable;
-    if (isController && isUploaded && snapshot !== undefined) return; // the bucket gets the output too
+    if (isUploaded || checkpoint === undefined) duties.withdraw(duty);
+    if (isController && isUploaded && snapshot !== undefined) {
+      duties.withdraw(OUTPUT_COPY); // the bucket gets the output too
+      return;
+    }
     const bundle = isFinalResult(result) ? undefined : restartOutputOf(status);
     this.paired.delete(site);
     // Copy the checkpoint, so that a later run can resume from it even after the node has deleted it.
@@ -122,17 +142,34 @@ export class RunCopier {
       const stage = (): Promise<CommitCheckpoint> =>
         this.stageCheckpoint(site, lease, checkpoint, snapshot?.step ?? lastStepOf(attempts));
       const isPaired = snapshot && bundle && this.options.output && !this.unpaired.has(site);
-      if (isPaired && this.have.get(`checkpoint ${site}`) !== digest)
-        this.paired.set(site, { digest, stage });
-      else this.begin("checkpoint", `checkpoint ${site}`, digest, async () => (await stage())());
+      if (!isPaired || this.have.get(`checkpoint ${site}`) === digest)
+        this.begin(duty, `checkpoint ${site}`, digest, async () =>
+          this.commitCheckpoint(site, digest, await stage()),
+        );
+      else if (duties.delayOf(duty) > 0)
+        return; // the output waits for its checkpoint
+      else this.paired.set(site, { digest, duty, stage });
     }
     if (isFinalResult(result)) return;
     if (bundle !== undefined && this.outputs.get(site)?.bundle !== bundle)
-      this.outputs.set(site, siteOutputReader(this.options.links, lease, bundle, this.signal));
+      this.outputs.set(site, {
+        ...siteOutputReader(this.options.links, lease, bundle, this.signal),
+        copy: status.output && { site, kind: "output", takenAt: status.output.takenAt, step: snapshot?.step },
+      });
     const newest = [...this.outputs.values()].map(({ bundle }) => bundle).join();
     if (this.paired.size > 0) this.have.delete("output");
-    if (newest !== "" && Date.now() - this.outputAt > OUTPUT_COPY_INTERVAL_MS)
-      this.begin("output", "output", newest, () => this.copyOutput());
+    if (
+      newest !== "" &&
+      this.options.output !== undefined &&
+      Date.now() - this.outputAt > OUTPUT_COPY_INTERVAL_MS
+    )
+      this.begin(OUTPUT_COPY, "output", newest, () => this.copyOutput(newest));
+  }
+
+  /** Gives up what is still to be copied from a site's former provider. */
+  forget(site: number, former: NodeLeaseRef): void {
+    this.revertOutput(site);
+    for (const duty of [checkpointCopyOf(former), OUTPUT_COPY]) this.options.duties.withdraw(duty);
   }
 
   /** Copies the final state of a site that may have to resume at another provider. */
@@ -143,7 +180,7 @@ export class RunCopier {
     for (let tries = 0; tries < FINAL_COPY_ATTEMPTS; tries++) {
       await settled();
       this.outputAt = 0;
-      for (const what of this.fullAt.keys()) this.fullAt.set(what, 0);
+      for (const duty of [checkpointCopyOf(lease), OUTPUT_COPY]) this.options.duties.hurry(duty);
       this.follow(site, lease, last);
     }
     await settled();
@@ -153,7 +190,7 @@ export class RunCopier {
   async preserve(start?: NewPodStart): Promise<void> {
     while (this.busy.has("output")) await this.busy.get("output");
     const preserving = Promise.resolve(this.options.output?.preserve?.(start))
-      .catch((error: unknown) => this.fail("output", error))
+      .catch((error: unknown) => this.options.duties.failed(OUTPUT_BACKUP, error, true))
       .finally(() => this.busy.delete("output"));
     this.busy.set("output", preserving);
     await preserving;
@@ -170,39 +207,46 @@ export class RunCopier {
     await Promise.all(this.busy.values());
   }
 
-  private begin(kind: CopyKind, what: string, state: string, copy: () => Promise<boolean>): void {
-    if (this.busy.has(what) || this.have.get(what) === state) return;
-    if (Date.now() - (this.fullAt.get(what) ?? 0) < DISK_FULL_RETRY_MS) return;
-    const copying = copy()
-      .then(async (isCopied) => {
-        this.have.set(what, state);
-        if (this.fullAt.delete(what) && this.fullAt.size === 0)
-          await this.notify("copied", "The disk has room again, and this machine's copies are up to date.");
-        if (isCopied) await this.onCopied(kind);
-      })
-      .catch((error: unknown) => this.fail(what, error))
-      .finally(() => this.busy.delete(what));
-    this.busy.set(what, copying);
+  private noteUpload(site: number, status: RunStatus): void {
+    const copy = bucketCopyOf(site, status);
+    if (copy === undefined || this.have.get(`bucket ${site}`) === `${copy.takenAt}`) return;
+    this.have.set(`bucket ${site}`, `${copy.takenAt}`);
+    this.options.onCopy?.(copy);
   }
 
-  private async fail(what: string, error: unknown): Promise<void> {
-    if (isLocalDiskFull(error) && !this.signal.aborted) {
-      const isNews = !this.fullAt.has(what);
-      this.fullAt.set(what, Date.now());
-      if (what === "output") await this.options.output?.abort().catch(() => undefined); // frees the partial download
-      const warning = this.options.isController ? controllerDiskWarning : localDiskWarning;
-      return isNews ? this.notify("disk-full", warning(error.message)) : undefined;
-    }
-    const isNodes = isDekuperError(error) && !PERMANENT_ERROR_CODES.has(error.code);
-    if (isNodes || this.signal.aborted || this.hasFailed) return;
-    this.hasFailed = true;
-    const why = error instanceof Error ? error.message : String(error);
-    await this.notify("not-copied", `The run's output cannot be copied to this machine: ${why}`);
+  private begin(duty: Duty, what: string, state: string, copy: () => Promise<void>): void {
+    const { duties } = this.options;
+    if (this.busy.has(what)) return;
+    if (this.have.get(what) === state) duties.succeeded(duty);
+    else
+      this.busy.set(
+        what,
+        this.attempt(duty, copy).then(() => void this.busy.delete(what)),
+      );
   }
 
-  private async copyOutput(): Promise<boolean> {
-    const { key, run, output: sink } = this.options;
-    if (sink === undefined) return false;
+  private attempt(duty: Duty, copy: () => Promise<void>): Promise<Outcome> {
+    const { duties, output, isController } = this.options;
+    const explained = () =>
+      copy().catch(async (error: unknown) => {
+        if (!isLocalDiskFull(error) || this.signal.aborted) throw error;
+        // Free the partial download. If that fails too, the full disk is still the error to report.
+        if (duty === OUTPUT_COPY) await output?.abort().catch(() => undefined);
+        const hint = isController ? CONTROLLER_DISK_REMEDY : LOCAL_DISK_REMEDY;
+        throw new DekuperError("DISK_FULL", error.message, { details: error.details, hint, cause: error });
+      });
+    return duties.attempt(duty, explained, this.signal);
+  }
+
+  private async commitCheckpoint(site: number, digest: Digest, commit: CommitCheckpoint): Promise<void> {
+    const isCopied = await commit();
+    this.have.set(`checkpoint ${site}`, digest);
+    if (isCopied) await this.onCopied("checkpoint");
+  }
+
+  private async copyOutput(state: string): Promise<void> {
+    const { key, run, output: sink, duties, onCopy } = this.options;
+    if (sink === undefined) return;
     const [bundles, paired] = [new Map(this.outputs), new Map(this.paired)];
     const names = [...paired.keys()].map((site) => `checkpoint ${site}`);
     const done = Promise.withResolvers<void>();
@@ -210,38 +254,46 @@ export class RunCopier {
     for (const name of names) this.busy.set(name, done.promise);
     try {
       await download({ key, bundles, sink, spec: run.spec, indexes: this.indexes });
-      const commits = new Map<number, CommitCheckpoint | undefined>();
-      for (const [site, { stage }] of paired)
-        commits.set(site, await stage().catch((error: unknown) => this.unpair(site, error)));
+      const commits = new Map<number, CommitCheckpoint>();
+      for (const [site, { duty, stage }] of paired) {
+        try {
+          commits.set(site, await stage());
+        } catch (error) {
+          this.signal.throwIfAborted();
+          // After a node's error, neither is updated. After a local one, the checkpoint is retried and reported on its own.
+          if (!isLocalDiskFull(error) && isDekuperError(error) && error.code !== "WRONG_STATE") {
+            this.revertOutput(site);
+            return duties.failed(duty, error);
+          }
+          this.paired.delete(site);
+          this.unpaired.add(site);
+        }
+      }
       this.signal.throwIfAborted();
       await sink.commit();
       this.outputAt = Date.now();
       this.shown = bundles;
-      for (const [site, { digest }] of paired) {
+      this.have.set("output", state);
+      for (const { copy } of bundles.values()) if (copy !== undefined) onCopy?.(copy);
+      for (const [site, { digest, duty }] of paired) {
         if (this.paired.get(site)?.digest === digest) this.paired.delete(site);
-        const isCopied = await commits.get(site)?.();
-        if (isCopied !== undefined) this.have.set(`checkpoint ${site}`, digest);
-        if (isCopied) await this.onCopied("checkpoint");
+        const commit = commits.get(site);
+        duties.hurry(duty); // the output is committed, so its checkpoint must follow
+        if (commit !== undefined) await this.attempt(duty, () => this.commitCheckpoint(site, digest, commit));
       }
-      return true;
+      await this.onCopied("output");
     } finally {
       for (const name of names) this.busy.delete(name);
       done.resolve();
     }
   }
 
-  /**
-   * Handles a failed checkpoint download. After a local failure, the output is copied without the checkpoint. After a
-   * node's error, neither is updated.
-   */
-  private unpair(site: number, error: unknown): undefined {
+  /** Goes back to the output of a site that the sink already has. */
+  private revertOutput(site: number): void {
     this.paired.delete(site);
-    if (isLocalDiskFull(error) || !isDekuperError(error) || error.code === "WRONG_STATE")
-      return void this.unpaired.add(site);
     const before = this.shown.get(site);
     if (before === undefined) this.outputs.delete(site);
     else this.outputs.set(site, before);
-    throw error;
   }
 
   private async stageCheckpoint(
@@ -276,6 +328,7 @@ export class RunCopier {
     });
     return async () => {
       await commit();
+      this.options.onCopy?.({ site, kind: "checkpoint", takenAt: checkpoint.takenAt, step });
       this.unpaired.delete(site);
       await links.ask(node, "kept", { taskId, index, checkpoint: checkpoint.digest }, this.signal);
       return true;

@@ -8,15 +8,15 @@ import {
 import { endedBecause, type KnownEndReason } from "@dekuper/protocol/internal";
 import { Alarm } from "../../base/clock.ts";
 import { restoresFiles } from "../../data/restore.ts";
+import type { Duty, DutyType } from "../../model/conditions.ts";
 import {
   describeDrain,
   describeEnd,
   describePreemption,
-  errorMessageOf,
   isStoppedForMove,
 } from "../../model/end-messages.ts";
 import { END_RULES, type EndKind, endKindOf, kindOfReason } from "../../model/ends.ts";
-import type { NodeLeaseRef, OrderedLease } from "../../model/run.ts";
+import { leaseKey, type NodeLeaseRef, type OrderedLease } from "../../model/run.ts";
 import { detectProgressReset } from "../../model/steps.ts";
 import { askStatus, isResponseError } from "../../transport/status.ts";
 import { canBeMined } from "../order/mining.ts";
@@ -50,8 +50,6 @@ import {
 } from "./warnings.ts";
 import type { Notice, RunEvent, RunWatchOptions } from "./watch-options.ts";
 
-/** Time after which to retry a failed stop, in milliseconds. */
-const STOP_RETRY_DELAY_MS = 30_000;
 /** If the order is more recent than this, assume that its command did not run before the watch began. */
 const RECENT_ORDER_SECONDS = 600;
 /** How long to wait for the remaining log output after a run ends. */
@@ -111,9 +109,7 @@ export class LeaseWatch {
     this.lease = lease;
     this.health = initialHealth(clock.now());
     this.#logs = new SiteLogFollower({ links, lease, site, signal, onEvent: (event) => sites.emit(event) });
-    this.#bucket = new BucketWatch({ ...options, run: sites.run }, (words) =>
-      this.#notify("not-copied", words),
-    );
+    this.#bucket = new BucketWatch({ ...options, run: sites.run });
     this.#witnesses = new PeerProbes(links, lease.node);
   }
 
@@ -125,7 +121,7 @@ export class LeaseWatch {
     const { options, copies, signal, run } = this.#sites;
     const { clock } = options;
     const alarm = new Alarm(clock);
-    // When the logs end, the run has usually ended too.
+    // When the logs end, the run has usually ended too. The sleep fails only on an abort.
     this.#logs.onEnded = () => void clock.sleep(POLL_MS / 5, signal).then(alarm.ring, alarm.ring);
     if (this.#site === 0) this.#logs.follow(1); // the other logs are added once the worker count is known
     while (!(await this.#ask())) {
@@ -149,8 +145,8 @@ export class LeaseWatch {
     this.end = { kind, problem, needsProvider: this.#needsProvider(kind) };
   }
 
-  /** Stops this lease in the background. The status shows when it has ended. */
-  stop(reason: KnownEndReason, now = false): void {
+  /** Stops this lease in the background. A failed stop is retried while `isNeeded`. The status shows when the lease has ended. */
+  stop(reason: KnownEndReason, now = false, isNeeded = () => true): void {
     const { options, signal } = this.#sites;
     const why = endedBecause(reason, "follower");
     this.why ??= why;
@@ -164,10 +160,15 @@ export class LeaseWatch {
         signal,
       });
     };
-    this.#stopping ??= stop().catch(async () => {
-      await options.clock.sleep(STOP_RETRY_DELAY_MS, signal).catch(() => undefined);
-      this.#stopping = undefined;
-    });
+    this.#stopping ??= options.duties
+      .persist(this.#duty("stop"), stop, { signal, isNeeded: () => this.end === undefined && isNeeded() })
+      .then(({ kind }) => {
+        if (kind !== "done") this.#stopping = undefined;
+      });
+  }
+
+  #duty(type: DutyType): Duty {
+    return { type, lease: leaseKey(this.lease) };
   }
 
   get #kind(): EndKind {
@@ -204,6 +205,8 @@ export class LeaseWatch {
     if ("status" in answer) this.health = withStatus(before, answer.status, now);
     else if (isResponseError(answer.error)) this.health = withProblem(before, answer.error, now);
     else this.health = withSilence(before, now);
+    if ("status" in answer) options.duties.succeeded(this.#duty("provider-status"));
+    else options.duties.failed(this.#duty("provider-status"), answer.error);
     const { isAway, unanswered } = this.health;
     if (unanswered === 0) this.#witnesses.reset();
     if (isAway && !before.isAway)
@@ -226,7 +229,7 @@ export class LeaseWatch {
     const missed = async (): Promise<never> => {
       do await clock.sleep(POLL_MS, until);
       while (!(await this.#isMissed()));
-      throw new DOMException("Its witnesses miss the node.", "TimeoutError");
+      throw new DOMException("Other nodes cannot reach it either.", "TimeoutError");
     };
     return Promise.race([askStatus(links, this.lease, until), missed()]).finally(() => over.abort());
   }
@@ -235,6 +238,7 @@ export class LeaseWatch {
     const { options, copies, run } = this.#sites;
     const { lease } = this;
     if (isAway || last === undefined || problem !== undefined) this.#sites.onPresent(this.#site, status);
+    if (!this.isStopping) options.duties.withdraw(this.#duty("stop")); // the provider has recovered
     const isRestarted = status.attempt > Math.max(1, last?.attempt ?? 1);
     if (last !== undefined && isRestarted)
       await this.#notify("restarted", describeRestart(lease, last, status));
@@ -313,7 +317,7 @@ export class LeaseWatch {
     const isMissed = await this.#isMissed();
     if (!this.health.isAway) return false;
     if (await this.#isOverOnChain()) return true;
-    const terms = await market.lease(taskId, index).catch(() => null);
+    const terms = await market.lease(taskId, index).catch(() => null); // the balance check reports an outage
     if (terms === null) this.health = { ...this.health, offlineAt: clock.now() };
     if (terms === null) return false;
     const heard = links.presence();
@@ -336,6 +340,7 @@ export class LeaseWatch {
     const isGone = await this.#witnesses.isGone(this.health.status?.witnesses ?? [], partners() ?? []);
     if (!isGone || partners() === undefined || !mayBeGone(this.health, clock.now())) return false;
     // A lease that the consumer has stopped is still billed until the end of its first minute.
+    // If the chain does not answer either, this machine may be the one that is offline.
     return !(await isBillingStopped(market, this.lease, MIN_SECONDS).catch(() => true));
   }
 
@@ -347,22 +352,22 @@ export class LeaseWatch {
       if ((await market.task(this.lease.taskId)) === undefined) this.why ??= LOST_END_REASON;
       return true;
     } catch {
-      return false;
+      return false; // the next poll asks again, and the balance check reports an outage
     }
   }
 
   /** Stops the billing of a lost node. Returns true on success. */
   async #giveUp(words: string): Promise<boolean> {
-    const { market, mayStop, onStop } = this.#sites.options;
+    const { market, mayStop, onStop, duties } = this.#sites.options;
     if (!mayStop) return false;
-    this.#isGivingUp = true;
-    try {
+    const stop = async (): Promise<void> => {
+      this.#isGivingUp = true;
       await onStop?.(this.lease, LOST_END_REASON);
       await market.stopLeases(this.lease.taskId, [this.lease.index]);
-    } catch {
-      this.#isGivingUp = false;
-      return false; // this client's own connection may be down
-    }
+    };
+    const { kind } = await duties.attempt(this.#duty("stop"), stop, this.#sites.signal);
+    this.#isGivingUp = kind === "done";
+    if (kind !== "done") return false;
     this.why = LOST_END_REASON;
     await this.#notify("lost", `${words}, so its lease was stopped.`);
     return true;
@@ -371,15 +376,23 @@ export class LeaseWatch {
   /** Stops the billing of a node that has reported the end of the run but is still charging for it. */
   async #requireEnd(): Promise<void> {
     const { options, signal } = this.#sites;
-    const why = "The node reported the end of the run, but was still paid";
-    const words = await ensureBillingStopped(options.market, this.lease, signal).then(
-      (wasStopped) => (wasStopped ? `${why}. Its billing was stopped.` : undefined),
-      (error: unknown) => {
-        signal.throwIfAborted();
-        return `${why}. Stop the run: ${errorMessageOf(error)}`;
-      },
-    );
-    if (words !== undefined) await this.#notify("stands-still", words);
+    const { market, duties } = options;
+    const { lease } = this;
+    let isOverdue = false;
+    const stop = async (): Promise<void> => {
+      // Only the first try waits for the node's own transaction.
+      if (!isOverdue) {
+        isOverdue = true;
+        if (!(await ensureBillingStopped(market, lease, signal))) return;
+      } else if (await isBillingStopped(market, lease)) return;
+      else await market.stopLeases(lease.taskId, [lease.index]);
+      await this.#notify(
+        "stands-still",
+        "The node reported the end of the run, but was still paid. Its billing was stopped.",
+      );
+    };
+    await duties.persist(this.#duty("stop"), stop, { signal });
+    signal.throwIfAborted();
   }
 
   /** Stops the lease if the node makes no progress. */
@@ -389,22 +402,31 @@ export class LeaseWatch {
     if (isStatusUnknown(this.health) || this.#stopping !== undefined) return;
     // If the node never answered, its command may have started before this watch.
     if (this.health.status === undefined && !(await this.#wasJustOrdered())) return;
-    const load = { restoredBytes: this.lease.restoredBytes, lastLogAt: this.#sites.lastLogAt() };
-    const stall = leaseStallReason(this.health, run, load, options.clock.now());
+    const stall = this.#stall;
     if (stall === undefined) return;
     const isLate = stall === "never-started";
-    this.stop(isLate ? stall : "idle", isLate);
+    this.stop(
+      isLate ? stall : "idle",
+      isLate,
+      () => this.#stall !== undefined || this.health.status?.phase !== "running",
+    );
     const why = isLate
       ? "The command did not start in time"
       : `The log has been silent for ${formatSeconds(run.spec?.idle ?? 0)}`;
-    await this.#notify(stall, `${why}. The run was stopped.`);
+    await this.#notify(stall, `${why}. Stopping its lease.`);
+  }
+
+  get #stall(): ReturnType<typeof leaseStallReason> {
+    const { options, run } = this.#sites;
+    const load = { restoredBytes: this.lease.restoredBytes, lastLogAt: this.#sites.lastLogAt() };
+    return leaseStallReason(this.health, run, load, options.clock.now());
   }
 
   #wasJustOrdered(): Promise<boolean> {
     const { market } = this.#sites.options;
     this.#isNew ??= Promise.all([market.task(this.lease.taskId), market.head()]).then(
       ([task, head]) => task !== undefined && Number(head.timestamp) - task.startedAt < RECENT_ORDER_SECONDS,
-      () => false,
+      () => false, // in doubt, do not stop a command that may be running
     );
     return this.#isNew;
   }

@@ -75,7 +75,7 @@ export class SiteLogFollower {
       } catch {
         // There is no log before the command starts, and the node may be unreachable.
         if (signal.aborted || isLast) return;
-        await pause(RETRY_MS, signal).catch(() => undefined);
+        await pause(RETRY_MS, signal).catch(() => undefined); // an abort ends the next try
       }
     }
   }

@@ -10,7 +10,7 @@ import { describeEnd } from "../../model/end-messages.ts";
 import { END_RULES } from "../../model/ends.ts";
 import { isOwnRun, leaseAt, leaseKey, type NodeLeaseRef, type Run, withProgress } from "../../model/run.ts";
 import { mergeSiteStatuses } from "../../model/whole-status.ts";
-import { sendTaskKey } from "../order/hand-over.ts";
+import { offerTaskKey } from "../order/hand-over.ts";
 import { BalanceWatch } from "./balance-watch.ts";
 import { RunCopier } from "./copies.ts";
 import { isStatusUnknown, wasPolled } from "./lease-health.ts";
@@ -33,6 +33,8 @@ export class RunWatch implements RunWatchContext {
   readonly #alarm: Alarm;
   readonly #money: BalanceWatch;
   readonly #watches: LeaseWatch[];
+  /** Identifies the newest delivery of the key to each site. It supersedes the earlier ones. */
+  readonly #keyDeliveries = new Map<number, symbol>();
   #failure: { readonly error: unknown } | undefined;
 
   constructor(options: RunWatchOptions) {
@@ -73,10 +75,11 @@ export class RunWatch implements RunWatchContext {
   /** Adopts the run's latest leases. A site switches to its new lease once the log of the former one has ended. */
   async update(run: RunWatchOptions["run"]): Promise<void> {
     this.run = run;
-    for (const [site, { end }] of this.#watches.entries()) {
+    for (const [site, { end, lease }] of this.#watches.entries()) {
       if (end === undefined || this.#isCurrent(site) || !isOwnRun(run)) continue;
       const isMoved = run.former?.findLast((lease) => lease.site === site)?.isMoved === true;
       await this.emit({ kind: "replaced", run, site, ...(isMoved && { isMoved }) });
+      this.copies.forget(site, lease);
       this.#watches[site] = this.#watch(leaseAt(run, site), site);
       for (const other of run.leases.keys()) if (other !== site) this.#giveKey(other); // announce the new node
     }
@@ -134,10 +137,15 @@ export class RunWatch implements RunWatchContext {
     const status = mergeSiteStatuses(sites);
     if (isNew && status !== undefined) await this.emit({ kind: "status", status, sites });
     this.#alarm.ring();
-    if (sites.every((one) => one?.phase === "ending" || one?.phase === "over")) return;
-    // Keep watching if the RPC does not answer.
-    const words = await this.#money.look(this.run).catch(() => undefined);
-    if (words !== undefined) await this.emit({ kind: "notice", notice: "money-short", words });
+    this.options.duties.reportSlowRetries();
+    if (sites.every((one) => one?.phase === "ending" || one?.phase === "over"))
+      return this.options.duties.withdraw({ type: "chain" });
+    if (!this.#money.isDue) return;
+    const checkBalance = async (): Promise<void> => {
+      const words = await this.#money.look(this.run);
+      if (words !== undefined) await this.emit({ kind: "notice", notice: "money-short", words });
+    };
+    await this.options.duties.attempt({ type: "chain" }, checkBalance, this.signal);
   }
 
   onPresent(site: number, status: RunStatus | undefined): void {
@@ -180,6 +188,7 @@ export class RunWatch implements RunWatchContext {
     const watch = new LeaseWatch(this, site, lease);
     watch
       .follow()
+      .then(() => this.#withdrawDutiesOf(lease))
       .catch((error: unknown) => {
         this.#failure ??= { error };
       })
@@ -187,8 +196,23 @@ export class RunWatch implements RunWatchContext {
     return watch;
   }
 
+  #withdrawDutiesOf(lease: NodeLeaseRef): void {
+    const { duties } = this.options;
+    duties.withdraw({ lease: leaseKey(lease) });
+    if (this.#watches.some(({ end }) => end === undefined)) return;
+    // These are only retried while a lease is being watched.
+    for (const type of ["chain", "output-copy"] as const) duties.withdraw({ type });
+  }
+
   #giveKey(site: number): void {
-    const { run, signal } = this;
-    if (isOwnRun(run)) void sendTaskKey({ ...this.options, run, signal }, site).catch(() => undefined);
+    const { run, signal, options } = this;
+    if (!isOwnRun(run) || !this.#isCurrent(site)) return; // a new lease's own watch sends the key
+    const [watch, delivery] = [this.#watches[site], Symbol()];
+    this.#keyDeliveries.set(site, delivery);
+    void options.duties.persist(
+      { type: "key-delivery", lease: leaseKey(leaseAt(run, site)) },
+      () => offerTaskKey({ ...options, run, signal }, site),
+      { signal, isNeeded: () => watch?.end === undefined && this.#keyDeliveries.get(site) === delivery },
+    );
   }
 }

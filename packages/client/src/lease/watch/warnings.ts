@@ -63,12 +63,12 @@ export const largeCheckpointWarning = (bytes: number): string =>
   `This machine copies each checkpoint of ${formatBytes(bytes)}, so that the run can outlive its provider, and keeps the last two. ` +
   "With `checkpoints: s3://…` in the task file, they go to your bucket instead.";
 
-export const localDiskWarning = (problem: string): string =>
-  `${problem} The run continues, but until there is room, a lost provider would cost all work since the last copy. ` +
+export const LOCAL_DISK_REMEDY =
+  "The run continues, but until there is room, a lost provider would cost all work since the last copy. " +
   "Free some space: `dekuper copies` shows and clears what this machine keeps of other runs.";
 
-export const controllerDiskWarning = (problem: string): string =>
-  `${problem} The run continues, but a lost provider would cost all work since the last copy. ` +
+export const CONTROLLER_DISK_REMEDY =
+  "The run continues, but a lost provider would cost all work since the last copy. " +
   "Stop it, and resume with a larger --controller-disk, or with a bucket in `checkpoints`.";
 
 type AttemptStatus = Pick<RunStatus, "phase" | "attempt" | "checkpoint" | "output">;

@@ -2,10 +2,12 @@ import type { EndReason, RunStatus } from "@dekuper/protocol";
 import type { Clock } from "../../base/clock.ts";
 import type { Market } from "../../chain/market.ts";
 import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";
+import type { Condition } from "../../model/conditions.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { KnownRun, NodeLeaseRef, Run } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
-import type { CopyOptions } from "./copies.ts";
+import type { Duties } from "../duties.ts";
+import type { CopyOptions, SnapshotCopy } from "./copies.ts";
 import type { LogEvent } from "./logs.ts";
 
 export type RunEvent =
@@ -20,8 +22,13 @@ export type RunEvent =
   | { readonly kind: "output" | "checkpoint" }
   /** Another provider has taken the place of a lost one, or of one that the run has moved from. */
   | { readonly kind: "replaced"; readonly isMoved?: boolean; readonly run: Run; readonly site: number }
-  /** A message for the user. */
-  | { readonly kind: "notice"; readonly notice: Notice; readonly words: string }
+  /** A message for the user. `condition` is set if background work has begun or ceased to fail. */
+  | {
+      readonly kind: "notice";
+      readonly notice: Notice;
+      readonly words: string;
+      readonly condition?: Condition;
+    }
   /** The last event: the run is over and no longer costs anything. */
   | {
       readonly kind: "over";
@@ -38,6 +45,8 @@ export type Notice =
   | "draining"
   | "preempted"
   | "moving"
+  | "failing"
+  | "recovered"
   | "not-copied"
   | "disk-full"
   | "copied"
@@ -76,6 +85,9 @@ export interface WatchOptions extends CopyOptions {
 
 export interface RunWatchOptions extends Omit<WatchOptions, "replace" | "move"> {
   readonly clock: Clock;
+  readonly duties: Duties;
+  /** Called when a newer snapshot is safe outside its provider. */
+  readonly onCopy?: ((copy: SnapshotCopy) => void) | undefined;
   /** The account's other keys, for the volumes that belong to them. */
   readonly otherKeys?: readonly { readonly key: SpendingKey }[] | undefined;
   readonly noteFor?: ((run: Run, site: number) => Promise<string>) | undefined;

@@ -3,6 +3,8 @@ import { systemClock } from "../../base/clock.ts";
 import { EventQueue } from "../../base/event-queue.ts";
 import { errorMessageOf } from "../../model/end-messages.ts";
 import { isOwnRun, leaseAt, leaseKey } from "../../model/run.ts";
+import { Duties } from "../duties.ts";
+import { ConditionNotices, repeatsWatchNotice } from "./condition-notices.ts";
 import { planSites, type SiteChange } from "./plan-sites.ts";
 import { RunWatch } from "./run-watch.ts";
 import type { RunEvent, WatchOptions } from "./watch-options.ts";
@@ -20,9 +22,15 @@ const MOVE_RETRY_DELAY_MS = 30_000;
  */
 export async function* watchRun(options: WatchOptions): AsyncGenerator<RunEvent, void, undefined> {
   const queue = new EventQueue<RunEvent>();
+  const notices = new ConditionNotices();
+  const duties = new Duties(options.run.taskId, systemClock, (change) => {
+    const notice = notices.next(change);
+    if (notice !== undefined && !repeatsWatchNotice(notice)) void queue.push(notice);
+  });
   const watch = new RunWatch({
     ...options,
     clock: systemClock,
+    duties,
     mayStop: true,
     canReplace: options.replace !== undefined,
     canMove: options.move !== undefined,

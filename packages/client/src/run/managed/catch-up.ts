@@ -99,6 +99,7 @@ export async function adoptOrders(records: RecordAccess, stale: RunRecord): Prom
 
 async function fetchOrderDetails(signer: Signer, order: RunSummary): Promise<UnrecordedOrder> {
   const { market, links } = signer;
+  // The order must be adopted even if its provider is lost. The run's watch reports that.
   const unlessSilent = <Value>(asked: Promise<Value>) => asked.catch(() => undefined);
   const leases = order.leases.map(async (lease) => {
     const { node, taskId, index } = lease;

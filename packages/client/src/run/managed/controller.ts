@@ -73,7 +73,7 @@ export async function superviseManagedRuns(
       saved = { revisions, text };
       return text;
     });
-    saving = next.catch(() => undefined);
+    saving = next.catch(() => undefined); // the caller gets the error
     return next;
   };
   const over = new AbortController();
@@ -102,6 +102,7 @@ export async function superviseManagedRuns(
     await report();
     const holder = account.access();
     const isSettled = async () => {
+      // If the RPC stays down, the refund below reports that.
       const orders = await holder.market.runs(holder.key.account.address).catch(() => undefined);
       // A lost provider never ends its lease.
       return orders?.every(
@@ -120,7 +121,7 @@ export async function superviseManagedRuns(
     });
   } finally {
     over.abort(new DOMException("The controller ends.", "AbortError"));
-    await Promise.allSettled(following);
+    await Promise.allSettled(following); // the first error is already being thrown, and the others are aborts
     await report();
   }
 }

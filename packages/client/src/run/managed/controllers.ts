@@ -90,6 +90,7 @@ export class Controllers {
       const runs = records.filter(({ controller }) => controller?.lease?.taskId === order.taskId);
       if (!hasOutlivedRuns(runs, owner.now())) continue;
       const parent = withSponsoredStops(owner.access(order.consumer), owner.signers[0]);
+      // A list of runs must work without gas, and the next one tries again.
       await stopOnChain(parent, order.leases).catch(ignoreRequestFailure);
     }
     const isDue = (one: Allowance) =>
@@ -157,6 +158,7 @@ export class Controllers {
         if (order.state !== "running" || order.consumer === to) continue;
         const [parent, lease] = [owner.access(order.consumer), leaseAt(order, 0)];
         const asking = askController(parent, lease, { rotation }, timeoutSignal(REQUEST_TIMEOUT_MS));
+        // The caller reports each controller that has not confirmed.
         if ((await asking.catch(ignoreRequestFailure))?.refundTo === to) continue;
         const [run] = await this.runsOf(allowance.address, order.taskId);
         unconfirmed.push(run?.trial?.sweep ?? run?.name ?? allowance.name);
@@ -202,10 +204,11 @@ export class Controllers {
     const records = await this.#recordsOf(post);
     const wishes = Object.fromEntries(records.map(({ id, wishes }) => [id, wishes]));
     const requests = { ...wishes, rotation: this.#rotation() };
+    // A controller that gives no report is judged below, by its lease and by peer probes.
     const copied = () =>
       fetchSavedReport(parent, lease, timeoutSignal(REQUEST_TIMEOUT_MS)).catch(ignoreRequestFailure);
     const told = await askController(parent, lease, requests, timeoutSignal(REQUEST_TIMEOUT_MS)).catch(
-      ignoreRequestFailure,
+      ignoreRequestFailure, // its saved report is read instead
     );
     if (told !== undefined) {
       this.#deafSince.delete(lease.taskId);
@@ -213,6 +216,7 @@ export class Controllers {
         (run) => stopRequestOf(run) && !this.#acknowledged.has(acknowledgementKey(post, run)),
       );
       const isNew = records.every(({ controller }) => controller?.witnesses === undefined);
+      // This only names the peers to probe, and the next report asks again.
       const status = isNew ? await askStatus(links, lease).catch(ignoreRequestFailure) : undefined;
       return this.#take(
         post,
@@ -381,6 +385,8 @@ function withoutController(record: RunRecord, goneAt: number): RunRecord {
     unsureUntil: goneAt + ORDER_IN_FLIGHT_SECONDS,
     isPreparing: undefined,
     diskProblem: undefined,
+    conditions: undefined,
+    copies: record.copies?.filter(({ kind }) => kind === "bucket"),
   };
   if (task !== undefined) return taken;
   const run = pending === undefined ? record.run : pending.before;

@@ -63,7 +63,7 @@ export async function stopManagedRun(
   const access = withSponsoredStops(context.access, account.signers[0]);
   // Tell the controller at once, but do not let it delay anything. `ManagedStop` polls it again.
   const told = account.controllers.refresh(context.record, true);
-  told.catch(() => undefined);
+  told.catch(() => undefined); // a stop never relies on the controller
   const scope = await findScope(context);
   if (scope !== undefined)
     return new ManagedStop({ ...context, access }, request, scope).run(stopRecordedLeases);

@@ -2,10 +2,12 @@
 
 import { isDekuperError, type RunStatus } from "@dekuper/protocol";
 import { warningsOfSites } from "../../lease/watch/warnings.ts";
+import { describeCondition } from "../../model/conditions.ts";
 import { type EndKind, endKindOf } from "../../model/ends.ts";
 import { mergeSiteStatuses } from "../../model/whole-status.ts";
 import { askStatus } from "../../transport/status.ts";
 import type { Account } from "../account.ts";
+import { type OutsideCopy, outsideCopyOf } from "../health/outside-copy.ts";
 import type { RunOverview } from "../overview.ts";
 import { hasSavedWork } from "../saved-work.ts";
 
@@ -24,7 +26,9 @@ export interface RunDetails extends RunOverview {
   readonly silentSites: readonly number[];
   /** How the run ended. Unlike `end`, it is also known for a run that nobody supervised. */
   readonly endKind: EndKind | undefined;
-  /** Current dangers to the run's saved work. */
+  /** The newest known copy outside the provider, while the run is active. A lost provider would cost all later work. */
+  readonly outsideCopy: OutsideCopy | undefined;
+  /** Current dangers to the run's money and saved work, including its `conditions`. */
   readonly warnings: readonly { readonly kind: string; readonly message: string }[];
   /** True if the work is unfinished, and this machine can resume it. */
   readonly canResume: boolean;
@@ -63,7 +67,12 @@ export async function readDetails(
     sites,
     silentSites,
     endKind,
+    outsideCopy: run.isActive ? outsideCopyOf(run, sites) : undefined,
     warnings: [
+      ...run.conditions.map((condition) => ({
+        kind: condition.code === "DISK_FULL" ? "disk-full" : "failing",
+        message: describeCondition(condition),
+      })),
       ...warningsOfSites(run.record?.run ?? run, sites),
       ...diskWarnings(run),
       ...cutSaveWarnings(sites),
@@ -72,7 +81,9 @@ export async function readDetails(
   };
 }
 
-function diskWarnings({ record, supervisor }: RunOverview): RunDetails["warnings"] {
+/** Supervisors up to release 0.4.0 record a full disk without a condition. */
+function diskWarnings({ record, supervisor, conditions }: RunOverview): RunDetails["warnings"] {
+  if (conditions.some(({ code }) => code === "DISK_FULL")) return [];
   const error = record?.isDelivered ? undefined : record?.retries.deliver?.error;
   const message =
     error?.code === "DISK_FULL" ? `${error.message} ${error.hint}` : supervisor && record?.diskProblem;

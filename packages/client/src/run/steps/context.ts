@@ -8,6 +8,7 @@ import { leaseKey, type OrderedLease, type Run, type RunStore } from "../../mode
 import type { PreparedTask } from "../../task/task.ts";
 import type { Account, AccountSigner } from "../account.ts";
 import type { SupervisorEvent } from "../events.ts";
+import type { HealthReporter } from "../health/health-reporter.ts";
 import { requireSoleSupervisor } from "../managed/catch-up.ts";
 import { readOvertimeCost } from "../managed/overtime.ts";
 import { encryptNote } from "../note.ts";
@@ -34,6 +35,7 @@ export interface StepContext<Planned extends RunRecord = RunRecord>
   /** The record as it was when the step was planned. */
   readonly record: Planned;
   readonly watch?: RunWatch | undefined;
+  readonly health: HealthReporter;
   /** Also aborts when the user stops the run. */
   readonly signal: AbortSignal;
   update(change: (record: RunRecord) => RunRecord): Promise<RunRecord>;
@@ -90,6 +92,7 @@ export function orderOptionsFor(
     store,
     task,
     signal,
+    duties: context.health.duties,
     noteFor: (run, site) => encryptNote(context.account, planned, run, site),
     overheadFor: (seconds) => readOvertimeCost(access.market, planned, context.account.now() + seconds),
     confirmRate: context.confirmRate,

@@ -10,7 +10,6 @@ import { describeEnd, describeStop } from "../../model/end-messages.ts";
 import { END_RULES, endKindOf, endRuleOf, isPreemption, kindOfReason } from "../../model/ends.ts";
 import { type KnownRun, leaseKey } from "../../model/run.ts";
 import { briefRestartOf, savedProgressOf } from "../../model/steps.ts";
-import { callWebhook, type RunNotification } from "../../task/webhook.ts";
 import type { Delivery } from "../host.ts";
 import {
   type RecordAtStage,
@@ -188,25 +187,12 @@ function explainRoundMismatch(cause: unknown, { end }: RunRecord): never {
   );
 }
 
-/** Calls the task's webhook. A failure only produces a warning. */
-export async function notify(
-  context: Pick<StepContext, "account" | "record" | "emit">,
-  news: Pick<RunNotification, "event" | "words">,
-): Promise<void> {
-  const { account, record } = context;
-  const whole = { ...news, name: record.name, taskId: runOf(record)?.taskId ?? record.id };
-  context.emit({ kind: "news", news: whole });
-  const url = record.task?.notify && (await account.reveal(record)).task?.notify;
-  const failure = url && (await callWebhook(url, whole));
-  if (failure) emitMessage(context, `The webhook was not told: ${failure}.`, true);
-}
-
-/** Warns about volume conflicts. Errors are ignored, because the next run and the volume list report conflicts too. */
 async function warnOfVolumeConflicts(context: StepContext): Promise<void> {
   const { access, record, signal } = context;
   const [lease] = record.run?.leases ?? [];
   if (!record.run || !lease?.volumes?.named.length) return;
   const search = { ...access, signal: timeoutSignal(CONFLICT_CHECK_TIMEOUT_MS, signal) };
+  // A failure does not matter, because the next run and the volume list report conflicts too.
   for (const words of await conflictWarningsAfterRun(search, lease, record.run.spec).catch(() => []))
     emitMessage(context, words, true);
 }
@@ -222,7 +208,7 @@ export async function closeRun(context: StepContext<RecordAtStage<"ended">>): Pr
   await warnOfVolumeConflicts(context);
   // Skip the webhook if the run failed before its order without waiting, because the user has just seen that error.
   if (runOf(record) !== undefined || (kind === "not-ordered" && record.terms?.waits))
-    await notify(context, {
+    await context.health.notify({
       event: problem !== undefined || endRuleOf(kind).isFailure ? "failed" : "ended",
       words: problem === undefined ? words : `${words} Its result was not delivered: ${problem}`,
     });

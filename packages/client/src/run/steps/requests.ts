@@ -4,6 +4,7 @@ import { type ExtendedRun, extendRun } from "../../lease/order/extend.ts";
 import { wasOrdered } from "../../lease/order/mining.ts";
 import { isBillingStopped, stopRun } from "../../lease/order/stop.ts";
 import { leaseKey } from "../../model/run.ts";
+import type { StoredError } from "../../model/stored-error.ts";
 import { catchUp } from "../managed/catch-up.ts";
 import { isManagedStop, stopManagedRun } from "../managed/stop.ts";
 import {
@@ -17,7 +18,6 @@ import {
   type StopRequest,
   withRequest,
 } from "../record.ts";
-import type { StoredError } from "../stored-error.ts";
 import type { StepContext } from "./context.ts";
 
 /** Stops every lease of a run, including one whose order is still in flight. It does not wait for other steps. */

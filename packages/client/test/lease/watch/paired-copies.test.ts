@@ -4,6 +4,7 @@ import { memorySink } from "@dekuper/client";
 import { checkpointFolder } from "@dekuper/client/node";
 import { DekuperError, type Digest, type RunStatus } from "@dekuper/protocol";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
+import { Duties } from "../../../src/lease/duties.ts";
 import { RunCopier } from "../../../src/lease/watch/copies.ts";
 import type { PeerConnections } from "../../../src/transport/connections.ts";
 import { aRun } from "../../builders.ts";
@@ -29,6 +30,7 @@ for (const lost of ["checkpoint", "output"] as const)
       key,
       run,
       output: sink,
+      duties: new Duties(run.taskId),
       checkpoints: () => store,
     };
     const copies = new RunCopier(

@@ -1,8 +1,8 @@
 import { isDekuperError, type Outcome } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
+import type { StoredError } from "../../../src/model/stored-error.ts";
 import { isManagedName, ORDER_IN_FLIGHT_SECONDS } from "../../../src/run/managed/control.ts";
 import { ordersIn, type PendingOrder, type RunRecord } from "../../../src/run/record.ts";
-import type { StoredError } from "../../../src/run/stored-error.ts";
 import { type Chain, type ChainObserver, costOfLease, type Lease } from "../chain.ts";
 import { EXPECTED } from "../invariants.ts";
 import type { MachineObserver } from "../machine.ts";

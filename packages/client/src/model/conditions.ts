@@ -1,0 +1,137 @@
+/**
+ * A *duty* is background work that protects a run's money or files. A *condition* says that a duty is failing, why, since when, and what
+ * to do about it. This module decides when a failure becomes a condition, and words it.
+ */
+
+import { type DekuperError, type ErrorCode, formatSeconds } from "@dekuper/protocol";
+
+interface DutyWording {
+  readonly title: string;
+  /** What to do if the error has no remedy of its own. `RUN` stands for the run's id. */
+  readonly remedy: string;
+}
+
+const CHECK_RPC = "Check this machine's connection and the market's RPC.";
+const READ_LOG = "`dekuper logs RUN --supervisor` shows what was tried.";
+const RESTORE_COPIES =
+  "A lost provider would cost all work since the last copy. Check this machine's connection and disk, " +
+  "or change providers with `dekuper move RUN`.";
+const CHECK_BUCKET =
+  "Check the bucket and its login. Checkpoints go to the supervisor while the bucket gets none.";
+
+const DUTIES = {
+  stop: { title: "The lease cannot be stopped, so billing continues", remedy: CHECK_RPC },
+  "checkpoint-copy": { title: "The run's checkpoints cannot be copied", remedy: RESTORE_COPIES },
+  "output-copy": { title: "The run's output cannot be copied to this machine", remedy: RESTORE_COPIES },
+  "output-backup": {
+    title: "The output from before a restart was not set aside",
+    remedy: "Copy what you need from the result folder, because the run may overwrite it.",
+  },
+  "input-copy": {
+    title: "The inputs were not copied, so the run cannot change providers",
+    remedy: "If its provider is lost, run the task again with --resume.",
+  },
+  "key-delivery": {
+    title: "The provider does not accept the task's key",
+    remedy: "Check this machine's connection, or end the billing with `dekuper stop RUN --now`.",
+  },
+  "bucket-grant": { title: "The provider got no new presigned URLs for the bucket", remedy: CHECK_BUCKET },
+  "bucket-upload": { title: "The provider cannot write to the bucket", remedy: CHECK_BUCKET },
+  webhook: { title: "The webhook was not told", remedy: "Check the URL in the task's `notify`." },
+  "provider-status": {
+    title: "The provider gives no status, so nothing is copied",
+    remedy: "Check this machine's connection. `dekuper stop RUN --now` ends the billing.",
+  },
+  chain: { title: "The run's balance and orders cannot be checked", remedy: CHECK_RPC },
+  launch: { title: "The run cannot be launched", remedy: READ_LOG },
+  replacement: { title: "The provider cannot be replaced", remedy: READ_LOG },
+  move: { title: "The run cannot move", remedy: READ_LOG },
+  extension: { title: "The run cannot be extended", remedy: READ_LOG },
+  delivery: { title: "The result cannot be delivered", remedy: "`dekuper fetch RUN` tries again." },
+  bookkeeping: { title: "The run's record cannot be brought up to date", remedy: READ_LOG },
+} as const satisfies Record<string, DutyWording>;
+
+export type DutyType = keyof typeof DUTIES;
+
+export interface Duty {
+  /** Later releases may add types. */
+  readonly type: DutyType;
+  /** The task id and index of the lease, unless the duty concerns the whole run. */
+  readonly lease?: string | undefined;
+}
+
+export interface Condition extends Duty {
+  /** The Unix time of the first failure after the last success. */
+  readonly since: number;
+  /** Unix time. Missing if the run's current supervisor has seen no success. */
+  readonly lastSuccessAt?: number | undefined;
+  readonly code: ErrorCode;
+  /** What fails, and why. */
+  readonly message: string;
+  readonly remedy: string;
+  /** True if nothing tries again. */
+  readonly isFinal?: boolean | undefined;
+}
+
+export type Failure = Pick<DekuperError, "code" | "message" | "hint" | "details">;
+
+/** A fault that may pass by itself becomes a condition only after this long. */
+const QUIET_SECONDS = 60;
+
+/** Waiting rarely mends these errors, and their hints name the remedy. */
+const URGENT_CODES: readonly ErrorCode[] = [
+  "INSUFFICIENT_GAS",
+  "INSUFFICIENT_FUNDS",
+  "TRANSACTION_STUCK",
+  "LOGIN_MISSING",
+  "PATH_INVALID",
+  "STATE_DAMAGED",
+  "VERSION_UNSUPPORTED",
+];
+
+/** Only this machine's `DISK_FULL` errors have a path. */
+const isUrgent = ({ code, details }: Failure): boolean =>
+  URGENT_CODES.includes(code) || (code === "DISK_FULL" && details.path !== undefined);
+
+export const dutyKey = ({ type, lease }: Duty): string => (lease === undefined ? type : `${type} ${lease}`);
+
+export const isSnapshotCopy = ({ type }: Duty): boolean =>
+  type === "checkpoint-copy" || type === "output-copy";
+
+/** Tells whether the user should hear of a duty that has been failing for this long. */
+export function isWorthReporting(duty: Duty, failure: Failure, seconds: number): boolean {
+  // A node's errors have codes, so a copy that fails without one has failed on this machine's disk.
+  const isLocal = isSnapshotCopy(duty) && failure.code === "INTERNAL";
+  return seconds >= QUIET_SECONDS || isUrgent(failure) || isLocal;
+}
+
+export function conditionOf(
+  state: Omit<Condition, "code" | "message" | "remedy">,
+  failure: Failure,
+  runId: string,
+): Condition {
+  const { title, remedy } = DUTIES[state.type];
+  const { code, message, hint } = failure;
+  // Most hints assume that the work is tried again, which the user can also do for a delivery.
+  const canRetry = !state.isFinal || state.type === "delivery";
+  const isHintBetter = hint !== "" && canRetry && (isUrgent(failure) || remedy === READ_LOG);
+  // The chain's own message names only the coin.
+  const cause =
+    code === "INSUFFICIENT_GAS" && !/\bgas\b/.test(message) ? `too little gas. ${message}` : message;
+  return {
+    ...state,
+    code,
+    message: `${title}: ${cause}${/[.?!]$/.test(cause) ? "" : "."}`,
+    remedy: isHintBetter ? hint : remedy.replace("RUN", runId.slice(0, 10)),
+  };
+}
+
+export const describeCondition = ({ message, remedy }: Condition): string => `${message} ${remedy}`;
+
+/** Returns, for example, `Failing for 3m`. `now` is Unix time. */
+export function describeConditionAge({ since, isFinal }: Condition, now: number): string {
+  const age = formatSeconds(Math.max(1, now - since));
+  return isFinal ? `Failed ${age} ago` : `Failing for ${age}`;
+}
+
+export const describeRecovery = ({ type }: Duty): string => `Resolved: "${DUTIES[type].title}".`;
