@@ -36,7 +36,6 @@ it("a run whose account has no gas when its provider is lost", async (t) => {
     until(what, async () => holds(await jsonHere<RunDetails>(user, "show")), { intervalMs: 1_000 });
   const screenOf = async (...args: string[]): Promise<string> => {
     const { seen } = await askHere(args, user);
-    t.diagnostic(seen);
     return seen.replace(/\s+/g, " ");
   };
   const command = `echo 1 > $CHECKPOINT_DIR/step; dekuper-commit; ${HOLD}`;

@@ -97,7 +97,13 @@ describe("on a terminal of 80 columns", () => {
   });
 
   it("`status` adds up what is billed, and counts a shared controller once", () => {
-    const run = { id: "0x12", name: "a", cost: 0n, controller: { taskId: "0x1", ratePerHour: 100_000n } };
+    const run = {
+      id: "0x12",
+      name: "a",
+      cost: 0n,
+      conditions: [],
+      controller: { taskId: "0x1", ratePerHour: 100_000n },
+    };
     const runs = [
       { ...run, gpu, phase: "running", leases: [{ state: "running", ratePerHour }] },
       { ...run, phase: "waiting", leases: [] },
@@ -105,6 +111,19 @@ describe("on a terminal of 80 columns", () => {
     const { out, seen } = onScreen();
     printActiveRuns(out, runs as never, token);
     assert.match(seen(), /running +2x H100 80GB +2\.20 dUSD.*You are paying 2\.30 dUSD an hour/s);
+  });
+
+  it("`status` names a failing condition with its run, its age and its remedy", () => {
+    const message = `The lease cannot be stopped, so billing continues: ${"too little gas. ".repeat(5)}`;
+    const conditions = [{ since: Date.now() / 1000 - 7_200, message, remedy: "Send some." }];
+    const { out, seen } = onScreen();
+    printActiveRuns(
+      out,
+      [{ id: "0x12", name: "a", cost: 0n, phase: "replacing", leases: [], conditions }] as never,
+      token,
+    );
+    assert.match(seen(), /^a: Failing for 2h\. The lease cannot .*^Send some\.$/ms);
+    assert.deepEqual(overlongLines(seen()), []);
   });
 
   it("`stats` fits the screen with many GPUs and workers", () => {

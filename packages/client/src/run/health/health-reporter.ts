@@ -5,6 +5,7 @@
 
 import type { Hex } from "viem";
 import { timeoutSignal } from "../../base/clock.ts";
+import { isLocalDiskFull } from "../../data/sink.ts";
 import { Duties, type DutyChange } from "../../lease/duties.ts";
 import {
   ConditionNotices,
@@ -190,6 +191,7 @@ export class HealthReporter {
   }
 
   #warnOfUnsaved(error: unknown): void {
+    if (isLocalDiskFull(error)) return; // the copies and steps that need the disk report it
     const words = `The run's record cannot be saved, so \`dekuper show\` may be out of date. ${errorMessageOf(error)}`;
     if (!this.#hasWarned) this.#emit({ kind: "message", words, isWarning: true });
     this.#hasWarned = true;
