@@ -26,6 +26,8 @@ type written struct {
 	names               map[string]bool
 	expiresAt           time.Time
 	includesEarlierRuns bool
+	// hardLinked is the set of files that had several names during the last walk.
+	hardLinked map[fileID]bool
 }
 
 // Excludes reports whether the folder's snapshots leave out the directory with this absolute path.
@@ -71,19 +73,35 @@ func (f *Folder) recordChanges(paths map[string]bool, isComplete bool) {
 	}
 }
 
-// list collects the entries that a snapshot would include. The caller must close the listing.
-func (f *Folder) list(options Wish) (*listing, error) {
+func (f *Folder) newListing(options Wish) *listing {
 	l := &listing{
-		opens:        options.Ended,
-		seen:         map[location]bool{},
-		filled:       map[location]bool{},
-		isOutdated:   f.isOutdated,
-		dropBorrowed: f.dropBorrowed,
+		opens:          options.Ended,
+		seen:           map[location]bool{},
+		filled:         map[location]bool{},
+		isLeftover:     map[location]bool{},
+		isOutdated:     f.isOutdated,
+		dropBorrowed:   f.dropBorrowed,
+		excluded:       f.excluded.Load(),
+		provenance:     f.provenance,
+		isVolume:       f.isVolume,
+		start:          f.start,
+		foreignFolders: map[string]bool{},
+		changedFolders: map[string]bool{".": true},
 	}
-	l.isLeftover = map[location]bool{}
 	if options.WithLeftovers {
 		l.leftovers = f.leftovers
 	}
+	if f.pending != nil {
+		for _, name := range f.pending.deleted {
+			l.deleted = append(l.deleted, location{name, true})
+		}
+	}
+	return l
+}
+
+// list collects the entries that a snapshot would include. The caller must close the listing.
+func (f *Folder) list(options Wish) (*listing, error) {
+	l := f.newListing(options)
 	if f.area != nil {
 		return f.listPrivate(l, options)
 	}
@@ -131,20 +149,34 @@ func (f *Folder) listWorkingFolder(l *listing, options Wish) error {
 		if err != nil {
 			return err
 		}
+		before, pathBytes := l.tree, l.pathBytes
 		for _, name := range slices.Sorted(maps.Keys(known.names)) {
 			if !l.visitEntry(from, name) {
 				delete(known.names, name)
 			}
 		}
-		return nil
+		// inotify does not report the existing name of a file that gets another, so only a walk finds it.
+		isNewlyLinked := func(file *treeFile) bool { return file.hasSeveralNames && !known.hardLinked[file.listed.fileID] }
+		if !slices.ContainsFunc(l.Files[len(before.Files):], isNewlyLinked) {
+			l.addDeletions(f.work, slices.Collect(maps.Keys(l.changedFolders))...)
+			return nil
+		}
+		l.tree, l.pathBytes = before, pathBytes
 	}
 	startedAt := time.Now()
 	if err := l.add(f.work, true, f.filled); err != nil {
 		return err
 	}
+	l.addDeletions(f.work, slices.Collect(maps.Keys(l.changedFolders))...)
 	f.written = nil
 	if len(l.Files) < maxTrackedChanges && l.Unnamed == 0 {
-		names := map[string]bool{}
+		names, hardLinked := maps.Clone(l.changedFolders), map[fileID]bool{}
+		delete(names, ".")
+		for _, file := range l.Files {
+			if file.hasSeveralNames {
+				hardLinked[file.listed.fileID] = true
+			}
+		}
 		for entry := range l.locations() {
 			if entry.isWork {
 				names[entry.path] = true
@@ -153,7 +185,8 @@ func (f *Folder) listWorkingFolder(l *listing, options Wish) error {
 		for _, entry := range l.Skipped {
 			names[entry.Path] = true
 		}
-		f.written = &written{names, startedAt.Add(rescanIntervalFactor * time.Since(startedAt)), withLeftovers}
+		expiresAt := startedAt.Add(rescanIntervalFactor * time.Since(startedAt))
+		f.written = &written{names, expiresAt, withLeftovers, hardLinked}
 	}
 	return nil
 }
@@ -161,11 +194,8 @@ func (f *Folder) listWorkingFolder(l *listing, options Wish) error {
 // visitEntry adds one file, symlink or folder to the listing, without recursing. It returns false if a full
 // walk would not reach the entry, for example because the entry was deleted or its parent is excluded.
 func (l *listing) visitEntry(from source, name string) bool {
-	for parent := path.Dir(name); parent != "."; parent = path.Dir(parent) {
-		if info, err := from.root.Lstat(parent); err != nil || !info.IsDir() || from.skips(parent) ||
-			!allowedPath(parent) {
-			return false
-		}
+	if !l.reaches(from, path.Dir(name)) {
+		return false
 	}
 	info, err := from.root.Lstat(name)
 	if err != nil {
@@ -184,6 +214,22 @@ func (l *listing) visitEntry(from source, name string) bool {
 	return true
 }
 
+// reaches reports whether a full walk would enter a folder.
+func (l *listing) reaches(from source, folder string) bool {
+	if folder == "." {
+		return true
+	} else if !l.reaches(from, path.Dir(folder)) {
+		return false
+	}
+	info, err := from.root.Lstat(folder)
+	if err != nil || !info.IsDir() || from.skips(folder) || !l.allows(folder) ||
+		l.excluded.has(location{folder, from.isWork}, true) {
+		return false
+	}
+	l.noteFolder(from, folder, info)
+	return true
+}
+
 // relistEntry lists one entry again, and returns its current state as a patch for applyPatches.
 func (l *listing) relistEntry(entry location) *listing {
 	patch, from := *l, l.sources[0]
@@ -193,7 +239,17 @@ func (l *listing) relistEntry(entry location) *listing {
 	}
 	delete(l.seen, entry)
 	delete(l.isLeftover, entry)
-	patch.visitEntry(from, entry.path)
+	isPresent := patch.visitEntry(from, entry.path)
+	switch {
+	case !entry.isWork || !l.start.has(entry.path):
+	case !isPresent:
+		if _, err := from.root.Lstat(entry.path); isAbsent(err) && l.reaches(from, path.Dir(entry.path)) {
+			patch.addDeletion(entry.path)
+		}
+	case l.start[entry.path] != nil && slices.ContainsFunc(l.deleted, entry.isWithin):
+		// A deleted folder has been created again, without its entries.
+		patch.addDeletions(from.root.Name(), entry.path)
+	}
 	return &patch
 }
 
@@ -202,11 +258,13 @@ func (l *listing) applyPatches(patches map[location]*listing) {
 	if len(patches) == 0 {
 		return
 	}
-	rest := l.only(func(entry location) bool { return patches[entry] == nil })
-	l.Files = rest.Files
-	l.Links = rest.Links
-	l.Folders = rest.Folders
-	for _, patch := range patches {
+	l.remove(func(entry location) bool { return patches[entry] != nil })
+	for patched, patch := range patches {
+		for _, entry := range patch.deleted {
+			if entry == patched || patches[entry] == nil {
+				l.deleted = append(l.deleted, entry)
+			}
+		}
 		l.Files = append(l.Files, patch.Files...)
 		l.Links = append(l.Links, patch.Links...)
 		l.Folders = append(l.Folders, patch.Folders...)
@@ -218,4 +276,10 @@ func (l *listing) applyPatches(patches map[location]*listing) {
 		}
 	}
 	l.dropBorrowed(l)
+}
+
+// isWithin reports whether l is the other location, or lies below it.
+func (l location) isWithin(other location) bool {
+	rest, hasPrefix := strings.CutPrefix(l.path, other.path)
+	return l.isWork == other.isWork && hasPrefix && (rest == "" || rest[0] == '/')
 }

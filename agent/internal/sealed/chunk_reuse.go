@@ -41,9 +41,9 @@ func (f *Folder) reuseChunksOf(index *tree, root *os.Root) {
 		chunkOffset int64
 	}
 	shared := map[int64][]positionedPiece{}
-	for _, saved := range index.Files {
+	for _, saved := range index.all().Files {
 		info, err := root.Lstat(saved.Path)
-		if err != nil || saved.Unfinished || info.Size() != saved.Size || info.ModTime().UnixMilli() != saved.MTime {
+		if err != nil || saved.Unfinished || !f.provenance.isMatch(stampOf(info), saved.entryHash(index.Parts)) {
 			continue
 		}
 		file := fileOf(root, saved.location(), info)

@@ -31,12 +31,16 @@ type Folder struct {
 	area    *Area
 
 	commandBegan atomic.Pointer[time.Time]
-	borrowed     atomic.Pointer[map[string]borrowedFile]
+	borrowed     atomic.Pointer[borrowedFiles]
+	excluded     atomic.Pointer[exclusions]
+	provenance   *provenance // An output shares it with its private folders.
 
 	captures
 
-	lock   sync.RWMutex // Guards the fields below. Snapshots share it: see captures.
-	filled time.Time    // When `work` got its inputs.
+	lock    sync.RWMutex // Guards the fields below. Snapshots share it: see captures.
+	filled  time.Time    // When `work` got its inputs.
+	start   startLayout  // Of `work`.
+	pending *pendingRestore
 	// restored is when `dir` got the files of a snapshot that does not say which of them are of the working folder.
 	restored time.Time
 	parts    map[identity]sealedPart
@@ -54,17 +58,17 @@ type Folder struct {
 
 // NewFolder makes a Folder. A snapshot of a steady folder is void if a file changes under it, even without Freeze.
 func NewFolder(dir string, steady bool) *Folder {
-	return &Folder{dir: dir, steady: steady}
+	return &Folder{dir: dir, steady: steady, provenance: newProvenance()}
 }
 
 // NewVolume makes a Folder that outlives the run.
 func NewVolume(dir string) *Folder {
-	return &Folder{dir: dir, isVolume: true}
+	return &Folder{dir: dir, isVolume: true, provenance: newProvenance()}
 }
 
 // NewOutput makes a Folder whose snapshots also include files that commands wrote into `work`, the folder of their inputs.
 func NewOutput(dir, work string) *Folder {
-	f := &Folder{dir: dir, work: work, hasManifest: true}
+	f := &Folder{dir: dir, work: work, hasManifest: true, provenance: newProvenance()}
 	f.WorkIsFilled()
 	return f
 }
@@ -73,7 +77,7 @@ func NewOutput(dir, work string) *Folder {
 func (f *Folder) WorkIsFilled() {
 	f.lock.Lock()
 	defer f.lock.Unlock()
-	f.filled, f.written = time.Now(), nil
+	f.filled, f.written, f.start = time.Now(), nil, nil
 	f.commandBegan.Store(nil)
 	time.Sleep(clockTick)
 }

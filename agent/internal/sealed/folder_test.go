@@ -107,7 +107,7 @@ func TestWhatCannotBeDeliveredIsNamedWithItsReason(t *testing.T) {
 	if got := reasons(index); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v", got)
 	}
-	if len(index.Files) != 2 || index.Links[0] != (treeLink{Path: "absolute", Target: "middle"}) {
+	if len(index.Files) != 2 || len(index.Links) != 1 || index.Links[0].Target != "middle" {
 		t.Errorf("got %v and %v", index.Files, index.Links)
 	}
 }
@@ -160,6 +160,7 @@ func TestALogThatGrowsVoidsNoSnapshot(t *testing.T) {
 			must(t, os.WriteFile(b.path("new"), nil, 0o644))
 		}}
 		folder := NewFolder(b.dir, steady)
+		folder.Spare = t.TempDir()
 		_, err := folder.Snapshot(t.Context(), b.key, out, Wish{MaxBytes: 1 << 30})
 		must(t, err)
 		if index := b.index(b.receive(out).root); len(index.Files) != 1 {

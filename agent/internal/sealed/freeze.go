@@ -129,7 +129,7 @@ func (s *search) summarize() *FreezeResult {
 		if f.work != "" && s.options.Ended {
 			// Only the final snapshot includes symlink targets and the list of unsaved paths, so its
 			// fingerprint must differ from that of the previous snapshot.
-			if links := len(listed.Links) + len(listed.outside); links+len(s.options.LeftBehind) > 0 {
+			if links := len(listed.Links); links+len(s.options.LeftBehind) > 0 {
 				fmt.Fprintln(hash, links, s.options.LeftBehind)
 				folder.IsEmpty = false
 			}

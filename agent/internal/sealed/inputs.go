@@ -3,11 +3,8 @@ package sealed
 import (
 	"context"
 	"fmt"
-	"hash/fnv"
-	"io/fs"
 	"path"
 	"slices"
-	"strings"
 )
 
 // Inputs manages the task's input folder. In a pod that is reused, it holds the inputs of each run in turn.
@@ -18,14 +15,8 @@ type Inputs struct {
 	Rank int
 	// paths holds the paths of the most recently unpacked inputs.
 	paths places
-	// contentHashes holds the contentHash of each current input file, sorted. nextContentHashes is the same
-	// for the inputs that are being unpacked.
-	contentHashes, nextContentHashes []uint64
-	// Others lists the subpaths of Dir whose contents are unpacked separately, with their own encryption
-	// keys.
-	Others []string
-	// removed is the set of input files that Folder.RollBack has deleted, and that Reopen must restore.
-	removed map[string]bool
+	// unpacked tells which files are still as they were unpacked.
+	unpacked matches
 }
 
 // Open unpacks a run's inputs into the input folder, or returns the chunks that are still missing. root is
@@ -51,45 +42,9 @@ func (i *Inputs) Open(
 	}
 	if missing, err = unpack(ctx, name, key, store, desired); err == nil && len(missing) == 0 {
 		i.paths = desired.places
-		i.contentHashes = i.nextContentHashes
+		i.unpacked = desired.unpacked()
 	}
 	return missing, err
-}
-
-// Reopen restores the input files that Folder.RollBack deleted, or returns the chunks that are still missing.
-func (i *Inputs) Reopen(ctx context.Context, key *Key, store *Store, root string) (missing []string, err error) {
-	if len(i.removed) == 0 {
-		return nil, nil
-	}
-	index, missing, err := store.readTree(key, root)
-	if err != nil || len(missing) > 0 {
-		return missing, err
-	}
-	index.filterByRank(i.Rank)
-	desired := unionOf([]*tree{index.only(func(entry location) bool { return i.removed[entry.path] })}, i.Dir)
-	desired.former = places{}
-	if missing, err = unpack(ctx, fmt.Sprint("again ", i.Dir, root), key, store, desired); err == nil &&
-		len(missing) == 0 {
-		i.removed = nil
-	}
-	return missing, err
-}
-
-// mustSurviveRollback reports whether an entry must not be deleted, because Reopen could not restore it.
-func (i *Inputs) mustSurviveRollback(name string, info fs.FileInfo) bool {
-	isFile, isInput := i.paths[name]
-	return isInput && !isFile && info.IsDir() ||
-		slices.ContainsFunc(i.Others, func(other string) bool { return strings.HasPrefix(name+"/", other+"/") })
-}
-
-func (i *Inputs) recordRemoved(name string) {
-	if !i.paths[name] {
-		return
-	}
-	if i.removed == nil {
-		i.removed = map[string]bool{}
-	}
-	i.removed[name] = true
 }
 
 // readDesiredContent reads the inputs' file index, and returns what the folder should contain. If chunks of
@@ -111,29 +66,8 @@ func (i *Inputs) readDesiredContent(
 	for _, name := range folders {
 		desired.places.take(name, false)
 	}
-	desired.former = i.paths
-	desired.edited = map[string]bool{}
-	i.nextContentHashes = make([]uint64, 0, len(desired.files))
-	for name, file := range desired.files {
-		content := contentHash(file)
-		if _, isSame := slices.BinarySearch(i.contentHashes, content); !isSame && i.paths[name] {
-			desired.edited[name] = true
-		}
-		i.nextContentHashes = append(i.nextContentHashes, content)
-	}
-	slices.Sort(i.nextContentHashes)
+	desired.former, desired.isMatch, desired.isInputs = i.paths, i.unpacked.has, true
 	return desired, nil, nil
-}
-
-// contentHash hashes a file's path and chunk ranges. Chunks are content-addressed, so the hash changes with
-// the file's content.
-func contentHash(file *treeFile) uint64 {
-	hash := fnv.New64a()
-	fmt.Fprintln(hash, file.Path)
-	for _, piece := range file.Parts {
-		fmt.Fprintln(hash, file.names[piece[0]], piece[1], piece[2])
-	}
-	return hash.Sum64()
 }
 
 // filterByRank removes the entries that are meant for other workers, and returns their parent folders. Every

@@ -58,7 +58,8 @@ func TestAListingEndsWhereItsPathsWouldNotFitIntoAnIndex(t *testing.T) {
 	b := newBox(t)
 	b.write("fits", "1")
 	b.write("too-long", "1")
-	l := &listing{filled: map[location]bool{}, isOutdated: NewFolder(b.dir, false).isOutdated, pathBytes: maxAllPathBytes - 9}
+	l := NewFolder(b.dir, false).newListing(Wish{})
+	l.pathBytes = maxAllPathBytes - 9
 	defer l.close()
 	must(t, l.add(b.dir, false, day))
 	if len(l.Files) != 1 || !slices.Equal(l.Skipped, []treeSkip{{"too-long", tooLarge}}) {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// leftovers identifies the files and symlinks that earlier runs in a reused pod wrote to the working folder.
+// leftovers identifies the entries that earlier runs in a reused pod wrote to the working folder.
 // Snapshots can include them so that a script finds them again in a new pod, but they are not delivered with
 // the current run's result.
 type leftovers struct {
@@ -13,6 +13,8 @@ type leftovers struct {
 	since time.Time
 	// inputs holds the paths of the current run's inputs.
 	inputs places
+	// firstStart is the layout at the start of the pod's first run.
+	firstStart startLayout
 }
 
 // NextRun prepares the folder for another run in the same pod. Call it instead of WorkIsFilled once that
@@ -20,11 +22,11 @@ type leftovers struct {
 func (f *Folder) NextRun(inputs *Inputs) {
 	f.lock.Lock()
 	if f.leftovers == nil {
-		f.leftovers = &leftovers{since: f.filled}
+		f.leftovers = &leftovers{since: f.filled, firstStart: f.start}
 	}
 	f.leftovers.inputs = inputs.paths
 	// The remembered chunks are encrypted with the previous run's key, so they cannot be reused.
-	f.parts, f.copies = nil, nil
+	f.parts, f.copies, f.pending = nil, nil, nil
 	f.lock.Unlock()
 	for _, private := range f.private {
 		private.resetPrivateForNextRun()
@@ -33,10 +35,14 @@ func (f *Folder) NextRun(inputs *Inputs) {
 }
 
 // has reports whether an entry is a leftover of an earlier run that snapshots can include. Call it only for
-// entries that the current run has not changed. target is the entry's symlink target, if any.
-func (l *leftovers) has(name string, info fs.FileInfo, target string) bool {
-	if l == nil || l.inputs[name] || !changedAt(info).After(l.since) {
+// entries that the current run has not changed.
+func (l *leftovers) has(name string, info fs.FileInfo) bool {
+	if l == nil || info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink) != 0 {
 		return false
 	}
-	return info.Mode().IsRegular() || info.Mode().Type() == fs.ModeSymlink && staysInside(name, target)
+	if _, isInput := l.inputs[name]; isInput {
+		return false
+	}
+	// An entry that is older than the first run, but was not there at its start, lies in a renamed folder.
+	return changedAt(info).After(l.since) || l.firstStart != nil && !l.firstStart.has(name)
 }

@@ -5,7 +5,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 )
 
@@ -28,7 +27,7 @@ type linkTargetCollector struct {
 // delivered, so those symlinks would dangle. A symlink whose target is too large is saved for restarts, but
 // not delivered.
 func (l *listing) addLinkTargets(maxBytes int64) {
-	if len(l.Links)+len(l.outside) == 0 {
+	if len(l.Links) == 0 {
 		return
 	}
 	work := l.sources[len(l.sources)-1].root
@@ -41,10 +40,16 @@ func (l *listing) addLinkTargets(maxBytes int64) {
 	for entry := range l.locations() {
 		accepted.listed[entry] = true
 	}
+	var outside []location
 	for _, link := range l.Links {
 		loc := location{link.Path, link.Work}
 		target := path.Join(path.Dir(link.Path), link.Target)
-		if !link.Work || l.isLeftover[loc] {
+		if l.isLeftover[loc] || !allowedPath(link.Path) {
+			continue
+		} else if !staysInside(link.Path, link.Target) {
+			outside = append(outside, loc)
+			continue
+		} else if !link.Work {
 			continue
 		}
 		delete(l.isLeftover, location{target, true})
@@ -64,14 +69,11 @@ func (l *listing) addLinkTargets(maxBytes int64) {
 		accepted.remainingBytes = candidate.remainingBytes
 		accepted.remainingEntries = candidate.remainingEntries
 	}
-	for _, link := range l.outside {
+	for _, link := range outside[:min(len(outside), maxSkipped)] {
 		if file := l.resolveCrossFolderLink(link); file != nil && file.Size <= accepted.remainingBytes {
-			file.copyAt = &link
+			file.copyAt, file.CTime = &link, 0
 			accepted.remainingBytes -= file.Size
 			l.Files = append(l.Files, file)
-			l.Skipped = slices.DeleteFunc(l.Skipped, func(entry treeSkip) bool {
-				return entry == treeSkip{link.path, linkOutside}
-			})
 		}
 	}
 }
@@ -88,13 +90,17 @@ func (t *linkTargetCollector) collect(target string, depth int) {
 	names := strings.Split(target, "/")
 	for i := range names {
 		name := path.Join(names[:i+1]...)
-		if next, err := t.workingFolder.Readlink(name); err == nil {
-			next = relativeTarget(t.workingFolder.Name(), name, next)
-			if staysInside(name, next) {
+		if text, err := t.workingFolder.Readlink(name); err == nil {
+			info, err := t.workingFolder.Lstat(name)
+			if err != nil {
+				return
+			}
+			link := inputAttributes(info).link(location{name, true}, t.workingFolder.Name(), text)
+			if staysInside(name, link.Target) {
 				if t.markListed(name) {
-					t.Links = append(t.Links, treeLink{Path: name, Target: next, Work: true})
+					t.Links = append(t.Links, link)
 				}
-				t.collect(path.Join(path.Dir(name), next, path.Join(names[i+1:]...)), depth+1)
+				t.collect(path.Join(path.Dir(name), link.Target, path.Join(names[i+1:]...)), depth+1)
 			}
 			return
 		}
@@ -102,15 +108,24 @@ func (t *linkTargetCollector) collect(target string, depth int) {
 	switch info, err := t.workingFolder.Lstat(target); {
 	case err != nil:
 	case info.Mode().IsRegular() && t.markListed(target):
-		t.Files = append(t.Files, fileOf(t.workingFolder, location{target, true}, info))
+		file := fileOf(t.workingFolder, location{target, true}, info)
+		file.setAttributes(inputAttributes(info))
+		t.Files = append(t.Files, file)
 		t.remainingBytes -= info.Size()
 	case info.IsDir() && t.markListed(target):
-		t.Folders = append(t.Folders, treeFolder{Path: target, Mode: plainFolder, Work: true})
+		t.Folders = append(t.Folders, inputAttributes(info).folder(location{target, true}))
 		entries, _ := fs.ReadDir(t.workingFolder.FS(), target)
 		for _, entry := range entries {
 			t.collect(path.Join(target, entry.Name()), depth)
 		}
 	}
+}
+
+// inputAttributes replaces the ctime, which only tells when this pod unpacked the input, with the earliest one.
+func inputAttributes(info fs.FileInfo) attributes {
+	found := attributesOf(info)
+	found.CTime = 1
+	return found
 }
 
 // markListed marks an entry as listed, and counts it against maxLinkedEntries. It returns false if the entry

@@ -47,10 +47,18 @@ type listing struct {
 	isOutdated   func(name string, info os.FileInfo) bool
 	leftovers    *leftovers
 	isLeftover   map[location]bool // The entries that are restored, but not delivered.
-	outside      []location        // Links that lead out of their folders.
 	area         *Area
 	held         []*heldFile
 	pathBytes    int // Of all entries, with the targets of links.
+	excluded     *exclusions
+	provenance   *provenance
+	// isVolume leaves out what a merge of volumes would lose: ctimes, and entries that only a pod can have.
+	isVolume bool
+
+	start startLayout
+	// foreignFolders were not at their paths at the start, so all their entries count as new. changedFolders
+	// may have lost entries.
+	foreignFolders, changedFolders map[string]bool
 }
 
 // source is a folder of a listing: see add.
@@ -77,7 +85,7 @@ func (s source) place() string {
 }
 
 func (l *listing) isCrowded() bool {
-	return l.area != nil && len(l.Files)+len(l.Links) > cmp.Or(l.area.maxFiles, maxPrivateFiles)
+	return l.area != nil && max(len(l.Files)+len(l.Links), len(l.Folders)/2) > cmp.Or(l.area.maxFiles, maxPrivateFiles)
 }
 
 func (l *listing) open(dir string, isWork bool, since time.Time) (source, error) {
@@ -96,7 +104,7 @@ func (l *listing) add(dir string, isWork bool, since time.Time) error {
 	if err != nil {
 		return err
 	}
-	return fs.WalkDir(from.root.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
+	return fs.WalkDir(anyNames{from.root}, ".", func(name string, entry fs.DirEntry, err error) error {
 		if name == "." {
 			return err
 		}
@@ -121,44 +129,56 @@ func (l *listing) visit(from source, name string, entry fs.DirEntry) error {
 	if entry.IsDir() && from.skips(name) {
 		return fs.SkipDir
 	}
+	if l.excluded.has(at, entry.IsDir()) {
+		return skipFolder(entry)
+	}
 	info, err := entry.Info()
 	if err != nil {
 		return nil
 	}
-	isNew := changedAt(info).After(since)
-	mode := uint32(info.Mode().Perm())
-	if l.opens && (isNew || entry.IsDir()) {
-		mode = unlock(root, name, info)
+	if info.IsDir() {
+		l.noteFolder(from, name, info)
 	}
+	isChanged := changedAt(info).After(since)
+	isNew := (isChanged || l.foreignFolders[path.Dir(name)]) && !l.provenance.isPristine(name, info)
 	kind, target := info.Mode().Type(), ""
 	if kind == fs.ModeSymlink {
-		target, _ = root.Readlink(name)
-		target = relativeTarget(from.place(), name, target)
+		if target, err = root.Readlink(name); err != nil {
+			return nil // It was just removed.
+		}
 	}
-	if !isNew && !l.seen[at] && l.leftovers.has(name, info, target) {
+	isLeftover := !isNew && !l.seen[at] && l.leftovers.has(name, info)
+	if l.opens && (isNew || entry.IsDir()) && unlock(root, name, info) {
+		if unlocked, err := root.Lstat(name); err == nil {
+			l.provenance.recordUnlocked(name, info, unlocked, isNew)
+			info = unlocked
+		}
+	}
+	if isLeftover {
 		isNew, l.isLeftover[at] = true, true
 	}
 	reason := ""
 	switch {
 	case l.area != nil && (!isNew || !l.area.holds(name, info, target)):
-	case !allowedPath(name) || l.area != nil && !allowedPath(l.area.prefix()+name):
+	case !l.allows(name):
 		reason = badName
 	case !isNew || l.seen[at] || !isWork && l.isOutdated(name, info):
 	case !l.takeRoom(len(name) + len(target)):
 		reason = tooLarge
 	case kind == fs.ModeDir:
-		l.Folders = append(l.Folders, treeFolder{Path: name, Mode: mode, Work: isWork})
+		l.Folders = append(l.Folders, l.attributesOf(info).folder(at))
 	case kind != 0 && kind != fs.ModeSymlink:
 		reason = special
-	case kind == fs.ModeSymlink && !staysInside(name, target):
-		if reason = linkOutside; len(l.outside) < maxSkipped {
-			l.outside = append(l.outside, at)
-		}
 	case kind == fs.ModeSymlink:
-		l.Links = append(l.Links, treeLink{Path: name, Target: target, Work: isWork})
+		if link := l.attributesOf(info).link(at, from.place(), target); l.isVolume && !staysInside(name, link.Target) {
+			reason = linkOutside
+		} else {
+			l.Links = append(l.Links, link)
+		}
 	default:
 		file := fileOf(root, at, info)
-		file.Mode = mode
+		file.setAttributes(l.attributesOf(info))
+		file.isMovedInput = !isChanged && !isLeftover && l.area == nil
 		l.Files = append(l.Files, file)
 	}
 	if isWork && since.IsZero() { // Staged entries will replace those of the working folder.
@@ -171,9 +191,27 @@ func (l *listing) visit(from source, name string, entry fs.DirEntry) error {
 	return nil
 }
 
+// allows reports whether the listing's tree can have an entry with this path.
+func (l *listing) allows(name string) bool {
+	if l.isVolume {
+		return allowedPath(name)
+	} else if l.area != nil {
+		name = l.area.prefix() + name
+	}
+	return len(name) <= maxPodPathBytes
+}
+
+func (l *listing) attributesOf(info fs.FileInfo) attributes {
+	found := l.provenance.attributesOf(info)
+	if l.isVolume {
+		found.CTime = 0
+	}
+	return found
+}
+
 // takeRoom tells whether the tree can have one more entry, and counts its path.
 func (l *listing) takeRoom(pathBytes int) bool {
-	if len(l.Files)+len(l.Links)+len(l.Folders) >= maxEntries || l.pathBytes+pathBytes > maxAllPathBytes {
+	if len(l.Files)+len(l.Links)+len(l.Folders)+len(l.deleted) >= maxEntries || l.pathBytes+pathBytes > maxAllPathBytes {
 		return false
 	}
 	l.pathBytes += pathBytes
@@ -183,16 +221,17 @@ func (l *listing) takeRoom(pathBytes int) bool {
 // fileOf describes a file whose content is not read yet.
 func fileOf(root *os.Root, at location, info fs.FileInfo) *treeFile {
 	file := &treeFile{
-		Path: at.path, Mode: uint32(info.Mode().Perm()), MTime: max(0, info.ModTime().UnixMilli()), Size: info.Size(), Parts: [][3]int64{},
-		Work: at.isWork, root: root, listed: stampOf(info),
+		Path: at.path, Size: info.Size(), Parts: [][3]int64{},
+		Work: at.isWork, root: root, listed: stampOf(info), hasSeveralNames: hasSeveralNames(info),
 	}
+	file.setAttributes(attributesOf(info))
 	file.measure(info)
 	return file
 }
 
 func (l *listing) isEmpty() bool {
 	hasEmptyFolder := slices.ContainsFunc(l.Folders, func(folder treeFolder) bool { return !l.filled[location{folder.Path, folder.Work}] })
-	return len(l.Files)+len(l.Links)+len(l.Skipped) == 0 && !hasEmptyFolder
+	return len(l.Files)+len(l.Links)+len(l.Skipped)+len(l.deleted) == 0 && !hasEmptyFolder
 }
 
 func (l *listing) close() {
@@ -210,19 +249,10 @@ func (t *tree) skip(name, reason string) {
 	t.Skipped = append(t.Skipped, treeSkip{strings.ToValidUTF8(name, "\ufffd"), reason})
 }
 
-// unlock makes an unreadable entry readable. It returns the permission bits.
-func unlock(root *os.Root, name string, info fs.FileInfo) uint32 {
-	mode, needed := info.Mode().Perm(), fs.FileMode(0)
-	switch info.Mode().Type() {
-	case fs.ModeDir:
-		needed = 0o700
-	case 0:
-		needed = 0o400
-	}
-	if mode&needed != needed && root.Chmod(name, mode|needed) == nil {
-		mode |= needed
-	}
-	return uint32(mode)
+// unlock makes an unreadable entry readable. It reports whether it has changed the mode.
+func unlock(root *os.Root, name string, info fs.FileInfo) bool {
+	needed := ownerAccess(info)
+	return info.Mode()&needed != needed && root.Chmod(name, info.Mode()|needed) == nil
 }
 
 // changedAt is when a file's content, name or rights last changed. Programs cannot set it, as they can the other times.

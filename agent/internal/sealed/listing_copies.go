@@ -20,13 +20,14 @@ func (l *listing) clone() *listing {
 	}
 	copied.Links, copied.Folders = slices.Clone(l.Links), slices.Clone(l.Folders)
 	copied.Skipped, copied.isLeftover = slices.Clone(l.Skipped), maps.Clone(l.isLeftover)
+	copied.deleted = slices.Clone(l.deleted)
 	return &copied
 }
 
 // remove deletes the entries for which drop returns true.
 func (l *listing) remove(drop func(location) bool) {
 	rest := l.only(func(entry location) bool { return !drop(entry) })
-	l.Files, l.Links, l.Folders = rest.Files, rest.Links, rest.Folders
+	l.Files, l.Links, l.Folders, l.deleted = rest.Files, rest.Links, rest.Folders, rest.deleted
 }
 
 // writeFingerprint writes a digest of everything that affects the listing's index. The order of the entries
@@ -48,7 +49,10 @@ func (l *listing) writeFingerprint(w io.Writer) {
 		add(link)
 	}
 	for _, folder := range l.Folders {
-		add(folder)
+		add(folder, l.filled[folder.location()])
+	}
+	for _, entry := range l.deleted {
+		add(entry)
 	}
 	for _, entry := range l.Skipped {
 		add(entry)

@@ -50,11 +50,11 @@ func TestRestoredVolumeIsNotReadAgain(t *testing.T) {
 	_, err := volume.Restore(t.Context(), b.key, b.store, []string{before.root})
 	must(t, err)
 	must(t, volume.Adopt(b.key, b.store, before.root))
-	// Change the content but not the size or modification time, so that the snapshot differs only if it reads
-	// the files.
-	for name, content := range map[string]string{"large": strings.Repeat("b", MaxPart+5), "small/a": "ccc"} {
-		must(t, os.WriteFile(filepath.Join(b.to, name), []byte(content), 0o644))
-		must(t, os.Chtimes(filepath.Join(b.to, name), day, day))
+	listed, err := volume.list(Wish{})
+	must(t, err)
+	defer listed.close()
+	if unread := unsentPieces(listed.Files, func(id identity) bool { return volume.parts[id].name != "" }); len(unread) > 0 {
+		t.Errorf("it would read %s again", unread[0].file.Path)
 	}
 	if same := b.snapshot(volume, 1<<30, before.tree...); same.root != before.root {
 		t.Fatalf("it has sent %v", same.names)

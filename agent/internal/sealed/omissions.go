@@ -18,6 +18,7 @@ var omissionWarnings = map[string]string{
 	tooManyFiles: "The snapshot lacks %s: it has too many files.",
 	unfinished:   "The snapshot lacks %s: it changed during the copy.",
 	unreadable:   "The snapshot lacks %s: it is not readable.",
+	badName:      "The snapshot lacks %s: its path is too long, or /output has the same one.",
 	special:      "The snapshot lacks %s: pipes and sockets are not saved.",
 }
 
@@ -47,7 +48,11 @@ func (f *Folder) rememberRestoredScratch(trees []*tree) {
 	for _, index := range trees {
 		if len(f.private) > 0 {
 			f.rememberScratch(index, nil)
-			f.restoreWarnings = slices.Sorted(maps.Values(warnAbout(index.Skipped)))
+			lost, _ := index.lost()
+			warnings := warnAbout(lost)
+			// Releases up to 0.4.0 also give this reason for shadowed files, which are restored.
+			delete(warnings, badName)
+			f.restoreWarnings = slices.Sorted(maps.Values(warnings))
 		}
 	}
 }

@@ -8,6 +8,9 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 // holeBytes become a hole in the file if all are zero.
@@ -22,7 +25,12 @@ func Open(ctx context.Context, key *Key, store *Store, roots []string, dir strin
 	if err != nil || len(missing) > 0 {
 		return missing, err
 	}
-	return unpack(ctx, fmt.Sprint(dir, roots), key, store, unionOf(trees, dir, keep...))
+	desired := unionOf(trees, dir, keep...)
+	desired.isMatch = store.opened.has
+	if missing, err = unpack(ctx, fmt.Sprint(dir, roots), key, store, desired); err == nil && len(missing) == 0 {
+		store.opened = desired.unpacked()
+	}
+	return missing, err
 }
 
 // isZero tells whether there are only zeros. It compares each byte with the next one, which is fast.
@@ -37,12 +45,12 @@ type stretch struct {
 	at, offset, length int64
 }
 
-// write writes a stretch into its file. After the last one, it sets the file's date, which marks the file as complete.
+// write writes a stretch into its file. After the last one, it sets the file's date and notes its stamp.
 func (s stretch) write(plain []byte, isHole bool) error {
 	if s.offset+s.length > int64(len(plain)) {
 		return fmt.Errorf("the tree refers to byte %d of a part of %d", s.offset+s.length, len(plain))
 	}
-	file, err := s.root.OpenFile(s.file.Path, os.O_WRONLY|os.O_CREATE, 0o600)
+	file, err := s.root.OpenFile(s.file.Path, os.O_WRONLY|os.O_CREATE|unix.O_NONBLOCK, 0o600)
 	if err != nil {
 		return err
 	}
@@ -62,9 +70,26 @@ func (s stretch) write(plain []byte, isHole bool) error {
 	if atomic.AddInt32(&s.file.left, -1) > 0 {
 		return nil
 	}
-	if err := errors.Join(file.Truncate(s.file.Size), file.Chmod(s.file.rights()), file.Close()); err != nil {
+	if isEmpty(max(0, len(content)-holeBytes)) || len(s.file.Parts) > 1 { // The file may end in a hole.
+		err = file.Truncate(s.file.Size)
+	}
+	if err := errors.Join(err, file.Chmod(s.file.rights()), setModified(file, s.file.attributes().modified())); err != nil {
 		return err
 	}
-	modified := time.UnixMilli(s.file.MTime)
-	return s.root.Chtimes(s.file.Path, modified, modified)
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	s.file.listed = stampOf(info)
+	return file.Close()
+}
+
+// setModified is futimens(3), for which Go has no wrapper.
+func setModified(file *os.File, modified time.Time) error {
+	at := unix.Timespec{Sec: modified.Unix(), Nsec: int64(modified.Nanosecond())}
+	times := [2]unix.Timespec{at, at}
+	if _, _, errno := unix.Syscall6(unix.SYS_UTIMENSAT, file.Fd(), 0, uintptr(unsafe.Pointer(&times)), 0, 0, 0); errno != 0 {
+		return os.NewSyscallError("futimens", errno)
+	}
+	return nil
 }

@@ -1,7 +1,6 @@
 package sealed
 
 import (
-	"errors"
 	"io/fs"
 	"maps"
 	"os"
@@ -32,10 +31,9 @@ type Area struct {
 	// container.
 	Excluded []string
 
-	// baseline records the entries that existed before the first command, so that unchanged ones are not
-	// saved. Checking ctime is not enough, because ctime also changes when an image's files are shared
-	// through hard links.
-	baseline map[string]stamp
+	// baseline records the files that existed before the first command, by their baselineVersion. It tells
+	// unchanged ones whose ctime has advanced, as it does when an image's files are shared through hard links.
+	baseline map[string]uint64
 	// oversizedFolders is the set of folders that are excluded for having too many files.
 	oversizedFolders sync.Map
 	// maxFiles overrides maxPrivateFiles unless it is zero.
@@ -48,15 +46,8 @@ func (f *Folder) AddPrivate(areas ...*Area) {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	for _, area := range areas {
-		f.private = append(f.private, &Folder{work: area.Dir, area: area, Spare: f.Spare})
+		f.private = append(f.private, &Folder{work: area.Dir, area: area, Spare: f.Spare, provenance: f.provenance})
 	}
-}
-
-// withPrivateFolders returns f, followed by the home and temporary folders that are saved with it.
-func (f *Folder) withPrivateFolders() []*Folder {
-	f.lock.Lock()
-	defer f.lock.Unlock()
-	return append([]*Folder{f}, f.private...)
 }
 
 // skips reports whether snapshots exclude a subfolder of the area.
@@ -68,17 +59,20 @@ func (a *Area) skips(folder string) bool {
 
 func belongsToAgent(name string) bool { return strings.HasPrefix(name, ".dekuper") }
 
-// holds reports whether a changed entry is worth saving. It rejects entries that would be useless on another
-// machine: sockets, symlinks that point outside the folder, and empty top-level files (usually lock files).
+// cacheVolumes is where paths.Root.Caches lies in a pod.
+const cacheVolumes = "/dekuper/cache"
+
+// holds reports whether a changed entry belongs in a snapshot. Sockets are too common here to be reported as
+// skipped, and the agent links the caches itself for each run that has them.
 func (a *Area) holds(name string, info fs.FileInfo, target string) bool {
 	_, isCrowded := a.oversizedFolders.Load(topVisibleFolder(name))
-	switch {
-	case isCrowded || belongsToAgent(name) || a.baseline[name].withoutCtime() == stampOf(info).withoutCtime():
-		return false
-	case info.Mode().Type() == fs.ModeSymlink:
-		return staysInside(name, target)
-	}
-	return info.Mode().IsRegular() && (info.Size() > 0 || strings.Contains(name, "/"))
+	isFromImage := hasSeveralNames(info) && a.baseline[name] == baselineVersion(info)
+	isCacheLink := strings.HasSuffix(path.Dir(target), cacheVolumes)
+	return !isCrowded && !belongsToAgent(name) && !isFromImage && !isCacheLink && info.Mode().Type() != fs.ModeSocket
+}
+
+func baselineVersion(info fs.FileInfo) uint64 {
+	return hashOf(stampOf(info).withoutCtime(), info.Mode())
 }
 
 // topVisibleFolder returns a file's path up to its first non-hidden folder. For example, data/a/b.txt gives
@@ -104,36 +98,22 @@ func (a *Area) excludeFolderWithMostFiles(listed *listing) {
 	a.oversizedFolders.Store(largest, true)
 }
 
-// preparePrivateFolder moves restored files into the home or temporary folder, on top of what the setup
-// script wrote. isFirst is true for the run's first command, and makes snapshots include every change after
-// the time given in since.
-func (f *Folder) preparePrivateFolder(since time.Time, isFirst bool) error {
-	f.lock.Lock()
-	defer f.lock.Unlock()
-	root, err := os.OpenRoot(f.work)
-	if err != nil {
-		return err
-	}
-	defer root.Close()
-	f.written = nil
-	if isFirst {
-		f.filled = since
-	}
-	if f.area.baseline == nil {
-		f.area.baseline = f.area.scanBaseline(root)
+// prepare is called when a command starts, before the restored files are moved into the folder.
+func (a *Area) prepare(root *os.Root) {
+	if a.baseline == nil {
+		a.baseline = a.scanBaseline(root)
 	}
 	// Snapshots detect changes by ctime, and moving a folder does not update the ctime of its files. This
 	// no-op chown does, so the next snapshot includes every restored file.
-	_ = fs.WalkDir(root.FS(), staging, func(name string, _ fs.DirEntry, _ error) error {
+	_ = fs.WalkDir(anyNames{root}, staging, func(name string, _ fs.DirEntry, _ error) error {
 		_ = root.Lchown(name, -1, -1)
 		return nil
 	})
-	return Unstage(f.work)
 }
 
-func (a *Area) scanBaseline(root *os.Root) map[string]stamp {
-	entries := map[string]stamp{}
-	_ = fs.WalkDir(root.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
+func (a *Area) scanBaseline(root *os.Root) map[string]uint64 {
+	entries := map[string]uint64{}
+	_ = fs.WalkDir(anyNames{root}, ".", func(name string, entry fs.DirEntry, err error) error {
 		if len(entries) == maxBaselineEntries {
 			return fs.SkipAll
 		}
@@ -141,7 +121,7 @@ func (a *Area) scanBaseline(root *os.Root) map[string]stamp {
 			return fs.SkipDir
 		}
 		if info, err := entry.Info(); err == nil {
-			entries[name] = stampOf(info)
+			entries[name] = baselineVersion(info)
 		}
 		return nil
 	})
@@ -154,9 +134,9 @@ func (f *Folder) resetPrivateForNextRun() {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	if f.leftovers == nil && !f.filled.IsZero() {
-		f.leftovers = &leftovers{since: f.filled}
+		f.leftovers = &leftovers{since: f.filled, firstStart: f.start}
 	}
-	f.parts, f.filled = nil, time.Time{}
+	f.parts, f.pending, f.filled = nil, nil, time.Time{}
 }
 
 // removeNewerPrivate deletes the files that commands have added to the home or temporary folder since the
@@ -171,33 +151,18 @@ func (f *Folder) removeNewerPrivate(desired *union, skipped map[string]bool) err
 	}
 	defer listed.close()
 	for entry := range listed.locations() {
+		root := listed.sources[len(listed.sources)-1].root
+		// Nothing could bring back the files of a renamed folder, or of one that the snapshot has left out.
+		if info, err := root.Lstat(entry.path); err != nil || !changedAt(info).After(f.filled) ||
+			skipped[path.Join(f.area.Place, topVisibleFolder(entry.path))] {
+			continue
+		}
 		for name := entry.path; name != "."; name = path.Dir(name) {
 			_, isWanted := desired.places[name]
-			_, wasThere := f.area.baseline[name]
-			if isWanted || wasThere || skipped[path.Join(f.area.Place, name)] {
-				break
-			}
-			if err := listed.sources[len(listed.sources)-1].root.Remove(name); err != nil {
+			if isWanted || f.start.has(name) || skipped[path.Join(f.area.Place, name)] || root.Remove(name) != nil {
 				break
 			}
 		}
 	}
 	return nil
 }
-
-// RecordCommandStart marks the end of the task's setup script in this pod. RollBack never removes files that
-// the setup script wrote.
-func (f *Folder) RecordCommandStart() (err error) {
-	now := time.Now()
-	isFirst := f.commandBegan.CompareAndSwap(nil, &now)
-	if isFirst {
-		time.Sleep(clockTick)
-	}
-	for _, private := range f.private {
-		err = errors.Join(err, private.preparePrivateFolder(now, isFirst))
-	}
-	return err
-}
-
-// CommandStartedAt returns when the run's first command started in this pod, or nil if none has.
-func (f *Folder) CommandStartedAt() *time.Time { return f.commandBegan.Load() }

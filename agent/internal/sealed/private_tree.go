@@ -16,6 +16,16 @@ const privatePrefix = ".cache/.dekuper/"
 // prefix returns the path under which a snapshot stores the files of this home or temporary folder.
 func (a *Area) prefix() string { return privatePrefix + a.Name + "/" }
 
+// splitPrivatePrefix splits an entry's path into the prefix of its area, if any, and the rest.
+func splitPrivatePrefix(loc location) (prefix, name string) {
+	rest, isPrivate := strings.CutPrefix(loc.path, privatePrefix)
+	if !isPrivate || !loc.isWork {
+		return "", loc.path
+	}
+	_, name, _ = strings.Cut(rest, "/")
+	return strings.TrimSuffix(loc.path, name), name
+}
+
 // isPrivate reports whether a snapshot's entry comes from the home or temporary folder.
 func (f *Folder) isPrivate(loc location) bool {
 	return loc.isWork && slices.ContainsFunc(f.private, func(private *Folder) bool {
@@ -30,7 +40,12 @@ func (a *Area) extractEntries(trees []*tree) []*tree {
 		return loc.isWork && strings.HasPrefix(loc.path, a.prefix())
 	})
 	for _, index := range picked {
-		index.Folders = nil
+		for i, folder := range index.Folders {
+			index.Folders[i].Path = folder.Path[len(a.prefix()):]
+		}
+		for i, entry := range index.deleted {
+			index.deleted[i].path = entry.path[len(a.prefix()):]
+		}
 		for i, file := range index.Files {
 			index.Files[i] = new(*file)
 			index.Files[i].Path = file.Path[len(a.prefix()):]
@@ -53,6 +68,15 @@ func (a *Area) addTo(output, listed *listing) {
 		link.Path = a.prefix() + link.Path
 		output.Links = append(output.Links, link)
 		output.isLeftover[location{link.Path, true}] = true
+	}
+	for _, folder := range listed.Folders {
+		folder.Implied = folder.Implied || listed.filled[folder.location()]
+		folder.Path = a.prefix() + folder.Path
+		output.Folders = append(output.Folders, folder)
+		output.isLeftover[folder.location()] = true
+	}
+	for _, entry := range listed.deleted {
+		output.deleted = append(output.deleted, location{a.prefix() + entry.path, true})
 	}
 	for _, entry := range listed.Skipped {
 		// Report noRoom instead, because tooLarge would fail the whole run over a scratch file.

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // staging is the subfolder in which restored files wait until Unstage moves them to their final paths.
@@ -42,12 +44,12 @@ func (f *Folder) RestoreShare(
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	f.thaw()
-	trees, missing, err := store.readTrees(key, roots)
+	indexes, missing, err := store.readTrees(key, roots)
 	if err != nil || len(missing) > 0 {
 		return missing, report, err
 	}
-	sizes := chunkSizes(trees)
-	trees = withoutLegacyPartialFiles(trees)
+	sizes := chunkSizes(indexes)
+	trees := withoutLegacyPartialFiles(indexes)
 	name := fmt.Sprint(f.dir, roots, share)
 	// When resuming a restore, do not check again whether the other workers' shards fit on the disk. The
 	// chunks received since the first check have reduced the free space.
@@ -61,20 +63,14 @@ func (f *Folder) RestoreShare(
 	f.isFilling = true
 	f.filling = name
 	report.NoRoomFor = f.noRoomFor
-	unions := []*union{unionOf(filterTrees(trees, func(loc location) bool { return !f.isInWorkingFolder(loc) }), f.dir)}
-	unions[0].own = f.filesSavedFromHere(unions[0].files)
-	unions[0].former = f.lastTreePaths()
-	isWorkingEntry := func(loc location) bool { return f.isInWorkingFolder(loc) && !f.isPrivate(loc) }
-	work := unionOf(filterTrees(trees, isWorkingEntry), filepath.Join(f.work, staging))
-	staged := []*union{work}
-	for _, private := range f.private {
-		staged = append(staged, unionOf(private.area.extractEntries(trees), filepath.Join(private.work, staging)))
-	}
+	own, staged := f.unionsOf(trees, staging)
+	own.former = f.lastTreePaths()
+	unions := []*union{own}
 	for _, desired := range staged {
 		if len(desired.places) > 0 {
 			unions = append(unions, desired)
 			err = os.MkdirAll(desired.dir, plainFolder)
-		} else if f.work != "" {
+		} else {
 			// The staging folder may still hold files that were restored for another rank.
 			err = os.RemoveAll(desired.dir)
 		}
@@ -82,37 +78,71 @@ func (f *Folder) RestoreShare(
 			return nil, report, err
 		}
 	}
-	files := make([][]*treeFile, len(unions))
-	for i, desired := range unions {
-		// Copy desired.files now, because unpack deletes the map's entries for files that are up to date.
-		files[i] = slices.Collect(maps.Values(desired.files))
-	}
 	if missing, err = unpack(ctx, name, key, store, unions...); err != nil || len(missing) > 0 {
 		return missing, report, err
 	}
+	if f.work == "" {
+		err = f.finishRestore(own, share.ownFolders(trees), sizes)
+	} else {
+		f.rememberRestoredScratch(indexes)
+		err = f.finishOutputRestore(own, staged)
+	}
+	f.isFilling = err != nil
+	return nil, report, err
+}
+
+// unionsOf divides trees among f.dir and, for an output, the given subfolder of the working folder and of
+// each private folder.
+func (f *Folder) unionsOf(trees []*tree, subfolder string) (own *union, work []*union) {
+	combine := func(trees []*tree, dir, place string) *union {
+		desired := unionOf(trees, dir)
+		desired.place, desired.isMatch = place, f.provenance.isMatch
+		return desired
+	}
+	own = combine(filterTrees(trees, func(loc location) bool { return !f.isInWorkingFolder(loc) }), f.dir, f.dir)
+	if f.work == "" {
+		return own, nil
+	}
+	isWorkingEntry := func(loc location) bool { return loc.isWork && !f.isPrivate(loc) }
+	work = []*union{combine(filterTrees(trees, isWorkingEntry), filepath.Join(f.work, subfolder), f.work)}
+	for _, private := range f.private {
+		area := private.area
+		work = append(work, combine(area.extractEntries(trees), filepath.Join(area.Dir, subfolder), area.Place))
+	}
+	return own, work
+}
+
+// finishRestore completes an unpacked checkpoint or volume.
+func (f *Folder) finishRestore(own *union, ownFolders map[string]*attributes, sizes map[string]int) error {
+	entries, mode := own.restoredEntries(false), finishExactly
+	if f.isVolume {
+		mode = finishWithoutWaiting
+	}
+	for _, entry := range entries {
+		if entry.kind == unix.S_IFDIR {
+			entry.listedAs = ownFolders[entry.name]
+		}
+	}
+	if err := f.provenance.finish(entries, mode); err != nil {
+		return err
+	}
 	f.copies = map[location]*savedCopy{}
-	if f.work != "" {
-		f.restoredPlaces = map[bool]places{false: unions[0].places, true: work.places}
-	}
-	borrowed := map[string]borrowedFile{}
-	for i, desired := range unions {
-		for _, file := range files[i] {
-			if file.isBorrowed {
-				borrowed[file.Path] = borrowedFile{file.Size, file.MTime}
-			}
-		}
-		if f.work == "" {
-			f.rememberRestored(desired.dir, files[i], sizes)
-		}
-	}
-	f.borrowed.Store(&borrowed)
-	f.isFilling = false
+	f.rememberRestored(f.dir, slices.Collect(maps.Values(own.files)), sizes)
+	f.borrowed.Store(borrowedFilesOf(own))
+	return nil
+}
+
+func (f *Folder) finishOutputRestore(own *union, staged []*union) error {
+	f.restoredPlaces = map[bool]places{false: own.places, true: staged[0].places}
 	f.restored = time.Time{}
-	if len(roots) > 0 && len(work.places) == 0 {
-		f.restored = time.Now()
+	entries := own.restoredEntries(false)
+	// Release 0.1.0 did not mark the entries of the working folder. See isOutdated.
+	isExact := func(entry *restoredEntry) bool { return entry.exact != exact{} }
+	if len(own.places) > 0 && len(staged[0].places) == 0 && !slices.ContainsFunc(entries, isExact) {
+		f.restored, entries = time.Now(), nil
 		time.Sleep(clockTick)
 	}
-	return nil, report, nil
+	return f.deferFinishing(entries, staged, true)
 }
 
 // Unstage moves the files that Restore staged in dir to their final paths, replacing existing ones. It runs
@@ -132,7 +162,7 @@ func Unstage(dir string) error {
 // moveInto moves the entries of one folder into another, and removes the empty folder. It merges folders of
 // the same name.
 func moveInto(root *os.Root, from, to string) error {
-	entries, err := fs.ReadDir(root.FS(), from)
+	entries, err := fs.ReadDir(anyNames{root}, from)
 	if err != nil {
 		return err
 	}
@@ -142,7 +172,7 @@ func moveInto(root *os.Root, from, to string) error {
 		if existing, statErr := root.Lstat(target); statErr == nil && existing.IsDir() && entry.IsDir() {
 			unlock(root, target, existing)
 			err = moveInto(root, source, target)
-		} else if err = root.RemoveAll(target); err == nil {
+		} else if err = removeAll(root, target); err == nil {
 			err = root.Rename(source, target)
 		}
 		if err != nil {
@@ -166,7 +196,7 @@ func filterTrees(trees []*tree, keep func(location) bool) []*tree {
 func chunkSizes(trees []*tree) map[string]int {
 	sizes := map[string]int{}
 	for _, index := range trees {
-		for _, file := range index.all().Files {
+		for _, file := range index.withShadowed().Files {
 			for _, piece := range file.Parts {
 				name := index.Parts[piece[0]]
 				sizes[name] = max(sizes[name], headBytes+int(piece[1]+piece[2])+tagBytes)

@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// writeWithPreciseMtime writes a file whose modification time is more precise than the milliseconds that a
-// snapshot stores.
+// writeWithPreciseMtime writes a file whose modification time is more precise than a millisecond.
 func (b *box) writeWithPreciseMtime(name, content string, after time.Duration) {
 	b.t.Helper()
 	b.write(name, content)

@@ -1,13 +1,13 @@
 package sealed
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
-	"time"
 )
 
 // CanRollBack reports whether a command has started in this pod, and no restored files are still staged.
@@ -18,18 +18,8 @@ func (f *Folder) CanRollBack() bool {
 
 // RollBack undoes what commands in this pod have written since a snapshot of the output, or returns the
 // chunks that are still missing. Entries that snapshots cannot include are left alone. Modified input files
-// may be deleted, so call Inputs.Reopen afterwards to restore the originals.
-//
-// isOwn is false for another worker's snapshot, whose files may differ from the local ones despite equal
-// sizes and modification times.
-func (f *Folder) RollBack(
-	ctx context.Context,
-	key *Key,
-	store *Store,
-	roots []string,
-	isOwn bool,
-	inputs *Inputs,
-) (missing []string, err error) {
+// are deleted, so call RestoreInputs afterwards.
+func (f *Folder) RollBack(ctx context.Context, key *Key, store *Store, roots []string) (missing []string, err error) {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	f.thaw()
@@ -37,54 +27,118 @@ func (f *Folder) RollBack(
 	if err != nil || len(missing) > 0 {
 		return missing, err
 	}
-	unions := map[bool]*union{}
-	inPlace := func(trees []*tree, dir string) *union {
-		desired := unionOf(trees, dir)
-		desired.former, desired.own = places{}, map[string]bool{}
-		for name := range desired.files {
-			desired.own[name] = isOwn
-		}
-		return desired
-	}
-	for isWork, dir := range map[bool]string{false: f.dir, true: f.work} {
-		isHere := func(entry location) bool { return entry.isWork == isWork && !f.isPrivate(entry) }
-		unions[isWork] = inPlace(filterTrees(withoutLegacyPartialFiles(trees), isHere), dir)
-	}
-	var private []*union
-	for _, folder := range f.private {
-		private = append(private, inPlace(folder.area.extractEntries(trees), folder.work))
+	own, work := f.unionsOf(withoutLegacyPartialFiles(trees), ".")
+	unions := append([]*union{own}, work...)
+	for _, desired := range unions {
+		desired.former = places{}
 	}
 	name := fmt.Sprint("back ", f.dir, roots)
 	if !f.isFilling || f.filling != name {
-		if err := f.removeEntriesNotInSnapshot(trees, unions, private, *f.commandBegan.Load(), inputs); err != nil {
+		if err := f.removeEntriesNotInSnapshot(trees, map[bool]*union{false: own, true: work[0]}, work[1:]); err != nil {
 			return nil, err
 		}
 	}
 	f.isFilling, f.filling = true, name
-	missing, err = unpack(ctx, name, key, store, slices.AppendSeq(private, maps.Values(unions))...)
-	if err == nil && len(missing) == 0 {
-		f.isFilling = false
+	if missing, err = unpack(ctx, name, key, store, unions...); err != nil || len(missing) > 0 {
+		return missing, err
 	}
-	return missing, err
+	var reopened []*restoredEntry
+	if f.pending != nil {
+		// No command has started since the last rollback.
+		reopened = slices.DeleteFunc(f.pending.entries, func(entry *restoredEntry) bool { return !entry.isPristine })
+	}
+	if err := f.deferFinishing(append(own.restoredEntries(false), reopened...), work, false); err != nil {
+		return nil, err
+	}
+	f.pending.lostInputs, f.pending.reopened = f.findLostInputs(), map[string]bool{}
+	f.rememberRestoredScratch(trees)
+	f.isFilling, f.written = false, nil
+	return nil, nil
+}
+
+// findLostInputs returns the entries of the start layout that are gone, although the snapshot has not deleted
+// them.
+func (f *Folder) findLostInputs() map[string]bool {
+	lost, handles := map[string]bool{}, folderHandles{}
+	defer handles.close()
+	for folder := range f.start {
+		for _, name := range f.start.missingIn(f.work, folder, handles) {
+			lost[name] = true
+		}
+	}
+	for _, name := range f.pending.deleted {
+		delete(lost, name)
+	}
+	return lost
+}
+
+// RestoreInputs unpacks the entries of one tree of inputs that are absent after RollBack, or returns the
+// chunks that are still missing. rank is as in Inputs.
+func (f *Folder) RestoreInputs(
+	ctx context.Context,
+	key *Key,
+	store *Store,
+	root string,
+	rank int,
+) (missing []string, err error) {
+	f.lock.Lock()
+	defer f.lock.Unlock()
+	pending := f.pending
+	if root == "" || pending == nil || len(pending.lostInputs) == 0 || pending.reopened[root] {
+		return nil, nil
+	}
+	index, missing, err := store.readTree(key, root)
+	if err != nil || len(missing) > 0 {
+		return missing, err
+	}
+	isLost := func(entry location) bool {
+		for entry.path != "." && !pending.lostInputs[entry.path] {
+			entry.path = path.Dir(entry.path)
+		}
+		return entry.path != "."
+	}
+	for _, name := range index.filterByRank(rank) {
+		index.Folders = append(index.Folders, treeFolder{Path: name, Mode: plainFolder})
+	}
+	desired := unionOf([]*tree{index.only(isLost)}, f.work)
+	desired.former = places{}
+	if missing, err = unpack(ctx, fmt.Sprint("again ", f.work, root), key, store, desired); err != nil || len(missing) > 0 {
+		return missing, err
+	}
+	// Folders get their attributes from the start layout or the snapshot. For symlinks, see setDefaultDates.
+	desired.folders = nil
+	newest := int64(1)
+	for _, file := range index.Files {
+		newest = max(newest, file.MTime)
+	}
+	for name, link := range desired.links {
+		link.MTime = cmp.Or(link.MTime, newest)
+		desired.links[name] = link
+	}
+	for _, entry := range desired.restoredEntries(false) {
+		entry.isPristine = true
+		pending.entries = append(pending.entries, entry)
+	}
+	pending.reopened[root] = true
+	return nil, nil
 }
 
 // removeEntriesNotInSnapshot deletes the entries that commands or an earlier restore have written, except for
 // those that the snapshot contains or lists as skipped.
-func (f *Folder) removeEntriesNotInSnapshot(
-	trees []*tree,
-	unions map[bool]*union,
-	private []*union,
-	since time.Time,
-	inputs *Inputs,
-) error {
+func (f *Folder) removeEntriesNotInSnapshot(trees []*tree, unions map[bool]*union, private []*union) error {
 	skipped := map[string]bool{}
 	for _, index := range trees {
+		lost, isComplete := index.lost()
 		// The snapshot's list of skipped entries is incomplete, so no entry is known to be safe to delete.
-		if index.Unnamed > 0 {
+		if !isComplete {
 			return nil
 		}
-		for _, entry := range index.Skipped {
-			skipped[entry.Path] = true
+		for _, entry := range lost {
+			// A renamed input folder that did not fit returns to its old path.
+			isMovedInput := entry.Reason == noRoom && !path.IsAbs(entry.Path)
+			if entry.Reason != special && entry.Reason != outdated && !isMovedInput {
+				skipped[entry.Path] = true
+			}
 		}
 	}
 	for i, folder := range f.private {
@@ -109,15 +163,13 @@ func (f *Folder) removeEntriesNotInSnapshot(
 		if err != nil || isWanted || skipped[entry.path] {
 			continue
 		}
-		predatesCommand := !wasRestored && !changedAt(info).After(since)
-		if predatesCommand || (entry.isWork && inputs.mustSurviveRollback(entry.path, info)) {
+		wasMoved := entry.isWork && listed.foreignFolders[path.Dir(entry.path)]
+		predatesCommand := !wasRestored && !wasMoved && !changedAt(info).After(*f.commandBegan.Load())
+		if predatesCommand || entry.isWork && info.IsDir() && f.start[entry.path] != nil {
 			continue
 		}
 		if err := root.Remove(entry.path); err != nil && !info.IsDir() {
 			return err
-		}
-		if entry.isWork {
-			inputs.recordRemoved(entry.path)
 		}
 	}
 	return nil

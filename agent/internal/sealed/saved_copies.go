@@ -38,10 +38,13 @@ func markBulk(files []*treeFile) {
 
 // savedCopy describes a complete version of a file that an earlier snapshot sent to the node.
 type savedCopy struct {
-	mode, endsChecksum uint32
-	mtime, size        int64
-	diskBytes          int64
-	pieces             []savedPiece
+	attributes
+	// version is the hash of the file's stamp.
+	version      uint64
+	endsChecksum uint32
+	size         int64
+	diskBytes    int64
+	pieces       []savedPiece
 	// previous is the version to fall back on if the snapshot with this version never reached the node.
 	previous *savedCopy
 }
@@ -57,7 +60,7 @@ type savedPiece struct {
 // newSavedCopy records where a snapshot stores a file. names lists the snapshot's chunks, and sizes gives
 // their encrypted sizes.
 func newSavedCopy(file *treeFile, names []string, sizes map[string]int) *savedCopy {
-	saved := &savedCopy{mode: file.Mode, mtime: file.MTime, size: file.Size, diskBytes: file.room}
+	saved := &savedCopy{attributes: file.attributes(), version: file.listed.hash(), size: file.Size, diskBytes: file.room}
 	for _, piece := range file.Parts {
 		saved.pieces = append(saved.pieces, savedPiece{names[piece[0]], sizes[names[piece[0]]], piece[1], piece[2]})
 	}
@@ -74,8 +77,8 @@ func (c *savedCopy) newestStored(storedChunks map[string]bool) *savedCopy {
 	return c
 }
 
-// matches reports whether file still has the size and modification time of this version.
-func (c *savedCopy) matches(file *treeFile) bool { return c.size == file.Size && c.mtime == file.MTime }
+// matches reports whether file is still this version.
+func (c *savedCopy) matches(file *treeFile) bool { return c.version == file.listed.hash() }
 
 // isPrefixOf reports whether file seems to start with this version's content, as a growing log does.
 func (c *savedCopy) isPrefixOf(file *treeFile) bool {
@@ -104,22 +107,6 @@ func checksumEnds(file io.ReaderAt, size int64) (sample uint32) {
 	return crc32.ChecksumIEEE(ends[:])
 }
 
-// filesSavedFromHere takes the files that are about to be restored, and returns the path of each one that is
-// identical to the version that this folder last saved.
-func (f *Folder) filesSavedFromHere(files map[string]*treeFile) map[string]bool {
-	own := map[string]bool{}
-	for name, file := range files {
-		isSame := func(saved savedPiece, piece [3]int64) bool {
-			return saved.name == file.names[piece[0]] && saved.offset == piece[1] && saved.length == piece[2]
-		}
-		last := f.copies[location{name, false}]
-		if last != nil && last.matches(file) && slices.EqualFunc(last.pieces, file.Parts, isSame) {
-			own[name] = true
-		}
-	}
-	return own
-}
-
 // rememberRestored records each restored file as the last saved version of its path.
 func (f *Folder) rememberRestored(dir string, files []*treeFile, sizes map[string]int) {
 	root, err := os.OpenRoot(dir)
@@ -140,7 +127,7 @@ func (f *Folder) rememberRestored(dir string, files []*treeFile, sizes map[strin
 		if file.Unfinished {
 			continue
 		}
-		file.root = root
+		file.root, file.listed = root, stampOf(info)
 		file.measure(info)
 		saved := newSavedCopy(file, file.names, sizes)
 		saved.endsChecksum = checksumFileEnds(root, file.Path, file.Size)
@@ -167,8 +154,7 @@ func (f *Folder) remember(files []*treeFile, s *snapshot) {
 			if held := last.newestStored(s.has); held != nil && !slices.Equal(held.pieces, saved.pieces) {
 				saved.previous, held.previous = held, nil
 			}
-			isUnchanged := last != nil && last.matches(file) && last.mode == saved.mode &&
-				slices.Equal(last.pieces, saved.pieces)
+			isUnchanged := last != nil && last.matches(file) && slices.Equal(last.pieces, saved.pieces)
 			if isUnchanged && last.newestStored(s.has) == last {
 				// Reusing the existing record saves memory when there are a million unchanged files.
 				last.previous = nil
@@ -182,7 +168,8 @@ func (f *Folder) remember(files []*treeFile, s *snapshot) {
 
 // sendEarlier makes a file's entry that of its last saved version, and names the parts of that.
 func (s *snapshot) sendEarlier(file *treeFile) error {
-	file.Mode, file.MTime, file.Size, file.Parts = file.earlier.mode, file.earlier.mtime, file.earlier.size, [][3]int64{}
+	file.setAttributes(file.earlier.attributes)
+	file.Size, file.Parts = file.earlier.size, [][3]int64{}
 	for _, piece := range file.earlier.pieces {
 		number, err := s.sendPart(piece.name, piece.size, nil)
 		if err != nil {

@@ -194,7 +194,10 @@ func (f *Folder) nameOmitted(s *snapshot, index *tree, omitted []*scratchGroup, 
 
 // addShadowed copies entries of an earlier snapshot into index, and names their chunks to the receiver.
 func (s *snapshot) addShadowed(index, earlier *tree, chunkSizes map[string]int) error {
-	index.Shadowed = cmp.Or(index.Shadowed, &shadowed{Files: []*treeFile{}, Links: []treeLink{}, Folders: []treeFolder{}})
+	hidden := indexBuilder{listed: &listing{isLeftover: map[location]bool{}}, index: index}
+	for entry := range earlier.locations() {
+		hidden.listed.isLeftover[entry] = true
+	}
 	numbers := map[string]int64{}
 	for number, name := range index.Parts {
 		numbers[name] = int64(number)
@@ -213,10 +216,14 @@ func (s *snapshot) addShadowed(index, earlier *tree, chunkSizes map[string]int) 
 				return err
 			}
 		}
-		index.Shadowed.Files = append(index.Shadowed.Files, file)
+		hidden.addFile(file)
 	}
-	index.Shadowed.Links = append(index.Shadowed.Links, earlier.Links...)
-	index.Shadowed.Folders = append(index.Shadowed.Folders, earlier.Folders...)
+	for _, link := range earlier.Links {
+		hidden.addLink(link)
+	}
+	for _, folder := range earlier.Folders {
+		hidden.addFolder(folder)
+	}
 	return nil
 }
 

@@ -151,6 +151,7 @@ func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wis
 		f.rememberScratch(index, s.has)
 	}
 	report.Warnings = warnAbout(index.Skipped)
+	index.complete()
 	root, err := s.sendIndex(index)
 	if err != nil {
 		return Report{}, err

@@ -24,15 +24,38 @@ type Share struct {
 	isSpaceChecked bool
 }
 
-// borrowedFile is a checkpoint file that was restored from another worker. It does not count towards this
-// worker's storage, and snapshots exclude it until this worker changes it.
-type borrowedFile struct{ size, mtime int64 }
+// borrowedFiles holds the checkpoint files that were restored from other workers. They do not count towards
+// this worker's storage, and snapshots exclude them until this worker changes them.
+type borrowedFiles map[string]stamp
 
-func (b borrowedFile) matches(info os.FileInfo) bool {
-	return info.Mode().IsRegular() && info.Size() == b.size && info.ModTime().UnixMilli() == b.mtime
+func borrowedFilesOf(restored *union) *borrowedFiles {
+	borrowed := borrowedFiles{}
+	for name, file := range restored.files {
+		if !file.isBorrowed {
+			continue
+		}
+		if info, err := os.Lstat(restored.dir + "/" + name); err == nil {
+			borrowed[name] = stampOf(info)
+		}
+	}
+	return &borrowed
 }
 
-// selectShards marks the other workers' files as borrowed (see borrowedFile). It leaves their shards out of
+// ownFolders returns the attributes of the folders in this worker's snapshot. A folder that several workers
+// have gets the newest of their dates, which must not make an unchanged checkpoint look like a new one.
+func (s Share) ownFolders(trees []*tree) map[string]*attributes {
+	own := slices.Index(s.IsOwn, true)
+	if len(trees) < 2 || len(s.IsOwn) != len(trees) || own < 0 || slices.Contains(s.IsOwn[own+1:], true) {
+		return nil
+	}
+	folders := map[string]*attributes{}
+	for _, folder := range trees[own].Folders {
+		folders[folder.Path] = new(folder.attributes())
+	}
+	return folders
+}
+
+// selectShards marks the other workers' files as borrowed (see borrowedFiles). It leaves their shards out of
 // the restore if OwnShards is set or the disk is too full. In the second case it returns the bytes that would
 // have been needed, and otherwise 0.
 func (s Share) selectShards(trees []*tree, dir string) (omittedBytes int64) {
@@ -84,8 +107,8 @@ var usableDiskBytes = func(dir string) int64 {
 // workers.
 func (f *Folder) BorrowedBytes() (bytes int64) {
 	if borrowed := f.borrowed.Load(); borrowed != nil {
-		for name, file := range *borrowed {
-			if info, err := os.Lstat(f.dir + "/" + name); err == nil && file.matches(info) {
+		for name, version := range *borrowed {
+			if info, err := os.Lstat(f.dir + "/" + name); err == nil && stampOf(info) == version {
 				bytes += info.Sys().(*syscall.Stat_t).Blocks * 512
 			}
 		}
@@ -100,8 +123,7 @@ func (f *Folder) dropBorrowed(l *listing) {
 		return
 	}
 	l.Files = slices.DeleteFunc(l.Files, func(file *treeFile) bool {
-		other, isBorrowed := (*borrowed)[file.Path]
-		return isBorrowed && other == borrowedFile{file.Size, file.MTime}
+		return (*borrowed)[file.Path] == file.listed
 	})
 	own := l.parentFolders()
 	l.Folders = slices.DeleteFunc(l.Folders, func(folder treeFolder) bool {

@@ -16,13 +16,15 @@ import (
 type stamped struct {
 	entryAttributes
 	mtime int64
+	// version identifies the file on disk that the snapshot read. It is 0 for a restored file.
+	version uint64
 	// savedBy is the ID of the snapshot that last changed the entry.
 	savedBy  string
 	checksum string
 }
 
 // entryAttributes holds the metadata that is compared between snapshots. An entry counts as unchanged if all
-// these fields match, and so does either its modification time or its checksum.
+// these fields match, and so does either its version or its checksum.
 type entryAttributes struct {
 	// kind is 'f' for a file, 'l' for a symlink and 'd' for a folder.
 	kind byte
@@ -42,10 +44,10 @@ func (t *tree) forEachEntry(visit func(name string, current stamped, by *string,
 		attributes := entryAttributes{
 			kind:      'f',
 			isPartial: isLegacyPartialFile(file),
-			mode:      uint32(file.rights()),
+			mode:      file.attributes().exactMode(),
 			size:      file.Size,
 		}
-		visit(file.Path, stamped{attributes, file.MTime, file.By, file.Sum}, &file.By, file)
+		visit(file.Path, stamped{attributes, file.MTime, 0, file.By, file.Sum}, &file.By, file)
 	}
 	for i, link := range t.Links {
 		visit(
@@ -58,7 +60,7 @@ func (t *tree) forEachEntry(visit func(name string, current stamped, by *string,
 	for i, folder := range t.Folders {
 		visit(
 			folder.Path,
-			stamped{entryAttributes: entryAttributes{kind: 'd', mode: folder.Mode | 0o700}, savedBy: folder.By},
+			stamped{entryAttributes: entryAttributes{kind: 'd', mode: folder.attributes().exactMode()}, savedBy: folder.By},
 			&t.Folders[i].By,
 			nil,
 		)
@@ -75,8 +77,16 @@ func (f *Folder) stamp(index *tree, stamp string) *tree {
 	index.forEachEntry(func(name string, current stamped, by *string, file *treeFile) {
 		last, isKnown := f.entries[name]
 		isKnown = isKnown && last.entryAttributes == current.entryAttributes
-		if isKnown && last.mtime == current.mtime {
-			current = last
+		isUntouched := true
+		if file != nil && file.earlier == nil {
+			current.version = hashOf(file.listed, file.variant)
+			isUntouched = current.version == last.version || last.version == 0 && f.provenance.isAsRestored(file.listed)
+		} else if file != nil {
+			current.version = last.version
+			isUntouched = last.mtime == current.mtime
+		}
+		if isKnown && isUntouched {
+			current.savedBy, current.checksum = last.savedBy, last.checksum
 		} else if file != nil && file.earlier == nil && !file.content.isIncomplete {
 			current.checksum = strconv.FormatUint(file.content.sum, 36)
 			if isKnown && current.checksum == last.checksum {

@@ -23,6 +23,7 @@ type Store struct {
 	dir       string
 	unpacking atomic.Pointer[unpacking]
 	places    chan struct{} // Bounds the parts in memory.
+	opened    matches       // Of the last call of Open.
 }
 
 // NewStore makes the folder if it is missing.

@@ -22,6 +22,12 @@ type tree struct {
 	Unnamed int          `json:"unnamed"` // entries that are not delivered and not in Skipped
 	// Shadowed has the entries of the working folder whose paths the output folder has too. They are restored, but not delivered.
 	Shadowed *shadowed `json:"shadowed,omitempty"`
+	PodOnly  *podOnly  `json:"podOnly,omitempty"`
+	// Restorable counts the entries at the end of Skipped and Unnamed that are only missing from a result.
+	Restorable int `json:"restorable,omitempty"`
+
+	deleted     []location // See deletion.
+	undelivered []treeSkip // See complete.
 }
 
 type shadowed struct {
@@ -30,11 +36,14 @@ type shadowed struct {
 	Folders []treeFolder `json:"folders"`
 }
 
-// all returns the tree with its shadowed entries among the others.
-func (t *tree) all() *tree {
+// all returns the entries that a pod gets.
+func (t *tree) all() *tree { return t.PodOnly.mergeInto(t.withShadowed()) }
+
+// withShadowed returns the tree with its shadowed entries among the others.
+func (t *tree) withShadowed() *tree {
 	more := cmp.Or(t.Shadowed, &shadowed{})
 	return &tree{
-		Version: t.Version, Parts: t.Parts,
+		Version: t.Version, Parts: t.Parts, deleted: slices.Clone(t.deleted),
 		Files: slices.Concat(t.Files, more.Files), Links: slices.Concat(t.Links, more.Links), Folders: slices.Concat(t.Folders, more.Folders),
 	}
 }
@@ -45,6 +54,7 @@ func (t *tree) only(passes func(location) bool) *tree {
 	some.Files = slices.DeleteFunc(some.Files, func(file *treeFile) bool { return !passes(file.location()) })
 	some.Links = slices.DeleteFunc(some.Links, func(link treeLink) bool { return !passes(location{link.Path, link.Work}) })
 	some.Folders = slices.DeleteFunc(some.Folders, func(folder treeFolder) bool { return !passes(location{folder.Path, folder.Work}) })
+	some.deleted = slices.DeleteFunc(some.deleted, func(entry location) bool { return !passes(entry) })
 	return some
 }
 
@@ -70,7 +80,9 @@ type location struct {
 	isWork bool
 }
 
-func (f *treeFile) location() location { return location{f.Path, f.Work} }
+func (f *treeFile) location() location  { return location{f.Path, f.Work} }
+func (l treeLink) location() location   { return location{l.Path, l.Work} }
+func (f treeFolder) location() location { return location{f.Path, f.Work} }
 
 type treeFile struct {
 	Path  string     `json:"path"`
@@ -78,6 +90,9 @@ type treeFile struct {
 	MTime int64      `json:"mtime"` // Unix time, milliseconds
 	Size  int64      `json:"size"`
 	Parts [][3]int64 `json:"parts"` // number of the part, offset in its plain bytes, length
+	exact
+	// HardLink is the same for all names of one file, and 0 if it has only one.
+	HardLink uint32 `json:"hardLink,omitempty"`
 	// Work: it lies in the working folder.
 	Work bool `json:"work,omitempty"`
 	// Unfinished: a program was writing it, so it is a log or half of a file.
@@ -89,25 +104,28 @@ type treeFile struct {
 	Sum string `json:"sum,omitempty"`
 
 	// While it is read:
-	root       *os.Root
-	sparse     bool
-	room       int64 // Size without holes.
-	unreadable bool
-	listed     stamp
-	content    contentSum
-	digests    []byte     // Of its pieces, for the manifest.
-	wasRead    bool       // False if all its parts are those of the last snapshot.
-	sample     uint32     // See savedCopy.
-	isBulk     bool       // See markBulk.
-	isOpen     bool       // For writing.
-	variant    uint64     // Tells versions apart whose size and date may be the same. Usually 0.
-	earlier    *savedCopy // See keepLastVersions.
-	held       *heldFile  // nil: it is read by its path.
-	copyAt     *location  // The link whose place it takes: see addLinkTargets.
+	root            *os.Root
+	room            int64 // Size without holes.
+	sparse          bool
+	unreadable      bool
+	hasSeveralNames bool
+	isMovedInput    bool // It is unchanged, but its folder was renamed.
+	listed          stamp
+	content         contentSum
+	digests         []byte     // Of its pieces, for the manifest.
+	wasRead         bool       // False if all its parts are those of the last snapshot.
+	sample          uint32     // See savedCopy.
+	isBulk          bool       // See markBulk.
+	isOpen          bool       // For writing.
+	variant         uint64     // Tells versions apart whose size and date may be the same. Usually 0.
+	earlier         *savedCopy // See keepLastVersions.
+	held            *heldFile  // nil: it is read by its path.
+	copyAt          *location  // The link whose place it takes: see addLinkTargets.
 	// While it is written:
 	isBorrowed bool     // See Share.
-	names      []string // Of the tree's parts.
+	isPresent  bool     // The folder has it already.
 	left       int32    // Pieces that are not written.
+	names      []string // Of the tree's parts.
 }
 
 // rights are the permission bits that the file gets. We must be able to read it again.
@@ -119,16 +137,25 @@ type treeLink struct {
 	Work   bool   `json:"work,omitempty"`
 	Rank   *int32 `json:"rank,omitempty"`
 	By     string `json:"by,omitempty"`
+	MTime  int64  `json:"mtime,omitempty"`
+	exact
+
+	absolute string // The link's own text, if Target was made relative.
 }
 
 // plainFolder is the mode of folders that follow from the files' paths.
 const plainFolder = 0o755
 
 type treeFolder struct {
-	Path string `json:"path"`
-	Mode uint32 `json:"mode"`
-	Work bool   `json:"work,omitempty"`
-	By   string `json:"by,omitempty"`
+	Path  string `json:"path"`
+	Mode  uint32 `json:"mode"`
+	Work  bool   `json:"work,omitempty"`
+	By    string `json:"by,omitempty"`
+	MTime int64  `json:"mtime,omitempty"`
+	exact
+	// Implied marks a folder that is not empty. A restore sets its mode and date, but creates it only for its
+	// entries, because a script would take an empty `repo` or `dataset` for a complete one.
+	Implied bool `json:"implied,omitempty"`
 }
 
 type treeSkip struct {
@@ -156,20 +183,25 @@ func encode(value any) []byte {
 	return bytes.TrimSuffix(out.Bytes(), []byte("\n"))
 }
 
-func decode(plain []byte, into any) error {
-	var head struct{ Version int }
-	if err := errors.Join(json.Unmarshal(plain, &head), json.Unmarshal(plain, into)); err != nil {
+func (t *tree) formatVersion() int     { return t.Version }
+func (r *treeRoot) formatVersion() int { return r.Version }
+
+func decode(plain []byte, into interface{ formatVersion() int }) error {
+	if err := json.Unmarshal(plain, into); err != nil {
 		return fmt.Errorf("a tree cannot be read: %w", err)
 	}
-	if head.Version != version {
-		return fmt.Errorf("a tree has version %d, expected %d", head.Version, version)
+	if into.formatVersion() != version {
+		return fmt.Errorf("a tree has version %d, expected %d", into.formatVersion(), version)
 	}
 	return nil
 }
 
 // check returns an error for an index that would write outside its folder.
 func (t *tree) check() error {
-	t = t.all()
+	if err := t.PodOnly.check(); err != nil {
+		return err
+	}
+	t = t.withShadowed()
 	for _, file := range t.Files {
 		if file == nil {
 			return errors.New("the tree has an empty entry")

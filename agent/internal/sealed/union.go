@@ -7,42 +7,51 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 )
 
 // union is the combined content of several trees.
 type union struct {
 	files   map[string]*treeFile
-	links   map[string]string      // Targets.
-	folders map[string]os.FileMode // With a mode of their own.
+	links   map[string]treeLink
+	folders map[string]treeFolder // With a mode or date of their own.
+	deleted []location
 	places  places
 	parts   []string // With contents.
 	keep    []string // Places whose content does not come from the trees.
 	// former has the places of the tree that the folder had before. If set, only those are removed.
 	former places
-	// own has the files whose wanted version was copied from this very folder.
-	own map[string]bool
-	// edited has the files whose contents may differ from the former tree's, whatever their sizes and dates.
-	edited map[string]bool
-	dir    string
-	root   *os.Root // Of dir, while it is written.
+	// hardLinks is the result of findHardLinks.
+	hardLinks map[string]*treeFile
+	// present has the links and folders that are in place.
+	present map[string]bool
+	// isMatch tells whether a file on disk has the content of an entry: see matches.
+	isMatch  func(version stamp, entry uint64) bool
+	isInputs bool
+	place    string // The path at which the task will find the entries.
+	dir      string
+	root     *os.Root // Of dir, while it is written.
 }
 
 // unionOf combines trees for a folder.
 func unionOf(trees []*tree, dir string, keep ...string) *union {
-	u := &union{files: map[string]*treeFile{}, links: map[string]string{}, folders: map[string]os.FileMode{}, places: places{}, keep: keep, dir: dir}
+	u := &union{
+		files: map[string]*treeFile{}, links: map[string]treeLink{}, folders: map[string]treeFolder{}, places: places{},
+		present: map[string]bool{}, isMatch: matches{}.has, keep: keep, dir: dir, place: dir,
+	}
 	for _, index := range trees {
 		u.add(index)
 	}
 	for _, name := range keep {
 		u.places.take(name, true)
 	}
+	u.hardLinks = findHardLinks(u.files)
 	return u
 }
 
-// add adds a tree's entries whose places are free. A newer file replaces an older one, which another worker has written.
+// add adds a tree's entries whose places are free. A newer entry replaces an older one, which another worker has written.
 func (u *union) add(index *tree) {
 	u.parts = append(u.parts, index.Parts...)
+	u.deleted = append(u.deleted, index.deleted...)
 	for _, file := range index.Files {
 		older := u.files[file.Path]
 		if u.places.take(file.Path, true) || older != nil && older.MTime < file.MTime {
@@ -51,22 +60,45 @@ func (u *union) add(index *tree) {
 		}
 	}
 	for _, link := range index.Links {
-		if u.places.take(link.Path, true) {
-			u.links[link.Path] = link.Target
+		if older, isLink := u.links[link.Path]; u.places.take(link.Path, true) || isLink && older.MTime < link.MTime {
+			u.links[link.Path] = link
 		}
 	}
 	for _, folder := range index.Folders {
-		u.places.take(folder.Path, false)
-		if isFile, isHere := u.places[folder.Path]; isHere && !isFile && u.folders[folder.Path] == 0 {
-			u.folders[folder.Path] = os.FileMode(folder.Mode)&0o777 | 0o700
+		if !folder.Implied {
+			u.places.take(folder.Path, false)
+		}
+		if older, isKnown := u.folders[folder.Path]; !isKnown || older.MTime < folder.MTime {
+			u.folders[folder.Path] = folder
 		}
 	}
 }
 
-// clean removes what the trees do not have, and forgets files and links that are in place.
+// deletions returns the deleted paths for which no tree has an entry.
+func (u *union) deletions() (names []string) {
+	for _, entry := range u.deleted {
+		if _, isWanted := u.places[entry.path]; !isWanted {
+			names = append(names, entry.path)
+		}
+	}
+	return names
+}
+
+// unpacked returns the matches of the files once they are written.
+func (u *union) unpacked() matches {
+	found := make(matches, 0, len(u.files))
+	for _, file := range u.files {
+		found = append(found, hashOf(file.listed, file.entryHash(file.names)))
+	}
+	slices.Sort(found)
+	return found
+}
+
+// clean removes what the trees do not have, and marks the entries that are in place.
 func (u *union) clean(root *os.Root) error {
+	isClaimed := map[fileID]bool{} // Two entries must not keep one inode.
 	var wrong, emptied []string
-	err := fs.WalkDir(root.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
+	err := fs.WalkDir(anyNames{root}, ".", func(name string, entry fs.DirEntry, err error) error {
 		if name == "." {
 			return err
 		}
@@ -85,12 +117,14 @@ func (u *union) clean(root *os.Root) error {
 		} else if err != nil {
 			return err
 		}
-		mode := unlock(root, name, info)
 		isFile, isWanted := u.places[name]
-		if _, wasOurs := u.former[name]; u.former != nil && !isWanted && (!wasOurs || entry.IsDir()) {
-			if !wasOurs {
-				return skipFolder(entry)
-			}
+		if _, wasOurs := u.former[name]; u.former != nil && !isWanted && !wasOurs {
+			return skipFolder(entry)
+		}
+		if entry.IsDir() {
+			unlock(root, name, info)
+		}
+		if u.former != nil && !isWanted && entry.IsDir() {
 			emptied = append(emptied, name)
 			return nil
 		}
@@ -98,16 +132,21 @@ func (u *union) clean(root *os.Root) error {
 		switch info.Mode().Type() {
 		case fs.ModeDir:
 			if isWanted && !isFile {
+				u.present[name] = true
 				return nil
 			}
 		case fs.ModeSymlink:
-			if target, err := root.Readlink(name); err == nil && target == u.links[name] {
-				delete(u.links, name)
+			if target, err := root.Readlink(name); err == nil && target == u.links[name].textIn(u.place) && !hasSeveralNames(info) {
+				u.present[name] = true
 				return nil
 			}
 		case 0:
-			if file != nil && !u.edited[name] && info.Size() == file.Size && os.FileMode(mode) == file.rights() && u.hasDateOf(file, info) {
-				delete(u.files, name)
+			version := stampOf(info)
+			if file != nil && u.hardLinks[name] == nil && !isClaimed[version.fileID] && u.isMatch(version, file.entryHash(file.names)) {
+				file.isPresent, file.listed = true, version
+				if file.hasSeveralNames = hasSeveralNames(info); file.hasSeveralNames {
+					isClaimed[version.fileID] = true
+				}
 				return nil
 			}
 		}
@@ -115,11 +154,11 @@ func (u *union) clean(root *os.Root) error {
 		return nil
 	})
 	for _, name := range slices.Backward(wrong) {
-		if err := root.RemoveAll(name); err != nil {
+		if err := removeAll(root, name); err != nil {
 			return err
 		}
 	}
-	if u.edited != nil {
+	if u.isInputs {
 		removeBytecode(root, wrong)
 	}
 	for _, name := range slices.Backward(emptied) {
@@ -138,18 +177,16 @@ func removeBytecode(root *os.Root, sources []string) {
 	}
 }
 
-// hasDateOf compares dates. A tree has whole milliseconds, and so has a file that was unpacked. A command's file has a finer
-// date, and another worker may have written other bytes in the same millisecond.
-func (u *union) hasDateOf(file *treeFile, info fs.FileInfo) bool {
-	if u.own[file.Path] {
-		return info.ModTime().UnixMilli() == file.MTime
-	}
-	return info.ModTime().Equal(time.UnixMilli(file.MTime))
+func (u *union) mustWrite(file *treeFile) bool {
+	return !file.isPresent && u.hardLinks[file.Path] == nil
 }
 
 // addStretches adds the contents that are to be written, by part.
 func (u *union) addStretches(parts map[string][]stretch) {
 	for _, file := range u.files {
+		if !u.mustWrite(file) {
+			continue
+		}
 		at := int64(0)
 		for _, piece := range file.Parts {
 			name := file.names[piece[0]]
@@ -168,18 +205,25 @@ func (u *union) begin(root *os.Root) error {
 			}
 		}
 	}
-	for name, mode := range u.folders {
-		if err := root.Chmod(name, mode); err != nil {
+	for name, folder := range u.folders {
+		// A folder with a date gets its mode with that date, so that one which is in place keeps its ctime.
+		if isFile, isHere := u.places[name]; !isHere || isFile || u.present[name] && folder.attributes().hasDate() {
+			continue
+		}
+		if err := root.Chmod(name, os.FileMode(folder.attributes().mode)); err != nil {
 			return err
 		}
 	}
-	for name, target := range u.links {
-		if err := root.Symlink(target, name); err != nil {
+	for name, link := range u.links {
+		if u.present[name] {
+			continue
+		}
+		if err := root.Symlink(link.textIn(u.place), name); err != nil {
 			return err
 		}
 	}
 	for _, file := range u.files {
-		if len(file.Parts) == 0 {
+		if len(file.Parts) == 0 && u.mustWrite(file) {
 			if err := (stretch{root: root, file: file}).write(nil, false); err != nil {
 				return err
 			}

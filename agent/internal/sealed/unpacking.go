@@ -64,8 +64,13 @@ func unpack(ctx context.Context, name string, key *Key, store *Store, unions ...
 	if len(missing) > 0 {
 		return missing, nil
 	}
-	store.unpacking.Swap(nil).close()
-	for _, desired := range unions {
+	defer store.unpacking.Swap(nil).close()
+	for i, desired := range job.unions {
+		if err := errors.Join(desired.makeHardLinks(), desired.setDefaultDates()); err != nil {
+			return nil, err
+		}
+		// If this call has resumed the restore, the caller's union does not know what was written.
+		*unions[i] = *desired
 		for _, name := range desired.parts {
 			// Delete every content chunk from the store, including those of files that were already up to
 			// date.

@@ -5,9 +5,12 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"flag"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"reflect"
 	"testing"
+	"time"
 )
 
 var update = flag.Bool("update", false, "write the vectors again")
@@ -94,7 +97,7 @@ func outputOfVectors(t *testing.T, key *Key) (chunks []string) {
 	b.write("empty", "")
 	b.write("large", string(make([]byte, MaxPart))+"end")
 	b.link("latest", "a/b.txt")
-	for _, name := range b.snapshot(NewOutput(b.dir, t.TempDir()), 1<<30).tree {
+	for _, name := range b.snapshot(b.withFixedTimes(NewOutput(b.dir, t.TempDir())), 1<<30).tree {
 		chunk, err := os.ReadFile(b.store.path(name))
 		if must(t, err); len(chunk) < MaxPart {
 			chunks = append(chunks, toHex(chunk))
@@ -109,9 +112,11 @@ func treeOfVectors(t *testing.T, key *Key) treeVector {
 	b.write("a/b.txt", "hello\n")
 	b.write("größe <1>.txt", "12")
 	b.folder("empty")
+	must(t, os.Link(b.path("a/b.txt"), b.path("odd\xff")))
+	must(t, os.Chmod(b.path("empty"), 0o555))
 	b.link("latest", "a/b.txt")
 	b.link("outside", "../x")
-	root := b.snapshot(NewFolder(b.dir, false), 1<<30).root
+	root := b.snapshot(b.withFixedTimes(NewFolder(b.dir, false)), 1<<30).root
 	plain, err := b.store.open(key, root)
 	must(t, err)
 	var decoded treeRoot
@@ -119,4 +124,16 @@ func treeOfVectors(t *testing.T, key *Key) treeVector {
 	index, err := b.store.open(key, decoded.Index[0])
 	must(t, err)
 	return treeVector{Index: string(index), Root: string(plain), Name: root}
+}
+
+// withFixedTimes makes the folder list all entries with the same times, since a test cannot set a ctime.
+func (b *box) withFixedTimes(folder *Folder) *Folder {
+	must(b.t, filepath.Walk(b.dir, func(_ string, info fs.FileInfo, err error) error {
+		must(b.t, err)
+		fixed := attributesOf(info)
+		fixed.mtime, fixed.Nanos, fixed.CTime = day.UnixMilli(), 456_789, day.Add(time.Second).UnixMicro()
+		folder.provenance.savedAttributes[stampOf(info).hash()] = fixed
+		return nil
+	}))
+	return folder
 }

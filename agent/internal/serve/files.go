@@ -192,17 +192,22 @@ func (s *server) openOutput(ctx context.Context, key *sealed.Key, order openOrde
 	}
 	if name := fmt.Sprint(order.Attempt, order.Output); name != s.rolledBack {
 		_ = s.KillLeftovers()
-		s.inputs.Others = placesOf(order.Trees)
-		if missing, err = folder.RollBack(ctx, key, s.store, order.Output, isOwn, &s.inputs); err != nil || len(missing) > 0 {
+		if missing, err = folder.RollBack(ctx, key, s.store, order.Output); err != nil || len(missing) > 0 {
 			return missing, err
 		}
 		s.rolledBack = name
 	}
-	inputsKey, err := sealed.NewKey(order.inputs.Seed, order.inputs.Salt)
-	if err != nil {
-		return nil, refusal{http.StatusBadRequest, err}
+	order.inputs.Root = order.Inputs
+	for _, tree := range append([]keyedTree{order.inputs}, order.Trees...) {
+		treeKey, err := sealed.NewKey(tree.Seed, tree.Salt)
+		if err != nil {
+			return nil, refusal{http.StatusBadRequest, err}
+		}
+		if missing, err = folder.RestoreInputs(ctx, treeKey, s.store, tree.Root, s.inputs.Rank); err != nil || len(missing) > 0 {
+			return missing, err
+		}
 	}
-	return s.inputs.Reopen(ctx, inputsKey, s.store, order.Inputs)
+	return nil, nil
 }
 
 func placesOf(trees []keyedTree) (places []string) {

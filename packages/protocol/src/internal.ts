@@ -65,7 +65,8 @@ export { IN_TOTO_STATEMENT, type ReceiptSubject, receiptSchema } from "./receipt
 export { parseLongJson } from "./sealed/long-json.ts";
 export { PRIVATE_TREE_PREFIX } from "./sealed/path.ts";
 export { hasPrivateWork, hasSavedWork, MIN_PRIVATE_WORK_BYTES } from "./sealed/private-files.ts";
-export type { FolderMetadata } from "./sealed/seal-tree.ts";
+export { type FolderMetadata, streamJsonBytes } from "./sealed/seal-tree.ts";
+export { decodeIndex } from "./sealed/tree.ts";
 export { thinned } from "./task/curves/curves.ts";
 export { tidyCurves } from "./task/curves/libraries.ts";
 export { LogCurves } from "./task/curves/log.ts";

@@ -24,8 +24,16 @@ import { PARALLEL_TRANSFERS, readAhead } from "../base/prefetch.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { DecryptChunk } from "../transport/chunk-connections.ts";
 import { saltOf } from "./checkpoint.ts";
-import { type ChunkedFile, type Layout, layoutOf, type SkippedEntry, type WorkerData } from "./layout.ts";
-import { isLocalDiskFull, OUTPUT_PREFIX, PRIVATE_PREFIX, type ResultSink } from "./sink.ts";
+import { writeIndexCopy } from "./index-copy.ts";
+import {
+  type ChunkedFile,
+  type Layout,
+  layoutOf,
+  type SkippedEntry,
+  type WorkerData,
+  workerFolder,
+} from "./layout.ts";
+import { isLocalDiskFull, OUTPUT_PREFIX, PRIVATE_PREFIX, type ResultSink, SHADOWED_PREFIX } from "./sink.ts";
 
 /** The bundle of files that one site of a run has written. */
 export interface SiteBundle {
@@ -97,7 +105,7 @@ export async function download(from: {
   await sink.begin(salt);
   const readers = new Map<Digest, ReadPart>();
   const trees = new Map<Digest, OpenedTree>();
-  const data: WorkerData[] = [];
+  const data: (WorkerData & { readonly root?: Digest })[] = [];
   await inParallel(sealed, PARALLEL_TRANSFERS, async ({ site, read, list }) => {
     const { workers } = await openBundle(taskKey, list);
     const each = spec === undefined ? workers.length : workersOfSite(spec);
@@ -119,7 +127,7 @@ export async function download(from: {
         indexes.set(tree, index);
         trees.set(tree, opened);
         for (const name of index.parts) readers.set(name, read);
-        data.push({ rank, log, index });
+        data.push({ rank, log, index, root: tree });
       },
     );
   });
@@ -147,6 +155,9 @@ export async function download(from: {
     { read, open, mostBytes: hidden.length > 0 ? 2 * mostBytes : mostBytes },
     onProgress,
   );
+  for (const { rank, root, index } of sink.copy === undefined ? [] : data)
+    if (root && index)
+      await writeIndexCopy(sink, SHADOWED_PREFIX + workerFolder(rank), { rank, root, index });
   for (const { path, mode, origin } of folders) sink.makeFolder(path, mode, origin);
   for (const { path, target, origin } of [...links, ...shadowedLinks.filter(isTaken)])
     sink.link(path, target, origin);

@@ -11,6 +11,7 @@ import {
   type TreePart,
 } from "@dekuper/protocol";
 import type { Hex } from "viem";
+import { applyIndexCopy, INDEX_COPY_PATH } from "./index-copy.ts";
 import type { SavedTree, SavedTrees } from "./saved-tree.ts";
 
 /** Which worker wrote an entry of a result, and to which folder. */
@@ -72,7 +73,13 @@ export async function encryptOutputCopy(
     ...shadowedLinks.keys(),
   ])) {
     if (!isWanted(rank)) continue;
-    const hidden = new Set<SourceFile>(shadowed.get(rank)?.map((file) => ({ ...file, work: true })));
+    const indexCopy = shadowed.get(rank)?.find(({ path }) => path === INDEX_COPY_PATH);
+    const hidden = new Set<SourceFile>(
+      shadowed
+        .get(rank)
+        ?.filter((file) => file !== indexCopy)
+        .map((file) => ({ ...file, work: true })),
+    );
     const folder = {
       files: [...(files.get(rank) ?? []), ...hidden],
       links: (links.get(rank) ?? []).map(({ path, target, work }) => ({ path, target, work })),
@@ -89,13 +96,14 @@ export async function encryptOutputCopy(
       target,
       work,
     }));
-    const index = {
+    const rebuilt = {
       ...all,
       files: filesOf(false),
       ...(hidden.size + hiddenLinks.length > 0 && {
         shadowed: { files: filesOf(true), links: hiddenLinks, folders: [] },
       }),
     };
+    const index = indexCopy ? await applyIndexCopy(indexCopy, rebuilt) : rebuilt;
     const sealed = await sealIndex(key, index);
     trees[rank] = {
       root: sealed.root,

@@ -34,15 +34,25 @@ export type SavedTrees = readonly (SavedTree | undefined)[];
 /** A file, symlink or folder in a tree. */
 export type TreeEntry = TreeIndex["files" | "links" | "folders"][number];
 
-type Entries = NonNullable<TreeIndex["shadowed"]> & Pick<TreeIndex, "shadowed">;
+/** An entry, or the record that a command has deleted an input. */
+export type SavedEntry = TreeEntry | Pick<TreeEntry, "path" | "work">;
+
+type Entries = NonNullable<TreeIndex["shadowed"]> & Pick<TreeIndex, "shadowed" | "podOnly">;
 type ChunkReader = (name: Digest) => Promise<Uint8Array>;
 
 /** Files smaller than this may share a chunk. */
 const SMALL_FILE_BYTES = 2 ** 20;
 
-/** Returns all entries of a tree, including working-folder entries that /output shadows. */
-export function entriesOf({ files = [], links = [], folders = [], shadowed }: Entries): readonly TreeEntry[] {
-  return [...files, ...links, ...folders, ...(shadowed ? entriesOf(shadowed) : [])];
+/** Returns all entries of a tree, including those that are restored but not delivered. */
+export function entriesOf({
+  files = [],
+  links = [],
+  folders = [],
+  shadowed,
+  podOnly,
+}: Entries): readonly SavedEntry[] {
+  const hidden = [shadowed, podOnly].flatMap((entries) => (entries ? entriesOf(entries) : []));
+  return [...files, ...links, ...folders, ...hidden, ...(podOnly?.deleted ?? [])];
 }
 
 /**
@@ -100,14 +110,28 @@ const filesOf = ({ files = [], shadowed }: Entries) => [...files, ...(shadowed?.
 export async function mapTreeEntries(
   key: TaskKey,
   { index, parts }: SavedTree,
-  change: <Entry extends TreeEntry>(entry: Entry) => Entry | undefined,
+  change: <Entry extends SavedEntry>(entry: Entry) => Entry | undefined,
 ): Promise<SavedTree | undefined> {
-  const changed = ({ files = [], links = [], folders = [] }: Entries) => ({
-    files: files.flatMap((entry) => change(entry) ?? []),
-    links: links.flatMap((entry) => change(entry) ?? []),
-    folders: folders.flatMap((entry) => change(entry) ?? []),
+  const changeAll = <Entry extends SavedEntry>(entries: readonly Entry[] = []) =>
+    entries.flatMap((entry) => change(entry) ?? []);
+  const changed = ({ files, links, folders }: Entries) => ({
+    files: changeAll(files),
+    links: changeAll(links),
+    folders: changeAll(folders),
   });
-  const kept = { ...changed(index), shadowed: index.shadowed && changed(index.shadowed) };
+  const { shadowed, podOnly } = index;
+  const kept = {
+    ...changed(index),
+    shadowed: shadowed && changed(shadowed),
+    ...(podOnly && {
+      podOnly: {
+        ...podOnly,
+        links: changeAll(podOnly.links),
+        folders: changeAll(podOnly.folders),
+        deleted: changeAll(podOnly.deleted),
+      },
+    }),
+  };
   if (entriesOf(kept).length === 0) return undefined;
   const byName = new Map(parts.map((part) => [part.name, part]));
   const used = new Set(filesOf(kept).flatMap((file) => file.parts.map(([part]) => part)));

@@ -364,7 +364,7 @@ async function encryptStream(key: TaskKey, pieces: Iterable<Uint8Array>): Promis
   return [...parts, await key.seal(joined(waiting))];
 }
 
-function* streamJsonBytes(value: unknown): Generator<Uint8Array> {
+export function* streamJsonBytes(value: unknown): Generator<Uint8Array> {
   const text = new TextEncoder();
   for (const piece of stringifyInPieces(value)) yield text.encode(piece);
 }

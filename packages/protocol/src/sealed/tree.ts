@@ -29,6 +29,16 @@ const workerRankSchema = count(MAX_WORKERS - 1).optional();
 /** For a volume entry, the version stamp of the snapshot that last changed it. */
 const changedBySchema = z.string().max(64).optional();
 
+/** The attributes of an entry that only a restore into a pod needs. */
+const exactFields = {
+  /** Nanoseconds to add to `mtime`. A date before 1970 makes them negative, and possibly no safe integer. */
+  nanos: z.number().optional(),
+  /** Unix time, microseconds. Default: the modification time. */
+  ctime: z.int().optional(),
+  /** The whole `st_mode`, if `mode` has other bits. */
+  statMode: count(0xffff).optional(),
+};
+
 /** A file's entry in a tree's index. */
 const fileSchema = z.object({
   path: relativePathSchema,
@@ -39,6 +49,9 @@ const fileSchema = z.object({
   size: byteCountSchema,
   /** Where the content is stored, as an ordered list of [chunk index, offset in the plaintext, length]. */
   parts: z.array(z.tuple([count(2 ** 32), count(MAX_PART_BYTES), count(MAX_PART_BYTES)])),
+  ...exactFields,
+  /** The same number for all names of a hard-linked file. */
+  hardLink: count(2 ** 32).optional(),
   work: fromWorkdirSchema,
   /** The file was open for writing when it was copied. */
   unfinished: z.literal(true).optional(),
@@ -59,28 +72,40 @@ export const skipReasons = [
   "unfinished",
 ] as const;
 
+const linkSchema = z.object({
+  path: relativePathSchema,
+  target: z.string().min(1).max(4096),
+  work: fromWorkdirSchema,
+  rank: workerRankSchema,
+  by: changedBySchema,
+  mtime: fileSchema.shape.mtime.optional(),
+  ...exactFields,
+});
+
+const folderSchema = z.object({
+  path: relativePathSchema,
+  mode: fileModeSchema,
+  work: fromWorkdirSchema,
+  by: changedBySchema,
+  mtime: fileSchema.shape.mtime.optional(),
+  ...exactFields,
+});
+
 const entriesSchema = z.object({
   files: z.array(fileSchema),
-  links: z.array(
-    z.object({
-      path: relativePathSchema,
-      target: z.string().min(1).max(4096),
-      work: fromWorkdirSchema,
-      rank: workerRankSchema,
-      by: changedBySchema,
-    }),
-  ),
+  links: z.array(linkSchema),
   /** Empty folders, and folders with a mode other than 0o755. All other folders are implied by the file paths. */
-  folders: z.array(
-    z.object({
-      path: relativePathSchema,
-      mode: fileModeSchema,
-      work: fromWorkdirSchema,
-      by: changedBySchema,
-    }),
-  ),
+  folders: z.array(folderSchema),
 });
 export type TreeEntries = z.output<typeof entriesSchema>;
+
+/** See docs/internals/data.md. Only the agent checks these paths, so a client must never use them on its disk. */
+const podOnlySchema = z.object({
+  links: z.array(linkSchema.extend({ path: z.string(), target: z.string() })),
+  folders: z.array(folderSchema.extend({ path: z.string(), implied: z.literal(true).optional() })),
+  deleted: z.array(z.object({ path: z.string(), work: fromWorkdirSchema })),
+  aliases: z.array(z.object({ alias: z.string(), path: z.string() })),
+});
 
 /** A tree's index, which lists every entry of the folder and where its content is stored. */
 const indexSchema = z.object({
@@ -90,6 +115,8 @@ const indexSchema = z.object({
   ...entriesSchema.shape,
   /** Working folder entries whose path also exists in /output. They are restored, but are not part of the result. */
   shadowed: entriesSchema.partial().optional(),
+  /** Entries that are restored into pods, but never written to the user's disk. */
+  podOnly: podOnlySchema.partial().optional(),
   /**
    * Up to 1,000 entries that were left out; `unnamed` counts the rest. A newer agent may give reasons that are not in
    * `skipReasons`.
@@ -152,6 +179,9 @@ export async function openIndex(key: TaskKey, root: TreeRoot, read: ReadPart): P
   }
   return index;
 }
+
+/** Parses the plaintext of an index. Throws `BLOB_CORRUPT`. */
+export const decodeIndex = (bytes: Uint8Array): TreeIndex => parseIndex(tryParseLongJson(bytes));
 
 /** Validates an index. File entries are validated in place, so that a list of millions is not held in memory twice. */
 function parseIndex(value: unknown): TreeIndex {

@@ -57,12 +57,15 @@ describe("what the pod agent seals", () => {
     const sealed = await Promise.all([tree.root, tree.index].map((text) => key.seal(stringToBytes(text))));
     const read = async (name: Digest) => sealed.find((part) => part.name === name)?.bytes ?? new Uint8Array();
     const root = await openRoot(key, tree.name, read);
-    const { files, links, folders, skipped } = await openIndex(key, root, read);
+    const index = await openIndex(key, root, read);
+    const { files, links, folders, skipped } = index;
+    const { restorable: _, ...fields } = JSON.parse(tree.index);
+    assert.deepEqual(index, fields, "a client that rewrites an index must retain what the agent restores");
     const pathsOf = (entries: readonly { path: string }[]) => entries.map(({ path }) => path);
     assert.deepEqual(pathsOf(files), ["a/b.txt", "größe <1>.txt"]);
     assert.deepEqual(
       [pathsOf(links), pathsOf(folders), pathsOf(skipped)],
-      [["latest"], ["empty"], ["outside"]],
+      [["latest"], ["empty"], ["odd\ufffd", "outside"]],
     );
     assert.deepEqual([root.files, root.size], [2, 8]);
   });

@@ -1,7 +1,7 @@
 /** Decides which file wins when a changed input has the same path as a saved entry of the working folder. */
 import type { SourceFile, TaskKey } from "@dekuper/protocol";
 import { parentsOf } from "../../base/paths.ts";
-import { entriesOf, mapTreeEntries, type SavedTrees, type TreeEntry } from "../../data/saved-tree.ts";
+import { entriesOf, mapTreeEntries, type SavedEntry, type SavedTrees } from "../../data/saved-tree.ts";
 
 export interface InputChanges {
   /** The inputs that are new or have changed since the earlier run. */
@@ -35,8 +35,8 @@ export async function resolveConflicts(
   const givesWay = (path: string): boolean => old.has(path) && hitsSavedFile(path);
   const changedInputs = paths.filter((path) => !givesWay(path));
   const hitsInput = collisionsWith(changedInputs);
-  const unlessReplaced = <Entry extends TreeEntry>(entry: Entry): Entry | undefined =>
-    entry.work && hitsInput(entry.path, !isFileOrSymlink(entry)) ? undefined : entry;
+  const unlessReplaced = <Entry extends SavedEntry>(entry: Entry): Entry | undefined =>
+    entry.work && hitsInput(entry.path, "mode" in entry && !isFileOrSymlink(entry)) ? undefined : entry;
   return {
     outputs: await Promise.all(trees.map((tree) => tree && mapTreeEntries(key, tree, unlessReplaced))),
     changedInputs,
@@ -45,7 +45,7 @@ export async function resolveConflicts(
   };
 }
 
-const isFileOrSymlink = (entry: TreeEntry): boolean => "size" in entry || "target" in entry;
+const isFileOrSymlink = (entry: SavedEntry): boolean => "size" in entry || "target" in entry;
 
 /** Returns a function that checks whether a path collides with any of these files. */
 function collisionsWith(paths: readonly string[]): (path: string, isFolder?: boolean) => boolean {
