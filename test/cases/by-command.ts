@@ -90,13 +90,13 @@ export function testByCommand(network: TestMarket, servers: Awaited<ReturnType<t
 
   it("waits with --wait until another run has given up the GPUs", async (t) => {
     const { run } = await aConsumer();
-    const script = "echo busy; until [ -e /tmp/go ]; do sleep 0.2; done";
+    const script = "echo busy; until [ -e /tmp/.dekuper-go ]; do sleep 0.2; done";
     const first = await network.start({ script, resources: { gpu: 8 } });
     await network.untilLogged(first, "busy");
     const second = run("second", { gpu: 8, command: "echo my turn" }, "--wait");
     t.after(() => second.child.kill());
     await second.until(/waiting for a free provider/);
-    await network.exec(first, ["touch", "/tmp/go"]);
+    await network.exec(first, ["touch", "/tmp/.dekuper-go"]);
     assert.match(await second.output(), /^my turn$/m);
   });
 }

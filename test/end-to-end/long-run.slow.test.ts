@@ -10,8 +10,8 @@ import { isFull, sized } from "../kit/sizes.ts";
 import { root } from "../lib/run-suite.ts";
 
 const STEPS = sized(1_800, 9_000);
-/** Slows the steps down. The last ones crawl until /tmp/go exists, so that no machine finishes before both providers are replaced. */
-const PAUSE = `__import__("time").sleep(0.05 if scheduler.last_epoch < ${sized(600, 7_000)} or os.path.exists("/tmp/go") else 1)`;
+/** Slows the steps down. The last ones crawl until /tmp/.dekuper-go exists, so that no machine finishes before both providers are replaced. */
+const PAUSE = `__import__("time").sleep(0.05 if scheduler.last_epoch < ${sized(600, 7_000)} or os.path.exists("/tmp/.dekuper-go") else 1)`;
 /** Only a long run comes so close to an undisturbed one. */
 const GOAL = sized("learns", "reaches the loss of an undisturbed run within 2 %");
 
@@ -26,7 +26,8 @@ it(`one model at three providers, of which one drains and one dies, ${GOAL}`, as
   const task = { ...file, providers: 3, workers: 3, resources, env: { ...file.env, STEPS } };
 
   async function lossOf(run: FollowedRun) {
-    for (const rank of [0, 1, 2]) await run.consumer.exec(await run.record(), ["touch", "/tmp/go"], rank);
+    for (const rank of [0, 1, 2])
+      await run.consumer.exec(await run.record(), ["touch", "/tmp/.dekuper-go"], rank);
     await run.command.output();
     const losses = await Promise.all(
       ["", "worker-1", "worker-2"].map(async (worker) => {

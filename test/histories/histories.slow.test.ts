@@ -22,10 +22,10 @@ const [cheap, dear] = market.providers as [LocalProvider, LocalProvider];
 const TASK = {
   name: NAME,
   template: "batch",
-  command: `trap 'touch /tmp/told' TERM
+  command: `trap 'touch /tmp/.dekuper-told' TERM
 touch /output/starts; n=$(($(wc -l < /output/starts) + 1))
-echo "start $n" >> /output/starts; echo $n > $CHECKPOINT_DIR/n; touch /tmp/start-$n
-until [ -e /tmp/go ]; do sleep 0.3 || true; done; rm /tmp/go /tmp/start-$n`,
+echo "start $n" >> /output/starts; echo $n > $CHECKPOINT_DIR/n; touch /tmp/.dekuper-start-$n
+until [ -e /tmp/.dekuper-go ]; do sleep 0.3 || true; done; rm /tmp/.dekuper-go /tmp/.dekuper-start-$n`,
   grace: "2m",
   rate: 1,
   resources: { memory: "64Mi", storage: "64Mi", duration: "30m" },
@@ -68,13 +68,15 @@ async function openClients(t: TestContext) {
   return {
     ...{ all, phase, agree },
     async running(start: number): Promise<void> {
-      await all((client) => inPod(client, `test -e /tmp/start-${start}`));
+      await all((client) => inPod(client, `test -e /tmp/.dekuper-start-${start}`));
       await phase("running");
     },
     async letGo(condition = "true"): Promise<void> {
       await all((client) => inPod(client, condition));
       // The pod may end before its shell answers.
-      await all((client) => inPod(client, "(trap '' HUP; sleep 1; touch /tmp/go) >/dev/null 2>&1 &"));
+      await all((client) =>
+        inPod(client, "(trap '' HUP; sleep 1; touch /tmp/.dekuper-go) >/dev/null 2>&1 &"),
+      );
     },
     async ended(label: string, starts: string, last = "ended"): Promise<void> {
       await agree((client) => client.result(), [label, starts]);
@@ -118,7 +120,7 @@ describe("the command, the SDK, Python and the app", () => {
     await clients.running(1);
     const stopped = clients.all((client) => client.stop());
     await clients.phase("stopping");
-    await clients.letGo("test -e /tmp/told");
+    await clients.letGo("test -e /tmp/.dekuper-told");
     await stopped;
     await clients.ended("stopped", "start 1\n");
     await clients.all((client) => client.run(TASK, { resume: true }));
@@ -154,7 +156,7 @@ describe("the command, the SDK, Python and the app", () => {
     await clients.all((client) => client.crash());
     await using _cheap = await drain(cheap);
     await clients.phase("moving");
-    await clients.letGo("test -e /tmp/told");
+    await clients.letGo("test -e /tmp/.dekuper-told");
     await clients.running(2);
     await clients.agree(async (client) => ((await ordersOf(client))[0]?.order.duration ?? 0) > 3600, true);
     await clients.letGo();

@@ -12,7 +12,7 @@ import { until } from "../kit/until.ts";
 export function testChainOutage(network: TestMarket): void {
   it("a run goes on while no RPC answers, and ends when one is back", async () => {
     const run = await network.start({
-      script: "echo begun; until [ -e /tmp/go ]; do sleep 0.1; done; echo survived > /output/x",
+      script: "echo begun; until [ -e /tmp/.dekuper-go ]; do sleep 0.1; done; echo survived > /output/x",
     });
     await network.untilLogged(run, "begun");
     const { node, taskId, index } = placeOf(run, 0, 1);
@@ -20,7 +20,7 @@ export function testChainOutage(network: TestMarket): void {
       using _ = freeze(network, "chain");
       const readiness = async () => (await fetch(`${network.providerOf(run).statusUrl}/readyz`)).text();
       await until("a daemon that misses the chain", async () => /chain/.test(await readiness()));
-      await network.exec(run, ["touch", "/tmp/go"]);
+      await network.exec(run, ["touch", "/tmp/.dekuper-go"]);
       await until("the end of the command", async () => {
         const { workers } = await network.session.links.ask(node, "status", { taskId, index });
         return workers[0] !== "running";

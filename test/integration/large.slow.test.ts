@@ -46,7 +46,7 @@ async function trainThroughALoss(
   console.log(`${script}: ${lost.name} is lost`);
   await run.line(/provider 1 joins the run after [1-9]/, from);
   console.log(`${script}: its replacement has joined`);
-  await run.consumer.exec(await run.record(), ["touch", "/tmp/go"]);
+  await run.consumer.exec(await run.record(), ["touch", "/tmp/.dekuper-go"]);
   await run.command.ended;
   assert.equal(run.command.child.exitCode, 0, run.command.tail());
   assert.notEqual((await run.provider(1)).name, lost.name);

@@ -8,8 +8,8 @@ export function smallTask(name: string, command: string, { gpu, resources, ...fi
   return { name, template: "batch", command, resources: { ...small, ...resources }, ...fields };
 }
 
-/** The file by which a test lets a script continue. A new pod does not have it. */
-export const GO = `"\${TMPDIR:-/tmp}/go"`;
+/** The file by which a test lets a script continue. Snapshots ignore its name, so a new pod does not have it. */
+export const GO = `"\${TMPDIR:-/tmp}/.dekuper-go"`;
 /** Waits for `release` of a `User` or a `Consumer`. */
 export const HOLD = `until [ -e ${GO} ]; do sleep 0.2; done`;
 export const RELEASE: readonly string[] = ["sh", "-c", `touch ${GO}`];

@@ -94,8 +94,8 @@ export async function testConformance(market: TestMarket) {
     });
 
     it("replaces a lost worker with a clean pod, and starts all workers again", async () => {
-      const script = `echo "attempt $ATTEMPT"; [ "$ATTEMPT" != 1 ] || { touch /tmp/used; echo waits; ${HOLD}; }
-        if [ -e /tmp/used ]; then echo same; else echo new; fi > /output/pod`;
+      const script = `echo "attempt $ATTEMPT"; [ "$ATTEMPT" != 1 ] || { touch /tmp/.dekuper-used; echo waits; ${HOLD}; }
+        if [ -e /tmp/.dekuper-used ]; then echo same; else echo new; fi > /output/pod`;
       const run = await market.start({ script, more: { workers: 2 } });
       await market.untilLogged(run, "waits");
       await market.exec(run, ["true"], 1); // returns once that worker has started too

@@ -23,7 +23,7 @@ import { volumeTour } from "./volume-tour.ts";
 const COUNTING = `set -e
 echo started >> /output/starts
 step=0
-until [ -e /tmp/end ]; do step=$((step + 1)); echo "step $step"; echo $step > "$CHECKPOINT_DIR/step"; sleep 1; done
+until [ -e /tmp/.dekuper-end ]; do step=$((step + 1)); echo "step $step"; echo $step > "$CHECKPOINT_DIR/step"; sleep 1; done
 echo $step > /output/steps`;
 
 // The agent of 0.1.0 saves the working folder and /output as one tree, so all files return to /output.
@@ -31,7 +31,7 @@ const RESUMING =
   "set -e\nif [ -e /output/state ]; then cp /output/state /output/found; else echo saved > state; exit 3; fi";
 
 const endCounting = (user: TourUser, name: string): Promise<unknown> =>
-  user.start("shell", name, "--", "touch", "/tmp/end").ended;
+  user.start("shell", name, "--", "touch", "/tmp/.dekuper-end").ended;
 
 /** The log of `COUNTING` if nothing is lost or repeated. */
 const countedTo = (steps: string): string =>

@@ -28,6 +28,8 @@ type written struct {
 	includesEarlierRuns bool
 	// hardLinked is the set of files that had several names during the last walk.
 	hardLinked map[fileID]bool
+	// deleted is the set of inputs that were gone then. names lacks the entries below them.
+	deleted map[string]bool
 }
 
 // Excludes reports whether the folder's snapshots leave out the directory with this absolute path.
@@ -151,14 +153,20 @@ func (f *Folder) listWorkingFolder(l *listing, options Wish) error {
 		}
 		before, pathBytes := l.tree, l.pathBytes
 		for _, name := range slices.Sorted(maps.Keys(known.names)) {
-			if !l.visitEntry(from, name) {
+			switch isPresent := l.visitEntry(from, name); {
+			case isPresent && l.start[name] != nil && isAtOrBelow(name, known.deleted):
+				l.addDeletions(f.work, name)
+			case !isPresent && l.start.has(name):
+				if !isAtOrBelow(path.Dir(name), known.deleted) {
+					l.addIfDeleted(from, name)
+				}
+			case !isPresent:
 				delete(known.names, name)
 			}
 		}
 		// inotify does not report the existing name of a file that gets another, so only a walk finds it.
 		isNewlyLinked := func(file *treeFile) bool { return file.hasSeveralNames && !known.hardLinked[file.listed.fileID] }
 		if !slices.ContainsFunc(l.Files[len(before.Files):], isNewlyLinked) {
-			l.addDeletions(f.work, slices.Collect(maps.Keys(l.changedFolders))...)
 			return nil
 		}
 		l.tree, l.pathBytes = before, pathBytes
@@ -169,9 +177,11 @@ func (f *Folder) listWorkingFolder(l *listing, options Wish) error {
 	}
 	l.addDeletions(f.work, slices.Collect(maps.Keys(l.changedFolders))...)
 	f.written = nil
-	if len(l.Files) < maxTrackedChanges && l.Unnamed == 0 {
-		names, hardLinked := maps.Clone(l.changedFolders), map[fileID]bool{}
-		delete(names, ".")
+	if len(l.Files)+len(l.deleted) < maxTrackedChanges && l.Unnamed == 0 {
+		names, deleted, hardLinked := map[string]bool{}, map[string]bool{}, map[fileID]bool{}
+		for _, entry := range l.deleted {
+			names[entry.path], deleted[entry.path] = true, true
+		}
 		for _, file := range l.Files {
 			if file.hasSeveralNames {
 				hardLinked[file.listed.fileID] = true
@@ -186,7 +196,7 @@ func (f *Folder) listWorkingFolder(l *listing, options Wish) error {
 			names[entry.Path] = true
 		}
 		expiresAt := startedAt.Add(rescanIntervalFactor * time.Since(startedAt))
-		f.written = &written{names, expiresAt, withLeftovers, hardLinked}
+		f.written = &written{names, expiresAt, withLeftovers, hardLinked, deleted}
 	}
 	return nil
 }
@@ -243,9 +253,7 @@ func (l *listing) relistEntry(entry location) *listing {
 	switch {
 	case !entry.isWork || !l.start.has(entry.path):
 	case !isPresent:
-		if _, err := from.root.Lstat(entry.path); isAbsent(err) && l.reaches(from, path.Dir(entry.path)) {
-			patch.addDeletion(entry.path)
-		}
+		patch.addIfDeleted(from, entry.path)
 	case l.start[entry.path] != nil && slices.ContainsFunc(l.deleted, entry.isWithin):
 		// A deleted folder has been created again, without its entries.
 		patch.addDeletions(from.root.Name(), entry.path)
@@ -268,6 +276,7 @@ func (l *listing) applyPatches(patches map[location]*listing) {
 		l.Files = append(l.Files, patch.Files...)
 		l.Links = append(l.Links, patch.Links...)
 		l.Folders = append(l.Folders, patch.Folders...)
+		l.specials = append(l.specials, patch.specials...)
 		l.held = append(l.held, patch.held...)
 		for _, entry := range patch.Skipped {
 			if !slices.Contains(l.Skipped, entry) {
@@ -282,4 +291,9 @@ func (l *listing) applyPatches(patches map[location]*listing) {
 func (l location) isWithin(other location) bool {
 	rest, hasPrefix := strings.CutPrefix(l.path, other.path)
 	return l.isWork == other.isWork && hasPrefix && (rest == "" || rest[0] == '/')
+}
+
+// isAtOrBelow reports whether a path or any of its parents is in the set.
+func isAtOrBelow(name string, set map[string]bool) bool {
+	return name != "." && (set[name] || isAtOrBelow(path.Dir(name), set))
 }

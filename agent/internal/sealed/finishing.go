@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -66,6 +67,7 @@ func (p *provenance) finish(entries []*restoredEntry, mode finishMode) error {
 	p.lock.Lock()
 	defer p.lock.Unlock()
 	p.savedCtimes, p.restored = make(map[uint64]int64, len(entries)), make(matches, 0, len(entries))
+	p.span = ctimeSpan{}
 	if len(entries) == 0 {
 		return nil
 	}
@@ -98,6 +100,12 @@ func (p *provenance) finish(entries []*restoredEntry, mode finishMode) error {
 		}
 		latest = found.stat.Ctim.Nano()
 		p.recordRestored(entry, &found)
+	}
+	if mode == finishExactly && len(p.savedCtimes) > 0 {
+		p.span = ctimeSpan{oldest: math.MaxInt64, restoredAt: time.Now().UnixMicro()}
+		for _, ctime := range p.savedCtimes {
+			p.span.oldest, p.span.newest = min(p.span.oldest, ctime), max(p.span.newest, ctime)
+		}
 	}
 	// A command's first write must get a later ctime than those just recorded.
 	time.Sleep(clockTick)
@@ -139,7 +147,6 @@ func advanceCtime(found *diskEntry, latest int64, mayWait bool) (err error) {
 func (p *provenance) recordRestored(entry *restoredEntry, found *diskEntry) {
 	version := found.stamp()
 	key := version.hash()
-	p.savedCtimes[key] = entry.changed()
 	delete(p.savedAttributes, key)
 	if entry.listedAs != nil {
 		p.savedAttributes[key] = *entry.listedAs
@@ -148,7 +155,8 @@ func (p *provenance) recordRestored(entry *restoredEntry, found *diskEntry) {
 	}
 	if entry.isPristine {
 		p.pristine[hashOf(entry.name, version)] = true
-	} else if len(p.pristine) > 0 {
+	} else {
+		p.savedCtimes[key] = entry.changed()
 		delete(p.pristine, hashOf(entry.name, version))
 	}
 	if entry.kind == unix.S_IFREG {

@@ -104,14 +104,21 @@ func (l *listing) index(names []string) *tree {
 		Skipped: []treeSkip{},
 	}
 	t.Skipped = append(t.Skipped, l.Skipped...)
-	t.Unnamed = l.Unnamed
+	t.Unnamed, t.undelivered = l.Unnamed, l.undelivered
+	slices.SortFunc(t.undelivered, func(a, b treeSkip) int { return cmp.Compare(a.Path, b.Path) })
 	slices.SortFunc(l.Files, func(a, b *treeFile) int { return cmp.Compare(a.Path, b.Path) })
 	slices.SortFunc(l.Links, func(a, b treeLink) int { return cmp.Compare(a.Path, b.Path) })
 	slices.SortFunc(l.Folders, func(a, b treeFolder) int { return cmp.Compare(a.Path, b.Path) })
 	markHardLinks(l.Files)
 	l.provenance.recordSent(l.Files, names)
 	t.Shadowed, t.PodOnly = &shadowed{[]*treeFile{}, []treeLink{}, []treeFolder{}}, &podOnly{Deleted: l.deletions()}
-	builder := indexBuilder{listed: l, index: t, taken: places{}, hasEntries: l.parentFolders(), copies: map[location]bool{}}
+	builder := indexBuilder{
+		listed: l, index: t, taken: places{}, hasEntries: l.parentFolders(),
+		hasSpecials: map[location]bool{}, copies: map[location]bool{},
+	}
+	for _, entry := range l.specials {
+		builder.hasSpecials[location{path.Dir(entry.path), entry.isWork}] = true
+	}
 	for _, isWork := range []bool{false, true} {
 		for _, folder := range l.Folders {
 			if folder.Work == isWork {
@@ -174,6 +181,8 @@ type indexBuilder struct {
 	// taken holds the paths of the result.
 	taken      places
 	hasEntries map[location]bool
+	// hasSpecials is the set of folders with a pipe or socket. They are restored even if they have nothing else.
+	hasSpecials map[location]bool
 	// copies is the set of symlinks for which the result has a copy of their target.
 	copies map[location]bool
 }
@@ -197,7 +206,7 @@ func (b *indexBuilder) addFolder(folder treeFolder) {
 	switch {
 	// A result needs no entry for a folder that its files imply, or that contains only unchanged inputs.
 	case !isDeliverable || isFilled && (folder.Mode == plainFolder || !b.hasEntries[loc]):
-		folder.Implied = isFilled
+		folder.Implied = isFilled && !b.hasSpecials[loc]
 		b.index.PodOnly.addFolder(folder)
 	case isFree:
 		b.index.Folders = append(b.index.Folders, folder)

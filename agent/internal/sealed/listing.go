@@ -169,6 +169,10 @@ func (l *listing) visit(from source, name string, entry fs.DirEntry) error {
 		l.Folders = append(l.Folders, l.attributesOf(info).folder(at))
 	case kind != 0 && kind != fs.ModeSymlink:
 		reason = special
+		l.specials = append(l.specials, at)
+		if isWork && l.start.has(name) {
+			l.addDeletion(name)
+		}
 	case kind == fs.ModeSymlink:
 		if link := l.attributesOf(info).link(at, from.place(), target); l.isVolume && !staysInside(name, link.Target) {
 			reason = linkOutside

@@ -20,7 +20,7 @@ func (l *listing) clone() *listing {
 	}
 	copied.Links, copied.Folders = slices.Clone(l.Links), slices.Clone(l.Folders)
 	copied.Skipped, copied.isLeftover = slices.Clone(l.Skipped), maps.Clone(l.isLeftover)
-	copied.deleted = slices.Clone(l.deleted)
+	copied.deleted, copied.specials = slices.Clone(l.deleted), slices.Clone(l.specials)
 	return &copied
 }
 
@@ -28,6 +28,7 @@ func (l *listing) clone() *listing {
 func (l *listing) remove(drop func(location) bool) {
 	rest := l.only(func(entry location) bool { return !drop(entry) })
 	l.Files, l.Links, l.Folders, l.deleted = rest.Files, rest.Links, rest.Folders, rest.deleted
+	l.specials = slices.DeleteFunc(slices.Clone(l.specials), drop)
 }
 
 // writeFingerprint writes a digest of everything that affects the listing's index. The order of the entries

@@ -150,7 +150,7 @@ func (f *Folder) removeNewerPrivate(desired *union, skipped map[string]bool) err
 		return err
 	}
 	defer listed.close()
-	for entry := range listed.locations() {
+	for _, entry := range slices.AppendSeq(listed.specials, listed.locations()) {
 		root := listed.sources[len(listed.sources)-1].root
 		// Nothing could bring back the files of a renamed folder, or of one that the snapshot has left out.
 		if info, err := root.Lstat(entry.path); err != nil || !changedAt(info).After(f.filled) ||

@@ -60,6 +60,9 @@ func (a *Area) extractEntries(trees []*tree) []*tree {
 // addTo adds the entries of this home or temporary folder to the output's listing.
 func (a *Area) addTo(output, listed *listing) {
 	for _, file := range listed.Files {
+		if !allowedPath(a.prefix() + file.Path) {
+			output.undelivered = append(output.undelivered, treeSkip{path.Join(a.Place, file.Path), badName})
+		}
 		file.Path = a.prefix() + file.Path
 		output.Files = append(output.Files, file)
 		output.isLeftover[file.location()] = true
@@ -74,6 +77,9 @@ func (a *Area) addTo(output, listed *listing) {
 		folder.Path = a.prefix() + folder.Path
 		output.Folders = append(output.Folders, folder)
 		output.isLeftover[folder.location()] = true
+	}
+	for _, entry := range listed.specials {
+		output.specials = append(output.specials, location{a.prefix() + entry.path, true})
 	}
 	for _, entry := range listed.deleted {
 		output.deleted = append(output.deleted, location{a.prefix() + entry.path, true})

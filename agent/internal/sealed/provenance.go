@@ -43,6 +43,8 @@ type provenance struct {
 	lock sync.RWMutex
 	// savedCtimes holds the original ctime of each restored entry, since no system call can set a ctime.
 	savedCtimes map[uint64]int64
+	// span keeps the other entries in order with those: see ctimeSpan.
+	span ctimeSpan
 	// savedAttributes holds the attributes to list instead of those on disk, such as the mode of a file that
 	// the agent had to make readable.
 	savedAttributes map[uint64]attributes
@@ -51,6 +53,19 @@ type provenance struct {
 	// restored covers the last restore, and sent covers the last two snapshots.
 	restored matches
 	sent     [2]matches
+}
+
+// ctimeSpan has the oldest and the newest original ctime of a restore, and the time at which it ended, in Unix
+// microseconds.
+type ctimeSpan struct{ oldest, newest, restoredAt int64 }
+
+// place converts the ctime of an entry that was not restored. This pod's inputs are older than all restored
+// entries, and what a command writes is newer, even if the last machine's clock was ahead.
+func (s ctimeSpan) place(ctime int64) int64 {
+	if ctime <= s.restoredAt {
+		return s.oldest - 1 - (s.restoredAt - ctime)
+	}
+	return ctime + max(0, s.newest-s.restoredAt)
 }
 
 func newProvenance() *provenance {
@@ -68,6 +83,8 @@ func (p *provenance) attributesOf(info fs.FileInfo) attributes {
 	current := attributesOf(info)
 	if ctime, found := p.savedCtimes[version]; found {
 		current.setChanged(ctime)
+	} else {
+		current.setChanged(p.span.place(current.changed()))
 	}
 	return current
 }

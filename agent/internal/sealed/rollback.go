@@ -17,7 +17,7 @@ func (f *Folder) CanRollBack() bool {
 }
 
 // RollBack undoes what commands in this pod have written since a snapshot of the output, or returns the
-// chunks that are still missing. Entries that snapshots cannot include are left alone. Modified input files
+// chunks that are still missing. Data that snapshots leave out stays as it is. Modified input files
 // are deleted, so call RestoreInputs afterwards.
 func (f *Folder) RollBack(ctx context.Context, key *Key, store *Store, roots []string) (missing []string, err error) {
 	f.lock.Lock()
@@ -91,12 +91,7 @@ func (f *Folder) RestoreInputs(
 	if err != nil || len(missing) > 0 {
 		return missing, err
 	}
-	isLost := func(entry location) bool {
-		for entry.path != "." && !pending.lostInputs[entry.path] {
-			entry.path = path.Dir(entry.path)
-		}
-		return entry.path != "."
-	}
+	isLost := func(entry location) bool { return isAtOrBelow(entry.path, pending.lostInputs) }
 	for _, name := range index.filterByRank(rank) {
 		index.Folders = append(index.Folders, treeFolder{Path: name, Mode: plainFolder})
 	}
@@ -152,7 +147,7 @@ func (f *Folder) removeEntriesNotInSnapshot(trees []*tree, unions map[bool]*unio
 	}
 	defer listed.close()
 	// Iterate backwards, so that each folder is emptied before it is removed.
-	for _, entry := range slices.Backward(slices.Collect(listed.locations())) {
+	for _, entry := range slices.Backward(append(slices.Collect(listed.locations()), listed.specials...)) {
 		root := listed.sources[0].root
 		if entry.isWork {
 			root = listed.sources[len(listed.sources)-1].root

@@ -39,12 +39,16 @@ func scanLayout(from source) startLayout {
 		entries, _ := os.ReadDir(filepath.Join(from.root.Name(), folder))
 		names := []byte("/")
 		for _, entry := range entries {
-			if name := entry.Name(); folder == "." && from.area != nil && belongsToAgent(name) {
+			isSpecial := entry.Type()&^(fs.ModeDir|fs.ModeSymlink) != 0
+			if isSpecial || folder == "." && from.area != nil && belongsToAgent(entry.Name()) {
 				continue
-			} else if entry.IsDir() && from.skips(path.Join(folder, name)) {
-				continue
-			} else if entry.IsDir() {
-				scan(path.Join(folder, name))
+			}
+			if entry.IsDir() {
+				name := path.Join(folder, entry.Name())
+				if from.skips(name) {
+					continue
+				}
+				scan(name)
 			}
 			names = append(append(names, entry.Name()...), '/')
 		}
@@ -152,6 +156,13 @@ func (l *listing) addDeletions(top string, folders ...string) {
 		for _, name := range l.start.missingIn(top, folder, handles) {
 			l.addDeletion(name)
 		}
+	}
+}
+
+// addIfDeleted lists an entry of the start layout as deleted if it is gone, but its folder is not.
+func (l *listing) addIfDeleted(from source, name string) {
+	if _, err := from.root.Lstat(name); isAbsent(err) && l.reaches(from, path.Dir(name)) {
+		l.addDeletion(name)
 	}
 }
 

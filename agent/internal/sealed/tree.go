@@ -28,6 +28,7 @@ type tree struct {
 
 	deleted     []location // See deletion.
 	undelivered []treeSkip // See complete.
+	specials    []location // The pipes and sockets of a listing.
 }
 
 type shadowed struct {

@@ -71,17 +71,17 @@ describeBeside("how a command ends", { concurrency: 1 }, () => {
 
   // Last, because the kernel may kill the whole container.
   it("is out of memory if it used more than ordered: its output is as it left it, and does not count as finished", async () => {
-    const script = `echo whole >/output/last.pt; echo saved; until [ -e /tmp/go ]; do sleep 0.1; done
-      exec 3>/output/last.pt; echo half >&3; echo saving; until [ -e /tmp/grow ]; do sleep 0.1; done
+    const script = `echo whole >/output/last.pt; echo saved; until [ -e /tmp/.dekuper-go ]; do sleep 0.1; done
+      exec 3>/output/last.pt; echo half >&3; echo saving; until [ -e /tmp/.dekuper-grow ]; do sleep 0.1; done
       echo late >/output/late; a=x; while :; do a=$a$a; done`;
     const lease = await next({ command: sh(script) });
     await start(driver, lease);
     await untilLogged(driver, lease, "saved");
     const { parts: have } = (await folderOf(driver, lease)).snapshot;
-    await inPod(driver, lease, ": >/tmp/go");
+    await inPod(driver, lease, ": >/tmp/.dekuper-go");
     await untilLogged(driver, lease, "saving");
     await folderOf(driver, lease, "output", { have });
-    await inPod(driver, lease, ": >/tmp/grow").catch(() => undefined); // the kernel may kill this too
+    await inPod(driver, lease, ": >/tmp/.dekuper-grow").catch(() => undefined); // the kernel may kill this too
     const { end } = await untilStage(driver, lease, "ended");
     assert.deepEqual([end?.exitCode, end?.outOfMemory], [137, true]);
     const { files } = await folderOf(driver, lease, "output", { have });

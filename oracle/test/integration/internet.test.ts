@@ -69,12 +69,12 @@ describeBeside("a task with a network", { concurrency: 1 }, () => {
   it("goes on after its gateway was lost", async () => {
     const lease = await next({
       command: sh(
-        "until [ -e /tmp/go ]; do sleep 0.2; done; until wget -qO- http://example.org/after; do sleep 0.5; done",
+        "until [ -e /tmp/.dekuper-go ]; do sleep 0.2; done; until wget -qO- http://example.org/after; do sleep 0.5; done",
       ),
     });
     await start(driver, lease);
     await kubectl(["delete", "pods", "-n", namespaceOf(lease), "-l", "dekuper.io/gateway", "--now"]);
-    await inPod(driver, lease, ": >/tmp/go");
+    await inPod(driver, lease, ": >/tmp/.dekuper-go");
     await untilStage(driver, lease, "ended");
     assert.match(await logOf(driver, lease), /^example.org\/after$/m);
   });

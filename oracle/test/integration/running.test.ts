@@ -45,7 +45,9 @@ describeBeside("running a command in a prepared pod", { concurrency: 1 }, () => 
   });
 
   it("starts only once, even if it is asked repeatedly or by a restarted daemon", async () => {
-    const lease = await next({ command: sh("echo begun; until [ -e /tmp/asked ]; do sleep 0.1; done") });
+    const lease = await next({
+      command: sh("echo begun; until [ -e /tmp/.dekuper-asked ]; do sleep 0.1; done"),
+    });
     await start(driver, lease);
     await driver.run(lease, lease.run, lease.parts, soon());
     await untilLogged(driver, lease, "begun");
@@ -53,7 +55,7 @@ describeBeside("running a command in a prepared pod", { concurrency: 1 }, () => 
     const running = await untilStage(restarted, lease, "running");
     assert.equal(running.attempt, lease.run.attempt);
     await restarted.run(lease, lease.run, lease.parts, soon());
-    await inPod(driver, lease, ": >/tmp/asked");
+    await inPod(driver, lease, ": >/tmp/.dekuper-asked");
     await untilStage(driver, lease, "ended");
     assert.equal(await logOf(driver, lease), "begun\n");
   });
@@ -66,7 +68,9 @@ describeBeside("running a command in a prepared pod", { concurrency: 1 }, () => 
 
   it("shows the log while the command runs, and ends it with the command", async () => {
     const lease = await next({
-      command: sh("echo first; while [ ! -e /tmp/go ]; do sleep 0.2; done; printf 'last, without an end'"),
+      command: sh(
+        "echo first; while [ ! -e /tmp/.dekuper-go ]; do sleep 0.2; done; printf 'last, without an end'",
+      ),
     });
     await start(driver, lease);
     let text = "";
@@ -74,7 +78,7 @@ describeBeside("running a command in a prepared pod", { concurrency: 1 }, () => 
     const { offset, bytes } = await driver.readLog(lease, { rank: 0, offset: from, follow: true }, soon());
     for await (const part of bytes) {
       text += Buffer.from(part).toString();
-      if (text === "first\n") await inPod(driver, lease, ": >/tmp/go");
+      if (text === "first\n") await inPod(driver, lease, ": >/tmp/.dekuper-go");
     }
     assert.deepEqual([offset, text], [from, "first\nlast, without an end"]);
     const rest = await driver.readLog(lease, { rank: 0, offset: from + 6, follow: false }, soon());

@@ -101,16 +101,16 @@ line'; echo byte >"$(printf 'latin\\377')"; echo suid >suid; chmod 4755 suid
   });
 
   it("can be read again and again while the command runs, and only what is new travels", async (t) => {
-    const script = `cd "$CHECKPOINT_DIR"; head -c 5000000 /dev/urandom >model; touch /tmp/done
-      while [ ! -e /tmp/go ]; do sleep 0.1; done; mkdir -p step/1; printf weights >step/1/model; touch /tmp/more; sleep 600`;
+    const script = `cd "$CHECKPOINT_DIR"; head -c 5000000 /dev/urandom >model; touch /tmp/.dekuper-done
+      while [ ! -e /tmp/.dekuper-go ]; do sleep 0.1; done; mkdir -p step/1; printf weights >step/1/model; touch /tmp/.dekuper-more; sleep 600`;
     const lease = await afresh(script);
     await start(driver, lease);
-    await inPod(driver, lease, "while [ ! -e /tmp/done ]; do sleep 0.1; done");
+    await inPod(driver, lease, "while [ ! -e /tmp/.dekuper-done ]; do sleep 0.1; done");
     const wish = { folder: "output", maxBytes: 2 ** 20 } as const;
     assert.equal(await driver.snapshot(lease, 0, wish, lease.parts, soon()), undefined);
     const first = await folderOf(driver, lease, "checkpoint");
     assert.equal(first.files.get("model")?.length, 5_000_000);
-    await inPod(driver, lease, ": >/tmp/go; while [ ! -e /tmp/more ]; do sleep 0.1; done");
+    await inPod(driver, lease, ": >/tmp/.dekuper-go; while [ ! -e /tmp/.dekuper-more ]; do sleep 0.1; done");
     const put = t.mock.method(lease.parts, "put");
     const again = { folder: "checkpoint", maxBytes: 2 ** 30, have: first.snapshot.parts } as const;
     await driver.snapshot(lease, 0, again, lease.parts, soon());

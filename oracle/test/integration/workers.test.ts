@@ -81,11 +81,11 @@ describeBeside("workers of one lease", { concurrency: 1 }, () => {
   });
 
   it("end when one of them fails, with its exit code", async () => {
-    const script = `trap 'echo told; exit 3' TERM; echo up; until [ -e /tmp/go ]; do sleep 0.1; done; exit 7`;
+    const script = `trap 'echo told; exit 3' TERM; echo up; until [ -e /tmp/.dekuper-go ]; do sleep 0.1; done; exit 7`;
     const lease = await next({ command: sh(script) });
     await start(driver, lease);
     await untilLogged(driver, lease, "up");
-    await inPod(driver, lease, ": >/tmp/go", 1);
+    await inPod(driver, lease, ": >/tmp/.dekuper-go", 1);
     const { end } = await untilStage(driver, lease, "ended");
     assert.deepEqual([end?.exitCode, end?.rank], [7, 1]);
     assert.match(await logOf(driver, lease, 0), /^told$/m);

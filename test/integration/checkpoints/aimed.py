@@ -44,7 +44,7 @@ def before_save(step):
     model.saved_at.fill_(step)
     time.sleep(2)
     if step == 3:
-        while not Path("/tmp/go").exists():
+        while not Path("/tmp/.dekuper-go").exists():
             time.sleep(0.2)
         # Limit the file size so that the model (1.4 MB) is saved, but saving the optimizer (2.9 MB) kills the
         # process.

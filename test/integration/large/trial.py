@@ -17,14 +17,14 @@ steps_seen = []
 
 
 def pause_for_kill(own_steps):
-    """Blocks at PAUSE_AT_STEP until the test creates /tmp/go.
+    """Blocks at PAUSE_AT_STEP until the test creates /tmp/.dekuper-go.
 
     A provider that resumed from a later step does not pause.
     """
     steps_seen.append(own_steps)
     if steps_seen[0] == 0 and own_steps == PAUSE_AT_STEP and dist.get_rank() == 0:
         print("holding", flush=True)
-        while not Path("/tmp/go").exists():
+        while not Path("/tmp/.dekuper-go").exists():
             time.sleep(0.2)
 
 

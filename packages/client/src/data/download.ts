@@ -20,11 +20,12 @@ import {
   type TreeRoot,
   workersOfSite,
 } from "@dekuper/protocol";
+import { streamJsonBytes } from "@dekuper/protocol/internal";
 import { PARALLEL_TRANSFERS, readAhead } from "../base/prefetch.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { DecryptChunk } from "../transport/chunk-connections.ts";
 import { saltOf } from "./checkpoint.ts";
-import { writeIndexCopy } from "./index-copy.ts";
+import { hasPodDetails, INDEX_COPY_PATH } from "./index-copy.ts";
 import {
   type ChunkedFile,
   type Layout,
@@ -156,8 +157,7 @@ export async function download(from: {
     onProgress,
   );
   for (const { rank, root, index } of sink.copy === undefined ? [] : data)
-    if (root && index)
-      await writeIndexCopy(sink, SHADOWED_PREFIX + workerFolder(rank), { rank, root, index });
+    if (root && index) await writeIndexCopy(sink, { rank, root, index });
   for (const { path, mode, origin } of folders) sink.makeFolder(path, mode, origin);
   for (const { path, target, origin } of [...links, ...shadowedLinks.filter(isTaken)])
     sink.link(path, target, origin);
@@ -180,6 +180,24 @@ export async function download(from: {
  */
 function totalLimitOf({ workers, output }: Pick<TaskSpec, "workers" | "output">): number {
   return workers * (8 * output.maxBytes + 2 ** 30);
+}
+
+/** Adds a worker's index to the version that a sink is receiving: see index-copy.ts. */
+async function writeIndexCopy(
+  sink: ResultSink,
+  { rank, root, index }: { readonly rank: number; readonly root: Digest; readonly index: TreeIndex },
+): Promise<void> {
+  const path = SHADOWED_PREFIX + workerFolder(rank) + INDEX_COPY_PATH;
+  const file = { path, mode: 0o600, mtime: 0, content: root, origin: { rank } };
+  if (!hasPodDetails(index) || (await sink.has(file))) return;
+  const to = await sink.file(file);
+  try {
+    for (const piece of streamJsonBytes(index)) await to.write(piece);
+  } catch (error) {
+    await to.abort();
+    throw error;
+  }
+  await to.close();
 }
 
 async function readTree(taskKey: TaskKey, tree: Digest, read: ReadPart): Promise<OpenedTree> {

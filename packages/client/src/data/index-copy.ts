@@ -4,32 +4,22 @@
  * those files.
  */
 
-import type { Digest, SourceFile, TreeFile, TreeIndex } from "@dekuper/protocol";
-import { decodeIndex, PRIVATE_TREE_PREFIX, streamJsonBytes } from "@dekuper/protocol/internal";
-import type { ResultSink } from "./sink.ts";
+import type { SourceFile, TreeFile, TreeIndex } from "@dekuper/protocol";
+import { decodeIndex, PRIVATE_TREE_PREFIX } from "@dekuper/protocol/internal";
 
 /** The path of the copy among a worker's shadowed files. `layoutOf` places no entry of a tree there. */
 export const INDEX_COPY_PATH = `${PRIVATE_TREE_PREFIX}index.json`;
 
-/** Adds a worker's index to the version that a sink is receiving, below the folder of that worker's shadowed files. */
-export async function writeIndexCopy(
-  sink: ResultSink,
-  folder: string,
-  { rank, root, index }: { readonly rank: number; readonly root: Digest; readonly index: TreeIndex },
-): Promise<void> {
-  const file = { path: folder + INDEX_COPY_PATH, mode: 0o600, mtime: 0, content: root, origin: { rank } };
-  if (!hasPodDetails(index) || (await sink.has(file))) return;
-  const to = await sink.file(file);
-  try {
-    for (const piece of streamJsonBytes(index)) await to.write(piece);
-  } catch (error) {
-    await to.abort();
-    throw error;
-  }
-  await to.close();
-}
+const TOP_OF_PRIVATE_FOLDER = /^[^/]+\/[^/]+$/;
 
-function hasPodDetails({ files, links, folders, shadowed = {}, podOnly }: TreeIndex): boolean {
+/** Tells whether a shadowed file is empty and lies directly in `~` or `/tmp`. Only the index's copy has such lock files. */
+export const isMarkerFile = ({ path, size }: TreeFile): boolean =>
+  size === 0 &&
+  path.startsWith(PRIVATE_TREE_PREFIX) &&
+  TOP_OF_PRIVATE_FOLDER.test(path.slice(PRIVATE_TREE_PREFIX.length));
+
+/** Tells whether an index has more than a sink can hold. */
+export function hasPodDetails({ files, links, folders, shadowed = {}, podOnly }: TreeIndex): boolean {
   const lists = [files, links, folders, ...Object.values(shadowed)];
   return podOnly !== undefined || lists.some((list) => list?.some(({ nanos, ctime }) => nanos ?? ctime));
 }
@@ -44,7 +34,8 @@ export async function applyIndexCopy(copy: SourceFile, rebuilt: TreeIndex): Prom
     return found.map((file) => ({ ...(byPath.get(file.path) ?? file), size: file.size, parts: file.parts }));
   };
   const files = withContents(saved.files, rebuilt.files);
-  const shadowedFiles = withContents(saved.shadowed?.files, rebuilt.shadowed?.files);
+  const markers = saved.shadowed?.files?.filter(isMarkerFile) ?? [];
+  const shadowedFiles = withContents(saved.shadowed?.files, [...(rebuilt.shadowed?.files ?? []), ...markers]);
   return {
     ...rebuilt,
     files,

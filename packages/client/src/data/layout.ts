@@ -9,6 +9,7 @@ import {
 } from "@dekuper/protocol";
 import { PRIVATE_TREE_PREFIX } from "@dekuper/protocol/internal";
 import { parentsOf } from "../base/paths.ts";
+import { isMarkerFile } from "./index-copy.ts";
 import type { EntryOrigin } from "./output-copy.ts";
 import { logPath, OUTPUT_PREFIX, PRIVATE_PREFIX, type ResultFile, SHADOWED_PREFIX } from "./sink.ts";
 
@@ -109,7 +110,7 @@ export function layoutOf(workers: readonly WorkerData[]): Layout {
       if ((!isPrivate || /^(home|tmp)\//.test(path)) && hidden.take(placed, false)) add(placed, path);
     };
     for (const [path, file] of shadowed)
-      hide(path, (placed) => layout.shadowed.push(placedFile(placed, file)));
+      if (!isMarkerFile(file)) hide(path, (placed) => layout.shadowed.push(placedFile(placed, file)));
     for (const { path, target, work } of index.shadowed?.links ?? [])
       hide(path, (placed, below) => {
         if (staysInside(below, target))

@@ -25,6 +25,7 @@ const index: TreeIndex = {
     files: [
       { ...fileAt(".dekuper-names/1"), hardLink: 7 },
       { ...fileAt("runs/model"), work: true, nanos: 1 },
+      { ...fileAt(".cache/.dekuper/tmp/lock"), work: true, size: 0, parts: [] },
     ],
   },
   podOnly: {
@@ -70,6 +71,7 @@ it("a restart from the user's copy gets what only a pod can have, and the user's
   for (const sink of [onDisk, await filled(memorySink())])
     deepEqual(withoutChunks((await rebuiltFrom(sink))?.index), withoutChunks(index));
   deepEqual(await readdir(join(onDisk.folder, "output/worker-1")), ["empty", "runs"]);
+  ok(!(await readdir(onDisk.folder)).includes("private"));
 });
 
 it("deleted inputs come back if the user's copy lacks a file", async (t) => {
