@@ -68,6 +68,11 @@ describe("the chart", () => {
     assert.equal(render().config.ownerFirst, false);
   });
 
+  it("passes on the ranges in which the daemon may dial other nodes", () => {
+    const { config } = render("--set", "settings.privatePeers={10.8.0.0/24,fd00::7}");
+    assert.deepEqual(config.privatePeers, ["10.8.0.0/24", "fd00::7"]);
+  });
+
   it("changes remoteControl without a restart, and restarts for ownerFirst", () => {
     const podWith = (value: string): unknown => render("--set", value).find("Deployment").spec.template;
     const usual = podWith("ownerFirst=false");
