@@ -32,7 +32,8 @@ export function testLostProvider(network: TestMarket, lost: LocalProvider, other
       const run = await network.startFile(path, {}, [lost]);
       output = await folderSink(join(project, "got"));
       for await (const event of watchRun({ market, links, key, run, output }))
-        if (event.kind === "output" && (await output.copy())?.shadowed.length === 1) break;
+        if (event.kind === "output" && (await output.copy())?.shadowed.some(({ origin }) => origin?.work))
+          break;
       return run;
     }
 

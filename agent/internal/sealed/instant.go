@@ -92,7 +92,11 @@ func (s *search) dropUnshared() {
 // statMappedFiles returns the versions of the folders' files that can change without an inotify event.
 func (s *search) statMappedFiles() map[string]stamp {
 	versions := map[string]stamp{}
-	if s.options.Task.MappedFiles != nil {
+	// Asking costs time for each process, and is needless if every file will be listed and read anyway.
+	reliesOnEvents := func(f *Folder) bool {
+		return f.written != nil && time.Now().Before(f.written.expiresAt) || len(f.knownChunks()) > 0
+	}
+	if s.options.Task.MappedFiles != nil && slices.ContainsFunc(s.folders, reliesOnEvents) {
 		for _, path := range s.options.Task.MappedFiles() {
 			isInside := func(f *Folder) bool { return len(f.affectedEntries(map[string]bool{path: true})) > 0 }
 			if slices.ContainsFunc(s.folders, isInside) {

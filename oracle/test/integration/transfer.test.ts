@@ -59,11 +59,17 @@ line'; echo byte >"$(printf 'latin\\377')"; echo suid >suid; chmod 4755 suid
       wanted,
     );
     assert.ok(index.files.every(({ mode }) => mode <= 0o777));
-    assert.deepEqual(index.links, [{ path: "inside", target: "good" }]);
-    assert.deepEqual(index.folders, [
-      { path: "closed", mode: 0o700 },
-      { path: "empty", mode: 0o755 },
-    ]);
+    assert.deepEqual(
+      index.links.map(({ path, target }) => ({ path, target })),
+      [{ path: "inside", target: "good" }],
+    );
+    assert.deepEqual(
+      index.folders.map(({ path, mode }) => ({ path, mode })),
+      [
+        { path: "closed", mode: 0o700 },
+        { path: "empty", mode: 0o755 },
+      ],
+    );
     const reasons = new Map(index.skipped.map(({ path, reason }) => [path, reason]));
     assert.deepEqual([reasons.get("link"), reasons.get("up")], ["link-outside", "link-outside"]);
     assert.deepEqual([reasons.get("pipe"), reasons.get("new\nline")], ["special", "name"]);
