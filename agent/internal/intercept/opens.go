@@ -1,11 +1,12 @@
 package intercept
 
 import (
-	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -23,33 +24,62 @@ const openOnAMD64 = 2
 func WaitForLeases() []Rule {
 	var hasSandbox atomic.Bool
 	ruleFor := func(number, flagsAt uint32) Rule {
-		conditions := []Condition{
-			{flagsAt, unix.O_NONBLOCK, true},
-			{flagsAt, unix.O_ACCMODE, true},
-			{flagsAt, unix.O_EXCL | unix.O_DIRECTORY | unix.O_PATH, false},
-		}
-		return Rule{number, conditions, func(call *Call) {
+		return Rule{number, mayFailOnLease(flagsAt), func(call *Call) {
 			folder, flags := unix.AT_FDCWD, int(int32(call.Arguments[flagsAt]))
 			if number == unix.SYS_OPENAT {
 				folder = int(int32(call.Arguments[0]))
 			}
-			// After any error, the kernel executes the call and finds the right result itself.
-			if target, err := call.resolve(folder, call.Arguments[flagsAt-1], flags); err == nil {
-				defer unix.Close(target)
-				if isOrdinaryFile(target) && call.IsWaiting() {
-					call.openBlocking(target, flags, hasSandbox.Load() || !call.hasAgentsUser())
-				}
-			}
+			call.open(folder, call.Arguments[flagsAt-1], flags, hasSandbox.Load())
 		}}
 	}
 	rules := []Rule{
 		ruleFor(unix.SYS_OPENAT, 2),
+		// The flags of openat2 are in the caller's memory, which a filter cannot read.
+		{Number: unix.SYS_OPENAT2, Handle: func(call *Call) {
+			var how unix.OpenHow
+			_, err := binary.Decode(call.read(call.Arguments[2], unix.SizeofOpenHow), binary.NativeEndian, &how)
+			isUnmet := func(c Condition) bool { return (uint32(how.Flags)&c.Mask != 0) != c.IsSet }
+			if err == nil && !slices.ContainsFunc(mayFailOnLease(0), isUnmet) {
+				call.open(int(int32(call.Arguments[0])), call.Arguments[1], int(how.Flags), hasSandbox.Load() || how.Resolve != 0)
+			}
+		}},
 		{Number: unix.SYS_LANDLOCK_RESTRICT_SELF, Handle: func(*Call) { hasSandbox.Store(true) }},
 	}
 	if runtime.GOARCH == "amd64" {
 		rules = append(rules, ruleFor(openOnAMD64, 1))
 	}
 	return rules
+}
+
+// mayFailOnLease returns the conditions on the flags of an open that a lease would make fail.
+func mayFailOnLease(flagsAt uint32) []Condition {
+	return []Condition{
+		{flagsAt, unix.O_NONBLOCK, true},
+		{flagsAt, unix.O_ACCMODE, true},
+		{flagsAt, unix.O_EXCL | unix.O_DIRECTORY | unix.O_PATH, false},
+	}
+}
+
+// open handles an open of the path at an address in the caller's memory. isRestricted is true if the kernel
+// may refuse the caller what it allows the agent. After any error, the kernel executes the call and finds the
+// right result itself.
+func (c *Call) open(folder int, address uint64, flags int, isRestricted bool) {
+	name, _, isTerminated := strings.Cut(string(c.read(address, unix.PathMax)), "\x00")
+	if !isTerminated {
+		return
+	}
+	target, err := c.resolve(folder, name, flags)
+	if err != nil {
+		// The caller may have another /proc than the agent, so it must not be given the file that is found here.
+		isRestricted = true
+		if target, err = c.resolveThroughProc(name, flags); err != nil {
+			return
+		}
+	}
+	defer unix.Close(target)
+	if isOrdinaryFile(target) && c.IsWaiting() {
+		c.openBlocking(target, flags, isRestricted || !c.hasAgentsUser())
+	}
 }
 
 // openBlocking opens the file behind an O_PATH descriptor for the caller. If the caller may have fewer rights
@@ -69,28 +99,41 @@ func (c *Call) openBlocking(target, flags int, mayHaveFewerRights bool) {
 	}
 }
 
-// resolve returns an O_PATH descriptor for the path at an address in the caller's memory. A relative path
-// starts at the caller's descriptor folder.
-func (c *Call) resolve(folder int, address uint64, flags int) (int, error) {
+// read returns bytes of the caller's memory. It returns fewer if the mapping ends or cannot be read.
+func (c *Call) read(address uint64, length int) []byte {
 	memory, err := c.OpenMemory()
 	if err != nil {
-		return 0, err
+		return nil
 	}
 	defer memory.Close()
-	buffer := make([]byte, unix.PathMax)
-	// The read ends early if the path lies at the end of a mapping.
-	length, _ := memory.ReadAt(buffer, int64(address))
-	name, _, isTerminated := bytes.Cut(buffer[:length], []byte{0})
-	if !isTerminated {
-		return 0, unix.ENAMETOOLONG
+	buffer := make([]byte, length)
+	length, _ = memory.ReadAt(buffer, int64(address))
+	return buffer[:length]
+}
+
+// resolveThroughProc is like resolve for a path such as /proc/self/fd/3, whose link resolve does not follow.
+func (c *Call) resolveThroughProc(name string, flags int) (int, error) {
+	for prefix, own := range map[string]string{"/proc/self/": "", "/proc/thread-self/": "", "/dev/fd/": "fd/"} {
+		if rest, hasPrefix := strings.CutPrefix(name, prefix); hasPrefix {
+			name = c.procPath(own + rest)
+		}
 	}
+	if !strings.HasPrefix(name, "/proc/") {
+		return 0, unix.ENOENT
+	}
+	return unix.Open(name, unix.O_PATH|unix.O_CLOEXEC|flags&unix.O_NOFOLLOW, 0)
+}
+
+// resolve returns an O_PATH descriptor for a path of the caller. A relative path starts at the caller's
+// descriptor folder.
+func (c *Call) resolve(folder int, name string, flags int) (int, error) {
 	// Links such as /dev/stdout are not followed, because they would lead to the agent's own descriptors.
 	how := unix.OpenHow{
 		Flags:   uint64(unix.O_PATH | unix.O_CLOEXEC | flags&unix.O_NOFOLLOW),
 		Resolve: unix.RESOLVE_NO_MAGICLINKS,
 	}
 	start := fmt.Sprint("fd/", folder)
-	if strings.HasPrefix(string(name), "/") {
+	if strings.HasPrefix(name, "/") {
 		start, how.Resolve = "root", how.Resolve|unix.RESOLVE_IN_ROOT
 	} else if folder == unix.AT_FDCWD {
 		start = "cwd"
@@ -102,7 +145,7 @@ func (c *Call) resolve(folder int, address uint64, flags int) (int, error) {
 	defer unix.Close(base)
 	for {
 		// EAGAIN means that a rename has raced with a path that contains "..".
-		if target, err := unix.Openat2(base, string(name), &how); !errors.Is(err, unix.EAGAIN) || !c.IsWaiting() {
+		if target, err := unix.Openat2(base, name, &how); !errors.Is(err, unix.EAGAIN) || !c.IsWaiting() {
 			return target, err
 		}
 	}
