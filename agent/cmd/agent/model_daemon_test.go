@@ -23,6 +23,7 @@ type modelSnapshot struct {
 	id string
 	// mayBeVoid is true for an ordinary snapshot of a running command.
 	mayBeVoid bool
+	isResult  bool
 	held      map[string]heldFolder
 	copies    map[string]*folderCopy
 
@@ -80,8 +81,9 @@ func (h *history) hold(isCommit bool, copying *modelSnapshot) *modelSnapshot {
 	}
 	var response struct {
 		heldFolder
-		Output  heldFolder
-		Problem string
+		Output   heldFolder
+		Problem  string
+		PausedMs int
 	}
 	request := h.naming(s, fields{"action": "hold"})
 	if copying != nil {
@@ -91,6 +93,10 @@ func (h *history) hold(isCommit bool, copying *modelSnapshot) *modelSnapshot {
 	h.post("/freeze", request, &response)
 	if response.State == "" || response.Problem != "" {
 		h.t.Fatalf("%s: not held: %+v", s.id, response)
+	}
+	h.totals.holds.Add(1)
+	if response.PausedMs > 0 {
+		h.totals.pauses.Add(1)
 	}
 	s.held = map[string]heldFolder{"checkpoint": response.heldFolder, "output": response.Output}
 	if isCommit {
@@ -134,9 +140,10 @@ func (h *history) save(s *modelSnapshot, whileStalled func()) {
 	h.thaw(s)
 	if !isVoid {
 		h.snapshots = append(h.snapshots, s)
-	} else if h.voids++; !s.mayBeVoid || h.voids > 1 {
+	} else if !s.mayBeVoid {
 		h.t.Fatalf("%s: void: the agent sent no tree", s.id)
 	} else {
+		h.totals.voids.Add(1)
 		h.t.Logf("%s was discarded", s.id)
 	}
 }
@@ -154,6 +161,9 @@ func (h *history) requestCopy(s *modelSnapshot, folder string) io.ReadCloser {
 	h.note("copy %s of %s", folder, s.id)
 	have := slices.Collect(maps.Keys(h.stored[folder]))
 	request := h.naming(s, fields{"folder": folder, "isFrozen": true, "maxBytes": 1 << 30, "have": have})
+	if h.namesHolds {
+		request["isResult"] = s.isResult
+	}
 	response := h.pod.request("POST", "/snapshot", request)
 	equal(h.t, "status of /snapshot", response.StatusCode, 200)
 	return response.Body

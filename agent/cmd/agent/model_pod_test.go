@@ -172,12 +172,23 @@ func killAndReap(commands ...*exec.Cmd) {
 // startConfinedPod starts a pod in an emptied root. As in Kubernetes, successive pods have the same paths,
 // and file modes bind the agent even if it is root.
 func startConfinedPod(t *testing.T, root, inotify string) *pod {
-	removeTree(t, root)
+	// Copying the agent is a third of a pod's cost, so what `agent init` has installed stays.
+	for _, pattern := range []string{"*", "dekuper/private/*", "dekuper/link/*.sock"} {
+		names, err := filepath.Glob(filepath.Join(root, pattern))
+		must(t, err)
+		for _, name := range names {
+			if filepath.Base(name) != "dekuper" {
+				removeTree(t, name)
+			}
+		}
+	}
 	for _, folder := range filetest.Folders {
 		must(t, os.MkdirAll(filepath.Join(root, folder), 0o755))
 	}
 	p := &pod{t: t, root: paths.Root(root), address: "127.0.0.1"}
-	must(t, p.agent("init").Run())
+	if _, err := os.Stat(p.root.Agent()); err != nil {
+		must(t, p.agent("init").Run())
+	}
 	p.helper = startConfined(t, p.agent("-peers", "127.0.0.1:0", "serve"), inotify)
 	dial := func(context.Context, string, string) (net.Conn, error) {
 		return net.Dial("unix", p.root.DaemonSocket())

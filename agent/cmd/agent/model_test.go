@@ -19,6 +19,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"dekuper.io/agent/internal/filetest"
@@ -43,6 +45,26 @@ func TestRandomHistoriesRestoreWhatWasSaved(t *testing.T) {
 	}
 }
 
+func TestNonBlockingOpenOfHeldFileSucceedsHoweverTheFileIsNamed(t *testing.T) {
+	t.Parallel()
+	requireContainers(t)
+	h := newHistory(t, 1, os.TempDir())
+	h.begin()
+	writeAll := func(fill uint64) {
+		for _, via := range []string{"path", "openat2", "dirfd", "symlink", "proc"} {
+			h.apply(filetest.Operation{
+				Kind: "write", Path: "checkpoint/" + via, Via: via, Length: 1 << 20, Fill: fill,
+				Flags: os.O_WRONLY | os.O_CREATE | os.O_TRUNC | syscall.O_NONBLOCK,
+			})
+		}
+	}
+	writeAll(1)
+	s := h.hold(true, nil)
+	writeAll(2)
+	h.save(s, nil)
+	h.restore(s, true)
+}
+
 func playSeeds(t *testing.T, flagName, seeds, parent string) {
 	from, to, _ := strings.Cut(seeds, "-")
 	first, firstErr := strconv.Atoi(from)
@@ -50,10 +72,18 @@ func playSeeds(t *testing.T, flagName, seeds, parent string) {
 	if firstErr != nil || lastErr != nil || last < first {
 		t.Fatalf("-%s is %q; expected a number or a range, such as 1-200", flagName, seeds)
 	}
+	totals := &modelTotals{}
+	t.Cleanup(func() {
+		holds, pauses, voids := totals.holds.Load(), totals.pauses.Load(), totals.voids.Load()
+		t.Logf("Of %d holds, %d paused the command, and %d were discarded.", holds, pauses, voids)
+		equal(t, "hardly any snapshot is discarded", voids <= 1+holds/200, true)
+		equal(t, "many histories include a pause", pauses > 0 || holds < 200, true)
+	})
 	for number := first; number <= last; number++ {
 		t.Run(fmt.Sprint("seed ", number), func(t *testing.T) {
 			t.Parallel()
 			h := newHistory(t, number, parent)
+			h.totals = totals
 			defer func() {
 				if t.Failed() {
 					t.Logf("Repeat this history with `go -C agent test ./cmd/agent -run RandomHistories -%s %d`:\n%s",
@@ -64,6 +94,8 @@ func playSeeds(t *testing.T, flagName, seeds, parent string) {
 		})
 	}
 }
+
+type modelTotals struct{ holds, pauses, voids atomic.Int32 }
 
 type history struct {
 	t         *testing.T
@@ -83,10 +115,11 @@ type history struct {
 	// counters are the files of the busy writer, while it runs.
 	counters []filetest.Counter
 
-	attempt, holds, voids int
-	inputs                *folderCopy
-	snapshots             []*modelSnapshot
-	lastCopies            map[string]*folderCopy
+	totals         *modelTotals
+	attempt, holds int
+	inputs         *folderCopy
+	snapshots      []*modelSnapshot
+	lastCopies     map[string]*folderCopy
 	// stored has the chunks of each folder that the agent need not send again.
 	stored map[string]map[string][]byte
 }
@@ -100,7 +133,7 @@ func newHistory(t *testing.T, number int, parent string) *history {
 		root: folder + "/pod", reference: folder + "/reference", socket: folder + "/script.sock",
 		inotify:    []string{"out of instances", "available", "out of watches", "available"}[number%4],
 		namesHolds: number%3 != 0, hasSetup: number%5 < 2,
-		inputs: sealInputs(t), lastCopies: map[string]*folderCopy{},
+		totals: &modelTotals{}, inputs: sealInputs(t), lastCopies: map[string]*folderCopy{},
 		stored: map[string]map[string][]byte{"checkpoint": {}, "output": {}},
 	}
 	h.generator = filetest.NewGenerator(h.random, h.reference, h.root)
@@ -108,12 +141,16 @@ func newHistory(t *testing.T, number int, parent string) *history {
 	return h
 }
 
-func (h *history) play() {
+func (h *history) begin() {
 	h.replacePod()
 	h.open(nil)
 	h.startCommand()
 	h.given = h.scan(h.root)
 	h.resetModel()
+}
+
+func (h *history) play() {
+	h.begin()
 	h.operate(25)
 	episodes := []func(){h.quietSnapshot, h.snapshotAmidChanges, h.snapshotAmidChanges, h.busySnapshot, h.brokenCopy, h.restart, h.restart}
 	if h.namesHolds {
@@ -126,6 +163,7 @@ func (h *history) play() {
 	}
 	h.endCommand("exit")
 	final := h.hold(false, nil)
+	final.isResult = true
 	h.save(final, nil)
 	h.checkResult(final)
 	for _, s := range h.snapshots {
@@ -207,16 +245,20 @@ func (h *history) operate(groups int) {
 		operations, err := h.generator.Next()
 		must(h.t, err)
 		for _, operation := range operations {
-			wanted := h.model.apply(operation)
-			h.note("  %v: %s", operation, cmp.Or(wanted, "ok"))
-			if got := h.script.apply(operation); got != wanted {
-				h.t.Fatalf("errno: %v gave %q in the pod, but %q in a plain folder", operation, got, wanted)
-			}
-			if wanted != "" {
+			if !h.apply(operation) {
 				break
 			}
 		}
 	}
+}
+
+func (h *history) apply(operation filetest.Operation) (hasSucceeded bool) {
+	wanted := h.model.apply(operation)
+	h.note("  %v: %s", operation, cmp.Or(wanted, "ok"))
+	if got := h.script.apply(operation); got != wanted {
+		h.t.Fatalf("errno: %v gave %q in the pod, but %q in a plain folder", operation, got, wanted)
+	}
+	return wanted == ""
 }
 
 func (h *history) inPodOnly(operation filetest.Operation) {

@@ -3,6 +3,7 @@ package filetest
 import (
 	"io/fs"
 	"math/rand/v2"
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -120,7 +121,17 @@ func (g *Generator) existing(paths []string) string {
 	return Pick(g.random, paths...)
 }
 
-func (g *Generator) file() string  { return g.existing(g.ofType(0)) }
+// file prefers large files, which are few but are protected in other ways than small ones.
+func (g *Generator) file() (name string) {
+	for range 3 {
+		name = g.existing(g.ofType(0))
+		if info, err := os.Lstat(path.Join(g.reference, name)); err == nil && info.Size() >= 1<<20 {
+			break
+		}
+	}
+	return name
+}
+
 func (g *Generator) entry() string { return g.existing(g.paths) }
 func (g *Generator) slot() int     { return 1 + g.random.IntN(slots) }
 func (g *Generator) date() int64   { return Pick(g.random, dates...).UnixNano() }
