@@ -99,7 +99,9 @@ func readResult(t *testing.T, output *folderCopy) (delivered filetest.Tree, skip
 	}
 	for _, file := range index.Shadowed.Files {
 		for prefix, folder := range map[string]string{".cache/.dekuper/home/": "root/", ".cache/.dekuper/tmp/": "tmp/"} {
-			if name, isPrivate := strings.CutPrefix(file.Path, prefix); isPrivate {
+			name, isPrivate := strings.CutPrefix(file.Path, prefix)
+			// A file whose name is unsafe is stored under an alias, only for restarts.
+			if isPrivate && !strings.HasPrefix(name, ".dekuper-names/") {
 				add(folder+name, file)
 			}
 		}

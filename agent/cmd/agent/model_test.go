@@ -112,6 +112,7 @@ type history struct {
 	script, model *remoteScript
 	// given has the inputs and the setup's files that were untouched when the command started.
 	given filetest.Tree
+	ties  filetest.Ties
 	// counters are the files of the busy writer, while it runs.
 	counters []filetest.Counter
 
@@ -284,6 +285,7 @@ func (h *history) observe() (tree filetest.Tree, given map[string]bool) {
 	for name, entry := range h.given {
 		given[name] = tree[name] == entry
 	}
+	h.ties.Apply(tree)
 	return tree, given
 }
 
@@ -306,6 +308,7 @@ func (h *history) restore(s *modelSnapshot, isMove bool) {
 		differences = append(differences, "instant: "+err.Error())
 	}
 	h.report(what, differences)
+	h.ties = filetest.TiesOf(got, saved)
 	h.removeBusyFolders()
 	maps.DeleteFunc(got, func(name string, _ filetest.Entry) bool { return !s.given[name] })
 	h.given = got

@@ -125,26 +125,53 @@ func Differences(got, wanted Tree) (differences []string) {
 	return differences
 }
 
+func isCheckpoint(name string) bool { return strings.HasPrefix(name, "checkpoint/") }
+
+// Ties maps the inode and ctime of restored entries to a ctime that is the same for all whose ctimes were equal
+// when they were saved. Such entries have no order, however often they are restored.
+type Ties map[[2]int64]int64
+
+func (e Entry) version() [2]int64 { return [2]int64{int64(e.Inode), e.Changed} }
+
+// TiesOf finds the ties in a restored tree.
+func TiesOf(restored, saved Tree) Ties {
+	ties, shared := Ties{}, map[bool]map[int64]int64{false: {}, true: {}}
+	for _, name := range saved.Paths() {
+		times, before := shared[isCheckpoint(name)], saved[name].Changed
+		times[before] = cmp.Or(times[before], restored[name].Changed)
+		ties[restored[name].version()] = times[before]
+	}
+	return ties
+}
+
+// Apply makes the ctimes of tied entries equal again, unless the entries have changed since.
+func (t Ties) Apply(tree Tree) {
+	for name, entry := range tree {
+		entry.Changed = cmp.Or(t[entry.version()], entry.Changed)
+		tree[name] = entry
+	}
+}
+
 // TimeDifferences compares the mtimes of the entries that both trees have, and the order of their ctimes
-// within each saved folder. Two ctimes may become equal, because many kernels' clocks are coarse.
+// within the checkpoint folder and within the rest.
+// Two ctimes may become equal, because many kernels' clocks are coarse.
 func TimeDifferences(got, wanted Tree) (differences []string) {
 	names := slices.DeleteFunc(wanted.Paths(), func(name string) bool { return got[name] == Entry{} })
 	slices.SortStableFunc(names, func(a, b string) int {
 		return cmp.Or(cmp.Compare(wanted[a].Changed, wanted[b].Changed), cmp.Compare(got[a].Changed, got[b].Changed))
 	})
-	previous := map[string]string{}
+	previous := map[bool]string{}
 	for _, name := range names {
 		entry := got[name]
 		if entry.Modified != wanted[name].Modified {
 			differences = append(differences,
 				fmt.Sprintf("mtime: %q (%.1s) has %d, wanted %d", name, entry.Type, entry.Modified, wanted[name].Modified))
 		}
-		folder, _, _ := strings.Cut(name, "/")
-		if older := previous[folder]; entry.Changed < got[older].Changed {
+		if older := previous[isCheckpoint(name)]; entry.Changed < got[older].Changed {
 			differences = append(differences,
 				fmt.Sprintf("ctime: %q (%.1s) has become older than %q (%.1s)", name, entry.Type, older, got[older].Type))
 		}
-		previous[folder] = name
+		previous[isCheckpoint(name)] = name
 	}
 	return differences
 }
