@@ -15,6 +15,9 @@ interface Target {
   readonly total: (counts: number[]) => number;
 }
 
+/** Go reports the end of `-fuzztime` as a failure if it sees the deadline before its workers' context is cancelled. */
+const GO_DEADLINE_RACE = /^--- FAIL: \w+ \(.+\)\n +context deadline exceeded\nFAIL$/m;
+
 const sum = (numbers: number[]): number => numbers.reduce((all, number) => all + number, 0);
 
 const targets: readonly Target[] = [
@@ -74,7 +77,8 @@ function start({ name, command, total }: Target, seconds: number, isVerbose: boo
     TIMEFORMAT: "cpu: %0U %0S",
   };
   const options = { cwd: root, env: { ...process.env, ...GO_BUILD, ...fuzzing }, maxBuffer: 2 ** 28 };
-  execFile("bash", ["-c", 'time "$@"', "bash", ...command(seconds)], options, (error, stdout, stderr) => {
+  execFile("bash", ["-c", 'time "$@"', "bash", ...command(seconds)], options, (exit, stdout, stderr) => {
+    const error = GO_DEADLINE_RACE.test(stdout) ? null : exit;
     const executions = total(stdout.match(/(?<=execs: )\d+/g)?.map(Number) ?? []);
     const cpuSeconds = sum(/^cpu: (\d+) (\d+)$/m.exec(stderr)?.slice(1).map(Number) ?? []);
     if (error || isVerbose) console.log(stdout.replace(/^fuzz: elapsed.*\n/gm, "") + (error?.message ?? ""));

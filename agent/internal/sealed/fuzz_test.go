@@ -69,7 +69,7 @@ func FuzzTreeRestore(f *testing.F) {
 		for range 2 {
 			var roots []string
 			for range choose(choices, 1, 2) {
-				index := put(encode(choices.tree(put([]byte(fuzzContent)), b.dir)))
+				index := put(encode(choices.tree(put([]byte(fuzzContent)), b.path(pod))))
 				roots = append(roots, put(encode(treeRoot{Version: version, Index: []string{index}})))
 			}
 			missing, err := NewOutput(output, work).Restore(t.Context(), b.key, b.store, roots)
@@ -90,7 +90,7 @@ func FuzzTreeRestore(f *testing.F) {
 
 const fuzzContent = "0123456789"
 
-// requireFuzzContent checks that each file has only bytes of its chunk, and that nothing has a setuid bit.
+// requireFuzzContent checks that each file has only bytes of its chunk, and no setuid bit from its Mode.
 func requireFuzzContent(t *testing.T, dir string) {
 	must(t, filepath.Walk(dir, func(name string, info fs.FileInfo, err error) error {
 		if err != nil || !info.Mode().IsRegular() {
@@ -134,20 +134,34 @@ func mostly[T any](c *treeChoices, usual T, rare ...T) T {
 
 func (c *treeChoices) path() string {
 	usual := choose(c, "a", "b", "a/a", "a/b", "b/a", "a/a/a", "a/b/a", staging, staging+"/a")
-	return mostly(c, usual, "", ".", "../a", "a/../../a", "a/", "\x00", strings.Repeat("x", 256))
+	return mostly(c, usual, "", ".", "../a", "a/../../a", "a/", escapeMark+"2e./a", "\x00", strings.Repeat("x", 256))
 }
 
 func (c *treeChoices) tree(chunk, outside string) *tree {
 	var lists [2]shadowed
+	var pod podOnly
 	for range choose(c, 1, 2, 4, 6) {
 		list, name := &lists[choose(c, 0, 0, 1)], c.path()
 		isWork, mode := choose(c, false, true), choose[uint32](c, 0o644, 0, 0o7777, 1<<32-1)
-		switch choose(c, "file", "link", "folder") {
+		precise := choose(c, exact{}, exact{Nanos: -1 << 63, CTime: 1}, exact{Nanos: 1, StatMode: 0o701})
+		switch choose(c, "file", "file", "link", "folder", "pod link", "pod folder", "deletion", "alias") {
+		case "pod link":
+			target := choose(c, outside, outside+"/a", "..", "../a", "../..", "b")
+			pod.Links = append(pod.Links, treeLink{Path: name, Work: isWork, Target: target, exact: precise})
+		case "pod folder":
+			pod.Folders = append(pod.Folders, treeFolder{
+				Path: name, Work: isWork, Mode: mode, exact: precise, Implied: choose(c, false, true),
+			})
+		case "deletion":
+			pod.Deleted = append(pod.Deleted, deletion{Path: name, Work: isWork})
+		case "alias":
+			pod.Aliases = append(pod.Aliases, alias{Alias: name, Path: c.path()})
 		case "file":
 			size := mostly(c, choose[int64](c, 0, 1, 9), -1, 11, MaxPart, 1<<63-1)
 			list.Files = append(list.Files, &treeFile{
 				Path: name, Work: isWork, Mode: mode, Size: size, MTime: choose[int64](c, 1, 2, -1, 1<<63-1),
 				Parts: [][3]int64{{mostly[int64](c, 0, -1, 1), mostly[int64](c, 1, -1, MaxPart), size}},
+				exact: precise, HardLink: choose[uint32](c, 0, 1),
 			})
 		case "link":
 			target := mostly(c, choose(c, "a", "b", ".", "..", "../a"), "../..", "a/..", "", outside)
@@ -157,7 +171,7 @@ func (c *treeChoices) tree(chunk, outside string) *tree {
 		}
 	}
 	return &tree{
-		Version: version, Parts: []string{chunk},
+		Version: version, Parts: []string{chunk}, PodOnly: &pod,
 		Files: lists[0].Files, Links: lists[0].Links, Folders: lists[0].Folders, Shadowed: &lists[1],
 	}
 }

@@ -64,7 +64,13 @@ interface Snapshot {
   readonly isAfterMove?: boolean;
 }
 const snapshots: fc.Arbitrary<Snapshot> = fc.record({
-  indexes: few(fc.record({ ...entries, shadowed: fc.record(entries, { requiredKeys: [] }) })),
+  indexes: few(
+    fc.record({
+      ...entries,
+      podOnly: fc.record({ links: entries.links, folders: entries.folders }),
+      shadowed: fc.record(entries, { requiredKeys: [] }),
+    }),
+  ),
   edited: fc.constantFrom(undefined, undefined, "index", "index", "root", "bundle"),
   edits: jsonEdits,
   isAfterMove: fc.boolean(),
