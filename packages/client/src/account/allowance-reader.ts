@@ -70,6 +70,7 @@ export class AllowanceReader {
     if (locations.length === 0) return [];
     const failed = failedTo("read the allowances", this.#market.network);
     const name = `allowances-${this.#rootId}`;
+    // A cache that cannot be loaded is rebuilt from the chain.
     this.#settled ??= decodeCache(await this.#store?.load(name).catch(() => undefined));
     if (this.#settled && !(await hasBlock(senderOf(this.#market), this.#settled.block).catch(failed)))
       this.#settled = undefined;

@@ -10,6 +10,7 @@ import { type MovedBalance, moveBalance, sendAllCoin } from "./move-balance.ts";
  * or if the chain cannot be read.
  */
 export async function closedAllowanceError({ key, market }: Signer): Promise<DekuperError | undefined> {
+  // If the RPC fails, the caller still reports the missing money.
   if (!(await isMarkedClosed(market, key).catch(() => false))) return undefined;
   return new DekuperError("NOT_ALLOWED", "This key is an allowance that has been closed.", {
     details: { account: key.account.address },

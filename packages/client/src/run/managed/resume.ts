@@ -18,7 +18,7 @@ export async function requireResumable(
   account: Account,
   from: RunOverview,
   saved: SavedWork,
-  { managed, earlier, signal }: RunOptions,
+  { managed, earlier, previous, signal }: RunOptions,
 ): Promise<void> {
   const id = shortIdOf(from);
   const allowance = account.controllers.allowances.at(from.consumer);
@@ -41,6 +41,7 @@ export async function requireResumable(
     run: saved.run,
     bucket,
     earlier,
+    previous,
     signal,
   });
   if (far === undefined || (far.checkpointAt ?? 0) < (saved.checkpointAt ?? 0))
