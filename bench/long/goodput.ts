@@ -49,7 +49,9 @@ async function underKills(
   if (attempt !== kills + 1)
     throw new Error(`${kills} kills led to attempt ${attempt}:\n${run.command.tail()}`);
   const { share, seconds } = await run.goodput();
-  say(`steps a second: ${[before, disturbed, after].map(rounded).join(", ")}; ${JSON.stringify(seconds)}`);
+  say(
+    `steps a second: ${[before, disturbed, after].map((speed) => rounded(speed)).join(", ")}; ${JSON.stringify(seconds)}`,
+  );
   return { kills, goodput: rounded((2 * disturbed) / (before + after)), shown: rounded(share) };
 }
 
