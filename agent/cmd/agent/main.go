@@ -16,7 +16,6 @@ import (
 	"dekuper.io/agent/internal/container"
 	"dekuper.io/agent/internal/paths"
 	"dekuper.io/agent/internal/remote"
-	"dekuper.io/agent/internal/sealed"
 	"dekuper.io/agent/internal/serve"
 	"dekuper.io/agent/internal/sessions/sshd"
 	"dekuper.io/agent/internal/unconfined"
@@ -69,7 +68,7 @@ func run(root paths.Root, peers string, words []string) (exitCode int, err error
 		return userland.Start(words[0], words[1:])
 	case command == "setup" && len(words) >= 1: // The daemon puts it before the command of a task with a setup.
 		return userland.Setup(root.SetupDone(), root.Agent(), func() error {
-			return errors.Join(sealed.Unstage(root.Input()), commit.Send(root.CommitSocket(), commit.Begin))
+			return commit.Send(root.CommitSocket(), commit.Begin)
 		}, words)
 	case command == "commit" && len(words) == 0:
 		return 0, commit.Send(cmp.Or(os.Getenv(commit.SocketVariable), root.CommitSocket()), commit.Hold)

@@ -60,7 +60,7 @@ func TestHomeFilesAreSavedSeparatelyAndRestoredAfterSetup(t *testing.T) {
 		echo weights >~/.cache/chat/model; ln -s ~/.cache/chat/model ~/latest; echo 1 >~/step; echo rows >tmp/out/rows
 		for file in ~/.cache/pip/wheel ~/env/pyvenv.cfg tmp/tagged/CACHEDIR.TAG output/ordinary; do echo x >$file; done; : >tmp/lock`)
 	first.end()
-	index, private := first.outputIndex(), "home/.cache/chat/model home/latest home/step tmp/out/rows"
+	index, private := first.outputIndex(), "home/.cache/chat/model home/latest home/step tmp/lock tmp/out/rows"
 	equal(t, "ordinary files", index.paths(), "ordinary")
 	equal(t, "private files", index.Shadowed.paths(), private)
 

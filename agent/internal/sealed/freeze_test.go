@@ -235,7 +235,9 @@ func TestAVolumeKeepsAFileWhoseTruncationHasNoEventYet(t *testing.T) {
 func TestTreeWithoutWorkFlagsRestoresToOutputAndYieldsToNewFiles(t *testing.T) {
 	b := newBox(t)
 	b.write("model", "old")
-	first := b.snapshot(NewFolder(b.dir, false), 100)
+	released := b.index(b.snapshot(NewFolder(b.dir, false), 100).root)
+	released.Files[0].exact = exact{}
+	first := sent{root: b.put(*released)}
 	work := t.TempDir()
 	folder := NewOutput(b.to, work)
 	_, err := folder.Restore(t.Context(), b.key, b.store, []string{first.root})

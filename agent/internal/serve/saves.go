@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 
@@ -46,7 +47,7 @@ func (s *server) watcher(name string) *activity.Watcher {
 
 // beginAttempt starts new file watchers and resets the commit state. It is called just before a command
 // starts.
-func (s *server) beginAttempt(order task.Order) {
+func (s *server) beginAttempt(order task.Order) error {
 	watchers := map[string]*activity.Watcher{}
 	watch := func(name string, folder *sealed.Folder, options activity.Options) {
 		options.IsExcluded = folder.Excludes
@@ -62,7 +63,9 @@ func (s *server) beginAttempt(order task.Order) {
 	}
 	isInSetup := order.Env[userland.SetupScript] != ""
 	if !isInSetup {
-		s.onCommandStart(order.Attempt)
+		if err := s.onCommandStart(order.Attempt); err != nil {
+			return err
+		}
 	}
 	watch(taskWatcherKey, s.folders["output"], activity.Options{
 		Roots:      roots,
@@ -95,15 +98,19 @@ func (s *server) beginAttempt(order task.Order) {
 	s.saves.attempt = order.Attempt
 	s.saves.isInSetup = isInSetup
 	s.saves.unsavedPaths = nil
+	return nil
 }
 
-// onCommandStart restores the home and temporary folders, and starts looking for unsaved files. It is called
+// onCommandStart puts the restored files in place, and starts looking for unsaved files. It is called
 // when the task's setup script has finished.
-func (s *server) onCommandStart(attempt int) {
-	if err := s.folders["output"].RecordCommandStart(); err != nil {
+func (s *server) onCommandStart(attempt int) error {
+	if err := s.folders["output"].RecordCommandStart(); errors.As(err, &sealed.PrivateError{}) {
 		fmt.Fprintf(s.log, "dekuper: Not all files of the home and temporary folders were restored: %v\n", err)
+	} else if err != nil {
+		return err
 	}
 	go s.watchUnsaved(attempt)
+	return nil
 }
 
 // beforeTerm is called just before the command is sent SIGTERM. From then on commits do not wait for the
@@ -129,8 +136,10 @@ func (s *server) answerProgram(request string) error {
 		s.saves.Lock()
 		defer s.saves.Unlock()
 		if s.saves.isInSetup {
+			if err := s.onCommandStart(s.saves.attempt); err != nil {
+				return err
+			}
 			s.saves.isInSetup = false
-			s.onCommandStart(s.saves.attempt)
 			watcher.ForgetSetupWrites()
 		}
 	case commit.Saved:

@@ -13,9 +13,7 @@ import (
 	"dekuper.io/agent/internal/container"
 	"dekuper.io/agent/internal/net/proxy"
 	"dekuper.io/agent/internal/paths"
-	"dekuper.io/agent/internal/sealed"
 	"dekuper.io/agent/internal/sessions/frames"
-	"dekuper.io/agent/internal/userland"
 )
 
 // ErrNotStarted means that the worker does not run the attempt that a command belongs to.
@@ -63,7 +61,7 @@ type Attempts struct {
 	// Borrowed returns the bytes of files that take none of the task's storage. OnStart is called just before each attempt,
 	// OnTerm just before its SIGTERM, and OnEnd before its end is reported.
 	Borrowed func() int64
-	OnStart  func(Order)
+	OnStart  func(Order) error
 	OnTerm   func()
 	OnEnd    func()
 
@@ -161,11 +159,6 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 	if err := writeHosts(a.root, order); err != nil {
 		return err
 	}
-	if order.Env[userland.SetupScript] == "" { // Otherwise `agent setup` does it.
-		if err := sealed.Unstage(a.root.Input()); err != nil {
-			return err
-		}
-	}
 	if before.Attempt > 0 && before.Round != order.Round {
 		a.log.clear()
 	}
@@ -174,7 +167,9 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 	}
 	kills := a.container.MemoryKills()
 	order.IsTask = true
-	a.OnStart(order)
+	if err := a.OnStart(order); err != nil {
+		return err
+	}
 	command, err := a.container.Start(order.Order)
 	if err != nil {
 		return err
