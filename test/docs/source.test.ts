@@ -75,7 +75,8 @@ it("Go packages import each other as docs/internals/architecture.md says", () =>
     sealed: /^(sealed|activity)/,
     sessions: /^sessions/,
     userland: /^userland/,
-    net: /^net/,
+    intercept: /^intercept/,
+    net: /^(net|intercept)/,
   };
   const wrong = [...files]
     .filter((path) => path.endsWith(".go"))
