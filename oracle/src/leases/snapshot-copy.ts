@@ -23,6 +23,14 @@ export function scratchBudgetsOf({ moments }: FrozenFiles): number[] {
   return budgets;
 }
 
+/** Tells whether a script has committed, or written anything but logs, since a snapshot. Times are whole seconds. */
+function hasSavedSince(last: StoredSnapshot, { kind, takenAt, moments, hasEnded }: FrozenFiles): boolean {
+  const isCommit = kind === "commit" && !hasEnded;
+  const quietTimes = moments.map((moment) => moment?.activity?.quietMs ?? 0);
+  const quietMs = isCommit || moments.length === 0 ? 0 : Math.min(...quietTimes);
+  return last.kind === "start" || takenAt - quietMs / 1000 >= last.takenAt + 1;
+}
+
 /** Makes one pass. Returns undefined if the snapshot was discarded because a file changed during the copy. */
 export async function copySnapshot(
   given: LeaseRecord,
@@ -53,6 +61,7 @@ export async function copySnapshot(
   const taken: StoredSnapshot = {
     kind: checkpoint === "void" && frozen.kind !== "cut" ? "unsaved" : frozen.kind,
     takenAt,
+    isSameSave: !hasSavedSince(current, frozen),
     step: steps?.last ?? current.step,
     checkpoint: checkpoint === "void" ? undefined : checkpoint,
     output,

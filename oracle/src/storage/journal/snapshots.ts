@@ -83,13 +83,13 @@ export function changesForSnapshot(
 
 /** A restarted command may write some files before it fails to load its save, and those must not displace the previous one. */
 function hasNewSaveInOutput(facts: LeaseSnapshotState, taken: StoredSnapshot, hasStepped: boolean): boolean {
-  if (hasSameBundles(taken, currentSnapshotOf(facts))) return false;
+  if (taken.isSameSave || hasSameBundles(taken, currentSnapshotOf(facts))) return false;
   if (taken.kind === "commit") return true;
   const { attempt, round } = facts;
   const isRestart = attempt > (round?.firstAttempt ?? 1);
   const mayFailToLoad =
     isRestart && !hasStepped && isResumeUnverified({ ...facts, trialAttempt: attempt }, taken.takenAt);
-  return !taken.isSameSave && !mayFailToLoad;
+  return !mayFailToLoad;
 }
 
 /**
