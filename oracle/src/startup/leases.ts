@@ -11,6 +11,7 @@ import { IdleWatch } from "../leases/idle-watch.ts";
 import { LeaseVolumes } from "../leases/lease-volumes.ts";
 import { LogCapture } from "../leases/log-capture.ts";
 import { LeaseLoop } from "../leases/loop.ts";
+import { slowCopyOf } from "../leases/plan/slow-copy.ts";
 import { AttemptTimes } from "../leases/progress/attempt-times.ts";
 import { CopyProgress } from "../leases/progress/copy-progress.ts";
 import { isGpuUnused } from "../leases/progress/unused-gpu.ts";
@@ -81,6 +82,11 @@ export function runLeases(
     ...shared,
     stepsOf: (record) => times.of(record).find(({ attempt }) => attempt === record.attempt)?.steps,
     intervalMs: config.snapshotInterval * 1000,
+    onCopied: (lease, copy) =>
+      journal.recordSlowCopy(
+        lease,
+        slowCopyOf(copy, lease.envelope, lease.isInterruptible ? config.maxNotice : undefined),
+      ),
   });
   const material = new TaskDataStore(blobs);
   const volumes = new LeaseVolumes({

@@ -46,6 +46,7 @@ import {
   describeRestart,
   providerDiskWarning,
   restartedFromScratchWarning,
+  slowCopyWarning,
   UNUSED_GPU_WARNING,
 } from "./warnings.ts";
 import type { Notice, RunEvent, RunWatchOptions } from "./watch-options.ts";
@@ -63,8 +64,8 @@ export interface RunWatchContext {
   readonly run: RunWatchOptions["run"];
   readonly copies: RunCopier;
   readonly signal: AbortSignal;
-  /** Shared by all leases, so that a run warns only once. */
-  hasWarnedOfGpu: boolean;
+  /** Shared by all leases, so that a run gets each of these warnings only once. */
+  readonly warned: Set<Notice>;
   emit(event: RunEvent): Promise<void>;
   /** Called after each status request. `isNew` is true if the status has changed. */
   onAsked(site: number, isNew: boolean): Promise<void>;
@@ -234,6 +235,12 @@ export class LeaseWatch {
     return Promise.race([askStatus(links, this.lease, until), missed()]).finally(() => over.abort());
   }
 
+  async #warnOnce(notice: Notice, words: string | undefined): Promise<void> {
+    if (words === undefined || this.#sites.warned.has(notice)) return;
+    this.#sites.warned.add(notice);
+    await this.#notify(notice, words);
+  }
+
   async #onStatus(status: RunStatus, { status: last, isAway, problem }: LeaseHealth): Promise<boolean> {
     const { options, copies, run } = this.#sites;
     const { lease } = this;
@@ -251,10 +258,8 @@ export class LeaseWatch {
         "moving",
         "The command saves its work, to move to another provider. A report of SIGTERM in its log is no failure.",
       );
-    if (status.isGpuUnused && !this.#sites.hasWarnedOfGpu) {
-      this.#sites.hasWarnedOfGpu = true;
-      await this.#notify("gpu-unused", UNUSED_GPU_WARNING);
-    }
+    if (status.isGpuUnused) await this.#warnOnce("gpu-unused", UNUSED_GPU_WARNING);
+    await this.#warnOnce("slow-copy", slowCopyWarning(status));
     // The commands may have begun without the files that this machine has copied.
     if (last === undefined && (lease.taskId !== run.taskId || run.spec?.after !== undefined))
       await copies.preserve({ id: lease.taskId, isRestored: lease.output !== undefined });

@@ -17,14 +17,14 @@ import { isStatusUnknown, wasPolled } from "./lease-health.ts";
 import { LeaseWatch, type RunWatchContext } from "./lease-watch.ts";
 import type { ObservedSite } from "./plan-sites.ts";
 import { isWaitingForOtherSite } from "./standstill.ts";
-import type { RunEvent, RunWatchOptions } from "./watch-options.ts";
+import type { Notice, RunEvent, RunWatchOptions } from "./watch-options.ts";
 
 /** How long another site's report of its connections is trusted. */
 const MAX_STATUS_AGE_MS = 20_000;
 
 /** Watches all sites of a run and copies what they save. It never places orders: the caller does, guided by `planSites`. */
 export class RunWatch implements RunWatchContext {
-  hasWarnedOfGpu = false;
+  readonly warned: Set<Notice> = new Set();
   readonly options: RunWatchOptions;
   readonly copies: RunCopier;
   readonly signal: AbortSignal;

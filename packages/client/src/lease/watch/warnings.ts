@@ -1,7 +1,7 @@
 /** Warnings about risks to a run's saved work and money, derived from its providers' statuses. */
 
-import { formatBytes, type RunStatus } from "@dekuper/protocol";
-import { overdueWarning } from "@dekuper/protocol/internal";
+import { formatBytes, formatSeconds, type RunStatus } from "@dekuper/protocol";
+import { MAX_LONG_GRACE_SECONDS, overdueWarning } from "@dekuper/protocol/internal";
 import { restoresFiles } from "../../data/restore.ts";
 import type { KnownRun, OrderedLease } from "../../model/run.ts";
 import { detectProgressReset } from "../../model/steps.ts";
@@ -39,6 +39,21 @@ export function providerDiskWarning(run: KnownRun, { isDiskFull }: RunStatus): s
   );
 }
 
+/** Warns that an eviction would not leave the provider enough time to copy the script's last save. */
+export function slowCopyWarning({ slowCopy, phase }: RunStatus): string | undefined {
+  if (slowCopy === undefined || phase !== "running") return undefined;
+  const { seconds, limitSeconds, isNotice } = slowCopy;
+  // The script has to save within that time too.
+  const minutes = Math.ceil(Math.min(2 * seconds, MAX_LONG_GRACE_SECONDS) / 60);
+  const [limit, remedy] = isNotice
+    ? ["the provider's notice is", "use a provider that gives more notice"]
+    : ["an eviction leaves", `set \`grace: ${minutes}m\` in the task file`];
+  return (
+    `Copying a snapshot took ${formatSeconds(seconds)}, but ${limit} only ${formatSeconds(limitSeconds)}, so a last save of that size would be lost. ` +
+    `Save regularly, and for the next run, ${remedy} or list unneeded files in \`output.exclude\`.`
+  );
+}
+
 export const UNUSED_GPU_WARNING =
   "The steps advance, but the GPU has not been used, so the script probably trains on the CPU. " +
   "Check that its framework is installed with CUDA support, and that the model is on the GPU.";
@@ -54,6 +69,7 @@ export function warningsOfSites(
     kinds.set(restartedFromScratchWarning(run, site, status), "began-again");
     kinds.set(providerDiskWarning(run, status), "provider-disk-full");
     kinds.set(overdueWarning(status, Date.now() / 1000), "snapshot-overdue");
+    kinds.set(slowCopyWarning(status), "slow-copy");
     if (status.isGpuUnused) kinds.set(UNUSED_GPU_WARNING, "gpu-unused");
   }
   return [...kinds].flatMap(([message, kind]) => (message === undefined ? [] : { kind, message }));

@@ -53,6 +53,7 @@ export type Notice =
   | "large-checkpoint"
   | "provider-disk-full"
   | "gpu-unused"
+  | "slow-copy"
   | "restarted"
   | "began-again"
   | "unreachable"

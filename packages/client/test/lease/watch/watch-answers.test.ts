@@ -112,3 +112,16 @@ it("watchRun warns of an unused GPU only once, also across a restart", async (co
   ]);
   deepEqual(noticesOf(events), ["gpu-unused", "restarted", "unreadable"]);
 });
+
+it("watchRun warns once of a copy that outlasts the grace period, and names a longer one", async (context) => {
+  const slowCopy = { seconds: 390, limitSeconds: 120, isNotice: false };
+  const slow = { ...running, lastLogAt: Math.floor(Date.now() / 1000) + 3_600, slowCopy };
+  const { events } = await watchAnHour(context, [slow, slow, { ...slow, attempt: 2 }, invalid]);
+  deepEqual(noticesOf(events), ["slow-copy", "restarted", "unreadable"]);
+  equal(
+    events.filter(
+      (event) => event.kind === "notice" && /took 6m 30s.* only 2m,.*`grace: 13m`/.test(event.words),
+    ).length,
+    1,
+  );
+});
