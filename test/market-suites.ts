@@ -88,6 +88,7 @@ export const marketSuites: readonly Suite[] = [
       losses: { needs: lightPods },
       moves: { needs: [...isolatedLightPods, "program:script"] },
       packages: { needs: ["root", "images"] },
+      "previous-save": { needs: isolatedLightPods },
       "torch-versions": { needs: ["conda"] },
       volumes: { needs: isolatedLightPods },
     },

@@ -20,6 +20,11 @@ export const machineOptions = (about: { readonly gpu: string; readonly duration:
       REPEATABLE_OPTION,
     ],
     [
+      "--exclude-output <path>",
+      "leave a path or pattern out of snapshots and the result; can be repeated",
+      REPEATABLE_OPTION,
+    ],
+    [
       "--env <name=value>",
       "set a variable for this run; a name alone takes your own value; can be repeated",
       REPEATABLE_OPTION,

@@ -34,6 +34,7 @@ The result has everything in \`${taskPaths.output}\`, and the new and changed fi
 - Worker 0's files are in \`output/\`, worker 1's in \`output/worker-1/\`, and so on.
 - An unchanged input comes back only if a symlink in the result points to it, up to 256 MiB.
 - These folders are skipped in the working folder: ${await toolFolders()}.
+- So are the paths in [\`output.exclude\`](long-runs.md#excluded-paths).
 - If a worker's files exceed \`output.maxSize\`, \`${taskPaths.output}\` has priority, and then small files. The result lists what did not fit.
 - A half-written file comes back as it is, whereas a restart uses [the last good snapshot](../concepts/checkpoints.md).
 

@@ -39,15 +39,24 @@ type Options struct {
 	Checkpoint, Home, Temporary string
 	// IsExcluded reports whether snapshots exclude a folder, in which case it is not watched.
 	IsExcluded func(path string) bool
+	// IsFileExcluded does the same for a file, whose writes then belong to no save. It may be nil.
+	IsFileExcluded func(path string) bool
 	// OnSave is called after each write that may belong to a save. It must not call the Watcher.
 	OnSave func()
 	// PrintedAt returns the time of the command's last output.
 	PrintedAt func() time.Time
 }
 
+func (o Options) excludes(path string, isFolder bool) bool {
+	if isFolder {
+		return o.IsExcluded(path)
+	}
+	return o.IsFileExcluded != nil && o.IsFileExcluded(path)
+}
+
 // Watcher tracks the file writes of one attempt of a command, using inotify(7).
 type Watcher struct {
-	isExcluded func(path string) bool
+	isExcluded func(path string, isFolder bool) bool
 	// inotify is nil if the kernel's limit on inotify instances was reached.
 	inotify *os.File
 
@@ -69,7 +78,7 @@ type Watcher struct {
 // carries over its observations about the timing of saves.
 func Watch(options Options, previous *Watcher) *Watcher {
 	w := &Watcher{
-		isExcluded:      options.IsExcluded,
+		isExcluded:      options.excludes,
 		history:         newHistory(options),
 		foldersByWatch:  map[int32]string{},
 		changedPaths:    map[string]bool{},
@@ -248,7 +257,7 @@ func (w *Watcher) handleEvent(descriptor int, watch int32, mask uint32, name str
 	case mask&syscall.IN_IGNORED != 0:
 		delete(w.foldersByWatch, watch)
 		return
-	case !isKnown || name == "" || isFolder && w.isExcluded(path):
+	case !isKnown || name == "" || w.isExcluded(path, isFolder):
 		return
 	case mask&(syscall.IN_DELETE|syscall.IN_MOVED_FROM) != 0:
 		// When a folder is moved away, the entries inside it get no events of their own.
@@ -283,9 +292,9 @@ func (w *Watcher) watchRecursively(descriptor int, folder string, isNew bool) {
 	_ = filepath.WalkDir(folder+"/", func(path string, entry fs.DirEntry, err error) error {
 		path = filepath.Clean(path)
 		switch {
-		case err != nil:
+		case err != nil || !entry.IsDir() && w.isExcluded(path, false):
 			return nil
-		case entry.IsDir() && w.isExcluded(path):
+		case entry.IsDir() && w.isExcluded(path, true):
 			return fs.SkipDir
 		case entry.IsDir():
 			if watch, err := syscall.InotifyAddWatch(descriptor, path, watchedEvents); err == nil {

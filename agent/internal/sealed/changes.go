@@ -34,6 +34,9 @@ type written struct {
 
 // Excludes reports whether the folder's snapshots leave out the directory with this absolute path.
 func (f *Folder) Excludes(dir string) bool {
+	if f.isExcludedByTask(dir, true) {
+		return true
+	}
 	for _, private := range f.private {
 		if name, isBelow := strings.CutPrefix(dir, private.work+"/"); isBelow {
 			return private.area.skips(name)

@@ -23,20 +23,34 @@ type excludeRule struct {
 // podFolders are the prefixes that confine a pattern to one folder. Other patterns apply in each of them.
 var podFolders = []string{"/input", "/workspace", "/output", "/tmp", "~"}
 
-// newExclusions returns the exclusions of the output, followed by those of each of its private folders.
-func (f *Folder) newExclusions(patterns []string) []*exclusions {
-	all := []*exclusions{{
-		inDir:  parseExcludeRules(patterns, "/output"),
-		inWork: parseExcludeRules(patterns, "/input", "/workspace"),
-	}}
-	for _, private := range f.private {
-		alias := "/tmp"
-		if private.area.Name == "home" {
-			alias = "~"
+// Exclude sets the patterns for the paths that the output's snapshots leave out, and that a rollback leaves
+// alone. Call it after AddPrivate.
+func (f *Folder) Exclude(patterns []string) {
+	for _, folder := range append([]*Folder{f}, f.private...) {
+		excluded := &exclusions{}
+		switch {
+		case folder.area == nil:
+			excluded.inDir = parseExcludeRules(patterns, "/output")
+			excluded.inWork = parseExcludeRules(patterns, "/input", "/workspace")
+		case folder.area.Name == "home":
+			excluded.inWork = parseExcludeRules(patterns, folder.area.Place, "~")
+		default:
+			excluded.inWork = parseExcludeRules(patterns, folder.area.Place, "/tmp")
 		}
-		all = append(all, &exclusions{inWork: parseExcludeRules(patterns, private.area.Place, alias)})
+		folder.excluded.Store(excluded)
 	}
-	return all
+}
+
+// ExcludesFile reports whether the task excludes the file with this absolute path.
+func (f *Folder) ExcludesFile(file string) bool { return f.isExcludedByTask(file, false) }
+
+func (f *Folder) isExcludedByTask(absolute string, isFolder bool) bool {
+	isExcludedIn := func(dir string, isWork bool) bool {
+		name, isBelow := strings.CutPrefix(absolute, dir+"/")
+		return dir != "" && isBelow && f.excluded.Load().has(location{name, isWork}, isFolder)
+	}
+	return isExcludedIn(f.dir, false) || isExcludedIn(f.work, true) ||
+		slices.ContainsFunc(f.private, func(private *Folder) bool { return private.isExcludedByTask(absolute, isFolder) })
 }
 
 // has reports whether an entry is excluded. As with git, the caller must not look into an excluded folder.

@@ -51,10 +51,12 @@ func (s *server) beginAttempt(order task.Order) error {
 	watchers := map[string]*activity.Watcher{}
 	watch := func(name string, folder *sealed.Folder, options activity.Options) {
 		options.IsExcluded = folder.Excludes
+		options.IsFileExcluded = folder.ExcludesFile
 		options.PrintedAt = s.log.WrittenAt
 		watchers[name] = activity.Watch(options, s.watcher(name))
 	}
 	s.addPrivate()
+	s.folders["output"].Exclude(order.Exclude)
 	roots := []string{s.root.Checkpoint(), s.root.Output(), s.root.Input()}
 	private := map[string]string{}
 	for _, area := range s.main.Private {

@@ -45,6 +45,8 @@ type Order struct {
 	Round int
 	// TakesCommits: the daemon answers `isCommitting`.
 	TakesCommits bool
+	// Exclude has the patterns for the paths that snapshots leave out.
+	Exclude []string
 	// Notice is a line for the log, before the command's own.
 	Notice string
 	Hosts  string `json:"-"` // More lines for /etc/hosts.

@@ -136,6 +136,7 @@ export function taskFields(found: Proposal): PlanField[] {
       "output",
       `up to ${formatBytes(spec.output.maxBytes)}${spec.workers > 1 ? " from each worker" : ""} (output.maxSize)`,
     ],
+    ["not saved", spec.output.exclude?.join(", ")],
     ...secretFields(found),
     ...bandwidthFields(found),
     ...controllerFields(found),

@@ -17,6 +17,8 @@ export interface SettingFlags
   readonly allowHost?: readonly string[] | undefined;
   /** Paths to add to the task's `inputs`, relative to the working directory. */
   readonly input?: readonly string[] | undefined;
+  /** Patterns to add to the task's `output.exclude`. */
+  readonly excludeOutput?: readonly string[] | undefined;
 }
 
 export function settingFlagsToArgs(flags: SettingFlags): string[] {
@@ -27,6 +29,7 @@ export function settingFlagsToArgs(flags: SettingFlags): string[] {
     }),
     ...(flags.allowHost ?? []).flatMap((host) => ["--allow-host", shellQuote(host)]),
     ...(flags.input ?? []).flatMap((path) => ["--input", shellQuote(path)]),
+    ...(flags.excludeOutput ?? []).flatMap((pattern) => ["--exclude-output", shellQuote(pattern)]),
   ];
 }
 
@@ -51,6 +54,11 @@ export function applySettingFlags(file: TaskFile, typed: SettingFlags, path: str
   const inputs = flags.input?.flatMap(
     (one) => parseFlagWithSchema("input", [parseInputFlag(one, file, path)], shape.inputs, one) ?? [],
   );
+  const excluded = flags.excludeOutput?.flatMap((typed) => {
+    // The shell expands `~` to the user's own home folder, which the pod does not have.
+    const pattern = `${typed}/`.startsWith(`${homedir()}/`) ? `~${typed.slice(homedir().length)}` : typed;
+    return parseFlagWithSchema("exclude-output", [pattern], shape.output.unwrap().shape.exclude, typed) ?? [];
+  });
   return {
     ...file,
     ...given(TASK_FIELD_FLAGS, shape),
@@ -60,6 +68,9 @@ export function applySettingFlags(file: TaskFile, typed: SettingFlags, path: str
     },
     ...(hosts?.length && { network: [...new Set([...(file.network ?? []), ...hosts])] }),
     ...(inputs?.length && { inputs: [...(file.inputs ?? []), ...inputs] }),
+    ...(excluded?.length && {
+      output: { ...file.output, exclude: [...(file.output?.exclude ?? []), ...excluded] },
+    }),
   };
 }
 

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { homedir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { parseTaskFile } from "@dekuper/protocol";
@@ -30,6 +31,12 @@ describe("--env", () => {
 
 describe("the flags for fields", () => {
   const file = parseTaskFile("duration: 1h\ngpu: 1\ncuda: '12.4'\nmemory: 1Gi\nnetwork: [github]");
+
+  it("add exclusions after the file's, and undo the shell's expansion of ~", () => {
+    const flags = { excludeOutput: ["!a.tmp", `${homedir()}/data`] };
+    const { output } = applySettingFlags({ ...file, output: { exclude: ["*.tmp"] } }, flags, "task.yaml");
+    assert.deepEqual(output?.exclude, ["*.tmp", "!a.tmp", "~/data"]);
+  });
 
   it("replace values, and add to lists", () => {
     const flags = { gpu: "2x H100", cpu: "4", memory: "64Gi", storage: "1Ti", workers: "2-4", budget: "40" };
@@ -73,6 +80,7 @@ describe("the flags for fields", () => {
       [{ memory: "lots" }, /^--memory: got "lots", expected /],
       [{ workers: "0" }, /^--workers: got "0", expected 1 to/],
       [{ budget: "-1" }, /^--budget: got "-1", expected an amount/],
+      [{ excludeOutput: ["../a"] }, /^--exclude-output: got "..\/a", expected a pattern/],
       [{ allowHost: ["https://a.org/b"] }, /^--allow-host: got "https:/],
     ] as const)
       assert.throws(() => applySettingFlags(file, flags, "task.yaml"), { code: "USAGE", message });

@@ -174,6 +174,12 @@ export const FIELD_GROUPS = {
       "s3://bucket/results or hf://org/name. Only with dekuper run",
     ),
     "output.maxSize": textField("Largest output", "The storage"),
+    "output.exclude": textField(
+      "Do not save",
+      "Nothing",
+      commaListCodec,
+      "Such as data/, *.tmp, /tmp/shards",
+    ),
     "output.publicLog": booleanField("Copy the log to a public place", "No"),
     notify: textField("Webhook", "None", scalarCodec, "Needs an open page, or a managed run"),
   },

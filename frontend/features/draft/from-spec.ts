@@ -20,6 +20,7 @@ const formatRangeField = (most: number, fewest = most): string | number =>
 export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">): Draft {
   const { name, command, setup, env, network, resources, remoteInputs } = spec;
   const { gpus, gpuModel, vCpus, memoryMiB, storageMiB, shmMiB, isolation, cuda, interconnect } = resources;
+  const { maxBytes, exclude } = spec.output;
   const file = {
     name,
     image: Object.keys(images).find((known) => images[known] === spec.image) ?? spec.image,
@@ -56,9 +57,9 @@ export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">)
     idle: formatDurationField(spec.idle),
     keep: formatDurationField(spec.keep),
     output:
-      spec.output.maxBytes === storageMiB * 2 ** 20
-        ? undefined
-        : { maxSize: formatMiB(Math.ceil(spec.output.maxBytes / 2 ** 20)) },
+      maxBytes === storageMiB * 2 ** 20
+        ? exclude && { exclude }
+        : { maxSize: formatMiB(Math.ceil(maxBytes / 2 ** 20)), exclude },
   };
   const files = spec.inputBytes > 0 || remoteInputs?.some(needsLinks) ? "Add its files again. " : "";
   const restart = spec.restartCommand ? "Give it its arguments for a restart again. " : "";

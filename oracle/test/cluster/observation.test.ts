@@ -250,7 +250,7 @@ describe("agents of other releases", () => {
   const current = {
     ...atWait,
     features: [
-      ..."restore mask-secrets extend volumes keep torch torch-shards shards long-grace saves split private-files pod-checks".split(
+      ..."restore mask-secrets extend volumes keep torch torch-shards shards long-grace saves split private-files pod-checks exclude".split(
         " ",
       ),
       "of-a-later-release",

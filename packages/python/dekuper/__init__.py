@@ -141,6 +141,7 @@ def plan(
     budget: float | str | None = None,
     image: str | None = None,
     input: Words = (),
+    exclude_output: Words = (),
     allow_host: Words = (),
     duration: str | None = None,
     env: Mapping[str, str] | None = None,
@@ -163,7 +164,7 @@ def plan(
     """
     flags = _to_flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
-    flags += _to_flags(input=input, allow_host=allow_host, interruptible=interruptible)
+    flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
@@ -182,6 +183,7 @@ def run(
     budget: float | str | None = None,
     image: str | None = None,
     input: Words = (),
+    exclude_output: Words = (),
     allow_host: Words = (),
     duration: str | None = None,
     env: Mapping[str, str] | None = None,
@@ -223,7 +225,7 @@ def run(
     """
     flags = _to_flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
-    flags += _to_flags(input=input, allow_host=allow_host, interruptible=interruptible)
+    flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
@@ -254,6 +256,7 @@ def sweep(
     budget: float | str | None = None,
     image: str | None = None,
     input: Words = (),
+    exclude_output: Words = (),
     allow_host: Words = (),
     duration: str | None = None,
     env: Mapping[str, str] | None = None,
@@ -279,7 +282,7 @@ def sweep(
     sweep_arguments = [f"{name}={','.join(choices)}" for name, choices in texts.items()]
     flags = _to_flags(gpu=gpu, duration=duration, to=to, only=only, never=never, region=region, sweep=sweep_arguments)
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
-    flags += _to_flags(input=input, allow_host=allow_host, interruptible=interruptible)
+    flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
     flags += _to_flags(managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
     return [

@@ -67,6 +67,7 @@ const AGENT_FEATURES: readonly Feature[] = [
   "split",
   "private-files",
   "pod-checks",
+  "exclude",
 ];
 
 /** Returns the features that the daemon and all these agents support, or undefined if no agent has reported yet. */

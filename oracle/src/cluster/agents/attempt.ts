@@ -106,6 +106,7 @@ export async function startAttempt(
         cacheBytes: cacheBytesOf(spec.resources),
         secrets: order.masked,
         takesCommits: true,
+        exclude: spec.output.exclude,
         notice: link === rest[0]?.link ? order.notice : undefined,
         slots: spec.resources.gpus || spec.resources.vCpus,
       };

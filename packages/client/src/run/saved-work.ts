@@ -100,7 +100,8 @@ export async function findNewestSavedWork(
       )
     )
       files ??= { from, saved };
-    else if (saved?.outputs.some((tree) => tree?.index.shadowed?.files?.length)) scratch ??= { from, saved };
+    else if (saved?.outputs.some((tree) => tree?.index.shadowed?.files?.some(({ size }) => size > 0)))
+      scratch ??= { from, saved };
     if (files?.from === from && from.end?.kind === "succeeded") break;
   }
   return files ?? scratch;

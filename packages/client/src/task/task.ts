@@ -177,6 +177,8 @@ export async function prepareTask(
   needs.push(...requiredTorchFeatures(scripts, (file.providers ?? 1) !== 1));
   const restartCommand = restartCommandOf(file);
   if (restartCommand !== undefined) needs.push("on-restart");
+  const { exclude = [] } = file.output ?? {};
+  if (exclude.length > 0) needs.push("exclude");
   if (file.shards === "own") needs.push("shards");
   const grace = parseOrDefault(file.grace, parseSeconds, DEFAULT_GRACE_SECONDS);
   if (grace > MAX_GRACE_SECONDS) needs.push("long-grace");
@@ -229,7 +231,10 @@ export async function prepareTask(
     ...(file.network === undefined ? {} : { network: file.network }),
     ...(from.remoteInputs?.length ? { remoteInputs: from.remoteInputs } : {}),
     ...(from.runInputs?.inputs.length ? { runInputs: from.runInputs.inputs } : {}),
-    output: { maxBytes: parseOrDefault(file.output?.maxSize, parseBytes, size.storageMiB * 2 ** 20) },
+    output: {
+      maxBytes: parseOrDefault(file.output?.maxSize, parseBytes, size.storageMiB * 2 ** 20),
+      ...(exclude.length > 0 && { exclude }),
+    },
   });
   // When funds run out, a node reserves at most a quarter of the prepaid time for saving, so prepay four times the save time.
   const prepaid = parseOrDefault(

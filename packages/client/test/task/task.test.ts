@@ -92,6 +92,14 @@ describe("prepareTask", () => {
     equal((await prepare(`${text}output: { maxSize: 1Mi }\n`)).spec.output.maxBytes, 1024 ** 2);
   });
 
+  it("needs a provider that knows `output.exclude` only if it excludes something", async () => {
+    const specOf = async (list: string) =>
+      (await prepare(`template: batch\ncommand: ls\nduration: 1h\noutput: { exclude: ${list} }`)).spec;
+    const [some, none] = [await specOf("[data/]"), await specOf("[]")];
+    deepEqual([some.needs, some.output.exclude], [["exclude"], ["data/"]]);
+    deepEqual([none.needs, none.output.exclude], [undefined, undefined]);
+  });
+
   it("takes a setup, and has none by itself", async () => {
     equal((await prepare(`${hello}setup: pip install x\n`)).spec.setup, "pip install x");
     equal((await prepare(`${hello}setup: [one, two]\n`)).spec.setup, "one\ntwo");

@@ -13,6 +13,7 @@ import {
   parseWorkers,
 } from "../base/units.ts";
 import { DESTINATIONS, destinationSchema, destinationsSchema } from "../task/destinations.ts";
+import { exclusionsSchema } from "../task/exclusions.ts";
 import { parseGpu } from "../task/gpu.ts";
 import { arePathsDisjoint, MAX_VOLUMES, mountProblem } from "../task/mounts.ts";
 import { isolationClasses } from "../task/resources.ts";
@@ -285,6 +286,12 @@ export const taskFileSchema = z
           maxSize: refineWithParser(z.string("expected a size such as 1Gi"), parseBytes, "1Gi")
             .optional()
             .describe("Maximum size of the output of each worker. Default: as much as `storage`."),
+          exclude: exclusionsSchema
+            .optional()
+            .meta({ examples: [["data/", "/tmp/shards"]] })
+            .describe(
+              "Paths that snapshots and the result leave out, as in .gitignore. A pattern applies in the working folder, /output, ~ and /tmp, unless it begins with /input or one of the others.",
+            ),
           to: z
             .string()
             .regex(/^(s3|hf):\/\/[a-z0-9]/i, "expected s3://bucket/results or hf://org/name")

@@ -17,6 +17,7 @@ import { pathProblem } from "../sealed/path.ts";
 import { featuresSchema } from "../wire/features.ts";
 import { workersOfSite } from "../wire/sites.ts";
 import { destinationsSchema } from "./destinations.ts";
+import { exclusionsSchema } from "./exclusions.ts";
 import { isImageByDigest } from "./image.ts";
 import { MAX_VOLUMES, mountPathSchema } from "./mounts.ts";
 import { remoteInputsSchema } from "./remote-inputs.ts";
@@ -130,8 +131,12 @@ const specFieldsSchema = passthroughObject({
    * the run.
    */
   idle: count(MAX_RUN_SECONDS),
-  /** Maximum size of the output of each worker, in bytes. */
-  output: passthroughObject({ maxBytes: count(2 ** 50).min(1) }),
+  output: passthroughObject({
+    /** Maximum size of the output of each worker, in bytes. */
+    maxBytes: count(2 ** 50).min(1),
+    /** Patterns for the paths that snapshots and the result leave out. */
+    exclude: exclusionsSchema.optional(),
+  }),
   /** The folder of a bucket that gets the checkpoints, as `s3://bucket/folder`. */
   checkpoints: z.string().max(1024).optional(),
   /** Outputs of earlier runs that are placed in /input. */

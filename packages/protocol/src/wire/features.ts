@@ -63,6 +63,8 @@ export const featureWords = {
   "private-files": "restoring the home and temporary folders",
   /** The agent waits for its pod's network policy, and reports its GPUs for comparison with the order. */
   "pod-checks": "checking a pod's network policy and GPUs before it starts",
+  /** Adds the spec field `output.exclude`. */
+  exclude: "excluding paths from the output",
 } as const;
 export type Feature = keyof typeof featureWords;
 
