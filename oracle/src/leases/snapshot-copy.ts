@@ -10,6 +10,8 @@ import type { LeaseRecord, StoredSnapshot } from "../storage/journal/leases.ts";
 import { currentSnapshotOf, hasSameBundles } from "../storage/journal/snapshots.ts";
 import { type BundleCopier, type BundleDeps, type CopyJob, SNAPSHOT_FOLDERS } from "./bundles.ts";
 import type { FrozenFiles } from "./freezing.ts";
+import { saveTimeOf } from "./save-time.ts";
+import { taskKeyFromSecrets } from "./task-data.ts";
 
 /** The scratch data that each worker may send in the first pass. It must match agent/internal/sealed/scratch.go. */
 export const FIRST_SCRATCH_BYTES = 8 * 2 ** 20;
@@ -23,20 +25,12 @@ export function scratchBudgetsOf({ moments }: FrozenFiles): number[] {
   return budgets;
 }
 
-/** Tells whether a script has committed, or written anything but logs, since a snapshot. Times are whole seconds. */
-function hasSavedSince(last: StoredSnapshot, { kind, takenAt, moments, hasEnded }: FrozenFiles): boolean {
-  const isCommit = kind === "commit" && !hasEnded;
-  const quietTimes = moments.map((moment) => moment?.activity?.quietMs ?? 0);
-  const quietMs = isCommit || moments.length === 0 ? 0 : Math.min(...quietTimes);
-  return last.kind === "start" || takenAt - quietMs / 1000 >= last.takenAt + 1;
-}
-
 /** Makes one pass. Returns undefined if the snapshot was discarded because a file changed during the copy. */
 export async function copySnapshot(
   given: LeaseRecord,
   job: CopyJob,
   bundles: BundleCopier,
-  { journal, log }: Pick<BundleDeps, "journal" | "log">,
+  { journal, blobs, log }: Pick<BundleDeps, "journal" | "blobs" | "log">,
 ): Promise<StoredSnapshot | undefined> {
   const lease = journal.find(given) ?? given;
   const { taskId, index } = lease;
@@ -56,15 +50,16 @@ export async function copySnapshot(
     log.warn({ taskId, index, kind: frozen.kind }, "snapshot-discarded");
     return undefined;
   }
+  const folders = { checkpoint: checkpoint === "void" ? undefined : checkpoint, output };
+  const savedAtMs = lease.key && (await saveTimeOf(lease, folders, taskKeyFromSecrets(lease.key), blobs));
   const before = journal.find(lease) ?? lease;
   const current = currentSnapshotOf(before);
   const taken: StoredSnapshot = {
     kind: checkpoint === "void" && frozen.kind !== "cut" ? "unsaved" : frozen.kind,
     takenAt,
-    isSameSave: !hasSavedSince(current, frozen),
     step: steps?.last ?? current.step,
-    checkpoint: checkpoint === "void" ? undefined : checkpoint,
-    output,
+    savedAtMs,
+    ...folders,
   };
   const hasNews = !hasSameBundles(taken, current);
   if (hasNews || frozen.hasEnded || taken.kind === "commit" || before.fallback !== undefined)

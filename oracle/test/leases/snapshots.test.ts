@@ -118,24 +118,6 @@ describe("snapshots of running workers", () => {
     assert.equal(record().checkpoint, undefined);
   });
 
-  it("retain the previous save while only a log changes", async (t) => {
-    const { clock, folders, state, save, onDisk } = await running(t);
-    const quietMsOf = {
-      first: 2_000,
-      second: 2_000,
-      "one line": 23_000,
-      "two lines": 44_000,
-      "three lines": 65_000,
-    };
-    for (const [text, quietMs] of Object.entries(quietMsOf)) {
-      clock.now += 20_000;
-      folders.output = [text];
-      state.moments = [{ activity: { phase: "calm", quietMs, isLarge: false, events: 0 } }];
-      await save([], [0]);
-    }
-    assert.deepEqual(await onDisk(...Object.keys(quietMsOf)), ["first", "two lines", "three lines"]);
-  });
-
   it("need not bring the consumer's checkpoint again, and later not the last one", async (t) => {
     const { blobs, record, save, known } = await running(t, { checkpoint: bytes32(8) });
     await blobs.put(uploadPinOf(record(), 0), rootOf("given"), Buffer.from("given"));

@@ -101,8 +101,8 @@ export interface StoredSnapshot {
   readonly kind: SnapshotKind;
   /** True for a placeholder that refers to the consumer's `LeaseSecrets.fallback` and has no bundles of its own. */
   readonly isGiven?: boolean;
-  /** True if the script has saved nothing since the snapshot before, so that only files such as logs differ. */
-  readonly isSameSave?: boolean | undefined;
+  /** When the script wrote its newest save, if that is known. Snapshots that agree on it differ only in files such as logs. */
+  readonly savedAtMs?: number | undefined;
   /** When the snapshot was taken, in Unix seconds. */
   readonly takenAt: number;
   /** The last training step that had been logged when the snapshot was taken. */

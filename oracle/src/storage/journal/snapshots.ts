@@ -74,22 +74,28 @@ export function changesForSnapshot(
     ...asCurrentSnapshot(taken),
     fallback: isForced || isOnTrial ? (fallback ?? current) : undefined,
     ...(isNewCheckpoint && { previousCheckpoint: (isForced && fallback?.checkpoint) || facts.checkpoint }),
-    ...((isNewCheckpoint || hasNewSaveInOutput(facts, taken, hasStepped)) && {
+    ...(hasNewSave(facts, taken, hasStepped) && {
       previous: (isForced && fallback) || current,
     }),
     ...(isPassed && { newer: undefined }),
   };
 }
 
-/** A restarted command may write some files before it fails to load its save, and those must not displace the previous one. */
-function hasNewSaveInOutput(facts: LeaseSnapshotState, taken: StoredSnapshot, hasStepped: boolean): boolean {
-  if (taken.isSameSave || hasSameBundles(taken, currentSnapshotOf(facts))) return false;
-  if (taken.kind === "commit") return true;
+/** Tells whether the current snapshot becomes the previous one. */
+function hasNewSave(facts: LeaseSnapshotState, taken: StoredSnapshot, hasStepped: boolean): boolean {
+  const current = currentSnapshotOf(facts);
+  const isSameSave = taken.savedAtMs !== undefined && taken.savedAtMs === current.savedAtMs;
+  if (isSameSave || hasSameBundles(taken, current)) return false;
+  if (taken.checkpoint?.digest !== current.checkpoint?.digest) return true;
+  if (taken.takenAt === current.takenAt) return false; // another pass of the same copy, with more scratch data
+  // A restarted command may write some files before it fails to load its save.
   const { attempt, round } = facts;
   const isRestart = attempt > (round?.firstAttempt ?? 1);
-  const mayFailToLoad =
-    isRestart && !hasStepped && isResumeUnverified({ ...facts, trialAttempt: attempt }, taken.takenAt);
-  return !mayFailToLoad;
+  const hasLoaded =
+    hasStepped ||
+    taken.kind === "commit" ||
+    !isResumeUnverified({ ...facts, trialAttempt: attempt }, taken.takenAt);
+  return !isRestart || hasLoaded;
 }
 
 /**
@@ -136,7 +142,6 @@ export const hasSameBundles = (one: StoredSnapshot, other: StoredSnapshot): bool
 const asCurrentSnapshot = ({
   checkpoint,
   output,
-  isSameSave: _,
   ...snapshot
 }: StoredSnapshot): Partial<StoredLeaseState> => ({
   snapshot,

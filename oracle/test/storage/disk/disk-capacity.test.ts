@@ -156,7 +156,7 @@ describe("a node's disk", { skip: unless("root") }, () => {
         await fill(savedPinPrefixOfKind(lease, folder) + root, 16);
         journal.recordSnapshot(lease, {
           kind: "preferred",
-          takenAt: 1,
+          takenAt: Number(root.slice(-2)),
           [folder]: {
             digest: root,
             size: 1,

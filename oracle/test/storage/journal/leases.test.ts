@@ -138,20 +138,20 @@ describe("the end of a run in the journal", () => {
 
   it("has the last snapshot of the previous save, whatever a log or a failing restart has written since", (t) => {
     const { journal } = open(t);
-    const previousAfter = (fill: number, isSameSave: boolean, hasStepped = false) => {
+    const previousAfter = (fill: number, savedAtMs: number, hasStepped = false) => {
       journal.recordSnapshot(
         LEASE,
-        { kind: "preferred", takenAt: fill, output: aBundle(fill), isSameSave },
+        { kind: "preferred", takenAt: fill, output: aBundle(fill), savedAtMs },
         hasStepped,
       );
       return journal.find(LEASE)?.previous?.takenAt;
     };
     assert.deepEqual(
-      [false, true, false, true].map((isSameSave, at) => previousAfter(at + 1, isSameSave)),
+      [1, 1, 3, 3].map((savedAtMs, at) => previousAfter(at + 1, savedAtMs)),
       [0, 0, 2, 2],
     );
     journal.recordRestart(LEASE, 5, "command-failed");
-    assert.deepEqual([previousAfter(6, false), previousAfter(7, false, true)], [2, 6]);
+    assert.deepEqual([previousAfter(6, 6), previousAfter(7, 7, true)], [2, 6]);
   });
 
   it("has the consumer's first reason, unless the node had stopped the run before", (t) => {

@@ -4,16 +4,9 @@
  */
 
 import type { TaskKey, TreeFile } from "@dekuper/protocol";
+import { LARGE_FILE_BYTES, lastWriteOf } from "@dekuper/protocol/internal";
 import { entriesOf, mapTreeEntries, type SavedTrees } from "../../data/saved-tree.ts";
-import {
-  filesIn,
-  LARGE_FILE_BYTES,
-  lastWriteOf,
-  type SavedFolder,
-  type SiteTrees,
-  stateFilesIn,
-  withoutNumbers,
-} from "./saves.ts";
+import { filesIn, type SavedFolder, type SiteTrees, stateFilesIn, withoutNumbers } from "./saves.ts";
 
 /** The newest of several numbered saves. */
 export interface NumberedSave {

@@ -4,6 +4,7 @@
  */
 
 import type { TreeFile } from "@dekuper/protocol";
+import { LARGE_FILE_BYTES, lastWriteOf, stateFilesOf } from "@dekuper/protocol/internal";
 import { entriesOf, type SavedTrees } from "../../data/saved-tree.ts";
 
 export const SAVED_FOLDERS = ["checkpoint", "output"] as const;
@@ -11,24 +12,12 @@ export type SavedFolder = (typeof SAVED_FOLDERS)[number];
 /** The trees of one site's workers. */
 export type SiteTrees = Readonly<Record<SavedFolder, SavedTrees>>;
 
-/** Beside a file of this size, smaller ones are taken for settings and metrics. */
-export const LARGE_FILE_BYTES = 2 ** 20;
-const LOG_PATH = /\.(log|out|err|jsonl|csv|wandb)$|\.tfevents\.|(^|[/_-])logs?[\d_-]*(\.txt)?$/i;
-
 export const withoutNumbers = (path: string): string => path.replace(/\d+/g, "#");
 
 export const filesIn = (trees: SavedTrees): TreeFile[] =>
   trees.flatMap((tree) => (tree ? entriesOf(tree.index) : [])).filter((entry) => "size" in entry);
 
-/** Returns the files that probably hold the script's state. */
-export function stateFilesIn(trees: SavedTrees): TreeFile[] {
-  const files = filesIn(trees).filter(({ path }) => !LOG_PATH.test(path));
-  const large = files.filter(({ size }) => size >= LARGE_FILE_BYTES);
-  return large.length > 0 ? large : files;
-}
-
-export const lastWriteOf = (files: readonly TreeFile[]): number =>
-  files.reduce((last, { mtime }) => Math.max(last, mtime), 0);
+export const stateFilesIn = (trees: SavedTrees): TreeFile[] => stateFilesOf(filesIn(trees));
 
 /** Returns when the script last clearly saved, in Unix milliseconds. The files that it writes at each start do not count. */
 export function lastSaveTimeOf({ checkpoint, output }: SiteTrees): number {
