@@ -61,6 +61,7 @@ export async function startSimulatedNode(
   chain: TestChain,
   offer: Partial<NodeOffer> = {},
   {
+    ignoresStops,
     isBroken = false,
     isReleased = false,
     isForgetful = isReleased,
@@ -163,6 +164,7 @@ export async function startSimulatedNode(
     status: async ({ taskId }, { consumer }) => statusOf(taskId, leaseOf(taskId, consumer)),
     stop: async ({ taskId, why }, { consumer }) => {
       const lease = leaseOf(taskId, consumer);
+      if (ignoresStops) return statusOf(taskId, lease);
       if (why && !isReleased && lease.status.phase !== "over") lease.status = { ended: why, ...lease.status };
       lease.stopped.abort();
       return statusOf(taskId, lease);

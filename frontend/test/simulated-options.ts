@@ -11,6 +11,8 @@ export interface SimulatedOptions {
   readonly isForgetful?: boolean;
   /** Returns the health that its next heartbeat reports. */
   readonly health?: () => NodeHealth;
+  /** It answers a request to stop, but keeps working and billing. */
+  readonly ignoresStops?: boolean;
   /** Runs that it takes at once. */
   readonly slots?: number;
   /** Makes it refuse an offer for now. */

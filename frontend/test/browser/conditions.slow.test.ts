@@ -11,8 +11,7 @@ import { button, orderRun, untilRunning } from "../task-path.ts";
 it("shows the work at risk, and a stop that lacks gas until the gas has come", async () => {
   await using stack = new AsyncDisposableStack();
   const market = stack.adopt(await startLocalMarket(), (open) => open.stop());
-  const provider = stack.use(new AsyncDisposableStack());
-  provider.adopt(await startSimulatedNode(market), (node) => node.stop());
+  stack.adopt(await startSimulatedNode(market, {}, { ignoresStops: true }), (node) => node.stop());
   const { url } = stack.adopt(await serveDapp(market.network), (served) => served.stop());
   const page = await (await newProfile(stack.use(await launchHeadlessShell()))).newPage();
   await orderRun(page, url, { script: "echo 1 > /output/step; sleep 3600", wallet: "Local test account" });
@@ -22,7 +21,8 @@ it("shows the work at risk, and a stop that lacks gas until the gas has come", a
   const task = await createMarket({ network: market.network }).task(page.url().slice(-66) as Hex);
   const address = task?.consumer ?? assert.fail();
   await market.control.setBalance({ address, value: 0n });
-  await provider.disposeAsync();
+  await button(page, "Stop").click();
+  await button(page, "Stop and save").click();
   await button(page, "Stop paying now").click();
   const failure = page.getByText(/billing continues: too little gas/).first();
   await failure.waitFor();

@@ -114,7 +114,10 @@ export function conditionOf(
   const { code, message, hint } = failure;
   // Most hints assume that the work is tried again, which the user can also do for a delivery.
   const canRetry = !state.isFinal || state.type === "delivery";
-  const isHintBetter = hint !== "" && canRetry && (isUrgent(failure) || remedy === READ_LOG);
+  const isHintBetter =
+    hint !== "" &&
+    canRetry &&
+    (isUrgent(failure) || failure.details.isHostLimit === true || remedy === READ_LOG);
   // The chain's own message names only the coin.
   const cause =
     code === "INSUFFICIENT_GAS" && !/\bgas\b/.test(message) ? `too little gas. ${message}` : message;

@@ -118,6 +118,8 @@ export interface HostFiles extends InputEncryptionOptions {
   dropCheckpoints?(record: RunRecord, which: "all" | "previous" | "partial"): Promise<void>;
   /** Throws if the local copies are not enough to continue the run at another provider. */
   requireCopies?(record: RunRecord): void;
+  /** False while the host keeps only part of what the run saves. Default: true. */
+  holdsAllCopies?(id: Hex): boolean;
   bucket?(address: string): CheckpointBucket;
   /** Copies a task's inputs, because the user may edit the originals during the run. */
   saveInputs(id: Hex, inputs: SourceFolder): Promise<void>;

@@ -78,7 +78,7 @@ export class RunObserver {
       await this.wait(POLL_INTERVAL_MS, signal);
     this.#saved = record.saved;
     this.#owesLog = false;
-    void this.#health.save();
+    this.#health.refresh(record);
     await this.#sync(record, signal, { mayStop: record.run !== undefined, onStop }, true, async (event) => {
       if (event.kind === "status") await this.#noteSaved(event.sites);
       if (event.kind === "notice") this.#health.log(event.words);

@@ -89,10 +89,22 @@ export class HealthReporter {
   }
 
   noteCopy(copy: SnapshotCopy): void {
+    if (copy.kind !== "bucket" && !this.#holdsAllCopies) return;
     this.#change(`copy ${copy.site} ${copy.kind}`, ({ copies = [], ...record }) => ({
       ...record,
       copies: [...copies.filter(({ site, kind }) => site !== copy.site || kind !== copy.kind), copy],
     }));
+  }
+
+  /** Call it regularly. It repeats a failed save, and forgets the copies of a run that has outgrown a page's memory. */
+  refresh({ copies = [] }: RunRecord): void {
+    const uploaded = copies.filter(({ kind }) => kind === "bucket");
+    if (this.#holdsAllCopies || uploaded.length === copies.length) void this.save();
+    else this.#change("copies", (record) => ({ ...record, copies: uploaded }));
+  }
+
+  get #holdsAllCopies(): boolean {
+    return this.#account.host.files.holdsAllCopies?.(this.#id) ?? true;
   }
 
   /** Tells the user and the webhook of a change, unless they already know of it. */

@@ -54,7 +54,7 @@ export function describeWorkAtRisk(run: RunFacts, statuses: Statuses, now: numbe
   if (copy === undefined)
     return run.record?.copies === undefined
       ? "perhaps all its work: this machine knows of no copy outside the provider"
-      : "all its work: there is no copy outside the provider yet";
+      : "all its work: there is no copy outside the provider";
   const age = formatSeconds(Math.max(1, now - copy.takenAt));
   const step = copy.step === undefined ? "" : `, from step ${copy.step}`;
   return `the last ${age}: the newest copy is ${LOCATIONS[copy.location]}${step}`;

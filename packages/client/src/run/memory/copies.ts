@@ -74,7 +74,11 @@ function memoryCheckpoints(fits: () => boolean): CheckpointStore {
     size: async (name) => parts.get(name)?.length,
     read: async (name) => parts.get(name) ?? new Uint8Array(),
     save: async (name, bytes) => {
-      if (!fits()) throw new DekuperError("WRONG_STATE", "The checkpoint is too large for a page.");
+      if (!fits())
+        throw new DekuperError("WRONG_STATE", "The checkpoint is too large for a page.", {
+          details: { isHostLimit: true },
+          hint: "A lost provider would cost all work. To protect it, stop the run and resume it as a managed run.",
+        });
       parts.set(name, bytes);
     },
     retain: async (wanted) => {

@@ -16,6 +16,7 @@ export const filesInMemory = (
   outputCopy: async ({ id }) => copiesOf(id).output.copy?.(),
   checkpoints: ({ id }) => copiesOf(id).checkpoints,
   onStatus: ({ id }, sites) => copiesOf(id).measure(sites),
+  holdsAllCopies: (id) => copiesOf(id).fits,
   requireCopies: ({ id }) => {
     if (copiesOf(id).fits) return;
     throw new DekuperError(

@@ -254,6 +254,16 @@ describe("the work at risk", () => {
     assert.match(atRisk({}, saving), /^perhaps all its work/);
   });
 
+  it("is all work once the files have outgrown a page's memory", async (t) => {
+    const { host, health, saved } = await supervised(t);
+    health.noteCopy(copy);
+    assert.match(atRisk(await saved(), saving), /^the last 1h/);
+    host.files.onStatus?.(await saved(), [{ ...running, output: { ...bundle(1), size: 2 ** 30 } }]);
+    health.refresh(await saved());
+    health.noteCopy({ ...copy, kind: "output" });
+    assert.match(atRisk(await saved(), running), /^all its work/);
+  });
+
   it("is that of the provider with the oldest copy", () => {
     assert.match(
       atRisk({ copies: [copy, { ...copy, site: 1, takenAt: 3_000 }] }, saving, saving),
