@@ -162,6 +162,18 @@ const inGo: readonly Suite[] = [
     needs: ["go", "gcc"],
     env: { CGO_ENABLED: "1" },
   },
+  {
+    group: "saves",
+    name: "saves/model",
+    tier: "slow",
+    command: [
+      ...["go", "-C", "agent", "test", "./cmd/agent", "-vet=off", "-count=1", "-v", "-timeout=1h"],
+      ...["-run=RandomHistories", "-seeds=1-200", "-reflink-seeds=201-212"],
+    ],
+    counts: "go-test",
+    files: filesOf("agent/cmd/agent/*_test.go"),
+    needs: ["go"],
+  },
 ];
 
 const units: readonly Suite[] = [

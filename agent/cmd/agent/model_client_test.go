@@ -134,9 +134,10 @@ func (h *history) checkResult(s *modelSnapshot) {
 		entry := s.wanted[name]
 		folder, relative, _ := strings.Cut(name, "/")
 		isLink, isPrivate := entry.Type == fs.ModeSymlink, folder == "root" || folder == "tmp"
-		isLockFile := !strings.Contains(relative, "/") && strings.HasPrefix(entry.Content, "0 bytes")
+		initial := h.initial[name]
+		isUnchanged := entry.Content == initial.Content && entry.Mode == initial.Mode
 		_, isDelivered := delivered[name]
-		if isDelivered || entry.Type.IsDir() || folder == "checkpoint" || s.given[name] || isPrivate && (isLink || isLockFile) {
+		if isDelivered || entry.Type.IsDir() || folder == "checkpoint" || isUnchanged || isPrivate && isLink {
 			continue
 		}
 		maySkip := isLink || isUnsafeName(relative) || folder == "input" && collidesWithOutput(s.wanted, relative)

@@ -33,7 +33,8 @@ var (
 
 const (
 	episodesPerHistory = 6
-	modelSetup         = "mkdir input/built ~/tool; echo 1 >input/built/a; echo 2 >~/tool/a"
+	modelSetup         = "mkdir input/built ~/tool; echo 1 >input/built/a; echo 2 >" + setupFileAtHome
+	setupFileAtHome    = "root/tool/a"
 )
 
 func TestRandomHistoriesRestoreWhatWasSaved(t *testing.T) {
@@ -110,6 +111,8 @@ type history struct {
 	pod *pod
 	// script is the task's command, or nil if that has ended. model works in the reference folder.
 	script, model *remoteScript
+	// initial has the files that the first command found.
+	initial filetest.Tree
 	// given has the inputs and the setup's files that were untouched when the command started.
 	given filetest.Tree
 	ties  filetest.Ties
@@ -146,7 +149,8 @@ func (h *history) begin() {
 	h.replacePod()
 	h.open(nil)
 	h.startCommand()
-	h.given = h.scan(h.root)
+	h.initial = h.scan(h.root)
+	h.given = h.initial
 	h.resetModel()
 }
 
@@ -291,6 +295,11 @@ func (h *history) observe() (tree filetest.Tree, given map[string]bool) {
 
 // restore starts the command from a snapshot, and checks what it finds.
 func (h *history) restore(s *modelSnapshot, isMove bool) {
+	// A surviving pod has no original of a file that the setup wrote into the home folder.
+	if !isMove && s.given[setupFileAtHome] {
+		entry, exists := h.scan(h.root)[setupFileAtHome]
+		isMove = !exists || entry != h.given[setupFileAtHome]
+	}
 	what := "rollback to " + s.id
 	if isMove {
 		what, s.isChecked = "new pod from "+s.id, true
