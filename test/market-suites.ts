@@ -141,7 +141,10 @@ export const marketSuites: readonly Suite[] = [
     files: ["test/nvidia/*.slow.test.ts"],
     needs: [...realPods, ...standInDriver],
   }),
-  eachFile({ group: "saves", files: ["test/saves/*.slow.test.ts"], needs: lightPods }),
+  eachFile(
+    { group: "saves", files: ["test/saves/*.slow.test.ts"], needs: lightPods },
+    { optuna: { needs: [...lightPods, "python-venv"] } },
+  ),
   eachFile(
     { group: "managed", files: ["test/managed/*.test.ts"], needs: [...realPods, "python"] },
     { lab: { needs: lightPods }, money: { needs: lightPods }, bucket: { needs: [...lightPods, "root"] } },
