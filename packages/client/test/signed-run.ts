@@ -100,5 +100,5 @@ export async function aSignedRun(...sites: readonly Site[]) {
   } as never;
   const fetch = (sink: ResultSink, some = leases) =>
     fetchRun({ market, links, key, sink, run: { taskId, leases: some } });
-  return { market, leases, tasks, taskKey, fetch };
+  return { market, links, key, leases, tasks, taskKey, fetch };
 }

@@ -7,6 +7,7 @@ import {
   resultDigest,
   resultSigner,
   specDigest,
+  type TaskSpec,
 } from "@dekuper/protocol";
 import { type Address, type Hex, isAddressEqual } from "viem";
 import { pause } from "../base/clock.ts";
@@ -86,6 +87,8 @@ export async function fetchRun(options: {
   readonly key: SpendingKey;
   /** If the run includes its spec, the spec's size limit is enforced on the result. */
   readonly run: RunRef & Partial<Pick<Run, "spec" | "specDigest" | "inputs" | "round" | "former">>;
+  /** @internal The size limit of a run that does not include its spec. */
+  readonly limits?: Pick<TaskSpec, "workers" | "output"> | undefined;
   readonly sink: ResultSink;
   /**
    * Skips the acknowledgement, so that providers keep the result for the full period. Set this unless the sink stores all
@@ -108,7 +111,7 @@ export async function fetchRun(options: {
     downloading = download({
       key,
       sink,
-      spec: run.spec,
+      spec: run.spec ?? options.limits,
       bundles: new Map(
         found.map(({ site, lease, result }) => [
           site,
@@ -144,7 +147,7 @@ export async function fetchRun(options: {
       await download({
         key,
         sink: below,
-        spec: run.spec,
+        spec: run.spec ?? options.limits,
         bundles: new Map(bundles),
         open: links.openPart,
         onProgress,

@@ -208,6 +208,8 @@ export interface Controller {
   readonly waitsUntil?: number | undefined;
   /** The seconds at the end of the controller's lease that the budget pays for: see `overtime.ts`. */
   readonly overtimeSeconds?: number | undefined;
+  /** The output limit of the controller's task. Only the machine that launched it records this. */
+  readonly maxOutputBytes?: number | undefined;
   /** True in the controller's own copy of the record. */
   readonly isHere?: boolean | undefined;
   /** When the controller wrote the last report merged into this record, in milliseconds by its own clock. */

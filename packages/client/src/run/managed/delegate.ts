@@ -170,14 +170,14 @@ async function launchController(
   // Once the order may be in flight, the hand-over must not be interrupted.
   const interrupted = new AbortController();
   const interrupt = (): void => interrupted.abort(signal?.reason);
-  const save = async ({ leases }: Run): Promise<void> => {
+  const save = async ({ leases, spec }: Run): Promise<void> => {
     signal?.removeEventListener("abort", interrupt);
     const { taskId, index, orderBefore } = leaseAt({ leases }, 0);
     const ordered = { lease: { taskId, index, node, orderBefore }, waitsUntil: account.now() + waitSeconds };
     for (const id of ids)
       await account.update(id, (now) => ({
         ...now,
-        controller: now.controller && { ...now.controller, ...ordered },
+        controller: now.controller && { ...now.controller, ...ordered, maxOutputBytes: spec.output.maxBytes },
       }));
   };
   signal?.throwIfAborted();
