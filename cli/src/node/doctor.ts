@@ -7,6 +7,7 @@ import { printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
 import { agentImageOf, kubeconfigOf } from "./cluster.ts";
+import { checkContracts } from "./contracts-check.ts";
 import { DEFAULT_CONFIG_PATH, loadOwnNode } from "./own-node.ts";
 
 interface Options {
@@ -36,7 +37,12 @@ export const doctor: Handler<Options> = async (context, _, options) => {
     targets: { metadata, outside },
     signal: context.signal,
   });
-  const report = { ...found, checks: [...found.checks, ...(config ? await checkNode(config) : [])] };
+  const checks = [...found.checks];
+  if (config && network) {
+    const rpcUrls = config.rpcUrls ?? network.rpcUrls;
+    checks.push(...(await checkNode(config)), await checkContracts({ ...network, rpcUrls }));
+  }
+  const report = { ...found, checks };
   const isHealthy = report.checks.every(({ ok }) => ok);
   const own = config && (await loadOwnNode(context, options.config));
   const next = own && ((await own.status()) === undefined ? own.revive() : own.command("status"));

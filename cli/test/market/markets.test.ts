@@ -10,6 +10,7 @@ import { freePort } from "../../../devnet/market/src/processes.ts";
 import { deployMarket, type TestAccount } from "../../../packages/client/test/chain.ts";
 import { scratchFolder, writeFiles } from "../../../packages/protocol/test/scratch.ts";
 import { runHere } from "../../../test/kit/in-process.ts";
+import { checkContracts } from "../../src/node/contracts-check.ts";
 import { MarketFixture } from "../market-fixture.ts";
 
 describe("dekuper market", () => {
@@ -81,6 +82,20 @@ describe("dekuper market", () => {
     await fixture.market.deployer.market.deposit(0n, { to: node, coin: parseEther(amount) });
     assert.doesNotMatch(await status(), /Send/);
     assert.equal((await gasCheck())?.ok, true);
+  });
+
+  it("fails a node's doctor unless Dekuper's code created the contracts", async () => {
+    const { network, rpcUrl } = fixture.market;
+    const detail = "Dekuper's own code created them";
+    assert.deepEqual(await checkContracts(network), { check: "contracts", ok: true, detail });
+    const { deploymentBlock, deploymentBlockHash } = (await deployMarket(rpcUrl, "Credits")).deployment;
+    const deployment = { ...network.deployment, deploymentBlock, deploymentBlockHash };
+    const found = await checkContracts({ ...network, deployment });
+    assert.equal(found.ok, false);
+    assert.match(
+      `${found.detail}. ${found.hint}`,
+      /did not create its contracts in block \d+\. Sell nothing/,
+    );
   });
 
   it("keeps markets by name, and never lets a file replace another market", async () => {
