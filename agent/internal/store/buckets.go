@@ -26,7 +26,7 @@ var s3ErrorCodePattern = regexp.MustCompile(`<Code>(\w+)<`)
 type presignedURL struct {
 	URL     string
 	Headers map[string]string
-	// Own lists the provider's own public addresses, which the request must not reach.
+	// Own lists the provider's own public addresses and CIDR ranges, which the request must not reach.
 	Own []string
 }
 

@@ -40,17 +40,31 @@ type egressClient struct {
 	// of its own.
 	loadRootCAs func(context.Context) ([]string, error)
 
-	lock sync.Mutex // lock guards the fields below.
-	// providerAddresses lists the addresses that the cached transports were built to refuse.
+	lock sync.Mutex // lock guards the field below.
+	// cached has the newest transports first.
+	cached []transportPair
+}
+
+// maxTransportPairs allows one pair for the hosts that the provider has opened, and one for all others.
+const maxTransportPairs = 2
+
+type transportPair struct {
+	// providerAddresses lists the addresses and CIDR ranges that the transports were built to refuse.
 	providerAddresses []string
 	direct, proxied   *http.Transport
 }
 
-// checkAddress refuses an address that is not public, or is one of the provider's own.
+// checkAddress refuses an address that is not public, is the provider's own, or is in one of its subnets.
 func (c *egressClient) checkAddress(host string, address netip.Addr, providerAddresses []string) error {
 	isOwn := func(text string) bool { parsed, _ := netip.ParseAddr(text); return parsed.Unmap() == address }
 	if !c.isPublic(address) || slices.ContainsFunc(providerAddresses, isOwn) {
 		return forbiddenURLError(fmt.Sprintf("%s leads to %s, which tasks may not reach", host, address))
+	}
+	for _, text := range providerAddresses {
+		if subnet, err := netip.ParsePrefix(text); err == nil && subnet.Contains(address) {
+			return forbiddenURLError(fmt.Sprintf(
+				"%s is in the provider's own subnet, and not in its `internet.privateHosts`", host))
+		}
 	}
 	return nil
 }
@@ -63,8 +77,10 @@ func (c *egressClient) transports(
 ) (direct, proxied *http.Transport, err error) {
 	c.lock.Lock()
 	defer c.lock.Unlock()
-	if c.direct != nil && slices.Equal(c.providerAddresses, providerAddresses) {
-		return c.direct, c.proxied, nil
+	for _, pair := range c.cached {
+		if slices.Equal(pair.providerAddresses, providerAddresses) {
+			return pair.direct, pair.proxied, nil
+		}
 	}
 	certificates, err := c.loadRootCAs(ctx)
 	if err != nil {
@@ -72,16 +88,16 @@ func (c *egressClient) transports(
 	}
 	trusted := x509.NewCertPool()
 	trusted.AppendCertsFromPEM([]byte(strings.Join(certificates, "\n")))
-	c.providerAddresses, c.direct = providerAddresses, &http.Transport{
+	direct = &http.Transport{
 		TLSClientConfig: &tls.Config{
 			RootCAs: trusted,
 		}, TLSHandshakeTimeout: bucketIdleTimeout, IdleConnTimeout: bucketIdleTimeout,
 		MaxResponseHeaderBytes: 4 * maxMessageBytes, MaxIdleConnsPerHost: 64, DisableCompression: true, WriteBufferSize: 256 << 10,
 	}
-	c.proxied = c.direct.Clone()
-	c.proxied.Proxy = c.proxyFor
+	proxied = direct.Clone()
+	proxied.Proxy = c.proxyFor
 	// Check the address that is actually dialled, so that DNS rebinding cannot get around the guard.
-	c.direct.DialContext = func(ctx context.Context, network, target string) (net.Conn, error) {
+	direct.DialContext = func(ctx context.Context, network, target string) (net.Conn, error) {
 		host, _, _ := net.SplitHostPort(target)
 		dialer := net.Dialer{Timeout: bucketIdleTimeout, Control: func(_, dialled string, _ syscall.RawConn) error {
 			to, _ := netip.ParseAddrPort(dialled)
@@ -89,7 +105,9 @@ func (c *egressClient) transports(
 		}}
 		return dialer.DialContext(ctx, network, target)
 	}
-	return c.direct, c.proxied, nil
+	c.cached = slices.Insert(c.cached, 0, transportPair{providerAddresses, direct, proxied})
+	c.cached = c.cached[:min(len(c.cached), maxTransportPairs)]
+	return direct, proxied, nil
 }
 
 // roundTrip sends a request unless it targets a private address, one of providerAddresses, or the mail port.

@@ -1,6 +1,7 @@
 import { Resolver } from "node:dns/promises";
 import { isPublicAddress } from "@dekuper/protocol/node";
 import type { Clock } from "../base/clock.ts";
+import { containsAddress, toBlockList } from "../base/ip-ranges.ts";
 import type { PrivateHost } from "../cluster/driver.ts";
 import type { PodOptions } from "../cluster/objects/pod.ts";
 import { isHostAllowlisted } from "../cluster/private-hosts.ts";
@@ -9,6 +10,8 @@ interface HostCheckDeps {
   readonly clock: Pick<Clock, "now" | "sleep">;
   readonly sets?: PodOptions["networkSets"];
   readonly privateHosts: () => Promise<readonly PrivateHost[]>;
+  /** Returns the public CIDR ranges that the gateway blocks too. */
+  readonly closedSubnets?: () => readonly string[];
   /**
    * Resolves a host name, by DNS unless overridden. Returns no addresses for an unknown name, and throws if the resolver
    * fails.
@@ -65,8 +68,13 @@ export class HostCheck {
     const at = clock.now();
     for (const [name, entry] of this.known) if (at - entry.at >= DNS_CACHE_TTL_MS) this.known.delete(name);
     if (!this.known.has(host) && this.known.size < MAX_CACHED_HOSTS)
-      this.known.set(host, { at, isPublic: resolve(host).then((found) => found.some(isPublicAddress)) });
+      this.known.set(host, { at, isPublic: resolve(host).then((found) => this.hasOpenAddress(found)) });
     return this.known.get(host)?.isPublic;
+  }
+
+  private hasOpenAddress(addresses: readonly string[]): boolean {
+    const closed = toBlockList(this.deps.closedSubnets?.() ?? []);
+    return addresses.some((address) => isPublicAddress(address) && !containsAddress(closed, address));
   }
 }
 

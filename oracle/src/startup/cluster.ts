@@ -1,4 +1,5 @@
 import { DekuperError } from "@dekuper/protocol";
+import { closedSubnetsOf } from "../base/own-subnets.ts";
 import { retryUntilReachable } from "../base/retry.ts";
 import { reloadingKubeconfig } from "../cluster/api/kubeconfig.ts";
 import { KubernetesApi } from "../cluster/api/kubernetes-api.ts";
@@ -118,6 +119,7 @@ function kubernetesDriver(
     privateCa: config.internet.privateCa,
     proxy: config.internet.proxy,
     ownAddresses: announcedIpsOf(config),
+    closedSubnets: () => closedSubnetsOf(network),
     onTraffic: ({ sent, received }) => {
       metrics.traffic.inc({ direction: "sent" }, sent);
       metrics.traffic.inc({ direction: "received" }, received);

@@ -31,7 +31,7 @@ export function runLeases(
   base: DaemonContext,
   chain: ChainServices,
   cluster: ClusterServices,
-  { accounts, waiting, downloads, capacity, disk, room, volumeService, ownAddresses }: MarketServices,
+  { accounts, waiting, downloads, capacity, disk, room, volumeService, egress }: MarketServices,
   nodeLinks: NodeMesh | undefined,
 ): {
   readonly runs: RunService;
@@ -66,7 +66,7 @@ export function runLeases(
     ...shared,
     dir: join(config.stateDir, "buckets"),
     line: async () => {
-      line ??= createBucketTransport(blobs, await ownAddresses());
+      line ??= createBucketTransport(blobs, await egress.ownAddresses(), egress);
       return line;
     },
   });

@@ -1,6 +1,7 @@
 import { formatBytes } from "@dekuper/protocol";
 import { systemClock } from "../base/clock.ts";
 import { sanitizeText } from "../base/log.ts";
+import { closedSubnetsOf } from "../base/own-subnets.ts";
 import { announcedIpsOf } from "../cluster/api/own-address.ts";
 import { isHostAllowlisted } from "../cluster/private-hosts.ts";
 import type { OracleConfig } from "../config/schema.ts";
@@ -74,17 +75,16 @@ export function createMarketServices(
     now: clock.now,
   });
   const privateHosts = async () => (await driver.privateHosts?.()) ?? [];
+  const openedHosts = async () => (await privateHosts()).filter(({ host }) => isHostAllowlisted(host, ["*"]));
+  const closedSubnets = () => closedSubnetsOf(network);
   const downloads = new Downloads({
     requireSpare: (size) => room.requireSpare(size),
     blobs,
     dir: config.stateDir,
     secret: state.secretFor("downloads"),
     maxBytes: disk.downloadBytes,
-    ownAddresses,
-    openedHosts: async () => ({
-      hosts: (await privateHosts()).filter(({ host }) => isHostAllowlisted(host, ["*"])),
-      ca: config.internet.privateCa,
-    }),
+    ownAddresses: async () => [...(await ownAddresses()), ...closedSubnets()],
+    openedHosts: async () => ({ hosts: await openedHosts(), ca: config.internet.privateCa }),
     now: () => Math.floor(clock.now() / 1000),
     log,
   });
@@ -111,7 +111,7 @@ export function createMarketServices(
   };
   privateHosts().then(warnOfProblems, () => undefined); // an unreachable cluster is reported elsewhere
   const desk = new QuoteService({
-    hosts: new HostCheck({ clock: systemClock, sets: config.internet.sets, privateHosts }),
+    hosts: new HostCheck({ clock: systemClock, sets: config.internet.sets, privateHosts, closedSubnets }),
     volumes: volumeService,
     room,
     ...shared,
@@ -138,5 +138,6 @@ export function createMarketServices(
     onRefusal: (reason) => metrics.refusals.inc({ reason }),
     signal: life.signal,
   });
-  return { accounts, capacity, downloads, waiting, desk, disk, room, volumeService, ownAddresses };
+  const egress = { ownAddresses, closedSubnets, openedHosts };
+  return { accounts, capacity, downloads, waiting, desk, disk, room, volumeService, egress };
 }

@@ -4,6 +4,7 @@ import { HostCheck } from "../../src/offers/host-check.ts";
 
 const names: Readonly<Record<string, string[]>> = {
   "public.test": ["10.0.0.1", "93.184.215.14"],
+  "neighbour.test": ["88.99.1.7"],
   "inner.test": ["10.0.0.1"],
 };
 
@@ -13,6 +14,7 @@ function aCheck() {
   const check = new HostCheck({
     clock: { now: () => time.now, sleep: () => time.late.promise },
     sets: { own: ["inner.test"] },
+    closedSubnets: () => ["88.99.1.2/24"],
     privateHosts: async () => [
       { host: "mirror.test", port: 443, addresses: ["10.0.0.8"] },
       { host: "api.test", port: 443, addresses: [] },
@@ -34,6 +36,10 @@ describe("the check of a task's hosts", () => {
       "missing.test",
       "api.test",
     ]);
+  });
+
+  it("reports a public host in the daemon's own subnet", async () => {
+    assert.deepEqual(await aCheck().check.unreachable(["neighbour.test"], ["*"]), ["neighbour.test"]);
   });
 
   it("looks up only single names that the task's network includes", async () => {

@@ -48,6 +48,8 @@ type Server struct {
 	Names []string     // Hosts that the task may connect to: names, `*.example.org` for all subdomains, and `*` for all.
 	Own   []netip.Addr // Public addresses of the provider's machines, which tasks must not reach from inside.
 
+	// Subnets has the public ranges of the provider's network, in which tasks reach only the private hosts.
+	Subnets []netip.Prefix
 	// Addresses of the provider's private hosts, by HOST:PORT. The gateway's network policy allows exactly these.
 	Private map[string][]netip.Addr
 	// The way to all other hosts, if it has addresses.
@@ -76,6 +78,13 @@ func Run(names []string) error {
 			return fmt.Errorf("GATEWAY_CLOSED: %w", err)
 		}
 		s.Own = append(s.Own, address)
+	}
+	for text := range strings.FieldsSeq(os.Getenv("GATEWAY_SUBNETS")) {
+		subnet, err := netip.ParsePrefix(text)
+		if err != nil {
+			return fmt.Errorf("GATEWAY_SUBNETS: %w", err)
+		}
+		s.Subnets = append(s.Subnets, subnet)
 	}
 	if s.Private, err = parsePrivate(os.Getenv("GATEWAY_PRIVATE")); err != nil {
 		return fmt.Errorf("GATEWAY_PRIVATE: %w", err)
@@ -186,7 +195,7 @@ func (s *Server) lookUp(host string) ([]netip.Addr, error) {
 	}
 	public := []netip.Addr{}
 	for _, address := range found {
-		if IsPublic(address) && !s.isOwn(address) {
+		if IsPublic(address) && !s.isOwn(address) && !s.isInSubnet(address) {
 			public = append(public, address)
 		}
 	}
@@ -216,4 +225,9 @@ func (s *Server) isOwn(address netip.Addr) bool {
 	is := func(own netip.Addr) bool { return UnwrapIPv4(own) == UnwrapIPv4(address) }
 	return slices.ContainsFunc(s.Own, is) ||
 		slices.ContainsFunc(s.Upstream.Addresses, func(proxy netip.AddrPort) bool { return is(proxy.Addr()) })
+}
+
+func (s *Server) isInSubnet(address netip.Addr) bool {
+	address = UnwrapIPv4(address)
+	return slices.ContainsFunc(s.Subnets, func(subnet netip.Prefix) bool { return subnet.Contains(address) })
 }

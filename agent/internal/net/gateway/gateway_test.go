@@ -48,6 +48,24 @@ func TestAddressesThatAreNotPublicAreNeverDialed(t *testing.T) {
 	}
 }
 
+func TestOnlyPrivateHostsAreDialedInTheProvidersSubnets(t *testing.T) {
+	subnets := []netip.Prefix{netip.MustParsePrefix("88.99.1.2/24"), netip.MustParsePrefix("2a01:4f8::2/64")}
+	for _, address := range []string{"88.99.1.7", "::ffff:88.99.1.7", "64:ff9b::88.99.1.7", "2a01:4f8::7"} {
+		server, addresses := dialed([]string{"*"}, address)
+		server.Subnets = subnets
+		server.Private = map[string][]netip.Addr{"mirror.test:443": {netip.MustParseAddr("88.99.1.7")}}
+		if _, err := server.open("mirror.test:22", server.Names); !strings.Contains(err.Error(), advice) {
+			t.Errorf("%s: got %v", address, err)
+		}
+		for _, host := range []string{address, "mirror.test", "88.99.2.7"} {
+			server.open(net.JoinHostPort(host, "443"), server.Names)
+		}
+		if got := strings.Join(*addresses, " "); got != "88.99.1.7:443 88.99.2.7:443" {
+			t.Errorf("%s: dialed %s", address, got)
+		}
+	}
+}
+
 func TestTheCheckedAddressIsDialed(t *testing.T) {
 	server, addresses := dialed([]string{"*"}, "10.0.0.1", publicAddress, "64:ff9b::5db8:d70e", "2606:4700::1111")
 	server.open("example.org:443", server.Names)

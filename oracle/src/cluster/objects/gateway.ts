@@ -50,6 +50,7 @@ export function renderGateway(
   const named = hosts.flatMap(({ host, port, addresses }) => addresses.map((at) => `${host}:${port}=${at}`));
   const own = new Set([...machineAddressesOf(options.machines), ...(options.ownAddresses ?? [])]);
   const closed = [...own].filter((address) => isPublicAddress(address));
+  const subnets = options.closedSubnets?.() ?? [];
   const isLost = (key: string) => ({
     key: `node.kubernetes.io/${key}`,
     operator: "Exists",
@@ -89,6 +90,8 @@ export function renderGateway(
               env: [
                 { name: GATEWAY_TOKEN_VARIABLE, value: options.token },
                 { name: "GATEWAY_CLOSED", value: closed.join(" ") },
+                // Not in GATEWAY_CLOSED, where agents up to 0.4.0 reject a range.
+                ...(subnets.length > 0 ? [{ name: "GATEWAY_SUBNETS", value: subnets.join(" ") }] : []),
                 { name: "GATEWAY_PRIVATE", value: named.join(" ") },
                 ...(proxy ? proxyVariables(proxy) : []),
                 { name: "GOMEMLIMIT", value: "160MiB" },

@@ -66,6 +66,8 @@ export interface PodOptions extends Omit<MachineSelection, "agentImage">, AgentI
   readonly networkSets?: Readonly<Record<string, readonly string[]>>;
   /** The provider's IP addresses other than those of its machines, such as its router's. Tasks must not reach them. */
   readonly ownAddresses?: readonly string[];
+  /** @internal Returns the public CIDR ranges in which tasks reach only the provider's private hosts. */
+  readonly closedSubnets?: () => readonly string[];
   /** Owner references for the leases' namespaces, so that Kubernetes deletes them along with these owners. */
   readonly owners?: V1OwnerReference[];
 }

@@ -1,4 +1,5 @@
 import { type Digest, NO_COPY } from "@dekuper/protocol";
+import type { PrivateHost } from "../../cluster/driver.ts";
 import type { BlobStore } from "../../storage/chunks/blob-store.ts";
 
 /**
@@ -16,18 +17,36 @@ export interface BucketTransport {
   ): Promise<void>;
 }
 
+/** The provider's public subnets, in which a bucket must be one of the hosts that it has opened. */
+interface SubnetRules {
+  closedSubnets(): readonly string[];
+  openedHosts(): Promise<readonly PrivateHost[]>;
+}
+
+async function subnetsClosedTo(url: URL, rules: SubnetRules): Promise<readonly string[]> {
+  const subnets = rules.closedSubnets();
+  if (subnets.length === 0) return subnets;
+  const port = Number(url.port || (url.protocol === "https:" ? 443 : 80));
+  const opened = (await rules.openedHosts()).find((one) => one.host === url.hostname && one.port === port);
+  return opened?.addresses.length ? [] : subnets;
+}
+
 /** `own` lists the provider's own public addresses, which a presigned URL must not point to. */
 export function createBucketTransport(
   blobs: Pick<BlobStore, "push" | "pull">,
   own: readonly string[],
+  rules?: SubnetRules,
 ): BucketTransport {
-  // Normalize the URL, so that the blob store parses the same host from it as the daemon did.
-  const linkOf = (url: string) => ({ url: new URL(url).href, own });
+  const linkOf = async (text: string) => {
+    // Normalize the URL, so that the blob store parses the same host from it as the daemon did.
+    const url = new URL(text);
+    return { url: url.href, own: [...own, ...(rules ? await subnetsClosedTo(url, rules) : [])] };
+  };
   return {
-    put: (url, names, signal) => {
+    put: async (url, names, signal) => {
       const headers = url.includes(NO_COPY.name) ? { [NO_COPY.name]: NO_COPY.value } : {};
-      return blobs.push({ ...linkOf(url), headers, names }, signal);
+      return blobs.push({ ...(await linkOf(url)), headers, names }, signal);
     },
-    get: (url, part, signal) => blobs.pull({ ...linkOf(url), ...part }, signal),
+    get: async (url, part, signal) => blobs.pull({ ...(await linkOf(url)), ...part }, signal),
   };
 }

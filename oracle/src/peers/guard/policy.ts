@@ -6,12 +6,12 @@
 
 import { lookup } from "node:dns/promises";
 import { type BlockList, isIP } from "node:net";
-import { type NetworkInterfaceInfo, networkInterfaces } from "node:os";
 import { DekuperError, type DirectoryNode, isDekuperError } from "@dekuper/protocol";
 import { isPublicAddress } from "@dekuper/protocol/node";
 import type { Address } from "viem";
 import { containsAddress, toBlockList, toCidr } from "../../base/ip-ranges.ts";
 import { sanitizeText } from "../../base/log.ts";
+import { ownSubnets, publicInterfaces } from "../../base/own-subnets.ts";
 
 const SETTING = "privatePeers";
 /** Reading the interfaces takes milliseconds on a machine with many pods. */
@@ -114,10 +114,8 @@ export class DialPolicy {
     return containsAddress(this.own.ranges, address);
   }
 
-  /** Includes this machine's subnets, because a campus or an IPv6 network has public addresses behind its firewall. */
   private ownRanges(): string[] {
-    const subnets = publicInterfaces().map(({ address, cidr }) => cidr ?? address);
-    return [subnets, ...this.ownBySource.values()].flat().map(toCidr);
+    return [ownSubnets(), ...this.ownBySource.values()].flat().map(toCidr);
   }
 }
 
@@ -126,11 +124,6 @@ export function refusalIn(error: unknown): DekuperError | undefined {
   if (error instanceof AggregateError) return error.errors.map(refusalIn).find(Boolean);
   return isDekuperError(error) && error.details.setting === SETTING ? error : undefined;
 }
-
-const publicInterfaces = (): NetworkInterfaceInfo[] =>
-  Object.values(networkInterfaces())
-    .flatMap((addresses) => addresses ?? [])
-    .filter(({ address }) => isPublicAddress(address));
 
 /** On a network without IPv4, DNS64 wraps each IPv4 address in the prefix of RFC 6052. */
 function withoutNat64(address: string): string {

@@ -9,6 +9,7 @@ import { request as requestSecurely } from "node:https";
 import { isIP } from "node:net";
 import { createSecureContext, getCACertificates } from "node:tls";
 import { guardedAgent, isPublicAddress, openLookup } from "@dekuper/protocol/node";
+import { containsAddress, toBlockList } from "../../base/ip-ranges.ts";
 import type { PrivateHost } from "../../cluster/driver.ts";
 
 export const HUGGING_FACE_URL = "https://huggingface.co";
@@ -106,14 +107,16 @@ export interface AllowedPrivateHosts {
 }
 
 /**
- * Creates a `FileFetcher` that can reach only public addresses other than the provider's `own`, and each allowed private host on
- * its configured port. The same rules apply to redirects.
+ * Creates a `FileFetcher` that can reach only public addresses outside the provider's `own` addresses and CIDR ranges, and each
+ * allowed private host on its configured port. The same rules apply to redirects.
  */
 export function createFileFetcher(
   own: ReadonlySet<string> = new Set(),
   opened: AllowedPrivateHosts = { hosts: [] },
 ): FileFetcher {
-  const isPublic = (address: string): boolean => isPublicAddress(address) && !own.has(address);
+  const closed = toBlockList([...own]);
+  const isPublic = (address: string): boolean =>
+    isPublicAddress(address) && !containsAddress(closed, address);
   const askPublic = createRestrictedSender(isPublic);
   const askOpened = new Map<PrivateHost, RequestSender>();
   const ask: RequestSender = (url, ...rest) => {

@@ -99,7 +99,7 @@ const PROGRESS_INTERVAL_MS = 500;
 const CACHE_LOOKUP_BATCH_SIZE = 1_000;
 
 const { inbox } = workerData as WorkerOptions;
-/** The provider's own addresses, which are blocked. None is ever removed, because it may have open connections. */
+/** The provider's own addresses and subnets, which are blocked. None is ever removed, because it may have open connections. */
 const providerAddresses = new Set<string>();
 const mainThread = connectRemoteCalls<MainThreadApi>(parentPort as NonNullable<typeof parentPort>, {
   fetch: async (order, signal) => {
@@ -114,10 +114,10 @@ const mainThread = connectRemoteCalls<MainThreadApi>(parentPort as NonNullable<t
 
 async function fetchInput(order: FetchInputRequest, signal: AbortSignal): Promise<FetchedTree> {
   const { id, from, to, token, scope, mtime } = order;
+  for (const address of order.ownAddresses) providerAddresses.add(address);
   const getPublic = createFileFetcher(providerAddresses, order.opened);
   const get: FileFetcher = (wanted) => getPublic({ ...wanted, token });
   const key = new TaskKey(hexToBytes(order.seed), order.salt);
-  for (const address of order.ownAddresses) providerAddresses.add(address);
   const now = { done: 0, total: 0, problem: undefined as string | undefined };
   const timer = setInterval(() => void mainThread.progress({ id, ...now }), PROGRESS_INTERVAL_MS);
   try {

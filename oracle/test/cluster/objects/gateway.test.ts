@@ -27,6 +27,7 @@ const job = renderGateway(node, order, {
   networkSets: { mirror: ["pypi.example.net"] },
   machines: [machine("10.0.0.2", "88.99.1.2"), machine("2a01:4f8::2", "fd00::2")],
   ownAddresses: ["88.99.1.2", "81.2.69.160", "192.168.1.1"],
+  closedSubnets: () => ["88.99.1.2/24", "2a01:4f8::2/64"],
   token: "secret",
 });
 const container = job.spec?.template.spec?.containers[0];
@@ -49,6 +50,13 @@ describe("the gateway of a lease", () => {
     assert.equal(
       container?.env?.find(({ name }) => name === "GATEWAY_CLOSED")?.value,
       "88.99.1.2 2a01:4f8::2 81.2.69.160",
+    );
+  });
+
+  it("is told the daemon's subnets", () => {
+    assert.equal(
+      container?.env?.find(({ name }) => name === "GATEWAY_SUBNETS")?.value,
+      "88.99.1.2/24 2a01:4f8::2/64",
     );
   });
 

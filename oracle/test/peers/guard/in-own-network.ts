@@ -15,6 +15,7 @@ import { multiaddr } from "@multiformats/multiaddr";
 import { generatePrivateKey } from "viem/accounts";
 import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
 import { systemClock } from "../../../src/base/clock.ts";
+import { ownSubnets } from "../../../src/base/own-subnets.ts";
 import { peerIdOfNode } from "../../../src/peers/dialer.ts";
 import { DialPolicy } from "../../../src/peers/guard/policy.ts";
 import { MeshRelay } from "../../../src/peers/mesh/relay.ts";
@@ -250,9 +251,9 @@ describe("a node of an open market", () => {
     }
   });
 
-  it("downloads nothing from its own public addresses", async () => {
-    const get = createFileFetcher(new Set(dialPolicy.ownAddresses()));
-    for (const host of ["12.0.0.1", CLUSTER, ANNOUNCED])
+  it("downloads nothing from its own public addresses and subnets", async () => {
+    const get = createFileFetcher(new Set([...dialPolicy.ownAddresses(), ...ownSubnets()]));
+    for (const host of ["12.0.0.1", NEIGHBOUR, CLUSTER, ANNOUNCED])
       await assert.rejects(get({ url: `http://${host}:${TRAP}/`, signal: patient() }), /may not reach/);
     assert.deepEqual([...reached], []);
   });
