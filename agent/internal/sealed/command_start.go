@@ -96,7 +96,7 @@ func (f *Folder) applyPending() ([]*restoredEntry, error) {
 		f.start = scanLayout(source{root, true, f.filled, f.area})
 	}
 	if f.area != nil {
-		f.area.prepare(root)
+		touchStaged(root)
 	}
 	if err := Unstage(f.work); err != nil || f.pending == nil {
 		return nil, err

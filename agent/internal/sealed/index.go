@@ -76,7 +76,7 @@ func (l *listing) fitMovedInputs(maxBytes int64) {
 		if !file.isMovedInput {
 			return false
 		}
-		folder := path.Dir(file.Path)
+		folder := file.Path
 		for l.foreignFolders[path.Dir(folder)] {
 			folder = path.Dir(folder)
 		}

@@ -140,7 +140,7 @@ func (l *listing) visit(from source, name string, entry fs.DirEntry) error {
 		l.noteFolder(from, name, info)
 	}
 	isChanged := changedAt(info).After(since)
-	isNew := (isChanged || l.foreignFolders[path.Dir(name)]) && !l.provenance.isPristine(name, info)
+	isNew := (isChanged || l.wasMoved(name, info)) && !l.provenance.isPristine(name, info)
 	kind, target := info.Mode().Type(), ""
 	if kind == fs.ModeSymlink {
 		if target, err = root.Readlink(name); err != nil {

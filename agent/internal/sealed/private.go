@@ -31,8 +31,8 @@ type Area struct {
 	// container.
 	Excluded []string
 
-	// baseline records the files that existed before the first command, by their baselineVersion. It tells
-	// unchanged ones whose ctime has advanced, as it does when an image's files are shared through hard links.
+	// baseline records the image's hard-linked files, by their baselineVersion. If a runtime shares them
+	// between containers, their ctime advances without any change.
 	baseline map[string]uint64
 	// oversizedFolders is the set of folders that are excluded for having too many files.
 	oversizedFolders sync.Map
@@ -46,6 +46,7 @@ func (f *Folder) AddPrivate(areas ...*Area) {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	for _, area := range areas {
+		area.baseline = area.scanBaseline()
 		f.private = append(f.private, &Folder{work: area.Dir, area: area, Spare: f.Spare, provenance: f.provenance})
 	}
 }
@@ -66,7 +67,7 @@ const cacheVolumes = "/dekuper/cache"
 // skipped, and the agent links the caches itself for each run that has them.
 func (a *Area) holds(name string, info fs.FileInfo, target string) bool {
 	_, isCrowded := a.oversizedFolders.Load(topVisibleFolder(name))
-	isFromImage := hasSeveralNames(info) && a.baseline[name] == baselineVersion(info)
+	isFromImage := a.baseline[name] == baselineVersion(info)
 	isCacheLink := strings.HasSuffix(path.Dir(target), cacheVolumes)
 	return !isCrowded && !belongsToAgent(name) && !isFromImage && !isCacheLink && info.Mode().Type() != fs.ModeSocket
 }
@@ -98,11 +99,8 @@ func (a *Area) excludeFolderWithMostFiles(listed *listing) {
 	a.oversizedFolders.Store(largest, true)
 }
 
-// prepare is called when a command starts, before the restored files are moved into the folder.
-func (a *Area) prepare(root *os.Root) {
-	if a.baseline == nil {
-		a.baseline = a.scanBaseline(root)
-	}
+// touchStaged is called before the restored files are moved into the home or temporary folder.
+func touchStaged(root *os.Root) {
 	// Snapshots detect changes by ctime, and moving a folder does not update the ctime of its files. This
 	// no-op chown does, so the next snapshot includes every restored file.
 	_ = fs.WalkDir(anyNames{root}, staging, func(name string, _ fs.DirEntry, _ error) error {
@@ -111,16 +109,16 @@ func (a *Area) prepare(root *os.Root) {
 	})
 }
 
-func (a *Area) scanBaseline(root *os.Root) map[string]uint64 {
-	entries := map[string]uint64{}
-	_ = fs.WalkDir(anyNames{root}, ".", func(name string, entry fs.DirEntry, err error) error {
-		if len(entries) == maxBaselineEntries {
+func (a *Area) scanBaseline() map[string]uint64 {
+	entries, visited := map[string]uint64{}, 0
+	_ = fs.WalkDir(os.DirFS(a.Dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		if visited++; visited > maxBaselineEntries {
 			return fs.SkipAll
 		}
 		if err != nil || (name != "." && entry.IsDir() && a.skips(name)) {
 			return fs.SkipDir
 		}
-		if info, err := entry.Info(); err == nil {
+		if info, err := entry.Info(); err == nil && hasSeveralNames(info) {
 			entries[name] = baselineVersion(info)
 		}
 		return nil

@@ -158,7 +158,7 @@ func (f *Folder) removeEntriesNotInSnapshot(trees []*tree, unions map[bool]*unio
 		if err != nil || isWanted || skipped[entry.path] {
 			continue
 		}
-		wasMoved := entry.isWork && listed.foreignFolders[path.Dir(entry.path)]
+		wasMoved := entry.isWork && listed.wasMoved(entry.path, info)
 		predatesCommand := !wasRestored && !wasMoved && !changedAt(info).After(*f.commandBegan.Load())
 		if predatesCommand || entry.isWork && info.IsDir() && f.start[entry.path] != nil {
 			continue

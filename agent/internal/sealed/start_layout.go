@@ -24,11 +24,13 @@ type startFolder struct {
 	attributes
 	// names holds the sorted names of the folder's entries, each between two slashes.
 	names string
+	// inodes is the result of readInodes, if the file system hides exchanges.
+	inodes []uint64
 }
 
 // scanLayout records the folders of a source. It does not stat files.
 func scanLayout(from source) startLayout {
-	layout := startLayout{}
+	layout, needsInodes := startLayout{}, hidesExchanges(from.root.Name())
 	var scan func(folder string)
 	scan = func(folder string) {
 		info, err := from.root.Lstat(folder)
@@ -52,7 +54,10 @@ func scanLayout(from source) startLayout {
 			}
 			names = append(append(names, entry.Name()...), '/')
 		}
-		layout[folder] = &startFolder{stampOf(info), attributesOf(info), string(names)}
+		layout[folder] = &startFolder{version: stampOf(info), attributes: attributesOf(info), names: string(names)}
+		if needsInodes {
+			layout[folder].inodes = readInodes(filepath.Join(from.root.Name(), folder))
+		}
 	}
 	scan(".")
 	return layout
@@ -139,13 +144,19 @@ func (l *listing) noteFolder(from source, name string, info fs.FileInfo) {
 		return
 	}
 	// The ctime is checked too, because overlayfs does not always keep a folder's inode number.
-	mayHaveMoved := l.foreignFolders[path.Dir(name)] || changedAt(info).After(from.since)
+	mayHaveMoved := l.wasMoved(name, info) || changedAt(info).After(from.since)
 	if mayHaveMoved && l.start.isForeign(name, info) {
 		l.foreignFolders[name] = true
 	}
 	if before := l.start[name]; before != nil && before.version != stampOf(info) {
 		l.changedFolders[name] = true
 	}
+}
+
+// wasMoved reports whether an entry has come to its path in a way that its ctime may not show.
+func (l *listing) wasMoved(name string, info fs.FileInfo) bool {
+	parent := path.Dir(name)
+	return l.foreignFolders[parent] || l.changedFolders[parent] && l.start.wasExchanged(name, info)
 }
 
 // addDeletions lists the entries that the given subfolders of top have lost.
