@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -266,7 +267,11 @@ func (w *Watcher) handleEvent(descriptor int, watch int32, mask uint32, name str
 	case mask&syscall.IN_ATTRIB != 0:
 	case isFolder:
 		w.history.recordNewFolder(path, mask&syscall.IN_MOVED_TO != 0, now)
-		w.watchRecursively(descriptor, path, true)
+		// A folder has only one watch. Reaching it through a symlink would report its events under the wrong
+		// path from then on.
+		if w.isRealFolder(path) {
+			w.watchRecursively(descriptor, path, true)
+		}
 	case mask&syscall.IN_MOVED_TO != 0:
 		w.history.recordRename(path, now)
 	case mask&syscall.IN_CLOSE_WRITE != 0:
@@ -275,6 +280,15 @@ func (w *Watcher) handleEvent(descriptor int, watch int32, mask uint32, name str
 		w.history.recordModify(path, now)
 	}
 	w.markChanged(path)
+}
+
+// isRealFolder reports whether a path still leads to a folder, without any symlink below its root.
+func (w *Watcher) isRealFolder(path string) bool {
+	if slices.Contains(w.history.Roots, path) || path == filepath.Dir(path) {
+		return true
+	}
+	info, err := os.Lstat(path)
+	return err == nil && info.IsDir() && w.isRealFolder(filepath.Dir(path))
 }
 
 func (w *Watcher) markChanged(path string) {
