@@ -55,7 +55,7 @@ train-4a3329cc/private/tmp/eval/scores.json
 These files may hold credentials, so only you can open that folder, and \`output.to\` and \`run://\` inputs leave it out. A \`checkpoints\` bucket stores them encrypted.
 
 They use what is left of \`output.maxSize\`. Beyond 100,000 files, the top-level folder with the most files is skipped. So are files that \`setup\` wrote, installed packages,
-virtual environments, well-known download caches, folders with a \`CACHEDIR.TAG\`, empty folders, sockets, symlinks that point elsewhere, and empty files directly in \`~\` or \`/tmp\`.
+virtual environments, well-known download caches, folders with a \`CACHEDIR.TAG\`, and sockets. Empty files directly in \`~\` or \`/tmp\` and symlinks that point elsewhere return only to a restart.
 
 **Put large scratch files in \`/var/tmp\`,** because saving takes paid time. The log warns you if the command writes 1 MiB to a folder that is not saved, or 64 MiB to a cache.
 

@@ -130,3 +130,15 @@ func TestScratchDataIsOmittedInWholeFoldersAndNamed(t *testing.T) {
 		})
 	}
 }
+
+func TestARestartNamesTheFilesThatStayDeleted(t *testing.T) {
+	first, next := startPod(t), startWorker(t)
+	first.openKey()
+	first.startAfterSetup(1, "echo x >input/data.tar", "mv input/data.tar input/done")
+	first.end()
+	saved := newFakeNode("output")
+	saved.takeSnapshot(first)
+	saved.restore(next, nil, 2)
+	next.startAfterSetup(2, "echo x >input/data.tar", "ls input")
+	equal(t, "log", next.log(), "dekuper: The snapshot lacks \"data.tar\": the command had deleted or moved it.\ndone\n")
+}

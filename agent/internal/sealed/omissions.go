@@ -10,6 +10,9 @@ import (
 // maxPathsPerWarning limits how many entries one warning names.
 const maxPathsPerWarning = 5
 
+// staysDeleted marks an input that a restore has removed. It is not a reason in tree.Skipped.
+const staysDeleted = "deleted"
+
 // omissionWarnings has a warning for each reason in tree.Skipped that affects a restart.
 var omissionWarnings = map[string]string{
 	noTime:       "The snapshot lacks %s: there was no time left to copy it.",
@@ -19,6 +22,7 @@ var omissionWarnings = map[string]string{
 	unfinished:   "The snapshot lacks %s: it changed during the copy.",
 	unreadable:   "The snapshot lacks %s: it is not readable.",
 	badName:      "The snapshot lacks %s: its path is too long, or /output has the same one.",
+	staysDeleted: "The snapshot lacks %s: the command had deleted or moved it.",
 	special:      "The snapshot lacks %s: pipes and sockets are not saved.",
 }
 
@@ -49,6 +53,12 @@ func (f *Folder) rememberRestoredScratch(trees []*tree) {
 		if len(f.private) > 0 {
 			f.rememberScratch(index, nil)
 			lost, _ := index.lost()
+			lost = slices.Clone(lost)
+			for _, entry := range index.all().deleted {
+				if !f.isPrivate(entry) {
+					lost = append(lost, treeSkip{entry.path, staysDeleted})
+				}
+			}
 			warnings := warnAbout(lost)
 			// Releases up to 0.4.0 also give this reason for shadowed files, which are restored.
 			delete(warnings, badName)

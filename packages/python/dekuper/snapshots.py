@@ -12,8 +12,9 @@ from dekuper.command import DekuperError
 def commit() -> None:
     """Marks the current files of all workers as the checkpoint to restore after a restart.
 
-    Returns once the provider has stored the files. Call it from one process at each provider, after all
-    processes have finished saving. After the first commit, the provider takes snapshots only at commits.
+    Returns once the files may be changed again, and raises DekuperError if they cannot be kept. Call it from
+    one process at each provider, after all processes have finished saving. After the first commit, the
+    provider takes snapshots only at commits.
     """
     try:
         failure = _send_to_agent(b"commit\n")
