@@ -5,7 +5,7 @@ import { DekuperError } from "@dekuper/protocol";
 import { type DetachedProcess, startDetached } from "../../../cli/src/processes.ts";
 import { newSecret } from "../../light/src/secret.ts";
 import { IPC_SOCKET } from "./private-rpc.ts";
-import { freePort, untilReady } from "./processes.ts";
+import { freePort, hiddenEndpoint, untilReady } from "./processes.ts";
 import type { LocalAccount } from "./state.ts";
 
 /** Anvil's first account: a dev key that everybody knows, good for local chains only. */
@@ -22,18 +22,20 @@ export async function startChain(options: {
   logFile: string;
   /** See `anvil`. */
   statesFolder: string;
-  /** Whether it answers only through `private-rpc.ts`. Default: false. */
-  isPrivate?: boolean;
+  /** The program in this folder through which the chain answers. Default: none. */
+  proxy?: "private-rpc.ts" | "origin-proxy.ts";
   /** More arguments for anvil. */
   args?: readonly string[];
   signal?: AbortSignal | undefined;
   onStarted: (process: DetachedProcess) => void;
 }): Promise<{ rpcUrl: string }> {
-  const { logFile, statesFolder, isPrivate = false } = options;
+  const { logFile, statesFolder, proxy } = options;
+  const isPrivate = proxy === "private-rpc.ts";
   const port = await freePort();
   const rpcUrl = `http://127.0.0.1:${port}${isPrivate ? `/${newSecret()}` : ""}`;
   mkdirSync(statesFolder, { recursive: true, mode: 0o700 });
-  const { file, args } = anvil(port, resolve(statesFolder), isPrivate ? UNREACHABLE : undefined);
+  const inner = proxy && (isPrivate ? { host: UNREACHABLE, port } : await hiddenEndpoint());
+  const { file, args } = anvil(inner?.port ?? port, resolve(statesFolder), inner?.host);
   const chain = startDetached({
     name: "chain",
     file,
@@ -42,12 +44,11 @@ export async function startChain(options: {
     cwd: statesFolder,
   });
   options.onStarted(chain);
-  if (isPrivate) {
-    const proxy = { file: process.execPath, args: [join(import.meta.dirname, "private-rpc.ts")] };
+  if (proxy && inner) {
+    const program = { file: process.execPath, args: [join(import.meta.dirname, proxy)] };
     // Other accounts can read a process's arguments, but not its environment.
-    options.onStarted(
-      startDetached({ ...proxy, name: "chain proxy", logFile, cwd: statesFolder, env: { RPC_URL: rpcUrl } }),
-    );
+    const env = { RPC_URL: rpcUrl, CHAIN_URL: `http://${inner.host}:${inner.port}` };
+    options.onStarted(startDetached({ ...program, name: "chain proxy", logFile, cwd: statesFolder, env }));
   }
   await untilReady(chain, async () => (await rpc(rpcUrl, "eth_chainId", [])) === "0x7a69", {
     timeoutMs: 20_000,

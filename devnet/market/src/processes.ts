@@ -54,6 +54,13 @@ export async function freePort(): Promise<number> {
   }
 }
 
+/** Picks a random loopback address and a random free port, which a web page cannot find by scanning. */
+export async function hiddenEndpoint(): Promise<{ host: string; port: number }> {
+  const host = `127.${randomInt(1, 255)}.${randomInt(256)}.${randomInt(256)}`;
+  const port = randomInt(PORTS.first, PORTS.last);
+  return (await isFree(port)) ? { host, port } : hiddenEndpoint();
+}
+
 async function isFree(port: number): Promise<boolean> {
   const server = createServer();
   return new Promise((resolve) => {

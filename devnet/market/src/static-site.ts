@@ -4,6 +4,7 @@ import { createServer, type RequestListener } from "node:http";
 import { join } from "node:path";
 import sirv from "sirv";
 import { isSameSecret } from "../../light/src/secret.ts";
+import { isLocalOrigin } from "./local-origin.ts";
 
 /** Reads the network file for each request, because `dekuper up` may write it later. It holds the local key, which `token` protects. */
 export function staticSite(
@@ -24,6 +25,9 @@ export function staticSite(
     const isAllowed = !token || isSameSecret(request.headers.authorization, `Bearer ${token}`);
     if (path === "/network.json" && !isAllowed)
       response.writeHead(401, { "www-authenticate": "Bearer" }).end();
+    // A website can point its own name at loopback, and then read the key as if it were its own file.
+    else if (path === "/network.json" && !token && !isLocalOrigin(`http://${request.headers.host}`))
+      response.writeHead(403).end("Open a local market's app at localhost.\n");
     else if (path === "/network.json" && isStarting())
       response.writeHead(503, { "x-market-starting": "true" }).end();
     else if (path === "/network.json") send(200, "application/json", networkFile);

@@ -180,7 +180,7 @@ async function openChain(options: UpOptions, deployerKey: Hex) {
 async function startLocalChain({ state, mode, signal }: UpOptions): Promise<string> {
   const { rpcUrl } = await startChain({
     logFile: state.path("chain.log"),
-    isPrivate: mode === "light",
+    proxy: mode === "light" ? "private-rpc.ts" : "origin-proxy.ts",
     statesFolder: state.path("chain-states"),
     signal,
     onStarted: (process) => {
