@@ -175,7 +175,10 @@ export function overviewOf(known: OverviewSources, now: number): RunOverview {
   const isStopping = record !== undefined && isStopAwaitingOrder(record, observed);
   const phase = next ? "ended" : phaseOf(record, observed);
   // The controller's RPC may see an order before this machine's RPC does.
-  const isAhead = supervisor?.isController === true && phase === "running";
+  // And a lease that ended for a drain is completed too, so only the controller knows whether the run is over.
+  const isAhead =
+    supervisor?.isController === true &&
+    (phase === "running" || (phase === "delivering" && record?.phase !== "stopping" && end === undefined));
   const { isFailure, label } = endRuleOf(end?.kind ?? "");
   const { controller, paid = 0n } = controllerOf(known, now) ?? {};
   const billed = tasks.flatMap(({ leases }) =>
