@@ -208,7 +208,9 @@ func (h *history) open(copies map[string]*folderCopy) {
 			return
 		}
 		for _, name := range response.Missing {
-			if status, text := h.pod.call("PUT", "/parts/"+name, bytes.NewReader(chunks[name])); status != 200 {
+			// Requests stay in memory until all seeds have ended, but a MultiReader drops what has been read.
+			body := io.MultiReader(bytes.NewReader(chunks[name]))
+			if status, text := h.pod.call("PUT", "/parts/"+name, body); status != 200 {
 				h.t.Fatalf("a chunk of %d bytes was refused: %s", len(chunks[name]), text)
 			}
 		}
