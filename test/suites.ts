@@ -167,7 +167,8 @@ const inGo: readonly Suite[] = [
     name: "saves/model",
     tier: "slow",
     command: [
-      ...["go", "-C", "agent", "test", "./cmd/agent", "-vet=off", "-count=1", "-v", "-timeout=1h"],
+      "go",
+      ...["-C", "agent", "test", "./cmd/agent", "-vet=off", "-count=1", "-v", "-timeout=1h"],
       ...["-run=RandomHistories", "-seeds=1-200", "-reflink-seeds=201-212"],
     ],
     counts: "go-test",
