@@ -21,6 +21,7 @@ const outputs = [
   { file: "taskRegistry", source: "TaskRegistry.sol/TaskRegistry", peers: market },
   { file: "paymentEscrow", source: "PaymentEscrow.sol/PaymentEscrow", peers: market },
   { file: "allowanceRegistry", source: "AllowanceRegistry.sol/AllowanceRegistry", peers: [] },
+  { file: "endorsementRegistry", source: "EndorsementRegistry.sol/EndorsementRegistry", peers: [] },
   { file: "credits", source: "Credits.sol/Credits", peers: [] },
   { file: "demoDollar", source: "test/DemoDollar.sol/DemoDollar", peers: [] },
 ];

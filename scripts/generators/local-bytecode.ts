@@ -6,6 +6,7 @@ const SOURCES = {
   demoDollar: "contracts/test/DemoDollar.sol",
   taskRegistry: "contracts/TaskRegistry.sol",
   allowanceRegistry: "contracts/AllowanceRegistry.sol",
+  endorsementRegistry: "contracts/EndorsementRegistry.sol",
 };
 
 /** The creation code that a local market deploys, so that its start needs no Solidity compiler. */

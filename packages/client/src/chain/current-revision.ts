@@ -11,3 +11,6 @@ export const currentRevision: KnownRevision = {
 
 export const allowanceRegistryFingerprint: Fingerprint = {"hash":"0x7dc375dbe66baa07882db4fd7b5f797b86f8c1784e3a3eca99e4c727106462c1","immutables":[[2649],[2697],[2936],[2978],[3020],[3101],[3141]]};
 export const allowanceRegistryCreation = "0xe8cd5de9b1efd209bb24e85adb2093e3112ca22699f828d5213d26a413e692d9";
+
+export const endorsementRegistryFingerprint: Fingerprint = {"hash":"0x8b96c9300a4a9593025a1d767af9555076e1eb9da178ebca49adefce1dc9103d","immutables":[[224,1216,3403,3880]]};
+export const endorsementRegistryCreation = "0x750a53264e43e4d4ecd01be02e396f4e57790eeb82e12f21480243cf3cff50da";
