@@ -3,9 +3,11 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createMarket, walletClientOf } from "@dekuper/client";
+import type { Address } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
 import { admitConsumers } from "../../devnet/market/src/admission.ts";
 import { stopNetwork } from "../../devnet/market/src/down.ts";
+import { endorseNodes, endorserOf } from "../../devnet/market/src/endorsement.ts";
 import { fundAccounts } from "../../devnet/market/src/funding.ts";
 import { noProgress } from "../../devnet/market/src/progress.ts";
 import {
@@ -57,6 +59,16 @@ export class TestMarket extends Consumer {
   /** Counts from 0. Each provider is dearer than the one before. The first has H100s, the second L40Ss. */
   provider(index: number): LocalProvider {
     return this.record.providers[index] ?? assert.fail(`The market has no provider ${index}.`);
+  }
+
+  /** Has the market's endorser vouch for a registered node, such as one that a test has added. */
+  endorse(node: Address): Promise<void> {
+    return endorseNodes(this.record, [node]);
+  }
+
+  /** A light market trusts its `providers` even so. Open it with `unendorsed: []`, which leaves that list out. */
+  async revoke(node: Address, note?: string): Promise<void> {
+    await endorserOf(this.record).endorsements.revoke(node, note);
   }
 
   /** Makes an account with `deposit` in escrow, in token base units. Its wallet had 200 dollars. */

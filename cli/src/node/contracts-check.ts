@@ -6,10 +6,13 @@ import { isDekuperError, type Network } from "@dekuper/protocol";
 export async function checkContracts(network: Network): Promise<DoctorReport["checks"][number]> {
   const check = "contracts";
   try {
-    const { isCreationChecked, isRegistryUnchecked } = await createMarket({ network }).inspect();
-    if (isCreationChecked && !isRegistryUnchecked)
+    const { isCreationChecked, isRegistryUnchecked, areEndorsementsUnchecked } = await createMarket({
+      network,
+    }).inspect();
+    if (isCreationChecked && !isRegistryUnchecked && !areEndorsementsUnchecked)
       return { check, ok: true, detail: "Dekuper's own code created them" };
-    const detail = `The RPC cannot show that they began without ${isCreationChecked ? "allowances" : "balances"}`;
+    const entries = isRegistryUnchecked ? "allowances" : "endorsements";
+    const detail = `The RPC cannot show that they began without ${isCreationChecked ? entries : "balances"}`;
     return { check, ok: true, detail, hint: "To check it, put an archive node first in `rpcUrls`." };
   } catch (error) {
     if (!isDekuperError(error)) throw error;

@@ -3,6 +3,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { DekuperError, type Deployment, deploymentSchema, taskRegistryAbi } from "@dekuper/protocol";
+import { endorsementRegistryAbi } from "@dekuper/protocol/internal";
 import {
   BaseError,
   createWalletClient,
@@ -13,7 +14,12 @@ import {
   publicActions,
 } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
-import { allowanceRegistryBytecode, demoDollarBytecode, taskRegistryBytecode } from "./bytecode.ts";
+import {
+  allowanceRegistryBytecode,
+  demoDollarBytecode,
+  endorsementRegistryBytecode,
+  taskRegistryBytecode,
+} from "./bytecode.ts";
 
 /** The repository's root: the local network runs from a checkout. */
 export const repositoryRoot = join(dirname(fileURLToPath(import.meta.url)), "..", "..", "..");
@@ -55,14 +61,25 @@ export async function deployMarket(options: {
     );
     const allowances = await deploy("AllowanceRegistry", allowanceRegistryBytecode);
     const registry = { address: tasks.address, abi: taskRegistryAbi } as const;
+    const nodeRegistry = await client.readContract({ ...registry, functionName: "nodes" });
+    const endorsements = await deploy(
+      "EndorsementRegistry",
+      encodeDeployData({
+        abi: endorsementRegistryAbi,
+        bytecode: endorsementRegistryBytecode,
+        args: [nodeRegistry],
+      }),
+    );
     return deploymentSchema.parse({
       chainId: await client.getChainId(),
-      nodeRegistry: await client.readContract({ ...registry, functionName: "nodes" }),
+      nodeRegistry,
       taskRegistry: tasks.address,
       paymentEscrow: await client.readContract({ ...registry, functionName: "escrow" }),
       token: token.address,
       allowanceRegistry: allowances.address,
       allowanceRegistryBlock: Number(allowances.blockNumber),
+      endorsementRegistry: endorsements.address,
+      endorsementRegistryBlock: Number(endorsements.blockNumber),
       deploymentBlock: Number(tasks.blockNumber),
       deploymentBlockHash: tasks.blockHash,
     });

@@ -10,6 +10,7 @@ import { withMarketPorts } from "./command-image.ts";
 import { startDapp } from "./dapp.ts";
 import { deployMarket } from "./deploy.ts";
 import { stopNetwork } from "./down.ts";
+import { endorseNodes, LOCAL_ENDORSER_NAME } from "./endorsement.ts";
 import { fundAccounts } from "./funding.ts";
 import type { PrivateHosts } from "./private-hosts.ts";
 import { providerPorts, startProvider } from "./provider.ts";
@@ -34,6 +35,10 @@ export interface UpOptions extends ClusterOptions {
   readonly withDapp?: boolean;
   /** Default: none. */
   readonly hosts?: PrivateHosts;
+  /** For tests: the providers to leave unendorsed, counting from 0. Any list also opens a light market to all nodes. */
+  readonly unendorsed?: readonly number[];
+  /** For tests: if false, the network file names neither endorsers nor providers. */
+  readonly policy?: boolean;
 }
 
 /**
@@ -100,11 +105,16 @@ async function startMarket(
   const [clusters, chain] = await all(openClusters(options), openChain(options, deployer.privateKey));
   const operators = clusters.map(freshAccount);
   const light = clusters[0]?.light;
+  const { unendorsed, policy = true } = options;
+  const nodes = operators.map(({ address }) => address);
+  const hasEndorser = policy && chain.deployment.endorsementRegistry !== undefined;
   const network: Network = {
     name: "local",
     local: true,
+    ...(light && { light }),
     // A stranger's node that hosted a controller would get an allowance, and could order with it.
-    ...(light && { light, providers: operators.map(({ address }) => address) }),
+    ...(light && policy && unendorsed === undefined && { providers: nodes }),
+    ...(hasEndorser && { endorsers: [{ address: consumer.address, name: LOCAL_ENDORSER_NAME }] }),
     rpcUrls: [chain.rpcUrl],
     deployment: chain.deployment,
     images: { ...clusters[0]?.images, ...options.imageNames },
@@ -148,6 +158,8 @@ async function startMarket(
       }),
     ),
   );
+  const endorsed = nodes.filter((_, index) => !unendorsed?.includes(index));
+  if (hasEndorser) await endorseNodes(state.require(), endorsed);
   if (options.rpcUrl === undefined) await mineEverySecond(chain.rpcUrl);
 }
 

@@ -19,6 +19,18 @@ export {
   shortfallOfRunning,
   unfundedCostOf,
 } from "./chain/balance.ts";
+export {
+  DEFAULT_ENDORSEMENT_SECONDS,
+  type Endorsement,
+  type EndorsementPage,
+  type EndorsementStatus,
+  type Endorsements,
+  endorserName,
+  expiresSoon,
+  MAX_ENDORSEMENT_SECONDS,
+  MAX_NOTE_BYTES,
+  requireEndorsementTerms,
+} from "./chain/endorsements.ts";
 export { chainError } from "./chain/errors.ts";
 export { type Activity, type Payment, readActivity } from "./chain/explorer/activity.ts";
 export { type Bill, billsOf, taskCostOf } from "./chain/explorer/bill.ts";

@@ -13,6 +13,7 @@ import {
   walletClientOf,
 } from "@dekuper/client";
 import { demoDollarAbi, type Network, taskRegistryAbi } from "@dekuper/protocol";
+import { endorsementRegistryAbi } from "@dekuper/protocol/internal";
 import {
   type Address,
   concat,
@@ -24,6 +25,7 @@ import {
   toHex,
 } from "viem";
 import { type PrivateKeyAccount, privateKeyToAccount } from "viem/accounts";
+import { endorsementRegistryBytecode } from "../../../devnet/market/src/bytecode.ts";
 import { anvil, DEV_DEPLOYER, rpc } from "../../../devnet/market/src/chain.ts";
 import { freePort } from "../../../devnet/market/src/processes.ts";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
@@ -179,6 +181,7 @@ export async function deployMarket(
     client.readContract({ ...registry, functionName: "escrow" }),
   ]);
   const allowances = isReleased ? undefined : await deploy("AllowanceRegistry", []);
+  const endorsements = isReleased ? undefined : await deployEndorsementRegistry(network, nodeRegistry);
   const deployment = {
     chainId,
     nodeRegistry,
@@ -189,10 +192,24 @@ export async function deployMarket(
       allowanceRegistry: allowances.address,
       allowanceRegistryBlock: Number(allowances.blockNumber),
     }),
+    ...endorsements,
     deploymentBlock: Number(tasks.blockNumber),
     deploymentBlockHash: tasks.blockHash,
   };
   return { ...network, deployment };
+}
+
+/** Returns the fields that add the new registry to a deployment. */
+export async function deployEndorsementRegistry(
+  network: Network,
+  nodeRegistry: Address = network.deployment.nodeRegistry,
+): Promise<{ endorsementRegistry: Address; endorsementRegistryBlock: number }> {
+  const wallet = walletClientOf(network, privateKeyToAccount(DEPLOYER));
+  const contract = { abi: endorsementRegistryAbi, bytecode: endorsementRegistryBytecode };
+  const hash = await wallet.deployContract({ ...contract, args: [nodeRegistry], chain: wallet.chain });
+  const { contractAddress, blockNumber } = await publicClientOf(network).waitForTransactionReceipt({ hash });
+  if (!contractAddress) throw new Error("EndorsementRegistry was not deployed.");
+  return { endorsementRegistry: contractAddress, endorsementRegistryBlock: Number(blockNumber) };
 }
 
 async function answers(rpcUrl: string, child: ChildProcess): Promise<void> {

@@ -1,6 +1,7 @@
 /** What only Dekuper's own packages need. It may change with any release. */
 
 export { allowanceRegistryAbi } from "./abi/allowanceRegistry.ts";
+export { endorsementRegistryAbi } from "./abi/endorsementRegistry.ts";
 export {
   inTaskFile,
   locationPrefix,
@@ -30,6 +31,7 @@ export {
   roundCoinUp,
   sendCoinWords,
 } from "./chain/chain-words.ts";
+export type { Endorser } from "./chain/deployment.ts";
 export { earningsCsv, groupEarnings, sumEarnings } from "./chain/earnings.ts";
 export {
   ADVISED_ORDERS,

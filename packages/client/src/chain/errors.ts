@@ -17,7 +17,12 @@ import {
   TOKEN_DECIMALS,
   taskRegistryAbi,
 } from "@dekuper/protocol";
-import { allowanceRegistryAbi, chainNameAndId, coinSymbol } from "@dekuper/protocol/internal";
+import {
+  allowanceRegistryAbi,
+  chainNameAndId,
+  coinSymbol,
+  endorsementRegistryAbi,
+} from "@dekuper/protocol/internal";
 import {
   type Abi,
   BaseError,
@@ -31,7 +36,13 @@ import {
 } from "viem";
 
 /** Holds the errors of the market's contracts and its token. The registry's ABI includes those of the other two contracts. */
-const abi: Abi = [...taskRegistryAbi, ...allowanceRegistryAbi, ...demoDollarAbi, ...creditsAbi];
+const abi: Abi = [
+  ...taskRegistryAbi,
+  ...allowanceRegistryAbi,
+  ...endorsementRegistryAbi,
+  ...demoDollarAbi,
+  ...creditsAbi,
+];
 
 type MessageBuilder = (values: ErrorDetails) => string;
 
@@ -61,6 +72,14 @@ const REVERT_MESSAGES: Readonly<Record<string, readonly [ErrorCode, MessageBuild
   // A token's `require`, such as "Pausable: paused". Its text is untrusted.
   Error: ["TRANSACTION_REVERTED", (v) => String(v.message).replace(/\p{C}/gu, "").slice(0, 200)],
   AccountMissing: ["USAGE", () => "nobody could withdraw from the zero address"],
+  ExpiryPassed: ["USAGE", (v) => `the endorsement would have expired at ${formatUnixTime(v.expiresAt)}`],
+  NotEndorsed: ["NOT_FOUND", (v) => `this account has never endorsed ${v.subject}`],
+  OtherOwner: ["WRONG_STATE", (v) => `${v.node} belongs to another owner, ${v.owner}`],
+  ReturnedToOwner: [
+    "WRONG_STATE",
+    (v) =>
+      `it has returned to its former owner ${v.owner}, who must first hand it to an account that never owned it`,
+  ],
   LeaseNotRunning: ["WRONG_STATE", () => "it is stopped, or its time or its money has run out"],
   NotFeeRecipient: ["NOT_ALLOWED", (v) => `${v.caller} does not receive the market's fee`],
   NotFeeSuccessor: ["NOT_ALLOWED", (v) => `the fee's recipient has not named ${v.caller} as its successor`],

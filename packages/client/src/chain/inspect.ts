@@ -12,6 +12,7 @@ import {
   TOKEN_DECIMALS,
   taskRegistryAbi,
 } from "@dekuper/protocol";
+import { endorsementRegistryAbi } from "@dekuper/protocol/internal";
 import { type Address, type Hex, isAddressEqual } from "viem";
 import { readToken, type TokenInfo } from "./account.ts";
 import { checkNetwork } from "./check.ts";
@@ -20,6 +21,8 @@ import {
   allowanceRegistryCreation,
   allowanceRegistryFingerprint,
   currentRevision,
+  endorsementRegistryCreation,
+  endorsementRegistryFingerprint,
 } from "./current-revision.ts";
 import { failedTo } from "./errors.ts";
 import { hashOfCode, type KnownRevision } from "./fingerprint.ts";
@@ -39,11 +42,30 @@ export interface MarketFacts {
   readonly isCreationChecked: boolean;
   /** Set if the RPC cannot show the transaction that created the allowance registry. A modified one could have preset entries. */
   readonly isRegistryUnchecked?: true | undefined;
+  /** The same for the endorsement registry. */
+  readonly areEndorsementsUnchecked?: true | undefined;
 }
 
 const CONTRACTS = ["taskRegistry", "nodeRegistry", "paymentEscrow"] as const;
 /** Length of the three arguments of TaskRegistry's constructor, in hex digits. */
 const CONSTRUCTOR_ARGS_LENGTH = 3 * 64;
+
+/** The contracts that a market may lack. */
+const REGISTRIES = {
+  allowanceRegistry: {
+    title: "allowance registry",
+    fingerprint: allowanceRegistryFingerprint,
+    creation: allowanceRegistryCreation,
+    argsLength: 0,
+  },
+  endorsementRegistry: {
+    title: "endorsement registry",
+    fingerprint: endorsementRegistryFingerprint,
+    creation: endorsementRegistryCreation,
+    argsLength: 64,
+  },
+} as const;
+type RegistryName = keyof typeof REGISTRIES;
 
 /**
  * Checks that a network file names genuine Dekuper contracts that refer to each other and to the named token. The RPC is
@@ -53,19 +75,23 @@ export async function inspectMarket(access: ChainAccess): Promise<MarketFacts> {
   const { client, network } = access;
   await checkNetwork(client, network);
   const known = await revisionOf(access).catch(failedTo("read the contracts", network));
-  await Promise.all([checkContractReferences(access), checkAllowanceRegistry(access)]).catch(
-    failedTo("read the contracts", network),
-  );
+  await Promise.all([
+    checkContractReferences(access),
+    checkRegistryCode(access, "allowanceRegistry"),
+    checkEndorsementRegistry(access),
+  ]).catch(failedTo("read the contracts", network));
   const tasks = { address: network.deployment.taskRegistry, abi: taskRegistryAbi } as const;
   const credits = { address: network.deployment.token, abi: creditsAbi } as const;
-  const [token, issuer, feeBps, feeRecipient, isCreationChecked, isRegistryChecked] = await Promise.all([
-    readToken(client, network),
-    client.readContract({ ...credits, functionName: "issuer" }).catch(() => undefined),
-    client.readContract({ ...tasks, functionName: "feeBps" }),
-    client.readContract({ ...tasks, functionName: "feeRecipient" }),
-    checkCreation(access, known),
-    checkRegistryCreation(access),
-  ]).catch(failedTo("read the contracts", network));
+  const [token, issuer, feeBps, feeRecipient, isCreationChecked, isRegistryChecked, areEndorsementsChecked] =
+    await Promise.all([
+      readToken(client, network),
+      client.readContract({ ...credits, functionName: "issuer" }).catch(() => undefined),
+      client.readContract({ ...tasks, functionName: "feeBps" }),
+      client.readContract({ ...tasks, functionName: "feeRecipient" }),
+      checkCreation(access, known),
+      checkRegistryCreation(access, "allowanceRegistry"),
+      checkRegistryCreation(access, "endorsementRegistry"),
+    ]).catch(failedTo("read the contracts", network));
   if (token.decimals !== TOKEN_DECIMALS)
     throw mismatchError(`its token has ${token.decimals} decimals`, "token");
   return {
@@ -76,6 +102,7 @@ export async function inspectMarket(access: ChainAccess): Promise<MarketFacts> {
     feeRecipient,
     isCreationChecked,
     ...(!isRegistryChecked && { isRegistryUnchecked: true }),
+    ...(!areEndorsementsChecked && { areEndorsementsUnchecked: true }),
   };
 }
 
@@ -92,14 +119,28 @@ async function revisionOf({ client, network }: ChainAccess): Promise<KnownRevisi
   throw mismatchError(`the code at ${network.deployment[name]} is no ${name} that this release knows`, name);
 }
 
-async function checkAllowanceRegistry({ client, network }: ChainAccess): Promise<void> {
-  const address = network.deployment.allowanceRegistry;
-  const { hash, immutables } = allowanceRegistryFingerprint;
+async function checkRegistryCode({ client, network }: ChainAccess, name: RegistryName): Promise<void> {
+  const address = network.deployment[name];
+  const { hash, immutables } = REGISTRIES[name].fingerprint;
   if (address === undefined || hashOfCode((await client.getCode({ address })) ?? "0x", immutables) === hash)
     return;
+  throw mismatchError(`the code at ${address} is no ${name} that this release knows`, name);
+}
+
+/** A genuine registry that watched other nodes would miss this market's handovers. */
+async function checkEndorsementRegistry(access: ChainAccess): Promise<void> {
+  const { endorsementRegistry: address, nodeRegistry } = access.network.deployment;
+  if (address === undefined) return;
+  await checkRegistryCode(access, "endorsementRegistry");
+  const found = await access.client.readContract({
+    address,
+    abi: endorsementRegistryAbi,
+    functionName: "nodes",
+  });
+  if (isAddressEqual(found, nodeRegistry)) return;
   throw mismatchError(
-    `the code at ${address} is no allowanceRegistry that this release knows`,
-    "allowanceRegistry",
+    `its endorsementRegistry has the nodeRegistry ${found}, and the file names ${nodeRegistry}`,
+    "endorsementRegistry",
   );
 }
 
@@ -135,18 +176,20 @@ async function checkCreation(
   );
 }
 
-/** Like `checkCreation`, for the allowance registry. Providers would admit the accounts that a constructor had preset. */
-async function checkRegistryCreation({ client, network: { deployment } }: ChainAccess): Promise<boolean> {
-  const { allowanceRegistry: address, allowanceRegistryBlock: named, deploymentBlock } = deployment;
+/** Like `checkCreation`, for an optional registry. Another constructor could have preset allowances or endorsements. */
+async function checkRegistryCreation(
+  { client, network: { deployment } }: ChainAccess,
+  name: RegistryName,
+): Promise<boolean> {
+  const [address, named] = [deployment[name], deployment[`${name}Block`]];
   if (address === undefined) return true;
-  const block = named ?? (await findFirstBlockWith(client, address, deploymentBlock));
+  const { title, creation, argsLength } = REGISTRIES[name];
+  const block = named ?? (await findFirstBlockWith(client, address, deployment.deploymentBlock));
   const code = await readCreationCode(client, address, block);
   if (code === "pruned" || (code === "absent" && named === undefined)) return false;
-  if (code !== "absent" && hashOfCode(code) === allowanceRegistryCreation) return true;
-  throw mismatchError(
-    `Dekuper's own code did not create its allowance registry in block ${block}`,
-    "allowanceRegistry",
-  );
+  if (code !== "absent" && hashOfCode(code.slice(0, code.length - argsLength) as Hex) === creation)
+    return true;
+  throw mismatchError(`Dekuper's own code did not create its ${title} in block ${block}`, name);
 }
 
 function mismatchError(words: string, key: string): DekuperError {

@@ -19,6 +19,7 @@ import type { Address, Hex, PublicClient } from "viem";
 import { type AccountInfo, type Funds, readFunds, readToken, type TokenInfo } from "./account.ts";
 import { checkNetwork } from "./check.ts";
 import { type DepositOptions, deposit, withdraw } from "./deposit.ts";
+import { type Endorsements, endorsementsOf } from "./endorsements.ts";
 import { failedTo } from "./errors.ts";
 import { type Head, readHead } from "./head.ts";
 import type { History } from "./history.ts";
@@ -51,6 +52,8 @@ export interface Market {
   readonly publicClient: PublicClient;
   readonly wallet: MarketWallet | undefined;
   readonly directory: NodeDirectory;
+  /** Who vouches for which nodes and accounts. */
+  readonly endorsements: Endorsements;
   /** Checks that the RPC serves the market of the network file. */
   check(): Promise<void>;
   /** @internal Prefetches the registry's node list for the next call of `nodes` or `allNodes`. */
@@ -159,6 +162,7 @@ export function createMarket(options: MarketOptions): Market {
     publicClient: client,
     wallet,
     directory,
+    endorsements: endorsementsOf(sender),
     token,
     revision,
     requireRevision,

@@ -9,6 +9,7 @@ export function receiverProblem({ deployment }: Pick<Network, "deployment">, to:
     [deployment.taskRegistry, "the market's task registry"],
     [deployment.nodeRegistry, "the market's node registry"],
     [deployment.allowanceRegistry, "the market's allowance registry"],
+    [deployment.endorsementRegistry, "the market's endorsement registry"],
     [zeroAddress, "the zero address"],
   ] as const;
   const [, name] = deadEnds.find(([address]) => address?.toLowerCase() === to.toLowerCase()) ?? [];

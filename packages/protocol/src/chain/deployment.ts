@@ -17,6 +17,9 @@ export const deploymentSchema = z.object({
   allowanceRegistry: typedAddress.optional(),
   /** The block that created it. Without this, only an archive RPC can show that the registry began empty. */
   allowanceRegistryBlock: z.int().nonnegative().optional(),
+  /** Optional in the same way, as is its block. */
+  endorsementRegistry: typedAddress.optional(),
+  endorsementRegistryBlock: z.int().nonnegative().optional(),
   /** The number and hash of the block that deployed the contracts. A different hash at that height means a different chain. */
   deploymentBlock: z.int().nonnegative(),
   deploymentBlockHash: hex32,
@@ -37,6 +40,15 @@ const chainSchema = z.object({
     .regex(/^https?:\/\/[\w.:[\]-]+(\/[\w.~%/-]*)?$/, "expected an address such as https://etherscan.io")
     .optional(),
 });
+
+const endorserSchema = z.object({
+  address: typedAddress,
+  name: z
+    .string()
+    .regex(/^[^\p{C}`]{1,63}$/u, "expected a name of at most 63 characters, such as Vision Lab")
+    .optional(),
+});
+export type Endorser = z.infer<typeof endorserSchema>;
 
 /** A network file (`--network`): a deployment, how to reach it, and which image names it knows. Written by `dekuper up`. */
 export const networkSchema = z.object({
@@ -60,6 +72,8 @@ export const networkSchema = z.object({
     .optional(),
   /** In a closed market, the only nodes that clients order from. Unset if the market is open. */
   providers: z.array(typedAddress).max(256).optional(),
+  /** The accounts whose endorsed nodes users trust, unless they choose otherwise. */
+  endorsers: z.array(endorserSchema).max(16).optional(),
   /** STUN servers as `HOST:PORT`, which tell peers behind NAT their public address. See `rtcConfigurationOf`. */
   stunServers: z.array(endpointSchema).max(4).optional(),
 });
