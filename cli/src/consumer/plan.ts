@@ -1,4 +1,4 @@
-import { goalOf, taskOfTrial, trialsOf } from "@dekuper/client/internal";
+import { goalOf, maskTrialValues, taskOfTrial, trialsOf } from "@dekuper/client/internal";
 import { readTaskFile } from "@dekuper/client/node";
 import { renderErrorForCaller } from "../output/callers-words.ts";
 import { normalizeResumeFlags, type ResumeFlags } from "../resume-flag.ts";
@@ -29,7 +29,8 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
   // Validate `--metric` here too, so that the plan fails if the real sweep would.
   if (trials && flags.metric !== undefined) goalOf(flags.metric);
   const file = trials && (options.file ?? (await readTaskFile(wanted.path)));
-  const swept = file && { file: { ...file, swept: taskOfTrial(file, 1, trials[0] ?? {}).swept ?? [] } };
+  const first = file && taskOfTrial(file, 1, trials[0] ?? {});
+  const swept = file && first && { file: { ...file, env: first.env ?? {}, swept: first.swept ?? [] } };
   const proposal = await session.dekuper.plan(wanted.path, {
     ...options,
     ...swept,
@@ -49,7 +50,7 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
     json: {
       ...offersJson(proposal),
       ...planSummaryJson(context.out.caller, task, proposal),
-      ...(trials && { trials }),
+      ...(trials && { trials: trials.map(maskTrialValues) }),
       running: namesakes.map(({ taskId }) => taskId),
       problem: problem?.toJSON() ?? null,
     },

@@ -4,6 +4,7 @@ import {
   describeTrial,
   formatProviderNames,
   goalOf,
+  maskTrialValues,
   type TrialValues,
   trialsOf,
 } from "@dekuper/client/internal";
@@ -53,7 +54,7 @@ export async function sweep(
   if (flags.metric !== undefined) goalOf(flags.metric);
   const session = await context.session();
   const reporter = new Reporter(context);
-  const values = trialsOf(flags.sweep);
+  const values = trialsOf(flags.sweep).map(maskTrialValues);
   let isSubmitted = false;
   const runs = await session.dekuper
     .sweep(wanted.path, flags.sweep, {

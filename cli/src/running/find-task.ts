@@ -15,6 +15,7 @@ import { parseFlagValue } from "../arguments.ts";
 import { shellQuote } from "../invocation.ts";
 import { applyScriptInvocation, commandTextOf, containsPath, relativePosixPath } from "./edited-task.ts";
 import { readGeneratedTaskFile, renderGeneratedTaskFile } from "./generated-file.ts";
+import { type Shell, withSecretsFromShell, withShellVariables } from "./secret-references.ts";
 import type { ResolvedTask } from "./task-flags.ts";
 
 /** The flags that decide how a script starts. */
@@ -28,6 +29,8 @@ export interface ScriptOptions {
   readonly afterDashes?: number | undefined;
   /** The names of the market's images. */
   readonly images?: readonly string[] | undefined;
+  /** The user's environment. */
+  readonly shell?: Shell | undefined;
 }
 
 /** Resolves arguments to a task, relative to the working directory `here`. Throws `USAGE` if arguments follow a task file. */
@@ -144,8 +147,15 @@ async function taskForScript(
     variables,
   });
   const file = hasArguments || saved === undefined ? made : withLastArguments(made, saved.file, named);
-  const text = renderGeneratedTaskFile(file, `dekuper run ${shellQuote(basename(named))}`);
-  const inferred = { warnings: file.inferred?.warnings ?? [], hasFile: true };
+  const stored = withSecretsFromShell(file, options.shell ?? {});
+  const text = renderGeneratedTaskFile(stored.file, `dekuper run ${shellQuote(basename(named))}`);
+  const message = `${path} will not store the secret in the arguments. To reuse them, set ${stored.names.join(", ")}.`;
+  const isNews = stored.names.length > 0 && text !== saved?.text;
+  const warnings = [
+    ...(file.inferred?.warnings ?? []),
+    ...(isNews ? [{ kind: "secret-not-saved", message }] : []),
+  ];
+  const inferred = { warnings, hasFile: true };
   return {
     path,
     file: { ...file, inferred },
@@ -160,8 +170,11 @@ function withLastArguments(made: TaskFile, saved: TaskFile, script: string): Tas
   const folderOf = (before: string): string | undefined => /^cd .* && /.exec(before)?.[0];
   if (!now || !last?.args || folderOf(now.before) !== folderOf(last.before)) return made;
   const message = `${basename(script)} gets the arguments of its last run:${last.args}. For none, end the line with --.`;
+  const secrets = Array.isArray(saved.env)
+    ? saved.env.filter((name) => last.args.includes(`{${name}:?}`))
+    : [];
   return {
-    ...made,
+    ...withShellVariables(made, secrets),
     command: now.before + last.args,
     inputs: [
       ...new Map([made, saved].flatMap(({ inputs = [] }) => inputs).map((one) => [one.from, one])).values(),

@@ -5,7 +5,13 @@
  */
 
 import type { Proposal } from "@dekuper/client";
-import { describeCommand, describeSetup, type InputSummary } from "@dekuper/client/internal";
+import {
+  describeCommand,
+  describeSetup,
+  type InputSummary,
+  sanitizeForDisplay,
+  secretLabelsOf,
+} from "@dekuper/client/internal";
 import { parseImage, privateBytesOf, type RemoteInput } from "@dekuper/protocol";
 import { formatBytes, formatResources, formatSeconds, plural } from "../output/format.ts";
 import { MIN_WRAP_WIDTH } from "../output/table.ts";
@@ -38,10 +44,14 @@ export function planTitleOf(found: Proposal): string {
 }
 
 /** Returns the plan's lines about the inputs that the provider downloads, and how much is downloaded on billed time. */
-export function remoteInputFields({ task: { spec } }: Proposal): [PlanField, PlanField] {
+export function remoteInputFields({ task }: Proposal): [PlanField, PlanField] {
+  const { spec } = task;
   const paid = privateBytesOf(spec.remoteInputs);
   return [
-    ["fetches", spec.remoteInputs?.map(describeRemoteInput).join(", ")],
+    [
+      "fetches",
+      spec.remoteInputs?.map((input) => sanitizeForDisplay(task, describeRemoteInput(input))).join(", "),
+    ],
     [
       "paid time",
       paid > 0 ? `downloading ${formatBytes(paid)} of that, which needs your HF_TOKEN` : undefined,
@@ -58,7 +68,9 @@ function describeRemoteInput({ from, select }: RemoteInput): string {
 }
 
 /** Returns the plan's lines about the secrets and the registry login that providers receive. */
-export function secretFields({ task: { spec, secrets = [] }, hires }: Proposal): PlanField[] {
+export function secretFields({ task, hires }: Proposal): PlanField[] {
+  const { spec } = task;
+  const secrets = secretLabelsOf(task);
   const gets = hires > 1 ? "run's providers get" : "run's provider gets";
   return [
     ["secrets", secrets.length > 0 ? `The ${gets} ${secrets.join(", ")}` : undefined],

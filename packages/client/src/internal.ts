@@ -171,12 +171,20 @@ export { withoutInstaller, withRebuild } from "./task/command/installer.ts";
 export { interpreterPrefixFor } from "./task/command/interpreter.ts";
 export { describeMissingNetwork, networkMessage } from "./task/command/missing-network.ts";
 export { SCRIPT_EXTENSION } from "./task/command/script-search.ts";
+export { credentialsOf, secretLabelsOf } from "./task/env/credentials.ts";
+export {
+  holdsWrittenSecret,
+  nameOfSecretIn,
+  replaceValues,
+  secretsIn,
+  withoutMaskingVariables,
+} from "./task/env/inline-secrets.ts";
 export { hasSecretName, isSecret, tokensIn } from "./task/env/is-secret.ts";
 export { isKeyPath } from "./task/inputs/key-files.ts";
 export { layOutPicked, pickedProject } from "./task/inputs/picked.ts";
 export type { PickedEntry, PickedSelection } from "./task/inputs/picked-folder.ts";
 export { createExclusionMatcher, folderOfFiles, selectFiles } from "./task/inputs/picked-folder.ts";
-export { describeCommand, describeSetup, warningsOf } from "./task/preview.ts";
+export { describeCommand, describeSetup, sanitizeForDisplay, warningsOf } from "./task/preview.ts";
 export { quotedArgument, splitAtArguments } from "./task/project/command-text.ts";
 export type { TaskRequest } from "./task/project/infer-task.ts";
 export {
@@ -190,7 +198,7 @@ export { gitIgnoredInputWarnings, resolveCommandPaths } from "./task/project/typ
 export { goalOf, rankTrials } from "./task/ranking.ts";
 export { runInputsOf } from "./task/sources/run-inputs.ts";
 export type { PreparedTask } from "./task/task.ts";
-export { describeTrial, type TrialValues, taskOfTrial, trialsOf } from "./task/trials.ts";
+export { describeTrial, maskTrialValues, type TrialValues, taskOfTrial, trialsOf } from "./task/trials.ts";
 export type { RunNotification } from "./task/webhook.ts";
 export { createConnections, type LogPiece, type PeerConnections } from "./transport/connections.ts";
 export { type OwnerConsole, openOwnerConsole } from "./transport/owner-console.ts";

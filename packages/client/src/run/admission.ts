@@ -11,6 +11,7 @@ import type { Hex } from "viem";
 import { closedAllowanceError } from "../account/allowance-return.ts";
 import { formatProviderNames } from "../model/run.ts";
 import type { PreparedTask } from "../task/task.ts";
+import { maskTrialValues } from "../task/trials.ts";
 import { addressOf } from "../transport/signer.ts";
 import type { Account } from "./account.ts";
 import { type AdmissionDecision, decideAdmission, type LoadedSubmission } from "./decision.ts";
@@ -352,7 +353,7 @@ async function recordNewRun(
       name: task.spec.name,
       createdAt: clock.now(),
       origin,
-      trial: trial && shared && { ...trial, sweepId: shared.sweepId },
+      trial: trial && shared && { ...trial, values: maskTrialValues(trial.values), sweepId: shared.sweepId },
       task: storedTaskOf(task, inputs),
       terms: {
         waits,

@@ -10,6 +10,7 @@ import { fetchSpec } from "../data/fetch-spec.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { NodeLeaseRef, Run } from "../model/run.ts";
 import { leaseAt } from "../model/run.ts";
+import { withoutMaskingVariables } from "../task/env/inline-secrets.ts";
 import { hasSecretName, isSecret } from "../task/env/is-secret.ts";
 import { describeCommand, describeSetup } from "../task/preview.ts";
 import type { Account, AccountSigner } from "./account.ts";
@@ -51,7 +52,10 @@ function settingsOf(task: Pick<Run, "spec" | "secrets">): RunNote {
     image: image.replace(/@.*/, ""),
     command: masked(describeCommand({ spec: task.spec, secrets })),
     ...(setup !== undefined && { setup: masked(setup) }),
-    env: Object.entries(env).map(([name, value]) => [name, secrets.includes(name) ? null : masked(value)]),
+    env: Object.entries(withoutMaskingVariables(env)).map(([name, value]) => [
+      name,
+      secrets.includes(name) ? null : masked(value),
+    ]),
   };
 }
 

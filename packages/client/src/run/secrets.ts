@@ -10,7 +10,9 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, bytesToString, type Hex, hexToBytes, stringToBytes } from "viem";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { Run } from "../model/run.ts";
+import { replaceValues } from "../task/env/inline-secrets.ts";
 import { hasSecretName, isSecret, tokensIn } from "../task/env/is-secret.ts";
+import { secretValuesOf } from "../task/preview.ts";
 import type { RunRecord, StoredTask } from "./record.ts";
 
 /** A fingerprint has the format of a key, so it is valid anywhere that a spec holds a secret. */
@@ -72,9 +74,12 @@ function conceal<Task extends TaskWithSecrets>(
     found[fingerprint] = value;
     return fingerprint as Text;
   };
-  const hideTokens = (text: string): string =>
-    tokensIn(text).reduce((rest, token) => rest.replaceAll(token, hide(token)), text);
-  const { env, command, setup, login, runInputs, remoteInputs } = task.spec;
+  const values = secretValuesOf(task);
+  // Existing fingerprints are listed too, so that a short secret is not found inside of one.
+  const hideAll = (text: string, more: readonly string[] = []): string =>
+    replaceValues(text, [...values, ...more, ...(text.match(FINGERPRINT_PATTERN) ?? [])], hide);
+  const hideTokens = (text: string): string => hideAll(text, tokensIn(text));
+  const { env, command, restartCommand, setup, login, runInputs, remoteInputs } = task.spec;
   const spec: TaskSpec = {
     ...task.spec,
     env: Object.fromEntries(
@@ -84,6 +89,7 @@ function conceal<Task extends TaskWithSecrets>(
       ]),
     ),
     command: command.map(hideTokens),
+    ...(restartCommand && { restartCommand: restartCommand.map((word) => hideAll(word)) }),
     ...(setup !== undefined && { setup: hideTokens(setup) }),
     ...(login && { login: { ...login, password: hide(login.password) } }),
     ...(runInputs && { runInputs: runInputs.map((input) => ({ ...input, seed: hide(input.seed) })) }),

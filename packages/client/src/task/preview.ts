@@ -5,6 +5,8 @@ import { volumeWarnings } from "../data/volumes/warnings.ts";
 import type { FoundOffer } from "../model/offer.ts";
 import type { TaskWarning } from "../model/task-problems.ts";
 import { withoutInstaller } from "./command/installer.ts";
+import { secretLabelsOf, type TaskSecrets } from "./env/credentials.ts";
+import { replaceValues } from "./env/inline-secrets.ts";
 import { fitWarnings, shortNoticeWarnings } from "./fit-warnings.ts";
 import { unreachableWarning } from "./needed-hosts.ts";
 import type { PreparedTask } from "./task.ts";
@@ -51,10 +53,11 @@ export function warningsOf(
     ...hired.flatMap((offer) => bucketLimitWarnings(task, offer)),
   ];
   const unmasked = hired.filter(({ features }) => missingFeatures(["mask-secrets"], features).length > 0);
-  if (!task.secrets?.length || unmasked.length === 0) return own;
+  const secrets = secretLabelsOf(task);
+  if (secrets.length === 0 || unmasked.length === 0) return own;
   const list = new Intl.ListFormat("en");
   const providers = list.format(unmasked.map(({ provider }) => provider));
-  const message = `The release at ${providers} does not mask secrets: if the task prints ${list.format(task.secrets)}, the log shows the value.`;
+  const message = `The release at ${providers} does not mask secrets: if the task prints ${list.format(secrets)}, the log shows the value.`;
   return [...own, { kind: "secrets-not-masked", message }];
 }
 
@@ -88,12 +91,13 @@ function bucketLimitWarnings(
   return [{ kind: "bucket-limit", message }];
 }
 
-function sanitizeForDisplay({ spec, secrets = [] }: PreviewTask, text: string): string {
-  return secrets
-    .map((name) => spec.env[name] ?? "")
-    .filter((value) => value.length >= MIN_SECRET_LENGTH)
-    .sort((one, other) => other.length - one.length)
-    .reduce((rest, value) => rest.replaceAll(value, "***"), text)
+/** Returns the values of a task's secrets that are long enough to be recognized in a text. */
+export const secretValuesOf = ({ spec, secrets = [] }: TaskSecrets): string[] =>
+  secrets.map((name) => spec.env[name] ?? "").filter((value) => value.length >= MIN_SECRET_LENGTH);
+
+/** Masks a task's secrets in a text, and escapes its control characters. */
+export function sanitizeForDisplay(task: TaskSecrets, text: string): string {
+  return replaceValues(text, secretValuesOf(task), () => "***")
     .trimEnd()
     .replace(/[^\P{Cc}\n\t]/gu, (character) => `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`);
 }

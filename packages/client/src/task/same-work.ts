@@ -15,6 +15,7 @@ import {
 import { bytesToHex, zeroHash } from "viem";
 import type { Run } from "../model/run.ts";
 import { type Sizing, specAsWritten } from "../model/sizing.ts";
+import { withoutMaskingVariables } from "./env/inline-secrets.ts";
 import type { LegacyWork } from "./released-work.ts";
 
 /** The fields of a run or a prepared task that determine what it computes. */
@@ -57,6 +58,7 @@ function hasEqualSpec(left: Work, right: Work): boolean {
       encodeSpec({
         ...others,
         ...(providers === undefined || isVague ? {} : { providers }),
+        env: withoutMaskingVariables(spec.env),
         salt: zeroHash,
         inputBytes: 0,
         workers: isVague ? 1 : fewestOf(spec),

@@ -56,6 +56,7 @@ import { type MissingNetwork, missingNetworkOf } from "./command/missing-network
 import { readCommandSources } from "./command/sources.ts";
 import { commandOf, restartCommandOf } from "./command/task-command.ts";
 import { commandWarnings } from "./command/warnings.ts";
+import { maskingVariables } from "./env/inline-secrets.ts";
 import { type EnvFiles, reviewVariables, variablesOf } from "./env/task-variables.ts";
 import { cudaOfImage } from "./image-cuda.ts";
 import { inputSizesOf } from "./input-sizes.ts";
@@ -195,6 +196,11 @@ export async function prepareTask(
     );
   if (checkpoints !== undefined && file.keep !== undefined)
     throw invalidFieldError("keep", `${file.keep}`, "none in a task with `checkpoints`");
+  const masking = maskingVariables({
+    command: [command.text, file.onRestart ?? []].flat().join(" "),
+    setup: setup ?? "",
+    inputs: (from.remoteInputs ?? []).map((input) => input.from.replace(/#.*/s, "")).join("\n"),
+  });
   const spec = validateSpec({
     version: 1,
     salt,
@@ -205,7 +211,7 @@ export async function prepareTask(
     ...(file.shards === "own" && { ownShards: true }),
     ...(from.login === undefined ? {} : { login: from.login }),
     ...(setup === undefined ? {} : { setup: withInstaller(scriptSetup(setup), image) }),
-    env: { ...template.env, ...variablesOf(file, from.env, from.envFiles) },
+    env: { ...template.env, ...variablesOf(file, from.env, from.envFiles), ...masking },
     resources: {
       gpus: gpu.count,
       gpuModel: gpu.model,
@@ -243,7 +249,7 @@ export async function prepareTask(
     Math.max(PREPAID_SECONDS, 4 * savingSeconds(spec)),
   );
   const work = await encryptSpecForOrder(key, spec, prepaid);
-  const { secrets, warnings } = reviewVariables(file, from.env, from.envFiles);
+  const { secrets, warnings } = reviewVariables(file, from.env, from.envFiles, masking);
   return {
     ...work,
     ...(sizing && { sizing }),

@@ -1,6 +1,7 @@
 import { DekuperError, type TaskFile } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
 import { withOverrides } from "./command/task-command.ts";
+import { holdsWrittenSecret, secretsIn } from "./env/inline-secrets.ts";
 
 /** Variables and overrides of one trial, from the command line. */
 export type TrialValues = Readonly<Record<string, string>>;
@@ -64,6 +65,17 @@ export function taskOfTrial(file: TaskFile, number: number, values: TrialValues)
   );
   return { ...task, env, swept: [...swept], name: `${file.name.slice(0, 58)}-${number}` };
 }
+
+/** Returns a trial's values with its secrets masked, for records and for display. */
+export const maskTrialValues = (values: TrialValues): TrialValues =>
+  Object.fromEntries(
+    Object.entries(values).map(([name, value]) => {
+      const isSecret = isOverride(name)
+        ? secretsIn(`${name}=${value}`).length > 0
+        : holdsWrittenSecret(name, value);
+      return [name, isSecret ? "***" : value];
+    }),
+  );
 
 /** Formats a trial's values, as in `lr=1e-3 epochs=4`. */
 export const describeTrial = (values: TrialValues) =>

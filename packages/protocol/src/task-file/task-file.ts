@@ -362,6 +362,8 @@ export type TaskFile = z.infer<typeof taskFileSchema> & {
     readonly defaults?: Readonly<Record<string, string>>;
     /** The names of the variables that were substituted into a path or the image name. */
     readonly expanded?: readonly string[];
+    /** @internal The names of the variables that the file declares as secrets. */
+    readonly secrets?: readonly string[];
   };
   /** @internal For one trial of a parameter sweep, the names of the variables that vary between trials. */
   swept?: readonly string[];

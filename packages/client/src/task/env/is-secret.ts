@@ -54,6 +54,30 @@ export function isSecret(name: string, value: string): boolean {
   );
 }
 
+/** Names that have no other meaning in ML code, unlike `IMAGE_TOKEN` and `INPUT_KEY`. */
+const UNAMBIGUOUS_NAME =
+  /PASSW|PASSPHRASE|SECRET|(API|ACCESS|PRIVATE|LICENSE|WANDB)_?KEY|(HF|HUB|AUTH|ACCESS|API)_TOKEN/;
+/** A reference such as `$HF_TOKEN`, or a tokenizer's special token. */
+const PLACEHOLDER = /^(\$[A-Z_][A-Z0-9_]*|\$\{.*\}|<.*>|\[\w*\])$/;
+const DIGEST_NAME = /(^|_)(SHA\d+|MD5|HASH|DIGEST|CHECKSUM|ADDRESS)$/;
+/** Short words joined by punctuation, such as `lr3e4bs32-v2`. */
+const LABEL = /^[A-Za-z0-9]{1,15}([-_./][A-Za-z0-9]{1,11})*$/;
+
+export const hasUnambiguousSecretName = (name: string): boolean =>
+  hasSecretName(name) && UNAMBIGUOUS_NAME.test(toUpperSnakeCase(name));
+
+/**
+ * Like `isSecret`, for a value that is written out. Hyperparameters are passed that way, so the name of an experiment or of a
+ * dataset's column must not count.
+ */
+export function isWrittenSecret(name: string, value: string): boolean {
+  if (PLACEHOLDER.test(value) || !isSecret(name, value)) return false;
+  if (CREDENTIAL.test(value) || isLikePassword(value) || hasUnambiguousSecretName(name)) return true;
+  const words = toUpperSnakeCase(name);
+  if (hasSecretName(name)) return !(/_KEYS?$/.test(words) && /^[a-z]{1,13}([_,/][a-z]+)*$/.test(value));
+  return !LABEL.test(value) && !(DIGEST_NAME.test(words) && /^(0x|\w+:)?[0-9a-f]+$/i.test(value));
+}
+
 /** Tells whether the name alone says that a variable is secret. */
 export function hasSecretName(name: string): boolean {
   const words = toUpperSnakeCase(name);

@@ -1,5 +1,6 @@
 import { environmentOf, MAX_SECRETS, type TaskFile } from "@dekuper/protocol";
 import type { TaskWarning } from "../../model/task-problems.ts";
+import { holdsWrittenSecret } from "./inline-secrets.ts";
 import { hasSecretName, isSecret } from "./is-secret.ts";
 
 type ShellEnvironment = Readonly<Record<string, string | undefined>>;
@@ -26,17 +27,25 @@ export function variablesOf(
   return { ...values, ...environmentOf(file, { ...shell, ...values }) };
 }
 
-/** Finds the variables to mask in the log, and values that are probably not what their author means. */
+/**
+ * Finds the variables to mask in the log, and values that are probably not what their author means. `masking` comes from
+ * `maskingVariables`.
+ */
 export function reviewVariables(
-  file: Pick<TaskFile, "env">,
+  file: Pick<TaskFile, "env" | "translated">,
   shell: ShellEnvironment = {},
   files: EnvFiles = NO_ENV_FILES,
+  masking: Readonly<Record<string, string>> = {},
 ): { readonly secrets: readonly string[]; readonly warnings: readonly TaskWarning[] } {
   const written = writtenValues(file);
-  const found = Object.entries(variablesOf(file, shell, files)).filter(
-    ([name, value]) =>
-      written.get(name) === undefined && (files.derivedSecrets.has(name) || isSecret(name, value)),
-  );
+  const isMasked = ([name, value]: readonly [string, string]): boolean =>
+    holdsWrittenSecret(name, value) ||
+    (file.translated?.secrets?.includes(name) === true && isSecret("SECRET", value)) ||
+    (written.get(name) === undefined && (files.derivedSecrets.has(name) || isSecret(name, value)));
+  const found = [
+    ...Object.entries(variablesOf(file, shell, files)).filter(isMasked),
+    ...Object.entries(masking),
+  ];
   const names = (found.length > MAX_SECRETS ? mostSecretFirst(found) : found).map(([name]) => name);
   const isSet = (name: string) =>
     Object.hasOwn(files.values, name) || (Object.hasOwn(shell, name) && shell[name] !== undefined);

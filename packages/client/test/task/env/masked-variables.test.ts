@@ -57,10 +57,10 @@ describe("the variables that logs mask", () => {
       equal(isSecret(name, value), false, `${name}=${value}`);
   });
 
-  it("come from the shell, and not from the task file", async () => {
+  it("come from the shell and from the task file", async () => {
     const env = { A_TOKEN: "from-the-shell", B_TOKEN: "from-the-shell", DATA: "/data/train" };
     for (const list of ["[A_TOKEN, B_TOKEN=in-the-file, DATA]", "{ A_TOKEN, B_TOKEN: in-the-file, DATA }"])
-      deepEqual((await prepared(`command: a\nenv: ${list}`, { env })).secrets, ["A_TOKEN"]);
+      deepEqual((await prepared(`command: a\nenv: ${list}`, { env })).secrets, ["A_TOKEN", "B_TOKEN"]);
   });
 
   it("come from a .env file, also if it builds a value from a secret", async () => {
@@ -70,7 +70,7 @@ describe("the variables that logs mask", () => {
       { PASSWORD: "letmein", HOME: "/home/me" },
       "env: { B_TOKEN: in-the-file }",
     );
-    deepEqual(task.secrets, ["A_TOKEN", "LOGIN", "ARGS"]);
+    deepEqual(task.secrets, ["A_TOKEN", "B_TOKEN", "LOGIN", "ARGS"]);
   });
 
   it("are limited, and a warning names those beyond the limit", async () => {

@@ -44,6 +44,7 @@ export function fromSkyPilot(task: YamlFields, to: Translation, local: (path: st
       ? Object.fromEntries(Object.entries(secrets).map(([name, value]) => [named(name), value]))
       : toArray(secrets).map(named),
   );
+  to.secrets.push(...(isYamlFields(secrets) ? Object.keys(secrets) : toArray(secrets)).map(named));
   const { workdir } = task;
   if (isYamlFields(workdir))
     to.inputs.push({ from: to.expand("workdir", gitInputUrl(workdir.url, workdir.ref)), to: "" });

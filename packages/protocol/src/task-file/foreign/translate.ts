@@ -96,6 +96,7 @@ export function translateForeignFile(
       commandText,
       notes: to.notes,
       defaults: to.defaults,
+      ...(to.secrets.length > 0 && { secrets: to.secrets }),
       ...(to.expanded.size > 0 && { expanded: [...to.expanded] }),
     },
   };

@@ -36,6 +36,8 @@ export class Translation {
   readonly defaults: Record<string, string> = {};
   /** The names of the variables that were substituted into a path or the image name. */
   readonly expanded = new Set<string>();
+  /** The names of the variables that the file declares as secrets. */
+  readonly secrets: string[] = [];
   private readonly flags: ReadonlyMap<string, string>;
   private readonly tool: string;
   private readonly fileName: string;
