@@ -2,6 +2,7 @@ import { type AttemptTime, type LeaseRef, MAX_ATTEMPT_TIMES } from "@dekuper/pro
 import type { Clock } from "../../base/clock.ts";
 import { leaseName } from "../../base/lease-name.ts";
 import type { LeaseJournal, LeaseRecord } from "../../storage/journal/leases.ts";
+import { PaceReader } from "./pace-reader.ts";
 import { TrainingStepReader } from "./step-reader.ts";
 
 /** How often a running attempt's training progress is written to the journal. */
@@ -10,17 +11,23 @@ const JOURNAL_WRITE_INTERVAL_SECONDS = 300;
 interface AttemptLogScan {
   readonly attempt: number;
   readonly reader: TrainingStepReader;
+  readonly paceReader: PaceReader;
+  /** When the pace was last compared with the journal. */
+  paceCheckedAt: number;
   written: AttemptTime["steps"];
   writtenAt: number;
 }
 
-/** Records when each attempt of a lease ran and logged training steps. Clients compute a run's goodput from these times. */
+/** Records when each attempt of a lease ran and logged training steps. Clients compute a run's goodput and pace from this. */
 export class AttemptTimes {
-  private readonly journal: Pick<LeaseJournal, "recordAttempts" | "find">;
+  private readonly journal: Pick<LeaseJournal, "recordAttempts" | "recordPace" | "find">;
   private readonly clock: Pick<Clock, "now">;
   private readonly readings = new Map<string, AttemptLogScan>();
 
-  constructor(journal: Pick<LeaseJournal, "recordAttempts" | "find">, clock: Pick<Clock, "now">) {
+  constructor(
+    journal: Pick<LeaseJournal, "recordAttempts" | "recordPace" | "find">,
+    clock: Pick<Clock, "now">,
+  ) {
     this.journal = journal;
     this.clock = clock;
   }
@@ -28,7 +35,10 @@ export class AttemptTimes {
   /** Scans the next bytes of the first worker's log for training steps. */
   read(lease: LeaseRef, bytes: Uint8Array): void {
     const record = this.journal.find(lease);
-    if (record?.steps.has("started")) this.readingOf(record).reader.read(bytes, this.now());
+    if (!record?.steps.has("started")) return;
+    const { reader, paceReader } = this.readingOf(record);
+    reader.read(bytes, this.now());
+    paceReader.read(bytes, this.clock.now() / 1000);
   }
 
   /**
@@ -46,7 +56,10 @@ export class AttemptTimes {
       (isOver ||
         reading.written === undefined ||
         this.now() >= reading.writtenAt + JOURNAL_WRITE_INTERVAL_SECONDS);
-    if (!isDue && !(isOver && last.to === undefined)) return;
+    if (!isDue && !(isOver && last.to === undefined)) {
+      if (reading?.attempt === last.attempt) this.considerPace(record, reading, isOver);
+      return;
+    }
     const attempts = this.of(record);
     const newest = attempts.at(-1) ?? last;
     this.journal.recordAttempts(
@@ -63,7 +76,8 @@ export class AttemptTimes {
     return (record.attempts ?? []).slice(-MAX_ATTEMPT_TIMES).map((one) => {
       if (one.attempt !== reading?.attempt) return one;
       const { steps: _, ...times } = one;
-      return { ...times, ...(reading.reader.steps && { steps: reading.reader.steps }) };
+      const [{ steps }, { pace }] = [reading.reader, reading.paceReader];
+      return { ...times, ...(steps && { steps }), ...(pace && { pace }) };
     });
   }
 
@@ -71,12 +85,28 @@ export class AttemptTimes {
     this.readings.delete(leaseName(lease));
   }
 
+  /** Writes only the pace, because decisions about snapshots depend on when the journal gets an attempt's steps. */
+  private considerPace(record: LeaseRecord, reading: AttemptLogScan, isOver: boolean): void {
+    if (!isOver && this.now() < reading.paceCheckedAt + JOURNAL_WRITE_INTERVAL_SECONDS) return;
+    reading.paceCheckedAt = this.now();
+    const [{ pace }, written] = [reading.paceReader, record.attempts?.at(-1)?.pace];
+    if (pace?.at !== written?.at || pace?.step !== written?.step)
+      this.journal.recordPace(record, reading.attempt, pace);
+  }
+
   private readingOf(record: LeaseRecord): AttemptLogScan {
     const { attempt, attempts } = record;
     const known = this.readings.get(leaseName(record));
     if (known?.attempt === attempt) return known;
-    const written = attempts?.find((one) => one.attempt === attempt)?.steps;
-    const reading = { attempt, reader: new TrainingStepReader(written), written, writtenAt: this.now() };
+    const { steps: written, pace } = attempts?.find((one) => one.attempt === attempt) ?? {};
+    const reading = {
+      attempt,
+      reader: new TrainingStepReader(written),
+      written,
+      writtenAt: this.now(),
+      paceReader: new PaceReader(pace),
+      paceCheckedAt: this.now(),
+    };
     this.readings.set(leaseName(record), reading);
     return reading;
   }

@@ -1,12 +1,10 @@
 import type { AttemptSteps } from "@dekuper/protocol";
+import { LogLineSplitter } from "./log-lines.ts";
 
 const STEP_NUMBER_PATTERN =
   /(?<![a-z_])(?:global_)?(?:step|iter(?:ation)?)['"]? ?[:=#]? {0,8}(\d{1,12})(?![.\d])/i;
 /** Matches a tqdm progress bar without a description, as the Hugging Face Trainer prints it. */
 const TQDM_BAR_PATTERN = /^ *\d+%\|[^|]*\| ([1-9]\d{0,11})\/(\d+) \[/;
-/** Only this many bytes at the end of each piece of a log are searched, so that a flood of output stays cheap. */
-const LOG_TAIL_SEARCH_BYTES = 4_096;
-const MAX_LINE_LENGTH = 1_000;
 /**
  * Parsing stops after this many rising step numbers below the highest one seen: the log must have another counter, such as
  * steps per epoch.
@@ -19,7 +17,7 @@ const STALL_THRESHOLD = { factor: 3, seconds: 5 } as const;
 export class TrainingStepReader {
   /** The first and last training steps found, with their times. Undefined while the log shows no rising step numbers. */
   steps: AttemptSteps | undefined;
-  private rest = "";
+  private readonly splitter = new LogLineSplitter();
   private barTotal: string | undefined;
   private previous = -1;
   private falls = 0;
@@ -31,11 +29,7 @@ export class TrainingStepReader {
   /** Parses the next bytes of the log. `at` is when they arrived, in Unix seconds. */
   read(bytes: Uint8Array, at: number): void {
     if (this.falls >= MAX_OUT_OF_ORDER_STEPS) return;
-    const before = bytes.length > LOG_TAIL_SEARCH_BYTES ? "" : this.rest;
-    const lines = (before + Buffer.from(bytes.subarray(-LOG_TAIL_SEARCH_BYTES)).toString("latin1")).split(
-      /[\r\n]/,
-    );
-    this.rest = (lines.pop() ?? "").slice(0, MAX_LINE_LENGTH);
+    const { lines } = this.splitter.split(bytes);
     const found = lines.flatMap((line) => this.stepIn(line) ?? []);
     let highest = this.steps?.last ?? -1;
     for (const step of found) {

@@ -175,6 +175,12 @@ export class LeaseJournal {
     }));
   }
 
+  recordPace(lease: LeaseRef, attempt: number, pace: AttemptTime["pace"]): void {
+    this.change(lease, ({ attempts = [] }) => ({
+      attempts: attempts.map((one) => (one.attempt === attempt ? { ...one, pace } : one)),
+    }));
+  }
+
   /** Records that a copy was too slow for an eviction. Later ones are ignored. */
   recordSlowCopy(lease: LeaseRef, measured: StoredLeaseState["slowCopy"]): void {
     if (measured !== undefined) this.change(lease, ({ slowCopy = measured }) => ({ slowCopy }));

@@ -79,6 +79,24 @@ const attemptStepsSchema = z.object({
 });
 export type AttemptSteps = z.output<typeof attemptStepsSchema>;
 
+/** The position and current speed of the main loop in an attempt's log. It is only displayed, and decides nothing. */
+const attemptPaceSchema = z.object({
+  step: nonNegativeIntSchema,
+  /** When `step` was logged. */
+  at: unixSeconds,
+  total: nonNegativeIntSchema.optional(),
+  secondsPerStep: z
+    .number()
+    .positive()
+    .max(2 ** 32),
+  /** The longest recent wait for a step to be logged, in seconds. */
+  longestGap: unixSeconds,
+  /** True if `step` and `total` may cover only the current epoch. */
+  isPerEpoch: z.boolean().optional(),
+  /** True if the "steps" are whole epochs. */
+  countsEpochs: z.boolean().optional(),
+});
+
 /**
  * When an attempt's commands ran. `to` is unset while they are running. `steps` is unset if the first worker logs no
  * increasing step numbers.
@@ -88,6 +106,7 @@ const attemptTimeSchema = z.object({
   from: unixSeconds,
   to: unixSeconds.optional(),
   steps: attemptStepsSchema.optional(),
+  pace: attemptPaceSchema.optional(),
 });
 export type AttemptTime = z.output<typeof attemptTimeSchema>;
 
