@@ -80,6 +80,7 @@ export const marketSuites: readonly Suite[] = [
     { group: "integration", files: ["test/integration/*.test.ts"], needs: realPods },
     {
       "light-market": { needs: lightPods },
+      pace: { needs: lightPods },
       receipts: { needs: lightPods },
       retire: { needs: lightPods },
       failures: { tier: "ci" },

@@ -4,6 +4,7 @@ import type { RunDetails, RunOverview } from "@dekuper/client";
 import {
   describeCondition,
   describeEnd,
+  describePace,
   describeShortfall,
   describeStatementLine,
   describeStop,
@@ -12,7 +13,9 @@ import {
   gpusOfOffers,
   isEarlierSaveSuperseded,
   isPreempted,
+  type Pace,
   type PaymentLine,
+  paceOf,
   readCommitments,
   shortfallOfRunning,
 } from "@dekuper/client/internal";
@@ -64,7 +67,10 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
     Promise.all(run.leases.map(async ({ node }) => (await market.node(node)).offer?.name ?? null)),
     paymentsOf(context, run, options.payments === true),
   ]);
-  const { status, sites: statuses, endKind: kind, warmUntil, warnings } = details;
+  const { status, sites: statuses, endKind: kind, warmUntil } = details;
+  const pace = paceOf({ run: details, statuses, now: Date.now() / 1000 });
+  const { fields: paceFields = [], warning: overrun } = pace ? describePace(pace, token) : {};
+  const warnings = [...details.warnings, ...(overrun ? [{ kind: "overrun", message: overrun }] : [])];
   const silent = details.silentSites.map((site) => names[site] ?? "a provider");
   const controllerAt = run.controller && (await market.node(run.controller.node));
   const funded = run.leases.flatMap((lease) => lease.fundedUntil ?? []);
@@ -131,6 +137,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
       follower: supervisor?.pid ?? null,
       ...metricsJson(figures),
       goodput: history.goodput ?? null,
+      pace: pace ?? null,
       ended: ended ?? null,
       shortfall: shortfall ?? null,
       canResume: resume !== undefined,
@@ -178,6 +185,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
             ? undefined
             : `${amount(run.cost)}${run.isActive ? " so far," : ""} at ${amount(run.ratePerHour)} an hour${run.controller ? " plus its controller" : ""}${prepaid}`,
         ],
+        ...paceFields,
         ...history.fields,
         ["kept", warmUntil === undefined ? undefined : describeWarmMachine(run, warmUntil, token)],
         ["balance", shortfall && describeShortfall(shortfall, token)],
@@ -220,6 +228,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
         out,
         advice,
         wayOut?.command ?? resume ?? (advice && record && rerunCommandOf(record)),
+        ...extendCommandFor(out, pace, name),
         ...more,
       );
     },
@@ -363,6 +372,14 @@ async function resumeCommandOf(session: Session, run: RunDetails): Promise<strin
     ({ name, origin, run }) => run && name === record.name && origin.project === record.origin.project,
   );
   return addResumeFlag(rerunCommandOf(record), newest?.id === record.id || shortRunId(run));
+}
+
+/** Suggests the extension that lets a run finish. In a terminal, `extend` asks before it raises the budget. */
+function extendCommandFor(out: Terminal, pace: Pace | undefined, name: string): string[] {
+  const { extendSeconds, raisedBudget } = pace?.overrun ?? {};
+  if (extendSeconds === undefined) return [];
+  const consent = raisedBudget === undefined || out.isInteractive ? "" : " --yes";
+  return [`dekuper extend ${name} ${formatSeconds(extendSeconds).replace(" ", "")}${consent}`];
 }
 
 function suggestedCommandsFor(run: RunOverview, name: string): string[] {

@@ -162,6 +162,7 @@ export type { LiveState } from "./run/read/live-state.ts";
 export { changesOf } from "./run/read/live-state.ts";
 export { type Shortage, shortageInLog } from "./run/read/log-causes.ts";
 export { findMetrics, mayHoldMetrics, outputInMemory } from "./run/read/metrics.ts";
+export { describePace, type Pace, paceOf } from "./run/read/pace.ts";
 export { RunReader, requireNotSuperseded } from "./run/read/reader.ts";
 export { type RunRecord, stopRequestOf } from "./run/record.ts";
 export { recordText } from "./run/record-format.ts";
