@@ -72,6 +72,7 @@ const PYTHON_OPTIONS: Readonly<Record<OptionName, string>> = {
   wait: "`wait=True`",
   to: "`to=`",
   interruptible: "`interruptible=True`",
+  trust: '`trust="anyone"`',
   resume: "`resume=True`",
   replace: '`if_running="replace"`',
   new: '`if_running="new"`',

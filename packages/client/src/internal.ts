@@ -66,6 +66,7 @@ export { readNodeOwners, readNodes } from "./chain/node-owners.ts";
 export { DISPLAY_SAMPLE, type MarketNode } from "./chain/nodes.ts";
 export { receiverProblem, requireReceiver } from "./chain/receiver.ts";
 export type { PaymentLine, Period, Statement, StatementLine } from "./chain/statement.ts";
+export { TrustSource } from "./chain/trust-source.ts";
 export type { CheckpointStore, StoredCheckpoint } from "./data/checkpoint.ts";
 export type { DownloadSummary } from "./data/download.ts";
 export { type FetchedRun, fetchRun } from "./data/fetch-result.ts";
@@ -142,6 +143,24 @@ export { sizedSpec } from "./model/sizing.ts";
 export { isEarlierSaveSuperseded } from "./model/steps.ts";
 export { decodeRun } from "./model/stored-run.ts";
 export type { TaskWarning } from "./model/task-problems.ts";
+export {
+  describeVerdict,
+  distrustError,
+  judgeNode,
+  type NodeEndorsement,
+  type TrustPolicy,
+  type TrustVerdict,
+  trustedNodesOf,
+  trustPolicyOf,
+} from "./model/trust.ts";
+export {
+  decodeUserTrust,
+  EMPTY_USER_TRUST,
+  editUserTrust,
+  encodeUserTrust,
+  type TrustEdit,
+  type UserTrust,
+} from "./model/user-trust.ts";
 export { mergeSiteStatuses } from "./model/whole-status.ts";
 export type { AccountSigner } from "./run/account.ts";
 export type { ExtensionProposal } from "./run/extension.ts";
@@ -203,3 +222,4 @@ export { describeTrial, maskTrialValues, type TrialValues, taskOfTrial, trialsOf
 export type { RunNotification } from "./task/webhook.ts";
 export { createConnections, type LogPiece, type PeerConnections } from "./transport/connections.ts";
 export { type OwnerConsole, openOwnerConsole } from "./transport/owner-console.ts";
+export { connectionsFor, trustOf } from "./transport/trust-gate.ts";

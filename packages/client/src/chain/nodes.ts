@@ -15,6 +15,7 @@ import {
 } from "@dekuper/protocol";
 import { type Address, encodeFunctionData, getAddress, type Hex, type PublicClient } from "viem";
 import { failedTo, isRpcRefusal } from "./errors.ts";
+import type { ReadEndorsements } from "./trust-source.ts";
 
 /** A node's entry in the registry. */
 export interface MarketNode {
@@ -38,6 +39,10 @@ export interface NodeDirectory extends PeerDirectory {
    * node is unregistered or retired.
    */
   lookUp(node: Address, maxAgeMs?: number): Promise<DirectoryNode | undefined>;
+  /** @internal Reads the given nodes in a few requests, skipping addresses that are not registered. */
+  some?(nodes: readonly Address[]): Promise<MarketNode[]>;
+  /** @internal */
+  readonly endorsements?: ReadEndorsements;
 }
 
 /** The summary of a node that the registry's `list` returns. */
@@ -57,6 +62,7 @@ interface SampleSize {
 }
 export const DISPLAY_SAMPLE: SampleSize = { bestPaid: 200, others: 20 };
 const SEARCH_SAMPLE: SampleSize = { bestPaid: 1_000, others: 4_000 };
+export const MAX_SEARCHED_NODES: number = SEARCH_SAMPLE.bestPaid + SEARCH_SAMPLE.others;
 /** Number of nodes to read in full per call. With offers of maximum length, such a call uses 36 million gas. */
 const DETAILS_PAGE_SIZE = 250;
 /** Number of registry rows to request per call. */

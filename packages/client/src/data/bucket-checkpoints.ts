@@ -27,6 +27,7 @@ import {
 } from "@dekuper/protocol";
 import { leaseHistoryAt, type NodeLeaseRef, type OrderedLease, type Run, type RunRef } from "../model/run.ts";
 import type { PeerConnections } from "../transport/connections.ts";
+import { connectionsFor } from "../transport/trust-gate.ts";
 
 /**
  * The bucket folder in a task's `checkpoints`, opened with the consumer's credentials: see `checkpointBucket`. Paths are
@@ -88,7 +89,7 @@ export async function grantBucketAccess(
   }: {
     readonly links: Pick<PeerConnections, "ask">;
     readonly bucket: CheckpointBucket;
-    readonly run: RunRef & Partial<Pick<Run, "order" | "spec">>;
+    readonly run: RunRef & Partial<Pick<Run, "order" | "spec" | "choice">>;
   },
   { node, taskId, index }: NodeLeaseRef,
   extendedSeconds = 0,
@@ -105,7 +106,12 @@ export async function grantBucketAccess(
       ? slotsFor(storageOfSite(run.spec))
       : BUCKET_SLOTS;
   const signed = await bucket.signWrites(leaseFolderOf(bucket, run, { taskId, index }), slots, seconds);
-  await links.ask(node, "grant", { taskId, index, links: signed }, AbortSignal.timeout(REQUEST_TIMEOUT_MS));
+  await connectionsFor(links, run.choice).ask(
+    node,
+    "grant",
+    { taskId, index, links: signed },
+    AbortSignal.timeout(REQUEST_TIMEOUT_MS),
+  );
 }
 
 /** Lists the checkpoints of the most recent provider of a site that uploaded any, newest first. Throws `BUCKET_REFUSED`. */

@@ -1,6 +1,7 @@
 import type { Message } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import type { ResourceFit } from "./sizing.ts";
+import type { TrustVerdict } from "./trust.ts";
 
 /** An offer of a node that can run the task now. */
 export interface FoundOffer {
@@ -34,6 +35,14 @@ export interface FoundOffer {
   readonly interruptible?: { readonly noticeSeconds: number } | undefined;
   /** How files would reach the node. Set only if the run would use this node, and it has no reachable open port. */
   readonly files?: FileRoute | undefined;
+  /** Why the node may receive the task. */
+  readonly trust?: TrustVerdict | undefined;
+}
+
+/** What a node outside the trust policy advertises for a task, in token base units. It has not been asked. */
+export interface StrangerPrice extends Pick<FoundOffer, "node" | "provider" | "ratePerHour"> {
+  /** Missing if no trusted node has made an offer. */
+  readonly savesPerHour?: bigint | undefined;
 }
 
 export interface DeclinedOffer {
@@ -51,6 +60,8 @@ export interface DeclinedOffer {
   readonly mustUpgrade?: true | undefined;
   /** Set if the price is above the task's `rate` or `budget`. */
   readonly exceedsLimit?: true | undefined;
+  /** Set if the trust policy rules the node out. */
+  readonly distrust?: TrustVerdict["reason"] | undefined;
   /** @internal Which limit the price exceeds. */
   readonly limit?: "rate" | "budget" | undefined;
   /** @internal The structured form of `words`, if the message mentions a setting. */

@@ -1,11 +1,17 @@
-import type { TaskFile } from "@dekuper/protocol";
+import { DekuperError, type TaskFile } from "@dekuper/protocol";
 import { checksummed } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 
 /** Restricts which providers may receive a task and its data. The client applies it. Nodes learn only `interruptible`. */
 export interface ProviderChoice {
-  /** If set, only these nodes may be chosen. */
+  /** If set, only these nodes may be chosen. They count as trusted, unless the user has blocked them. */
   readonly only?: readonly Address[] | undefined;
+  /** @internal Where `only` came from, if not from the task file. */
+  readonly onlySource?: "option" | "earlier-run" | undefined;
+  /** @internal Restricts like `only`, but makes no node trusted. Use it for any list that the user has not written. */
+  readonly among?: readonly Address[] | undefined;
+  /** Admits strangers to this run and its replacements. A task file cannot set it. */
+  readonly trust?: "anyone" | undefined;
   readonly never?: readonly Address[] | undefined;
   /** @internal The nodes that are in `never` because they host the run's controller, or that of a run which it resumes. */
   readonly controllers?: readonly Address[] | undefined;
@@ -35,8 +41,7 @@ export function providerChoiceOf({
 }
 
 /**
- * Merges two sets of restrictions. The later `only`, `region` and `interruptible` override the earlier ones, and the
- * `never` lists are combined.
+ * Merges two sets of restrictions. The later settings override the earlier ones, but the `never` lists are combined.
  */
 export function mergeProviderChoices(
   earlier: ProviderChoice = {},
@@ -46,8 +51,14 @@ export function mergeProviderChoices(
   const never = [...new Set([...(earlier.never ?? []), ...(later.never ?? [])])];
   const controllers = [...new Set([...(earlier.controllers ?? []), ...(later.controllers ?? [])])];
   const interruptible = later.interruptible ?? earlier.interruptible;
+  const { onlySource } = later.only ? later : earlier;
+  const among = later.among ?? (later.only ? undefined : earlier.among);
+  const trust = later.trust ?? earlier.trust;
   const choice = {
     ...(only && { only }),
+    ...(only && onlySource && { onlySource }),
+    ...(among && { among }),
+    ...(trust && { trust }),
     ...(never.length > 0 && { never }),
     ...(controllers.length > 0 && { controllers }),
     ...(region && { region }),
@@ -56,9 +67,24 @@ export function mergeProviderChoices(
   return Object.keys(choice).length > 0 ? choice : undefined;
 }
 
+/** Returns the choice of a run that resumes another. It inherits the restrictions, but must admit strangers itself. */
+export const resumedProviderChoice = (
+  earlier: ProviderChoice | undefined,
+  own: ProviderChoice | undefined,
+): ProviderChoice | undefined =>
+  mergeProviderChoices({ ...earlier, onlySource: "earlier-run", trust: undefined }, own);
+
+/** Throws `USAGE` unless the value of a `trust` option is `anyone` or unset. */
+export function checkedTrustOption(trust: unknown): ProviderChoice["trust"] {
+  if (trust === undefined || trust === "anyone") return trust;
+  throw new DekuperError("USAGE", `trust: got ${JSON.stringify(trust)}, expected "anyone".`, {
+    hint: "To trust one provider, use `dekuper trust add NODE`.",
+  });
+}
+
 /** Tells whether two sets of restrictions are equal, whether or not they spell out the defaults. */
 export function isSameProviderChoice(one: ProviderChoice = {}, other: ProviderChoice = {}): boolean {
-  const keyOf = ({ only, never = [], region, interruptible = false }: ProviderChoice): string =>
-    JSON.stringify([only, never, region, interruptible]);
+  const keyOf = ({ only, among, never = [], region, interruptible = false }: ProviderChoice): string =>
+    JSON.stringify([only, among, never, region, interruptible]);
   return keyOf(one) === keyOf(other);
 }

@@ -135,6 +135,10 @@ export type KnownRun = RunRef & Partial<Omit<Run, keyof RunRef>>;
 /** Tells whether this client ordered the run, and so has its full record. */
 export const isOwnRun = (run: KnownRun): run is Run => run.orders !== undefined;
 
+/** Returns the choice by which to judge a run's nodes. Another machine's run may have admitted anyone, so only blocks count. */
+export const trustChoiceOf = (run: Pick<KnownRun, "choice" | "spec">): ProviderChoice | undefined =>
+  run.spec === undefined ? { trust: "anyone" } : run.choice;
+
 /** Returns a string that identifies a lease, for map keys and comparisons. */
 export const leaseKey = ({ taskId, index }: LeaseRef): string => `${taskId}/${index}`;
 

@@ -39,6 +39,7 @@ import { chooseProject, type KnownProjects } from "./project-name.ts";
 import { realFolder, rootOf } from "./repository.ts";
 import { runsFolder, stateFolder } from "./state-folder.ts";
 import { loadTask, readTaskFile } from "./task-file.ts";
+import { readUserTrust } from "./trust-file.ts";
 
 export interface ConnectOptions {
   /** The market's chain configuration, or the path of its network file. */
@@ -115,7 +116,12 @@ export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
   if (before === undefined) await after?.close();
   const signerOf = (key: SpendingKey): Signer => {
     const market = createMarket({ network, logStore, scan, wallet: walletClientOf(network, key.account) });
-    return { key, market, links: createNodeConnections({ network, key, directory: market.directory }) };
+    const userTrust = () => readUserTrust(folder);
+    return {
+      key,
+      market,
+      links: createNodeConnections({ network, key, directory: market.directory, userTrust }),
+    };
   };
   const signers = before?.signers ?? own.map(signerOf);
   const former = new LegacyRecords(folder, onUnreadable);
@@ -271,7 +277,7 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
           projects: this.#projects,
         };
         const task = await loadTask({ ...from, network: market.network, token: await market.token() });
-        return { ...task, choice: mergeProviderChoices(task.choice, choice) };
+        return { ...task, choice: mergeProviderChoices(task.choice, { ...choice, onlySource: "option" }) };
       },
     };
   }

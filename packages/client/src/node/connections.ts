@@ -4,6 +4,8 @@ import type { LoadWebRtc } from "../transport/webrtc.ts";
 import { openChunkConnection } from "./chunk-connection.ts";
 import { withSocketCleanup } from "./owned-sockets.ts";
 import { proxiedTcp, proxiedWebSockets } from "./proxied-transports.ts";
+import { runsFolder, stateFolder } from "./state-folder.ts";
+import { readUserTrust } from "./trust-file.ts";
 
 const loadWebRtc: LoadWebRtc = async () => {
   // Bundlers treat imports inside `try` as optional.
@@ -22,7 +24,7 @@ const loadWebRtc: LoadWebRtc = async () => {
 /**
  * Creates a client's peer connections with every transport available in Node.js: TCP, WebSockets, TLS for chunks, and
  * WebRTC if its package is installed. The connections honour `HTTPS_PROXY` and `HTTP_PROXY`, and after this call so does
- * the global `fetch`.
+ * the global `fetch`. They enforce the policy that `dekuper trust` has stored.
  */
 export function createNodeConnections(
   options: Omit<ConnectionOptions, "transports" | "webRtc" | "openPartLine" | "openPart">,
@@ -30,6 +32,8 @@ export function createNodeConnections(
   useProxy();
   return createConnections({
     ...options,
+    userTrust:
+      options.userTrust ?? (() => readUserTrust(runsFolder(stateFolder(process.env), options.network))),
     transports: [proxiedTcp, proxiedWebSockets].map(withSocketCleanup),
     webRtc: loadWebRtc,
     openPartLine: openChunkConnection,

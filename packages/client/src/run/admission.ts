@@ -36,7 +36,14 @@ import {
   untilClosed,
 } from "./starting-point.ts";
 import { adoptTask, storedTaskOf } from "./stored-task.ts";
-import { type RunOptions, reportActivity, reportMessage, type Submission, shortIdOf } from "./submission.ts";
+import {
+  type RunOptions,
+  reportActivity,
+  reportMessage,
+  type Submission,
+  shortIdOf,
+  withTrustOption,
+} from "./submission.ts";
 
 /** How long to wait for the lock on a run's name. Its holder may be stuck at a prompt in a forgotten terminal. */
 const NAME_LOCK_TIMEOUT_MS = 120_000;
@@ -46,10 +53,11 @@ const REPLACED_RUN_WAIT_SECONDS = 300;
 /** Returns the providers and the price that a task would get, without storing or ordering anything. */
 export async function propose(
   account: Account,
-  submission: Submission,
+  given: Submission,
   options: RunOptions,
   trials = 1,
 ): Promise<Proposal> {
+  const submission = withTrustOption(given, options);
   const task = await submission.load(account.access(), undefined);
   const entry = { submission, task };
   const runs = await listRelevantRuns(account, [entry], options, false);
@@ -65,9 +73,10 @@ export async function propose(
  */
 export async function admit(
   account: Account,
-  submissions: readonly Submission[],
+  given: readonly Submission[],
   options: RunOptions,
 ): Promise<RunHandle[]> {
+  const submissions = given.map((submission) => withTrustOption(submission, options));
   const readRecords = () =>
     account.recent(
       (heads) =>

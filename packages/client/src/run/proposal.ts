@@ -12,9 +12,11 @@ import type { ResumeSummary } from "../lease/resume/resume-task.ts";
 import type { FoundOffer } from "../model/offer.ts";
 import { leaseAt } from "../model/run.ts";
 import { commonSize, withSize } from "../model/sizing.ts";
+import type { TrustVerdict } from "../model/trust.ts";
 import { type PreparedTask, withWorkerSize } from "../task/task.ts";
 import { addressOf } from "../transport/signer.ts";
 import { askStatus } from "../transport/status.ts";
+import { trustOf } from "../transport/trust-gate.ts";
 import type { Account, AccountSigner } from "./account.ts";
 import type { ControllerProposal } from "./managed/proposal.ts";
 import type { RunOverview } from "./overview.ts";
@@ -121,6 +123,7 @@ export async function proposeRerun(
   access: AccountSigner,
   task: PreparedTask,
   run: RunOverview,
+  trust: TrustVerdict,
 ): Promise<Proposal> {
   const launched = requireStage("launched", run.record).run;
   const lease = leaseAt(launched, 0);
@@ -130,7 +133,7 @@ export async function proposeRerun(
     readAvailableFunds(account, access, [run]),
   ]);
   const gpu = lease.gpu ?? (await lookUpGpus(access.market, launched.spec.resources, lease));
-  const offers = [{ node, provider, workers, ratePerHour, gpu, features, hasImage: true, paid: 0n }];
+  const offers = [{ node, provider, workers, ratePerHour, gpu, features, trust, hasImage: true, paid: 0n }];
   const found = { offers, hires: 1, ways: [], declined: [] };
   return {
     ...found,
@@ -221,6 +224,8 @@ async function busyOffers(
         gpu: offeredGpus(offer, resources),
         hasImage: false,
         features: FEATURES,
+        // The search has just read the endorsements.
+        trust: await trustOf({ market, links }).verdict(node, task.choice, Number.POSITIVE_INFINITY),
       };
       return [{ found, isFreed }];
     },

@@ -1,5 +1,5 @@
 import { withSharedReads } from "../chain/shared-reads.ts";
-import { eligibleNodes } from "../lease/order/chosen-nodes.ts";
+import { readCandidates } from "../lease/order/chosen-nodes.ts";
 import type { PreparedTask } from "../task/task.ts";
 import { addressOf, type Signer } from "../transport/signer.ts";
 import { Account } from "./account.ts";
@@ -11,7 +11,7 @@ import type { RunRecord } from "./record.ts";
  */
 export function readAhead(
   account: Account,
-  { spec, choice }: PreparedTask,
+  { choice }: PreparedTask,
   records: readonly RunRecord[],
 ): Account {
   const { host } = account;
@@ -23,7 +23,7 @@ export function readAhead(
   const { market } = current;
   // A large market's offers are slow to decode, and a run on a kept machine does not need them.
   const mayBeKept = records.some(({ warmUntil = 0 }) => warmUntil > account.now());
-  const nodes = mayBeKept ? undefined : eligibleNodes(market, spec.resources.isolation, choice);
+  const nodes = mayBeKept ? undefined : readCandidates(market, choice);
   // This only starts the reads. Whoever needs an answer gets its error.
   void Promise.allSettled([market.head(), market.funds(addressOf(current)), nodes]);
   return new Account(host, signers as [Signer], account);

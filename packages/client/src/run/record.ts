@@ -152,6 +152,8 @@ export interface MoveRequest extends BaseRequest {
   /** The `leaseKey` of the lease to move away from. */
   readonly from: string;
   readonly to?: Address | undefined;
+  /** Admits strangers to this move and, if it succeeds, to the rest of the run. */
+  readonly trust?: "anyone" | undefined;
   /** True until the user accepts the new provider's price. Until then, no other process may carry out the request. */
   readonly needsConsent?: boolean | undefined;
 }

@@ -8,6 +8,7 @@ import { memorySink } from "../data/sink.ts";
 import type { ExtendedRun } from "../lease/order/extend.ts";
 import { fetchLastOutput } from "../lease/resume/fetch-last-output.ts";
 import type { LogEvent } from "../lease/watch/logs.ts";
+import { checkedTrustOption } from "../model/provider-choice.ts";
 import { leaseAt, leaseKey, type Run } from "../model/run.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
@@ -345,6 +346,8 @@ export class RunHandle {
       Pick<ConfirmCallbacks, "confirmProvider"> & {
         readonly site?: number;
         readonly to?: Address | undefined;
+        /** Admits strangers from this move on. `to` alone makes no node trusted. */
+        readonly trust?: "anyone" | undefined;
       } = {},
   ): Promise<Run> {
     const account = this.#account;
@@ -355,6 +358,11 @@ export class RunHandle {
       throw new DekuperError("NOT_FOUND", "This machine has not ordered the run, so it lacks its task.", {
         hint: "Move it on the machine that started it. Or stop it, and resume with `dekuper run TASK --resume`.",
       });
+    const trust = checkedTrustOption(how.trust);
+    if (trust !== undefined && run.choice?.trust === undefined && hasRemoteController(record))
+      throw new DekuperError("USAGE", "A managed run can admit strangers only at its launch.", {
+        hint: "Trust the new provider with `dekuper trust add NODE`.",
+      });
     // A pending move may still be cancelled, so use the lease from before that move.
     const from = leaseKey(leaseAt((pending?.kind === "move" && pending.before) || run, site));
     const request: RunRequest = {
@@ -363,6 +371,7 @@ export class RunHandle {
       site,
       from,
       to,
+      ...(trust && { trust }),
       needsConsent: confirmProvider !== undefined && !hasRemoteController(record), // a controller cannot prompt
     };
     try {

@@ -5,11 +5,13 @@ import { poll } from "../base/polling.ts";
 import { whyNotReusable } from "../lease/order/rerun.ts";
 import { type ResumeSummary, resumeTask } from "../lease/resume/resume-task.ts";
 import { noEarlierSaveError } from "../lease/resume/snapshot-picks.ts";
-import { mergeProviderChoices } from "../model/provider-choice.ts";
+import { resumedProviderChoice } from "../model/provider-choice.ts";
 import { leaseAt } from "../model/run.ts";
+import { describeVerdict } from "../model/trust.ts";
 import type { PreparedTask } from "../task/task.ts";
 import { addressOf } from "../transport/signer.ts";
 import { askStatus } from "../transport/status.ts";
+import { trustOf } from "../transport/trust-gate.ts";
 import type { Account, AccountSigner } from "./account.ts";
 import { findPreviousWork } from "./failed-resume.ts";
 import { findRunByNameOrId } from "./find-run.ts";
@@ -68,24 +70,21 @@ export async function proposeWarmMachine(
     if (run === undefined) continue;
     const access = account.access(consumer);
     const task = consumer === addressOf(account.signers[0]) ? read : await submission.load(access, undefined);
-    const problem = whyNotReusable(
-      revealSharedSecrets(requireStage("launched", run.record).run, task, access.key),
-      task,
-    );
-    if (problem !== undefined) {
+    const kept = requireStage("launched", run.record).run;
+    const problem = whyNotReusable(revealSharedSecrets(kept, task, access.key), task);
+    const { node, provider } = leaseAt(kept, 0);
+    const trust = await trustOf(access).verdict(node, task.choice);
+    if (problem !== undefined || !trust.isAdmitted) {
+      const why = problem ? `the task differs in its ${problem}` : `${provider} is ${describeVerdict(trust)}`;
       const fate =
         run.name === task.spec.name
           ? ""
           : ` You keep paying for that one, until \`dekuper stop ${run.taskId.slice(0, 10)}\`.`;
-      await reportMessage(
-        options,
-        `The kept machine does not fit: the task differs in its ${problem}.${fate}`,
-        true,
-      );
+      await reportMessage(options, `The kept machine does not fit: ${why}.${fate}`, true);
       continue;
     }
     try {
-      const proposal = await proposeRerun(account, access, task, run);
+      const proposal = await proposeRerun(account, access, task, run, trust);
       return { access, task: proposal.task, proposal };
     } catch (error) {
       if (!isMachineGone(error)) throw error;
@@ -154,7 +153,7 @@ export async function prepareResume(
     const resume = { from: null, checkpointFiles: 0, files: 0, bytes: 0, changedInputs: [], notes: [why] };
     return {
       access: account.access(),
-      task: { ...read, choice: mergeProviderChoices(last?.record?.run?.choice, read.choice) },
+      task: { ...read, choice: resumedProviderChoice(last?.record?.run?.choice, read.choice) },
       resume,
     };
   }

@@ -1,4 +1,5 @@
 import type { Address, Hex } from "viem";
+import { checkedTrustOption, mergeProviderChoices } from "../model/provider-choice.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { TrialValues } from "../task/trials.ts";
 import type { AccountSigner } from "./account.ts";
@@ -31,13 +32,15 @@ export interface RunOptions extends ConfirmCallbacks, ControllerSettings {
   readonly earlier?: boolean | undefined;
   /** With `resume`, goes back to the save before the newest, for a script that cannot load that one. */
   readonly previous?: boolean | undefined;
+  /** Admits providers outside the trust policy to this run and its replacements, except blocked ones. They can read its data. */
+  readonly trust?: "anyone" | undefined;
   /** Waits if all providers are busy. */
   readonly wait?: boolean | undefined;
   /** Launches a controller, which supervises the run while this machine is off. Needs a `budget`. See docs/guides/overnight.md. */
   readonly managed?: boolean | undefined;
   /**
-   * The nodes trusted to run the controller, which could steal the budget. Defaults to the task's `only`, or to the
-   * providers of a closed market.
+   * The nodes trusted to run the controller, which could steal the budget. Defaults to the task's `only`, the providers
+   * of a closed market, or the nodes from `dekuper trust add`.
    */
   readonly controller?: readonly Address[] | undefined;
   /**
@@ -58,6 +61,19 @@ export interface RunOptions extends ConfirmCallbacks, ControllerSettings {
   readonly signal?: AbortSignal | undefined;
   /** The name to record as having stopped the run. Default: `program`. */
   readonly by?: string | undefined;
+}
+
+/** Returns a submission whose task carries the `trust` option, which is how it gets into the run's record. */
+export function withTrustOption(submission: Submission, options: Pick<RunOptions, "trust">): Submission {
+  const trust = checkedTrustOption(options.trust);
+  if (trust === undefined) return submission;
+  return {
+    ...submission,
+    load: async (access, salt) => {
+      const task = await submission.load(access, salt);
+      return { ...task, choice: mergeProviderChoices(task.choice, { trust }) };
+    },
+  };
 }
 
 export const reportMessage = async (

@@ -33,8 +33,10 @@ import {
 import type { Connection } from "@libp2p/interface";
 import { type Address, bytesToHex } from "viem";
 import type { NodeDirectory } from "../chain/nodes.ts";
+import { TrustSource } from "../chain/trust-source.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import type { FileRoute } from "../model/offer.ts";
+import type { UserTrust } from "../model/user-trust.ts";
 import { openChannel } from "./channel-stream.ts";
 import type { DecryptChunk } from "./chunk-connections.ts";
 import {
@@ -48,12 +50,10 @@ import { FileRoutes } from "./file-routes.ts";
 import { ResumableStream } from "./lasting-stream.ts";
 import type { TransportFactory } from "./libp2p.ts";
 import { isConnectionFailure, RetryBudget, toUnreachableError } from "./retries.ts";
+import { type Gated, type SessionKind, type UnaryRequestKind, withTrustGate } from "./trust-gate.ts";
 import type { LoadWebRtc } from "./webrtc.ts";
 
-/** Requests that get a single response, with no data stream after it. */
-export type UnaryRequestKind = Exclude<ChannelKind, "hello" | "logs" | "put" | "get" | SessionKind>;
-/** Requests that open a session with a worker. */
-export type SessionKind = "shell" | "dial";
+export type { SessionKind, UnaryRequestKind };
 
 /** A piece of a log and its byte offset. If the log has a gap, the offset is beyond the end of the previous piece. */
 export interface LogPiece {
@@ -67,6 +67,8 @@ export interface ConnectionOptions {
   readonly key?: SpendingKey | undefined;
   /** Resolves nodes to their keys and network addresses. Pass `market.directory`. */
   readonly directory: NodeDirectory;
+  /** @internal Returns the user's current trust settings. Without it, only the market's policy applies. */
+  readonly userTrust?: (() => UserTrust) | undefined;
   /** Default: WebSockets only, as in browsers. `createNodeConnections` adds the Node.js transports. */
   readonly transports?: readonly TransportFactory[] | undefined;
   /**
@@ -82,7 +84,9 @@ export interface ConnectionOptions {
 
 /** Creates a client's connection pool. libp2p is not loaded until the first node is dialled. */
 export function createConnections(options: ConnectionOptions): PeerConnections {
-  return new ConnectionPool(options);
+  const { network, directory, userTrust } = options;
+  const endorsements = directory.endorsements?.bind(directory);
+  return withTrustGate(new ConnectionPool(options), new TrustSource({ network, userTrust, endorsements }));
 }
 
 const DIAL_TIMEOUT_MS = 10_000;
@@ -95,10 +99,10 @@ const UNREACHABLE_TTL_MS = 10 * 60_000;
 const ADDRESS_MAX_AGE_MS = 30_000;
 
 /**
- * A client's connections to nodes, opened on demand. Every error is a `DekuperError`: either one that the node sent, or
- * `PEER_UNREACHABLE`. Transfers resume automatically after a connection breaks.
+ * A client's connections to nodes, opened on demand. Every error is a `DekuperError`: one that the node sent, a refusal
+ * by the trust policy, or `PEER_UNREACHABLE`. Transfers resume automatically after a connection breaks.
  */
-export type PeerConnections = Pick<ConnectionPool, keyof ConnectionPool>;
+export type PeerConnections = Pick<ConnectionPool, keyof ConnectionPool> & Gated;
 
 class ConnectionPool {
   /** Decrypts chunks on worker threads, where those are available. */

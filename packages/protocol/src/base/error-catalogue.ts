@@ -136,6 +136,15 @@ export const catalogue = {
     "No node can run the task as ordered",
     "`dekuper plan` shows each provider's reason.",
   ),
+  NODE_UNTRUSTED: errorEntry(
+    "The node is outside your trust policy",
+    "Use another provider, or trust this one with `dekuper trust add NODE`. `dekuper trust` shows your policy.",
+  ),
+  ENDORSEMENTS_UNREADABLE: errorEntry(
+    "The market's endorsements cannot be read",
+    "Check the RPC and the network file's `endorsementRegistry`. Nodes from `dekuper trust add` need no endorsement.",
+    true,
+  ),
   RUN_EXISTS: errorEntry(
     "A run of this name is still running",
     msg`Give ${option("replace")} to stop it first, or ${option("new")} to pay for both.`,

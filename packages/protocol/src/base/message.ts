@@ -23,7 +23,7 @@ export type SettingName =
   | "network"
   | "inputs";
 
-export type OptionName = "wait" | "to" | "resume" | "replace" | "new" | "interruptible";
+export type OptionName = "wait" | "to" | "resume" | "replace" | "new" | "interruptible" | "trust";
 
 export type Mention = { readonly text: string } & (
   | { readonly kind: "subject"; readonly field?: string }

@@ -7,6 +7,7 @@ import { taskKeyOf } from "../../model/keys.ts";
 import { withStorageFor } from "../../model/sizing.ts";
 import { encryptSpecForOrder, fitToProviders, type PreparedTask } from "../../task/task.ts";
 import { partition } from "../order/asking.ts";
+import { namedNodesOf } from "../order/chosen-nodes.ts";
 import { findOffers } from "../order/find.ts";
 import { failureReasonOf, type PrepareNodeOptions, prepareNode } from "../order/prepare.ts";
 import {
@@ -33,11 +34,11 @@ export async function prepareDestination(
   const without = mayStay ? partners : [...partners, currentLeaseOf(options).node];
   if (to !== undefined && without.includes(to))
     throw new DekuperError("USAGE", "The run is at that provider already.");
-  if (to !== undefined && limits.choice?.only?.includes(to) === false)
+  if (to !== undefined && namedNodesOf(limits.choice)?.includes(to) === false)
     throw new DekuperError("NO_NODE_FITS", `The run's \`only\` does not name ${to}.`, {
       hint: "The run stays where it is.",
     });
-  const choice = to === undefined ? limits.choice : { ...limits.choice, only: [to] };
+  const choice = to === undefined ? limits.choice : { ...limits.choice, among: [to] };
   const source = currentLeaseOf(options);
   // The node deletes a snapshot once it has newer ones, which must not prevent the move.
   const outputs =

@@ -18,6 +18,7 @@ import { describeEnd } from "../../model/end-messages.ts";
 import { kindOfReason } from "../../model/ends.ts";
 import { taskKeyOf } from "../../model/keys.ts";
 import { type OrderedLease, type Run, withProgress } from "../../model/run.ts";
+import { connectionsFor } from "../../transport/trust-gate.ts";
 import { distributeTaskKey, sendTaskKey } from "../order/hand-over.ts";
 import { describeExceededLimit } from "../order/limits.ts";
 import { orderLeases } from "../order/order.ts";
@@ -110,7 +111,14 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
     const destination = await prepareDestination(options, succession, status, freeFunds);
     void keepReady(destination, waiting.signal);
     let isSaved = false;
-    const streaming = streamSnapshot(links, old, destination, () => isSaved, waiting.signal);
+    const { choice } = succession.limits;
+    const streaming = streamSnapshot(
+      connectionsFor(links, choice),
+      old,
+      destination,
+      () => isSaved,
+      waiting.signal,
+    );
     const saved = await save();
     isSaved = true;
     const task = {
@@ -135,7 +143,12 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
       );
       if (words !== undefined) throw noSuccessorError(run, [{ ...lease, words, isForNow: false }], "");
       await paused.commit(saved);
-      moved = withSuccessor(withProgress(run, site, saved), site, lease, true);
+      moved = withSuccessor(
+        withProgress({ ...run, ...(choice && { choice }) }, site, saved),
+        site,
+        lease,
+        true,
+      );
       return moved;
     });
     await Promise.all([

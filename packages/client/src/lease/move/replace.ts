@@ -85,7 +85,7 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
     if (others.length === 0)
       throw noSuccessorError(run, declined, "Then resume with `dekuper run --resume`.");
     return orderLeases({ ...options, task: next, offers: others, members }, async (_, [lease]) =>
-      withSuccessor(run, site, lease),
+      withSuccessor({ ...run, ...(limits.choice && { choice: limits.choice }) }, site, lease),
     );
   };
   const replaced = await hire().catch((error: unknown) => {

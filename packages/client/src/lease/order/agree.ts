@@ -23,6 +23,7 @@ import type { LeaseVolumes } from "../../model/volume-keys.ts";
 import { fitToProviders, type PreparedTask } from "../../task/task.ts";
 import { isConnectionFailure } from "../../transport/retries.ts";
 import { REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
+import { connectionsFor, trustOf } from "../../transport/trust-gate.ts";
 import { describeExceededLimit, totalRateOf } from "./limits.ts";
 import { preparationFailedError } from "./no-provider.ts";
 import { lookUpGpus } from "./offered-gpus.ts";
@@ -169,7 +170,11 @@ async function prepareAndQuote(
     const dearer = agreed.find(
       ({ offer, quote }) => quote.ratePerHour > (accepted.get(offer.node) ?? offer.ratePerHour),
     );
-    if (dearer === undefined) return agreed;
+    if (dearer === undefined) {
+      // This is the last moment at which a refusal costs nothing.
+      await forAllProviders(offers, signal, ({ node }) => trustOf(options).require(node, task.choice));
+      return agreed;
+    }
     const { offer, quote } = dearer;
     // A higher price may mean that the offered GPUs were taken in the meantime.
     const gpu =
@@ -186,12 +191,17 @@ async function prepareAndQuote(
 
 /** Requests a signed quote from a prepared node, and verifies its signer and expiry. */
 async function requestQuote(
-  { market, links }: NegotiateOptions,
+  { market, links, task }: NegotiateOptions,
   offer: FoundOffer,
   lease: LeaseRef,
   signal: AbortSignal,
 ): Promise<Quote> {
-  const answer = await links.ask(offer.node, "quote", lease, timeoutSignal(REQUEST_TIMEOUT_MS, signal));
+  const answer = await connectionsFor(links, task.choice).ask(
+    offer.node,
+    "quote",
+    lease,
+    timeoutSignal(REQUEST_TIMEOUT_MS, signal),
+  );
   if ("refused" in answer)
     throw nodeNotReadyError(offer, refusalMessage(answer.refused, (await market.token()).symbol));
   const { quote } = answer;
@@ -242,6 +252,7 @@ function attributeToProvider(error: unknown, agreed: readonly QuotedOffer[]): un
 function isNodesFault(error: unknown): error is DekuperError {
   const codes = [
     "NO_NODE_FITS",
+    "NODE_UNTRUSTED",
     "BLOB_QUOTA",
     "BLOB_CORRUPT",
     "MESSAGE_INVALID",

@@ -7,8 +7,10 @@ import { isPassing, type Presence, type RequestOf } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { timeoutSignal } from "../../base/clock.ts";
 import { backoff } from "../../base/polling.ts";
+import type { ProviderChoice } from "../../model/provider-choice.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
+import { connectionsFor } from "../../transport/trust-gate.ts";
 
 const MAX_BACKOFF_SECONDS = 60;
 /** Seconds between two requests for capacity. New and displaced runs share it, so that neither has an advantage. */
@@ -18,6 +20,7 @@ export const searchBackoff: (tries: number) => number = backoff(2, MAX_BACKOFF_S
 export interface PendingOffer {
   readonly node: Address;
   readonly request: RequestOf<"offer">;
+  readonly choice?: ProviderChoice | undefined;
 }
 
 type Load = Pick<Presence["heartbeat"], "freeGpus" | "leases">;
@@ -67,7 +70,7 @@ export class CapacityWatch {
 
   async #ask(watched: WatchedNode, now: number): Promise<void> {
     Object.assign(watched, { isAsking: true, askedAt: now, tries: watched.tries + 1 });
-    const answer = await this.#links
+    const answer = await connectionsFor(this.#links, watched.choice)
       .ask(watched.node, "offer", watched.request, timeoutSignal(REQUEST_TIMEOUT_MS))
       .catch(() => undefined); // a silent node has no room to offer, and is asked again
     watched.isAsking = false;

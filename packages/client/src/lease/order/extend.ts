@@ -4,9 +4,10 @@ import { poll } from "../../base/polling.ts";
 import type { Market } from "../../chain/market.ts";
 import { type LeaseSummary, maxOrderCostOf, readMinedOrders } from "../../chain/runs.ts";
 import type { SentTransaction } from "../../chain/send.ts";
-import type { NodeLeaseRef, Run, RunRef } from "../../model/run.ts";
+import { type NodeLeaseRef, type Run, type RunRef, trustChoiceOf } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { askStatus } from "../../transport/status.ts";
+import { connectionsFor } from "../../transport/trust-gate.ts";
 import { totalRateOf } from "./limits.ts";
 import type { StartOptions } from "./start-options.ts";
 
@@ -23,7 +24,7 @@ export interface ExtendOptions extends Pick<StartOptions, "fund"> {
   readonly market: Market;
   readonly links: Pick<PeerConnections, "ask">;
   /** With `orders`, the cost includes providers that were replaced. */
-  readonly run: RunRef & Partial<Pick<Run, "orders" | "budget">>;
+  readonly run: RunRef & Partial<Pick<Run, "orders" | "budget" | "choice" | "spec">>;
   /** The time to add. */
   readonly seconds: number;
   /** Approves the cost before any node is contacted. By default, any cost within the run's `budget` is approved. */
@@ -86,7 +87,7 @@ async function requestSignedExtension(options: ExtendOptions, { node, taskId, in
   const lease = await market.lease(taskId, index);
   if (lease === undefined) throw runEndedError("The run has ended");
   const endsAt = lease.endsAt + seconds;
-  const answer = await links.ask(
+  const answer = await connectionsFor(links, trustChoiceOf(options.run)).ask(
     node,
     "extend",
     { taskId, index, endsAt },

@@ -1,7 +1,7 @@
 /**
- * Searches the market for providers that can run a task. Nodes are first filtered by the hardware and prices that they
- * advertise, and the remaining ones are asked for a live offer. Nodes that are ruled out are returned with the reason, so
- * that the user can see what to change.
+ * Searches the market for providers that can run a task. Nodes are first filtered by the trust policy and by the hardware and
+ * prices that they advertise, and the remaining ones are asked for a live offer. Nodes that are ruled out are returned with the
+ * reason, so that the user can see what to change.
  */
 
 import {
@@ -22,14 +22,17 @@ import {
 import { plainText, refusalMessage } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import type { Market } from "../../chain/market.ts";
+import type { MarketNode } from "../../chain/nodes.ts";
 import type { Project } from "../../data/volumes/project.ts";
-import type { DeclinedOffer, DeclineReason, FoundOffer } from "../../model/offer.ts";
+import type { DeclinedOffer, DeclineReason, FoundOffer, StrangerPrice } from "../../model/offer.ts";
 import type { ProviderChoice } from "../../model/provider-choice.ts";
 import { type OfferedSize, type Sizing, withSize } from "../../model/sizing.ts";
 import { type WorkerLayout, withWorkerLayout, workerLayoutsOf } from "../../model/spread.ts";
+import type { TrustVerdict } from "../../model/trust.ts";
 import { neededHosts } from "../../task/needed-hosts.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { isConnectionFailure } from "../../transport/retries.ts";
+import { connectionsFor, trustOf } from "../../transport/trust-gate.ts";
 import {
   type Candidate as Asked,
   askInWaves,
@@ -45,6 +48,7 @@ import { offeredGpus } from "./offered-gpus.ts";
 import { readProviderRecords } from "./provider-records.ts";
 import { hasFailedRecently, rankOffers } from "./ranking.ts";
 import { chooseConnectedOffers, type SiteRoute } from "./routes.ts";
+import { cheapestStranger } from "./strangers.ts";
 
 /** Ask more nodes if there are fewer offers than this. */
 const ENOUGH_OFFERS = 3;
@@ -57,6 +61,7 @@ interface Candidate extends Asked {
   /** Maximum number of workers that the task can pay for at this node. */
   readonly workers: number;
   readonly sizes: SizeRange | undefined;
+  readonly trust: TrustVerdict;
 }
 
 /** The result of searching the market for a task. */
@@ -68,6 +73,13 @@ export interface FoundOffers {
   /** The measured connections between those providers. Nodes do not measure for an account without a balance. */
   readonly ways: readonly SiteRoute[];
   readonly declined: readonly DeclinedOffer[];
+  /** The cheapest node outside the trust policy, if it advertises a lower price than these offers. */
+  readonly stranger?: StrangerPrice | undefined;
+}
+
+interface AskedOffers extends Pick<FoundOffers, "offers" | "declined"> {
+  readonly pending: readonly PendingOffer[];
+  readonly strangers: readonly MarketNode[];
 }
 
 interface FindOffersOptions {
@@ -108,6 +120,14 @@ export async function findOffers(from: FindOffersOptions): Promise<FoundOffers> 
       const frugal = await chooseProviders(from, shape, await askForOffers(from, shape, true));
       if (frugal.hires > found.hires) found = frugal;
     }
+    const smallest = { ...from.task, spec: smallestSpec(from.task) };
+    const stranger = cheapestStranger(
+      asked.strangers,
+      smallest,
+      found.offers.slice(0, found.hires),
+      shape.each,
+    );
+    if (stranger !== undefined) found = { ...found, stranger };
     if (found.offers.length > 0) break;
   }
   from.onSearched?.(found.offers.length > 0 ? [] : pending);
@@ -186,8 +206,10 @@ async function askForOffers(
   from: FindOffersOptions,
   shape: WorkerLayout,
   isFrugal = false,
-): Promise<Pick<FoundOffers, "offers" | "declined"> & { readonly pending: readonly PendingOffer[] }> {
-  const { market, links, without = [], signal } = from;
+): Promise<AskedOffers> {
+  const { market, without = [], signal } = from;
+  const { choice } = from.task;
+  const links = connectionsFor(from.links, choice);
   const task = { ...from.task, spec: withWorkerLayout(smallestSpec(from.task), shape.most, shape.each) };
   const envelope = envelopeOf(task.spec);
   const { resources } = task.spec;
@@ -196,7 +218,7 @@ async function askForOffers(
   const interruptionRefusal = ({ interruptible }: Pick<FoundOffer, "interruptible">): Refusal | undefined =>
     interruptible && !acceptsInterruption ? { reason: "interruptible" } : undefined;
   const [chosen, token, records] = await Promise.all([
-    eligibleNodes(market, resources.isolation, task.choice),
+    eligibleNodes(market, resources.isolation, choice, trustOf(from)),
     market.token(),
     readProviderRecords(market).catch(() => undefined), // an RPC failure is reported when ordering
   ]);
@@ -238,14 +260,14 @@ async function askForOffers(
   const until = AbortSignal.any([search.signal, ...(signal ? [signal] : [])]);
   const grace = new GraceTimer(() => search.abort());
   const askOne = async (candidate: Candidate): Promise<readonly Address[] | undefined> => {
-    const { address, provider, offer, paid, workers, sizes } = candidate;
+    const { address, provider, offer, paid, workers, sizes, trust } = candidate;
     answers.set(candidate, { words: "did not answer in time", isForNow: true });
     try {
       const volumes = task.project?.idsAt(address);
       const inTime = AbortSignal.any([until, AbortSignal.timeout(REQUEST_TIMEOUT_MS)]);
       const ask = async (size: OfferedSize | undefined): Promise<AnswerOf<"offer">> => {
         const request = {
-          envelope: { ...envelopeOf(withSize(task, size)), workers },
+          envelope: { ...withoutUrlQueries(envelopeOf(withSize(task, size))), workers },
           ...(volumes?.length && { volumes }),
           ...(hosts.length > 0 && { hosts }),
           ...(acceptsInterruption && { acceptsInterruption }),
@@ -276,6 +298,7 @@ async function askForOffers(
         provider,
         region: offer?.region,
         paid,
+        trust,
         ...(gpu && { gpu }),
         ...(record && { record }),
       } as FoundOffer;
@@ -312,9 +335,18 @@ async function askForOffers(
     if (!isOffer(answer)) declined.push({ node, provider, ...answer });
   const pending = declined.flatMap(({ node, isForNow }) => {
     const request = lastRequests.get(node);
-    return isForNow && request !== undefined ? { node, request } : [];
+    return isForNow && request !== undefined ? { node, request, ...(choice && { choice }) } : [];
   });
-  return { offers, declined, pending };
+  return { offers, declined, pending, strangers: chosen.strangers };
+}
+
+/** The query of an input's URL may be a signature. A price does not depend on it, so only the chosen node gets it. */
+function withoutUrlQueries(envelope: Envelope): Envelope {
+  const remoteInputs = envelope.remoteInputs?.map((input) => ({
+    ...input,
+    from: input.from.replace(/\?[^#]*/, ""),
+  }));
+  return { ...envelope, ...(remoteInputs && { remoteInputs }) };
 }
 
 /** Returns how many workers a task can pay for at this hourly price. Never fewer than the task needs. */

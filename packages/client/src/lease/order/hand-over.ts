@@ -10,8 +10,10 @@ import { timeoutSignal } from "../../base/clock.ts";
 import { grantBucketAccess } from "../../data/bucket-checkpoints.ts";
 import { taskKeyOf } from "../../model/keys.ts";
 import { leaseKey, type NodeLeaseRef, type OrderedLease, peersOfSite, type Run } from "../../model/run.ts";
+import { isDistrust, isUnverified } from "../../model/trust.ts";
 import { type OtherKeys, volumeKeysOf } from "../../model/volume-keys.ts";
 import { askStatus, isUnreadableResponse, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
+import { connectionsFor } from "../../transport/trust-gate.ts";
 import { Duties } from "../duties.ts";
 import type { StartOptions } from "./start-options.ts";
 
@@ -38,11 +40,19 @@ export async function distributeTaskKey(
     hired.map(async ({ taskId, index, node, provider }, at) => {
       await sendTaskKey(options, sites[at] ?? 0).catch(async (cause) => {
         signal?.throwIfAborted();
-        if (await hasKey(options, { taskId, index, node })) return;
+        // A refused node must not keep its lease by claiming that it has the key.
+        const isWithheld = isDistrust(cause) || isUnverified(cause);
+        if (!isWithheld && (await hasKey(options, { taskId, index, node }))) return;
         await market.stopLeases(
           taskId,
           hired.map(({ index }) => index),
         );
+        if (isWithheld)
+          throw new DekuperError(
+            "NODE_UNTRUSTED",
+            `${cause.message} It got the order but not the task's key, and its billing was stopped.`,
+            { details: { ...cause.details, taskId }, cause, retryable: true },
+          );
         throw new DekuperError(
           "PEER_UNREACHABLE",
           `${provider} got the order but did not accept the task's key. The run was stopped, and you got the rest of the money back.`,
@@ -97,7 +107,7 @@ export async function sendTaskKey(options: KeyDeliveryOptions, site: number): Pr
   const until = Date.now() + KEY_DELIVERY_TIMEOUT_MS;
   const outcome = await duties.persist(duty, () => offerTaskKey(options, site), {
     signal,
-    mayRetry: () => Date.now() < until,
+    mayRetry: (error) => !isDistrust(error) && Date.now() < until,
   });
   if (outcome.kind === "done") return;
   duties.withdraw(duty);
@@ -123,9 +133,15 @@ export async function offerTaskKey(options: KeyDeliveryOptions, site: number): P
     ...(members.length > 0 && { members }),
   };
   try {
-    await links.ask(node, "start", request, timeoutSignal(REQUEST_TIMEOUT_MS, signal));
+    await connectionsFor(links, run.choice).ask(
+      node,
+      "start",
+      request,
+      timeoutSignal(REQUEST_TIMEOUT_MS, signal),
+    );
   } catch (error) {
     signal?.throwIfAborted();
+    if (isDistrust(error) || isUnverified(error)) throw error;
     // An unreadable response means that the node probably has the key. If it is still waiting, `watchRun` resends the key.
     if (!isUnreadableResponse(error)) {
       // Stop retrying if the lease has ended; its status says why. Check the task too, because a lagging RPC may not have it

@@ -1,6 +1,7 @@
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { inTaskFile, msg, option, setting } from "@dekuper/protocol/internal";
+import { inTaskFile, type Message, msg, option, setting } from "@dekuper/protocol/internal";
 import type { DeclinedOffer, FoundOffer } from "../../model/offer.ts";
+import { TRUST_REMEDIES } from "../../model/trust.ts";
 import type { PreparedTask } from "../../task/task.ts";
 
 /** The reason given for skipping a node that the network file does not list. */
@@ -26,7 +27,13 @@ export function noProviderError(
       `${outdated.provider}: ${outdated.words.replace(/\.$/, "")}.`,
       { details },
     );
-  const isRestricted = (choice?.only ?? choice?.never ?? choice?.region) !== undefined;
+  if (busy === undefined && declined.some(({ distrust }) => distrust === "unverified"))
+    return new DekuperError(
+      "ENDORSEMENTS_UNREADABLE",
+      "The endorsements cannot be read, so no endorsed provider can get this task now.",
+      { details },
+    );
+  const isRestricted = (choice?.only ?? choice?.among ?? choice?.never ?? choice?.region) !== undefined;
   const message =
     isRestricted && declined.length > 0
       ? "No provider that you allow can run this task."
@@ -56,7 +63,23 @@ export function noProviderError(
       : others === 0
         ? INTERRUPTIBLE_HINT
         : msg`${hint} ${INTERRUPTIBLE_HINT}`;
-  return new DekuperError("NO_NODE_FITS", message, { details, hint: hints, retryable: busy !== undefined });
+  const retryable = busy !== undefined;
+  const remedies = trustRemediesFor(declined);
+  if (remedies === undefined)
+    return new DekuperError("NO_NODE_FITS", message, { details, hint: hints, retryable });
+  return new DekuperError("NO_NODE_FITS", "No provider that you trust can run this task.", {
+    details: { ...details, untrusted: true },
+    hint: declined.every(({ distrust }) => distrust) ? remedies : msg`${hints} ${remedies}`,
+    retryable,
+  });
+}
+
+function trustRemediesFor(declined: readonly DeclinedOffer[]): Message | undefined {
+  const reasons = declined.flatMap(({ distrust }) => distrust ?? []);
+  if (reasons.length === 0) return undefined;
+  return reasons.every((reason) => reason === "blocked")
+    ? "`dekuper trust remove NODE` lifts a block."
+    : TRUST_REMEDIES;
 }
 
 /** Returns the provider that expects room first, or else any that may accept the task later. */

@@ -27,10 +27,12 @@ import type { Market } from "../../chain/market.ts";
 import { volumesForOffer } from "../../data/volumes/project.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { FoundOffer } from "../../model/offer.ts";
+import { isUnverified } from "../../model/trust.ts";
 import type { LeaseVolumes } from "../../model/volume-keys.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { isConnectionFailure } from "../../transport/retries.ts";
+import { connectionsFor, trustOf } from "../../transport/trust-gate.ts";
 import { sendTask } from "../upload/inputs.ts";
 import { type ProjectUploadContext, sendProject } from "../upload/volumes.ts";
 import type { StartProgress } from "./start-options.ts";
@@ -57,7 +59,7 @@ export interface PrepareNodeOptions extends Partial<Pick<ProjectUploadContext, "
   readonly lease: LeaseRef;
   readonly task: Pick<
     PreparedTask,
-    "order" | "spec" | "sealedSpec" | "inputs" | "borrowed" | "signInputs" | "secrets" | "project"
+    "order" | "spec" | "sealedSpec" | "inputs" | "borrowed" | "signInputs" | "secrets" | "project" | "choice"
   >;
   /** Places the order while the node is still loading data into the pods, because another provider is billing in the meantime. */
   readonly isHurried?: boolean | undefined;
@@ -69,9 +71,11 @@ export interface PrepareNodeOptions extends Partial<Pick<ProjectUploadContext, "
 export async function prepareNode(from: PrepareNodeOptions): Promise<LeaseVolumes | undefined> {
   const ended = new AbortController();
   const signal = from.signal ? AbortSignal.any([from.signal, ended.signal]) : ended.signal;
+  const links = connectionsFor(from.links, from.task.choice);
+  await trustOf(from).require(from.offer.node, from.task.choice); // the offer may be hours old
   try {
-    const upload = new Upload({ ...from, signal });
-    await waitUntilReady({ ...from, signal }, upload);
+    const upload = new Upload({ ...from, links, signal });
+    await waitUntilReady({ ...from, links, signal }, upload);
     return upload.volumes;
   } finally {
     ended.abort(new DekuperError("TIMED_OUT", "The node is not being prepared any more."));
@@ -83,7 +87,7 @@ export async function keepReady(from: PrepareNodeOptions, done: AbortSignal): Pr
   while (!done.aborted) {
     await pause(KEEP_ALIVE_INTERVAL_MS, done).catch(() => undefined); // an abort ends the loop
     if (!done.aborted)
-      await from.links
+      await connectionsFor(from.links, from.task.choice)
         .ask(from.offer.node, "prepare", buildPrepareRequest(from), done)
         .catch(() => undefined); // if the node has dropped its pods, the request for its quote fails
   }
@@ -121,8 +125,8 @@ class Upload {
       })
       .catch((error: unknown) => {
         // `NOT_FOUND` means that the node dropped this order to prepare another from the same account. It will ask for the
-        // data again.
-        if (!isDekuperError(error, "NOT_FOUND")) this.failure = { error };
+        // data again. An upload also resumes once the endorsements can be read again.
+        if (!isDekuperError(error, "NOT_FOUND") && !isUnverified(error)) this.failure = { error };
       })
       .finally(() => {
         this.running = undefined;
@@ -216,7 +220,8 @@ async function waitUntilReady(from: PrepareNodeOptions, upload: Upload): Promise
         throw nodeNotReadyError(offer, `it was not ready in time: "${answer.doing}"`);
     } catch (error) {
       signal?.throwIfAborted();
-      if (!isConnectionFailure(error) || Date.now() - reachedAt > UNREACHABLE_TIMEOUT_MS) throw error;
+      const mayPass = isConnectionFailure(error) || isUnverified(error);
+      if (!mayPass || Date.now() - reachedAt > UNREACHABLE_TIMEOUT_MS) throw error;
     }
     await Promise.race([pause(wait, signal), ...(upload.running ? [upload.running] : [])]);
   }

@@ -26,6 +26,7 @@ import {
 import { fitToProviders, type PreparedTask } from "../../task/task.ts";
 import { isConnectionFailure } from "../../transport/retries.ts";
 import { REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
+import { connectionsFor, trustOf } from "../../transport/trust-gate.ts";
 import { sendTask } from "../upload/inputs.ts";
 import { sendProject } from "../upload/volumes.ts";
 import { extendRun } from "./extend.ts";
@@ -92,11 +93,15 @@ export const keptWorkerSize = (run: Run): OfferedSize => withSize(run, run.lease
  * earlier run is unchanged.
  */
 export async function rerun(options: RerunOptions): Promise<Run> {
-  const { links, key, store, run, onProgress, signal } = options;
+  const { key, store, run, onProgress, signal } = options;
+  // The new task decides: a machine that a stranger keeps is not inherited by a run that admits none.
+  const { choice } = options.task;
+  const links = connectionsFor(options.links, choice);
   const [kept] = run.leases;
   const problem = whyNotReusable(run, options.task);
   if (problem !== undefined || kept === undefined)
     throw cannotReuseError({ reason: "other-pods", has: problem });
+  await trustOf(options).require(kept.node, choice);
   const task = await fitToProviders(key, options.task, 1, run.spec.workers, keptWorkerSize(run));
   const { node, provider, features, taskId, index } = kept;
   const lease = { taskId, index };
@@ -105,12 +110,12 @@ export async function rerun(options: RerunOptions): Promise<Run> {
     onProgress: (sent: number, total: number) =>
       onProgress?.({ step: "sending", node, provider, sent, total }),
   };
-  const to = { ...options, node, features, lease, task, isRerun: true };
+  const to = { ...options, links, node, features, lease, task, isRerun: true };
   const volumes = kept.volumes && (await sendProject({ ...to, volumes: kept.volumes }, sending));
   if (volumes === undefined) await sendTask(links, node, lease, task, sending);
   const [inputs, start] = await Promise.all([
     recordedInputs(task, kept),
-    extendLeaseIfNeeded({ ...options, task }, kept),
+    extendLeaseIfNeeded({ ...options, task, run: { ...run, choice } }, kept),
   ]);
   const { spec, sizing, sealedSpec, secrets, budget } = task;
   const { checkpoint: _checkpoint, output: _output, restoredBytes: _restored, ...same } = kept;
@@ -122,7 +127,18 @@ export async function rerun(options: RerunOptions): Promise<Run> {
     inputs: inputs?.root,
   };
   const round = (run.round ?? 1) + 1;
-  const next: Run = { ...run, leases: [hired], spec, sizing, inputs, secrets, budget, round, rerun: start };
+  const next: Run = {
+    ...run,
+    leases: [hired],
+    spec,
+    sizing,
+    inputs,
+    secrets,
+    choice,
+    budget,
+    round,
+    rerun: start,
+  };
   const request = {
     ...(await buildStartRequest(options, next, hired)),
     round,

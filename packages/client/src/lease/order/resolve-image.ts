@@ -5,6 +5,7 @@ import { providerChoiceOf } from "../../model/provider-choice.ts";
 import { requireAvailableImage } from "../../task/light-market.ts";
 import { imageNameOf, imageOf } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
+import { connectionsFor, trustOf } from "../../transport/trust-gate.ts";
 import { eligibleNodes, type NodeSource } from "./chosen-nodes.ts";
 
 const CONCURRENT_LOOKUPS = 3;
@@ -20,8 +21,12 @@ export async function resolveImageAtNodes(from: {
   readonly market: NodeSource & Pick<Market, "network">;
   readonly links: Pick<PeerConnections, "ask" | "isSilent">;
   readonly file: TaskFile;
+  /** Lets strangers resolve the tag. */
+  readonly trust?: "anyone" | undefined;
 }): Promise<string> {
-  const { market, links, file } = from;
+  const { market, file, trust } = from;
+  const choice = { ...providerChoiceOf(file), trust };
+  const links = connectionsFor(from.links, choice);
   const named = imageNameOf(file);
   requireAvailableImage(named, market.network);
   if (Object.hasOwn(market.network.images, named) || isImageByDigest(named))
@@ -31,12 +36,14 @@ export async function resolveImageAtNodes(from: {
   const withDigest = (digest: string): string =>
     imageOf({ ...file, image: `${host}/${name}@${digest}` }, market.network);
   if (pinned !== undefined) return withDigest(pinned);
-  const { nodes } = await eligibleNodes(market, "container", providerChoiceOf(file));
+  const { nodes, declined } = await eligibleNodes(market, "container", choice, trustOf(from));
   const asked = nodes
     .flatMap(({ address, offer }) => (offer === undefined ? [] : [address]))
     .sort((one, other) => Number(links.isSilent(one)) - Number(links.isSilent(other)))
     .slice(0, MAX_QUERIED_NODES);
-  let why = "no provider has looked it up";
+  let why = declined.some(({ distrust }) => distrust)
+    ? "no provider that you trust has looked it up"
+    : "no provider has looked it up";
   while (asked.length > 0) {
     const answers = asked.splice(0, CONCURRENT_LOOKUPS).map(async (node) => {
       const answer = await links.ask(node, "resolve", { image }, AbortSignal.timeout(REQUEST_TIMEOUT_MS));

@@ -2,7 +2,9 @@ import { isDekuperError, type Measured, refusalWords } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { TokenInfo } from "../../chain/account.ts";
 import type { DeclineReason, FoundOffer } from "../../model/offer.ts";
+import type { ProviderChoice } from "../../model/provider-choice.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
+import { connectionsFor } from "../../transport/trust-gate.ts";
 import { affordableOffers, type PriceLimits, priceRefusal, totalRateOf } from "./limits.ts";
 
 /** The measured connection between two providers of a run. */
@@ -31,7 +33,7 @@ const MAX_GROUP_ATTEMPTS = 3;
  */
 export async function chooseConnectedOffers(from: {
   readonly links: Pick<PeerConnections, "ask">;
-  readonly task: PriceLimits;
+  readonly task: PriceLimits & { readonly choice?: ProviderChoice | undefined };
   readonly token: TokenInfo;
   readonly offers: readonly FoundOffer[];
   readonly most: number;
@@ -78,7 +80,9 @@ async function buildConnectedGroup(
     }
     const others = [...members, ...chosen.map(({ node }) => node)];
     const found = await Promise.all(
-      others.map((node) => measureRoute(links, [offer.node, node], isQuote, signal)),
+      others.map((node) =>
+        measureRoute(connectionsFor(links, task.choice), [offer.node, node], isQuote, signal),
+      ),
     );
     const problem = found.find((way) => typeof way === "string");
     if (problem !== undefined) {

@@ -179,8 +179,11 @@ export function withSuccessor(run: Run, site: number, lease: OrderedLease, isMov
 export function noSuccessorError(
   { taskId }: Run,
   declined: readonly DeclinedOffer[],
-  hint: string,
+  outcome: string,
 ): DekuperError {
+  const hint = declined.some(({ distrust }) => distrust)
+    ? `\`dekuper trust add NODE\` admits another provider. ${outcome}`
+    : outcome;
   const why = declined
     .slice(0, MAX_SHOWN_OFFERS)
     .flatMap(
@@ -190,7 +193,7 @@ export function noSuccessorError(
   return new DekuperError("NO_NODE_FITS", msg`No other provider can take over the run.${why}`, {
     details: {
       taskId,
-      isForNow,
+      isForNow: isForNow || declined.some(({ distrust }) => distrust === "unverified"),
       ...(freeAt && { freeAt }),
       ...(declined.some(({ limit }) => limit === "budget") && { limit: "budget" }),
     },

@@ -11,7 +11,7 @@ import {
 } from "../../data/restore.ts";
 import type { SavedTrees } from "../../data/saved-tree.ts";
 import type { SpendingKey } from "../../model/keys.ts";
-import { mergeProviderChoices } from "../../model/provider-choice.ts";
+import { resumedProviderChoice } from "../../model/provider-choice.ts";
 import { isStorageAutoSized, withStorageFor } from "../../model/sizing.ts";
 import { encryptSpecForOrder, type PreparedTask } from "../../task/task.ts";
 import { withCompatibleTorch } from "../../task/torch-needs.ts";
@@ -92,7 +92,7 @@ export async function resumeTask(
   const checkpoints = saved.checkpoints.flat();
   const taskWith = async (outputs: SavedTrees) => ({
     ...withStorageFor(task, savedBytesOf({ ...saved, outputs })),
-    choice: mergeProviderChoices(options.saved.run.choice, task.choice),
+    choice: resumedProviderChoice(options.saved.run.choice, task.choice),
     ...(await encryptSpecForOrder(
       key,
       withRestoreFeatures(

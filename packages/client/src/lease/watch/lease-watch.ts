@@ -19,6 +19,7 @@ import { END_RULES, type EndKind, endKindOf, kindOfReason } from "../../model/en
 import { leaseKey, type NodeLeaseRef, type OrderedLease } from "../../model/run.ts";
 import { detectProgressReset } from "../../model/steps.ts";
 import { askStatus, isResponseError } from "../../transport/status.ts";
+import { connectionsFor } from "../../transport/trust-gate.ts";
 import { canBeMined } from "../order/mining.ts";
 import { ensureBillingStopped, isBillingStopped, stopRun } from "../order/stop.ts";
 import { BucketWatch } from "./bucket-watch.ts";
@@ -111,7 +112,7 @@ export class LeaseWatch {
     this.health = initialHealth(clock.now());
     this.#logs = new SiteLogFollower({ links, lease, site, signal, onEvent: (event) => sites.emit(event) });
     this.#bucket = new BucketWatch({ ...options, run: sites.run });
-    this.#witnesses = new PeerProbes(links, lease.node);
+    this.#witnesses = new PeerProbes(connectionsFor(links, sites.run.choice), lease.node);
   }
 
   get isStopping(): boolean {

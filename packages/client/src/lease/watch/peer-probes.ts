@@ -44,7 +44,7 @@ export class PeerProbes {
       [...new Set([...neighbours, ...partners])].map(async (witness) => {
         const answer = await links
           .ask(witness, "probe", { node }, timeoutSignal(PROBE_TIMEOUT_MS))
-          .catch(() => undefined); // a silent peer has no vote
+          .catch(() => undefined); // a silent or untrusted peer has no vote
         return { witness, isGone: answer?.isGone };
       }),
     );

@@ -108,8 +108,9 @@ export function orderOptionsFor(
   } satisfies Omit<SuccessorOptions, "run">;
 }
 
-/** Tells whether an error means that the pending order's lease was stopped because its provider did not accept the task's key. */
+/** Tells whether an error means that the pending order's lease was stopped because its provider did not get the task's key. */
 export const isKeyRefused = (error: unknown, { pending }: RunRecord): boolean =>
-  isDekuperError(error, "PEER_UNREACHABLE") &&
+  isDekuperError(error) &&
+  (error.code === "PEER_UNREACHABLE" || error.code === "NODE_UNTRUSTED") &&
   pending !== undefined &&
   error.details.taskId === pending.lease.taskId;

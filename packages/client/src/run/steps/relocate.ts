@@ -7,6 +7,7 @@ import { replaceRun } from "../../lease/move/replace.ts";
 import { recordedInputs } from "../../lease/order/order.ts";
 import { formatPathList } from "../../lease/resume/resume-task.ts";
 import { type EndKind, isPreemption } from "../../model/ends.ts";
+import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import { leaseAt, leaseKey, type OrderedLease, type Run } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { fetchControllerCopies } from "../managed/held.ts";
@@ -146,7 +147,8 @@ function describeRestoredFiles({ provider, checkpoint, output }: OrderedLease): 
 /** Moves a site with its state, from node to node. The order stays pending until `settle` has seen the old lease end. */
 export async function moveSite(context: StepContext, site: number, request?: MoveRequest): Promise<void> {
   const { account, access, signal } = context;
-  const { run, task } = await prepareRelocation(context, site);
+  const { run, task: stored } = await prepareRelocation(context, site);
+  const task = { ...stored, choice: mergeProviderChoices(stored.choice, { trust: request?.trust }) };
   const options = orderOptionsFor(context, "move", task, () => requireNoNewerRun(context));
   const { provider } = leaseAt(run, site);
   await moveRun({
