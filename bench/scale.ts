@@ -47,6 +47,8 @@ export async function measureScale(): Promise<Report> {
   await using counter = await RpcCounter.open(rpcUrl);
   await using local = await openLocalMarket({
     providers: 1,
+    // A policy would spare the search all the other nodes.
+    policy: false,
     rpcUrl: counter.url,
     deployerKey: DEV_DEPLOYER.privateKey,
   });

@@ -13,7 +13,7 @@ import {
   rpcWordsOf,
 } from "@dekuper/protocol";
 import { chainNameAndId } from "@dekuper/protocol/internal";
-import { BaseError, createPublicClient } from "viem";
+import { BaseError, createPublicClient, encodeAbiParameters } from "viem";
 import { shellQuote } from "../cli/src/invocation.ts";
 import { keyFromFlagOrEnv } from "../cli/src/keys.ts";
 import { printMarket } from "../cli/src/market/join.ts";
@@ -30,10 +30,11 @@ import {
   type Ignition,
   ignite,
   igniteAllowanceRegistry,
+  igniteEndorsementRegistry,
   type MarketTerms,
   type RegistryDeployment,
 } from "./founding/ignite.ts";
-import { type Founding, readFounding, usage } from "./founding/options.ts";
+import { type Founding, mergeEndorsers, readFounding, usage } from "./founding/options.ts";
 import { Signer } from "./founding/signer.ts";
 import { addVerification, writeVerification } from "./founding/verification.ts";
 
@@ -53,7 +54,7 @@ async function found(wish: Founding): Promise<void> {
   const file = join(folder, "network.json");
   const before = existsSync(file) ? await readNetworkFile(file) : undefined;
   const rpcUrls = wish.rpcUrls.length > 0 ? [...wish.rpcUrls] : (before?.network.rpcUrls ?? []);
-  if (before === undefined && wish.addsAllowanceRegistry)
+  if (before === undefined && (wish.addsAllowanceRegistry || wish.addsEndorsementRegistry))
     throw usage(
       `${relative(cwd, file)} does not exist. Correct --name, or put the market's network file there.`,
     );
@@ -61,6 +62,11 @@ async function found(wish: Founding): Promise<void> {
     throw usage(
       `${relative(cwd, folder) || "."} has no market yet. Correct --name, or give --rpc-url to found one.`,
     );
+  const endorsers = mergeEndorsers([...(before?.network.endorsers ?? []), ...wish.endorsers]);
+  const lacksEndorsements =
+    before !== undefined && before.network.deployment.endorsementRegistry === undefined;
+  if (lacksEndorsements && endorsers.length > 0 && !wish.addsEndorsementRegistry)
+    throw usage(`${name} has no endorsement registry, which endorsers need. Add --add-endorsement-registry.`);
   const own = ownRpcUrls(env) ?? rpcUrls;
   const deployment = before?.network.deployment ?? (await deployMarket(wish, own));
   const chain = namesOf(deployment.chainId, wish.chain, before?.network.chain);
@@ -79,24 +85,42 @@ async function found(wish: Founding): Promise<void> {
     ...(Object.keys(imageCuda).length > 0 && { imageCuda }),
     ...(wish.chart?.startsWith("oci://") && { chart: wish.chart }),
     ...(providers.length > 0 && { providers }),
+    ...(endorsers.length > 0 && { endorsers }),
   };
   const market = createMarket({ network: { ...network, rpcUrls: own } });
   const facts = await market.inspect();
   requireTerms(wish, facts);
-  const isAdding = wish.addsAllowanceRegistry && deployment.allowanceRegistry === undefined;
-  if (isAdding) {
+  const addsAllowances = wish.addsAllowanceRegistry && deployment.allowanceRegistry === undefined;
+  if (addsAllowances) {
     await market.requireRevision(2, "have allowances");
     network.deployment = { ...deployment, ...(await deploy(wish, own, allowanceRegistryPlan())) };
   }
-  const { allowanceRegistry } = network.deployment;
+  const addsEndorsements = lacksEndorsements && wish.addsEndorsementRegistry;
+  if (addsEndorsements)
+    network.deployment = {
+      ...network.deployment,
+      ...(await deploy(wish, own, endorsementRegistryPlan(deployment))),
+    };
+  const { allowanceRegistry, endorsementRegistry, nodeRegistry } = network.deployment;
   if (before === undefined) await writeVerification(join(folder, "verification"), deployment, facts);
-  if (allowanceRegistry !== undefined && (before === undefined || isAdding))
+  if (allowanceRegistry !== undefined && (before === undefined || addsAllowances))
     await addVerification(join(folder, "verification"), [["AllowanceRegistry", allowanceRegistry, "0x"]]);
+  if (endorsementRegistry !== undefined && (before === undefined || addsEndorsements))
+    await addVerification(join(folder, "verification"), [
+      [
+        "EndorsementRegistry",
+        endorsementRegistry,
+        encodeAbiParameters([{ type: "address" }], [nodeRegistry]),
+      ],
+    ]);
   await mkdir(folder, { recursive: true });
   await writeFile(file, `${JSON.stringify({ ...before?.content, ...network }, null, 2)}\n`);
   const typed = (path: string) => relative(cwd, path);
-  if (isAdding) out.note("Added the allowance registry. Providers restart their daemons with the new file.");
-  else if (before !== undefined) out.note("The market exists, so nothing was deployed.");
+  if (addsAllowances)
+    out.note("Added the allowance registry. Providers restart their daemons with the new file.");
+  if (addsEndorsements) out.note("Added the endorsement registry. Daemons keep running as they are.");
+  if (before !== undefined && !addsAllowances && !addsEndorsements)
+    out.note("The market exists, so nothing was deployed.");
   printMarket(out, network, facts);
   out.line();
   printFields(out, [
@@ -105,6 +129,10 @@ async function found(wish: Founding): Promise<void> {
   ]);
   if (!("agent" in images))
     out.warn("The file has no pod agent, so each provider must name one. --images adds it.");
+  if (wish.endorsers.length > 0 && providers.length > 0)
+    out.warn(
+      `Members trust exactly the listed nodes, endorsed or not, until you delete \`providers\` in ${typed(file)}.`,
+    );
   // A node registers only after it has got coin, but it never has a balance.
   for (const node of wish.providers)
     if ((await market.funds(node)).free > 0n && !(await market.node(node).catch(() => undefined)))
@@ -112,6 +140,10 @@ async function found(wish: Founding): Promise<void> {
         `${node} has a balance and is no node. If it is an account, delete it from \`providers\` in ${typed(file)}.`,
       );
   out.line();
+  if (wish.endorsers.length > 0 && providers.length === 0) {
+    out.line("With this file, members order only from nodes that they trust. Endorse each:");
+    out.line("  dekuper endorsement add NODE --key ENDORSER_KEY");
+  }
   out.line("Give the file to all members. Each of them runs:");
   out.line(`  dekuper market join ${shellQuote(typed(file))}`);
 }
@@ -137,11 +169,24 @@ function allowanceRegistryPlan(): DeploymentPlan<RegistryDeployment> {
   };
 }
 
+function endorsementRegistryPlan({ nodeRegistry }: Deployment): DeploymentPlan<RegistryDeployment> {
+  return {
+    what: "add the endorsement registry",
+    journal: "endorsements",
+    transactions: [["EndorsementRegistry"]],
+    ignite: (run) => igniteEndorsementRegistry(run, nodeRegistry),
+  };
+}
+
 function deployMarket(wish: Founding, rpcUrls: readonly string[]): Promise<Deployment> {
   const { token, feeBps = token === "Credits" ? 0 : 100 } = wish.terms;
   if (token === undefined)
     throw usage("Give --token ADDRESS of the payment token, or --credits for a new one.");
-  const market = [["TaskRegistry", "NodeRegistry", "PaymentEscrow"], ["AllowanceRegistry"]];
+  const market = [
+    ["TaskRegistry", "NodeRegistry", "PaymentEscrow"],
+    ["AllowanceRegistry"],
+    ["EndorsementRegistry"],
+  ];
   return deploy(wish, rpcUrls, {
     what: "found a market",
     journal: "chain",

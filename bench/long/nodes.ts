@@ -37,7 +37,7 @@ export async function measureNodes(): Promise<Report> {
 }
 
 export async function listenTo({ live, neighbours }: typeof SIZE) {
-  await using market = await openLocalMarket({ providers: 1 });
+  await using market = await openLocalMarket({ providers: 1, policy: false });
   const { network } = market.record;
   const daemon = new DaemonMeter(market.state);
   const { node, multiaddrs } = await daemon.status();

@@ -11,6 +11,7 @@ import {
   volumeCommands,
 } from "./commands.ts";
 import type { Runtime } from "./context.ts";
+import { endorsementCommands } from "./endorsement/commands.ts";
 import { helpLayout } from "./help.ts";
 import { marketCommands } from "./market/commands.ts";
 import { type CommandDefinition, REPEATABLE_OPTION, registerHandler } from "./run.ts";
@@ -60,6 +61,8 @@ export function buildProgram(runtime: Runtime): Command {
     .command("allowance")
     .description("keys with limited money, for people, CI and agents");
   addCommands(allowance, allowanceCommands, runtime);
+  const endorsement = program.command("endorsement").description("vouch for nodes, or see who does");
+  addCommands(endorsement, endorsementCommands, runtime);
   const market = program.command("market").description("join a market, or switch to another");
   addCommands(market, marketCommands, runtime);
   program.commandsGroup("Rent out a cluster:");

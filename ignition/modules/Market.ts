@@ -20,7 +20,17 @@ export const marketModule = (token = "DemoDollar") =>
     const paymentEscrow = m.contractAt("PaymentEscrow", m.staticCall(taskRegistry, "escrow"));
     // One transaction at a time, so that an interrupted deployment has at most one to recover.
     const allowanceRegistry = m.contract("AllowanceRegistry", [], { after: [nodeRegistry, paymentEscrow] });
-    return { token: paymentToken, taskRegistry, nodeRegistry, paymentEscrow, allowanceRegistry };
+    const endorsementRegistry = m.contract("EndorsementRegistry", [nodeRegistry], {
+      after: [allowanceRegistry],
+    });
+    return {
+      token: paymentToken,
+      taskRegistry,
+      nodeRegistry,
+      paymentEscrow,
+      allowanceRegistry,
+      endorsementRegistry,
+    };
   });
 
 export default marketModule();

@@ -21,6 +21,7 @@ import hre from "hardhat";
 import { type Address, createPublicClient, custom, getAddress, type Hex, type PublicClient } from "viem";
 import { areContractsCompiled } from "../../devnet/market/src/artifacts.ts";
 import allowancesModule from "../../ignition/modules/Allowances.ts";
+import endorsementsModule from "../../ignition/modules/Endorsements.ts";
 import { marketModule } from "../../ignition/modules/Market.ts";
 
 /** What a market is made of. Only the fee's recipient can change afterwards. */
@@ -58,6 +59,7 @@ export async function ignite(wish: Ignition): Promise<Deployment> {
   const addressOf = (name: string) => result.contracts[`Market#${name}`]?.address;
   const taskRegistry = addressOf("TaskRegistry");
   const allowanceRegistry = addressOf("AllowanceRegistry");
+  const endorsementRegistry = addressOf("EndorsementRegistry");
   const block = await creationBlockOf(wish, taskRegistry);
   return deploymentSchema.parse({
     chainId: await client.getChainId(),
@@ -67,6 +69,8 @@ export async function ignite(wish: Ignition): Promise<Deployment> {
     token: addressOf("Token") ?? addressOf(token ?? "DemoDollar"),
     allowanceRegistry,
     allowanceRegistryBlock: (await creationBlockOf(wish, allowanceRegistry)).number,
+    endorsementRegistry,
+    endorsementRegistryBlock: (await creationBlockOf(wish, endorsementRegistry)).number,
     deploymentBlock: block.number,
     deploymentBlockHash: block.hash,
   });
@@ -91,7 +95,10 @@ async function creationBlockOf(
   return { number: Number(receipt.blockNumber), hash: receipt.blockHash };
 }
 
-export type RegistryDeployment = Pick<Deployment, "allowanceRegistry" | "allowanceRegistryBlock">;
+export type RegistryDeployment = Pick<
+  Deployment,
+  "allowanceRegistry" | "allowanceRegistryBlock" | "endorsementRegistry" | "endorsementRegistryBlock"
+>;
 
 /** Deploys an allowance registry for an existing market. */
 export async function igniteAllowanceRegistry(run: Ignition): Promise<RegistryDeployment> {
@@ -102,6 +109,20 @@ export async function igniteAllowanceRegistry(run: Ignition): Promise<RegistryDe
   const address = contracts["Allowances#AllowanceRegistry"]?.address ?? "";
   const { number } = await creationBlockOf(run, address);
   return { allowanceRegistry: getAddress(address), allowanceRegistryBlock: number };
+}
+
+/** Deploys an endorsement registry for an existing market. */
+export async function igniteEndorsementRegistry(
+  run: Ignition,
+  nodeRegistry: Address,
+): Promise<RegistryDeployment> {
+  const { contracts } = await deployModule(run, {
+    ignitionModule: endorsementsModule,
+    deploymentParameters: { Endorsements: { nodeRegistry } },
+  });
+  const address = contracts["Endorsements#EndorsementRegistry"]?.address ?? "";
+  const { number } = await creationBlockOf(run, address);
+  return { endorsementRegistry: getAddress(address), endorsementRegistryBlock: number };
 }
 
 async function deployModule(

@@ -1,5 +1,6 @@
 import { join, resolve } from "node:path";
 import { DekuperError, isImageByDigest, type Network, networkSchema } from "@dekuper/protocol";
+import type { Endorser } from "@dekuper/protocol/internal";
 import { Command } from "commander";
 import type { Address } from "viem";
 import { readAddress } from "../../cli/src/arguments.ts";
@@ -19,11 +20,13 @@ export interface Founding {
   readonly chain: Partial<NonNullable<Network["chain"]>>;
   readonly keyFile: string | undefined;
   readonly addsAllowanceRegistry: boolean;
+  readonly addsEndorsementRegistry: boolean;
   readonly terms: MarketTerms;
   readonly images: Readonly<Record<string, string>>;
   /** The Helm chart that was built with the images. */
   readonly chart?: string | undefined;
   readonly providers: readonly Address[];
+  readonly endorsers: readonly Endorser[];
 }
 
 /** The contracts' `MAX_FEE_BPS`. */
@@ -35,7 +38,7 @@ const collect = (value: string, before: readonly string[] = []) => [...before, v
 export function readFounding(args: readonly string[], cwd: string): Founding {
   const options = new Command("npm run deploy --")
     .description(
-      "Founds a market, and writes its network file. The same command goes on after a failure. Later it only adds providers, images or the allowance registry.",
+      "Founds a market, and writes its network file. The same command goes on after a failure. Later it only adds providers, endorsers, images or a missing registry.",
     )
     .requiredOption("--name <name>", "the market's name")
     .option("--rpc-url <url>", "RPC for the network file, which all members see; can be repeated", collect)
@@ -51,6 +54,12 @@ export function readFounding(args: readonly string[], cwd: string): Founding {
       collect,
     )
     .option("--provider <node>", "close the market to all but these nodes; can be repeated", collect)
+    .option(
+      "--endorser <address[=name]>",
+      "members trust the nodes that it endorses; can be repeated",
+      collect,
+    )
+    .option("--add-endorsement-registry", "deploy that contract for an existing market that has none")
     .option("--add-allowance-registry", "deploy that contract for an existing market that has none")
     .option("--chain-name <name>", "what messages and wallets call the chain (default: its known name)")
     .option("--coin <symbol>", "the coin that pays for its gas, such as ETH (default: its known coin)")
@@ -75,6 +84,7 @@ export function readFounding(args: readonly string[], cwd: string): Founding {
     chain: readChain(options.chainName, options.coin, options.explorer),
     keyFile: options.key && resolve(cwd, options.key),
     addsAllowanceRegistry: options.addAllowanceRegistry === true,
+    addsEndorsementRegistry: options.addEndorsementRegistry === true,
     terms: { token, feeRecipient, feeBps: options.fee === undefined ? undefined : readFee(options.fee) },
     images: {
       ...(options.images && marketImages(resolve(cwd, options.images))),
@@ -82,7 +92,23 @@ export function readFounding(args: readonly string[], cwd: string): Founding {
     },
     chart: options.images && readImagesFile(resolve(cwd, options.images)).chart,
     providers: (options.provider ?? []).map((text: string) => readAddress(text, "--provider")),
+    endorsers: (options.endorser ?? []).map(readEndorser),
   };
+}
+
+function readEndorser(text: string): Endorser {
+  const [address = "", ...name] = text.split("=");
+  return { address: readAddress(address, "--endorser"), ...(name.length > 0 && { name: name.join("=") }) };
+}
+
+/** Lists each endorser once, with its latest name. Throws `USAGE` if clients would refuse the list. */
+export function mergeEndorsers(all: readonly Endorser[]): Endorser[] {
+  const merged = new Map<Address, Endorser>();
+  for (const one of all) merged.set(one.address, { ...merged.get(one.address), ...one });
+  const endorsers = [...merged.values()];
+  const [issue] = networkSchema.shape.endorsers.safeParse(endorsers).error?.issues ?? [];
+  if (issue !== undefined) throw usage(`--endorser: ${issue.message}.`);
+  return endorsers;
 }
 
 function readChain(name?: string, coin?: string, explorer?: string): Founding["chain"] {

@@ -1,13 +1,15 @@
 import { gpuLabelOf, type MarketNode } from "@dekuper/client/internal";
 import { type GpuWish, isGpuWanted, parseGpu, type Token } from "@dekuper/protocol";
 import type { Address } from "viem";
+import { endorserCell, endorserColumn } from "../endorsement/format.ts";
+import { type Endorsed, readEndorsed } from "../endorsement/lookup.ts";
 import { formatCost } from "../output/format.ts";
 import { printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
 
 /** One machine type of a provider. See docs/reference/json.md for the fields. */
-interface GpuListing {
+interface GpuListing extends Endorsed {
   readonly gpuModel: string;
   readonly gpuMemoryMiB: number | undefined;
   readonly isSimulated?: true;
@@ -30,7 +32,13 @@ export const gpus: Handler = async (context, words) => {
   const wanted = words.length > 0 ? parseGpu(words.join(" ")) : undefined;
   const market = await context.readMarket();
   const [nodes, token] = await Promise.all([market.allNodes(), market.token()]);
-  const listings = gpuListingsOf(nodes, wanted);
+  const offered = gpuListingsOf(nodes, wanted);
+  const endorsed = await readEndorsed(
+    context,
+    market,
+    offered.map(({ node }) => node),
+  );
+  const listings = offered.map((listing) => ({ ...listing, ...endorsed(listing.node) }));
   return {
     json: { gpus: listings, currency: { symbol: token.symbol, decimals: token.decimals } },
     print: (out) => {
@@ -72,9 +80,11 @@ export function printGpuListings(
   token: Token,
   perModel: number,
 ): void {
-  const shown = [...Map.groupBy(listings, gpuLabelOf).values()].flatMap((offers) =>
-    offers.slice(0, perModel),
-  );
+  const shown = [...Map.groupBy(listings, gpuLabelOf).values()].flatMap((offers) => {
+    // Cheaper strangers must not push the offers that the user can order off the list.
+    const endorsed = offers.filter(({ endorsedBy }) => endorsedBy?.length).slice(0, perModel);
+    return offers.filter((offer, at) => at < perModel || endorsed.includes(offer));
+  });
   printTable(
     out,
     [
@@ -84,6 +94,7 @@ export function printGpuListings(
       { title: "GPU HOUR", right: true },
       { title: "PROVIDER" },
       { title: "NODE" },
+      ...endorserColumn(shown),
       { title: "REGION", spare: 3 },
     ],
     shown.map((listing) => [
@@ -93,6 +104,7 @@ export function printGpuListings(
       formatCost(listing.gpuHour, token),
       listing.provider,
       listing.node.slice(0, 10),
+      ...endorserCell(listing),
       listing.region ?? "-",
     ]),
   );

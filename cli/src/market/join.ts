@@ -21,6 +21,11 @@ import {
 /** Maximum size of a network file, in bytes. */
 const MAX_NETWORK_FILE_BYTES = 2 ** 20;
 const FETCH_TIMEOUT_MS = 30_000;
+/** A later file may add these contracts, but neither drop nor replace them. */
+const REGISTRIES = [
+  { key: "allowanceRegistry", title: "allowance registry", holds: "your allowances" },
+  { key: "endorsementRegistry", title: "endorsement registry", holds: "revocations" },
+] as const;
 
 /** `dekuper market join URL|FILE`: checks a market's network file against the chain, and saves it on this machine. */
 export const join: Handler<{ name?: string }> = async (context, [source = ""], options) => {
@@ -34,6 +39,12 @@ export const join: Handler<{ name?: string }> = async (context, [source = ""], o
       `${source} calls itself local, but chain ${chainId} is no development chain.`,
       source,
     );
+  if (network.endorsers?.length && network.deployment.endorsementRegistry === undefined)
+    throw invalidNetworkFileError(
+      `${source} names endorsers, but no endorsement registry.`,
+      source,
+      "endorsers",
+    );
   const file = networkFileOf(stateDir, name);
   const known = existsSync(file) ? await readNetworkFile(file).catch(() => undefined) : undefined;
   if (known !== undefined) requireSameMarket(known.network, network, file, name);
@@ -41,8 +52,9 @@ export const join: Handler<{ name?: string }> = async (context, [source = ""], o
   const own = ownRpcUrls(context.env);
   const rpcUrls = own ?? network.rpcUrls;
   const facts = await createMarket({ network: { ...network, rpcUrls } }).inspect();
-  if (known?.network.providers !== undefined && network.providers === undefined) {
-    context.out.warn(`${name} is a closed market, and this file lets anybody get your data.`);
+  const loosening = known && describeLoosening(known.network, network, name);
+  if (loosening !== undefined) {
+    context.out.warn(loosening);
     await context.confirm("Take this file?");
   }
   const isFirst =
@@ -51,7 +63,15 @@ export const join: Handler<{ name?: string }> = async (context, [source = ""], o
   if (isFirst) setDefaultMarket(stateDir, name);
   const isUsed = readDefaultMarket(stateDir) === name;
   return {
-    json: { name, file, isUsed, chainId, providers: network.providers ?? null, ...facts },
+    json: {
+      name,
+      file,
+      isUsed,
+      chainId,
+      providers: network.providers ?? null,
+      endorsers: network.endorsers ?? [],
+      ...facts,
+    },
     print: (out) => {
       printMarket(out, { ...network, name }, facts);
       out.line();
@@ -63,18 +83,43 @@ export const join: Handler<{ name?: string }> = async (context, [source = ""], o
   };
 };
 
+/** Returns a warning if a market's new file drops what has limited who gets the user's data, or lets others decide that. */
+function describeLoosening(
+  known: Network,
+  { providers, endorsers = [] }: Network,
+  name: string,
+): string | undefined {
+  if (providers !== undefined) return undefined;
+  const who = endorsers.length > 0 ? "any endorsed node" : "anybody";
+  if (known.providers !== undefined)
+    return `${name} is a closed market, and this file lets ${who} get your data.`;
+  const before = (known.endorsers ?? []).map(({ address }) => address);
+  if (before.length === 0) return undefined;
+  if (endorsers.length === 0)
+    return `This file drops the endorsers of ${name}, and lets anybody get your data.`;
+  const added = endorsers.map(({ address }) => address).filter((address) => !before.includes(address));
+  return added.length > 0
+    ? `This file lets nodes get your data if ${added.join(" or ")} endorses them.`
+    : undefined;
+}
+
 /** Prints what a user should know about a market before depositing: its token, fee, providers and any warnings. */
 export function printMarket(out: Terminal, network: Network, facts: MarketFacts): void {
   const { token, issuer, feeBps, feeRecipient, revision, isCreationChecked } = facts;
-  const { providers, deployment } = network;
+  const { providers, endorsers = [], deployment } = network;
+  const unlisted = endorsers.length > 0 ? "endorsed nodes, and those that you trust" : "anybody";
   printFields(out, [
     ["market", `${out.bold(network.name)} on ${chainNameAndId(network)}`],
     ["pays in", `${token.symbol}, the token ${token.address}`],
     ["issued by", issuer],
     ["fee", feeBps === 0 ? "none" : `${feeBps / 100} %, to ${feeRecipient}`],
     ["explorer", explorerUrl(network, "address", deployment.taskRegistry)],
-    ["providers", providers === undefined ? "anybody" : `only ${plural(providers.length, "listed node")}`],
+    ["providers", providers === undefined ? unlisted : `only ${plural(providers.length, "listed node")}`],
     ...(providers ?? []).map((node): [string, string] => ["", node]),
+    ...endorsers.map(({ address, name }): [string, string] => [
+      "endorser",
+      name ? `${address} (${name})` : address,
+    ]),
   ]);
   const warnings = [
     revision === 1 &&
@@ -83,6 +128,9 @@ export function printMarket(out: Terminal, network: Network, facts: MarketFacts)
       "The RPC has pruned the block that made the contracts, so nothing shows that they began without balances.",
     facts.isRegistryUnchecked &&
       "Nothing shows that its allowance registry began empty, so providers with `consumers` must trust the founder. " +
+        "To check it, join again with an archive node in DEKUPER_RPC_URL.",
+    facts.areEndorsementsUnchecked &&
+      "Nothing shows that its endorsement registry began empty, so the founder could have forged endorsements. " +
         "To check it, join again with an archive node in DEKUPER_RPC_URL.",
   ];
   for (const warning of warnings) if (warning) out.paragraph(warning, "yellow");
@@ -102,15 +150,18 @@ export function validateMarketName(name: string): string {
 
 /** Throws if a network file changes the chain or contract of an already joined market, which would redirect deposits. */
 function requireSameMarket(known: Network, { deployment }: Network, file: string, name: string): void {
-  const { chainId, taskRegistry, allowanceRegistry = deployment.allowanceRegistry } = known.deployment;
+  const { chainId, taskRegistry } = known.deployment;
   if (chainId === deployment.chainId && taskRegistry === deployment.taskRegistry) {
-    if (allowanceRegistry === deployment.allowanceRegistry) return;
+    const lost = REGISTRIES.find(
+      ({ key }) => known.deployment[key] && known.deployment[key] !== deployment[key],
+    );
+    if (lost === undefined) return;
     throw new DekuperError(
       "USAGE",
-      `This file lacks the allowance registry of ${name}, so it would hide your allowances.`,
+      `This file lacks the ${lost.title} of ${name}, so it would hide ${lost.holds}.`,
       {
         details: { path: file },
-        hint: `Ask the founder for a file that names ${allowanceRegistry}.`,
+        hint: `Ask the founder for a file that names ${known.deployment[lost.key]}.`,
       },
     );
   }
@@ -159,8 +210,8 @@ function isHttpsOrLoopback(url: string): boolean {
   return protocol === "https:" || ["localhost", "127.0.0.1", "[::1]"].includes(hostname ?? "");
 }
 
-const invalidNetworkFileError = (message: string, path: string) =>
+const invalidNetworkFileError = (message: string, path: string, key = "local") =>
   new DekuperError("CONFIG_INVALID", message, {
-    details: { path, key: "local" },
+    details: { path, key },
     hint: "Ask the founder for the right file.",
   });

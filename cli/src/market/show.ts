@@ -29,6 +29,8 @@ import {
 import { DekuperError, type Token } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { CommandContext } from "../context.ts";
+import { endorserField } from "../endorsement/format.ts";
+import { readEndorsed } from "../endorsement/lookup.ts";
 import {
   formatAmount,
   formatCost,
@@ -195,9 +197,10 @@ async function taskListView({ market, token, isThorough }: Explorer, ids: readon
 
 async function nodeView(explorer: Explorer, address: Address): Promise<View> {
   const { context, market, token } = explorer;
-  const [node, records] = await Promise.all([
+  const [node, records, endorsed] = await Promise.all([
     market.node(address),
     readLogs(explorer, readTrackRecords(market, [address], context.signal)),
+    readEndorsed(context, market, [address]),
   ]);
   const { offer } = node;
   const { coverage } = records;
@@ -209,12 +212,13 @@ async function nodeView(explorer: Explorer, address: Address): Promise<View> {
     return [plural(machine.count, "machine"), size + price] as const;
   });
   return {
-    json: { ...node, offer: offer ?? null, record: record ?? null, coverage },
+    json: { ...node, ...endorsed(address), offer: offer ?? null, record: record ?? null, coverage },
     print: (out) => {
       printFields(out, [
         ["node", `${out.bold(offer?.name ?? "unnamed")}${node.isRetired ? " (retired)" : ""}`],
         ["address", address],
         ["owner", node.owner],
+        endorserField(endorsed(address)),
         ["region", offer?.region],
         ...(machines ?? []),
         ["vCPU hour", offer && formatCost(offer.rates.vCpuHour, token)],

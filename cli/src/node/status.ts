@@ -17,6 +17,9 @@ import {
 } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import { readAddress } from "../arguments.ts";
+import type { CommandContext } from "../context.ts";
+import { endorserCell, endorserColumn, endorserField } from "../endorsement/format.ts";
+import { type Endorsed, readEndorsed } from "../endorsement/lookup.ts";
 import {
   formatAmount,
   formatCoin,
@@ -39,11 +42,17 @@ export const status: Handler<{ config: string }> = async (context, [text = ""], 
   const market = await (own?.market() ?? context.readMarket());
   const token = await market.token();
   if (text === "all") {
-    const nodes = await market.nodes();
+    const listed = await market.nodes();
+    const endorsed = await readEndorsed(
+      context,
+      market,
+      listed.map(({ address }) => address),
+    );
+    const nodes = listed.map((node) => ({ ...node, ...endorsed(node.address) }));
     return { json: nodes, print: (out) => printNodeTable(out, nodes, token) };
   }
   try {
-    return await showNode(market, own?.address ?? readAddress(text, "node"), own, token);
+    return await showNode(context, market, own?.address ?? readAddress(text, "node"), own, token);
   } catch (error) {
     if (own === undefined || !isDekuperError(error, "NOT_FOUND")) throw error;
     return showUnregisteredNode(market, own);
@@ -51,20 +60,22 @@ export const status: Handler<{ config: string }> = async (context, [text = ""], 
 };
 
 async function showNode(
+  context: CommandContext,
   market: Market,
   address: Address,
   own: OwnNode | undefined,
   token: TokenInfo,
 ): Promise<CommandResult> {
   const node = await market.node(address);
-  const [gas, owner, daemon] = await Promise.all([
+  const [gas, owner, daemon, endorsed] = await Promise.all([
     market.funds(address),
     market.funds(node.owner),
     own?.status(),
+    readEndorsed(context, market, [address]),
   ]);
   const running = daemon?.leases.filter(isRunning) ?? [];
   return {
-    json: { ...node, coin: gas.coin, earnings: owner.free, daemon: daemon ?? null },
+    json: { ...node, ...endorsed(address), coin: gas.coin, earnings: owner.free, daemon: daemon ?? null },
     print: (out) => {
       const unused = Object.keys(own?.config.rates.gpus ?? {}).filter(
         (model) =>
@@ -74,6 +85,7 @@ async function showNode(
       );
       const fields: StatusFields = [
         ...nodeStatusFields(out, { node, owner }, token),
+        endorserField(endorsed(address)),
         ["gas", formatCoin(gas.coin, market.network)],
         ["explorer", explorerUrl(market.network, "address", address)],
         [
@@ -221,7 +233,7 @@ function describeMachine(machine: NodeOffer["machines"][number], token: TokenInf
   return words.filter(Boolean).join(", ");
 }
 
-function printNodeTable(out: Terminal, nodes: readonly MarketNode[], token: TokenInfo): void {
+function printNodeTable(out: Terminal, nodes: readonly (MarketNode & Endorsed)[], token: TokenInfo): void {
   if (nodes.length === 0) {
     out.line("There is no node on the market now.");
     return;
@@ -235,14 +247,16 @@ function printNodeTable(out: Terminal, nodes: readonly MarketNode[], token: Toke
       { title: "GPU/H", right: true },
       { title: "VCPU/H", right: true, spare: 1 },
       { title: "EARNED", right: true },
+      ...endorserColumn(nodes),
     ],
-    nodes.map(({ address, offer, paid }) => [
+    nodes.map(({ address, offer, paid, ...node }) => [
       offer?.name ?? "-",
       shortAddress(address),
       offer?.machines[0] === undefined ? "-" : formatResources(offer.machines[0]),
       offer === undefined ? "-" : formatAmount(offer.rates.gpuHour, token),
       offer === undefined ? "-" : formatAmount(offer.rates.vCpuHour, token),
       formatAmount(paid, token),
+      ...endorserCell(node),
     ]),
   );
   out.next(`dekuper node status ${nodes[0]?.address}`);

@@ -138,9 +138,10 @@ export async function startDaemon(
     processes: [...record.processes.filter((process) => process.name !== daemon.name), daemon],
   }));
   const market = createMarket({ network });
-  const isForHire = async () =>
-    (await fetch(`${statusUrl}/readyz`)).ok && !(await market.node(operator.address)).isRetired;
-  const isSettled = async () => (mayFailTest && hasFailedTest(await statusAt(statusUrl))) || isForHire();
+  const hasStarted = async () =>
+    (mayFailTest && hasFailedTest(await statusAt(statusUrl))) || (await fetch(`${statusUrl}/readyz`)).ok;
+  // A node registers even after a failed test, and only then can it be endorsed.
+  const isSettled = async () => (await hasStarted()) && !(await market.node(operator.address)).isRetired;
   await untilReady(daemon, isSettled, { timeoutMs: 300_000, signal });
 }
 

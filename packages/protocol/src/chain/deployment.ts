@@ -73,7 +73,7 @@ export const networkSchema = z.object({
   /** In a closed market, the only nodes that clients order from. Unset if the market is open. */
   providers: z.array(typedAddress).max(256).optional(),
   /** The accounts whose endorsed nodes users trust, unless they choose otherwise. */
-  endorsers: z.array(endorserSchema).max(16).optional(),
+  endorsers: z.array(endorserSchema).max(16, "expected at most 16 endorsers").optional(),
   /** STUN servers as `HOST:PORT`, which tell peers behind NAT their public address. See `rtcConfigurationOf`. */
   stunServers: z.array(endpointSchema).max(4).optional(),
 });
