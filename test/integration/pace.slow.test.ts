@@ -35,8 +35,7 @@ async function untilForecast(user: User, total: number): Promise<void> {
 describe("the forecast", () => {
   it("suggests an extension that works, and leaves a pace that outlives the run and the daemon", async (t) => {
     const { user } = await network.consumer();
-    const resources = { cpu: 1, memory: "128Mi", storage: "256Mi", duration: "20m" };
-    await user.run("run", user.task("train", countingTo(200_000), { resources, budget: "0.2" }), "--detach");
+    await user.run("run", user.task("train", countingTo(200_000), { budget: "0.2" }), "--detach");
     await untilForecast(user, 200_000);
     const text = await outputHere(user, "show", "train");
     t.diagnostic(text);

@@ -66,6 +66,13 @@ export class ExtensionSigner {
     };
   }
 
+  /** Returns how much time the owner's `maxDuration` still lets extensions add, if it is set. */
+  extendableSeconds({ record, terms }: Pick<LeaseContext, "record" | "terms">): number | undefined {
+    const { maxDuration } = this.deps.settings();
+    if (maxDuration === undefined || terms === undefined) return undefined;
+    return Math.max(0, terms.startedAt + maxDuration + handOverSeconds(record.envelope) - terms.endsAt);
+  }
+
   private async objectionTo(
     { record, terms, seen }: LeaseContext,
     endsAt: number,

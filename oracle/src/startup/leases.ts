@@ -137,17 +137,19 @@ export function runLeases(
     termsOf: (lease: LeaseRef) => leases.termsOf(lease),
     hurry: () => loop.hurry(),
   };
+  const extensions = new ExtensionSigner({
+    ...shared,
+    accounts,
+    capacity,
+    controllerSlots: { count: base.config.controllerSlots, image: base.network.images.dekuper },
+  });
   const runs = new RunService({
     ...asked,
-    extensions: new ExtensionSigner({
-      ...shared,
-      accounts,
-      capacity,
-      controllerSlots: { count: base.config.controllerSlots, image: base.network.images.dekuper },
-    }),
+    extensions,
     drainAt: () => base.health.drain?.by,
     moreOf: (record) => {
       const [bucket, attempts] = [buckets.statusOf(record), times.of(record)];
+      const extendableSeconds = extensions.extendableSeconds({ record, terms: leases.termsOf(record) });
       const { bytes: copiedBytes } = progress.of(record) ?? {};
       const isDiskFull = base.health.isDiskFull && (record.result ?? record.left) === undefined;
       const overdueSince = record.run === undefined ? snapshots.overdueSince(record) : undefined;
@@ -158,6 +160,7 @@ export function runLeases(
         ...(copiedBytes && { copiedBytes }),
         ...(isDiskFull && { isDiskFull }),
         ...(bucket && { bucket }),
+        ...(extendableSeconds !== undefined && { extendableSeconds }),
         ...(attempts.length > 0 && { attempts }),
       };
     },

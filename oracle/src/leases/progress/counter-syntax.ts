@@ -27,7 +27,7 @@ const COUNTER_PATTERN = new RegExp(
   "g",
 );
 const UNIT_BEFORE_PATTERN =
-  /(?<![a-z_])(?:global_)?(step|iter(?:ation)?|epoch)(?:\(\w+\))?['"]? ?[:=#]?[ [(]{0,10}$/;
+  /(?<![a-z_])(?:global_)?(steps?|iter(?:ation)?s?|epoch)(?:\(\w+\))?['"]? ?[:=#]?[ [(]{0,10}$/;
 const UNIT_AFTER_PATTERN = /^ (step|iter(?:ation)?|epoch)s\b/;
 const BAR_PATTERN = /\d{1,3}%\|[^|]*\|/;
 /** Matches a loss, or any number with three decimals that is neither a time of day nor followed by a unit. */

@@ -242,6 +242,8 @@ export const runStatusSchema = z.object({
     .optional(),
   /** Peers of this node, which a client can ask whether the node is gone. See the `probe` channel. */
   witnesses: z.array(address).max(MAX_WITNESSES).optional(),
+  /** How much time extensions can still add, if the node limits the length of runs. */
+  extendableSeconds: unixSeconds.optional(),
   /** The timing of the most recent attempts, in chronological order. */
   attempts: z.array(attemptTimeSchema).max(MAX_ATTEMPT_TIMES).optional(),
 });

@@ -108,7 +108,7 @@ export function paceOf(from: {
     endsAt: Math.floor(now) + secondsLeft,
     expectedCost: run.cost - (run.controller?.cost ?? 0n) + costOf(run.ratePerHour, secondsLeft),
   };
-  const overrun = overrunOf(run, pace, forecast);
+  const overrun = overrunOf(run, pace, forecast, statuses);
   return isPerEpoch ? { ...pace, unknownEnd: "per-epoch", overrun } : { ...pace, ...forecast, overrun };
 }
 
@@ -124,6 +124,7 @@ function overrunOf(
   { record, timeLimitAt = Number.POSITIVE_INFINITY, atMost, ratePerHour }: PacedRun,
   { step, total = step, secondsPerStep }: Pace,
   { endsAt, secondsLeft, expectedCost }: Required<Pick<Pace, "endsAt" | "secondsLeft" | "expectedCost">>,
+  statuses: readonly (RunStatus | undefined)[],
 ): Overrun | undefined {
   const budget = record && budgetOf(record);
   const exceedsBudget = (cost: bigint): boolean => budget !== undefined && cost > budget;
@@ -133,6 +134,7 @@ function overrunOf(
   const latest = Math.min(
     endsAt - secondsLeft + MAX_RUN_SECONDS,
     record?.managedBucket?.until ?? Number.POSITIVE_INFINITY,
+    ...statuses.map((status) => timeLimitAt + (status?.extendableSeconds ?? Number.POSITIVE_INFINITY)),
   );
   const wanted = late + EXTENSION_MARGIN.share * secondsLeft + EXTENSION_MARGIN.seconds;
   const seconds = Math.min(roundDuration(wanted, Math.ceil), roundDuration(latest - timeLimitAt, Math.floor));

@@ -60,9 +60,13 @@ it("warns of the time limit and the budget, until the run is extended as suggest
   );
 });
 
-it("suggests no extension beyond 30 days, or beyond a controller's access to its bucket", () => {
+it("suggests no extension beyond 30 days, a provider's longest run, or a controller's access to its bucket", () => {
   const record = recordWith(10n ** 9n, { managedBucket: { until: NOW + 30_000 } });
-  for (const pace of [forecast({}, reporting({ total: 2_000_000 })), forecast({ record })]) {
+  for (const pace of [
+    forecast({}, reporting({ total: 2_000_000 })),
+    forecast({ record }),
+    forecast({}, [statusWith(first), { ...statusWith(), extendableSeconds: 17_000 }]),
+  ]) {
     assert.equal(pace?.overrun?.extendSeconds, undefined);
     assert.match(pace?.warning ?? "", /resume the run/);
   }
