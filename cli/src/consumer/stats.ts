@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { locateWorker } from "@dekuper/client/internal";
 import { busyCpus, isDekuperError, type Resources, type WorkerStats } from "@dekuper/protocol";
+import { describeThrottling, throttlingOf } from "@dekuper/protocol/internal";
 import { formatBytes } from "../output/format.ts";
 import { type Column, formatTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
@@ -127,7 +128,12 @@ export function formatUsageTable(
     ];
     return [[...machine, ...first], ...others.map((gpu) => [...machine.map(() => ""), ...gpu])];
   });
-  const lines = formatTable(out, USAGE_COLUMNS, cells);
+  const warnings = rows.flatMap(({ worker, now }) =>
+    throttlingOf(now?.gpus).map((found) =>
+      out.paint("yellow", `${describeThrottling(found, `worker-${worker}`)}.`),
+    ),
+  );
+  const lines = [...formatTable(out, USAGE_COLUMNS, cells), ...warnings];
   const room = Math.max(3, (out.streams.stdout.rows || Infinity) - 1);
   if (lines.length <= room) return lines;
   return [

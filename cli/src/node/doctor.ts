@@ -42,10 +42,13 @@ export const doctor: Handler<Options> = async (context, _, options) => {
     const rpcUrls = config.rpcUrls ?? network.rpcUrls;
     checks.push(...(await checkNode(config)), await checkContracts({ ...network, rpcUrls }));
   }
+  const own = config && (await loadOwnNode(context, options.config));
+  const daemon = await own?.status();
+  for (const rented of daemon?.rentedGpuChecks ?? [])
+    if (!checks.some(({ detail }) => detail === rented.detail)) checks.push(rented);
   const report = { ...found, checks };
   const isHealthy = report.checks.every(({ ok }) => ok);
-  const own = config && (await loadOwnNode(context, options.config));
-  const next = own && ((await own.status()) === undefined ? own.revive() : own.command("status"));
+  const next = own && (daemon === undefined ? own.revive() : own.command("status"));
   return {
     json: { ok: isHealthy, ...report },
     exitCode: isHealthy ? 0 : exitCodes.failed,

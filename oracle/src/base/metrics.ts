@@ -37,6 +37,12 @@ export function createMetrics() {
     freeGpus: gauge("gpus_free", "GPUs that are free"),
     gpuLoad: gpuGauge("load", "Utilisation of a lease's GPU, 0 to 1"),
     gpuMemory: gpuGauge("memory_bytes", "Memory that a lease uses on a GPU"),
+    throttledGpus: new Gauge({
+      name: "dekuper_gpus_throttled",
+      help: "GPUs that have a lowered power limit or are thermally throttled",
+      labelNames: ["machine", "cause"],
+      registers,
+    }),
     notSelling: new Gauge({
       name: "dekuper_not_selling",
       help: "1 for each reason for which the node takes no orders",

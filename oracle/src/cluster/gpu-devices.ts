@@ -3,7 +3,7 @@
  * discovery names one of a machine's models, while its device plugin hands out all of its cards.
  */
 import { type GpuKind, gpuModelOf, isGpuWanted } from "@dekuper/protocol";
-import { describeGpu } from "@dekuper/protocol/internal";
+import { describeGpu, gpuLimitsSchema } from "@dekuper/protocol/internal";
 import { z } from "zod";
 
 /** A GPU or a MIG slice, as a pod's `nvidia-smi` describes it. It is empty if that cannot run in the pod's image. */
@@ -12,6 +12,7 @@ export const gpuDeviceSchema = z.object({
   name: z.string().optional(),
   memoryMiB: z.number().optional(),
   isSlice: z.boolean().optional(),
+  ...gpuLimitsSchema.shape,
 });
 export type GpuDevice = z.output<typeof gpuDeviceSchema>;
 

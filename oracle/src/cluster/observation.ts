@@ -28,6 +28,8 @@ export interface WorkerObservation {
    * period.
    */
   readonly isEvicted?: boolean;
+  /** @internal The name of the pod's Kubernetes node. */
+  readonly machine?: string;
   readonly podName?: string;
   readonly podUid?: string;
   /** Exit code of the command's last attempt, 0 to 255. After a signal, 128 plus its number. */

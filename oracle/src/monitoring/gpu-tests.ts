@@ -3,6 +3,7 @@ import { errorFields, type OracleLog } from "../base/log.ts";
 import type { ClusterCapacity, ClusterDriver } from "../cluster/driver.ts";
 import type { GpuVerdict } from "../cluster/gpu-verdicts.ts";
 import type { HealthWarning } from "../offers/availability/health.ts";
+import type { MachineThrottling } from "../offers/availability/throttling.ts";
 import type { PriceList } from "../offers/plan/prices.ts";
 import { checkGpuPrice } from "./doctor/cluster-facts.ts";
 import {
@@ -85,6 +86,10 @@ export class GpuTests {
         hint: "The first test waits while the machine pulls the market's PyTorch image.",
       })),
     ];
+  }
+
+  get throttling(): MachineThrottling[] {
+    return [...this.known.values()].flatMap(({ found }) => found?.throttling ?? []);
   }
 
   doubt(): void {

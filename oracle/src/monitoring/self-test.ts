@@ -9,7 +9,10 @@ export interface SelfTestDeps extends GpuTestsDeps {
   /** Tests the cluster. Returns undefined if no machine has enough free capacity for the test. */
   readonly test: (signal: AbortSignal) => Promise<ClusterTestResult | undefined>;
   readonly driver: Pick<ClusterDriver, "useUserNamespaces" | "capacity">;
-  readonly health: Pick<Health, "testProblem" | "hints" | "gpuWarnings" | "hasFailedGpus">;
+  readonly health: Pick<
+    Health,
+    "testProblem" | "hints" | "gpuTestWarnings" | "throttlingInTests" | "hasFailedGpus"
+  >;
   readonly clock: Clock;
 }
 
@@ -93,7 +96,8 @@ export class SelfTest {
     const failure = this.found?.failure ?? this.gpus.failure;
     health.testProblem = failure ? "test-failed" : this.hasSeenGpus ? undefined : "untested";
     if (failure) health.hints["test-failed"] = `${failure.detail}. ${failure.hint}`;
-    health.gpuWarnings = this.gpus.warnings;
+    health.gpuTestWarnings = this.gpus.warnings;
+    health.throttlingInTests = this.gpus.throttling;
     health.hasFailedGpus = this.gpus.hasFailures;
     const without = this.found?.withoutUserNamespaces ?? this.gpus.withoutUserNamespaces;
     if (this.found?.failure || this.hasUserNamespaces === !without) return;

@@ -7,6 +7,7 @@ import type { Reachability } from "../peers/reach/reach.ts";
 import type { LeaseRecord } from "../storage/journal/leases.ts";
 import { leaseGpuModel } from "../storage/sales/ledger.ts";
 import type { FormerOperatorKey } from "./doctor/former-keys.ts";
+import type { DoctorCheck } from "./doctor/report.ts";
 
 /** The response of the `/status` endpoint. */
 export interface NodeStatus {
@@ -24,6 +25,8 @@ export interface NodeStatus {
   readonly gpuWarnings?: readonly HealthWarning[];
   /** Not reported by release 0.3.0 of the daemon or earlier. */
   readonly configWarnings?: readonly HealthWarning[];
+  /** @internal The findings about rented GPUs, which the doctor cannot test itself. */
+  readonly rentedGpuChecks?: readonly DoctorCheck[];
   readonly drain: Drain | undefined;
   /** Not reported by release 0.2.0 of the daemon or earlier. */
   readonly formerKeys?: readonly FormerOperatorKey[];

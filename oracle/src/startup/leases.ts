@@ -14,6 +14,7 @@ import { LeaseLoop } from "../leases/loop.ts";
 import { slowCopyOf } from "../leases/plan/slow-copy.ts";
 import { AttemptTimes } from "../leases/progress/attempt-times.ts";
 import { CopyProgress } from "../leases/progress/copy-progress.ts";
+import { ThrottlingWatch } from "../leases/progress/throttling-watch.ts";
 import { isGpuUnused } from "../leases/progress/unused-gpu.ts";
 import { UsageMeter } from "../leases/progress/usage-meter.ts";
 import { RerunService } from "../leases/reruns.ts";
@@ -60,7 +61,9 @@ export function runLeases(
     signal,
   };
   const times = new AttemptTimes(journal, base.clock);
-  const usage = new UsageMeter(shared);
+  const throttling = new ThrottlingWatch(shared);
+  base.health.throttlingInLeases = () => throttling.byMachine();
+  const usage = new UsageMeter({ ...shared, throttling });
   let line: BucketTransport | undefined;
   const buckets = new Buckets({
     ...shared,
@@ -153,9 +156,11 @@ export function runLeases(
       const { bytes: copiedBytes } = progress.of(record) ?? {};
       const isDiskFull = base.health.isDiskFull && (record.result ?? record.left) === undefined;
       const overdueSince = record.run === undefined ? snapshots.overdueSince(record) : undefined;
+      const throttledGpus = throttling.of(record);
       const isOnCpu = capacity.hasSimulatedGpus === false && isGpuUnused(usage.of(record), attempts.at(-1));
       return {
         ...(isOnCpu && { isGpuUnused: true }),
+        ...(throttledGpus.length > 0 && { throttledGpus }),
         ...(overdueSince && { overdueSince }),
         ...(copiedBytes && { copiedBytes }),
         ...(isDiskFull && { isDiskFull }),

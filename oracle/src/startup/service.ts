@@ -1,5 +1,6 @@
 import { formatEther } from "viem";
 import type { ClusterDriver } from "../cluster/driver.ts";
+import { throttlingChecksOf } from "../monitoring/doctor/gpu-probe.ts";
 import { startHttpServer } from "../monitoring/http-server.ts";
 import { holdsMachines, leaseStatusOf, type NodeStatus } from "../monitoring/status.ts";
 import { SUGGESTED_FIXES } from "../offers/availability/health.ts";
@@ -32,6 +33,7 @@ export async function serveMonitoring(
       problem: health.problems[0]?.words,
       problems: health.problems,
       gpuWarnings: health.gpuWarnings,
+      rentedGpuChecks: throttlingChecksOf(health.throttlingInLeases()),
       configWarnings: health.configWarnings,
       drain: health.drain,
       formerKeys: formerKeys?.found ?? [],
@@ -83,6 +85,9 @@ async function refreshMetrics(
   const gpus = gpuCountsOf(base, market);
   metrics.soldGpus.set(gpus.sold);
   metrics.freeGpus.set(gpus.free);
+  metrics.throttledGpus.reset();
+  for (const { machine, cause, gpus } of health.throttling)
+    metrics.throttledGpus.set({ machine, cause }, gpus);
   metrics.gasSpent.set(Number(formatEther(state.transactions.spent())));
   metrics.refusedCalls.set(queue.backingOff);
   metrics.pendingTransactions.set(queue.pending);

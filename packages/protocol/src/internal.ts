@@ -80,6 +80,13 @@ export { LARGE_FILE_BYTES, lastWriteOf, stateFilesOf } from "./task/state-files.
 export { slugify } from "./task-file/name.ts";
 export { taskFileProblemsOf } from "./task-file/problem.ts";
 export { endedBecause, type KnownEndReason, type KnownStopper } from "./wire/end-reasons.ts";
+export {
+  describeThrottling,
+  type GpuThrottling,
+  gpuLimitsSchema,
+  MAX_THROTTLING_REPORTS,
+  throttlingOf,
+} from "./wire/gpu-throttling.ts";
 export { livenessOptions } from "./wire/liveness.ts";
 export type { NodeHealth } from "./wire/node-health.ts";
 export {

@@ -6,7 +6,7 @@
 
 typedef struct {
   const char *name, *uuid;
-  unsigned minor, mib, used_mib, capability;
+  unsigned minor, mib, used_mib, capability, limit_watts, default_watts, clock_reasons;
 } Card;
 
 #include "machine.h" // Generated: defines CARDS, DRIVER_VERSION and DRIVER_CUDA.

@@ -9,6 +9,10 @@ export interface StandInCard {
   readonly usedMiB?: number;
   /** The number in the name of its device file. Default: its index. */
   readonly minor?: number;
+  /** The enforced and the default power limit. Without them, the card supports neither these nor `clockReasons`. */
+  readonly watts?: { readonly limit: number; readonly default: number };
+  /** NVML's bit mask of the reasons for lowered clocks. */
+  readonly clockReasons?: number;
 }
 
 export const RTX_4090: StandInCard = { name: "NVIDIA GeForce RTX 4090", memoryMiB: 24_564, capability: 8.9 };

@@ -44,7 +44,7 @@ function machineHeader(cards: readonly StandInCard[], cuda: string): string {
   const [major = 0, minor = 0] = cuda.split(".").map(Number);
   const rows = cards.map(
     (card, index) =>
-      `{"${card.name}", "${uuidOf(index)}", ${[card.minor ?? index, card.memoryMiB, card.usedMiB ?? 0, Math.round(card.capability * 10)]}}`,
+      `{"${card.name}", "${uuidOf(index)}", ${[card.minor ?? index, card.memoryMiB, card.usedMiB ?? 0, Math.round(card.capability * 10), card.watts?.limit ?? 0, card.watts?.default ?? 0, card.clockReasons ?? 0]}}`,
   );
   return `#define CARDS ${rows}\n#define DRIVER_VERSION "${DRIVER_VERSION}"\n#define DRIVER_CUDA ${major * 1000 + minor * 10}\n`;
 }

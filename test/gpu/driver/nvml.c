@@ -9,6 +9,10 @@ static unsigned count;
 #define CARD (*(Card **)&d)
 #define API nvmlReturn_t
 #define GET(name, type, value) API nvmlDevice##name(nvmlDevice_t d, type *out) { *out = value; return 0; }
+#define GET_LIMIT(name, type, value) API nvmlDevice##name(nvmlDevice_t d, type *out) { \
+  *out = value; \
+  return CARD->default_watts ? 0 : NVML_ERROR_NOT_SUPPORTED; \
+}
 #define GET_MEMORY(name, type) API nvmlDevice##name(nvmlDevice_t d, type *out) { \
   *out = (type){.total = (1ull << 20) * CARD->mib, .used = (1ull << 20) * CARD->used_mib}; \
   out->free = out->total - out->used; \
@@ -48,6 +52,10 @@ GET(GetUtilizationRates, nvmlUtilization_t, (nvmlUtilization_t){0})
 GET(GetSupportedEventTypes, unsigned long long, nvmlEventTypeXidCriticalError)
 API nvmlDeviceGetTopologyCommonAncestor(nvmlDevice_t d, nvmlDevice_t other, nvmlGpuTopologyLevel_t *out) { *out = NVML_TOPOLOGY_NODE; return 0; }
 API nvmlDeviceGetCudaComputeCapability(nvmlDevice_t d, int *major, int *minor) { *major = CARD->capability / 10; *minor = CARD->capability % 10; return 0; }
+GET_LIMIT(GetEnforcedPowerLimit, unsigned, 1000 * CARD->limit_watts)
+GET_LIMIT(GetPowerManagementDefaultLimit, unsigned, 1000 * CARD->default_watts)
+GET_LIMIT(GetSupportedClocksEventReasons, unsigned long long, nvmlClocksEventReasonAll)
+GET_LIMIT(GetCurrentClocksEventReasons, unsigned long long, CARD->clock_reasons)
 GET_MEMORY(GetMemoryInfo, nvmlMemory_t)
 GET_MEMORY(GetMemoryInfo_v2, nvmlMemory_v2_t)
 API nvmlDeviceGetPciInfo_v3(nvmlDevice_t d, nvmlPciInfo_t *out) {

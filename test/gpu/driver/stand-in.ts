@@ -24,6 +24,7 @@ export interface StandInDriver {
 /** With `hasToolkit`. */
 export const NVIDIA_RUNTIME = "/usr/bin/nvidia-container-runtime";
 
+const DEFAULT_CUDA = "13.0";
 const LIBRARIES = "/usr/lib/x86_64-linux-gnu";
 const DRIVER_FILES = [
   "/dev/{nvidia*,dxg}",
@@ -50,7 +51,7 @@ exec "$@"`;
  * returns only there, so make it before any test. A later call replaces the driver.
  */
 export async function useStandInDriver(driver: StandInDriver = {}): Promise<void> {
-  const { cards = [RTX_4090, RTX_4090], cuda = "13.0", hasToolkit = false, isWsl = false } = driver;
+  const { cards = [RTX_4090, RTX_4090], cuda = DEFAULT_CUDA, hasToolkit = false, isWsl = false } = driver;
   enterPrivateSystem();
   process.env.DEKUPER_REAL_GPUS = "all";
   for (const path of globSync(DRIVER_FILES)) rmSync(path, { recursive: true });
@@ -64,6 +65,10 @@ export async function useStandInDriver(driver: StandInDriver = {}): Promise<void
   cpSync(await ensureToolkit(), "/usr/bin", { recursive: true });
   await runCommand("/usr/bin/nvidia-ctk", ["cdi", "generate", "--output=/etc/cdi/nvidia.yaml"]);
 }
+
+/** Changes what the installed cards report, also to running pods that are plain processes. */
+export const changeCards = (cards: readonly StandInCard[]): Promise<void> =>
+  buildLibraries(LIBRARIES, cards, DEFAULT_CUDA);
 
 function enterPrivateSystem(): void {
   const changes = join(defaultCacheDir(), "stand-in-driver");

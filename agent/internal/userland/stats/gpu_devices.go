@@ -15,6 +15,7 @@ type Device struct {
 	Name      string `json:"name,omitempty"`
 	MemoryMiB int64  `json:"memoryMiB,omitempty"`
 	IsSlice   bool   `json:"isSlice,omitempty"`
+	Limits
 }
 
 // These patterns match the lines of `nvidia-smi -L`, which lists each GPU followed by its MIG slices.
@@ -39,19 +40,23 @@ func listDevices(ctx context.Context) ([]Device, error) {
 		uuid, total, _ := strings.Cut(row, ",")
 		memoryMiB[uuid] = number(total)
 	}
+	limits := map[string]Limits{}
+	for _, row := range readLimits() {
+		limits[row.uuid] = row.Limits
+	}
 	assigned := assignedUUIDs()
 	var gpus, migSlices []Device
 	var gpu Device
 	isAssigned := false
 	for line := range strings.Lines(list) {
 		if found := gpuLinePattern.FindStringSubmatch(line); found != nil {
-			gpu = Device{UUID: found[2], Name: found[1], MemoryMiB: memoryMiB[found[2]]}
+			gpu = Device{UUID: found[2], Name: found[1], MemoryMiB: memoryMiB[found[2]], Limits: limits[found[2]]}
 			isAssigned = assigned == nil || slices.Contains(assigned, gpu.UUID)
 			if isAssigned && !slices.Contains(gpus, gpu) {
 				gpus = append(gpus, gpu)
 			}
 		} else if found := migLinePattern.FindStringSubmatch(line); found != nil && isAssigned {
-			migSlices = append(migSlices, Device{UUID: found[1], Name: gpu.Name, IsSlice: true})
+			migSlices = append(migSlices, Device{UUID: found[1], Name: gpu.Name, IsSlice: true, Limits: gpu.Limits})
 		}
 	}
 	if len(migSlices) > 0 {

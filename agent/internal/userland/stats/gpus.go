@@ -13,19 +13,29 @@ type GPU struct {
 	LoadPercent      int64  `json:"loadPercent"`
 	MemoryBytes      int64  `json:"memoryBytes"`
 	MemoryLimitBytes int64  `json:"memoryLimitBytes"`
+	Limits
 }
 
 const gpuAnswersWithin = 5 * time.Second
 
 // readGPUs runs nvidia-smi, which the container runtime provides with the driver. Without it, the result is empty.
 func readGPUs() []GPU {
+	limits := make(chan []limitsRow, 1)
+	go func() { limits <- readLimits() }()
 	ctx, cancel := context.WithTimeout(context.Background(), gpuAnswersWithin)
 	defer cancel()
 	text, err := exec.CommandContext(ctx, "nvidia-smi", queryOf("name,utilization.gpu,memory.used,memory.total")...).Output()
+	rows := <-limits
 	if err != nil {
 		return nil
 	}
-	return parseGPUs(string(text))
+	gpus := parseGPUs(string(text))
+	if len(rows) == len(gpus) {
+		for i, row := range rows {
+			gpus[i].Limits = row.Limits
+		}
+	}
+	return gpus
 }
 
 func parseGPUs(text string) []GPU {

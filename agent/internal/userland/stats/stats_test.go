@@ -47,7 +47,7 @@ func TestVolumesAreThePodsOwnOnDisk(t *testing.T) {
 
 func TestGPUsAreReadFromNvidiaSmi(t *testing.T) {
 	got := parseGPUs("NVIDIA H200, 87, 1024, 143771\nNVIDIA H200, [N/A], 0, 143771\n")
-	wanted := []GPU{{"NVIDIA H200", 87, 1 << 30, 143771 << 20}, {"NVIDIA H200", 0, 0, 143771 << 20}}
+	wanted := []GPU{{"NVIDIA H200", 87, 1 << 30, 143771 << 20, Limits{}}, {"NVIDIA H200", 0, 0, 143771 << 20, Limits{}}}
 	if !reflect.DeepEqual(got, wanted) {
 		t.Errorf("got %+v, wanted %+v", got, wanted)
 	}

@@ -106,6 +106,7 @@ function observeWorker(worker: Worker, place: number): WorkerObservation {
     place: place < 0 ? undefined : place,
     state: phaseOf(worker),
     isEvicted: isEvicted(worker) || undefined,
+    machine: pod?.spec?.nodeName,
     podName: pod?.metadata?.name,
     podUid: pod?.metadata?.uid,
     exitCode: state?.exitCode,

@@ -5,10 +5,12 @@ import { leaseName } from "../../base/lease-name.ts";
 import { errorFields, type OracleLog } from "../../base/log.ts";
 import type { ClusterDriver } from "../../cluster/driver.ts";
 import type { LeaseJournal, LeaseRecord } from "../../storage/journal/leases.ts";
+import type { ThrottlingWatch } from "./throttling-watch.ts";
 
 export interface UsageMeterDeps {
   readonly driver: Pick<ClusterDriver, "stats">;
   readonly journal: Pick<LeaseJournal, "recordUsage">;
+  readonly throttling?: Pick<ThrottlingWatch, "sample">;
   readonly clock: Pick<Clock, "now">;
   readonly log: Pick<OracleLog, "warn">;
 }
@@ -84,6 +86,7 @@ export class UsageMeter {
     try {
       const stats = await driver.stats(lease, rank, until, false);
       entry.usage = withStats(entry.usage, stats, this.now());
+      await this.deps.throttling?.sample(lease, rank, stats, until);
     } catch (error) {
       // A pod may disappear at any time, which just leaves a gap in the history.
       if (!until.aborted && !isDekuperError(error))

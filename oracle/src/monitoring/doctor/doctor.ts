@@ -15,7 +15,13 @@ import { createKubernetesDriver, type KubernetesDriverOptions } from "../../clus
 import { helmOwnerReferences } from "../../cluster/settings-secret.ts";
 import type { PriceList } from "../../offers/plan/prices.ts";
 import { checkClock, checkGpus, checkMachines, checkTaskCapacity } from "./cluster-facts.ts";
-import { GPU_CHECK_NAME, MAX_CONCURRENT_GPU_TESTS, testableGpuMachines, testGpus } from "./gpu-probe.ts";
+import {
+  GPU_CHECK_NAME,
+  MAX_CONCURRENT_GPU_TESTS,
+  testableGpuMachines,
+  testGpus,
+  throttlingChecksOf,
+} from "./gpu-probe.ts";
 import { TEST_POD_CPU_SHARE } from "./lease-probe.ts";
 import { deleteStaleProbeNamespaces } from "./leftovers.ts";
 import { CHECKS_REQUIRED_TO_SELL, ISOLATION_CHECKS, type ProbeFindings, probe } from "./probe.ts";
@@ -190,6 +196,7 @@ async function runGpuProbes(
   const results = await Promise.all(tests);
   const all = results.filter((found) => found !== undefined);
   const found = all.map(({ check }) => check);
+  const throttled = throttlingChecksOf(all.flatMap(({ throttling = [] }) => throttling));
   const untried = !free.some(({ gpuSet }) => gpuSet)
     ? passed(GPU_CHECK_NAME, "There is no GPU to try")
     : machines.length > 0 && options.torchImage !== undefined
@@ -202,7 +209,7 @@ async function runGpuProbes(
   const check = found.find(({ ok }) => !ok) ?? found.find(({ hint }) => hint) ?? found[0] ?? untried;
   return {
     gpuVerdicts: new Map(machines.flatMap(({ id }, at) => (results[at] ? [[id, results[at]]] : []))),
-    checks: checks.toSpliced(-1, 0, check), // the clean-up check stays last
+    checks: checks.toSpliced(-1, 0, check, ...throttled), // the clean-up check stays last
     withoutUserNamespaces:
       withoutUserNamespaces ?? all.find((one) => one.withoutUserNamespaces)?.withoutUserNamespaces,
   };

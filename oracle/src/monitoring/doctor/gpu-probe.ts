@@ -1,4 +1,5 @@
 import { isDekuperError } from "@dekuper/protocol";
+import { throttlingOf } from "@dekuper/protocol/internal";
 import { PROBE_OPERATOR_ADDRESS } from "../../cluster/abilities.ts";
 import { reloadingKubeconfig } from "../../cluster/api/kubeconfig.ts";
 import { KubernetesApi } from "../../cluster/api/kubernetes-api.ts";
@@ -8,6 +9,7 @@ import { createKubernetesDriver, type KubernetesDriverOptions } from "../../clus
 import type { ClusterMachine } from "../../cluster/pools.ts";
 import { helmOwnerReferences } from "../../cluster/settings-secret.ts";
 import { GPUS_IN_USE_REASON } from "../../cluster/workers/reasons.ts";
+import { type MachineThrottling, throttlingWarningOf } from "../../offers/availability/throttling.ts";
 import { kernelCommand, kernelResultOf } from "./gpu-kernel.ts";
 import { type TestedGpus, withMeasurement } from "./gpu-measurement.ts";
 import {
@@ -32,6 +34,7 @@ export interface GpuMachine extends GpuSet, TestedGpus {
 
 export interface GpuFindings extends GpuVerdict {
   readonly check: DoctorCheck;
+  readonly throttling?: readonly MachineThrottling[] | undefined;
   /** A failed check that explains why user namespaces must be off. Set if the GPUs work only without them. */
   readonly withoutUserNamespaces?: DoctorCheck | undefined;
 }
@@ -93,6 +96,9 @@ export async function testGpus(
   return { ...plain, check, withoutUserNamespaces: failed(GPU_CHECK_NAME, detail, hint) };
 }
 
+export const throttlingChecksOf = (found: readonly MachineThrottling[]): DoctorCheck[] =>
+  found.map(throttlingWarningOf).map(({ words, hint }) => warned("GPU speed", words, hint));
+
 const DEVICE_FAILURE_HINT =
   "Install NVIDIA's container toolkit and restart the container runtime, set `runtimeClass` to its RuntimeClass (or to none, with CDI), or cordon the faulty machine.";
 const KERNEL_FAILURE_HINT =
@@ -127,9 +133,11 @@ async function testGpusOnce(
     const hasUserNamespace = (await driver.capacity(signal)).isolation !== "container";
     const found = await runGpuTestPods(begin, options, machine, signal);
     const hardware = made.findLast((lease) => lease.hardware)?.hardware;
+    const throttling = throttlingOf(hardware?.gpus).map((one) => ({ ...one, machine: host }));
     return {
       hasUserNamespace,
-      found: found && hardware ? withMeasurement(found, hardware, machine, options) : found,
+      found:
+        found && hardware ? { ...withMeasurement(found, hardware, machine, options), throttling } : found,
     };
   } finally {
     const until = AbortSignal.timeout(CLEANUP_TIMEOUT_MS); // a separate signal, so that cleanup survives Ctrl-C

@@ -2,6 +2,7 @@ import { isDekuperError, refusalWords } from "@dekuper/protocol";
 import type { NodeHealth } from "@dekuper/protocol/internal";
 import type { Clock } from "../../base/clock.ts";
 import type { Drain } from "./drain.ts";
+import { type MachineThrottling, throttlingWarningOf } from "./throttling.ts";
 
 /** How long the disk counts as full after a `DISK_FULL` error. */
 const DISK_FULL_RETRY_DELAY_MS = 10_000;
@@ -63,7 +64,9 @@ export class Health {
   testProblem: "untested" | "test-failed" | undefined;
   /** Why the settings in effect differ from the configuration file. */
   configWarnings: readonly HealthWarning[] = [];
-  gpuWarnings: readonly HealthWarning[] = [];
+  gpuTestWarnings: readonly HealthWarning[] = [];
+  throttlingInTests: readonly MachineThrottling[] = [];
+  throttlingInLeases: () => readonly MachineThrottling[] = () => [];
   /** True if the GPUs of any machine have failed their test. */
   hasFailedGpus = false;
   /** False if no machine is for sale, for example because none is ready. */
@@ -74,6 +77,16 @@ export class Health {
 
   constructor(clock: Pick<Clock, "now">) {
     this.clock = clock;
+  }
+
+  /** One finding for each machine and cause. A running lease's is newer than that of the last test. */
+  get throttling(): MachineThrottling[] {
+    const all = [...this.throttlingInTests, ...this.throttlingInLeases()];
+    return [...new Map(all.map((found) => [`${found.machine} ${found.cause}`, found])).values()];
+  }
+
+  get gpuWarnings(): readonly HealthWarning[] {
+    return [...this.gpuTestWarnings, ...this.throttling.map(throttlingWarningOf)];
   }
 
   get isDiskFull(): boolean {

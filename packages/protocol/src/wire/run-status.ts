@@ -8,6 +8,7 @@ import { address, count, hex32, hexBytes, openEnum, printable, unixSeconds } fro
 import { MAX_WORKERS } from "../base/units.ts";
 import { MAX_LEASES } from "../chain/order.ts";
 import { resultStatementSchema } from "../chain/result.ts";
+import { gpuThrottlingSchema, MAX_THROTTLING_REPORTS } from "./gpu-throttling.ts";
 import { siteLinkSchema } from "./sites.ts";
 
 export const nonNegativeIntSchema = count(2 ** 53 - 1);
@@ -196,6 +197,11 @@ export const runStatusSchema = z.object({
   isDiskFull: z.boolean().optional(),
   /** True if this attempt's steps advance although the first worker has not used its GPUs. Unset if that is unknown. */
   isGpuUnused: z.boolean().optional(),
+  /** The first few running workers whose GPUs have a lowered power limit or are too hot, by their rank in the lease. */
+  throttledGpus: z
+    .array(gpuThrottlingSchema.extend({ rank: count(MAX_WORKERS - 1) }))
+    .max(MAX_THROTTLING_REPORTS)
+    .optional(),
   /** Bytes exchanged with the Internet. Missing if the task has no `network`. */
   traffic: z.object({ sent: nonNegativeIntSchema, received: nonNegativeIntSchema }).optional(),
   /** The state of the connections to the run's other providers, if it has any. */

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { count, printable } from "../base/codecs.ts";
+import { gpuLimitsSchema } from "./gpu-throttling.ts";
 
 const nonNegativeIntSchema = count(2 ** 53 - 1);
 
@@ -21,6 +22,7 @@ export const workerStatsSchema = z.object({
         loadPercent: count(100),
         memoryBytes: nonNegativeIntSchema,
         memoryLimitBytes: nonNegativeIntSchema,
+        ...gpuLimitsSchema.shape,
       }),
     )
     .max(64)
