@@ -10,6 +10,7 @@ import { encryptOutputCopy } from "../../packages/client/src/data/output-copy.ts
 import { entriesOf } from "../../packages/client/src/data/saved-tree.ts";
 import { readOutputCopy } from "../../packages/client/src/node/output-copy.ts";
 import { resultFiles } from "../../packages/client/src/node/result-files.ts";
+import type { OutcomeLog } from "../../packages/client/src/run/host.ts";
 import { drain, loseProvider } from "../kit/faults.ts";
 import { jsonHere, outputHere } from "../kit/in-process.ts";
 import { TestMarket } from "../kit/market.ts";
@@ -96,6 +97,20 @@ it("an installed environment reaches the next run while the first still runs, un
   await first.output();
 });
 
+function assertLossRemembered(stateDir: string): void {
+  const [path = assert.fail("No outcome is stored.")] = globSync(
+    join(stateDir, "runs/*/providers/outcomes.json"),
+  );
+  const { outcomes }: OutcomeLog = JSON.parse(readFileSync(path, "utf8"));
+  assert.deepEqual(
+    outcomes.map(({ node, verdict }) => [node, verdict]),
+    [
+      [lost.operator.address, "failed"],
+      [spare.operator.address, "delivered"],
+    ],
+  );
+}
+
 describe("when its provider is lost", { concurrency: true }, () => {
   // The spare provider takes no orders until the loss, so both runs begin at the other one.
   let closed: AsyncDisposable;
@@ -120,6 +135,7 @@ describe("when its provider is lost", { concurrency: true }, () => {
     assert.equal(user.read("got/output/weights"), UNDISTURBED);
     const { leases } = await jsonHere<Shown>(user, "show", "followed");
     assert.equal(leases[0]?.node, spare.operator.address);
+    assertLossRemembered(user.stateDir);
   });
 
   itAfterLoss(
@@ -158,6 +174,8 @@ describe("when its provider is lost", { concurrency: true }, () => {
       const fallen = before - after;
       assert.ok(fallen <= BigInt(planned.total), `${fallen} is more than the plan's ${planned.total}`);
       assert.equal(fallen, BigInt(run?.cost ?? 0), "all that was not used is back");
+      await jsonHere(user, "list");
+      assertLossRemembered(user.stateDir);
       const allowances = await jsonHere<{ isClosed: boolean; left: string }[]>(
         other,
         "allowance",

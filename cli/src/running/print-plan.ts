@@ -7,6 +7,7 @@
 import type { Proposal } from "@dekuper/client";
 import {
   describeCommand,
+  describePassedOver,
   describeSetup,
   describeShortfall,
   type FoundOffer,
@@ -195,10 +196,8 @@ function interruptionFields(chosen: readonly FoundOffer[]): PlanField[] {
   ]);
 }
 
-function skippedProvidersField({ offers, hires }: Proposal): PlanField {
-  const failed = offers.slice(hires).filter(({ record }) => record?.isPassedOver);
-  const words = failed.map(({ provider }) => `${provider} gave your last run there no result`);
-  return ["skipped", words.join("; ") || undefined];
+function skippedProvidersField(found: Proposal): PlanField {
+  return ["skipped", describePassedOver(found, found.task.spec.duration).join("; ") || undefined];
 }
 
 function describeTrackRecord({ runs, failed }: ProviderTrackRecord): string {

@@ -33,6 +33,7 @@ export const WARNING_NOTICES: readonly string[] = [
   "preempted",
   "began-again",
   "gpu-unused",
+  "gpu-throttled",
   "slow-copy",
   "disk-full",
   "provider-disk-full",

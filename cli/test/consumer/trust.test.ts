@@ -41,7 +41,7 @@ describe("a provider that has failed this consumer", () => {
   const market = new MarketFixture();
   market.attach();
 
-  it("is passed over for some hours, and the plan says so", async () => {
+  it("comes last for some hours, loses to a slightly dearer one for longer, and the plan says so", async () => {
     const broken = await market.addNode("Broken", 10_000n, { isBroken: true });
     const file = await market.task("lost", "true", { budget: 1 });
     assert.equal((await market.run(["run", file, "--to", join(market.stateDir, "lost")])).code, 0);
@@ -53,5 +53,7 @@ describe("a provider that has failed this consumer", () => {
     assert.match(await plan("--only", broken.address), /^your runs +1 there, 1 without a result$/m);
     await market.market.pass(FAILURE_PENALTY_SECONDS + 120);
     assert.match(await plan(), /^provider +Broken/m);
+    await market.addNode("Newcomer", 11_000n);
+    assert.match(await plan(), /^provider +Newcomer.*^skipped +Broken failed your only run there/ms);
   });
 });

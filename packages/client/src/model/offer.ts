@@ -77,9 +77,14 @@ export type FileRoute =
 
 /** A consumer's own track record with a node. */
 export interface ProviderTrackRecord {
-  /** Number of the consumer's leases that have ended on this node. `failed` counts those without a result. */
+  /**
+   * Number of the consumer's leases that have ended on this node. `failed` counts those that it lost or left without a result.
+   * Neither counts a lease that is known to lack a result through no fault of the node.
+   */
   readonly runs: number;
   readonly failed: number;
   /** True while the node is a last resort, chosen only if no other node can run the task. */
   readonly isPassedOver: boolean;
+  /** @internal The node's failures, and the time for which it ran leases. Each lease counts less as it ages. */
+  readonly recent?: { readonly failures: number; readonly seconds: number } | undefined;
 }

@@ -13,12 +13,14 @@ import { unixSecondsOf } from "../base/clock.ts";
 import type { FundingNeed } from "../chain/balance.ts";
 import { isOver, readMinedOrders } from "../chain/runs.ts";
 import { runName } from "../model/keys.ts";
+import type { OutcomeSource } from "../model/lease-outcome.ts";
 import type { Run } from "../model/run.ts";
 import { addressOf, fundFormerKey, type Signer } from "../transport/signer.ts";
 import { describeChanges, withLogEntries } from "./health/run-log.ts";
 import type { Host } from "./host.ts";
 import { hasRemoteController, withControllerLocks } from "./managed/control.ts";
 import { Controllers } from "./managed/controllers.ts";
+import { logChangedOutcomes, readOutcomes } from "./outcome-log.ts";
 import {
   type ConsumerOrders,
   overviewOf,
@@ -41,6 +43,8 @@ import { concealRecord, redactorOf, revealRecord } from "./secrets.ts";
 export interface AccountSigner extends Signer {
   readonly otherKeys: readonly Signer[];
   readonly runs: { all(): Promise<Run[]> };
+  /** @internal */
+  readonly outcomes?: OutcomeSource | undefined;
   list(): Promise<RunOverview[]>;
   signerOf(consumer: Address): Signer;
   /** Tops up this key's balance from the current key. Set for a former key, and for a managed run's allowance. */
@@ -116,6 +120,7 @@ export class Account {
       otherKeys: this.signers.filter((one) => one !== signer),
       runs: { all: async () => (await this.records()).flatMap(({ run }) => run ?? []) },
       list: async () => (await this.list()).filter(({ isListed }) => isListed),
+      outcomes: () => readOutcomes(this.host, this.signers.map(addressOf)),
       signerOf: (other) => this.access(other),
       fund: signer === current ? undefined : (demand) => fundFormerKey(current, signer, demand),
     };
@@ -325,6 +330,8 @@ export class Account {
         this.access(next.consumer).key,
       );
       await this.host.store.save(concealed);
+      // A stop or a replacement must not fail over the ranking, which falls back on the chain.
+      await logChangedOutcomes(this.host, stored, concealed).catch(() => undefined);
       return concealed;
     } finally {
       release();

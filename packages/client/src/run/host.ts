@@ -6,12 +6,13 @@
  */
 
 import type { RunStatus, SourceFolder } from "@dekuper/protocol";
-import type { Hex } from "viem";
+import type { Address, Hex } from "viem";
 import type { Clock } from "../base/clock.ts";
 import type { CheckpointBucket } from "../data/bucket-checkpoints.ts";
 import type { Checkpoints } from "../data/checkpoint.ts";
 import type { FetchedRun } from "../data/fetch-result.ts";
 import type { ResultSink } from "../data/sink.ts";
+import type { LeaseOutcome } from "../model/lease-outcome.ts";
 import type { Run } from "../model/run.ts";
 import type { InputEncryptionOptions } from "../task/input-trees.ts";
 import type { FetchedInputs } from "../task/sources/pin.ts";
@@ -44,6 +45,13 @@ export interface RecordStore {
   heads?(isStrict: boolean): Promise<RecordHead[]>;
   /** Returns what an earlier release stored about a run that another machine ordered. */
   notesOf?(taskId: Hex): Partial<RunRecord> | undefined;
+  /** @internal `load` returns undefined for a missing or unreadable list. Without one, only the chain's history ranks providers. */
+  readonly outcomes?: { load(): Promise<OutcomeLog | undefined>; save(log: OutcomeLog): Promise<void> };
+}
+
+/** The recent outcomes of leases in one market, each with the key that ordered or funded its run. */
+export interface OutcomeLog {
+  readonly outcomes: readonly (LeaseOutcome & { readonly account: Address })[];
 }
 
 export type ReleaseLock = () => void;

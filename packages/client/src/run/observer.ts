@@ -13,6 +13,7 @@ import { type Phase, type RunRecord, runOf, stopRequestOf } from "./record.ts";
 import { copiesOf } from "./saved-work.ts";
 import { unassignSites } from "./steps/relocate.ts";
 import { dropSupersededCheckpoints } from "./superseded.ts";
+import { withVerdict } from "./verdicts.ts";
 
 /** How often a supervisor checks the record for changes made by other processes. */
 export const POLL_INTERVAL_MS = 1_000;
@@ -74,12 +75,17 @@ export class RunObserver {
         isNews: true,
       });
     };
+    const onEnd: RunWatchOptions["onEnd"] = async (end) => {
+      // A full disk must not hold up the run. The record's vacancies and the chain then stand in for the verdict.
+      await account.update(this.#id, (now) => withVerdict(now, end, account.now())).catch(() => undefined);
+    };
     while (this.#hasMissed(record) && !(await this.lookOn(record, signal)))
       await this.wait(POLL_INTERVAL_MS, signal);
     this.#saved = record.saved;
     this.#owesLog = false;
     this.#health.refresh(record);
-    await this.#sync(record, signal, { mayStop: record.run !== undefined, onStop }, true, async (event) => {
+    const rights = { mayStop: record.run !== undefined, onStop, onEnd };
+    await this.#sync(record, signal, rights, true, async (event) => {
       if (event.kind === "status") await this.#noteSaved(event.sites);
       if (event.kind === "notice") this.#health.log(event.words);
       if (event.kind === "notice" && event.notice === "money-short")
@@ -133,7 +139,7 @@ export class RunObserver {
   async #sync(
     record: RunRecord,
     signal: AbortSignal,
-    rights: Pick<RunWatchOptions, "mayStop" | "onStop">,
+    rights: Pick<RunWatchOptions, "mayStop" | "onStop" | "onEnd">,
     isCopying: boolean,
     onWatched?: (event: RunEvent) => Promise<void>,
   ): Promise<void> {

@@ -34,6 +34,7 @@ export const RUN_RECORD_FORMAT: RecordFormat<StoredRecord> = {
     pending: "object?",
     isPreparing: "boolean?",
     vacancies: "object",
+    verdicts: "object?",
     wishes: "array",
     retries: "object",
     saved: "object?",

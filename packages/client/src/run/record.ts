@@ -12,6 +12,7 @@ import type { Address, Hex } from "viem";
 import type { SnapshotCopy } from "../lease/watch/copies.ts";
 import type { Condition } from "../model/conditions.ts";
 import type { EndKind } from "../model/ends.ts";
+import type { LeaseVerdict } from "../model/lease-outcome.ts";
 import {
   type KnownRun,
   leaseKey,
@@ -270,6 +271,8 @@ export interface RunRecord {
   readonly isPreparing?: boolean | undefined;
   /** The sites that need a new provider, keyed by the `leaseKey` of their last lease. */
   readonly vacancies: Readonly<Record<string, UnassignedSite>>;
+  /** @internal How each lease went, keyed by its `leaseKey`. Read them with `outcomesOf`. */
+  readonly verdicts?: Readonly<Record<string, LeaseVerdict>> | undefined;
   readonly wishes: readonly RunRequest[];
   /** The failed steps, under the keys that `retryKeyOf` returns. */
   readonly retries: Readonly<Record<string, RetryState>>;

@@ -27,7 +27,7 @@ export async function prepareDestination(
   { checkpoint, output, result, ended }: Pick<RunStatus, "checkpoint" | "output" | "result" | "ended">,
   freeFunds: (prepayment: bigint) => Promise<void>,
 ): Promise<PrepareNodeOptions & { readonly task: PreparedTask }> {
-  const { market, links, key, otherKeys, run, to, onProgress, onSearched, signal } = options;
+  const { market, links, key, otherKeys, run, to, outcomes, onProgress, onSearched, signal } = options;
   // A provider that has preempted the run is a candidate again once it has room. After a failed move, it is the last resort.
   const end = result === undefined ? undefined : kindOfReason(ended);
   const mayStay = end === "preempted" || end === "moved";
@@ -57,7 +57,16 @@ export async function prepareDestination(
     { ...options.task, ...work, ...limits, choice, restore: undefined },
     savedBytes,
   );
-  const found = await findOffers({ market, links, task: wanted, members, without, onSearched, signal });
+  const found = await findOffers({
+    market,
+    links,
+    task: wanted,
+    members,
+    without,
+    outcomes,
+    onSearched,
+    signal,
+  });
   const declined = [...found.declined];
   for (const offer of partition(found.offers, ({ node }) => end !== "moved" || node !== source.node).flat()) {
     await options.confirmProvider?.(offer);

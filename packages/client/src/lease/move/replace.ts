@@ -75,6 +75,7 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
       members,
       without,
       onSearched,
+      outcomes: options.outcomes,
       signal,
     });
     // Never start without the files on a provider that can restore them: it may only have been busy for a moment.

@@ -24,6 +24,7 @@ import type { Address } from "viem";
 import type { Market } from "../../chain/market.ts";
 import type { MarketNode } from "../../chain/nodes.ts";
 import type { Project } from "../../data/volumes/project.ts";
+import type { OutcomeSource } from "../../model/lease-outcome.ts";
 import type { DeclinedOffer, DeclineReason, FoundOffer, StrangerPrice } from "../../model/offer.ts";
 import type { ProviderChoice } from "../../model/provider-choice.ts";
 import { type OfferedSize, type Sizing, withSize } from "../../model/sizing.ts";
@@ -46,12 +47,14 @@ import { isLastResort, negotiateSize, type SizeRange, sizeRangeAt, smallestSpec 
 import { affordableOffers, type PriceLimits, priceRefusal, totalRateOf } from "./limits.ts";
 import { offeredGpus } from "./offered-gpus.ts";
 import { readProviderRecords } from "./provider-records.ts";
-import { hasFailedRecently, rankOffers } from "./ranking.ts";
+import { byPrice, expectedLossOf, hasFailedRecently, rankOffers } from "./ranking.ts";
 import { chooseConnectedOffers, type SiteRoute } from "./routes.ts";
 import { cheapestStranger } from "./strangers.ts";
 
 /** Ask more nodes if there are fewer offers than this. */
 const ENOUGH_OFFERS = 3;
+/** An offer does not count towards those if this share of the work is likely to be lost. */
+const NOTABLE_LOSS = 0.1;
 const RECENT_NODE_COUNT = 3;
 /** How long a node may take to answer, in milliseconds. */
 const REQUEST_TIMEOUT_MS = 12_000;
@@ -93,6 +96,8 @@ interface FindOffersOptions {
   };
   /** The nodes that are already part of the run. New nodes must be able to reach them. */
   readonly members?: readonly Address[] | undefined;
+  /** @internal What supervisors have seen of earlier leases. Without it, offers are ranked by the chain's history alone. */
+  readonly outcomes?: OutcomeSource | undefined;
   /** Nodes to leave out. */
   readonly without?: readonly Address[] | undefined;
   /** @internal Called after the search with the requests worth repeating. There are none if it found providers. */
@@ -101,8 +106,8 @@ interface FindOffersOptions {
 }
 
 /**
- * Asks the most suitable nodes for their prices. Offers are sorted by price per worker, except that nodes that recently
- * failed this consumer come last. Nothing is reserved, and slow or dead nodes do not delay the others. If the task needs
+ * Asks the most suitable nodes for their prices. Offers are sorted by price per worker plus the work that this consumer
+ * can expect to lose there. Nothing is reserved, and slow or dead nodes do not delay the others. If the task needs
  * several providers, they measure the connections between them.
  */
 export async function findOffers(from: FindOffersOptions): Promise<FoundOffers> {
@@ -112,6 +117,9 @@ export async function findOffers(from: FindOffersOptions): Promise<FoundOffers> 
     const asked = await askForOffers(from, shape);
     pending.push(...asked.pending);
     found = await chooseProviders(from, shape, asked);
+    // The steadiest providers may exceed the price limits together, although cheaper ones would not.
+    if (found.hires === 0 && shape.fewest > 1 && asked.offers.some(({ record }) => record?.failed))
+      found = await chooseProviders(from, shape, { ...asked, offers: asked.offers.toSorted(byPrice) });
     // Extra vCPUs can use up each provider's share of the price limits, leaving too little for a more expensive provider. In
     // that case, search again with the minimum of vCPUs.
     const { sizing, rateCap, budget } = from.task;
@@ -220,7 +228,7 @@ async function askForOffers(
   const [chosen, token, records] = await Promise.all([
     eligibleNodes(market, resources.isolation, choice, trustOf(from)),
     market.token(),
-    readProviderRecords(market).catch(() => undefined), // an RPC failure is reported when ordering
+    readProviderRecords(market, from.outcomes).catch(() => undefined), // an RPC failure is reported when ordering
   ]);
   signal?.throwIfAborted();
   const fewest = fewestOf(envelope);
@@ -318,8 +326,9 @@ async function askForOffers(
   };
   // Nodes that could not be reached recently come last.
   const isEnough = (next: Candidate) =>
-    countOffers((offer) => !isLastResort(offer)) >=
-    (links.isSilent(next.address) ? shape.fewest : shape.most - 1 + ENOUGH_OFFERS);
+    countOffers(
+      (offer) => !isLastResort(offer) && expectedLossOf(offer, task.spec.duration) < NOTABLE_LOSS,
+    ) >= (links.isSilent(next.address) ? shape.fewest : shape.most - 1 + ENOUGH_OFFERS);
   // Ask the nodes of recent runs first, because they may have the project's data cached.
   const recent = task.project === undefined ? [] : [...(records?.keys() ?? [])].slice(-RECENT_NODE_COUNT);
   const order = partition(

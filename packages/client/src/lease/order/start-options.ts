@@ -3,6 +3,7 @@ import type { FundingNeed, Shortfall } from "../../chain/balance.ts";
 import type { Market } from "../../chain/market.ts";
 import type { ResumableTask } from "../../data/restore.ts";
 import type { SpendingKey } from "../../model/keys.ts";
+import type { OutcomeSource } from "../../model/lease-outcome.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import type { OrderedLease, Run, RunStore } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
@@ -45,6 +46,8 @@ export interface StartOptions {
   readonly task: PreparedTask & ResumableTask;
   /** @internal Passed on to `findOffers`. */
   readonly onSearched?: ((pending: readonly PendingOffer[]) => void) | undefined;
+  /** @internal Passed on to `findOffers`. */
+  readonly outcomes?: OutcomeSource | undefined;
   /** Offers from `findOffers`, the preferred ones first. */
   readonly offers: readonly FoundOffer[];
   readonly onProgress?: ((progress: StartProgress) => void) | undefined;

@@ -133,6 +133,14 @@ export function judgeSilence(
   return { health: next, isAlive, isLost };
 }
 
+/** Tells whether any heartbeat arrived well after a node's last status, which shows that this machine stayed online. */
+export function isHeardSinceSilence(
+  { statusAt }: LeaseHealth,
+  heartbeats: Iterable<{ readonly receivedAt: number }>,
+): boolean {
+  return [...heartbeats].some(({ receivedAt }) => receivedAt > statusAt + UNREACHABLE_AFTER_MS);
+}
+
 /** Checks whether a node has been silent for long enough to act on peer probes. */
 export const mayBeGone = ({ statusAt }: LeaseHealth, now: number): boolean =>
   now - statusAt >= MIN_SILENCE_MS;

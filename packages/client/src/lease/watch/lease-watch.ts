@@ -26,6 +26,7 @@ import { BucketWatch } from "./bucket-watch.ts";
 import type { RunCopier } from "./copies.ts";
 import {
   initialHealth,
+  isHeardSinceSilence,
   isLeaseUnknownToNode,
   isStatusUnknown,
   judgeSilence,
@@ -48,6 +49,7 @@ import {
   providerDiskWarning,
   restartedFromScratchWarning,
   slowCopyWarning,
+  throttlingWarningsOf,
   UNUSED_GPU_WARNING,
 } from "./warnings.ts";
 import type { Notice, RunEvent, RunWatchOptions } from "./watch-options.ts";
@@ -97,9 +99,12 @@ export class LeaseWatch {
   readonly #bucket: BucketWatch;
   readonly #witnesses: PeerProbes;
   readonly #toldProblems = new Set<string>();
+  readonly #toldThrottling = new Set<string>();
   #isNew: Promise<boolean> | undefined;
   #stopping: Promise<unknown> | undefined;
   #isGivingUp = false;
+  #wasOnline = true;
+  #wasOrdered = true;
   #warnedAttempt: number | undefined;
   #diskWarnedAt = Number.NEGATIVE_INFINITY;
 
@@ -132,7 +137,7 @@ export class LeaseWatch {
       await alarm.sleep(this.#logs.hasEnded ? POLL_MS / 5 : pollMs, signal);
     }
     this.#logs.end();
-    const { status, problem, isAway } = this.health;
+    const { status, statusAt, problem, isAway } = this.health;
     if (problem === undefined && !isAway) {
       this.#logs.onEnded = alarm.ring;
       for (const until = clock.now() + LOG_DRAIN_TIMEOUT_MS; this.#logs.isOpen && clock.now() < until; )
@@ -144,6 +149,8 @@ export class LeaseWatch {
     }
     const kind = this.#kind;
     if (kind === "cut-off" && run.leases.length > 1) await this.#notify("lost", describeEnd(status));
+    const seen = { status, statusAt, wasOnline: this.#wasOnline, wasOrdered: this.#wasOrdered };
+    await options.onEnd?.({ ...seen, lease: this.lease, kind });
     this.end = { kind, problem, needsProvider: this.#needsProvider(kind) };
   }
 
@@ -152,6 +159,7 @@ export class LeaseWatch {
     const { options, signal } = this.#sites;
     const why = endedBecause(reason, "follower");
     this.why ??= why;
+    if (!this.isStopping) this.#wasOnline = this.#hearsAnyNode();
     const stop = async (): Promise<void> => {
       await options.onStop?.(this.lease, why);
       await stopRun({
@@ -167,6 +175,12 @@ export class LeaseWatch {
       .then(({ kind }) => {
         if (kind !== "done") this.#stopping = undefined;
       });
+  }
+
+  /** Tells whether this machine reaches the node, or has heard any heartbeat since the node fell silent. */
+  #hearsAnyNode(): boolean {
+    const { links } = this.#sites.options;
+    return this.health.unanswered === 0 || isHeardSinceSilence(this.health, links.presence().values());
   }
 
   #duty(type: DutyType): Duty {
@@ -242,6 +256,15 @@ export class LeaseWatch {
     await this.#notify(notice, words);
   }
 
+  /** Warns once for each lease and cause, because a GPU near its thermal limit keeps crossing it. */
+  async #warnOfThrottling(status: RunStatus): Promise<void> {
+    for (const [cause, words] of throttlingWarningsOf(status, this.#site)) {
+      if (this.#toldThrottling.has(cause)) continue;
+      this.#toldThrottling.add(cause);
+      await this.#notify("gpu-throttled", words);
+    }
+  }
+
   async #onStatus(status: RunStatus, { status: last, isAway, problem }: LeaseHealth): Promise<boolean> {
     const { options, copies, run } = this.#sites;
     const { lease } = this;
@@ -260,6 +283,7 @@ export class LeaseWatch {
         "The command saves its work, to move to another provider. A report of SIGTERM in its log is no failure.",
       );
     if (status.isGpuUnused) await this.#warnOnce("gpu-unused", UNUSED_GPU_WARNING);
+    await this.#warnOfThrottling(status);
     await this.#warnOnce("slow-copy", slowCopyWarning(status));
     // The commands may have begun without the files that this machine has copied.
     if (last === undefined && (lease.taskId !== run.taskId || run.spec?.after !== undefined))
@@ -335,7 +359,7 @@ export class LeaseWatch {
     const words = isMissed
       ? "The provider answers neither this machine nor other nodes"
       : `The provider has not answered for ${formatSeconds(lostAfter ?? LOST_AFTER_SECONDS)}`;
-    return isLost && this.#giveUp(words);
+    return isLost && this.#giveUp(words, isMissed);
   }
 
   /** Checks whether other nodes cannot reach the node either. Early detection is used only if the run can resume elsewhere. */
@@ -355,19 +379,21 @@ export class LeaseWatch {
     try {
       if (!(await isBillingStopped(market, this.lease))) return false;
       // The client was stopped before it sent the order for this provider.
-      if ((await market.task(this.lease.taskId)) === undefined) this.why ??= LOST_END_REASON;
+      this.#wasOrdered = (await market.task(this.lease.taskId)) !== undefined;
+      if (!this.#wasOrdered) this.why ??= LOST_END_REASON;
       return true;
     } catch {
       return false; // the next poll asks again, and the balance check reports an outage
     }
   }
 
-  /** Stops the billing of a lost node. Returns true on success. */
-  async #giveUp(words: string): Promise<boolean> {
+  /** Stops the billing of a lost node. Returns true on success. With `isMissed`, other nodes have confirmed the loss. */
+  async #giveUp(words: string, isMissed = false): Promise<boolean> {
     const { market, mayStop, onStop, duties } = this.#sites.options;
     if (!mayStop) return false;
     const stop = async (): Promise<void> => {
       this.#isGivingUp = true;
+      this.#wasOnline = isMissed || this.#hearsAnyNode();
       await onStop?.(this.lease, LOST_END_REASON);
       await market.stopLeases(this.lease.taskId, [this.lease.index]);
     };

@@ -1,7 +1,7 @@
 /** Warnings about risks to a run's saved work and money, derived from its providers' statuses. */
 
 import { formatBytes, formatSeconds, type RunStatus } from "@dekuper/protocol";
-import { MAX_LONG_GRACE_SECONDS, overdueWarning } from "@dekuper/protocol/internal";
+import { describeThrottling, MAX_LONG_GRACE_SECONDS, overdueWarning } from "@dekuper/protocol/internal";
 import { restoresFiles } from "../../data/restore.ts";
 import type { KnownRun, OrderedLease } from "../../model/run.ts";
 import { detectProgressReset } from "../../model/steps.ts";
@@ -58,6 +58,28 @@ export const UNUSED_GPU_WARNING =
   "The steps advance, but the GPU has not been used, so the script probably trains on the CPU. " +
   "Check that its framework is installed with CUDA support, and that the model is on the GPU.";
 
+/** Warns of one site's throttled GPUs, with one message for each cause. */
+export function throttlingWarningsOf(
+  { throttledGpus = [], workers }: RunStatus,
+  site: number,
+): Map<string, string> {
+  const warnings = new Map<string, string>();
+  for (const { rank, ...throttling } of throttledGpus) {
+    if (warnings.has(throttling.cause)) continue;
+    const hasOthers = throttledGpus.some((other) => other.cause === throttling.cause && other.rank !== rank);
+    warnings.set(
+      throttling.cause,
+      `${describeThrottling(throttling, `worker-${site * workers.length + rank}`)}. ` +
+        `${hasOthers ? "Other workers are affected too. " : ""}The run continues at the same price, but may be slower.`,
+    );
+  }
+  return warnings;
+}
+
+/** Warns of a run's throttled GPUs. `statuses` is indexed by site. */
+export const throttledGpuWarnings = (statuses: readonly (RunStatus | undefined)[] = []): string[] =>
+  statuses.flatMap((status, site) => (status ? [...throttlingWarningsOf(status, site).values()] : []));
+
 /** Returns a run's current warnings, each with its kind of notice. `statuses` is indexed by site. */
 export function warningsOfSites(
   run: KnownRun,
@@ -72,6 +94,7 @@ export function warningsOfSites(
     kinds.set(slowCopyWarning(status), "slow-copy");
     if (status.isGpuUnused) kinds.set(UNUSED_GPU_WARNING, "gpu-unused");
   }
+  for (const message of throttledGpuWarnings(statuses)) kinds.set(message, "gpu-throttled");
   return [...kinds].flatMap(([message, kind]) => (message === undefined ? [] : { kind, message }));
 }
 

@@ -3,8 +3,9 @@ import type { Clock } from "../../base/clock.ts";
 import type { Market } from "../../chain/market.ts";
 import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";
 import type { Condition } from "../../model/conditions.ts";
+import type { EndKind } from "../../model/ends.ts";
 import type { SpendingKey } from "../../model/keys.ts";
-import type { KnownRun, NodeLeaseRef, Run } from "../../model/run.ts";
+import type { KnownRun, NodeLeaseRef, OrderedLease, Run } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import type { Duties } from "../duties.ts";
 import type { CopyOptions, SnapshotCopy } from "./copies.ts";
@@ -53,6 +54,7 @@ export type Notice =
   | "large-checkpoint"
   | "provider-disk-full"
   | "gpu-unused"
+  | "gpu-throttled"
   | "slow-copy"
   | "restarted"
   | "began-again"
@@ -84,6 +86,19 @@ export interface WatchOptions extends CopyOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** What a watch has seen of the end of a lease. */
+export interface WatchedEnd {
+  readonly lease: NodeLeaseRef & Partial<OrderedLease>;
+  readonly kind: EndKind;
+  /** The node's last status, and when it arrived, in Unix milliseconds. */
+  readonly status: RunStatus | undefined;
+  readonly statusAt: number;
+  /** False if the watch stopped the lease while it heard no node at all, so that this machine may have been cut off. */
+  readonly wasOnline: boolean;
+  /** False if the order was never mined. */
+  readonly wasOrdered: boolean;
+}
+
 export interface RunWatchOptions extends Omit<WatchOptions, "replace" | "move"> {
   readonly clock: Clock;
   readonly duties: Duties;
@@ -98,5 +113,7 @@ export interface RunWatchOptions extends Omit<WatchOptions, "replace" | "move"> 
   readonly canMove: boolean;
   /** Called before the watch stops a lease. If it throws, the stop is tried again later. */
   readonly onStop?: ((lease: NodeLeaseRef, why: EndReason) => Promise<void>) | undefined;
+  /** Called before the end of a lease shows in `sites`, and so before its site gets another provider. */
+  readonly onEnd?: ((end: WatchedEnd) => Promise<void>) | undefined;
   readonly onEvent: (event: RunEvent) => Promise<void>;
 }

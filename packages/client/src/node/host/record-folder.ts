@@ -3,6 +3,7 @@ import { type DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { isUnreadableRecord } from "../../model/record-format.ts";
 import type { RecordStore } from "../../run/host.ts";
+import { OUTCOME_LOG_FORMAT } from "../../run/outcome-log.ts";
 import type { RecordHead, RunRecord } from "../../run/record.ts";
 import { fromStored, RUN_RECORD_FORMAT, toStored } from "../../run/record-format.ts";
 import { headOf } from "../../run/record-heads.ts";
@@ -23,6 +24,7 @@ export function recordFolder(
   onUnreadable?: (error: DekuperError) => void,
 ): RecordStore {
   const pathOf = (id: Hex) => join(folder, "records", `${id}.json`);
+  const outcomesPath = join(folder, "providers", "outcomes.json");
   const readOwn = (id: Hex): RunRecord | undefined => {
     const stored = readRecord(RUN_RECORD_FORMAT, pathOf(id));
     return stored && former.merge(fromStored(stored, pathOf(id)));
@@ -82,5 +84,9 @@ export function recordFolder(
       });
     },
     notesOf: (taskId) => former.notesOf(taskId),
+    outcomes: {
+      load: async () => tryReadRecord(OUTCOME_LOG_FORMAT, outcomesPath, onUnreadable),
+      save: async (log) => writeRecord(OUTCOME_LOG_FORMAT, outcomesPath, log),
+    },
   };
 }

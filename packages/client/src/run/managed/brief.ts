@@ -6,6 +6,7 @@ import type { Network, SourceFile, SourceFolder, TaskFile } from "@dekuper/proto
 import { type Address, type Hex, stringToBytes } from "viem";
 import { bytesFile } from "../../data/sources.ts";
 import { type SpendingKey, spendingKeyOf } from "../../model/keys.ts";
+import type { LeaseOutcome } from "../../model/lease-outcome.ts";
 import { encodeRecord, type RecordFormat } from "../../model/record-format.ts";
 import { cliTaskSettings } from "../../task/hiring-task.ts";
 
@@ -21,6 +22,8 @@ export interface ControllerBrief {
   readonly earlier?: string | undefined;
   /** That run's key, without which its providers hand out nothing, and the `dataKey`. Neither pays for the new run. */
   readonly earlierKeys?: { readonly consumer: Hex; readonly data: Hex } | undefined;
+  /** How the user's recent leases went, so that the controller ranks providers as the plan did. */
+  readonly outcomes?: readonly LeaseOutcome[] | undefined;
   /** See `overtime.ts`. */
   readonly overtimeSeconds?: number | undefined;
   /** How long a run may wait for its first provider, counted from the controller's order. */
@@ -46,6 +49,7 @@ export const BRIEF_FORMAT: RecordFormat<ControllerBrief> = {
     records: "array",
     earlier: "string?",
     earlierKeys: "object?",
+    outcomes: "array?",
     overtimeSeconds: "number?",
     waitSeconds: "number",
     roomBytes: "number",

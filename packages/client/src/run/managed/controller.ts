@@ -6,6 +6,7 @@ import { isOver } from "../../chain/runs.ts";
 import type { Signer } from "../../transport/signer.ts";
 import type { Account } from "../account.ts";
 import type { SupervisorEvent } from "../events.ts";
+import { logChangedOutcomes, logOutcomes } from "../outcome-log.ts";
 import type { RunRecord } from "../record.ts";
 import { recordText } from "../record-format.ts";
 import { Supervisor } from "../supervisor.ts";
@@ -146,6 +147,7 @@ async function restoreRecords(account: Account, brief: ControllerBrief, pod: Con
   };
   const reported = pod.report === undefined ? [] : decodeReport(pod.report).records;
   if (earlier !== undefined) await store.save(recordText.decode(earlier));
+  await logOutcomes(account.host, account.access().key.account.address, brief.outcomes ?? []);
   const ids: Hex[] = [];
   for (const text of records) {
     const given = { ...recordText.decode(text), controller };
@@ -156,6 +158,7 @@ async function restoreRecords(account: Account, brief: ControllerBrief, pod: Con
       await store.save({ ...(last ? withReport(given, last) : given), folder: pod.folderOf(id) });
     const unsureUntil = isRestart ? account.now() + ORDER_IN_FLIGHT_SECONDS : undefined;
     const record = await account.update(id, (now) => (now.isClosed ? now : { ...now, unsureUntil }));
+    await logChangedOutcomes(account.host, undefined, record);
     if (isRestart && !record.isClosed) await adoptOrders(account, record);
     ids.push(id);
   }

@@ -4,7 +4,9 @@ import { bytesToHex, type Hex, stringToBytes } from "viem";
 import { MAX_PRESIGN_SECONDS } from "../../data/bucket-checkpoints.ts";
 import { bytesFile } from "../../data/sources.ts";
 import { startRun } from "../../lease/order/order.ts";
+import { mergeOutcomes } from "../../lease/order/provider-records.ts";
 import type { SpendingKey } from "../../model/keys.ts";
+import { retainedOutcomes } from "../../model/lease-outcome.ts";
 import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import type { Run } from "../../model/run.ts";
 import { leaseAt } from "../../model/run.ts";
@@ -144,6 +146,7 @@ async function launchController(
   const records = await Promise.all(ids.map((id) => account.load(id)));
   const textOf = (record: RunRecord) => recordText.encode({ ...record, origin: {}, folder: undefined });
   const { bucket, files } = await prepareBucketAccess(account, hiring, records);
+  const [orders, seen = []] = await Promise.all([market.runs(addressOf(access)), access.outcomes?.()]);
   const brief = {
     bucket,
     allowance: name,
@@ -153,6 +156,7 @@ async function launchController(
     roomBytes,
     key: bytesToHex(account.access(records[0]?.consumer).key.reveal()),
     records: records.map(textOf),
+    outcomes: retainedOutcomes(mergeOutcomes(orders, account.now(), seen), account.now()),
     earlier: resumes && textOf(asEarlierRun(resumes)),
     earlierKeys: earlierKey && {
       consumer: bytesToHex(earlierKey.reveal()),

@@ -87,6 +87,7 @@ export function withReport(record: RunRecord, reported: RunRecord): RunRecord {
     pending,
     isPreparing,
     vacancies,
+    ...(reported.verdicts && { verdicts: { ...reported.verdicts, ...record.verdicts } }),
     saved,
     diskProblem,
     retries,

@@ -3,7 +3,7 @@ import { DekuperError, type Hex, type SourceFolder } from "@dekuper/protocol";
 import { getOrCreate } from "../../base/cached.ts";
 import { systemClock } from "../../base/clock.ts";
 import { runInputsOf } from "../../task/sources/run-inputs.ts";
-import type { Host, HostFiles, LockHolder, Locks, ReleaseLock } from "../host.ts";
+import type { Host, HostFiles, LockHolder, Locks, OutcomeLog, ReleaseLock } from "../host.ts";
 import type { RunRecord } from "../record.ts";
 import { RunCopies } from "./copies.ts";
 
@@ -35,6 +35,7 @@ export function memoryHost(): Host {
   const records = new Map<Hex, RunRecord>();
   const inputs = new Map<Hex, SourceFolder>();
   const copies = new Map<Hex, RunCopies>();
+  let outcomes: OutcomeLog | undefined;
   return {
     clock: systemClock,
     locks: memoryLocks(),
@@ -42,6 +43,12 @@ export function memoryHost(): Host {
       load: async (id) => records.get(id),
       save: async (record) => void records.set(record.id, record),
       all: async () => [...records.values()],
+      outcomes: {
+        load: async () => outcomes,
+        save: async (log) => {
+          outcomes = log;
+        },
+      },
     },
     files: {
       ...filesInMemory((id) => getOrCreate(copies, id, () => new RunCopies())),

@@ -113,6 +113,14 @@ it("watchRun warns of an unused GPU only once, also across a restart", async (co
   deepEqual(noticesOf(events), ["gpu-unused", "restarted", "unreadable"]);
 });
 
+it("watchRun warns once of each cause of throttling, and stops nothing", async (context) => {
+  const cool = { ...running, lastLogAt: Math.floor(Date.now() / 1000) + 3_600 };
+  const slowed = (cause: string) => ({ ...cool, throttledGpus: [{ rank: 0, gpus: 1, cause }] });
+  const answers = [cool, slowed("thermal"), cool, slowed("thermal"), slowed("of-a-newer-release"), invalid];
+  const { events, stops } = await watchAnHour(context, answers);
+  deepEqual([noticesOf(events), stops], [["gpu-throttled", "gpu-throttled", "unreadable"], []]);
+});
+
 it("watchRun warns once of a copy that outlasts the grace period, and names a longer one", async (context) => {
   const slowCopy = { seconds: 390, limitSeconds: 120, isNotice: false };
   const slow = { ...running, lastLogAt: Math.floor(Date.now() / 1000) + 3_600, slowCopy };
