@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { it } from "node:test";
 import type { NodeStatus } from "@dekuper/node";
 import { HOLD } from "../kit/tasks.ts";
@@ -27,8 +28,9 @@ it("warns owner and consumer of a lowered power limit, and of heat that begins m
   assert.doesNotMatch(await user.run("stats"), HOT);
   await changeCards([{ ...CAPPED, clockReasons: REASONS.hardwareThermalSlowdown }]);
   await run.until(HOT);
-  const { gpuWarnings, rentedGpuChecks }: NodeStatus = JSON.parse(await ofNode("status"));
-  const ofOwner = [gpuWarnings, rentedGpuChecks].map((found) => JSON.stringify(found));
+  const config = join(market.provider(0).nodeDir, "node.yaml");
+  const { rentedGpuChecks }: NodeStatus = JSON.parse(await ofNode("status"));
+  const ofOwner = [await user.run("node", "status", "--config", config), JSON.stringify(rentedGpuChecks)];
   for (const text of [await user.run("show"), await user.run("stats"), ...ofOwner])
     for (const warning of [LIMITED, HOT]) assert.equal(text.split(warning).length, 2, text);
   assert.match(await ofNode("metrics"), /^dekuper_gpus_throttled\{.*"thermal"\} 1$/m);

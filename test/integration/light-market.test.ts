@@ -1,7 +1,7 @@
 /** A volume, a lost provider and a managed run, on a market that needs neither root nor user namespaces. */
 
 import assert from "node:assert/strict";
-import { globSync, statSync } from "node:fs";
+import { globSync, readFileSync, statSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
