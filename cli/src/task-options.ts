@@ -42,6 +42,7 @@ export const machineOptions = (about: { readonly gpu: string; readonly duration:
       "use only this node, by name, address or address prefix; can be repeated",
       REPEATABLE_OPTION,
     ],
+    ["--trust-saved", "load saved files beside secrets, even if an untrusted node held them"],
     ["--never <node>", "never use this node; can be repeated", REPEATABLE_OPTION],
     ["--region <name>", "use only nodes in this region; can be repeated", REPEATABLE_OPTION],
     ["--interruptible", "also use nodes whose owners may preempt the run"],

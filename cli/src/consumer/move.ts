@@ -1,4 +1,10 @@
-import { describeMove, formatProviderNames, leaseAt, type Run } from "@dekuper/client/internal";
+import {
+  describeMove,
+  type FoundOffer,
+  formatProviderNames,
+  leaseAt,
+  type Run,
+} from "@dekuper/client/internal";
 import { costOf, DekuperError, HAND_OVER_SECONDS } from "@dekuper/protocol";
 import { formatBytes, formatCost, formatSeconds, withGpus } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
@@ -49,10 +55,10 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
           options.to,
           "--to",
         );
-  const { confirmProvider: askAboutSecrets } = providerPrompts(context);
-  const confirmProvider: typeof askAboutSecrets =
-    askAboutSecrets &&
-    (async (offer, task) => {
+  const { confirmSecrets } = providerPrompts(context);
+  const confirmProvider =
+    confirmSecrets &&
+    (async (offer: FoundOffer) => {
       const { provider, ratePerHour } = offer;
       const rest = costOf(
         ratePerHour,
@@ -64,7 +70,6 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
         `${withGpus(provider, offer)} costs ${prices}, and ${formatCost(rest, token)} at most for the rest of the run.`,
       );
       await context.confirm("Move there? The command starts again from what it saves.");
-      await askAboutSecrets(offer, task);
     });
   const isControlled = found.supervisor?.isController === true;
   if (isControlled && confirmProvider)
@@ -72,7 +77,7 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
       "Let the controller move it, within its budget? The command starts again from what it saves.",
     );
   const moved = await withBackgroundRetry(context, [handle], () =>
-    handle.move({ site, to, confirmProvider, patienceMs: FOREGROUND_RETRY_TIMEOUT_MS }),
+    handle.move({ site, to, confirmProvider, confirmSecrets, patienceMs: FOREGROUND_RETRY_TIMEOUT_MS }),
   ).catch(async (error: unknown) => {
     const { pending, run: now } = await handle.record();
     if (

@@ -64,8 +64,9 @@ const submit: Handler<RunFlags> = async (context, args, flags) => {
         .catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));
       const { task, proposal } = started.admission;
       if (task !== undefined) await save();
-      const known = task ?? (await started.record()).run;
-      const told = known && planSummaryJson(context.out.caller, known, proposal);
+      const record = await started.record();
+      const known = task ?? record.run;
+      const told = known && planSummaryJson(context.out.caller, known, proposal, record);
       if (flags.detach) return detachAndReport(context, started, told);
       onFollowing();
       return followToEnd(context, started, reporter, { again: wanted.again, told });

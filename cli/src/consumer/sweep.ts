@@ -67,7 +67,7 @@ export async function sweep(
   isSubmitted = true;
   const first = runs.find(({ admission }) => admission.isNew) ?? (runs[0] as RunHandle);
   const { task, proposal } = first.admission;
-  const told = task && planSummaryJson(context.out.caller, task, proposal);
+  const told = task && planSummaryJson(context.out.caller, task, proposal, await first.record());
   const { name, trial } = await first.record();
   const sweepName = trial?.sweep ?? name;
   return superviseInForeground(

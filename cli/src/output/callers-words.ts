@@ -74,6 +74,7 @@ const PYTHON_OPTIONS: Readonly<Record<OptionName, string>> = {
   interruptible: "`interruptible=True`",
   trust: '`trust="anyone"`',
   resume: "`resume=True`",
+  "trust-saved": "`trust_saved=True`",
   replace: '`if_running="replace"`',
   new: '`if_running="new"`',
 };

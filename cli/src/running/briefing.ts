@@ -1,5 +1,11 @@
 import type { Proposal } from "@dekuper/client";
-import { describeCommand, describeSetup, warningsOf } from "@dekuper/client/internal";
+import {
+  describeCommand,
+  describeSetup,
+  exposureWarningsOf,
+  type RunRecord,
+  warningsOf,
+} from "@dekuper/client/internal";
 import { type Caller, renderForCaller } from "../output/callers-words.ts";
 import type { Terminal } from "../output/terminal.ts";
 import { controllerJson } from "./managed.ts";
@@ -8,8 +14,14 @@ import { proposalWarnings, taskFields } from "./print-plan.ts";
 import { planTitleOf, shortPlanFields } from "./short-plan.ts";
 
 /** Returns the command, setup and warnings that the user should see before a launch. See docs/reference/json.md for the fields. */
-export function planSummaryJson(caller: Caller, task: Parameters<typeof warningsOf>[0], found?: Proposal) {
+export function planSummaryJson(
+  caller: Caller,
+  task: Parameters<typeof warningsOf>[0],
+  found?: Proposal,
+  record?: RunRecord,
+) {
   const warnings = warningsOf(task, (found && chosenOffersOf(found)?.chosen) ?? []);
+  warnings.push(...exposureWarningsOf(record).map((message) => ({ kind: "secrets-exposed", message })));
   return {
     command: describeCommand(task),
     setup: describeSetup(task) ?? null,

@@ -4,6 +4,7 @@ import {
   type FoundOffers,
   formatProviderNames,
   type Shortfall,
+  sanitizeForDisplay,
   shortfallOf,
   totalRateOf,
 } from "@dekuper/client/internal";
@@ -73,7 +74,9 @@ export function offersJson(found: Proposal): Record<string, unknown> {
     maxOutputBytes: task.spec.output.maxBytes,
     inputs: task.inputFacts ?? null,
     network: task.spec.network ?? [],
-    remoteInputs: task.spec.remoteInputs ?? [],
+    remoteInputs:
+      task.spec.remoteInputs?.map((input) => ({ ...input, from: sanitizeForDisplay(task, input.from) })) ??
+      [],
     project: task.project?.name ?? null,
     volumes: task.project?.named.map(({ name, newest }) => ({ name, newest: newest ?? null })) ?? [],
     keep: task.spec.keep ?? null,

@@ -5,12 +5,17 @@
  */
 
 import type { Proposal, RunOptions } from "@dekuper/client";
-import type { FoundOffer, IfRunningChoice, Namesake, PreparedTask } from "@dekuper/client/internal";
+import {
+  describeExposure,
+  type Exposure,
+  type IfRunningChoice,
+  type Namesake,
+} from "@dekuper/client/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../context.ts";
 import { formatCost, formatSeconds, withGpus } from "../output/format.ts";
-import { askText } from "../output/prompt.ts";
+import { askText, askYesOrNo } from "../output/prompt.ts";
 import type { Session } from "../session.ts";
 import { printPlanSummary } from "./briefing.ts";
 import { describeSameNameRuns, runNameOrId } from "./find-run.ts";
@@ -41,6 +46,7 @@ export function launchPrompts(
     ...providerPrompts(context),
     signal,
     by: "command",
+    trustSaved: (context.options as { readonly trustSaved?: boolean }).trustSaved,
     onEvent: reporter.show,
     ifRunning: flags.replace
       ? "replace"
@@ -62,12 +68,10 @@ export function launchPrompts(
 }
 
 /**
- * Returns callbacks that ask before paying a higher rate than the plan showed, or before a provider first receives
+ * Returns callbacks that ask before paying a higher rate than the plan showed, or before a stranger can reach the
  * secrets. Returns none with `--yes` or without a terminal.
  */
-export function providerPrompts(
-  context: CommandContext,
-): Pick<RunOptions, "confirmRate" | "confirmProvider"> {
+export function providerPrompts(context: CommandContext): Pick<RunOptions, "confirmRate" | "confirmSecrets"> {
   if (!context.isAttended) return {};
   return {
     confirmRate: async (offer, rate) => {
@@ -77,7 +81,7 @@ export function providerPrompts(
       );
       return true;
     },
-    confirmProvider: (offer, task) => askAboutSecrets(context, offer, task),
+    confirmSecrets: (exposure) => askAboutSecrets(context, exposure),
   };
 }
 
@@ -167,26 +171,10 @@ export function explainRunExistsError(session: Session, error: unknown): unknown
   });
 }
 
-/** Lists the credentials that a provider could misuse: secret variables, and the registry login for a private image. */
-function secretsOf({ spec, secrets = [] }: Pick<PreparedTask, "spec" | "secrets">): string[] {
-  return [...secrets, ...(spec.login ? ["your registry login"] : [])];
-}
-
-async function askAboutSecrets(
-  context: CommandContext,
-  { node, provider }: FoundOffer,
-  task: PreparedTask,
-): Promise<void> {
-  const secrets = secretsOf(task);
-  if (secrets.length === 0) return;
-  const records = await (await context.dekuper()).account.records();
-  if (
-    records.some(
-      ({ run }) => run && secretsOf(run).length > 0 && run.leases.some((lease) => lease.node === node),
-    )
-  )
-    return;
-  context.progress.clear();
-  context.out.warn(`${provider} (${node}) has never had your secrets, and can read them.`);
-  await context.confirm(`Give it ${new Intl.ListFormat("en").format(secrets)}?`);
+function askAboutSecrets({ out, progress, signal }: CommandContext, exposure: Exposure): Promise<boolean> {
+  const { warning, question } = describeExposure(exposure);
+  progress.clear();
+  out.warn(warning);
+  out.tell(`To skip this question from now on:\n  ${out.typed(`dekuper trust add ${exposure.node}`)}`);
+  return askYesOrNo(out, question, signal);
 }

@@ -124,6 +124,7 @@ export { watchRun } from "./lease/watch/watch.ts";
 export { type Condition, describeCondition, describeConditionAge } from "./model/conditions.ts";
 export { describeEnd, describeMove, describeStop, endMessage } from "./model/end-messages.ts";
 export { endKindOf, endRuleOf } from "./model/ends.ts";
+export { describeExposure, type Exposure } from "./model/exposure.ts";
 export type { InputSummary } from "./model/input-facts.ts";
 export { newSpendingKey, type SpendingKey, spendingKeyOf, taskKeyOf } from "./model/keys.ts";
 export type { FoundOffer, ProviderTrackRecord } from "./model/offer.ts";
@@ -164,6 +165,7 @@ export {
 } from "./model/user-trust.ts";
 export { mergeSiteStatuses } from "./model/whole-status.ts";
 export type { AccountSigner } from "./run/account.ts";
+export { exposureWarningsOf } from "./run/consent/recorded.ts";
 export type { ExtensionProposal } from "./run/extension.ts";
 export { findPreviousWork, hasFailedToResume } from "./run/failed-resume.ts";
 export { findRunByNameOrId } from "./run/find-run.ts";

@@ -153,6 +153,7 @@ def plan(
     never: Words = (),
     region: Words = (),
     interruptible: bool = False,
+    trust_saved: bool = False,
     managed: bool = False,
     controller: Words = (),
     controller_disk: str | None = None,
@@ -166,7 +167,7 @@ def plan(
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
-    flags += _to_flags(managed=managed, controller=controller)
+    flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
     return answer(["plan", *flags, "--", os.fspath(file), *args], _encode_task_env(env))
 
@@ -198,6 +199,7 @@ def run(
     never: Words = (),
     region: Words = (),
     interruptible: bool = False,
+    trust_saved: bool = False,
     managed: bool = False,
     controller: Words = (),
     controller_disk: str | None = None,
@@ -219,6 +221,7 @@ def run(
         resume: True to resume the previous run, or the name of the run to resume.
         earlier: Resumes from the files that the run saved before a restart.
         previous: Resumes from the save before the newest, for a script that cannot load that one.
+        trust_saved: Loads saved files beside secrets, even if a node that you do not trust held them.
         managed: Supervises the run from a controller at a provider instead of from this machine.
         controller: The nodes that may host that controller.
         stop_on_exit: Stops the run when this program exits, unless the program is killed.
@@ -227,7 +230,7 @@ def run(
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
-    flags += _to_flags(managed=managed, controller=controller)
+    flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
     submitted = _submit(file, args, env, if_running, [*flags, *_to_flags(to=to, wait=wait)])
     started = _run_from_submission(submitted, stop_on_exit)
@@ -266,6 +269,7 @@ def sweep(
     never: Words = (),
     region: Words = (),
     interruptible: bool = False,
+    trust_saved: bool = False,
     managed: bool = False,
     controller: Words = (),
     controller_disk: str | None = None,
@@ -283,7 +287,7 @@ def sweep(
     flags = _to_flags(gpu=gpu, duration=duration, to=to, only=only, never=never, region=region, sweep=sweep_arguments)
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
-    flags += _to_flags(managed=managed, controller=controller)
+    flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
     return [
         _run_from_submission(trial, stop_on_exit) for trial in _submit(file, args, env, if_running, flags)["trials"]

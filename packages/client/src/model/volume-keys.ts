@@ -50,6 +50,8 @@ export interface LeaseVolumes {
     readonly name: string;
     /** @internal Unix time of the latest snapshot that the volume started from. */
     readonly savedAt?: number;
+    /** @internal The orders whose snapshots the volume started from. */
+    readonly savedBy?: readonly Hex[];
     /** @internal The lost provider whose snapshots are missing from this volume. */
     readonly missed?: string;
   })[];

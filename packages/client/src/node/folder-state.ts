@@ -1,5 +1,5 @@
-import type { Stats } from "node:fs";
-import { join } from "node:path";
+import { existsSync, type Stats } from "node:fs";
+import { dirname, join } from "node:path";
 import type { Digest } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { EntryOrigin } from "../data/output-copy.ts";
@@ -57,4 +57,16 @@ export async function readState(folder: string): Promise<FolderState | undefined
 
 export async function writeState(folder: string, state: FolderState): Promise<void> {
   writeRecord(STATE_FORMAT, join(folder, METADATA_FOLDER, "state.json"), state);
+}
+
+/** Returns the result folders that contain any of these absolute paths. `salt` is missing if a folder's state is unreadable. */
+export function resultFoldersAround(
+  paths: readonly string[],
+): Promise<{ readonly path: string; readonly salt?: Hex | undefined }[]> {
+  const folders = new Set<string>();
+  for (let path of paths) for (; !folders.has(path); path = dirname(path)) folders.add(path);
+  const results = [...folders].filter((path) => existsSync(join(path, METADATA_FOLDER, "state.json")));
+  return Promise.all(
+    results.map(async (path) => ({ path, salt: (await readState(path).catch(() => undefined))?.salt })),
+  );
 }

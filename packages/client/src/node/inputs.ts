@@ -10,6 +10,8 @@ import { lfsPointersError } from "../task/inputs/lfs.ts";
 import { assignFilesToRanks, sharesOf } from "../task/inputs/split.ts";
 import { detectPathUsage, fileNamesInCommand } from "../task/inputs/uses.ts";
 import { type WalkContext, type WalkResult, walk } from "../task/inputs/walk.ts";
+import type { PreparedTask } from "../task/task.ts";
+import { resultFoldersAround } from "./folder-state.ts";
 import { localFileSystem, requireHeapSpace } from "./inputs/disk.ts";
 import { folderRulesOf, type RulesContext, unusedIgnoreFileWarnings } from "./inputs/folder-rules.ts";
 import { gitMetadataOf } from "./inputs/git-metadata.ts";
@@ -24,6 +26,8 @@ export interface FoundInputs extends SourceFolder, Pick<InputSummary, "leftOut" 
   readonly warnings?: readonly TaskWarning[];
   /** The same files in the layout of release 0.1.0, used to recognise its runs. Undefined if the layouts are identical. */
   readonly asReleased?: SourceFolder;
+  /** @internal */
+  readonly resultFolders?: PreparedTask["resultFolders"];
 }
 
 const LFS_PULL_HINT =
@@ -99,8 +103,10 @@ export async function readInputs(
   );
   const layout = withEmptyFolders(sent, empty, remote);
   const metadata = await gitMetadataOf(file, inputs, layout, signal);
+  const resultFolders = await resultFoldersAround(await Promise.all(inputs.map(({ root }) => real(root))));
   return {
     ...layout,
+    ...(resultFolders.length > 0 && { resultFolders }),
     ...(metadata && { metadata }),
     leftOut: await listExcludedPaths(inputs),
     commits,

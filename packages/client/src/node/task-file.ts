@@ -160,6 +160,7 @@ export async function loadTask(from: {
           : []),
       ],
       inputFacts: summariseInputs(inputs),
+      ...("resultFolders" in inputs && { resultFolders: inputs.resultFolders }),
       signInputs,
       ...(file.checkpoints && { bucket: checkpointBucket(file.checkpoints, from.env) }),
     };

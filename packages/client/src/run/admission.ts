@@ -14,6 +14,7 @@ import type { PreparedTask } from "../task/task.ts";
 import { maskTrialValues } from "../task/trials.ts";
 import { addressOf } from "../transport/signer.ts";
 import type { Account } from "./account.ts";
+import { consentToProposal, type InitialConsent, savedFileWarnings } from "./consent/at-admission.ts";
 import { type AdmissionDecision, decideAdmission, type LoadedSubmission } from "./decision.ts";
 import { cleanUpEndedRuns, listRelevantRuns, reopenLostRun, settleOrphanedOrders } from "./earlier-run.ts";
 import type { ReleaseLock } from "./host.ts";
@@ -63,8 +64,14 @@ export async function propose(
   const runs = await listRelevantRuns(account, [entry], options, false);
   const warm =
     options.resume || trials > 1 ? undefined : await proposeWarmMachine(account, runs, entry, options);
-  const { proposal } = warm ?? (await proposeNew(account, runs, entry, options, { stopped: [], trials }));
-  return { ...proposal, namesakes: namesakesOf(runs, task.spec.name).map(({ run }) => run) };
+  const start = warm ?? (await proposeNew(account, runs, entry, options, { stopped: [], trials }));
+  const { proposal } = start;
+  const warnings = [...(proposal.task.warnings ?? []), ...(await savedFileWarnings(account, start, options))];
+  return {
+    ...proposal,
+    task: { ...proposal.task, warnings },
+    namesakes: namesakesOf(runs, task.spec.name).map(({ run }) => run),
+  };
 }
 
 /**
@@ -118,7 +125,8 @@ export async function admit(
     if (warm !== undefined) {
       await requireFolder(account, first.submission, warm.task);
       await options.confirm?.(warm.proposal);
-      return [await recordNewRun(account, first.submission, warm, warm.proposal, {}, options)];
+      const consent = await consentToProposal(account, warm, options);
+      return [await recordNewRun(account, first.submission, warm, warm.proposal, { consent }, options)];
     }
     return await admitAll(
       account,
@@ -214,6 +222,7 @@ async function admitAll(
   }
   if (proposed !== undefined) await options.confirm?.(proposed.proposal);
   if (proposed?.proposal.problem) throw proposed.proposal.problem;
+  let consent = proposed && (await consentToProposal(account, proposed, options));
   await stopReplaced(account, stopped, options);
   // The saved work to resume from is final only once the replaced run has ended.
   const isStale = first !== undefined && stopped.length > 0 && Boolean(options.resume);
@@ -222,6 +231,8 @@ async function admitAll(
   const shared = { sweepId: crypto.randomUUID(), inputs: undefined as Hex | undefined };
   const handles: RunHandle[] = [];
   const proposal = proposed?.proposal as Proposal;
+  if (isStale && start)
+    consent = await consentToProposal(account, { ...start, proposal }, options, consent?.exposures);
   const together = { runs: fresh.length, from: start?.resumes };
   const delegation =
     proposal?.controller && (await beginDelegation(account, proposal.controller, together, options));
@@ -234,7 +245,14 @@ async function admitAll(
         const begun = await (delegation?.startOf(own) ??
           withPrivateAllowance(account, own, entry.submission, options));
         handles.push(
-          await recordNewRun(account, entry.submission, begun, proposal, { ...decision, shared }, options),
+          await recordNewRun(
+            account,
+            entry.submission,
+            begun,
+            proposal,
+            { ...decision, shared, consent },
+            options,
+          ),
         );
       }
     }
@@ -345,6 +363,7 @@ async function recordNewRun(
   proposal: Proposal,
   how: {
     readonly isAdded?: boolean;
+    readonly consent: InitialConsent | undefined;
     readonly shared?: { readonly sweepId: string; inputs: Hex | undefined };
   },
   options: RunOptions,
@@ -364,11 +383,13 @@ async function recordNewRun(
       origin,
       trial: trial && shared && { ...trial, values: maskTrialValues(trial.values), sweepId: shared.sweepId },
       task: storedTaskOf(task, inputs),
+      ...how.consent,
       terms: {
         waits,
         isAdded,
         isEarlier: resumes && options.earlier,
         isPrevious: resumes && options.previous,
+        trustsSaved: options.trustSaved,
         ratePerHour: managed ? undefined : price?.ratePerHour.toString(), // a managed run is limited by its budget
         atMost: warm && price?.atMost.toString(),
         ...(stopped.length > 0 && { waitsUntil: account.now() + REPLACED_RUN_WAIT_SECONDS }),

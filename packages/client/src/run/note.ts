@@ -7,6 +7,7 @@ import { MAX_NOTE_BYTES, type RunNote, runNoteSchema } from "@dekuper/protocol/i
 import { base64 } from "@scure/base";
 import { bytesToString, concat, sha256, stringToBytes, toHex } from "viem";
 import { fetchSpec } from "../data/fetch-spec.ts";
+import { mergeHolders } from "../model/exposure.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { NodeLeaseRef, Run } from "../model/run.ts";
 import { leaseAt } from "../model/run.ts";
@@ -14,6 +15,7 @@ import { withoutMaskingVariables } from "../task/env/inline-secrets.ts";
 import { hasSecretName, isSecret } from "../task/env/is-secret.ts";
 import { describeCommand, describeSetup } from "../task/preview.ts";
 import type { Account, AccountSigner } from "./account.ts";
+import { ownHoldersOf } from "./consent/recorded.ts";
 import type { RunOverview } from "./overview.ts";
 import { ordersIn, type RunRecord, type Trial } from "./record.ts";
 import { isSecretVariable, withTokensMasked } from "./secrets.ts";
@@ -23,8 +25,8 @@ const MASK = "***";
 const NAMED_ARGUMENT_PATTERN = /(?<![\w-])(--[\w-]{1,64}[ =]|[\w.]{1,64}=)(["']?)([^\s"'$-][^\s"']{5,})/g;
 /** Matches values that are not secrets under any variable name: very short strings and floating-point numbers. */
 const NON_SECRET_PATTERN = /^(.{0,5}|-?\d*\.\d+|-?[\d.]+e[-+]?\d{1,3})$/is;
-/** Limits for an oversized note: characters per script, characters per value, and orders kept at each end of the history. */
-const NOTE_LIMITS = { script: 1_500, value: 200, orders: 24 } as const;
+/** Limits for an oversized note: characters per script, characters per value, orders kept at each end of the history, and holders. */
+const NOTE_LIMITS = { script: 1_500, value: 200, orders: 24, holders: 48 } as const;
 
 const truncate = (text: string, most: number): string =>
   text.length > most ? `${text.slice(0, most).toWellFormed()}…` : text;
@@ -124,7 +126,11 @@ export async function encryptNote(
   site: number,
 ): Promise<string> {
   const key = noteKeyOf(account.access(record.consumer).key, leaseAt(run, site));
-  const { bytes } = await key.seal(bytesOf(shrinkNote(await noteOf(account, record, run, site))));
+  const heldBy = record.heldBy && mergeHolders(record.heldBy, ownHoldersOf({ ...record, run }));
+  // Another site may change providers after this note is written.
+  const isComplete = heldBy && run.leases.length === 1 && heldBy.length <= NOTE_LIMITS.holders;
+  const note = { ...(await noteOf(account, record, run, site)), ...(isComplete && { heldBy }) };
+  const { bytes } = await key.seal(bytesOf(shrinkNote(note)));
   return base64.encode(bytes);
 }
 
@@ -151,7 +157,7 @@ export async function readNote(
 
 const MISSING_NOTE_CODES: readonly string[] = ["NOT_FOUND", "BLOB_CORRUPT", "VERSION_UNSUPPORTED"];
 
-async function fetchNote(
+export async function fetchNote(
   { links, key }: AccountSigner,
   lease: NodeLeaseRef,
   signal?: AbortSignal,

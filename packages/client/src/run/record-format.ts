@@ -26,6 +26,8 @@ export const RUN_RECORD_FORMAT: RecordFormat<StoredRecord> = {
     task: "object?",
     secrets: "string?",
     terms: "object?",
+    heldBy: "array?",
+    exposures: "array?",
     resumes: "string?",
     reuses: "string?",
     round: "number?",

@@ -12,6 +12,7 @@ import type { Address, Hex } from "viem";
 import type { SnapshotCopy } from "../lease/watch/copies.ts";
 import type { Condition } from "../model/conditions.ts";
 import type { EndKind } from "../model/ends.ts";
+import type { AnsweredExposure, Holder } from "../model/exposure.ts";
 import type { LeaseVerdict } from "../model/lease-outcome.ts";
 import {
   type KnownRun,
@@ -104,6 +105,8 @@ export interface AgreedTerms {
   readonly isEarlier?: boolean | undefined;
   /** True to resume from the save before that run's newest. */
   readonly isPrevious?: boolean | undefined;
+  /** @internal True if files that a stranger held may be loaded beside the secrets. */
+  readonly trustsSaved?: boolean | undefined;
 }
 
 /** An order that has been recorded, but is not yet known to be mined or expired. */
@@ -257,6 +260,10 @@ export interface RunRecord {
   /** The values of the run's secrets, encrypted with the spending key. They are deleted when the run is closed. */
   readonly secrets?: Hex | undefined;
   readonly terms?: AgreedTerms | undefined;
+  /** @internal The nodes that could have changed the files which the run has loaded. Releases up to 0.4.0 do not record them. */
+  readonly heldBy?: readonly Holder[] | undefined;
+  /** @internal The questions and warnings about the run's secrets, oldest first. */
+  readonly exposures?: readonly AnsweredExposure[] | undefined;
   /** The record id of the run that this one resumes from, or that run's task id if it has no record. */
   readonly resumes?: Hex | undefined;
   /** The record id of the run whose kept machine this one reuses. `round` is this run's sequence number on the machine. */

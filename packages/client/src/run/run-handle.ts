@@ -343,7 +343,7 @@ export class RunHandle {
   /** Moves the run, or one `site` of it, to another provider: see `moveRun`. If the signal aborts, the run stays where it is. */
   async move(
     how: RequestOptions &
-      Pick<ConfirmCallbacks, "confirmProvider"> & {
+      Pick<ConfirmCallbacks, "confirmProvider" | "confirmSecrets"> & {
         readonly site?: number;
         readonly to?: Address | undefined;
         /** Admits strangers from this move on. `to` alone makes no node trusted. */
@@ -351,7 +351,7 @@ export class RunHandle {
       } = {},
   ): Promise<Run> {
     const account = this.#account;
-    const { site = 0, to, confirmProvider } = how;
+    const { site = 0, to, confirmProvider, confirmSecrets } = how;
     const record = await this.#supervisor.adopt(this.#signal);
     const { run, pending } = record;
     if (run === undefined)
@@ -372,10 +372,15 @@ export class RunHandle {
       from,
       to,
       ...(trust && { trust }),
-      needsConsent: confirmProvider !== undefined && !hasRemoteController(record), // a controller cannot prompt
+      needsConsent: (confirmProvider ?? confirmSecrets) !== undefined && !hasRemoteController(record), // a controller cannot prompt
     };
     try {
-      await this.#fulfil(this.#supervisorWith({ confirmProvider }), request, how, this.#signal);
+      await this.#fulfil(
+        this.#supervisorWith({ confirmProvider, confirmSecrets }),
+        request,
+        how,
+        this.#signal,
+      );
     } catch (error) {
       if (this.#signal.aborted && !hasRemoteController(record))
         await account.update(this.id, (now) => withSettledRequest(now, request, account.now()));

@@ -34,6 +34,8 @@ export interface RunOptions extends ConfirmCallbacks, ControllerSettings {
   readonly previous?: boolean | undefined;
   /** Admits providers outside the trust policy to this run and its replacements, except blocked ones. They can read its data. */
   readonly trust?: "anyone" | undefined;
+  /** Loads saved files beside the task's secrets, even if a node that is not trusted could have changed them. */
+  readonly trustSaved?: boolean | undefined;
   /** Waits if all providers are busy. */
   readonly wait?: boolean | undefined;
   /** Launches a controller, which supervises the run while this machine is off. Needs a `budget`. See docs/guides/overnight.md. */

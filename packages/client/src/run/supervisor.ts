@@ -448,7 +448,7 @@ export class Supervisor {
   }
 
   #contextFor(record: RunRecord, signal: AbortSignal): StepContext {
-    const { confirmRate, confirmProvider } = this.#options;
+    const { confirmRate, confirmProvider, confirmSecrets } = this.#options;
     return {
       account: this.#account,
       // Never top up a managed run: its allowance is the limit, whatever its controller wrote into the record.
@@ -459,6 +459,7 @@ export class Supervisor {
       signal,
       confirmRate,
       confirmProvider,
+      confirmSecrets,
       update: (change) => this.#update(change),
       emit: (event) => this.#emit(event),
     };

@@ -81,6 +81,8 @@ export interface PreparedTask extends ClientSettings {
   readonly borrowed?: readonly TreePart[] | undefined;
   /** @internal The inputs from buckets and earlier runs, kept so that `signInputs` and `borrowed` can be rebuilt. */
   readonly sources?: readonly { readonly from: string; readonly to?: string | undefined }[] | undefined;
+  /** @internal The result folders of earlier runs from which local inputs come. */
+  readonly resultFolders?: readonly { readonly path: string; readonly salt?: Hex | undefined }[] | undefined;
   /** The caches and volumes that the task shares with other runs, if any. */
   readonly project?: Project | undefined;
   /** Summary of the inputs, if they were read from a disk. */

@@ -23,7 +23,15 @@ export type SettingName =
   | "network"
   | "inputs";
 
-export type OptionName = "wait" | "to" | "resume" | "replace" | "new" | "interruptible" | "trust";
+export type OptionName =
+  | "wait"
+  | "to"
+  | "resume"
+  | "replace"
+  | "new"
+  | "interruptible"
+  | "trust-saved"
+  | "trust";
 
 export type Mention = { readonly text: string } & (
   | { readonly kind: "subject"; readonly field?: string }

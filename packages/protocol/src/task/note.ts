@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { count, hex32 } from "../base/codecs.ts";
+import { address, count, hex32 } from "../base/codecs.ts";
 import { MAX_WORKERS } from "../base/units.ts";
 import { resourcesSchema } from "./resources.ts";
 
@@ -34,5 +34,7 @@ export const runNoteSchema = z.object({
   first: hex32.optional(),
   /** The ids of the earlier orders that ran this run's first worker, oldest first. */
   former: z.array(hex32).optional(),
+  /** Every node that could have changed the run's files, including this one. Missing if that is not known. */
+  heldBy: z.array(z.object({ node: address, isNamed: z.boolean().optional() })).optional(),
 });
 export type RunNote = z.output<typeof runNoteSchema>;

@@ -152,7 +152,7 @@ async function surveyOfKey(search: VolumeSearch, owner: Pick<Volume, "owner">): 
   };
 }
 
-async function listCopiesAtNode(
+export async function listCopiesAtNode(
   search: VolumeSearch,
   at: Pick<Volume, "node" | "owner">,
 ): Promise<VolumeCopy[]> {

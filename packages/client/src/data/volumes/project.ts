@@ -14,7 +14,13 @@ import {
   volumeKeyOf,
 } from "../../model/volume-keys.ts";
 import type { Signer } from "../../transport/signer.ts";
-import { surveyVolumes, type Volume, type VolumeSearch, volumesFromSurvey } from "./list.ts";
+import {
+  historyFromSurvey,
+  surveyVolumes,
+  type Volume,
+  type VolumeSearch,
+  volumesFromSurvey,
+} from "./list.ts";
 
 /** The caches and volumes that a task shares with the other runs of its project. */
 export interface Project {
@@ -27,6 +33,8 @@ export interface Project {
     readonly newest?: Volume | undefined;
     /** @internal The nodes with the volume's latest data, which must respond before a run can start. */
     readonly holders?: readonly Address[];
+    /** @internal The orders whose snapshots make up the volume's content. */
+    readonly savedBy?: readonly Hex[];
     /** @internal The provider that last had the volume, if that provider was lost. */
     readonly missed?: string;
   }[];
@@ -133,9 +141,11 @@ export async function locateVolumes<Task extends SizedTask & { readonly project?
   const leases = records
     .flatMap(({ leases }) => leases)
     .sort((one, other) => other.orderBefore - one.orderBefore);
-  const named = only.map(({ name }) => {
+  const named = only.map((wanted) => {
+    const { name } = wanted;
+    const savedBy = historyFromSurvey(survey, wanted).sides.map(({ taskId }) => taskId);
     const current = volumes.filter((volume) => volume.name === name && !volume.isOutdated);
-    const found = { name, newest: current[0], holders: current.map(({ node }) => node) };
+    const found = { name, newest: current[0], savedBy, holders: current.map(({ node }) => node) };
     const last = leases.find(
       ({ volumes }) => volumes?.project === project.name && volumes.named.some((one) => one.name === name),
     );

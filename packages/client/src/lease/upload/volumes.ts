@@ -103,7 +103,14 @@ async function sendNamedVolumes(
     const hasSaves = features?.includes("saves") === true;
     const start = await seedVolume({ ...sending, ...options, id, hasSaves }, history);
     const { savedAt } = history.sides[0] ?? {};
-    named.push({ name: volume.name, ...start, ...(savedAt && { savedAt }), ...(missed && { missed }) });
+    const savedBy = history.sides.map(({ taskId }) => taskId);
+    named.push({
+      name: volume.name,
+      ...start,
+      ...(savedAt && { savedAt }),
+      ...(savedBy.length > 0 && { savedBy }),
+      ...(missed && { missed }),
+    });
   }
   return named;
 }

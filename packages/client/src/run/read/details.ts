@@ -7,6 +7,7 @@ import { type EndKind, endKindOf } from "../../model/ends.ts";
 import { mergeSiteStatuses } from "../../model/whole-status.ts";
 import { askStatus } from "../../transport/status.ts";
 import type { Account } from "../account.ts";
+import { exposureWarningsOf } from "../consent/recorded.ts";
 import { type OutsideCopy, outsideCopyOf } from "../health/outside-copy.ts";
 import type { RunOverview } from "../overview.ts";
 import { hasSavedWork } from "../saved-work.ts";
@@ -74,6 +75,7 @@ export async function readDetails(
         message: describeCondition(condition),
       })),
       ...warningsOfSites(run.record?.run ?? run, sites),
+      ...exposureWarningsOf(run.record).map((message) => ({ kind: "secrets-exposed", message })),
       ...diskWarnings(run),
       ...cutSaveWarnings(sites),
     ],

@@ -7,6 +7,8 @@ import type { FoundOffer } from "../../model/offer.ts";
 import { leaseKey, type OrderedLease, type Run, type RunStore } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { Account, AccountSigner } from "../account.ts";
+import { consentToOffer, consentToVolumes } from "../consent/at-order.ts";
+import type { ConsentCallback } from "../consent/consent.ts";
 import type { SupervisorEvent } from "../events.ts";
 import type { HealthReporter } from "../health/health-reporter.ts";
 import { requireSoleSupervisor } from "../managed/catch-up.ts";
@@ -15,7 +17,7 @@ import { encryptNote } from "../note.ts";
 import { type PendingOrder, type RunRecord, stopRequestOf } from "../record.ts";
 
 /** Callbacks that ask the user for confirmation while a run is being ordered. */
-export interface ConfirmCallbacks extends Pick<StartOptions, "confirmRate"> {
+export interface ConfirmCallbacks extends ConsentCallback, Pick<StartOptions, "confirmRate"> {
   /** Called before a provider receives any of the task's data. Throw to abort this try. */
   readonly confirmProvider?: ((offer: FoundOffer, task: PreparedTask) => Promise<void>) | undefined;
 }
@@ -67,7 +69,14 @@ export function orderOptionsFor(
   const save = async (run: Run): Promise<void> => {
     const lease = run.leases.find((one) => !known.has(leaseKey(one)));
     const isOwn = run.spec.salt === task.spec.salt; // after a refusal, `rerun` saves the previous run again
-    if (lease !== undefined && isOwn) await guard?.();
+    if (lease !== undefined && isOwn) {
+      await guard?.();
+      await consentToVolumes(
+        context,
+        task,
+        run.leases.filter((one) => !known.has(leaseKey(one))),
+      );
+    }
     if (lease !== undefined && planned.controller) await requireSoleSupervisor(context.account, planned);
     // Skip the write, so that a move that could not record its order can roll back even on a full disk.
     if (lease === undefined && isOwn && (await context.account.load(planned.id)).pending === undefined)
@@ -93,12 +102,14 @@ export function orderOptionsFor(
     task,
     signal,
     duties: context.health.duties,
-    noteFor: (run, site) => encryptNote(context.account, planned, run, site),
+    noteFor: async (run, site) =>
+      encryptNote(context.account, await context.account.load(planned.id), run, site),
     overheadFor: (seconds) => readOvertimeCost(access.market, planned, context.account.now() + seconds),
     confirmRate: context.confirmRate,
     onSearched: context.onSearched,
     confirmProvider: async (offer: FoundOffer): Promise<void> => {
       await context.confirmProvider?.(offer, task);
+      await consentToOffer(context, task, offer);
       // The flag only changes the phase of a moving or waiting run, so other orders do not need to set it.
       if (kind === "move" || planned.phase === "waiting")
         await context.update((record) => (record.isPreparing ? record : { ...record, isPreparing: true }));

@@ -15,6 +15,7 @@ import type { FoundOffer } from "../../model/offer.ts";
 import { leaseAt, leaseKey, type Run } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { askStatus } from "../../transport/status.ts";
+import { withoutRefusedNodes } from "../consent/at-order.ts";
 import { namesakesOf, RunExists } from "../namesakes.ts";
 import { type RecordAtStage, type RunRecord, stopRequestOf } from "../record.ts";
 import { runsReusing } from "../record-heads.ts";
@@ -40,6 +41,7 @@ export async function launch(
   // A waiting or background run cannot prompt the user, so the price that was shown is its limit.
   if (record.terms?.waits || (isHeir && context.confirmRate === undefined))
     task = withAgreedRate(task, record);
+  task = await withoutRefusedNodes(context, task);
   const offers = submitted?.offers ?? (await offersFor(context, task));
   const guard = async (): Promise<void> => {
     const active = record.terms?.isAdded ? [] : namesakesOf(await account.listRecent(), record.name);

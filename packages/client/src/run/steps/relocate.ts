@@ -10,6 +10,7 @@ import { type EndKind, isPreemption } from "../../model/ends.ts";
 import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import { leaseAt, leaseKey, type OrderedLease, type Run } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
+import { withoutRefusedNodes } from "../consent/at-order.ts";
 import { fetchControllerCopies } from "../managed/held.ts";
 import { budgetOf, type MoveRequest, type RunRecord, requireStage, withRequest } from "../record.ts";
 import { copiesOf } from "../saved-work.ts";
@@ -58,7 +59,7 @@ async function prepareRelocation(
 ): Promise<{ run: Run; task: PreparedTask }> {
   const { account, watch, signal } = context;
   const record = await account.reveal(context.record);
-  const task = await restoreTask(account, record, signal);
+  const task = await withoutRefusedNodes(context, await restoreTask(account, record, signal));
   const own = requireStage("launched", record).run;
   // An order that was adopted from the chain does not list its inputs.
   const inputs = own.inputs ?? (record.controller && (await recordedInputs(task, leaseAt(own, site))));

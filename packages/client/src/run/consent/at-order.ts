@@ -1,0 +1,135 @@
+/** Covers what admission could not foresee: another provider, its caches, and volumes that were saved since. */
+
+import { DekuperError } from "@dekuper/protocol";
+import type { Address } from "viem";
+import { type AnsweredExposure, mergeHolders } from "../../model/exposure.ts";
+import type { FoundOffer } from "../../model/offer.ts";
+import { mergeProviderChoices } from "../../model/provider-choice.ts";
+import type { OrderedLease } from "../../model/run.ts";
+import type { PreparedTask } from "../../task/task.ts";
+import { trustOf } from "../../transport/trust-gate.ts";
+import { isOpenRequest, type RunRecord } from "../record.ts";
+import {
+  type ConsentCallback,
+  type ConsentContext,
+  consentToFiles,
+  consentToProvider,
+  refusedProviderError,
+} from "./consent.ts";
+import {
+  type LoadedFiles,
+  type TraceContext,
+  traceCaches,
+  traceVolumes,
+  withoutHolders,
+} from "./provenance.ts";
+import { answerAbout, ownHoldersOf, withAnswer } from "./recorded.ts";
+
+interface OrderContext extends TraceContext, ConsentCallback {
+  readonly record: RunRecord;
+  update(change: (record: RunRecord) => RunRecord): Promise<RunRecord>;
+  emit(event: { readonly kind: "message"; readonly words: string; readonly isWarning: boolean }): void;
+}
+
+/** Returns the answers for a run, after those for the other trials of its sweep. */
+async function answersOf({ account, record: { id, trial } }: OrderContext): Promise<AnsweredExposure[]> {
+  const named =
+    trial &&
+    (await account.recent((heads) => heads.filter(({ name }) => name.startsWith(trial.sweep.slice(0, 58)))));
+  const trials = (named ?? []).filter((other) => other.trial?.sweepId === trial?.sweepId);
+  return [...trials, await account.load(id)].flatMap(({ exposures = [] }) => exposures);
+}
+
+/** Tells whether the user is waiting at a prompt for a move, and so may change their mind about a node. */
+const isMovingByHand = ({ record, confirmSecrets }: OrderContext): boolean =>
+  confirmSecrets !== undefined &&
+  record.wishes.some((request) => request.kind === "move" && isOpenRequest(request));
+
+const consentContextOf = (context: OrderContext, task: PreparedTask): ConsentContext => ({
+  ...context,
+  task,
+  answers: async () =>
+    (await answersOf(context)).filter(({ answer }) => answer !== "refused" || !isMovingByHand(context)),
+  remember: async (exposure) =>
+    void (await context.update((record) => {
+      const exposures = withAnswer(record.exposures ?? [], exposure);
+      return exposures === record.exposures ? record : { ...record, exposures };
+    })),
+  warn: (words) => context.emit({ kind: "message", words, isWarning: true }),
+});
+
+/** Excludes the nodes that were refused this run's secrets, unless the user has trusted them since. */
+export async function withoutRefusedNodes<Task extends PreparedTask>(
+  context: OrderContext,
+  task: Task,
+): Promise<Task> {
+  const { exposures = [] } = context.record;
+  if (isMovingByHand(context)) return task;
+  const never: Address[] = [];
+  for (const { node } of exposures) {
+    if (answerAbout(exposures, node)?.answer !== "refused") continue;
+    if (!(await trustOf(context.access).verdict(node, task.choice)).isTrusted) never.push(node);
+  }
+  return never.length === 0 ? task : { ...task, choice: mergeProviderChoices(task.choice, { never }) };
+}
+
+/** Gets consent for a provider before it receives anything. */
+export async function consentToOffer(
+  context: OrderContext,
+  task: PreparedTask,
+  offer: FoundOffer,
+): Promise<void> {
+  const { run, terms, heldBy = [] } = context.record;
+  if (!(await consentToProvider(consentContextOf(context, task), offer))) {
+    const error = refusedProviderError(offer);
+    const searchesOn = run === undefined ? terms?.waits : !isMovingByHand(context);
+    throw searchesOn ? new DekuperError("NO_NODE_FITS", error.message, { retryable: true }) : error;
+  }
+  // The policy may have changed while the run was waiting. A controller cannot tell, because it may know only part of it.
+  const inherited =
+    run || context.record.controller ? [] : [{ source: "the run's saved files", holders: heldBy }];
+  const caches = await traceCaches(context, task, offer);
+  // Nobody may be at the terminal when a provider is lost, and a refusal would end the run.
+  const asking =
+    run === undefined || isMovingByHand(context) ? context : { ...context, confirmSecrets: undefined };
+  await loadFiles(asking, task, [...inherited, ...caches], [offer.node]);
+}
+
+/** Checks the snapshots that the volumes of new leases really start from. It never asks, because the quotes would expire. */
+export async function consentToVolumes(
+  context: OrderContext,
+  task: PreparedTask,
+  leases: readonly OrderedLease[],
+): Promise<void> {
+  const volumes = await traceVolumes(
+    context,
+    leases.flatMap(({ volumes }) => volumes?.named ?? []),
+  );
+  const providers = leases.map(({ node }) => node);
+  await loadFiles(
+    { ...context, confirmSecrets: undefined },
+    task,
+    withoutHolders(volumes, providers),
+    providers,
+  );
+}
+
+/** Gets consent for files, and makes the run inherit their holders. */
+async function loadFiles(
+  context: OrderContext,
+  task: PreparedTask,
+  loaded: readonly LoadedFiles[],
+  providers: readonly Address[],
+): Promise<void> {
+  const { record } = context;
+  // The run's earlier providers have had its secrets, so their files add no risk.
+  const files = withoutHolders(
+    loaded,
+    ownHoldersOf(record).map(({ node }) => node),
+  );
+  const holders = files.flatMap((one) => one.holders);
+  if (holders.length === 0) return;
+  const terms = { providers, trustSaved: record.terms?.trustsSaved, mustContinue: record.run !== undefined };
+  await consentToFiles(consentContextOf(context, task), files, terms);
+  await context.update((now) => (now.heldBy ? { ...now, heldBy: mergeHolders(now.heldBy, holders) } : now));
+}
