@@ -7,7 +7,7 @@ import { localMarketHandlerLoader } from "./local-market.ts";
 import { csvOption, dateRangeOptions } from "./report-options.ts";
 import { resumeOptions } from "./resume-flag.ts";
 import { type CommandDefinition, REPEATABLE_OPTION } from "./run.ts";
-import { machineOptions, resultFolderOption, taskOptions } from "./task-options.ts";
+import { machineOptions, resultFolderOption, taskOptions, trustOption } from "./task-options.ts";
 
 export { copiesCommands } from "./consumer/copies-commands.ts";
 export { nodeCommands } from "./node/node-commands.ts";
@@ -207,6 +207,7 @@ export const runCommands: readonly CommandDefinition[] = [
     options: [
       ["--to <provider>", "the new provider's name, address or address prefix (default: the best offer)"],
       ["--from <provider>", "the one to leave, if the run has several"],
+      trustOption,
     ],
     more: "The command gets SIGTERM, and starts again at the new provider. If that fails, it continues at the old one, or at the next free one if the old lease had to end to pay for the move. The task's budget, rate and choice of providers hold.",
     load: async () => (await import("./consumer/move.ts")).move,

@@ -15,6 +15,7 @@ import { endorsementCommands } from "./endorsement/commands.ts";
 import { helpLayout } from "./help.ts";
 import { marketCommands } from "./market/commands.ts";
 import { type CommandDefinition, REPEATABLE_OPTION, registerHandler } from "./run.ts";
+import { trustCommands } from "./trust/commands.ts";
 
 const EXAMPLES: readonly string[] = [
   "dekuper gpus                                    # see GPUs and prices",
@@ -61,6 +62,8 @@ export function buildProgram(runtime: Runtime): Command {
     .command("allowance")
     .description("keys with limited money, for people, CI and agents");
   addCommands(allowance, allowanceCommands, runtime);
+  const trust = program.command("trust").description("choose which providers may get your data");
+  addCommands(trust, trustCommands, runtime);
   const endorsement = program.command("endorsement").description("vouch for nodes, or see who does");
   addCommands(endorsement, endorsementCommands, runtime);
   const market = program.command("market").description("join a market, or switch to another");

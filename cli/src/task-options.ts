@@ -1,6 +1,11 @@
 /** The options that several of the consumer's commands share, grouped under the headings of the help. */
 import { REPEATABLE_OPTION } from "./run.ts";
 
+export const trustOption = [
+  "--trust <anyone>",
+  "also use nodes outside your trust policy; they can read the run's data",
+] as const;
+
 /** Returns the options for a new machine. Each command describes `--gpu` and `--duration` itself, because their defaults differ. */
 export const machineOptions = (about: { readonly gpu: string; readonly duration: string }) =>
   [
@@ -39,12 +44,13 @@ export const machineOptions = (about: { readonly gpu: string; readonly duration:
     "Providers:",
     [
       "--only <node>",
-      "use only this node, by name, address or address prefix; can be repeated",
+      "trust and use only this node, by name, address or address prefix; can be repeated",
       REPEATABLE_OPTION,
     ],
     ["--trust-saved", "load saved files beside secrets, even if an untrusted node held them"],
     ["--never <node>", "never use this node; can be repeated", REPEATABLE_OPTION],
     ["--region <name>", "use only nodes in this region; can be repeated", REPEATABLE_OPTION],
+    trustOption,
     ["--interruptible", "also use nodes whose owners may preempt the run"],
   ] as const;
 

@@ -1,4 +1,5 @@
 import {
+  checkedTrustOption,
   describeMove,
   type FoundOffer,
   formatProviderNames,
@@ -16,7 +17,12 @@ import { providerPrompts } from "../running/questions.ts";
 import { Reporter } from "../running/reporter.ts";
 
 /** `dekuper move RUN`: moves a running task to another provider, with everything that it has saved. */
-export const move: Handler<{ from?: string; to?: string }> = async (context, [text = ""], options) => {
+export const move: Handler<{ from?: string; to?: string; trust?: string }> = async (
+  context,
+  [text = ""],
+  options,
+) => {
+  const trust = checkedTrustOption(options.trust);
   const session = await context.session();
   const { token } = session;
   const found = await findRun(session, text);
@@ -77,7 +83,14 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
       "Let the controller move it, within its budget? The command starts again from what it saves.",
     );
   const moved = await withBackgroundRetry(context, [handle], () =>
-    handle.move({ site, to, confirmProvider, confirmSecrets, patienceMs: FOREGROUND_RETRY_TIMEOUT_MS }),
+    handle.move({
+      site,
+      to,
+      trust,
+      confirmProvider,
+      confirmSecrets,
+      patienceMs: FOREGROUND_RETRY_TIMEOUT_MS,
+    }),
   ).catch(async (error: unknown) => {
     const { pending, run: now } = await handle.record();
     if (

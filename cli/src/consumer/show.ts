@@ -18,6 +18,7 @@ import {
   paceOf,
   readCommitments,
   shortfallOfRunning,
+  withCurrentTrust,
 } from "@dekuper/client/internal";
 import {
   type EndReason,
@@ -56,7 +57,8 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
   [text = ""],
   options,
 ) => {
-  const run = await findRun(await context.session(), text);
+  const found = await findRun(await context.session(), text);
+  const run = await withCurrentTrust((await context.dekuper()).account, found);
   const session = sessionForConsumer(await context.session(), run.consumer);
   const { market, token } = session;
   const { record, supervisor, timeLimitAt, extendedSeconds } = run;

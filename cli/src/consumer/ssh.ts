@@ -12,6 +12,7 @@ import { Socket } from "node:net";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { locateWorker, recordedChoiceOf, trustOf } from "@dekuper/client/internal";
 import { connectSsh, type SshStreams } from "@dekuper/client/node/internal";
 import { DekuperError, nodeTooOld } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
@@ -21,7 +22,7 @@ import { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
 import { findRun } from "../running/find-run.ts";
 import { execInWorker } from "./session-streams.ts";
-import { type Worker, waitForWorker } from "./worker.ts";
+import { readRank, type Worker, waitForWorker } from "./worker.ts";
 
 const CLI_ENTRY_PATH = fileURLToPath(new URL("../../bin/dekuper.mjs", import.meta.url));
 const SSH_SERVER_COMMAND = ["/dekuper/bin/agent", "sshd"];
@@ -105,7 +106,14 @@ export const copy: Handler<{ worker?: string }> = async (context, [from = "", to
     throw new DekuperError("USAGE", "Exactly one side must be in a run, such as NAME:/output/model.pt.", {
       hint: "Write ./ before a local path that has a colon. --worker takes a number.",
     });
-  const { taskId } = await findRun(await context.session(), name);
+  const session = await context.session();
+  const run = await findRun(session, name);
+  const { taskId } = run;
+  if (target && run.isActive && run.leases.length > 0) {
+    const workers = await session.dekuper.read(run, context.signal).workerCount();
+    const { node } = locateWorker(run, readRank(worker, workers), workers);
+    await trustOf(session).require(node, recordedChoiceOf(run));
+  }
   const remote = `${worker}.${taskId.slice(0, 34)}.dekuper:${path}`;
   const sides = source ? [remote, resolve(to)] : [resolve(from), remote];
   const options = sshOptionsOf(context).flatMap((setting) => ["-o", setting]);

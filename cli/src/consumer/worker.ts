@@ -1,5 +1,12 @@
 import type { RunOverview } from "@dekuper/client";
-import { locateWorker, type NodeLeaseRef, poll } from "@dekuper/client/internal";
+import {
+  describeVerdict,
+  locateWorker,
+  type NodeLeaseRef,
+  poll,
+  recordedChoiceOf,
+  trustOf,
+} from "@dekuper/client/internal";
 import { DekuperError, MAX_WORKERS, type RequestOf } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { findLaunchedRun } from "../running/find-run.ts";
@@ -24,7 +31,16 @@ export async function waitForWorker(context: CommandContext, text: string, worke
   const workers = await session.dekuper.read(run, context.signal).workerCount();
   const rank = readRank(worker, workers);
   const { node, ...place } = locateWorker(run, rank, workers);
-  await waitForWorkersToStart(context, session, { node, ...place });
+  const [verdict] = await Promise.all([
+    trustOf(session)
+      .verdict(node, recordedChoiceOf(run))
+      .catch(() => undefined), // a damaged policy must not keep the user from their files
+    waitForWorkersToStart(context, session, { node, ...place }),
+  ]);
+  if (verdict?.isAdmitted === false) {
+    context.progress.clear();
+    context.out.warn(`This provider is ${describeVerdict(verdict)}. It can read all that you send it.`);
+  }
   return { run, session, rank, node, place };
 }
 

@@ -1,3 +1,4 @@
+import { checkedTrustOption } from "@dekuper/client/internal";
 import type { TaskOptions } from "@dekuper/client/node";
 import type { CommandContext } from "../context.ts";
 import { isManaged, type ManagedFlags } from "./managed.ts";
@@ -10,7 +11,7 @@ export async function taskOptionsOf(
   context: CommandContext,
   task: ResolvedTask,
   { overrides, isLaunch = true }: { readonly overrides?: TaskFlags; readonly isLaunch?: boolean } = {},
-): Promise<Pick<TaskOptions, "file" | "choice" | keyof ManagedFlags>> {
+): Promise<Pick<TaskOptions, "file" | "choice" | "trust" | keyof ManagedFlags>> {
   const options: CommandContext["options"] & ManagedFlags & ProviderFlags = {
     ...context.options,
     ...overrides,
@@ -19,6 +20,7 @@ export async function taskOptionsOf(
   const { only, never, controller } = task.nodes ?? (await resolveNodeFlags(context));
   return {
     managed: isManaged(options),
+    trust: checkedTrustOption(options.trust),
     controller,
     controllerDisk: options.controllerDisk,
     shareBucketLogin: options.shareBucketLogin,

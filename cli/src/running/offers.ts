@@ -62,6 +62,8 @@ export function offersJson(found: Proposal): Record<string, unknown> {
     currency: { symbol: found.token.symbol, decimals: found.token.decimals },
     provider: hired?.chosen[0]?.provider ?? null,
     providers: hired?.chosen.map(({ provider }) => provider) ?? [],
+    trust: hired?.chosen[0]?.trust ?? null,
+    stranger: found.stranger ?? null,
     gpu: found.gpu ?? null,
     ways: found.ways,
     syncs: estimateModelSyncs(found) ?? null,

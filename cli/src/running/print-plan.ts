@@ -40,6 +40,7 @@ import {
   secretFields,
   shortPlanFields,
 } from "./short-plan.ts";
+import { trustFields } from "./trust-fields.ts";
 
 /** Maximum number of offers to show on a terminal. */
 const MAX_SHOWN_OFFERS = 8;
@@ -140,6 +141,7 @@ export function taskFields(found: Proposal): PlanField[] {
     ["not saved", spec.output.exclude?.join(", ")],
     ...secretFields(found),
     ...bandwidthFields(found),
+    ...trustFields(found),
     ...controllerFields(found),
   ];
 }

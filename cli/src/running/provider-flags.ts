@@ -8,6 +8,7 @@ export interface ProviderFlags {
   readonly only?: readonly string[] | undefined;
   readonly never?: readonly string[] | undefined;
   readonly region?: readonly string[] | undefined;
+  readonly trust?: string | undefined;
   readonly interruptible?: boolean | undefined;
 }
 
@@ -33,5 +34,6 @@ export function providerFlagsToArgs(flags: ProviderFlags): string[] {
   const lists = names.flatMap((name) =>
     (flags[name] ?? []).flatMap((value) => [`--${name}`, shellQuote(value)]),
   );
+  if (flags.trust !== undefined) lists.push("--trust", shellQuote(flags.trust));
   return flags.interruptible ? [...lists, "--interruptible"] : lists;
 }

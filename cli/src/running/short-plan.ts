@@ -21,6 +21,7 @@ import { controllerFields } from "./managed.ts";
 import { chosenOffersOf } from "./offers.ts";
 import { projectStorageFields } from "./project-fields.ts";
 import { resumeFields } from "./resume-words.ts";
+import { trustFields } from "./trust-fields.ts";
 
 export type PlanField = readonly [label: string, text: string | undefined];
 
@@ -97,7 +98,9 @@ export function shortPlanFields(
     ...shared.filter(([label]) => label !== "reuses" && label !== "cached"),
     ...secretFields(found),
     ...bandwidthFields(found),
-    ...terms,
+    ...terms.slice(0, 1),
+    ...trustFields(found),
+    ...terms.slice(1),
     ...controllerFields(found),
   ].filter(fieldHasText);
   const indent = Math.max("command".length, ...whole.map(([label]) => label.length)) + 2;

@@ -128,7 +128,7 @@ export { describeExposure, type Exposure } from "./model/exposure.ts";
 export type { InputSummary } from "./model/input-facts.ts";
 export { newSpendingKey, type SpendingKey, spendingKeyOf, taskKeyOf } from "./model/keys.ts";
 export type { FoundOffer, ProviderTrackRecord } from "./model/offer.ts";
-export type { ProviderChoice } from "./model/provider-choice.ts";
+export { checkedTrustOption, type ProviderChoice } from "./model/provider-choice.ts";
 export { decodeRecord, encodeRecord, isUnreadableRecord, type RecordFormat } from "./model/record-format.ts";
 export { describeRetirementLoss } from "./model/retirement.ts";
 export {
@@ -169,6 +169,7 @@ export { exposureWarningsOf } from "./run/consent/recorded.ts";
 export type { ExtensionProposal } from "./run/extension.ts";
 export { findPreviousWork, hasFailedToResume } from "./run/failed-resume.ts";
 export { findRunByNameOrId } from "./run/find-run.ts";
+export { recordedChoiceOf, withCurrentTrust } from "./run/health/current-trust.ts";
 export { describeWorkAtRisk } from "./run/health/outside-copy.ts";
 export type { Host } from "./run/host.ts";
 export { bucketOf } from "./run/managed/bucket.ts";

@@ -153,6 +153,7 @@ def plan(
     never: Words = (),
     region: Words = (),
     interruptible: bool = False,
+    trust: Literal["anyone"] | None = None,
     trust_saved: bool = False,
     managed: bool = False,
     controller: Words = (),
@@ -166,6 +167,7 @@ def plan(
     flags = _to_flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
+    flags += _to_flags(trust=trust)
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
@@ -199,6 +201,7 @@ def run(
     never: Words = (),
     region: Words = (),
     interruptible: bool = False,
+    trust: Literal["anyone"] | None = None,
     trust_saved: bool = False,
     managed: bool = False,
     controller: Words = (),
@@ -229,6 +232,7 @@ def run(
     flags = _to_flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
+    flags += _to_flags(trust=trust)
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
@@ -269,6 +273,7 @@ def sweep(
     never: Words = (),
     region: Words = (),
     interruptible: bool = False,
+    trust: Literal["anyone"] | None = None,
     trust_saved: bool = False,
     managed: bool = False,
     controller: Words = (),
@@ -287,6 +292,7 @@ def sweep(
     flags = _to_flags(gpu=gpu, duration=duration, to=to, only=only, never=never, region=region, sweep=sweep_arguments)
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
+    flags += _to_flags(trust=trust)
     flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
     return [

@@ -14,6 +14,7 @@ import {
   type PeerDirectory,
 } from "@dekuper/protocol";
 import { type Address, encodeFunctionData, getAddress, type Hex, type PublicClient } from "viem";
+import { endorsementsOf } from "./endorsements.ts";
 import { failedTo, isRpcRefusal } from "./errors.ts";
 import type { ReadEndorsements } from "./trust-source.ts";
 
@@ -130,6 +131,13 @@ export class NodeReader implements NodeDirectory {
     if (known?.entry === undefined || Date.now() - known.at > maxAgeMs) await this.details([node]);
     return this.find(node);
   }
+
+  readonly endorsements: ReadEndorsements = async (endorsers, nodes) => {
+    const registry = endorsementsOf({ client: this.client, network: this.network, wallet: undefined });
+    if (nodes !== undefined) return registry.ofNodes(nodes, endorsers);
+    const lists = await Promise.all(endorsers.map((one) => registry.by(one, { count: Infinity })));
+    return lists.flatMap(({ endorsements }) => endorsements).filter(({ kind }) => kind === "node");
+  };
 
   /** Prefetches the node list for the next search. Offers are not read until the search itself. */
   readAhead(): void {

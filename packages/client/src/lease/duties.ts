@@ -17,6 +17,7 @@ import {
   isWorthReporting,
 } from "../model/conditions.ts";
 import { storedError } from "../model/stored-error.ts";
+import { isDistrust } from "../model/trust.ts";
 
 const DEFAULT_BACKOFF = backoff(1_000, 30_000);
 /** Billing continues while a stop or a key is waiting. A grant may sign thousands of URLs. */
@@ -126,7 +127,9 @@ export class Duties {
     const condition = conditionOf({ ...duty, ...times, ...(isFinal && { isFinal }) }, failure, this.runId);
     const isReported = before?.isReported || isFinal || isWorthReporting(duty, failure, now - since);
     const tries = (before?.tries ?? 0) + 1;
-    const retryAt = this.#clock.now() + (BACKOFFS[duty.type] ?? DEFAULT_BACKOFF)(tries);
+    // A refusal by the trust policy can last for days, and each try reads the chain.
+    const delayOf = (isDistrust(error) ? undefined : BACKOFFS[duty.type]) ?? DEFAULT_BACKOFF;
+    const retryAt = this.#clock.now() + delayOf(tries);
     state.fault = { condition, isReported, tries, retryAt };
     if (isReported && (!before?.isReported || isFinal || before.condition.code !== condition.code))
       this.#onChange?.({ kind: "failing", condition });

@@ -4,6 +4,8 @@
  */
 
 import { type DekuperError, type ErrorCode, formatSeconds } from "@dekuper/protocol";
+import type { Address } from "viem";
+import type { TrustVerdict } from "./trust.ts";
 
 interface DutyWording {
   readonly title: string;
@@ -43,6 +45,8 @@ const DUTIES = {
     remedy: "Check this machine's connection. `dekuper stop RUN --now` ends the billing.",
   },
   chain: { title: "The run's balance and orders cannot be checked", remedy: CHECK_RPC },
+  trust: { title: "The provider is outside your trust policy", remedy: "Leave it with `dekuper move RUN`." },
+  "trust-check": { title: "The provider cannot be checked against your trust policy", remedy: CHECK_RPC },
   launch: { title: "The run cannot be launched", remedy: READ_LOG },
   replacement: { title: "The provider cannot be replaced", remedy: READ_LOG },
   move: { title: "The run cannot move", remedy: READ_LOG },
@@ -53,11 +57,21 @@ const DUTIES = {
 
 export type DutyType = keyof typeof DUTIES;
 
+export interface LostTrust {
+  readonly node: Address;
+  readonly reason: TrustVerdict["reason"];
+  readonly endorser?: Address | undefined;
+  /** The names of the secrets to rotate. */
+  readonly secrets: readonly string[];
+}
+
 export interface Duty {
   /** Later releases may add types. */
   readonly type: DutyType;
   /** The task id and index of the lease, unless the duty concerns the whole run. */
   readonly lease?: string | undefined;
+  /** Set for the type `trust`. */
+  readonly trust?: LostTrust | undefined;
 }
 
 export interface Condition extends Duty {
@@ -84,6 +98,7 @@ const URGENT_CODES: readonly ErrorCode[] = [
   "INSUFFICIENT_FUNDS",
   "TRANSACTION_STUCK",
   "LOGIN_MISSING",
+  "NODE_UNTRUSTED",
   "PATH_INVALID",
   "STATE_DAMAGED",
   "VERSION_UNSUPPORTED",

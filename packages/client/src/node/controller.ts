@@ -30,6 +30,7 @@ import { ControllerDisk } from "./controller-disk.ts";
 import { exportControllerCopies } from "./host/held-copies.ts";
 import { readRecord, replaceFile } from "./record-file.ts";
 import { sourceFileFromDisk } from "./source-file.ts";
+import { writeUserTrust } from "./trust-file.ts";
 
 /** Idle connections are closed after this many milliseconds. */
 const IDLE_TIMEOUT_MS = 30_000;
@@ -80,6 +81,7 @@ export async function runController(options: {
     isRestart: ATTEMPT !== "1",
     report: await readFile(path, "utf8").catch(() => undefined),
     save: async (report) => replaceFile(path, report, false),
+    saveTrust: (user) => writeUserTrust(dekuper.folder, user),
     folderOf: (id) => join(stateFolder, "results", id),
     giveBack: (holder, parent, isFinal) =>
       isFinal ? returnAllowance(holder, parent) : moveBalance(holder.market, parent),

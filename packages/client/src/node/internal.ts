@@ -16,4 +16,4 @@ export { readRecord, tryReadRecord, writeRecord } from "./record-file.ts";
 export { metricsOnDisk } from "./saved-output.ts";
 export { readSettingsFile } from "./settings-file.ts";
 export { connectSsh, type SshStreams } from "./ssh-connection.ts";
-export { readUserTrust, trustFileIn, writeUserTrust } from "./trust-file.ts";
+export { readUserTrust, trustFileIn, withTrustLock, writeUserTrust } from "./trust-file.ts";

@@ -5,6 +5,8 @@ import {
   USER_TRUST_FORMAT,
   type UserTrust,
 } from "../model/user-trust.ts";
+import { LegacyRecords } from "./host/former-records.ts";
+import { FileLocks } from "./host/locks.ts";
 import { readRecord, writeRecord } from "./record-file.ts";
 
 /** Returns where the user's policy for a market is stored. `folder` is that market's `runsFolder`. */
@@ -18,3 +20,17 @@ export function readUserTrust(folder: string): UserTrust {
 
 export const writeUserTrust = (folder: string, user: UserTrust): void =>
   writeRecord(USER_TRUST_FORMAT, trustFileIn(folder), user);
+
+/** Serializes edits, so that two commands at once cannot lose a block. */
+export async function withTrustLock<Result>(
+  folder: string,
+  signal: AbortSignal,
+  edit: () => Result,
+): Promise<Result> {
+  const release = await new FileLocks(folder, new LegacyRecords(folder)).take("trust policy", { signal });
+  try {
+    return edit();
+  } finally {
+    release();
+  }
+}

@@ -5,6 +5,7 @@ import { addressOf, type Signer } from "../transport/signer.ts";
 import { Account } from "./account.ts";
 import { admit, propose } from "./admission.ts";
 import { findRunByNameOrId } from "./find-run.ts";
+import { withCurrentTrust } from "./health/current-trust.ts";
 import type { Host } from "./host.ts";
 import { overviewOf, type RunOverview } from "./overview.ts";
 import type { Proposal } from "./proposal.ts";
@@ -77,7 +78,8 @@ export class Dekuper {
   /** Returns the runs of all the account's keys and allowances, newest first, whichever machine ordered them. */
   async list(): Promise<RunOverview[]> {
     await this.account.check();
-    return (await this.account.listAll()).filter(({ isListed }) => isListed);
+    const runs = (await this.account.listAll()).filter(({ isListed }) => isListed);
+    return Promise.all(runs.map((run) => withCurrentTrust(this.account, run)));
   }
 
   /** Finds a run by its name or a prefix of its id. A full id also finds the runs of other accounts. */

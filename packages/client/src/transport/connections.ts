@@ -85,7 +85,7 @@ export interface ConnectionOptions {
 /** Creates a client's connection pool. libp2p is not loaded until the first node is dialled. */
 export function createConnections(options: ConnectionOptions): PeerConnections {
   const { network, directory, userTrust } = options;
-  const endorsements = directory.endorsements?.bind(directory);
+  const { endorsements } = directory;
   return withTrustGate(new ConnectionPool(options), new TrustSource({ network, userTrust, endorsements }));
 }
 

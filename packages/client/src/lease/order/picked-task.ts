@@ -47,6 +47,8 @@ export async function loadPickedTask(from: {
   readonly runs?: Pick<RunStore, "all"> | undefined;
   /** Default: the task's name. */
   readonly project?: string | undefined;
+  /** Lets strangers resolve the image's tag. */
+  readonly trust?: "anyone" | undefined;
   readonly salt?: Hex | undefined;
   readonly signal?: AbortSignal | undefined;
 }): Promise<PreparedTask> {

@@ -44,6 +44,7 @@ import {
 import { SiteLogFollower } from "./logs.ts";
 import { PeerProbes } from "./peer-probes.ts";
 import type { LeaseEnd } from "./plan-sites.ts";
+import { TrustWatch } from "./trust-watch.ts";
 import {
   describeRestart,
   providerDiskWarning,
@@ -131,11 +132,14 @@ export class LeaseWatch {
     // When the logs end, the run has usually ended too. The sleep fails only on an abort.
     this.#logs.onEnded = () => void clock.sleep(POLL_MS / 5, signal).then(alarm.ring, alarm.ring);
     if (this.#site === 0) this.#logs.follow(1); // the other logs are added once the worker count is known
+    const trust = new TrustWatch(options, this.lease, signal);
     while (!(await this.#ask())) {
+      if (options.mayStop) trust.poll(this.#sites.run);
       if (options.mayStop) await this.#requireMotion();
       const pollMs = this.isStopping ? POLL_MS : pollMsOf(this.health, clock.now());
       await alarm.sleep(this.#logs.hasEnded ? POLL_MS / 5 : pollMs, signal);
     }
+    trust.end();
     this.#logs.end();
     const { status, statusAt, problem, isAway } = this.health;
     if (problem === undefined && !isAway) {

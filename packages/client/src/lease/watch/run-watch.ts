@@ -9,6 +9,7 @@ import { Alarm } from "../../base/clock.ts";
 import { describeEnd } from "../../model/end-messages.ts";
 import { END_RULES } from "../../model/ends.ts";
 import { isOwnRun, leaseAt, leaseKey, type NodeLeaseRef, type Run, withProgress } from "../../model/run.ts";
+import { isDistrust } from "../../model/trust.ts";
 import { mergeSiteStatuses } from "../../model/whole-status.ts";
 import { offerTaskKey } from "../order/hand-over.ts";
 import { BalanceWatch } from "./balance-watch.ts";
@@ -209,10 +210,16 @@ export class RunWatch implements RunWatchContext {
     if (!isOwnRun(run) || !this.#isCurrent(site)) return; // a new lease's own watch sends the key
     const [watch, delivery] = [this.#watches[site], Symbol()];
     this.#keyDeliveries.set(site, delivery);
-    void options.duties.persist(
-      { type: "key-delivery", lease: leaseKey(leaseAt(run, site)) },
-      () => offerTaskKey({ ...options, run, signal }, site),
-      { signal, isNeeded: () => watch?.end === undefined && this.#keyDeliveries.get(site) === delivery },
-    );
+    const deliver = () =>
+      offerTaskKey({ ...options, run, signal }, site).catch((error: unknown) => {
+        // Without the key, the node would be paid for waiting.
+        if (isDistrust(error) && options.mayStop && watch?.health.status?.phase === "waiting")
+          watch.stop("never-started", true);
+        throw error;
+      });
+    void options.duties.persist({ type: "key-delivery", lease: leaseKey(leaseAt(run, site)) }, deliver, {
+      signal,
+      isNeeded: () => watch?.end === undefined && this.#keyDeliveries.get(site) === delivery,
+    });
   }
 }

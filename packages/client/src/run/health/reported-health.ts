@@ -10,7 +10,10 @@ const isTime = (value: unknown): boolean => typeof value === "number" && value >
 function checked(condition: Condition | undefined): Condition | undefined {
   if (!condition || !isTime(condition.since)) return undefined;
   const { type, code, message, remedy, lease = "" } = condition;
-  if ([type, code, message, remedy, lease].some((text) => typeof text !== "string")) return undefined;
+  const { node = "", reason = "", endorser = "", secrets = [] } = condition.trust ?? {};
+  if (!Array.isArray(secrets)) return undefined;
+  const texts = [type, code, message, remedy, lease, node, reason, endorser, ...secrets];
+  if (texts.some((text) => typeof text !== "string")) return undefined;
   return { ...condition, message: printable(message), remedy: printable(remedy) };
 }
 

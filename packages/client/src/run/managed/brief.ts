@@ -7,6 +7,7 @@ import { type Address, type Hex, stringToBytes } from "viem";
 import { bytesFile } from "../../data/sources.ts";
 import { type SpendingKey, spendingKeyOf } from "../../model/keys.ts";
 import type { LeaseOutcome } from "../../model/lease-outcome.ts";
+import type { ProviderChoice } from "../../model/provider-choice.ts";
 import { encodeRecord, type RecordFormat } from "../../model/record-format.ts";
 import { cliTaskSettings } from "../../task/hiring-task.ts";
 
@@ -24,6 +25,8 @@ export interface ControllerBrief {
   readonly earlierKeys?: { readonly consumer: Hex; readonly data: Hex } | undefined;
   /** How the user's recent leases went, so that the controller ranks providers as the plan did. */
   readonly outcomes?: readonly LeaseOutcome[] | undefined;
+  /** The user's encoded trust settings, and the unresolved choice of each record: see `trust.ts`. */
+  readonly trust?: { readonly user: string; readonly choices: readonly ProviderChoice[] } | undefined;
   /** See `overtime.ts`. */
   readonly overtimeSeconds?: number | undefined;
   /** How long a run may wait for its first provider, counted from the controller's order. */
@@ -50,6 +53,7 @@ export const BRIEF_FORMAT: RecordFormat<ControllerBrief> = {
     earlier: "string?",
     earlierKeys: "object?",
     outcomes: "array?",
+    trust: "object?",
     overtimeSeconds: "number?",
     waitSeconds: "number",
     roomBytes: "number",

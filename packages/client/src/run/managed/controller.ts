@@ -3,6 +3,7 @@ import { isDekuperError, tryParseJson } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { poll, retry } from "../../base/polling.ts";
 import { isOver } from "../../chain/runs.ts";
+import { decodeUserTrust, type UserTrust } from "../../model/user-trust.ts";
 import type { Signer } from "../../transport/signer.ts";
 import type { Account } from "../account.ts";
 import type { SupervisorEvent } from "../events.ts";
@@ -22,6 +23,7 @@ import {
   withReport,
   withRequests,
 } from "./report.ts";
+import { withTaskChoice } from "./trust.ts";
 
 const SAVE_INTERVAL_MS = 1_000;
 const RETRY_DELAY_MS = 5_000;
@@ -37,6 +39,8 @@ export interface ControllerPod {
   /** The last saved report, or a version up to 30 seconds older. */
   readonly report: string | undefined;
   save(report: string): Promise<void>;
+  /** Makes the account's connections apply these settings. Without it, runs keep to the nodes that were trusted at the launch. */
+  saveTrust?(user: UserTrust): void;
   /** Calls `answer` for each request from the user, until the signal aborts. */
   serve(answer: (request: string) => Promise<string>, signal: AbortSignal): Promise<void>;
   /** Returns where a run's result goes. */
@@ -59,17 +63,25 @@ export async function superviseManagedRuns(
   const { clock } = account.host;
   const patiently = <Value>(work: () => Promise<Value>, forMs?: number) =>
     retry(work, { everyMs: RETRY_DELAY_MS, forMs, mayPass: isRetryable, signal, clock });
+  const last = pod.report === undefined ? undefined : decodeReport(pod.report);
+  let trust: string | undefined;
+  const applyTrust = (encoded: string | undefined): void => {
+    if (encoded === undefined || encoded === trust || pod.saveTrust === undefined) return;
+    pod.saveTrust(decodeUserTrust(encoded));
+    trust = encoded;
+  };
+  applyTrust(last?.trust ?? brief.trust?.user);
   const ids = await patiently(() => restoreRecords(account, brief, pod));
   const load = () => Promise.all(ids.map((id) => account.load(id)));
-  let refundTo = (pod.report === undefined ? undefined : decodeReport(pod.report).refundTo) ?? brief.parent;
+  let refundTo = last?.refundTo ?? brief.parent;
   let saved = { revisions: "", text: "" };
   let saving: Promise<unknown> = Promise.resolve();
   const report = (): Promise<string> => {
     const next = saving.then(async () => {
       const records = await load();
-      const revisions = [refundTo, ...records.map(({ revision }) => revision)].join();
+      const revisions = [refundTo, trust, ...records.map(({ revision }) => revision)].join();
       if (revisions === saved.revisions) return saved.text;
-      const text = encodeReport({ at: clock.now(), records, refundTo });
+      const text = encodeReport({ at: clock.now(), records, refundTo, trust });
       await pod.save(text);
       saved = { revisions, text };
       return text;
@@ -82,6 +94,11 @@ export async function superviseManagedRuns(
   const answer = async (request: string): Promise<string> => {
     const wishes = tryParseJson<ForwardedRequests>(request) ?? {};
     refundTo = refundAddressAfter(refundTo, wishes.rotation);
+    try {
+      applyTrust(wishes.trust);
+    } catch {
+      // A stop must get through even on a full disk. The report shows that the earlier settings still apply.
+    }
     for (const id of ids) await account.update(id, (record) => withRequests(record, wishes[id]));
     return report();
   };
@@ -149,8 +166,9 @@ async function restoreRecords(account: Account, brief: ControllerBrief, pod: Con
   if (earlier !== undefined) await store.save(recordText.decode(earlier));
   await logOutcomes(account.host, account.access().key.account.address, brief.outcomes ?? []);
   const ids: Hex[] = [];
-  for (const text of records) {
-    const given = { ...recordText.decode(text), controller };
+  for (const [at, text] of records.entries()) {
+    const resolved = { ...recordText.decode(text), controller };
+    const given = brief.trust && pod.saveTrust ? withTaskChoice(resolved, brief.trust.choices[at]) : resolved;
     const { id } = given;
     const last = reported.find((record) => record.id === id);
     // After a restart within the same pod, the records are still on disk.

@@ -16,8 +16,10 @@ import { confirmStop, stopOnChain } from "../../lease/order/stop.ts";
 import { END_RULES } from "../../model/ends.ts";
 import { runName } from "../../model/keys.ts";
 import { leaseAt, type NodeLeaseRef } from "../../model/run.ts";
+import { encodeUserTrust } from "../../model/user-trust.ts";
 import { addressOf } from "../../transport/signer.ts";
 import { askStatus, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
+import { trustOf } from "../../transport/trust-gate.ts";
 import { sanitizeName } from "../overview.ts";
 import { newRecord } from "../phase.ts";
 import { isOpenRequest, labelOf, type RunRecord, stopRequestOf, unassignedSitesOf } from "../record.ts";
@@ -58,6 +60,8 @@ export class Controllers {
   readonly #deafSince = new Map<Hex, number>();
   /** The `acknowledgementKey` of each run whose stop is in the report that their controller would restart from. */
   readonly #acknowledged = new Set<string>();
+  /** The trust settings in each controller's last answer. */
+  readonly #appliedTrust = new Map<Hex, string | undefined>();
 
   constructor(owner: ParentAccount) {
     this.#owner = owner;
@@ -166,6 +170,20 @@ export class Controllers {
     return unconfirmed;
   }
 
+  /** Tells whether a controller has confirmed this machine's trust settings when it was last polled. */
+  hasCurrentTrust(taskId: Hex): boolean {
+    const applied = this.#appliedTrust.get(taskId);
+    return applied !== undefined && applied === this.#encodedTrust();
+  }
+
+  #encodedTrust(): string | undefined {
+    try {
+      return encodeUserTrust(trustOf(this.#owner.signers[0]).user());
+    } catch {
+      return undefined; // a damaged file must not hold up a stop, and the controller keeps its settings
+    }
+  }
+
   /** Returns this machine's records of a controller's runs. `taskId` is undefined for a controller that has no order yet. */
   async runsOf(consumer: Address, taskId: Hex | undefined): Promise<RunRecord[]> {
     const own = await this.#owner.recent((heads) => heads.filter((head) => head.consumer === consumer));
@@ -203,7 +221,9 @@ export class Controllers {
     if (lease === undefined) return this.#abandon(post);
     const records = await this.#recordsOf(post);
     const wishes = Object.fromEntries(records.map(({ id, wishes }) => [id, wishes]));
-    const requests = { ...wishes, rotation: this.#rotation() };
+    // Another machine's settings, which may be empty, would lift the blocks of the one that launched the runs.
+    const trust = records.some(({ task }) => task) ? this.#encodedTrust() : undefined;
+    const requests = { ...wishes, rotation: this.#rotation(), trust };
     // A controller that gives no report is judged below, by its lease and by peer probes.
     const copied = () =>
       fetchSavedReport(parent, lease, timeoutSignal(REQUEST_TIMEOUT_MS)).catch(ignoreRequestFailure);
@@ -212,6 +232,7 @@ export class Controllers {
     );
     if (told !== undefined) {
       this.#deafSince.delete(lease.taskId);
+      this.#appliedTrust.set(lease.taskId, told.trust);
       const isStopping = told.records.some(
         (run) => stopRequestOf(run) && !this.#acknowledged.has(acknowledgementKey(post, run)),
       );
@@ -239,7 +260,7 @@ export class Controllers {
     if (open.length === 0 && (records.length > 0 || last !== undefined)) return;
     if (order.state === "running") {
       const { witnesses } = open[0]?.controller ?? {};
-      const isLost = await isControllerLost({ ...parent, clock }, order, witnesses);
+      const isLost = await isControllerLost({ ...parent, clock }, order, witnesses, open[0]?.task?.choice);
       // Until the controller answers again, track its runs through their orders on the chain.
       for (const record of isLost ? [] : open) await adoptOrders(owner, record);
       if (!isLost) return;

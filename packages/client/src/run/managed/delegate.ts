@@ -11,8 +11,10 @@ import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import type { Run } from "../../model/run.ts";
 import { leaseAt } from "../../model/run.ts";
 import { storedError } from "../../model/stored-error.ts";
+import { encodeUserTrust } from "../../model/user-trust.ts";
 import { encryptSpecForOrder, type PreparedTask, prepareTask } from "../../task/task.ts";
 import { addressOf } from "../../transport/signer.ts";
+import { trustOf } from "../../transport/trust-gate.ts";
 import type { Account } from "../account.ts";
 import type { ReleaseLock } from "../host.ts";
 import type { RunRecord } from "../record.ts";
@@ -23,6 +25,7 @@ import { CONTROLLER_PATHS, type ControllerBrief, controllerInputsOf, controllerT
 import { ownerOf, presignFolders } from "./bucket.ts";
 import { launchLockOf, newManagedName } from "./control.ts";
 import type { ControllerProposal } from "./proposal.ts";
+import { resolvedChoiceOf, withTaskChoice } from "./trust.ts";
 
 /** The hand-over of one submission's runs to a controller. */
 export interface Delegation {
@@ -147,7 +150,10 @@ async function launchController(
   const textOf = (record: RunRecord) => recordText.encode({ ...record, origin: {}, folder: undefined });
   const { bucket, files } = await prepareBucketAccess(account, hiring, records);
   const [orders, seen = []] = await Promise.all([market.runs(addressOf(access)), access.outcomes?.()]);
+  const source = trustOf(access);
+  const policy = await source.policy();
   const brief = {
+    trust: { user: encodeUserTrust(source.user()), choices: records.map(({ task }) => task?.choice ?? {}) },
     bucket,
     allowance: name,
     parent: addressOf(access),
@@ -155,7 +161,9 @@ async function launchController(
     overtimeSeconds,
     roomBytes,
     key: bytesToHex(account.access(records[0]?.consumer).key.reveal()),
-    records: records.map(textOf),
+    records: records.map((record) =>
+      textOf(withTaskChoice(record, resolvedChoiceOf(policy, record.task?.choice))),
+    ),
     outcomes: retainedOutcomes(mergeOutcomes(orders, account.now(), seen), account.now()),
     earlier: resumes && textOf(asEarlierRun(resumes)),
     earlierKeys: earlierKey && {

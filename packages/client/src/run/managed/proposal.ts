@@ -25,6 +25,7 @@ import type { FoundOffer } from "../../model/offer.ts";
 import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import { type PreparedTask, prepareTask } from "../../task/task.ts";
 import { addressOf, type Signer } from "../../transport/signer.ts";
+import { trustOf } from "../../transport/trust-gate.ts";
 import { labelOf } from "../record.ts";
 import { type ControllerSize, controllerTaskFile } from "./brief.ts";
 import { type BucketPlan, ownerOf, planBucketAccess } from "./bucket.ts";
@@ -120,7 +121,7 @@ export function requireManageable(
     refuse(
       "controller",
       "needs a provider that you trust: the controller's provider could take the budget, and read the data",
-      "Give --controller with its name or address. `dekuper plan --verbose` shows both.",
+      "Give --controller with its name or address. `dekuper plan --verbose` shows both. An endorsement is not enough.",
     );
   if (spec.keep !== undefined)
     refuse(
@@ -165,13 +166,14 @@ export function requireDistinctLabels(names: readonly string[]): void {
   );
 }
 
-/** Returns the nodes that are trusted with the budget and the data. */
+/** Returns the nodes that are trusted with the budget and the data. An endorsement or `trust: "anyone"` is not enough. */
 export function trustedNodes(
   network: Network,
   task: PreparedTask,
   named?: readonly Address[],
+  added: readonly Address[] = [],
 ): readonly Address[] {
-  return (named?.length ? named : undefined) ?? task.choice?.only ?? network.providers ?? [];
+  return (named?.length ? named : undefined) ?? task.choice?.only ?? network.providers ?? added;
 }
 
 /**
@@ -215,7 +217,7 @@ export async function proposeManaged<Proposal extends BaseProposal>(
   const { network } = signer.market;
   const { controller: named, signal } = options;
   const diskMiB = parseControllerDisk(options.controllerDisk);
-  const only = trustedNodes(network, task, named);
+  const only = trustedNodes(network, task, named, trustOf(signer).user().nodes);
   requireManageable(task, only);
   await signer.market.requireRevision(2, "have managed runs");
   const without = (nodes: readonly Address[]) => ({

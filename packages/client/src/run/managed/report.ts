@@ -10,6 +10,7 @@ import { withReportedExposures } from "../consent/recorded.ts";
 import { withReportedHealth } from "../health/reported-health.ts";
 import { isOpenRequest, ordersIn, type RunRecord, type RunRequest, runOf, stopRequestOf } from "../record.ts";
 import { RUN_RECORD_FORMAT, recordText } from "../record-format.ts";
+import { withOwnChoice } from "./trust.ts";
 
 /** The port that the controller listens on in its pod. Only its consumer can connect to it. */
 export const CONTROL_PORT = 7420;
@@ -23,6 +24,8 @@ export interface ControllerReport {
   readonly records: readonly RunRecord[];
   /** The address that gets the unspent money. Controllers of release 0.3.0 omit it, and cannot change it. */
   readonly refundTo?: Address | undefined;
+  /** The encoded trust settings that the controller applies. Released controllers omit them. */
+  readonly trust?: string | undefined;
 }
 
 /** Tells a controller that the user has replaced the keys `from` by `to`. */
@@ -34,6 +37,8 @@ export interface KeyRotation {
 /** Requests to stop, extend or move runs, keyed by record id. */
 export type ForwardedRequests = Readonly<Record<Hex, readonly RunRequest[]>> & {
   readonly rotation?: KeyRotation | undefined;
+  /** The user's current trust settings, encoded. */
+  readonly trust?: string | undefined;
 };
 
 /** Returns a controller's refund address after a rotation. A machine that has only older keys cannot change it back. */
@@ -41,18 +46,18 @@ export const refundAddressAfter = (current: Address, rotation: KeyRotation | und
   rotation?.from.includes(current) && isAddress(rotation.to) ? rotation.to : current;
 
 /** Serializes a report, leaving out the tasks and their secrets. */
-export function encodeReport({ at, records, refundTo }: ControllerReport): string {
+export function encodeReport({ at, records, refundTo, trust }: ControllerReport): string {
   const texts = records.map(({ task: _, secrets: __, run, ...record }) =>
     recordText.encode({ ...record, run: run?.inputs ? { ...run, inputs: withoutFiles(run.inputs) } : run }),
   );
-  return JSON.stringify({ version: 1, at, records: texts, refundTo });
+  return JSON.stringify({ version: 1, at, records: texts, refundTo, trust });
 }
 
 const withoutFiles = <Inputs extends { readonly files?: unknown }>({ files: _, ...inputs }: Inputs) => inputs;
 
 /** Throws `MESSAGE_INVALID`, `STATE_DAMAGED` or `VERSION_UNSUPPORTED`. */
 export function decodeReport(text: string): ControllerReport {
-  const { version, at, records: texts, refundTo } = tryParseJson<Record<string, unknown>>(text) ?? {};
+  const { version, at, records: texts, refundTo, trust } = tryParseJson<Record<string, unknown>>(text) ?? {};
   if (typeof version === "number" && version > 1)
     throw newerRecordError(RUN_RECORD_FORMAT, undefined, "it is a controller's");
   if (typeof at !== "number" || !Array.isArray(texts)) throw unreadableReportError();
@@ -63,7 +68,12 @@ export function decodeReport(text: string): ControllerReport {
     const ids = [id, ...(run ? [run.taskId, ...former] : []), ...ordersIn({ run })];
     if (!ids.every((one) => typeof one === "string" && isHash(one))) throw unreadableReportError();
   }
-  return { at, records, ...(typeof refundTo === "string" && isAddress(refundTo) && { refundTo }) };
+  return {
+    at,
+    records,
+    ...(typeof refundTo === "string" && isAddress(refundTo) && { refundTo }),
+    ...(typeof trust === "string" && { trust }),
+  };
 }
 
 const unreadableReportError = () =>
@@ -113,12 +123,10 @@ export function withControllerReport(
   reported: RunRecord,
   isAcknowledged: boolean,
 ): RunRecord {
-  const merged = withReport(record, reported);
+  const merged = withOwnChoice(withReport(record, reported));
   const own = record.wishes.filter((request) => request.kind === "stop" && !request.isRelayed);
   const wishes = merged.wishes.map(
-    (request) =>
-      own.find(({ id }) => id === request.id) ??
-      (request.kind === "stop" ? { ...request, isRelayed: true } : request),
+    (request) => own.find(({ id }) => id === request.id) ?? asRelayed(request),
   );
   const isOwnRetry = ([key]: [string, unknown]): boolean => own.some(({ id }) => key === `wish ${id}`);
   const retries = Object.fromEntries([
@@ -127,6 +135,12 @@ export function withControllerReport(
   ]);
   const mayOrderAgain = stopRequestOf(merged) !== undefined && !isAcknowledged;
   return { ...merged, wishes, retries, isClosed: mayOrderAgain ? undefined : merged.isClosed };
+}
+
+/** A reported move never admits strangers, because this machine would carry it out after a takeover. */
+function asRelayed(request: RunRequest): RunRequest {
+  if (request.kind === "stop") return { ...request, isRelayed: true };
+  return request.kind === "move" && request.trust ? { ...request, trust: undefined } : request;
 }
 
 /** Adds the requests that the record does not have yet. */

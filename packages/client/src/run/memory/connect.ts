@@ -80,10 +80,13 @@ export class BrowserDekuper extends Dekuper {
   }
 }
 
-function submissionOf(task: string | TaskFile, { files = [], env, signal }: BrowserTaskOptions): Submission {
+function submissionOf(
+  task: string | TaskFile,
+  { files = [], env, trust, signal }: BrowserTaskOptions,
+): Submission {
   const file = typeof task === "string" ? parseTaskFile(task) : task;
   return {
     origin: { project: file.name },
-    load: (access, salt) => loadPickedTask({ ...access, file, files, env, salt, signal }),
+    load: (access, salt) => loadPickedTask({ ...access, file, files, env, trust, salt, signal }),
   };
 }

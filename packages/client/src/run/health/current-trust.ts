@@ -1,0 +1,44 @@
+import { lostTrustOf } from "../../lease/watch/trust-watch.ts";
+import { type Condition, conditionOf } from "../../model/conditions.ts";
+import type { ProviderChoice } from "../../model/provider-choice.ts";
+import { leaseKey, type NodeLeaseRef } from "../../model/run.ts";
+import { trustOf } from "../../transport/trust-gate.ts";
+import type { Account } from "../account.ts";
+import type { RunOverview } from "../overview.ts";
+
+/** Lets the runs of one list share their reads. */
+const ENDORSEMENT_MAX_AGE_MS = 2_000;
+
+/** Returns the choice by which to judge a run's nodes. Another machine's run may have admitted anyone, so only blocks count. */
+export function recordedChoiceOf({ record }: Pick<RunOverview, "record">): ProviderChoice | undefined {
+  const isKnown = record?.run !== undefined && (record.task !== undefined || record.controller === undefined);
+  return isKnown ? record.run?.choice : { trust: "anyone" };
+}
+
+/**
+ * Adds a condition for each billed node that the policy no longer admits. A run's supervisor records these too, but a kept
+ * machine has none, and a released controller knows no policy.
+ */
+export async function withCurrentTrust(account: Account, run: RunOverview): Promise<RunOverview> {
+  if (!run.isActive) return run;
+  const { taskId, record, controller, conditions } = run;
+  const judge = async (lease: NodeLeaseRef, choice: ProviderChoice | undefined): Promise<Condition[]> => {
+    const duty = { type: "trust", lease: leaseKey(lease) } as const;
+    if (conditions.some((one) => one.type === duty.type && one.lease === duty.lease)) return [];
+    const verdict = await trustOf(account.signers[0])
+      .verdict(lease.node, choice, ENDORSEMENT_MAX_AGE_MS)
+      .catch(() => undefined); // runs must be listed even if the policy is damaged, which each launch reports
+    if (verdict === undefined || verdict.isAdmitted || verdict.reason === "unverified") return [];
+    const { error, trust } = lostTrustOf({ ...(record?.run ?? record?.task), taskId }, lease.node, verdict);
+    return [conditionOf({ ...duty, trust, since: account.now() }, error, taskId)];
+  };
+  const remedy = `It hosts the run's controller, which holds the budget. End that with \`dekuper stop ${taskId.slice(0, 10)}\`.`;
+  const [ofController, ...ofLeases] = await Promise.all([
+    controller && !controller.isGone ? judge({ ...controller, index: 0 }, { only: [controller.node] }) : [],
+    ...run.leases.map((lease) => (lease.state === "running" ? judge(lease, recordedChoiceOf(run)) : [])),
+  ]);
+  return {
+    ...run,
+    conditions: [...conditions, ...ofLeases.flat(), ...ofController.map((one) => ({ ...one, remedy }))],
+  };
+}
