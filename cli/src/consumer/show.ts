@@ -57,8 +57,8 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
   [text = ""],
   options,
 ) => {
-  const found = await findRun(await context.session(), text);
-  const run = await withCurrentTrust((await context.dekuper()).account, found);
+  const listed = await findRun(await context.session(), text);
+  const run = await withCurrentTrust((await context.dekuper()).account, listed);
   const session = sessionForConsumer(await context.session(), run.consumer);
   const { market, token } = session;
   const { record, supervisor, timeLimitAt, extendedSeconds } = run;

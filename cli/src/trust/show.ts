@@ -81,7 +81,10 @@ export const show: Handler = async (context) => {
         ),
       );
       if (!areEndorsementsRead)
-        out.paragraph("\nThe endorsements cannot be read, so endorsed nodes get nothing new.", "yellow");
+        out.paragraph(
+          `\nThe endorsements cannot be read, so endorsed nodes get nothing new. ${policy.problem}`,
+          "yellow",
+        );
       if (!nodes.some(({ isTrusted }) => isTrusted)) out.next("dekuper trust add NODE");
     },
   };

@@ -3,14 +3,16 @@
  * and each caller says how old an endorsement may be.
  */
 
-import type { Network } from "@dekuper/protocol";
+import { DekuperError, type Network } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { type Clock, systemClock } from "../base/clock.ts";
 import type { ProviderChoice } from "../model/provider-choice.ts";
 import {
+  concernAbout,
   distrustError,
   judgeNode,
   type NodeEndorsement,
+  type TrustConcern,
   type TrustPolicy,
   type TrustVerdict,
   trustPolicyOf,
@@ -33,7 +35,7 @@ interface TrustSourceOptions {
 interface Reading {
   /** When the read began, in Unix milliseconds. */
   readonly at: number;
-  readonly endorsements: Promise<readonly NodeEndorsement[] | undefined>;
+  readonly endorsements: Promise<readonly NodeEndorsement[] | Error>;
 }
 
 const cacheKeyOf = (node: Address, endorsers: readonly Address[]): string => [node, ...endorsers].join();
@@ -79,8 +81,25 @@ export class TrustSource {
     if (!verdict.isAdmitted) throw distrustError(node, verdict);
   }
 
-  #policyWith(endorsements: readonly NodeEndorsement[] | undefined): TrustPolicy {
-    return trustPolicyOf(this.#options.network, this.user(), endorsements);
+  /** Reviews a node that already runs a task. Throws `ENDORSEMENTS_UNREADABLE` if a revocation could go unnoticed. */
+  async concern(
+    node: Address,
+    choice: ProviderChoice | undefined,
+    maxAgeMs: number,
+  ): Promise<TrustConcern | undefined> {
+    const local = judgeNode(this.#policyWith([]), node, choice);
+    if (local.reason === "blocked") return { verdict: local };
+    const read = await this.#endorsementsOf(node, maxAgeMs);
+    if (read instanceof Error)
+      throw new DekuperError("ENDORSEMENTS_UNREADABLE", read.message, { cause: read });
+    return concernAbout(this.#policyWith(read), node, choice);
+  }
+
+  #policyWith(read: readonly NodeEndorsement[] | Error): TrustPolicy {
+    const { network } = this.#options;
+    return read instanceof Error
+      ? { ...trustPolicyOf(network, this.user(), undefined), problem: read.message }
+      : trustPolicyOf(network, this.user(), read);
   }
 
   #endorsers(): Address[] {
@@ -95,12 +114,16 @@ export class TrustSource {
     const reading = { at: now, endorsements: this.#read(endorsers, [node]) };
     this.#readings.set(key, reading);
     const endorsements = await reading.endorsements;
-    if (endorsements === undefined && this.#readings.get(key) === reading) this.#readings.delete(key);
+    if (endorsements instanceof Error && this.#readings.get(key) === reading) this.#readings.delete(key);
     return endorsements;
   }
 
   async #read(endorsers: readonly Address[], nodes?: readonly Address[]): Reading["endorsements"] {
     if (endorsers.length === 0) return [];
-    return this.#options.endorsements?.(endorsers, nodes).catch(() => undefined); // the verdict is then `unverified`
+    const { endorsements } = this.#options;
+    if (endorsements === undefined) return new Error("The connections were not given `market.directory`.");
+    return endorsements(endorsers, nodes).catch((error: unknown) =>
+      error instanceof Error ? error : new Error(String(error)),
+    );
   }
 }

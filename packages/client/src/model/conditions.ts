@@ -45,7 +45,7 @@ const DUTIES = {
     remedy: "Check this machine's connection. `dekuper stop RUN --now` ends the billing.",
   },
   chain: { title: "The run's balance and orders cannot be checked", remedy: CHECK_RPC },
-  trust: { title: "The provider is outside your trust policy", remedy: "Leave it with `dekuper move RUN`." },
+  trust: { title: "The provider has lost trust", remedy: "Leave it with `dekuper move RUN`." },
   "trust-check": { title: "The provider cannot be checked against your trust policy", remedy: CHECK_RPC },
   launch: { title: "The run cannot be launched", remedy: READ_LOG },
   replacement: { title: "The provider cannot be replaced", remedy: READ_LOG },
@@ -59,6 +59,7 @@ export type DutyType = keyof typeof DUTIES;
 
 export interface LostTrust {
   readonly node: Address;
+  /** The policy's verdict, which may still admit a node whose endorsement was revoked. */
   readonly reason: TrustVerdict["reason"];
   readonly endorser?: Address | undefined;
   /** The names of the secrets to rotate. */

@@ -31,6 +31,8 @@ export interface TrustPolicy {
   readonly endorsers: readonly Endorser[];
   /** What those endorsers say about each node. Undefined if the registry cannot be read. */
   readonly endorsements: ReadonlyMap<Address, readonly NodeEndorsement[]> | undefined;
+  /** Why the registry cannot be read. */
+  readonly problem?: string | undefined;
 }
 
 export interface TrustVerdict {
@@ -46,6 +48,8 @@ export interface TrustVerdict {
   readonly endorser?: Endorser | undefined;
   /** How the endorsement has ended. */
   readonly lapse?: Exclude<NodeEndorsement["status"], "active"> | undefined;
+  /** For `unverified`: why the registry cannot be read. */
+  readonly problem?: string | undefined;
   /** Where the `only` came from. */
   readonly source?: "task-file" | "option" | "earlier-run" | undefined;
 }
@@ -91,8 +95,30 @@ export function judgeNode(policy: TrustPolicy, address: Address, choice: Provide
   }
   if (choice.trust === "anyone") return { ...TOLERATED, reason: "anyone" };
   if (!policy.exists) return { ...TOLERATED, reason: "no-policy" };
-  const isUnknown = policy.endorsements === undefined && policy.endorsers.length > 0;
-  return lapsed ?? { ...REFUSED, reason: isUnknown ? "unverified" : "stranger" };
+  if (policy.endorsements === undefined && policy.endorsers.length > 0)
+    return { ...REFUSED, reason: "unverified", problem: policy.problem };
+  return lapsed ?? { ...REFUSED, reason: "stranger" };
+}
+
+/** Why the user should reconsider a node that already runs their task. */
+export interface TrustConcern {
+  readonly verdict: TrustVerdict;
+  /** Set if the node is still admitted on other grounds, although this endorser has revoked its endorsement. */
+  readonly revokedBy?: Endorser | undefined;
+}
+
+export function concernAbout(
+  policy: TrustPolicy,
+  node: Address,
+  choice?: ProviderChoice,
+): TrustConcern | undefined {
+  const verdict = judgeNode(policy, node, choice);
+  if (!verdict.isAdmitted) return { verdict };
+  const revoked = policy.endorsements?.get(getAddress(node))?.filter(({ status }) => status === "revoked");
+  const revokedBy = policy.endorsers.find(({ address }) =>
+    revoked?.some(({ endorser }) => getAddress(endorser) === address),
+  );
+  return revokedBy && { verdict, revokedBy };
 }
 
 /** Lists every node that is trusted for a run with this `choice`. */
@@ -123,6 +149,7 @@ const LAPSES = {
 export function describeVerdict({
   reason,
   endorser,
+  problem,
   lapse = "revoked",
   source = "task-file",
 }: TrustVerdict): string {
@@ -147,7 +174,7 @@ export function describeVerdict({
     case "lapsed":
       return `no longer endorsed by ${name}, ${LAPSES[lapse]}`;
     case "unverified":
-      return "not trusted while the endorsements cannot be read";
+      return `not trusted while the endorsements cannot be read${problem ? ` (${problem.replace(/\.$/, "")})` : ""}`;
   }
 }
 

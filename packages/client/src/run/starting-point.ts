@@ -7,7 +7,7 @@ import { type ResumeSummary, resumeTask } from "../lease/resume/resume-task.ts";
 import { noEarlierSaveError } from "../lease/resume/snapshot-picks.ts";
 import { resumedProviderChoice } from "../model/provider-choice.ts";
 import { leaseAt } from "../model/run.ts";
-import { describeVerdict } from "../model/trust.ts";
+import { describeVerdict, distrustError } from "../model/trust.ts";
 import type { PreparedTask } from "../task/task.ts";
 import { addressOf } from "../transport/signer.ts";
 import { askStatus } from "../transport/status.ts";
@@ -74,6 +74,8 @@ export async function proposeWarmMachine(
     const problem = whyNotReusable(revealSharedSecrets(kept, task, access.key), task);
     const { node, provider } = leaseAt(kept, 0);
     const trust = await trustOf(access).verdict(node, task.choice);
+    // An outage is no reason to give up the machine.
+    if (problem === undefined && trust.reason === "unverified") throw distrustError(node, trust);
     if (problem !== undefined || !trust.isAdmitted) {
       const why = problem ? `the task differs in its ${problem}` : `${provider} is ${describeVerdict(trust)}`;
       const fate =

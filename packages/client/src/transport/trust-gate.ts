@@ -68,15 +68,17 @@ const OPEN_CHANNELS: ReadonlySet<UnaryRequestKind> = new Set([
 
 /** How old an endorsement may be during an upload, which makes many requests a second. */
 const UPLOAD_MAX_AGE_MS = 5_000;
+const PROBE_MAX_AGE_MS = 60_000;
 const PREPARE_POLL_FIELDS = ["order", "index", "envelope", "acceptsInterruption"];
 
 /** Returns how old an endorsement may be. By default it is read again, as for each key and each batch of presigned URLs. */
 function maxAgeMsOf(kind: UnaryRequestKind, request: object): number {
   switch (kind) {
-    // Waiting for capacity must cost no RPC calls. Searches and watches refresh the endorsements.
+    // Waiting for capacity must cost no RPC calls. The request repeats that of a search, which read the endorsements.
     case "offer":
-    case "probe":
       return Number.POSITIVE_INFINITY;
+    case "probe":
+      return PROBE_MAX_AGE_MS;
     case "prepare":
       return Object.keys(request).every((field) => PREPARE_POLL_FIELDS.includes(field))
         ? UPLOAD_MAX_AGE_MS

@@ -212,7 +212,7 @@ export const taskFileSchema = z
         "Number of providers that share the workers evenly. For a range, as many as are free, each with the same share. For any, as few as have room for all workers. Default: 1.",
       ),
     only: nodeAddressesSchema.describe(
-      "Addresses of the only nodes that may run the task. Default: all of the market.",
+      "Addresses of the only nodes that may run the task. They count as trusted. Default: all that your trust policy admits.",
     ),
     never: nodeAddressesSchema.describe("Addresses of nodes that must not run the task."),
     region: z

@@ -12,6 +12,7 @@ import { taskKeyOf } from "../../model/keys.ts";
 import { leaseKey, type NodeLeaseRef, type OrderedLease, peersOfSite, type Run } from "../../model/run.ts";
 import { isDistrust, isUnverified } from "../../model/trust.ts";
 import { type OtherKeys, volumeKeysOf } from "../../model/volume-keys.ts";
+import { credentialsOf } from "../../task/env/credentials.ts";
 import { askStatus, isUnreadableResponse, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { connectionsFor } from "../../transport/trust-gate.ts";
 import { Duties } from "../duties.ts";
@@ -38,19 +39,22 @@ export async function distributeTaskKey(
   const hired = sites.flatMap((site) => run.leases[site] ?? []);
   await Promise.all(
     hired.map(async ({ taskId, index, node, provider }, at) => {
-      await sendTaskKey(options, sites[at] ?? 0).catch(async (cause) => {
+      let wasSent = false;
+      const onFailure = (error: unknown): void => {
+        wasSent ||= !isWithheld(error);
+      };
+      await sendTaskKey(options, sites[at] ?? 0, onFailure).catch(async (cause) => {
         signal?.throwIfAborted();
         // A refused node must not keep its lease by claiming that it has the key.
-        const isWithheld = isDistrust(cause) || isUnverified(cause);
-        if (!isWithheld && (await hasKey(options, { taskId, index, node }))) return;
+        if (!isWithheld(cause) && (await hasKey(options, { taskId, index, node }))) return;
         await market.stopLeases(
           taskId,
           hired.map(({ index }) => index),
         );
-        if (isWithheld)
+        if (isWithheld(cause))
           throw new DekuperError(
             "NODE_UNTRUSTED",
-            `${cause.message} It got the order but not the task's key, and its billing was stopped.`,
+            `${cause.message} Its billing was stopped. ${describeKeyExposure(run, wasSent)}`,
             { details: { ...cause.details, taskId }, cause, retryable: true },
           );
         throw new DekuperError(
@@ -67,6 +71,14 @@ export async function distributeTaskKey(
         );
     }),
   );
+}
+
+const isWithheld = (error: unknown): boolean => isDistrust(error) || isUnverified(error);
+
+function describeKeyExposure(run: Run, wasSent: boolean): string {
+  if (!wasSent) return "It did not get the task's key.";
+  const secrets = new Intl.ListFormat("en").format(credentialsOf(run));
+  return `An earlier attempt may have given it the task's key${secrets && `, so rotate ${secrets}`}.`;
 }
 
 /** Checks whether a node received the key even though its confirmation did not arrive. */
@@ -99,7 +111,11 @@ export async function buildStartRequest(
 }
 
 /** Repeats `offerTaskKey` until it succeeds, and throws the node's error after three minutes. */
-export async function sendTaskKey(options: KeyDeliveryOptions, site: number): Promise<void> {
+export async function sendTaskKey(
+  options: KeyDeliveryOptions,
+  site: number,
+  onFailure?: (error: unknown) => void,
+): Promise<void> {
   const { run, signal, duties = new Duties(run.taskId) } = options;
   const lease = run.leases[site];
   if (lease === undefined) return;
@@ -107,7 +123,10 @@ export async function sendTaskKey(options: KeyDeliveryOptions, site: number): Pr
   const until = Date.now() + KEY_DELIVERY_TIMEOUT_MS;
   const outcome = await duties.persist(duty, () => offerTaskKey(options, site), {
     signal,
-    mayRetry: (error) => !isDistrust(error) && Date.now() < until,
+    mayRetry: (error) => {
+      onFailure?.(error);
+      return !isDistrust(error) && Date.now() < until;
+    },
   });
   if (outcome.kind === "done") return;
   duties.withdraw(duty);
@@ -141,7 +160,7 @@ export async function offerTaskKey(options: KeyDeliveryOptions, site: number): P
     );
   } catch (error) {
     signal?.throwIfAborted();
-    if (isDistrust(error) || isUnverified(error)) throw error;
+    if (isWithheld(error)) throw error;
     // An unreadable response means that the node probably has the key. If it is still waiting, `watchRun` resends the key.
     if (!isUnreadableResponse(error)) {
       // Stop retrying if the lease has ended; its status says why. Check the task too, because a lagging RPC may not have it

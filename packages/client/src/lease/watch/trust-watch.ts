@@ -1,12 +1,12 @@
 /**
- * Reports a run's provider that the trust policy no longer admits. The run continues, because stopping it could not recall
- * anything, and might cost days of work over an endorsement that has merely expired.
+ * Reports a run's provider that is no longer admitted, or whose endorsement was revoked. The run continues, because stopping
+ * it could not recall anything, and might cost days of work over an endorsement that has merely expired.
  */
 
 import { DekuperError } from "@dekuper/protocol";
 import type { LostTrust } from "../../model/conditions.ts";
 import { type KnownRun, leaseKey, type NodeLeaseRef, trustChoiceOf } from "../../model/run.ts";
-import { describeVerdict, distrustError, type TrustVerdict } from "../../model/trust.ts";
+import { describeVerdict, type TrustConcern } from "../../model/trust.ts";
 import { credentialsOf, hasBucketAccess } from "../../task/env/credentials.ts";
 import { trustOf } from "../../transport/trust-gate.ts";
 import type { RunWatchOptions } from "./watch-options.ts";
@@ -18,22 +18,27 @@ const ENDORSEMENT_MAX_AGE_MS = 60_000;
 export function lostTrustOf(
   { taskId, spec, secrets: names }: Pick<KnownRun, "taskId" | "spec" | "secrets">,
   node: NodeLeaseRef["node"],
-  verdict: TrustVerdict,
+  { verdict, revokedBy }: TrustConcern,
 ): { readonly error: DekuperError; readonly trust: LostTrust } {
   const secrets = spec ? credentialsOf({ spec, secrets: names }) : [];
   const id = taskId.slice(0, 10);
   const message = [
-    `${node} is ${describeVerdict(verdict)}.`,
+    revokedBy
+      ? `${revokedBy.name ?? revokedBy.address} has revoked its endorsement of ${node}.`
+      : `${node} is ${describeVerdict(verdict)}.`,
     secrets.length > 0 && `Rotate ${new Intl.ListFormat("en").format(secrets)}, which it could read.`,
     spec === undefined && "Rotate any secrets that the run has.",
     spec &&
       hasBucketAccess({ spec }) &&
       "Its presigned URLs work until they expire, or until you rotate the bucket's key.",
   ];
+  const state = verdict.isAdmitted
+    ? `It is ${describeVerdict(verdict)}, so it gets data until you run \`dekuper trust block ${node}\`.`
+    : "It gets nothing new, but is still paid.";
   return {
-    trust: { node, reason: verdict.reason, endorser: verdict.endorser?.address, secrets },
+    trust: { node, reason: verdict.reason, endorser: (revokedBy ?? verdict.endorser)?.address, secrets },
     error: new DekuperError("NODE_UNTRUSTED", message.filter(Boolean).join(" "), {
-      hint: `It gets nothing new, but is still paid. Leave it with \`dekuper move ${id}\` or \`dekuper stop ${id}\`.`,
+      hint: `${state} Leave it with \`dekuper move ${id}\` or \`dekuper stop ${id}\`.`,
     }),
   };
 }
@@ -44,6 +49,7 @@ export class TrustWatch {
   readonly #lease: NodeLeaseRef;
   readonly #signal: AbortSignal;
   #state: "idle" | "checking" | "ended" = "idle";
+  #reported: string | undefined;
 
   constructor(
     options: Pick<RunWatchOptions, "links" | "market" | "duties">,
@@ -74,12 +80,14 @@ export class TrustWatch {
   async #check(run: KnownRun): Promise<void> {
     const { duties } = this.#options;
     const { node } = this.#lease;
-    const verdict = await trustOf(this.#options).verdict(node, trustChoiceOf(run), ENDORSEMENT_MAX_AGE_MS);
+    const concern = await trustOf(this.#options).concern(node, trustChoiceOf(run), ENDORSEMENT_MAX_AGE_MS);
     if (this.#state === "ended" || this.#signal.aborted) return;
-    if (verdict.reason === "unverified") throw distrustError(node, verdict);
     const duty = { type: "trust", lease: leaseKey(this.#lease) } as const;
-    if (verdict.isAdmitted) return duties.succeeded(duty);
-    const { error, trust } = lostTrustOf(run, node, verdict);
+    if (concern === undefined) return duties.succeeded(duty);
+    const { error, trust } = lostTrustOf(run, node, concern);
+    // A condition is announced once for each error code, but a revocation after an expiry is news.
+    if (error.message !== (this.#reported ?? error.message)) duties.withdraw(duty);
+    this.#reported = error.message;
     duties.failed({ ...duty, trust }, error);
   }
 }

@@ -16,7 +16,7 @@ export function recordedChoiceOf({ record }: Pick<RunOverview, "record">): Provi
 }
 
 /**
- * Adds a condition for each billed node that the policy no longer admits. A run's supervisor records these too, but a kept
+ * Adds a condition for each billed node that has lost trust. A run's supervisor records these too, but a kept
  * machine has none, and a released controller knows no policy.
  */
 export async function withCurrentTrust(account: Account, run: RunOverview): Promise<RunOverview> {
@@ -25,11 +25,11 @@ export async function withCurrentTrust(account: Account, run: RunOverview): Prom
   const judge = async (lease: NodeLeaseRef, choice: ProviderChoice | undefined): Promise<Condition[]> => {
     const duty = { type: "trust", lease: leaseKey(lease) } as const;
     if (conditions.some((one) => one.type === duty.type && one.lease === duty.lease)) return [];
-    const verdict = await trustOf(account.signers[0])
-      .verdict(lease.node, choice, ENDORSEMENT_MAX_AGE_MS)
-      .catch(() => undefined); // runs must be listed even if the policy is damaged, which each launch reports
-    if (verdict === undefined || verdict.isAdmitted || verdict.reason === "unverified") return [];
-    const { error, trust } = lostTrustOf({ ...(record?.run ?? record?.task), taskId }, lease.node, verdict);
+    const concern = await trustOf(account.signers[0])
+      .concern(lease.node, choice, ENDORSEMENT_MAX_AGE_MS)
+      .catch(() => undefined); // runs must be listed even if the policy cannot be read, which supervisors report
+    if (concern === undefined) return [];
+    const { error, trust } = lostTrustOf({ ...(record?.run ?? record?.task), taskId }, lease.node, concern);
     return [conditionOf({ ...duty, trust, since: account.now() }, error, taskId)];
   };
   const remedy = `It hosts the run's controller, which holds the budget. End that with \`dekuper stop ${taskId.slice(0, 10)}\`.`;
