@@ -195,7 +195,7 @@ contract EndorsementRegistry {
 
     /// @dev A registered node has a payee until it is retired. Reading the flag itself would also load the node's whole offer.
     function _isRetired(address node) private view returns (bool) {
-        // slither-disable-next-line unused-return,calls-loop
+        // slither-disable-next-line unused-return
         try nodes.payeeOf(node) {
             return false;
         } catch {
@@ -206,7 +206,6 @@ contract EndorsementRegistry {
     /// @dev Stays true if the node returns to that owner. Revision 1 lacks `hasOwned`, and its nodes never change hands.
     /// Starving the call of gas gains nothing: the remaining 1/64 of its cost is too little to return.
     function _hasHandedOver(address node, address owner) private view returns (bool) {
-        // slither-disable-next-line calls-loop
         try nodes.hasOwned(node, owner) returns (bool hasOwned) {
             return hasOwned;
         } catch {

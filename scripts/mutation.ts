@@ -1,7 +1,7 @@
 /**
  * Mutation testing: puts one small fault after another into the contracts, and reports the faults that no test notices.
  * `node scripts/mutation.ts` writes `contracts/mutation.json`; with `--match TEXT` it judges only the faults whose line
- * contains this text, and writes nothing.
+ * contains this text, and writes nothing. `--contract NAME` does the same for one contract, with only the suite of that name.
  */
 import { globSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -26,7 +26,10 @@ interface SyntaxNode {
   readonly [field: string]: unknown;
 }
 
-const files = globSync("contracts/*.sol", { cwd: root }).sort();
+const { match, contract } = parseArgs({
+  options: { match: { type: "string", default: "" }, contract: { type: "string" } },
+}).values;
+const files = globSync(`contracts/${contract ?? "*"}.sol`, { cwd: root }).sort();
 /** These tests measure the optimized code, or do not deploy what is in memory. */
 const unfitTests = /(gas|deploy|released)\.test\.ts$|block\.number/;
 const sources = readSources(files);
@@ -117,7 +120,7 @@ const { artifacts } = hre;
 const readArtifact = artifacts.readArtifact.bind(artifacts);
 artifacts.readArtifact = async (name) => {
   const artifact = await readArtifact(name);
-  const found = deployed.find((contract) => contract.name === artifact.contractName);
+  const found = deployed.find((one) => one.name === artifact.contractName);
   if (found === undefined) return artifact;
   return {
     ...artifact,
@@ -132,6 +135,9 @@ mocha.cleanReferencesAfterRun(false).grep(unfitTests).invert();
 for (const file of globSync("test/contracts/*.test.ts", { cwd: root }).sort())
   if (!unfitTests.test(file)) mocha.addFile(join(root, file));
 await mocha.loadFilesAsync();
+if (contract !== undefined) mocha.suite.suites = mocha.suite.suites.filter(({ title }) => title === contract);
+if (files.length === 0 || mocha.suite.suites.length === 0)
+  throw new Error(`No contract and suite are called ${contract}.`);
 const { networkHelpers } = await import("../test/contracts/chain.ts");
 
 /** Runs the tests up to the first failure. The suite that failed goes first the next time: it is likely to fail again. */
@@ -148,7 +154,6 @@ async function passes(contracts: readonly CompiledContract[]): Promise<boolean> 
   return failed === undefined;
 }
 
-const { match } = parseArgs({ options: { match: { type: "string", default: "" } } }).values;
 const lineOf = ({ file, line }: Mutant) => (sources.get(file) ?? "").split("\n")[line - 1]?.trim() ?? "";
 if (!(await passes(compile(sources)))) throw new Error("The tests fail without any fault.");
 
@@ -168,7 +173,7 @@ for (const mutant of files.flatMap(mutantsOf).filter((each) => lineOf(each).incl
 }
 const score = Number((killed / (killed + survivors.length)).toFixed(3));
 console.log(`${killed} killed, ${survivors.length} survived: ${score}`);
-if (match === "") {
+if (match === "" && contract === undefined) {
   const report = { mutants: killed + survivors.length, killed, score, survivors };
   writeFileSync(join(root, "contracts/mutation.json"), `${JSON.stringify(report, null, 2)}\n`);
 }

@@ -13,7 +13,8 @@ import { pythonPrograms } from "./python-programs.ts";
 /** Slither's checks that give false positives here, with the reason. */
 const answered = {
   timestamp: "Pay follows the blocks' timestamps. A block producer can move them by seconds only.",
-  "calls-loop": "An order calls the node registry once for each of its nodes, at most 64 times.",
+  "calls-loop":
+    "An order calls the node registry once for each of its nodes, at most 64 times. Readers of endorsements choose their page size.",
   "reentrancy-events":
     "The events follow calls to our own contracts, and deposits hold the reentrancy guard.",
   "reentrancy-no-eth": "A claim pays and then prepays. It calls only our own contracts, which call nobody.",

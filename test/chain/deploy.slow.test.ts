@@ -68,7 +68,7 @@ describe("npm run deploy", { concurrency: 2 }, () => {
       assert.equal(again.code, 0, again.said);
       const market = createMarket({ network: network() });
       assert.equal(network().deployment.token, getContractAddress({ from: address, nonce: 0n }));
-      assert.equal(await market.publicClient.getTransactionCount({ address }), 3);
+      assert.equal(await market.publicClient.getTransactionCount({ address }), 4);
       assert.partialDeepStrictEqual(await market.inspect(), {
         issuer: address,
         feeBps: 0,
@@ -121,12 +121,33 @@ describe("npm run deploy", { concurrency: 2 }, () => {
     ]);
   });
 
+  it("adds the endorsement registry and an endorser to a market of 0.1.0, and changes nothing else", async (t) => {
+    const chain = await startTestChain(undefined, { isReleased: true });
+    t.after(() => chain.stop());
+    const { address, folder, deploy, read, network } = await aFounder(0n);
+    writeFileSync(join(folder, "network.json"), JSON.stringify(chain.network));
+    const before = network().deployment;
+    await chain.control.setBalance({ address, value: parseEther("1") });
+    assert.match((await deploy(["--endorser", address])).said, /--add-endorsement-registry/);
+    const add = async (endorser: string) =>
+      (await deploy(["--add-endorsement-registry", "--endorser", endorser])).said;
+    assert.match(await add(`${address}=Vision Lab`), /Added the endorsement registry/);
+    assert.match(await add(address), /nothing was deployed/);
+    const endorsementRegistry = getContractAddress({ from: address, nonce: 0n });
+    const endorsementRegistryBlock = Number((await chain.deployer.market.head()).number);
+    assert.deepEqual(network().deployment, { ...before, endorsementRegistry, endorsementRegistryBlock });
+    assert.deepEqual(network().endorsers, [{ address, name: "Vision Lab" }]);
+    assert.partialDeepStrictEqual(JSON.parse(read("verification/contracts.json")), [
+      { address: endorsementRegistry },
+    ]);
+  });
+
   it("asks for a rollup's L1 fee too", async (t) => {
     const rollup = await startTestChain();
     t.after(() => rollup.stop());
     await chargeL1Fee(rollup, parseEther("1"));
     const { said } = await (await aFounder(0n)).deploy(["--rpc-url", rollup.rpcUrl, "--credits"]);
-    assert.match(said, /needs 6.1 ETH/);
+    assert.match(said, /needs 8.1 ETH/);
   });
 
   it("founds a market with a given token, whose sources compile to what it has sent, and keeps its terms", async () => {
@@ -142,12 +163,15 @@ describe("npm run deploy", { concurrency: 2 }, () => {
       "2.5",
       "--fee-recipient",
       recipient,
+      "--endorser",
+      recipient,
     ]);
+    assert.deepEqual(network().endorsers, [{ address: recipient }]);
     assert.match(founded.said, new RegExp(`2.5 %, to ${recipient}`));
     assert.deepEqual(Object.keys(network().images), ["busybox", "torch"]);
 
     const [tasks, ...others] = JSON.parse(read("verification/contracts.json")) as Verification[];
-    assert.equal(others.length, 3);
+    assert.equal(others.length, 4);
     const solc = createRequire(import.meta.url)("solc");
     assert.ok(tasks && `v${solc.version()}`.startsWith(tasks.compiler));
     const [source = "", name = ""] = tasks.contract.split(":");
@@ -180,6 +204,8 @@ describe("npm run deploy", { concurrency: 2 }, () => {
       [["--credits"], /no market yet.*--rpc-url/s],
       [rpc, /Give --token ADDRESS/],
       [[...rpc, "--token", freshAccount().address], /is not a token/],
+      [[...rpc, "--credits", "--endorser", "North"], /--endorser: got "North"/],
+      [[...rpc, "--credits", "--endorser", `${poor.address}=`], /--endorser: expected a name/],
       [[...rpc, "--credits", "--fee", "6"], /from 0 to 5/],
       [[...rpc, "--credits", "--image", "torch=pytorch:latest"], /expected NAME=HOST/],
       [

@@ -37,9 +37,11 @@ describe("scripts/deploy.ts", function () {
     const { taskRegistry, deploymentBlock, deploymentBlockHash } = deployment;
     expect((await chain.getBlock(deploymentBlock))?.hash).to.equal(deploymentBlockHash);
     expect(await chain.getCode(taskRegistry, deploymentBlock - 1)).to.equal("0x");
-    const { allowanceRegistry = "", allowanceRegistryBlock = 0 } = deployment;
-    expect(await chain.getCode(allowanceRegistry, allowanceRegistryBlock - 1)).to.equal("0x");
-    expect(await chain.getCode(allowanceRegistry, allowanceRegistryBlock)).not.to.equal("0x");
+    for (const name of ["allowanceRegistry", "endorsementRegistry"] as const) {
+      const [address = "", block = 0] = [deployment[name], deployment[`${name}Block`]];
+      expect(await chain.getCode(address, block - 1)).to.equal("0x");
+      expect(await chain.getCode(address, block)).not.to.equal("0x");
+    }
     const tasks = await ethers.getContractAt("TaskRegistry", taskRegistry);
     const market = tasks.connect(chain) as typeof tasks;
     expect(await market.feeBps()).to.equal(250);

@@ -1,7 +1,18 @@
 import { MAX_LEASES } from "@dekuper/protocol";
 import { expect } from "chai";
 import hre from "hardhat";
-import { account, DOLLAR, ethers, HOUR, loadFixture, networkHelpers } from "./chain.ts";
+import {
+  account,
+  consumer,
+  DOLLAR,
+  ethers,
+  HOUR,
+  loadFixture,
+  networkHelpers,
+  node,
+  now,
+  owner,
+} from "./chain.ts";
 import { measureLife } from "./gas.ts";
 import { busyMarket } from "./market.ts";
 
@@ -29,6 +40,23 @@ function registryOf(count: number): Record<string, string> {
 describe("Gas", () => {
   it("of a life with one claim is below 400,000", async () => {
     expect(await measureLife()).to.be.below(400_000);
+  });
+
+  it("of an endorsement is below 160,000, and strangers cannot raise that of reading it", async () => {
+    const { nodes } = await loadFixture(busyMarket);
+    const registry = await ethers.deployContract("EndorsementRegistry", [nodes]);
+    const expiry = (await now()) + HOUR;
+    const endorse = async (note = "", by = consumer) =>
+      (await (await registry.connect(by).endorseNode(node, owner, expiry, note)).wait())?.gasUsed;
+    expect(await endorse()).to.be.below(160_000);
+    expect(await endorse()).to.be.below(50_000);
+    await endorse("n".repeat(128));
+    const reading = (subjects = [node]) => registry.read.estimateGas(consumer, subjects);
+    const alone = await reading();
+    // Clients read 200 rows at a time.
+    expect(200n * (alone - (await reading([])))).to.be.below(READ_LIMIT / 5);
+    for (const index of [4, 5, 6]) await endorse("spam", account(index));
+    expect(await reading()).to.equal(alone);
   });
 
   it("of an order for 64 nodes is below EIP-7825's 16.7 million", async () => {

@@ -17,7 +17,7 @@ export const list: Handler<{ by?: string }> = async (context, [text = ""], optio
   const subject = text === "" ? undefined : readAddress(text, "address");
   const by = options.by === undefined ? undefined : readAddress(options.by, "--by");
   const market = await context.readMarket();
-  const chosen = chosenEndorsers(context, market.network);
+  const chosen = await chosenEndorsers(context, market.network);
   const address = subject ?? by ?? (await context.session()).key.account.address;
   const [{ endorsements, total }, head] = await Promise.all([
     subject ? readAbout(market, subject, by, chosen) : market.endorsements.by(address, { count: Infinity }),

@@ -1,9 +1,11 @@
 /** Finds who vouches for nodes, for display. Only the endorsers that the user has chosen count, since a node can endorse itself. */
 
-import { type Endorsement, endorserName, type Market } from "@dekuper/client/internal";
+import { type Endorsement, endorserName, type Market, trustPolicyOf } from "@dekuper/client/internal";
+import { readUserTrust } from "@dekuper/client/node/internal";
 import { isDekuperError, type Network } from "@dekuper/protocol";
 import { type Address, getAddress } from "viem";
 import type { CommandContext } from "../context.ts";
+import { runsFolder, stateFolder } from "../folders.ts";
 
 /** A chosen endorser whose endorsement of a node is active. */
 export interface ActiveEndorser {
@@ -17,8 +19,12 @@ export interface Endorsed {
   readonly endorsedBy?: readonly ActiveEndorser[] | null;
 }
 
-export function chosenEndorsers(context: CommandContext, network: Network): Address[] {
-  return context && (network.endorsers ?? []).map(({ address }) => address);
+/** Returns the market's endorsers, as the user has changed them with `dekuper trust`. */
+export async function chosenEndorsers(context: CommandContext, network: Network): Promise<Address[]> {
+  // A provider's commands take the network from node.yaml, and may find no network file.
+  const found = await context.findNetwork().catch(() => undefined);
+  const user = readUserTrust(runsFolder(found?.stateDir ?? stateFolder(context.env), network));
+  return trustPolicyOf(network, user, []).endorsers.map(({ address }) => getAddress(address));
 }
 
 /** Returns these endorsers' entries about an address, of either kind and in any status. */
@@ -38,7 +44,7 @@ export async function readEndorsed(
   nodes: readonly Address[],
 ): Promise<(node: Address) => Endorsed> {
   try {
-    const endorsers = chosenEndorsers(context, network);
+    const endorsers = await chosenEndorsers(context, network);
     if (endorsers.length === 0) return () => ({});
     const active = (await endorsements.ofNodes(nodes, endorsers)).filter(({ status }) => status === "active");
     const byNode = Map.groupBy(active, ({ subject }) => subject);

@@ -13,7 +13,7 @@ interface Options {
 
 /** `dekuper node start`: runs the daemon until it is stopped. The daemon loses no state across a restart. */
 export const start: Handler<Options> = async (context, _, options) => {
-  const { checkSettings, loadConfig, runOracle } = await import("@dekuper/node");
+  const { checkSettings, loadConfig, networkOf, nodeAddressOf, runOracle } = await import("@dekuper/node");
   const config = loadConfig(options.config, context.env);
   if (options.check === true) {
     await checkSettings(config, context.signal);
@@ -24,11 +24,20 @@ export const start: Handler<Options> = async (context, _, options) => {
     await context.confirm(`${question} Registering costs gas.`);
   }
   if (options.createKey === true) await createMissingKey(config);
+  const network = networkOf(config);
   const reload = (text?: string) => loadConfig(options.config, context.env, text);
   const oracle = await runOracle({ config, reload, signal: context.signal });
   reduceBufferGcOverhead();
   const interrupted = context.signal.aborted || once(context.signal, "abort");
   try {
+    const local = network.local ? await context.findNetwork().catch(() => undefined) : undefined;
+    if (local !== undefined) {
+      const { endorseLocalNode } = await import("../endorsement/local-node.ts");
+      const node = { address: await nodeAddressOf(config), network, stateDir: config.stateDir };
+      await endorseLocalNode(local, node).catch((error: Error) =>
+        context.out.warn(`The local market has not endorsed this node. ${error.message}`),
+      );
+    }
     await Promise.race([oracle.ended, interrupted]);
   } finally {
     await oracle.stop();

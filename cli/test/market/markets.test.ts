@@ -145,6 +145,27 @@ describe("dekuper market", () => {
     assert.match((await joinWith(older)).stderr, /lacks the allowance registry/);
   });
 
+  it("takes a file that adds endorsements as the same market, and asks before its endorsers change", async () => {
+    const { run, joinWith } = aUser();
+    const { network, deployer } = fixture.market;
+    const older = { deployment: { ...network.deployment, endorsementRegistry: undefined } };
+    const endorsers = [{ address: deployer.address, name: "North" }];
+    assert.match((await joinWith({ ...older, endorsers })).stderr, /no\s+endorsement\s+registry/);
+    await joinWith(older);
+    const account = (await run(["account", "--json"])).json();
+    assert.match((await joinWith({ endorsers })).stdout, /^endorser +0x\w{40} \(North\)$/m);
+    assert.deepEqual((await run(["account", "--json"])).json(), account);
+    for (const [change, words] of [
+      [older, /lacks the endorsement registry/],
+      [{}, /drops the endorsers/],
+      [{ endorsers: [{ address: account.address }] }, /endorses\s+them/],
+    ] as const) {
+      const { code, stderr } = await joinWith(change);
+      assert.notEqual(code, 0);
+      assert.match(stderr, words);
+    }
+  });
+
   it("lets the founder alone issue credits, into a member's balance", async () => {
     const { run, joinWith } = aUser();
     const { deployer } = fixture.market;
