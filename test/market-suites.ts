@@ -91,6 +91,7 @@ export const marketSuites: readonly Suite[] = [
       packages: { needs: ["root", "images"] },
       "previous-save": { needs: isolatedLightPods },
       "torch-versions": { needs: ["conda"] },
+      secrets: { needs: isolatedLightPods },
       volumes: { needs: isolatedLightPods },
     },
   ),

@@ -48,10 +48,10 @@ D=\${BASE:-/data}  # with a default
 E=pa$sword        # not expanded
 \`\`\`
 
-**Logs mask up to ${MAX_SECRETS} secrets** from your shell or an \`envFile\`, including each of their lines and their shell, JSON and URL encodings. A variable is a secret if its name
-suggests it, like \`HF_TOKEN\`, or if its value looks like a token, a password or a URL with credentials.
+**Logs mask up to ${MAX_SECRETS} secrets**, including each of their lines and their shell, JSON and URL encodings. A variable is a secret if its name
+suggests it, like \`HF_TOKEN\`, or if its value looks like a token, a password or a URL with credentials. Secrets in \`command\`, \`setup\` and inputs' URLs count too, and are copied into \`MASKED_IN_*\` variables.
 
-Values written in the task file are never masked, nor are values under 6 characters, or plain settings such as numbers, paths and model names. Files and the output of
+This is a heuristic, so check the plan. Values under 6 characters are not masked, nor are plain settings such as numbers, paths and model names. Secrets in your files and the output of
 \`dekuper shell\` are not masked either.`;
 
 /** `docs/reference/task-file.md`: every field of a task file, from its schema. */
