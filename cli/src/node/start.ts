@@ -33,10 +33,11 @@ export const start: Handler<Options> = async (context, _, options) => {
     const local = network.local ? await context.findNetwork().catch(() => undefined) : undefined;
     if (local !== undefined) {
       const { endorseLocalNode } = await import("../endorsement/local-node.ts");
-      const node = { address: await nodeAddressOf(config), network, stateDir: config.stateDir };
-      await endorseLocalNode(local, node).catch((error: Error) =>
-        context.out.warn(`The local market has not endorsed this node. ${error.message}`),
-      );
+      try {
+        await endorseLocalNode(local, { address: nodeAddressOf(config), network, stateDir: config.stateDir });
+      } catch (error) {
+        context.out.warn(`The local market has not endorsed this node. ${(error as Error).message}`);
+      }
     }
     await Promise.race([oracle.ended, interrupted]);
   } finally {
