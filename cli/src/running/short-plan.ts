@@ -98,9 +98,8 @@ export function shortPlanFields(
     ...shared.filter(([label]) => label !== "reuses" && label !== "cached"),
     ...secretFields(found),
     ...bandwidthFields(found),
-    ...terms.slice(0, 1),
+    ...terms,
     ...trustFields(found),
-    ...terms.slice(1),
     ...controllerFields(found),
   ].filter(fieldHasText);
   const indent = Math.max("command".length, ...whole.map(([label]) => label.length)) + 2;

@@ -68,11 +68,14 @@ export function mergeProviderChoices(
 }
 
 /** Returns the choice of a run that resumes another. It inherits the restrictions, but must admit strangers itself. */
-export const resumedProviderChoice = (
-  earlier: ProviderChoice | undefined,
-  own: ProviderChoice | undefined,
-): ProviderChoice | undefined =>
-  mergeProviderChoices({ ...earlier, onlySource: "earlier-run", trust: undefined }, own);
+export function resumedProviderChoice(
+  earlier: ProviderChoice = {},
+  own: ProviderChoice = {},
+): ProviderChoice | undefined {
+  const isElsewhere = own.among?.some((node) => !earlier.only?.includes(node));
+  const only = isElsewhere ? undefined : earlier.only;
+  return mergeProviderChoices({ ...earlier, only, onlySource: "earlier-run", trust: undefined }, own);
+}
 
 /** Throws `USAGE` unless the value of a `trust` option is `anyone` or unset. */
 export function checkedTrustOption(trust: unknown): ProviderChoice["trust"] {
