@@ -71,6 +71,11 @@ const UPLOAD_MAX_AGE_MS = 5_000;
 const PROBE_MAX_AGE_MS = 60_000;
 const PREPARE_POLL_FIELDS = ["order", "index", "envelope", "acceptsInterruption"];
 
+/** Tells whether a request carries no signed URL, and no field that could hold one. */
+const isPoll = ({ hubLinks = [], ...request }: RequestOf<"prepare">): boolean =>
+  Object.keys(request).every((field) => PREPARE_POLL_FIELDS.includes(field)) &&
+  !hubLinks.some((link) => "url" in link);
+
 /** Returns how old an endorsement may be. By default it is read again, as for each key and each batch of presigned URLs. */
 function maxAgeMsOf(kind: UnaryRequestKind, request: object): number {
   switch (kind) {
@@ -80,9 +85,7 @@ function maxAgeMsOf(kind: UnaryRequestKind, request: object): number {
     case "probe":
       return PROBE_MAX_AGE_MS;
     case "prepare":
-      return Object.keys(request).every((field) => PREPARE_POLL_FIELDS.includes(field))
-        ? UPLOAD_MAX_AGE_MS
-        : 0;
+      return isPoll(request as RequestOf<"prepare">) ? UPLOAD_MAX_AGE_MS : 0;
     case "copy":
     case "pull":
     case "reuse":

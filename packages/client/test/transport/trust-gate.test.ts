@@ -60,6 +60,7 @@ describe("the trust gate", () => {
       ["rerun"],
       ["grant"],
       ["prepare", { inputLinks: {} }],
+      ["prepare", { hubLinks: [{ url: "" }] }],
     ] as const) {
       const { world, links } = gated("active");
       await send(links, kind, request);
