@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { mkdir, readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { join } from "node:path";
+import type { Network } from "@dekuper/protocol";
 import {
   type Browser,
   type BrowserContext,
@@ -11,6 +12,7 @@ import {
   type Locator,
   type Page,
 } from "playwright-core";
+import { getAddress, type Hex } from "viem";
 import { CHROMIUM } from "../../test/lib/needs.ts";
 
 export type { Locator, Page };
@@ -67,6 +69,15 @@ export async function newProfile(
   const context = await browser.newContext({ reducedMotion: "reduce", ...options });
   context.setDefaultTimeout(WAIT_MS);
   return context;
+}
+
+/** Returns the options of a profile in which this key is signed in at `url`. */
+export function signedIn(url: string, { deployment }: Network, secret: Hex): BrowserContextOptions {
+  const key = {
+    name: `dekuper.key.${deployment.chainId}.${getAddress(deployment.taskRegistry)}`,
+    value: JSON.stringify({ secret, isSafe: true }),
+  };
+  return { storageState: { cookies: [], origins: [{ origin: url, localStorage: [key] }] } };
 }
 
 const AXE_OPTIONS = {

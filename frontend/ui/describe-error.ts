@@ -1,5 +1,5 @@
 import { chainError } from "@dekuper/client/internal";
-import { DekuperError, type ErrorCode } from "@dekuper/protocol";
+import { DekuperError, type ErrorCode, isDekuperError } from "@dekuper/protocol";
 import { BaseError, UserRejectedRequestError } from "viem";
 
 /** Tells whether the user declined in the wallet, which is not an error. */
@@ -24,8 +24,29 @@ const PAGE_HINTS: Partial<Record<ErrorCode, string>> = {
   READ_DENIED: "Sign in with the wallet that paid for the run.",
 };
 
+/** Tells whether admitting strangers could resolve an error. */
+export const needsStrangers = (error: unknown): boolean =>
+  isDekuperError(error) && error.details.untrusted === true && error.details.from !== "node";
+
+/** Returns the hint for an error that the user's trust policy has caused. */
+function trustHintOf(error: DekuperError): string | undefined {
+  const { code, details, hint } = error;
+  if (details.from === "node") return undefined;
+  if (code === "ENDORSEMENTS_UNREADABLE") return "Try again later, or trust a node yourself.";
+  if (code === "NODE_UNTRUSTED" || needsStrangers(error)) return "A provider can read all that it runs.";
+  if (details.reason === "untrusted-files") return "Run the task without secrets, or trust that node.";
+  return details.reason === "unreadable-policy" || details.reason === "secrets-refused" ? hint : undefined;
+}
+
 /** Turns any thrown value into sentence, hint and code. */
-export function describeError(error: unknown) {
-  const { message, hint, code } = chainError(error, "do this");
-  return { message, hint: PAGE_HINTS[code] ?? hint, code };
+export function describeError(thrown: unknown) {
+  const error = chainError(thrown, "do this");
+  const { message, hint, code } = error;
+  const trustHint = trustHintOf(error);
+  return {
+    message,
+    isAboutTrust: trustHint !== undefined,
+    hint: trustHint ?? PAGE_HINTS[code] ?? hint,
+    code,
+  };
 }

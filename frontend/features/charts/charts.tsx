@@ -10,7 +10,6 @@ import { type MetricCurves, mainMetricName } from "../watch/figures.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import styles from "./charts.module.css";
 import { type ChartProps, LineChart } from "./line-chart.tsx";
-import { describePace } from "./pace.ts";
 
 /** Number of charts shown at first, and added by each click on "More charts". */
 const CHARTS_PER_PAGE = 12;
@@ -31,19 +30,15 @@ function restartStepsOf({ figures: own, moments }: RunSectionProps["view"], whol
   return [...(start > first ? [start] : []), ...moments.flatMap(({ step }) => step ?? [])];
 }
 
-/** Charts the run's main metric, usually the loss, with an estimate of what further steps will cost. */
-export function MainChart({ run, view, token }: Props) {
+/** Charts the run's main metric, usually the loss. */
+export function MainChart({ run, view }: RunSectionProps) {
   const { figures, earlier } = useFullMetrics(run, view.figures);
   const name = mainMetricName(figures) ?? "";
   const points = figures.get(name);
   const series = useMemo(() => [{ points: points ?? [] }], [points]);
   if (points === undefined) return null;
-  const isRunning = run.state === "running" && view.status?.phase === "running";
-  const steps = isRunning ? view.sites?.[0]?.attempts?.at(-1)?.steps : undefined;
-  const pace = describePace({ ...run, steps, total: view.log.curves.progress?.total }, token);
   return (
     <LineChart name={name} series={series} marks={restartStepsOf(view, figures)}>
-      {pace && <p>{pace}</p>}
       {earlier?.isWhole === false && <p>{MISSING_STEPS_MESSAGE}</p>}
     </LineChart>
   );

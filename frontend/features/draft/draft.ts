@@ -68,6 +68,8 @@ export interface Draft {
   readonly managed?:
     | { readonly controller?: Address | undefined; readonly disk?: string | undefined }
     | undefined;
+  /** True if the task's `only` came from a link or a click on an offer, and so makes no node trusted. */
+  readonly isPreselected?: boolean | undefined;
   /** A notice to show above the form. */
   readonly note?: string | undefined;
   /** True once the user has changed the draft. */

@@ -143,7 +143,12 @@ export const FIELD_GROUPS = {
     "resources.isolation": selectField("Isolation, at least", "Any", isolationClasses),
   },
   "Providers and payment": {
-    only: textField("Only these providers", "All", commaListCodec, "Their addresses"),
+    only: textField(
+      "Only these providers",
+      "All",
+      commaListCodec,
+      "Their addresses. A list that you write yourself also trusts them",
+    ),
     never: textField("Never these providers", "None", commaListCodec, "Their addresses"),
     region: textField("Regions", "All", commaListCodec),
     interruptible: {
@@ -184,6 +189,9 @@ export const FIELD_GROUPS = {
     notify: textField("Webhook", "None", scalarCodec, "Needs an open page, or a managed run"),
   },
 } as const satisfies Record<string, Record<string, Field>>;
+
+/** The task file fields that have no control, and are set in the editor. */
+export const EDITOR_ONLY_FIELDS: readonly string[] = ["sendHubToken"];
 
 export const ALL_FIELDS: Readonly<Record<string, Field>> = Object.assign(
   {},

@@ -1,4 +1,4 @@
-import { withoutInstaller } from "@dekuper/client/internal";
+import { withoutInstaller, withoutMaskingVariables } from "@dekuper/client/internal";
 import { formatMiB, type Network, needsLinks, type TaskSpec } from "@dekuper/protocol";
 import { stringify } from "yaml";
 import { type Draft, newDraft } from "./draft.ts";
@@ -18,7 +18,8 @@ const formatRangeField = (most: number, fewest = most): string | number =>
 
 /** Rebuilds a draft from the spec of a run ordered outside this browser. A spec has no files or client-side settings. */
 export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">): Draft {
-  const { name, command, setup, env, network, resources, remoteInputs } = spec;
+  const { name, command, setup, network, resources, remoteInputs } = spec;
+  const env = withoutMaskingVariables(spec.env);
   const { gpus, gpuModel, vCpus, memoryMiB, storageMiB, shmMiB, isolation, cuda, interconnect } = resources;
   const { maxBytes, exclude } = spec.output;
   const file = {

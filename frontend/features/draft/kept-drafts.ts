@@ -10,6 +10,7 @@ import { deleteStoredRecord, readStoredRecord, storeRecord } from "../storage/ke
 import { readText, storageKeysStartingWith, storeText } from "../storage/kept-text.ts";
 import { type Draft, type DraftSource, newDraft, sourceOf } from "./draft.ts";
 import { EXAMPLES, type ExampleName } from "./examples.ts";
+import { withPreselectionKnown } from "./preselection.ts";
 import { readLegacyDrafts } from "./released-drafts.ts";
 import { withoutSecrets, withSecretsExtracted } from "./secrets.ts";
 
@@ -40,6 +41,7 @@ const DRAFT_TEXT_FORMAT: RecordFormat<Omit<Draft, "files" | "secrets">> = {
     fitted: "object?",
     resume: "string?",
     managed: "object?",
+    isPreselected: "boolean?",
     note: "string?",
     isEdited: "boolean?",
   },
@@ -106,7 +108,9 @@ export async function openDraft(wanted?: DraftName, key?: SpendingKey): Promise<
   );
   const name = wanted ?? last ?? released.current ?? "Script";
   const example = isExample(name) ? name : "Script";
-  const draft = (await readStoredDraft(name, key)) ?? released.drafts[example] ?? EXAMPLES[example];
+  const legacy = released.drafts[example];
+  const draft =
+    (await readStoredDraft(name, key)) ?? (legacy && withPreselectionKnown(legacy)) ?? EXAMPLES[example];
   if (draft.isEdited && name === tabDraftName() && !isUsedByAnotherTab(name)) lockDraft(name);
   if (wanted !== undefined) markOpen(name);
   return [name, draft];
@@ -145,7 +149,7 @@ async function readStoredDraft(name: DraftName, key?: SpendingKey): Promise<Draf
     texts: { ...record.texts, ...hidden?.texts },
   });
   draftCache.set(name, { text, isTaken, stored: indexedDbItemsOf(draft) });
-  return draft;
+  return withPreselectionKnown(draft);
 }
 
 /** Returns the files to copy into IndexedDB. Files whose source has a handle can be reread from disk instead. */
@@ -165,6 +169,7 @@ export function saveDraft(wanted: DraftName, draft: Draft): DraftName {
   const [before, stored] = [draftCache.get(name)?.stored, indexedDbItemsOf(open)];
   storeRecord(DRAFT_TEXT_FORMAT, storageKeyOf(name), {
     ...text,
+    isPreselected: draft.isPreselected ?? false,
     sources: sources?.map((source) => ({ ...source, handle: undefined })),
   });
   draftCache.set(name, { text: readText(storageKeyOf(name)), isTaken: false, draft, stored });

@@ -1,4 +1,5 @@
 import { type Draft, newDraft, TASK_FILE } from "./draft.ts";
+import { asPreselected } from "./preselection.ts";
 import { withoutSecrets } from "./secrets.ts";
 
 const FILE_PARAM_PREFIX = "file:";
@@ -28,5 +29,5 @@ export function parseDraftLink(hash: string): Draft | undefined {
     name.startsWith(FILE_PARAM_PREFIX) ? [[name.slice(FILE_PARAM_PREFIX.length), text]] : [],
   );
   const note = "This draft comes from a link. Read it before you run it, or give it a secret.";
-  return newDraft({ yaml, texts: Object.fromEntries(texts), sweep, duration, note });
+  return asPreselected(newDraft({ yaml, texts: Object.fromEntries(texts), sweep, duration, note }));
 }

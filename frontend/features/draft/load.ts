@@ -1,20 +1,28 @@
+import type { RunOptions } from "@dekuper/client";
 import type { AccountSigner } from "@dekuper/client/internal";
-import { loadPickedTask, notebookTokenOf, type PreparedTask } from "@dekuper/client/internal";
+import {
+  loadPickedTask,
+  mergeProviderChoices,
+  notebookTokenOf,
+  type PreparedTask,
+} from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
+import { checksummed } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { allFilesOf, type Draft, firstPathSegment, sourceOf, TASK_FILE, taskFileOf } from "./draft.ts";
 import { fieldOf, interactiveKindOfDraft, lacksScript, parseEnvField, withFields } from "./edit.ts";
 import { MIN_SECRET_LENGTH, SECRET_PLACEHOLDER, secretNamesOf, withSecretsExtracted } from "./secrets.ts";
 
+interface LoadOptions extends Pick<RunOptions, "trust" | "signal"> {
+  readonly trial?: number | undefined;
+  readonly salt?: Hex | undefined;
+}
+
 /** Turns a draft into a prepared task, without sending any of it to a provider. */
 export async function loadDraft(
   access: AccountSigner,
   written: Draft,
-  {
-    trial,
-    salt,
-    signal,
-  }: { trial?: number | undefined; salt?: Hex | undefined; signal?: AbortSignal | undefined },
+  { trial, salt, trust, signal }: LoadOptions,
 ): Promise<PreparedTask> {
   requireFiles(written);
   const draft = withNotebookToken(withSecretsExtracted(written), access);
@@ -35,14 +43,15 @@ export async function loadDraft(
       hint: "Add it under Secrets, and read it from that variable.",
     });
 
+  const among = draft.isPreselected ? file.only?.map((node) => checksummed(node, "only")) : undefined;
   const from = {
-    file,
+    file: among ? { ...file, only: undefined } : file,
     files: allFilesOf(draft),
     leftOut: excludedPathsOf(draft),
     env,
     project: taskFileOf(draft).name,
   };
-  const loaded = await loadPickedTask({ ...access, ...from, salt, signal }).catch((cause: unknown) => {
+  const loaded = await loadPickedTask({ ...access, ...from, trust, salt, signal }).catch((cause: unknown) => {
     if (!isStaleFileError(cause)) throw cause;
     throw new DekuperError("INPUT_MISSING", "A file has changed on your disk since the page has read it.", {
       hint: "Add it again under Files.",
@@ -50,7 +59,12 @@ export async function loadDraft(
     });
   });
   const typed = names.filter((name) => (loaded.spec.env[name]?.length ?? 0) >= MIN_SECRET_LENGTH);
-  return { ...loaded, secrets: [...new Set([...(loaded.secrets ?? []), ...typed])] };
+  const choice = mergeProviderChoices(loaded.choice, { among, trust });
+  return {
+    ...loaded,
+    ...(choice && { choice }),
+    secrets: [...new Set([...(loaded.secrets ?? []), ...typed])],
+  };
 }
 
 export const isStaleFileError = (error: unknown): boolean =>

@@ -2,6 +2,7 @@ import type { AccountSigner } from "@dekuper/client/internal";
 import { type RunRecord, type SpendingKey, taskKeyOf } from "@dekuper/client/internal";
 import { bytesToString, concatBytes, type Hex, sha256, stringToBytes } from "viem";
 import { type Draft, sourceOf } from "./draft.ts";
+import { withPreselectionKnown } from "./preselection.ts";
 import { legacyDraftOf } from "./released-drafts.ts";
 import { withoutSecrets } from "./secrets.ts";
 import { markSourcesUnread } from "./sources.ts";
@@ -29,6 +30,7 @@ export async function storeEncryptedDraft(key: SpendingKey, draft: Draft): Promi
     duration,
     resume,
     managed: draft.managed,
+    isPreselected: draft.isPreselected ?? false,
     start,
     taskDigest,
     inferred,
@@ -79,10 +81,13 @@ export async function readEncryptedDraft(
  * Returns the draft of a run that this browser ordered. It tries all keys, because a draft is encrypted with the current
  * key even when a former key places the order.
  */
-export function draftOfRun(
+export async function draftOfRun(
   access: AccountSigner,
   { id, origin }: Pick<RunRecord, "id" | "origin">,
 ): Promise<Draft | undefined> {
   const keys = [access, ...access.otherKeys].map(({ key }) => key);
-  return origin.draft === undefined ? legacyDraftOf(id) : readEncryptedDraft(keys, origin.draft);
+  const draft = await (origin.draft === undefined
+    ? legacyDraftOf(id)
+    : readEncryptedDraft(keys, origin.draft));
+  return draft && withPreselectionKnown(draft);
 }

@@ -4,7 +4,14 @@
  * Detection is heuristic, based on names and patterns.
  */
 
-import { hasSecretName, isKeyPath, isSecret, tokensIn } from "@dekuper/client/internal";
+import {
+  hasSecretName,
+  holdsWrittenSecret,
+  isKeyPath,
+  isSecret,
+  secretsIn,
+  tokensIn,
+} from "@dekuper/client/internal";
 import type { TaskFile } from "@dekuper/protocol";
 import type { Draft } from "./draft.ts";
 import { fieldOf, isFormEditable, listFieldOf, parseEnvField, withFields } from "./edit.ts";
@@ -38,7 +45,7 @@ export const secretNamesOfDraft = (draft: Draft, file: TaskFile | undefined): st
 export function withSecretsExtracted(draft: Draft): Draft {
   const variables = parseEnvField(fieldOf(draft, "env"));
   const found = variables.flatMap(([name, value]) =>
-    value !== null && isSecret(name, value) ? [[name, value]] : [],
+    value !== null && (isSecret(name, value) || holdsWrittenSecret(name, value)) ? [[name, value]] : [],
   );
   const notify = String(fieldOf(draft, "notify"));
   const hasWebhook = /^https?:/.test(notify);
@@ -56,6 +63,7 @@ export function withoutSecrets(whole: Draft): Draft {
   const known = Object.entries(draft.secrets).flatMap(([name, value]) =>
     isSecret(name, value) ? value : [],
   );
+  const written = secretsIn(draft.yaml);
   const clean = (text: string): string => {
     const assigned = [...text.matchAll(SECRET_ASSIGNMENT_PATTERN)].flatMap(
       ([, name = "", quote, value = ""]) => {
@@ -63,7 +71,7 @@ export function withoutSecrets(whole: Draft): Draft {
         return isLiteral && hasSecretName(name) && /\d/.test(value) && /[a-z]/i.test(value) ? value : [];
       },
     );
-    return [...known, ...tokensIn(text), ...assigned].reduce(
+    return [...known, ...written, ...tokensIn(text), ...assigned].reduce(
       (rest, value) => rest.replaceAll(value, SECRET_PLACEHOLDER),
       text,
     );

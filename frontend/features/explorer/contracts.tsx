@@ -39,6 +39,9 @@ export function Contracts({ token }: { token: Token }) {
               ...(deployment.allowanceRegistry
                 ? [contract("Allowance registry", deployment.allowanceRegistry)]
                 : []),
+              ...(deployment.endorsementRegistry
+                ? [contract("Endorsement registry", deployment.endorsementRegistry)]
+                : []),
               contract(`Token (${token.symbol})`, deployment.token),
             ]}
           />

@@ -16,6 +16,7 @@ import { NodeStatus } from "../gpus/node-status.tsx";
 import { useNodes, usePaymentToken } from "../market/market-queries.ts";
 import { isReachableFromBrowser } from "../peers/dialable.ts";
 import { usePresence } from "../peers/presence.ts";
+import { NodeTrustSection } from "./endorsements.tsx";
 import styles from "./explorer.module.css";
 import { useNode } from "./explorer-queries.ts";
 import { HardwareTable } from "./hardware-table.tsx";
@@ -57,6 +58,7 @@ function NodeView({ address }: { address: Address }) {
       {node && token && (
         <>
           <LiveFigures node={node} presence={peers.presence.get(address)} token={token} />
+          <NodeTrustSection node={node} />
           <Hardware node={node} token={token} />
           <div className={styles.columns}>
             <TrackRecordSection node={address} />

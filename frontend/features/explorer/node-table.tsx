@@ -1,4 +1,4 @@
-import type { MarketNode } from "@dekuper/client/internal";
+import { describeVerdict, judgeNode, type MarketNode } from "@dekuper/client/internal";
 import { formatCost, type Token } from "@dekuper/protocol";
 import { markSimulated } from "@dekuper/protocol/internal";
 import { shortHex } from "../../ui/short-hex.ts";
@@ -6,6 +6,7 @@ import { type Column, Table, usePages } from "../../ui/table.tsx";
 import { countGpus } from "../gpus/models.ts";
 import { NodeStatus } from "../gpus/node-status.tsx";
 import type { PresenceState } from "../peers/presence.ts";
+import { useTrustPolicy } from "../trust/use-trust.ts";
 import { ExplorerLink } from "./links.tsx";
 import { Unknown } from "./page-frame.tsx";
 
@@ -19,6 +20,11 @@ export function NodeTable({
   token: Token;
 }) {
   const { shown, pager } = usePages(nodes);
+  const policy = useTrustPolicy();
+  const trustIn = (node: MarketNode["address"]): string | undefined => {
+    const verdict = policy && judgeNode(policy, node);
+    return verdict && verdict.reason !== "no-policy" ? describeVerdict(verdict) : undefined;
+  };
   const columns: Column<MarketNode>[] = [
     {
       title: "Node",
@@ -28,7 +34,7 @@ export function NodeTable({
             <ExplorerLink kind="node" id={address} name={offer?.name} />
           </strong>
           <small>
-            {[shortHex(address), offer?.region, offer?.interruptible && "Interruptible"]
+            {[shortHex(address), offer?.region, offer?.interruptible && "Interruptible", trustIn(address)]
               .filter(Boolean)
               .join(" · ")}
           </small>

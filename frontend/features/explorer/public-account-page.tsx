@@ -7,6 +7,7 @@ import { shortHex } from "../../ui/short-hex.ts";
 import { useMarket } from "../market/market-provider.tsx";
 import { useFunds, useNodes, usePaymentToken, usePolledQuery } from "../market/market-queries.ts";
 import { usePresence } from "../peers/presence.ts";
+import { GivenEndorsements } from "./endorsements.tsx";
 import styles from "./explorer.module.css";
 import { NodeTable } from "./node-table.tsx";
 import { ExplorerHeader, NoSuchSubject, ReadStatus } from "./page-frame.tsx";
@@ -58,6 +59,7 @@ function AccountView({ address }: { address: Address }) {
             />
           </Card>
           <OwnedNodes owner={address} />
+          <GivenEndorsements endorser={address} />
           <Section title="Tasks">
             {tasks.length > 0 ? (
               <TaskTable ids={tasks.map(({ taskId }) => taskId)} token={token} />

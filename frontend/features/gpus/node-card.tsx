@@ -7,6 +7,7 @@ import { HexText } from "../../ui/address.tsx";
 import { Badge } from "../../ui/badge.tsx";
 import { isReachableFromBrowser } from "../peers/dialable.ts";
 import type { PresenceState } from "../peers/presence.ts";
+import { TrustLine } from "../trust/verdict.tsx";
 import { isolationNames } from "./isolation-names.ts";
 import { formatMbOrGb } from "./models.ts";
 import styles from "./node-card.module.css";
@@ -36,6 +37,9 @@ export function NodeCard(props: {
           <p className={styles.place}>
             {offer?.region !== undefined && `${offer.region}, `}
             <HexText value={node.address} label="provider's address" />
+          </p>
+          <p className="muted">
+            <TrustLine node={node.address} />
           </p>
           {offer?.interruptible && <Badge tone="warning">Interruptible</Badge>}
         </div>

@@ -7,7 +7,8 @@ import { readEncryptedDraft, storeEncryptedDraft } from "../draft/sealed-drafts.
 
 type Submission = Parameters<Dekuper["propose"]>[0];
 
-export interface OrderPrompts extends Required<Pick<RunOptions, "confirm" | "onEvent" | "signal">> {
+export interface OrderPrompts
+  extends Required<Pick<RunOptions, "confirm" | "confirmSecrets" | "trust" | "onEvent" | "signal">> {
   /** Asks the user what to do when a different run with the same name is active. */
   choose(): Promise<IfRunningChoice>;
 }
@@ -17,8 +18,7 @@ export const ORDER_ID_PREFIX = "order-";
 /** Creates one submission for a draft, or one for each trial of its sweep. `sealed` identifies the draft's stored copy. */
 export function submissionsOf(
   draft: Draft,
-  sealed?: Hex,
-  signal?: AbortSignal,
+  { sealed, trust, signal }: Pick<RunOptions, "trust" | "signal"> & { readonly sealed?: Hex } = {},
 ): [Submission, ...Submission[]] {
   const { name } = taskFileOf(draft);
   return trialsOf(sweepsOf(draft)).map((values, at): Submission => {
@@ -26,7 +26,7 @@ export function submissionsOf(
     return {
       origin: { project: name, draft: sealed },
       trial,
-      load: (access, salt) => loadDraft(access, draft, { trial: trial?.number, salt, signal }),
+      load: (access, salt) => loadDraft(access, draft, { trial: trial?.number, salt, trust, signal }),
     };
   }) as [Submission];
 }
@@ -46,17 +46,22 @@ export const runOptionsOf = ({ resume, managed }: Draft): RunOptions => ({
  * shows an identical run if one is already active.
  */
 export async function placeOrder(dekuper: Dekuper, draft: Draft, questions: OrderPrompts): Promise<string> {
-  const { confirm, choose, onEvent, signal } = questions;
+  const { confirm, confirmSecrets, choose, trust, onEvent, signal } = questions;
   const { key } = dekuper.account.access();
   const sealed = await storeEncryptedDraft(key, draft);
   // Submit from the stored copy, so that every provider gets the same files even if they change on disk.
-  const submissions = submissionsOf((await readEncryptedDraft([key], sealed)) ?? draft, sealed, signal);
+  const submissions = submissionsOf((await readEncryptedDraft([key], sealed)) ?? draft, {
+    sealed,
+    trust,
+    signal,
+  });
   const handles = await dekuper.submit(submissions, {
     ...runOptionsOf(draft),
     by: "app",
     ifRunning: async (namesakes, preset) =>
       preset && namesakes.every(({ run }) => run.phase !== "warm") ? preset : choose(),
     confirm,
+    confirmSecrets,
     onEvent,
     signal,
   });

@@ -1,5 +1,11 @@
 import type { Proposal } from "@dekuper/client";
-import { type ExtensionProposal, formatProviderNames, shortfallOf } from "@dekuper/client/internal";
+import {
+  describeVerdict,
+  type ExtensionProposal,
+  type FoundOffer,
+  formatProviderNames,
+  shortfallOf,
+} from "@dekuper/client/internal";
 import { formatBytes, formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 import { Button } from "../../ui/button.tsx";
 import { type Fact, Facts } from "../../ui/facts.tsx";
@@ -18,6 +24,12 @@ export interface Price {
 
 const describeBalanceShortfall = (shortfall: ExtensionProposal["shortfall"]): string | undefined =>
   shortfall && `Your balance lasts for only ${formatSeconds(shortfall.lastsSeconds)} of it.`;
+
+/** Says why these providers may get the run. */
+export function trustFacts(offers: readonly FoundOffer[]): Fact[] {
+  const reasons = new Set(offers.flatMap(({ trust }) => (trust ? describeVerdict(trust) : [])));
+  return reasons.size === 0 ? [] : [["Trust", <InlineCode key="trust" text={[...reasons].join("; ")} />]];
+}
 
 function controllerFacts(controller: NonNullable<Proposal["controller"]>, token: Token): Fact[] {
   const { allowance, provider, node, ratePerHour, atMost, roomBytes, coinText, overtimeSeconds } = controller;
@@ -45,6 +57,7 @@ export function priceOfOrder(
   return {
     facts: [
       ["Provider", warm ? `${provider}, on the kept machine` : provider],
+      ...trustFacts(isWaiting ? [] : offers.slice(0, hires)),
       ["An hour", `${formatCost(ratePerHour, token)}${each}`],
       ["Time limit", formatSeconds(task.spec.duration)],
       ...(controller ? controllerFacts(controller, token) : []),

@@ -1,4 +1,4 @@
-import type { Proposal, SupervisorEvent } from "@dekuper/client";
+import type { Proposal, RunOptions, SupervisorEvent } from "@dekuper/client";
 import type { IfRunningChoice } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import Router from "next/router";
@@ -13,11 +13,12 @@ import { useRotationStep } from "../key/use-rotation-step.ts";
 import { useAction } from "../market/use-action.ts";
 import type { Supervision } from "../supervisor/supervision.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
+import { useSecretConsent } from "../trust/use-secret-consent.tsx";
 import { describeProgress } from "../watch/order-progress.ts";
 import { placeOrder } from "./place-order.ts";
 import { PriceConfirmation, priceOfOrder } from "./price-question.tsx";
 
-export interface OrderIntent {
+export interface OrderIntent extends Pick<RunOptions, "trust"> {
   readonly draft: Draft;
   /** The total hourly price that the page showed along with the maximum cost. If set, the click counts as agreeing to it. */
   readonly shownRate?: bigint | undefined;
@@ -29,6 +30,7 @@ export function usePlaceOrder(onPlaced?: () => void) {
   const step = useRotationStep();
   const namesake = useQuestion<undefined, IfRunningChoice>();
   const price = useQuestion<Proposal>();
+  const consent = useSecretConsent();
   /** The current step of a controller's launch. Unlike an order, no other tab can finish that. */
   const [launchStep, setLaunchStep] = useState<string>();
   useLeaveWarning(launchStep !== undefined);
@@ -38,7 +40,7 @@ export function usePlaceOrder(onPlaced?: () => void) {
       setLaunchStep((step) => step && (describeProgress(event.progress) ?? step));
   };
   const { mutate, error, isPending, reset } = useAction(
-    ({ draft, shownRate }: OrderIntent) => {
+    ({ draft, shownRate, trust }: OrderIntent) => {
       if (step === "replace")
         throw new DekuperError(
           "NOT_ALLOWED",
@@ -56,6 +58,8 @@ export function usePlaceOrder(onPlaced?: () => void) {
       return placeOrder(dekuper, draft, {
         choose: () => namesake.ask(undefined),
         confirm,
+        confirmSecrets: consent.confirmSecrets,
+        trust,
         onEvent,
         signal,
       }).finally(() => setLaunchStep(undefined));
@@ -97,6 +101,7 @@ export function usePlaceOrder(onPlaced?: () => void) {
           />
         )}
       </Dialog>
+      {consent.dialog}
       <Dialog
         open={error !== null && error.name !== "AbortError"}
         title="Nothing was ordered"

@@ -1,7 +1,8 @@
-import { createConnections, type PeerConnections, type SpendingKey } from "@dekuper/client/internal";
+import type { PeerConnections, SpendingKey } from "@dekuper/client/internal";
 import { createContext, type ReactNode, use, useEffect, useState } from "react";
 import { useKey } from "../key/key-provider.tsx";
 import { useMarket } from "../market/market-provider.tsx";
+import { browserConnections } from "./browser-connections.ts";
 
 interface ConnectionsContextValue {
   readonly links: PeerConnections;
@@ -28,8 +29,7 @@ export function ConnectionsProvider({ children }: { children: ReactNode }) {
   const { key } = useKey();
   const [value, setValue] = useState<ConnectionsContextValue>();
   useEffect(() => {
-    const webRtc = () => import("@libp2p/webrtc");
-    const links = createConnections({ network: market.network, key, directory: market.directory, webRtc });
+    const links = browserConnections(market, key);
     setValue({ links, key });
     return () => void links.stop();
   }, [market, key]);

@@ -1,6 +1,6 @@
 import type { RunOverview } from "@dekuper/client";
 import type { ExtensionProposal } from "@dekuper/client/internal";
-import { parseSeconds, type Token } from "@dekuper/protocol";
+import { formatSeconds, parseSeconds, type Token } from "@dekuper/protocol";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
@@ -16,13 +16,17 @@ import { useSupervision } from "../supervisor/supervision-provider.tsx";
 /** How long the dialog waits for an extension before it says that the supervisor will keep trying, in milliseconds. */
 const EXTENSION_TIMEOUT_MS = 60_000;
 
-/** A button and dialog that extend a run's time limit at the same hourly price. */
-export function ExtendButton({ run, token }: { run: RunOverview; token: Token }) {
+/** A button and dialog that extend a run's time limit at the same hourly price. `needed` suggests the seconds to add. */
+export function ExtendButton({ run, token, needed }: { run: RunOverview; token: Token; needed?: number }) {
   const supervision = useSupervision();
   const [isOpen, setOpen] = useState(false);
   const [text, setText] = useState("1h");
   const { asked, ask, dismiss } = useQuestion<ExtensionProposal>();
   const seconds = undefinedIfInvalid(() => parseSeconds(text));
+  const open = (): void => {
+    if (needed !== undefined) setText(formatSeconds(needed).replaceAll(" ", ""));
+    setOpen(true);
+  };
   const close = (): void => {
     setOpen(false);
     dismiss();
@@ -36,7 +40,9 @@ export function ExtendButton({ run, token }: { run: RunOverview; token: Token })
   }, close);
   return (
     <>
-      <Button onClick={() => setOpen(true)}>Extend</Button>
+      <Button size={needed ? "small" : "medium"} onClick={open}>
+        {needed ? `Extend by ${formatSeconds(needed)}` : "Extend"}
+      </Button>
       <Dialog open={isOpen} title={asked ? "Extend at this price?" : "More time"} onClose={close}>
         {asked ? (
           <PriceConfirmation

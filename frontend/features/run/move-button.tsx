@@ -1,9 +1,15 @@
-import type { RunOverview } from "@dekuper/client";
-import type { FoundOffer, OrderedLease, PreparedTask } from "@dekuper/client/internal";
+import type { RunOptions, RunOverview } from "@dekuper/client";
+import {
+  credentialsOf,
+  type FoundOffer,
+  type OrderedLease,
+  type PreparedTask,
+} from "@dekuper/client/internal";
 import { costOf, DekuperError, formatCost, handOverSeconds, type Token } from "@dekuper/protocol";
 import { useRef, useState } from "react";
 import type { Address } from "viem";
 import { Button } from "../../ui/button.tsx";
+import { needsStrangers } from "../../ui/describe-error.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { SelectField } from "../../ui/field.tsx";
@@ -11,9 +17,10 @@ import { useQuestion } from "../../ui/use-question.ts";
 import { ProviderOptions } from "../market/provider-options.tsx";
 import { useAction } from "../market/use-action.ts";
 import { saveNotebook } from "../notebook/open-notebooks.ts";
-import { type Price, PriceConfirmation } from "../order/price-question.tsx";
+import { type Price, PriceConfirmation, trustFacts } from "../order/price-question.tsx";
 import type { Supervision } from "../supervisor/supervision.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
+import { useSecretConsent } from "../trust/use-secret-consent.tsx";
 
 /** How long a failing move is retried before the dialog reports it, in milliseconds. */
 const MOVE_RETRY_TIMEOUT_MS = 60_000;
@@ -25,6 +32,7 @@ export function MoveButton({ run, token }: { run: RunOverview; token: Token }) {
   const [site, setSite] = useState(0);
   const [to, setTo] = useState<Address>();
   const { asked, ask, dismiss } = useQuestion<Price>();
+  const consent = useSecretConsent();
   /** Cancels the move. Set only until the user has agreed to it. */
   const unconfirmed = useRef<AbortController>(undefined);
   const leases = run.record?.run?.leases ?? [];
@@ -34,7 +42,7 @@ export function MoveButton({ run, token }: { run: RunOverview; token: Token }) {
     dismiss();
     setOpen(false);
   };
-  const { mutate, isPending, error } = useAction(async () => {
+  const { mutate, isPending, error } = useAction(async (trust: RunOptions["trust"]) => {
     const { dekuper, signal } = supervision as Supervision;
     const cancelled = new AbortController();
     unconfirmed.current = isManaged ? undefined : cancelled;
@@ -51,6 +59,8 @@ export function MoveButton({ run, token }: { run: RunOverview; token: Token }) {
       .move({
         site,
         to,
+        trust,
+        confirmSecrets: (exposure) => consent.confirmSecrets(exposure).catch(() => false), // closing the dialog refuses
         patienceMs: MOVE_RETRY_TIMEOUT_MS,
         confirmProvider: async (offer, task) => {
           cancelled.signal.throwIfAborted();
@@ -118,7 +128,10 @@ export function MoveButton({ run, token }: { run: RunOverview; token: Token }) {
               <ProviderOptions except={[...leases.map(({ node }) => node), run.controller?.node]} />
             </SelectField>
             {error !== null && error.name !== "AbortError" && <ErrorNotice error={error} />}
-            <Button variant="primary" busy={isPending} onClick={() => mutate()}>
+            {needsStrangers(error) && !isManaged && (
+              <Button onClick={() => mutate("anyone")}>Admit strangers to this run</Button>
+            )}
+            <Button variant="primary" busy={isPending} onClick={() => mutate(undefined)}>
               {isPending && unconfirmed.current === undefined
                 ? "Moving"
                 : isManaged
@@ -128,6 +141,7 @@ export function MoveButton({ run, token }: { run: RunOverview; token: Token }) {
           </div>
         )}
       </Dialog>
+      {consent.dialog}
     </>
   );
 }
@@ -136,7 +150,7 @@ function priceOfMove(
   { timeLimitAt = 0 }: RunOverview,
   from: OrderedLease,
   to: FoundOffer,
-  { spec, secrets = [] }: PreparedTask,
+  task: PreparedTask,
   token: Token,
 ): Price {
   const describe = ({ provider, gpu, ratePerHour }: OrderedLease | FoundOffer): string =>
@@ -146,9 +160,10 @@ function priceOfMove(
     facts: [
       ["From", describe(from)],
       ["To", describe(to)],
-      ["It gets", ["Your files", ...secrets].join(", ")],
+      ...trustFacts([to]),
+      ["It gets", ["Your files", ...credentialsOf(task)].join(", ")],
     ],
     warnings: [],
-    atMost: costOf(to.ratePerHour, secondsLeft + handOverSeconds(spec)),
+    atMost: costOf(to.ratePerHour, secondsLeft + handOverSeconds(task.spec)),
   };
 }

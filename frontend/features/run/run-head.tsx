@@ -1,8 +1,8 @@
 import {
-  describeCondition,
-  describeConditionAge,
   describeWorkAtRisk,
+  exposureWarningsOf,
   shortfallOfRunning,
+  throttledGpuWarnings,
   UNUSED_GPU_WARNING,
 } from "@dekuper/client/internal";
 import { costOf, formatCost, formatSeconds, type Token } from "@dekuper/protocol";
@@ -27,9 +27,11 @@ import { runHeadline } from "../watch/run-headline.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import { idleSeconds } from "../watch/usage.ts";
 import { RerunActions } from "./again.tsx";
+import { RunConditions } from "./conditions.tsx";
 import { ExtendButton } from "./extend-button.tsx";
 import { MoveButton } from "./move-button.tsx";
 import { RunOrigin } from "./origin.tsx";
+import { RunPace } from "./pace.tsx";
 import styles from "./run.module.css";
 import { StopButton } from "./stop-button.tsx";
 import { describeMachine } from "./use-spec.ts";
@@ -46,6 +48,7 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
   const isPaid = run.state === "running";
   // Its condition says more than the notice of an unconfirmed stop.
   const isStopFailing = run.conditions.some(({ type }) => type === "stop");
+  const isNoticeShown = isStopFailing || exposureWarningsOf(run.record).includes(view.notice ?? "");
   const keptUntil = run.isActive ? (run.warmUntil ?? view.status?.keepsUntil) : undefined;
   const { gpu, samples = [] } = view.usage ?? {};
   const [sampledAt = 0, , percent = null, usedMiB] = samples.at(-1) ?? [];
@@ -94,21 +97,15 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
             {formatCost(run.ratePerHour, token)} an hour{run.controller && " plus its controller"}
           </p>
         </div>
-        {run.conditions.map((condition) => (
-          <Notice key={`${condition.type} ${condition.lease}`} tone="bad">
-            <p>
-              <strong>{describeConditionAge(condition, now)}.</strong>{" "}
-              <InlineCode text={describeCondition(condition)} />
-            </p>
-          </Notice>
-        ))}
+        <RunPace {...shown} token={token} now={now} />
+        <RunConditions run={run} now={now} />
         {isMine && words.isLive && isPaid && <ActiveRunNotices {...shown} token={token} now={now} />}
         {keptUntil && (
           <Notice tone="warning">
             The machine is kept for {formatSeconds(keptUntil - now)}. You still pay.
           </Notice>
         )}
-        {view.notice !== undefined && !isStopFailing && <Notice tone="warning">{view.notice}</Notice>}
+        {view.notice !== undefined && !isNoticeShown && <Notice tone="warning">{view.notice}</Notice>}
         {view.error !== undefined && <ErrorNotice error={view.error} onRetry={() => watch?.follow()} />}
         {isMine && !words.isLive && <ResultDownload {...shown} isMain={!words.hasFailed} now={now} />}
         {isMine && <SignatureCheck {...shown} />}
@@ -118,7 +115,7 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
   );
 }
 
-/** Shows when an active run will end, and warns about a low balance, an overdue snapshot or idle GPUs. */
+/** Shows when an active run will end, and warns about a low balance, an overdue snapshot or idle or throttled GPUs. */
 function ActiveRunNotices({ run, view, token, now }: RunSectionProps & { token: Token; now: number }) {
   const { data: commitments } = useCommitments(run.consumer);
   const [permission, setPermission] = useState(globalThis.Notification?.permission);
@@ -155,6 +152,11 @@ function ActiveRunNotices({ run, view, token, now }: RunSectionProps & { token: 
         </Notice>
       )}
       {isGpuUnused && <Notice tone="warning">{UNUSED_GPU_WARNING}</Notice>}
+      {throttledGpuWarnings(view.sites ?? []).map((warning) => (
+        <Notice key={warning} tone="warning">
+          {warning}
+        </Notice>
+      ))}
       {idle && !isGpuUnused && (
         <Notice tone="warning">
           {(view.status?.workers.length ?? 1) > 1 ? "The GPUs of worker-0" : "GPUs"} idle for{" "}

@@ -113,7 +113,7 @@ function RunPageContent({ run, token }: { run: RunOverview; token: Token }) {
       {tab === "Overview" && (
         <>
           <div className={styles.overview}>
-            <MainChart {...shown} token={token} />
+            <MainChart {...shown} />
             <Log key={rank} view={view} rank={rank} />
           </div>
           <Goodput run={run} view={view} />

@@ -56,7 +56,7 @@ export function AppShell({ children }: { children: ReactNode }) {
       <footer className={styles.footer}>
         <p>
           This page talks to the chain's RPC and to the providers. It has no server of its own.{" "}
-          <Link href="/verify">Verify a result</Link>
+          <Link href="/verify">Verify a result</Link> · <Link href="/trust">Who gets your data</Link>
         </p>
       </footer>
     </div>

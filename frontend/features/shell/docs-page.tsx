@@ -18,7 +18,7 @@ const TOPICS: Readonly<Record<string, readonly string[]>> = {
     "Each order also costs a little gas. This market's coin is named below.",
   ],
   Risks: [
-    "The provider of a run can read your files and secrets, and could keep them.",
+    "The provider of a run can read your files and secrets, and could keep them. Choose your providers under Who gets your data, at the foot of each page.",
     "There is no arbiter: you pay a provider until the run ends or you stop it, even if it does nothing.",
   ],
   "Closing the page": [

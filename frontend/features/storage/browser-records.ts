@@ -1,4 +1,12 @@
-import { type Host, isUnreadableRecord, type RunRecord, recordText } from "@dekuper/client/internal";
+import {
+  decodeRecord,
+  encodeRecord,
+  type Host,
+  isUnreadableRecord,
+  OUTCOME_LOG_FORMAT,
+  type RunRecord,
+  recordText,
+} from "@dekuper/client/internal";
 import type { Address, Hex } from "viem";
 import { browserStore, databaseProblem } from "./browser-store.ts";
 import { legacyStopRequestOf, readLegacyRecords } from "./released-records.ts";
@@ -13,6 +21,7 @@ const encodedRecordStore = browserStore<string>("records");
  */
 export function browserRunRecordStore(registry: Address): Host["store"] {
   const prefix = `${registry} `;
+  const outcomesKey = `outcomes ${registry}`;
   const inMemory = new Map<Hex, RunRecord>();
   /** Caches decoded records by their text, because the list is read every few seconds and few records change. */
   let decoded = new Map<string, RunRecord | Error>();
@@ -56,5 +65,20 @@ export function browserRunRecordStore(registry: Address): Host["store"] {
       return [...new Map(all.map((record) => [record.id, record])).values()];
     },
     notesOf: legacyStopRequestOf,
+    outcomes: {
+      load: async () => {
+        const text = await encodedRecordStore.get(outcomesKey);
+        try {
+          return text === undefined ? undefined : decodeRecord(OUTCOME_LOG_FORMAT, text);
+        } catch (error) {
+          if (!isUnreadableRecord(error)) throw error;
+          return undefined; // the chain's history still ranks the providers
+        }
+      },
+      save: async (log) => {
+        const { text } = encodeRecord(OUTCOME_LOG_FORMAT, log, await encodedRecordStore.get(outcomesKey));
+        await encodedRecordStore.put(outcomesKey, text);
+      },
+    },
   };
 }

@@ -10,16 +10,20 @@ export function readText(slot: string): string | undefined {
   }
 }
 
-/** Writes a short text to localStorage synchronously, so that a reload cannot lose it. Undefined deletes the entry. */
-export function storeText(slot: string, text: string | undefined): void {
+/**
+ * Writes a short text to localStorage synchronously, so that a reload cannot lose it. Undefined deletes the entry. Returns
+ * false if the browser refuses.
+ */
+export function storeText(slot: string, text: string | undefined): boolean {
   if (text === undefined) memoryFallback.delete(slot);
   else memoryFallback.set(slot, text);
   try {
     if (text === undefined) localStorage.removeItem(slot);
     else localStorage.setItem(slot, text);
     memoryFallback.delete(slot); // read it from storage, where another tab may change it
+    return true;
   } catch {
-    // Storage is blocked, so the value stays in memory until the page is closed.
+    return false; // the value stays in memory until the page is closed
   }
 }
 

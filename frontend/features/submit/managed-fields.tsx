@@ -2,14 +2,16 @@ import type { Address } from "viem";
 import { SelectField, TextField } from "../../ui/field.tsx";
 import { listFieldOf } from "../draft/edit.ts";
 import { ProviderOptions } from "../market/provider-options.tsx";
-import { useNetwork } from "../network/network-provider.tsx";
+import { useUserTrust } from "../trust/use-trust.ts";
 import styles from "./submit.module.css";
 import type { DraftEditorProps } from "./use-draft.ts";
 
 /** The switch for a managed run, and the choice of the provider that is trusted with its controller. */
 export function ManagedFields({ draft, onChange, problems }: DraftEditorProps) {
   const { managed } = draft;
-  const hasTrusted = useNetwork().providers !== undefined || listFieldOf(draft, "only").length > 0;
+  const { added = [], listed = [] } = useUserTrust().settings ?? {};
+  const named = draft.isPreselected ? [] : listFieldOf(draft, "only");
+  const hasTrusted = [...added, ...listed, ...named].length > 0;
   return (
     <div>
       <label className={styles.switch}>

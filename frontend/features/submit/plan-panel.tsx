@@ -1,4 +1,4 @@
-import { type FoundOffer, sizedSpec } from "@dekuper/client/internal";
+import { credentialsOf, describePassedOver, type FoundOffer, sizedSpec } from "@dekuper/client/internal";
 import { formatCost, formatSeconds, handOverSeconds, isDekuperError, type Token } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { Button } from "../../ui/button.tsx";
@@ -6,9 +6,13 @@ import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { isFormEditable, lacksScript, listFieldOf, withFields, withGpu } from "../draft/edit.ts";
+import { withPreselected } from "../draft/preselection.ts";
+import { ExplorerLink } from "../explorer/links.tsx";
 import { TrackRecordLine } from "../explorer/track-record.tsx";
 import { formatMbOrGb } from "../gpus/models.ts";
 import { usePaymentToken } from "../market/market-queries.ts";
+import { TrustLine } from "../trust/verdict.tsx";
+import { Strangers } from "./strangers.tsx";
 import styles from "./submit.module.css";
 import type { DraftEditorProps } from "./use-draft.ts";
 import type { Plan } from "./use-plan.ts";
@@ -45,8 +49,9 @@ export function PlanPanel(props: Props) {
         </Notice>
       )}
       <Offers {...props} />
+      {plan.error !== null && <Strangers plan={plan} />}
       {listFieldOf(draft, "only").length > 0 && (
-        <Button size="small" onClick={() => onChange(withFields(draft, { only: undefined }))}>
+        <Button size="small" onClick={() => onChange(withPreselected(draft, undefined))}>
           Allow all providers
         </Button>
       )}
@@ -76,14 +81,19 @@ function Offers({ plan, draft, onChange }: Props) {
     );
   if (task === undefined || found === undefined || token === undefined) return null;
   const { offers, hires, declined } = found;
-  const { secrets = [] } = task;
+  const secrets = credentialsOf(task);
   const { output } = sizedSpec(task, offers.slice(0, hires));
   const { network } = task.spec;
   const { gpus, gpuModel } = task.spec.resources;
   const listed = offers.slice(0, hires + MAX_ALTERNATIVE_OFFERS);
+  const isStrangerFirst = hires === 0 || plan.trust === "anyone";
   const canChoose = hires === 1 && offers.length > 1 && isFormEditable(draft);
+  // Narrowing the user's own list keeps the trust that it gives.
+  const choose = ({ node, trust }: FoundOffer) =>
+    trust?.reason === "only" ? withFields(draft, { only: [node] }) : withPreselected(draft, node);
   return (
     <>
+      {isStrangerFirst && <Strangers plan={plan} />}
       {offers.length === 0 &&
         declined.some(({ isInterruptible }) => isInterruptible) &&
         isFormEditable(draft) && (
@@ -108,7 +118,7 @@ function Offers({ plan, draft, onChange }: Props) {
                 <Button
                   size="small"
                   aria-label={`Only this: ${offer.provider}`}
-                  onClick={() => onChange(withFields(draft, { only: [offer.node] }))}
+                  onClick={() => onChange(choose(offer))}
                 >
                   Only this
                 </Button>
@@ -116,18 +126,25 @@ function Offers({ plan, draft, onChange }: Props) {
             </li>
           ))}
         </ul>
+        {describePassedOver(found, task.spec.duration).map((clause) => (
+          <p key={clause}>{clause}.</p>
+        ))}
         {listed.length > 0 && <p>A node can rent itself to improve its record.</p>}
         {declined.length > 0 && (
           <details open={hires === 0 && plan.overBudget === undefined}>
             <summary>{counted(declined.length, "provider")} cannot take it</summary>
             {declined.slice(0, 20).map(({ node, provider, words }) => (
               <p key={node}>
-                <strong>{provider}</strong>: {words}
+                <strong>
+                  <ExplorerLink kind="node" id={node} name={provider} />
+                </strong>
+                : {words}
               </p>
             ))}
           </details>
         )}
       </div>
+      {!isStrangerFirst && <Strangers plan={plan} />}
       {ratePerHour === undefined &&
         plan.overBudget === undefined &&
         gpuModel !== "" &&
@@ -158,6 +175,8 @@ function OfferSummary({
   workers,
   hasImage,
   interruptible,
+  trust,
+  record,
   among,
   token,
   gets,
@@ -169,6 +188,10 @@ function OfferSummary({
       {formatCost(ratePerHour, token)} an hour. {!hasImage && "Downloads the image first. "}
       {interruptible && `Interruptible, with ${formatSeconds(interruptible.noticeSeconds)} of notice. `}
       {gets && `Gets ${gets}.`}
+      <TrustLine node={node} verdict={trust} />
+      {record &&
+        record.runs > 0 &&
+        `Your runs there: ${record.runs - record.failed} delivered, ${record.failed} failed.`}
       <TrackRecordLine node={node} among={among} />
     </p>
   );

@@ -24,7 +24,7 @@ interface Props {
 
 /** The button that orders the run at the displayed price. It first asks the user to sign in and deposit, if needed. */
 export function RunButton({ draft, plan, readFiles, onPlaced }: Props) {
-  const { task, found, ratePerHour, runs, controller, isCurrent } = plan;
+  const { task, found, ratePerHour, runs, controller, trust, isCurrent } = plan;
   const token = usePaymentToken();
   const { key } = useKey();
   const supervision = useSupervision();
@@ -47,7 +47,8 @@ export function RunButton({ draft, plan, readFiles, onPlaced }: Props) {
   // even if the price becomes unavailable.
   const mustRotate = useRotationStep() !== undefined;
   const isPaid = isFunded && hasGas === true;
-  const isVoid = clicked?.draft !== draft || ratePerHour === undefined || mustRotate;
+  const isVoid =
+    clicked?.draft !== draft || clicked.trust !== trust || ratePerHour === undefined || mustRotate;
   useEffect(() => {
     if (clicked === undefined || !(isVoid || (isPaid && supervision))) return;
     setClicked(undefined);
@@ -74,7 +75,7 @@ export function RunButton({ draft, plan, readFiles, onPlaced }: Props) {
         size="large"
         busy={isPlacing || clicked !== undefined}
         disabled={demand === undefined || !isCurrent || (isFunded && hasGas === false && !mustRotate)}
-        onClick={() => setClicked({ draft, shownRate: demand?.ratePerHour })}
+        onClick={() => setClicked({ draft, trust, shownRate: demand?.ratePerHour })}
       >
         {demand && token
           ? `${verb} for ${formatCost(demand.ratePerHour + (controller?.ratePerHour ?? 0n), token)} an hour`

@@ -84,6 +84,7 @@ function Price({ plan, draft, onChange, token }: Props & { token: Token }) {
   const { task, found, ratePerHour, overBudget, runs, controller } = plan;
   if (task === undefined || found === undefined) return null;
   const isBusy = found.declined.some(({ isForNow }) => isForNow);
+  const isDistrusted = found.declined.some(({ distrust }) => distrust);
   if (ratePerHour !== undefined)
     return (
       <p className={styles.cost}>
@@ -94,7 +95,11 @@ function Price({ plan, draft, onChange, token }: Props & { token: Token }) {
       </p>
     );
   if (overBudget === undefined || task.budget === undefined)
-    return <p className={styles.cost}>{isBusy ? "Nobody has this free" : "No provider fits"}</p>;
+    return (
+      <p className={styles.cost}>
+        {isBusy ? "Nobody has this free" : `No ${isDistrusted ? "trusted " : ""}provider fits`}
+      </p>
+    );
   const minutes = Math.floor(overBudget.seconds / MINUTE_SECONDS);
   if (minutes < 1) {
     const least = costOf(overBudget.ratePerHour, leaseSeconds({ ...task.spec, duration: MINUTE_SECONDS }));

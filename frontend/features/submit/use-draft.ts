@@ -9,7 +9,7 @@ import Router from "next/router";
 import { useEffect, useEffectEvent, useRef, useState } from "react";
 import { useSettled } from "../../ui/use-settled.ts";
 import type { Draft } from "../draft/draft.ts";
-import { gpuOf, isFormEditable, undefinedIfInvalid, withFields, withGpu } from "../draft/edit.ts";
+import { gpuOf, isFormEditable, undefinedIfInvalid, withGpu } from "../draft/edit.ts";
 import { EXAMPLES } from "../draft/examples.ts";
 import { withInferredSettings } from "../draft/inferred.ts";
 import {
@@ -22,6 +22,7 @@ import {
   saveSecrets,
 } from "../draft/kept-drafts.ts";
 import { parseDraftLink } from "../draft/link.ts";
+import { asPreselected, withPreselected } from "../draft/preselection.ts";
 import { rereadSources, withEditsTracked } from "../draft/sources.ts";
 import { deleteUnneededCopies } from "../draft/stored-copies.ts";
 import { useKey } from "../key/key-provider.tsx";
@@ -112,7 +113,7 @@ export function useDraft() {
       const last = await openDraft(undefined, key);
       if (wish === undefined) return last;
       const [name, before] = isFormEditable(last[1]) ? last : await openDraft("Script", key);
-      const draft = withEditsTracked(before, withFields(withGpu(before, wish), { only: only && [only] }));
+      const draft = withEditsTracked(before, withPreselected(withGpu(before, wish), only));
       return [saveDraft(name, draft), draft];
     };
     await begin(asked());
@@ -143,7 +144,8 @@ export function useDraft() {
     );
   return {
     ...open,
-    onChange: (next: Draft): void => keep(withEditsTracked(draft, next)),
+    onChange: (next: Draft): void =>
+      keep(withEditsTracked(draft, next.isPreselected ? asPreselected(next) : next)),
     changeFiles: (change: DraftUpdate): Promise<unknown> => apply(change, true),
     /** Rereads the files and returns the updated draft, or undefined if another draft was opened in the meantime. */
     readFiles: (): Promise<Draft | undefined> => apply(rereadSources),

@@ -3,7 +3,7 @@
  * asked for offers. The previous result stays on screen meanwhile, and `isCurrent` prevents an order at a stale price.
  */
 
-import type { Dekuper, Proposal } from "@dekuper/client";
+import type { Dekuper, Proposal, RunOptions } from "@dekuper/client";
 import {
   affordableSeconds,
   type FoundOffers,
@@ -16,7 +16,7 @@ import {
 } from "@dekuper/client/internal";
 import { DekuperError, envelopeOf, type TaskFile, toJson } from "@dekuper/protocol";
 import { keepPreviousData, skipToken, useQuery } from "@tanstack/react-query";
-import { useMemo } from "react";
+import { useMemo, useState } from "react";
 import { useSettled } from "../../ui/use-settled.ts";
 import { type Draft, sweepsOf, taskFileOf } from "../draft/draft.ts";
 import { useMarket } from "../market/market-provider.tsx";
@@ -24,6 +24,7 @@ import { useCommitments } from "../market/market-queries.ts";
 import { runOptionsOf, submissionsOf } from "../order/place-order.ts";
 import { useConnectionsContext } from "../peers/links-provider.tsx";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
+import { useUserTrust } from "../trust/use-trust.ts";
 
 /** How long typing must pause before providers are asked for prices, in milliseconds. They rate-limit each host. */
 const PRICING_DEBOUNCE_MS = 400;
@@ -50,6 +51,9 @@ export interface Plan {
   readonly controller: Proposal["controller"];
   /** Set if only the budget prevents an order: the hourly price on offer, and how many seconds the budget would buy. */
   readonly overBudget: { readonly ratePerHour: bigint; readonly seconds: number } | undefined;
+  /** Admits strangers. It is no part of the draft, so it is never stored or shared, and ends when the form closes. */
+  readonly trust: RunOptions["trust"];
+  readonly setTrust: (trust: RunOptions["trust"]) => void;
   /** False while a change may still alter the price. */
   readonly isCurrent: boolean;
   readonly error: Error | null;
@@ -62,6 +66,9 @@ export function usePlan(typed: Draft): Plan {
   const { links, key } = useConnectionsContext();
   const dekuper = useSupervision()?.dekuper;
   const account = key?.account.address;
+  const outcomes = dekuper?.account.access().outcomes;
+  const { user } = useUserTrust();
+  const [trust, setTrust] = useState<RunOptions["trust"]>();
   const draft = useSettled(typed, PRICING_DEBOUNCE_MS);
   const {
     id,
@@ -79,9 +86,13 @@ export function usePlan(typed: Draft): Plan {
   } as const;
   const loaded = useQuery({
     ...lasting,
-    queryKey: ["task", id, account],
+    queryKey: ["task", id, account, user, trust],
     queryFn: dekuper
-      ? async ({ signal }) => ({ draft, task: await loadTaskForPlan(dekuper, draft, signal) })
+      ? async ({ signal }) => ({
+          draft,
+          trust,
+          task: await loadTaskForPlan(dekuper, draft, { trust, signal }),
+        })
       : skipToken,
     enabled: canLoad && dekuper !== undefined,
     staleTime: Number.POSITIVE_INFINITY,
@@ -89,7 +100,8 @@ export function usePlan(typed: Draft): Plan {
   const task = canLoad ? loaded.data?.task : undefined;
   // Nodes measure the connections between them only for an account that has a balance.
   const hasBalance = Boolean(useCommitments().data?.free);
-  const wish = task && toJson([envelopeOf(task.spec), task.sizing, task.choice, task.rateCap, task.budget]);
+  const wish =
+    task && toJson([envelopeOf(task.spec), task.sizing, task.choice, task.rateCap, task.budget, user]);
   const managed = loaded.data?.draft.managed && loaded.data.draft;
   const asked = useQuery<PlannedOffers>({
     ...lasting,
@@ -104,7 +116,7 @@ export function usePlan(typed: Draft): Plan {
       ? ({ signal }) =>
           managed && dekuper
             ? proposeManagedRun(dekuper, managed, task, signal)
-            : findOffers({ market, links, task, signal })
+            : findOffers({ market, links, task, outcomes, signal })
       : skipToken,
     staleTime: PRICE_POLL_INTERVAL_MS,
     refetchInterval: ({ state }) =>
@@ -117,13 +129,14 @@ export function usePlan(typed: Draft): Plan {
     queryKey: ["offers without a budget", wish, account],
     queryFn:
       task && budget !== undefined
-        ? ({ signal }) => findOffers({ market, links, task: { ...task, budget: undefined }, signal })
+        ? ({ signal }) =>
+            findOffers({ market, links, task: { ...task, budget: undefined }, outcomes, signal })
         : skipToken,
     staleTime: PRICE_POLL_INTERVAL_MS,
   });
   const rate = unlimited?.hires ? totalRateOf(unlimited.offers.slice(0, unlimited.hires)) : undefined;
   const mayWait = found?.declined.some(({ isForNow }) => isForNow);
-  const isSame = (["yaml", "sweep", "duration", "managed"] as const).every(
+  const isSame = (["yaml", "sweep", "duration", "managed", "isPreselected"] as const).every(
     (part) => loaded.data?.draft[part] === typed[part],
   );
   return {
@@ -142,16 +155,22 @@ export function usePlan(typed: Draft): Plan {
       task && budget !== undefined && rate !== undefined
         ? { ratePerHour: rate, seconds: affordableSeconds(task.spec, budget, rate) }
         : undefined,
-    isCurrent: isSame && !asked.isPlaceholderData,
+    trust,
+    setTrust,
+    isCurrent: isSame && loaded.data?.trust === trust && !asked.isPlaceholderData,
     error: mistake ?? loaded.error ?? (found ? null : asked.error),
     retry: () => void (task ? asked : loaded).refetch(),
   };
 }
 
-async function loadTaskForPlan(dekuper: Dekuper, draft: Draft, signal: AbortSignal): Promise<LoadedTask> {
-  const [first] = submissionsOf(draft, undefined, signal);
+async function loadTaskForPlan(
+  dekuper: Dekuper,
+  draft: Draft,
+  options: Pick<RunOptions, "trust" | "signal">,
+): Promise<LoadedTask> {
+  const [first] = submissionsOf(draft, options);
   if (draft.resume === undefined) return first.load(dekuper.account.access(), undefined);
-  const { task, resume } = await dekuper.propose(first, { resume: draft.resume, signal });
+  const { task, resume } = await dekuper.propose(first, { ...options, resume: draft.resume });
   return { ...task, resumed: resume };
 }
 
@@ -165,7 +184,7 @@ async function proposeManagedRun(
   // The SDK reports all problems in one error, which would be too long for this field.
   if (task.budget === undefined)
     throw new DekuperError("USAGE", "A managed run needs a budget.", { details: { field: "budget" } });
-  const submissions = submissionsOf(draft, undefined, signal);
+  const submissions = submissionsOf(draft, { trust: task.choice?.trust, signal });
   const first = draft.resume ? submissions[0] : { ...submissions[0], load: async () => task };
   const proposal = await dekuper.propose(first, { ...runOptionsOf(draft), signal }, submissions.length);
   if (proposal.problem && proposal.offers.length > 0 && !proposal.controller) throw proposal.problem;

@@ -2,6 +2,7 @@ import { shellQuoted } from "@dekuper/client/internal";
 import { downloadZip } from "client-zip";
 import { Button } from "../../ui/button.tsx";
 import { Snippet } from "../../ui/copy.tsx";
+import { Notice } from "../../ui/notice.tsx";
 import { saveAs } from "../../ui/save-as.ts";
 import { type Draft, sweepsOf, TASK_FILE } from "../draft/draft.ts";
 import { withoutSecrets } from "../draft/secrets.ts";
@@ -28,6 +29,13 @@ export function CliInstructions({ draft }: { draft: Draft }) {
         Unpack them beside your other files, and export the secrets in your shell. Then:
       </p>
       <Snippet text={["dekuper", "run", TASK_FILE, ...flags].map(shellQuoted).join(" ")} />
+      {draft.isPreselected && (
+        <Notice tone="warning">
+          <p>
+            The command trusts the nodes that task.yaml names under <code>only</code>. Check them first.
+          </p>
+        </Notice>
+      )}
     </div>
   );
 }

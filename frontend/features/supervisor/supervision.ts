@@ -1,7 +1,6 @@
 import { Dekuper, type RunOverview, type SupervisorEvent } from "@dekuper/client";
 import type { AccountSigner } from "@dekuper/client/internal";
 import {
-  createConnections,
   createMarket,
   type Market,
   newSpendingKey,
@@ -13,6 +12,7 @@ import {
   walletClientOf,
 } from "@dekuper/client/internal";
 import type { Address, Hex } from "viem";
+import { browserConnections } from "../peers/browser-connections.ts";
 import { browserChainLogStore } from "../storage/browser-logs.ts";
 import { browserRunRecordStore } from "../storage/browser-records.ts";
 import { idOf } from "../watch/run-states.ts";
@@ -53,11 +53,11 @@ export class Supervision {
     this.#keys = keys;
     this.onChange = onChange;
     this.signal = signal;
-    const { network, publicClient, directory } = market;
+    const { network, publicClient } = market;
     // Nothing is sent before the sign-in, so any key will do.
     const [key = newSpendingKey(), ...former] = keys;
     const signerOf = (key: SpendingKey) => {
-      const links = createConnections({ network, key, directory, webRtc: () => import("@libp2p/webrtc") });
+      const links = browserConnections(market, key);
       signal.addEventListener("abort", () => void links.stop());
       const wallet = walletClientOf(network, key.account);
       return { key, market: createMarket({ network, publicClient, wallet }), links };

@@ -216,10 +216,10 @@ export class RunViewStore {
       case "notice":
         if (event.condition !== undefined) return this.#tab.onChange(); // the page shows the record's conditions
         if (event.notice === "unreachable" || event.notice === "reachable") return;
-        // Restarts, unused GPUs and a low balance are shown elsewhere on the page, so they need no warning here.
+        // Restarts, the GPUs' state and a low balance are shown elsewhere on the page, so they need no warning here.
         if (event.notice === "money-short")
           for (const listener of this.#tab.newsListeners) listener(`${this.run.name}: The balance is short`);
-        else if (event.notice !== "restarted" && event.notice !== "gpu-unused") this.warn(event.words);
+        else if (!["restarted", "gpu-unused", "gpu-throttled"].includes(event.notice)) this.warn(event.words);
         return;
       case "replaced": {
         const { provider, output, checkpoint } = event.run.leases[event.site] ?? {};

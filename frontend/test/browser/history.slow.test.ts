@@ -213,9 +213,9 @@ describe("a run that the browser has ordered", () => {
     await orderRun(page, url, { script: held("own"), env: { LR: "0.1" }, only: [node.address] });
     await untilRunning(page);
     const now = Math.floor(Date.now() / 1000);
-    const steps = { first: 0, last: 4, firstAt: now - 240, lastAt: now, stalled: 0 };
-    node.report({ attempts: [{ attempt: 1, from: now - 240, steps }] });
-    await page.getByText(/^At this pace, about 6m and [\d.]+ dUSD more to step 10\.$/).waitFor();
+    const pace = { step: 4, total: 10, at: now, secondsPerStep: 60, longestGap: 60 };
+    node.report({ attempts: [{ attempt: 1, from: now - 240, pace }] });
+    await page.getByText("step 4 of 10", { exact: true }).waitFor();
     await writeFile(`${signs}/own.end`, "");
     assert.equal(await endOfRun(page), "Done");
     const main = page.getByRole("main").locator("[data-variant=primary]").first();

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
-import { bytesToHex, getAddress, type Hex } from "viem";
+import { bytesToHex, type Hex } from "viem";
 import { admitConsumers } from "../../../devnet/market/src/admission.ts";
 import { type MarketOptions, TestMarket } from "../../../test/kit/market.ts";
 import { until } from "../../../test/kit/until.ts";
-import { launchBrowser, newProfile } from "../browser.ts";
+import { launchBrowser, newProfile, signedIn } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
 import { startLocalMarket } from "../local-market.ts";
 
@@ -48,17 +48,10 @@ export async function openAppMarket(
     const account = await chain.account(typeof balance === "number" ? { balance } : { wallet: 100 });
     await admitConsumers(fixture.state, [account.address]);
     const secret = typeof balance === "string" ? balance : bytesToHex(account.key.reveal());
-    const key = {
-      name: `dekuper.key.${deployment.chainId}.${getAddress(deployment.taskRegistry)}`,
-      value: JSON.stringify({ secret, isSafe: true }),
-    };
     const context = await newProfile(browser, {
       viewport: { width: 1280, height: 900 },
       permissions: ["clipboard-read", "clipboard-write"],
-      storageState: {
-        cookies: [],
-        origins: balance === undefined ? [] : [{ origin: url, localStorage: [key] }],
-      },
+      ...(balance !== undefined && signedIn(url, network, secret)),
     });
     const errors: string[] = [];
     context.on("weberror", (thrown) => errors.push(thrown.error().stack ?? ""));

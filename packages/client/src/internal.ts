@@ -128,7 +128,7 @@ export { describeExposure, type Exposure } from "./model/exposure.ts";
 export type { InputSummary } from "./model/input-facts.ts";
 export { newSpendingKey, type SpendingKey, spendingKeyOf, taskKeyOf } from "./model/keys.ts";
 export type { FoundOffer, ProviderTrackRecord } from "./model/offer.ts";
-export { checkedTrustOption, type ProviderChoice } from "./model/provider-choice.ts";
+export { checkedTrustOption, mergeProviderChoices, type ProviderChoice } from "./model/provider-choice.ts";
 export { decodeRecord, encodeRecord, isUnreadableRecord, type RecordFormat } from "./model/record-format.ts";
 export { describeRetirementLoss } from "./model/retirement.ts";
 export {

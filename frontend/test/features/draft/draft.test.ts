@@ -9,7 +9,7 @@ import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
 import { type Draft, newDraft, taskFileOf } from "../../../features/draft/draft.ts";
 import { fieldOf, withFields, withGpu } from "../../../features/draft/edit.ts";
 import { EXAMPLES } from "../../../features/draft/examples.ts";
-import { ALL_FIELDS, fieldErrorsOf } from "../../../features/draft/fields.ts";
+import { ALL_FIELDS, EDITOR_ONLY_FIELDS, fieldErrorsOf } from "../../../features/draft/fields.ts";
 import { draftOfSpec } from "../../../features/draft/from-spec.ts";
 import { parseDraftLink, shareLinkOf } from "../../../features/draft/link.ts";
 import { withoutSecrets } from "../../../features/draft/secrets.ts";
@@ -89,13 +89,35 @@ describe("the app and the command make the same spec", () => {
     });
 });
 
+describe("a link", () => {
+  const { address } = key.account;
+  const shared = (draft: Draft): Draft =>
+    parseDraftLink(shareLinkOf(draft).slice("/submit".length)) ?? assert.fail();
+
+  it("restricts with its `only`, but trusts nobody, even if its task file needed mending", async () => {
+    const own = withFields(EXAMPLES.Script, { only: [address] });
+    assert.deepEqual((await inApp(own)).choice, { only: [address] });
+    assert.deepEqual((await inApp(shared(own))).choice, { among: [address] });
+    const mended = { ...shared({ ...own, yaml: `${own.yaml}]` }), yaml: own.yaml };
+    assert.deepEqual((await inApp(mended)).choice, { among: [address] });
+  });
+
+  it("leaves out a secret in the command", () => {
+    const { yaml } = shared(withFields(EXAMPLES.Script, { command: "train --api-key horse-battery-9" }));
+    assert.match(yaml, /train --api-key SECRET_LEFT_OUT/);
+  });
+});
+
 describe("the form", () => {
   it("has every field of the task file", () => {
     const { resources, output, ...rest } = taskFileSchema.shape;
     const inside = Object.entries({ resources, output: output.unwrap() }).flatMap(([section, { shape }]) =>
       Object.keys(shape).map((name) => `${section}.${name}`),
     );
-    assert.deepEqual(Object.keys(ALL_FIELDS).sort(), [...Object.keys(rest), ...inside].sort());
+    assert.deepEqual(
+      [...Object.keys(ALL_FIELDS), ...EDITOR_ONLY_FIELDS].sort(),
+      [...Object.keys(rest), ...inside].sort(),
+    );
   });
 
   it("writes back what it shows, and keeps comments and the meaning of other names", () => {

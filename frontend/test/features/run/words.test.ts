@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { RunStatus } from "@dekuper/protocol";
 import { formatCost, formatMoney } from "@dekuper/protocol";
-import { describePace } from "../../../features/charts/pace.ts";
 import { providerConnectionsOf } from "../../../features/run/site-links.ts";
 import { uniqueLabelsOf } from "../../../features/runs/labels.ts";
 import { runHeadline } from "../../../features/watch/run-headline.ts";
@@ -76,16 +75,6 @@ describe("words that people read", () => {
     assert.equal(runHeadline(running, {}, 1_000).title, "Connecting");
     const { title, text, tone } = runHeadline(running, { status, silentSince: 880 }, 1_000);
     assert.deepEqual([title, text, tone], ["No answer for 2m", "You still pay.", "warning"]);
-  });
-
-  it("names a goal only if the log does, and says if the time limit comes first", () => {
-    const steps = { first: 0, last: 2_000, firstAt: 0, lastAt: 2_000, stalled: 0 };
-    const pace = (total?: number, timeLimitAt?: number, lastAt = 2_000) =>
-      describePace({ steps: { ...steps, lastAt }, total, timeLimitAt, ratePerHour: 3_600_000n }, token);
-    assert.equal(pace(5_000, 9_000), "At this pace, about 50m and 3.00 USDC more to step 5,000.");
-    assert.equal(pace(5_000, 2_500), "At this pace, the time limit ends the run near step 2,500 of 5,000.");
-    assert.equal(pace(), "At this pace, 1,000 steps cost about 1.00 USDC.");
-    assert.deepEqual([pace(2_000), pace(5_000, 9_000, 30)], [undefined, undefined]);
   });
 
   it("tells compared runs of one name apart by their settings, their start, or their id", () => {
