@@ -104,7 +104,7 @@ describe("secrets", { concurrency: true }, () => {
 
   it("need consent beside a stranger's volume, and beside caches that a run with that volume saved", async () => {
     const { user } = await network.consumer();
-    const command = 'echo x >>/data/file; mkdir -p "$HF_HOME"; echo x >"$HF_HOME/module.py"';
+    const command = "echo x >>/data/file; echo x >>~/.cache/pip/wheel";
     const fill = () => runOf(user, "fill", command, { volumes: { data: "/data" } });
     await outputHere(user, ...fill(), ...among(0));
     await outputHere(user, ...fill());

@@ -81,7 +81,9 @@ export function formatRunCommand(
   const rest = words.length > 0 || flags.afterDashes === 0 ? ["--", ...words] : [];
   const line = ["dekuper run", ...named, ...options, ...rest].join(" ");
   const secrets = [
-    ...(flags.env ?? []).flatMap((flag) => secretOfEnvFlag(flag) ?? []),
+    ...(flags.env ?? []).flatMap(
+      (flag) => secretOfEnvFlag(flag in shell ? `${flag}=${shell[flag]}` : flag) ?? [],
+    ),
     ...(flags.sweep ?? []).flatMap(secretsOfSweep),
     ...[line, ...args].flatMap(secretsIn),
   ];
