@@ -117,12 +117,9 @@ async function applyToRuns(context: CommandContext, earlier: readonly string[]) 
   try {
     const dekuper = await context.dekuper();
     const active = (await dekuper.list()).filter(({ isActive }) => isActive);
-    const unaware = active.filter(
-      ({ controller, supervisor }) =>
-        controller &&
-        supervisor?.isController &&
-        !dekuper.account.controllers.hasCurrentTrust(controller.taskId),
-    );
+    if (active.some(({ supervisor }) => supervisor?.isController))
+      context.progress.step("waiting for controllers to save the change");
+    const unaware = await dekuper.account.controllers.awaitTrust(active, context.signal);
     const warnings = [...new Set(unaware.map(({ sweep, name }) => sweep ?? name))].map(
       (name) =>
         `The controller of ${name} has not confirmed this change. It is unreachable, too old, or follows the machine that launched it. To be sure, stop the run and resume it.`,

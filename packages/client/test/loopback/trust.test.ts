@@ -2,7 +2,7 @@ import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { after, afterEach, beforeEach, describe, it } from "node:test";
 import { findOffers, prepareTask, startRun } from "@dekuper/client";
 import { createNodeLinks } from "@dekuper/client/node";
-import { parseTaskFile } from "@dekuper/protocol";
+import { MIN_SECONDS, parseTaskFile } from "@dekuper/protocol";
 import { awaitAllOffers } from "../all-offers.ts";
 import { startTestChain } from "../chain.ts";
 import { type FakeProvider, startProvider } from "../fake-provider.ts";
@@ -65,6 +65,7 @@ describe("the low-level functions, when an endorsement is revoked", () => {
       code: "NODE_UNTRUSTED",
       message: /did not get the task's key/,
     });
+    await chain.pass(MIN_SECONDS + 1);
     deepEqual([cheap.node.asked.includes("start"), (await orders())[0]?.state], [false, "stopped"]);
   });
 });

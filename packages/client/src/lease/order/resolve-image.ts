@@ -41,9 +41,8 @@ export async function resolveImageAtNodes(from: {
     .flatMap(({ address, offer }) => (offer === undefined ? [] : [address]))
     .sort((one, other) => Number(links.isSilent(one)) - Number(links.isSilent(other)))
     .slice(0, MAX_QUERIED_NODES);
-  let why = declined.some(({ distrust }) => distrust)
-    ? "no provider that you trust has looked it up"
-    : "no provider has looked it up";
+  const untrusted = asked.length === 0 && declined.some(({ distrust }) => distrust);
+  let why = untrusted ? "no provider that you trust has looked it up" : "no provider has looked it up";
   while (asked.length > 0) {
     const answers = asked.splice(0, CONCURRENT_LOOKUPS).map(async (node) => {
       const answer = await links.ask(node, "resolve", { image }, AbortSignal.timeout(REQUEST_TIMEOUT_MS));
@@ -55,7 +54,7 @@ export async function resolveImageAtNodes(from: {
     if (digest !== undefined) return withDigest(digest);
   }
   throw new DekuperError("IMAGE_NOT_FOUND", msg`${subject("image")}${image}: ${why}.`, {
-    details: { field: "image", image },
+    details: { field: "image", image, ...(untrusted && { untrusted }) },
     hint: `Check the name, or write it by digest. This market also knows ${Object.keys(market.network.images).join(", ") || "no names"}.`,
   });
 }

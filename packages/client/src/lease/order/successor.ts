@@ -181,9 +181,8 @@ export function noSuccessorError(
   declined: readonly DeclinedOffer[],
   outcome: string,
 ): DekuperError {
-  const hint = declined.some(({ distrust }) => distrust)
-    ? `\`dekuper trust add NODE\` admits another provider. ${outcome}`
-    : outcome;
+  const untrusted = declined.some(({ distrust }) => distrust === "stranger" || distrust === "lapsed");
+  const hint = untrusted ? `\`dekuper trust add NODE\` admits another provider. ${outcome}` : outcome;
   const why = declined
     .slice(0, MAX_SHOWN_OFFERS)
     .flatMap(
@@ -194,6 +193,7 @@ export function noSuccessorError(
     details: {
       taskId,
       isForNow: isForNow || declined.some(({ distrust }) => distrust === "unverified"),
+      ...(untrusted && { untrusted }),
       ...(freeAt && { freeAt }),
       ...(declined.some(({ limit }) => limit === "budget") && { limit: "budget" }),
     },

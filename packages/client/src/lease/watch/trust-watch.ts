@@ -33,12 +33,17 @@ export function lostTrustOf(
       "Its presigned URLs work until they expire, or until you rotate the bucket's key.",
   ];
   const state = verdict.isAdmitted
-    ? `It is ${describeVerdict(verdict)}, so it gets data until you run \`dekuper trust block ${node}\`.`
+    ? `It can still get data, until you run \`dekuper trust block ${node}\`.`
     : "It gets nothing new, but is still paid.";
+  // A move would carry the old values of the secrets.
+  const remedy =
+    secrets.length > 0
+      ? `End the run with \`dekuper stop ${id}\`, and resume it with the new secrets.`
+      : `Leave it with \`dekuper move ${id}\` or \`dekuper stop ${id}\`.`;
   return {
     trust: { node, reason: verdict.reason, endorser: (revokedBy ?? verdict.endorser)?.address, secrets },
     error: new DekuperError("NODE_UNTRUSTED", message.filter(Boolean).join(" "), {
-      hint: `${state} Leave it with \`dekuper move ${id}\` or \`dekuper stop ${id}\`.`,
+      hint: `${state} ${remedy}`,
     }),
   };
 }

@@ -10,6 +10,7 @@ import { isDekuperError, KEPT_SECONDS } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { Allowance } from "../../account/allowance.ts";
 import { timeoutSignal } from "../../base/clock.ts";
+import { poll } from "../../base/polling.ts";
 import { type RunSummary, readMinedOrders } from "../../chain/runs.ts";
 import { canBeMined } from "../../lease/order/mining.ts";
 import { confirmStop, stopOnChain } from "../../lease/order/stop.ts";
@@ -20,7 +21,7 @@ import { encodeUserTrust } from "../../model/user-trust.ts";
 import { addressOf } from "../../transport/signer.ts";
 import { askStatus, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { trustOf } from "../../transport/trust-gate.ts";
-import { sanitizeName } from "../overview.ts";
+import { type RunOverview, sanitizeName } from "../overview.ts";
 import { newRecord } from "../phase.ts";
 import { isOpenRequest, labelOf, type RunRecord, stopRequestOf, unassignedSitesOf } from "../record.ts";
 import { adoptOrders, ordersBetween } from "./catch-up.ts";
@@ -41,6 +42,8 @@ import {
 const POLL_INTERVAL_MS = 1_000;
 /** How long a stop waits for an unresponsive controller before going ahead without it. */
 const UNRESPONSIVE_TIMEOUT_MS = 20_000;
+/** A node copies a report every 20 to 30 seconds. */
+const REPORT_COPY_TIMEOUT_MS = 75_000;
 
 /** Identifies a controller, which may only be planned so far: `lease` is missing until its order is signed. */
 interface ControllerAddress {
@@ -170,10 +173,42 @@ export class Controllers {
     return unconfirmed;
   }
 
-  /** Tells whether a controller has confirmed this machine's trust settings when it was last polled. */
+  /** Tells whether a controller applied this machine's trust settings when it was last polled. */
   hasCurrentTrust(taskId: Hex): boolean {
     const applied = this.#appliedTrust.get(taskId);
     return applied !== undefined && applied === this.#encodedTrust();
+  }
+
+  /**
+   * Waits until the controllers of these freshly listed runs would apply this machine's trust settings even in a new pod.
+   * Returns the runs for which that is not confirmed.
+   */
+  async awaitTrust(runs: readonly RunOverview[], signal?: AbortSignal): Promise<RunOverview[]> {
+    const { clock } = this.#owner.host;
+    const managed = runs.filter(({ record }) => record && hasRemoteController(record));
+    const groups = [...Map.groupBy(managed, ({ record }) => record?.controller?.allowance).values()];
+    const unconfirmed = groups.map(async (group) => {
+      const { lease, parent } = controllerAddressOf(group[0]?.record as RunRecord);
+      if (lease === undefined || !this.hasCurrentTrust(lease.taskId)) return group;
+      const isSaved = async (): Promise<boolean> => {
+        const fetching = fetchSavedReport(
+          this.#owner.access(parent),
+          lease,
+          timeoutSignal(REQUEST_TIMEOUT_MS, signal),
+        );
+        const saved = await fetching.catch(ignoreRequestFailure); // the next poll asks again
+        return saved?.trust !== undefined && saved.trust === this.#encodedTrust();
+      };
+      return (await poll(isSaved, {
+        everyMs: POLL_INTERVAL_MS,
+        forMs: REPORT_COPY_TIMEOUT_MS,
+        signal,
+        clock,
+      }))
+        ? []
+        : group;
+    });
+    return (await Promise.all(unconfirmed)).flat();
   }
 
   #encodedTrust(): string | undefined {
