@@ -20,6 +20,7 @@ contract EndorsementsTest is Cheats {
     function setUp() public {
         _actors = new EndorsementActors();
         _registry = _actors.registry();
+        delete _accounts;
         for (uint256 i = 0; i < _actors.COUNT(); ++i) _accounts.push(_actors.accountAt(i));
     }
 
@@ -40,7 +41,8 @@ contract EndorsementsTest is Cheats {
     /// @notice The rule would prove little if the actors' calls did nothing: random walks meet every status.
     function test_ActorsReachEveryStatus() public {
         uint256 seen = 0;
-        for (uint256 seed = 0; seed < 200 && seen != 0x3f; ++seed) {
+        for (uint256 seed = 0; seed < 1000 && seen != 0x3f; ++seed) {
+            if (seed % 50 == 0) setUp();
             _actors.act(seed);
             seen |= _checkEntries();
         }

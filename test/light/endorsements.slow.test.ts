@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { it } from "node:test";
 import { encryptKeystore, LIGHT_SCRYPT, Secret, writeKeystore } from "@dekuper/protocol/node";
 import type { Address } from "viem";
@@ -8,11 +8,14 @@ import { rpc } from "../../devnet/market/src/chain.ts";
 import { fundAccounts } from "../../devnet/market/src/funding.ts";
 import { stopProcess } from "../../devnet/market/src/processes.ts";
 import { freshAccount } from "../../devnet/market/src/state.ts";
+import { awaitAllOffers } from "../../packages/client/test/all-offers.ts";
 import { scratchFolder, writeFiles } from "../../packages/protocol/test/scratch.ts";
 import { restartDaemon } from "../kit/faults.ts";
 import { jsonHere } from "../kit/in-process.ts";
 import { TestMarket } from "../kit/market.ts";
 import { until } from "../kit/until.ts";
+
+awaitAllOffers();
 
 it("a local market endorses its own nodes", async (t) => {
   await using local = await TestMarket.open({ mode: "light", providers: 2, unendorsed: [0] });
@@ -25,7 +28,8 @@ it("a local market endorses its own nodes", async (t) => {
       .filter(({ status }) => status === "active")
       .map(({ subject }) => subject);
   const planned = async (): Promise<unknown> =>
-    (await local.user.json("plan", local.user.task("job", "true"))).provider;
+    (await jsonHere(local.user, "plan", resolve(local.user.path("."), local.user.task("job", "true"))))
+      .provider;
 
   await t.test("except those that a test leaves out", async () => {
     assert.deepEqual([await endorsed(), await planned()], [[dear.operator.address], dear.name]);
