@@ -159,7 +159,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
     request: RequestOf<"prepare">,
   ): Promise<AnswerOf<"prepare">> {
     const { journal, images, pods, signal } = this.deps;
-    const { order, envelope, inputLinks } = request;
+    const { order, envelope, inputLinks, hubLinks } = request;
     const known = journal.find(lease);
     if (known?.steps.has("hired") === true)
       return { isReady: true, doing: "hired", ratePerHour: known.quote?.ratePerHour ?? 0n };
@@ -184,7 +184,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
         ratePerHour,
       };
     const record = journal.prepare(wanted);
-    await pods.ask(record, inputLinks);
+    await pods.ask(record, inputLinks, hubLinks);
     await pods.look(signal);
     const standing = this.standingOf(journal.find(lease) ?? record);
     if ("refused" in standing) return this.refuse(standing.refused);
@@ -323,8 +323,13 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
     const standing = pods.standingOf(record);
     if (standing.kind === "refused") return standing;
     if (standing.kind === "coming") {
-      const { doing, wantsLinks } = standing;
-      return { isReady: false, doing: toSentenceFragment(doing), ...(wantsLinks && { wantsLinks }) };
+      const { doing, wantsLinks, wantsHubLinks } = standing;
+      return {
+        isReady: false,
+        doing: toSentenceFragment(doing),
+        ...(wantsLinks && { wantsLinks }),
+        ...(wantsHubLinks && { wantsHubLinks }),
+      };
     }
     if (!pods.hasGiven(record))
       return { isReady: false, doing: "waiting for the task's data", lacksData: true };

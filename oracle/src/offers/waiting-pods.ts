@@ -11,8 +11,8 @@ import {
   type LeaseRef,
   missingFeatures,
   type Refusal,
-  type WantedLinks,
 } from "@dekuper/protocol";
+import type { HubLink } from "@dekuper/protocol/internal";
 import { leaseName } from "../base/lease-name.ts";
 import { errorFields, type OracleLog, sanitizeText } from "../base/log.ts";
 import type { ClusterDriver, LeaseObservation } from "../cluster/driver.ts";
@@ -72,7 +72,7 @@ export type PodReadiness =
   /** `hasInputs` is true once every pod has all the inputs that the consumer has uploaded so far. */
   | { readonly kind: "ready"; readonly hasInputs: boolean }
   | { readonly kind: "yielding" }
-  | { readonly kind: "coming"; readonly doing: string; readonly wantsLinks?: WantedLinks | undefined }
+  | Extract<DownloadStatus, { kind: "coming" }>
   | { readonly kind: "refused"; readonly refused: Refusal };
 
 /** Creates pods for expected orders, and deletes them when the client stops polling. */
@@ -104,12 +104,12 @@ export class WaitingPods {
   }
 
   /** Records that a client still wants its pods, and starts or continues downloading their remote inputs. */
-  async ask(lease: LeaseRecord, inputLinks?: InputLinks): Promise<void> {
+  async ask(lease: LeaseRecord, inputLinks?: InputLinks, hubLinks?: readonly HubLink[]): Promise<void> {
     const { downloads, now } = this.deps;
     const entry = this.entryOf(lease);
     entry.askedAt = now();
     if (lease.envelope.remoteInputs === undefined || lease.fetched !== undefined) return;
-    entry.download = downloads.of(lease, inputLinks);
+    entry.download = downloads.of(lease, inputLinks, undefined, hubLinks);
     if (entry.download.kind === "ready") await pinDownloadsForLease(this.deps, lease, entry.download.trees);
   }
 

@@ -1,4 +1,4 @@
-import { formatBytes } from "@dekuper/protocol";
+import { formatBytes, namesOf } from "@dekuper/protocol";
 import { systemClock } from "../base/clock.ts";
 import { sanitizeText } from "../base/log.ts";
 import { closedSubnetsOf } from "../base/own-subnets.ts";
@@ -83,6 +83,7 @@ export function createMarketServices(
     dir: config.stateDir,
     secret: state.secretFor("downloads"),
     maxBytes: disk.downloadBytes,
+    allowedHosts: namesOf(config.internet.allow, config.internet.sets),
     ownAddresses: async () => [...(await ownAddresses()), ...closedSubnets()],
     openedHosts: async () => ({ hosts: await openedHosts(), ca: config.internet.privateCa }),
     now: () => Math.floor(clock.now() / 1000),

@@ -73,6 +73,14 @@ export { thinned } from "./task/curves/curves.ts";
 export { tidyCurves } from "./task/curves/libraries.ts";
 export { LogCurves } from "./task/curves/log.ts";
 export { advertisedGpuGb, omittedWords, splitGpuRequest } from "./task/gpu.ts";
+export {
+  HUGGING_FACE_URL,
+  type HubFile,
+  type HubPage,
+  hubFilesSchema,
+  hubFileUrl,
+  listHubFiles,
+} from "./task/hub-listing.ts";
 export { MAX_NOTE_BYTES, type RunNote, runNoteSchema } from "./task/note.ts";
 export { describeGpu, markSimulated } from "./task/resources.ts";
 export { MAX_LONG_GRACE_SECONDS } from "./task/spec.ts";
@@ -87,6 +95,17 @@ export {
   MAX_THROTTLING_REPORTS,
   throttlingOf,
 } from "./wire/gpu-throttling.ts";
+export {
+  type HubFileAccess,
+  type HubLink,
+  MAX_HUB_LINKS,
+  MAX_HUB_LINKS_BYTES,
+  MAX_HUB_LISTING_BYTES,
+  MAX_HUB_UPLOAD_BYTES,
+  MAX_HUB_URL_LENGTH,
+  type WantedHubLink,
+} from "./wire/hub-links.ts";
+
 export { livenessOptions } from "./wire/liveness.ts";
 export type { NodeHealth } from "./wire/node-health.ts";
 export {

@@ -106,7 +106,11 @@ export async function* streamRemoteFile(
       if (error instanceof PermanentDownloadError) throw new PermanentDownloadError(why);
       if (error instanceof UrlExpiredError) {
         if (++links > MAX_URL_RENEWALS)
-          throw new PermanentDownloadError(`${withoutQuery(file.url)}: the bucket refuses new links too`);
+          throw new PermanentDownloadError(
+            etag === undefined
+              ? `new links are refused too (${withoutQuery(file.url)})`
+              : `${withoutQuery(file.url)}: the bucket refuses new links too`,
+          );
         await renew(file);
         continue;
       }

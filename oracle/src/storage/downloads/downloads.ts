@@ -21,6 +21,7 @@ import {
   type RemoteInput,
   type WantedLinks,
 } from "@dekuper/protocol";
+import { type HubLink, MAX_HUB_LINKS, type WantedHubLink } from "@dekuper/protocol/internal";
 import { type Address, bytesToHex, type Hex } from "viem";
 import { errorFields, type OracleLog, sanitizeText } from "../../base/log.ts";
 import type { InputTreeWithKey } from "../../cluster/driver.ts";
@@ -28,6 +29,7 @@ import type { BlobStore } from "../chunks/blob-store.ts";
 import { connectRemoteCalls } from "../chunks/calls.ts";
 import { TEMPORARY_PIN_PREFIX } from "../chunks/pins.ts";
 import { FileCache } from "./file-cache.ts";
+import { LinkRequests } from "./link-requests.ts";
 import type {
   DownloadProgress,
   DownloadThreadApi,
@@ -51,6 +53,8 @@ export interface DownloadsOptions {
   readonly ownAddresses: () => Promise<readonly string[]>;
   /** Returns the hosts in the provider's private network that tasks may reach. Default: none. */
   readonly openedHosts?: () => Promise<FetchInputRequest["opened"]>;
+  /** The host names and patterns that tasks may reach. Default: all. */
+  readonly allowedHosts?: readonly string[];
   /** Returns the current time, in Unix seconds. */
   readonly now: () => number;
   readonly log: Pick<OracleLog, "info" | "warn">;
@@ -59,14 +63,20 @@ export interface DownloadsOptions {
 /** The fields of a lease that are needed to download its inputs. */
 export interface LeaseInputs {
   readonly consumer: Address;
-  readonly envelope: Pick<Envelope, "remoteInputs" | "resources">;
+  readonly envelope: Pick<Envelope, "remoteInputs" | "resources" | "needs">;
+  readonly taskId?: string;
 }
 
 /** The progress of a lease's downloads. */
 export type DownloadStatus =
   | { readonly kind: "ready"; readonly trees: readonly FetchedTree[] }
   | { readonly kind: "refused"; readonly refused: Refusal }
-  | { readonly kind: "coming"; readonly doing: string; readonly wantsLinks?: WantedLinks | undefined };
+  | {
+      readonly kind: "coming";
+      readonly doing: string;
+      readonly wantsLinks?: WantedLinks | undefined;
+      readonly wantsHubLinks?: WantedHubLink[];
+    };
 
 /** The running or finished download of one input, shared by all leases that need it. */
 interface DownloadJob extends DownloadProgress {
@@ -79,8 +89,7 @@ interface DownloadJob extends DownloadProgress {
   done: number;
   total: number;
   problem?: string | undefined;
-  /** The download thread's pending request for presigned URLs. */
-  wanted?: { readonly first: number; readonly give: (links: InputLinks) => void } | undefined;
+  readonly requests: LinkRequests;
   /** The sizes of stored chunks that do not belong to a complete file yet. */
   readonly loose: Map<Digest, number>;
   tree?: FetchedTree;
@@ -117,25 +126,41 @@ export class Downloads {
 
   /**
    * Starts or continues downloading a lease's inputs, and returns the progress. Poll it until they are ready. With a
-   * `token`, it handles only the inputs that need a token. Without one, it handles only the rest.
+   * `token`, it handles only the inputs that need a token. Without one, it handles the rest, or all of them if the client
+   * supplies `hubLinks`.
    */
-  of({ consumer, envelope }: LeaseInputs, links?: InputLinks, token?: string): DownloadStatus {
-    const { remoteInputs = [], resources } = envelope;
-    const wanted = remoteInputs.filter((input) => needsToken(input) === (token !== undefined));
-    const jobs = wanted.map((input) => this.job(input, consumer, token));
-    for (const job of jobs) {
-      if (links === undefined || job.from !== links.from || job.wanted?.first !== links.first) continue;
-      job.wanted.give(links);
-      job.wanted = undefined;
-    }
+  of(
+    { consumer, envelope, taskId = "" }: LeaseInputs,
+    links?: InputLinks,
+    token?: string,
+    hubLinks?: readonly HubLink[],
+  ): DownloadStatus {
+    const { remoteInputs = [], resources, needs: features } = envelope;
+    const isLinked = token === undefined && (hubLinks !== undefined || features?.includes("hub-links"));
+    const wanted = inDownloadOrder(remoteInputs).filter(
+      (input) => isLinked || needsToken(input) === (token !== undefined),
+    );
+    const wantsHubLinks: WantedHubLink[] = [];
+    const jobs = wanted.map((one) => {
+      const job = this.job(one, consumer, token);
+      const input = remoteInputs.indexOf(one);
+      if (job.from === links?.from) job.requests.giveBucket(links);
+      for (const link of hubLinks ?? []) if (link.input === input) job.requests.giveHub(link);
+      // Each input has a fixed share, so that none displaces what the client is already getting for another.
+      const share = MAX_HUB_LINKS / remoteInputs.filter(needsToken).length;
+      for (const file of job.requests.wantedOfHub(taskId, this.options.now()).slice(0, share))
+        wantsHubLinks.push({ input, ...file });
+      return job;
+    });
     const refused = jobs.find((job) => job.refused !== undefined)?.refused;
     if (refused !== undefined) return { kind: "refused", refused };
     const done = jobs.reduce((sum, job) => sum + job.done, 0);
     const total = jobs.reduce((sum, job) => sum + Math.max(job.done, job.total), 0);
     const storage = resources.storageMiB * 2 ** 20;
-    // Inputs that need a token are downloaded after the order is placed, so check in advance that they will fit.
-    const later = token === undefined ? privateBytesOf(remoteInputs) : 0;
-    if (later > this.options.maxBytes)
+    // Inputs that need a token may be downloaded after the order is placed, so check in advance that they will fit.
+    const privateBytes = token === undefined ? privateBytesOf(remoteInputs) : 0;
+    const later = isLinked ? 0 : privateBytes;
+    if (privateBytes > this.options.maxBytes)
       return {
         kind: "refused",
         refused: unusableInputsRefusal(`this provider downloads at most ${toMiB(this.options.maxBytes)} MiB`),
@@ -146,11 +171,17 @@ export class Downloads {
     }
     const trees = jobs.flatMap(({ tree }) => (tree === undefined ? [] : [tree]));
     if (trees.length === jobs.length) return { kind: "ready", trees };
-    const wanting = jobs.find(({ wanted }) => wanted !== undefined);
-    const wantsLinks = wanting?.wanted && { from: wanting.from, first: wanting.wanted.first };
+    const [wantsLinks] = jobs.flatMap(({ from, requests: { wantedOfBucket: first } }) =>
+      first === undefined ? [] : { from, first },
+    );
     const problem = jobs.find((job) => job.problem !== undefined)?.problem;
     const far = `downloading the inputs: ${toMiB(done)} of ${toMiB(total)} MiB`;
-    return { kind: "coming", doing: problem === undefined ? far : `${far}; ${problem}`, wantsLinks };
+    return {
+      kind: "coming",
+      doing: problem === undefined ? far : `${far}; ${problem}`,
+      wantsLinks,
+      ...(wantsHubLinks.length > 0 && { wantsHubLinks }),
+    };
   }
 
   /** Cancels and forgets the downloads, running or finished, that no client has polled recently. */
@@ -165,8 +196,7 @@ export class Downloads {
 
   /** Returns the target path and decryption key of each downloaded input. `roots` must be in the order that `of` returned. */
   placed({ consumer, envelope }: LeaseInputs, roots: readonly Digest[]): readonly InputTreeWithKey[] {
-    const inputs = envelope.remoteInputs?.toSorted((a, b) => Number(needsToken(a)) - Number(needsToken(b)));
-    return (inputs ?? []).flatMap((input, at) => {
+    return inDownloadOrder(envelope.remoteInputs).flatMap((input, at) => {
       const root = roots[at];
       return root === undefined ? [] : [{ root, to: input.to, ...this.keyOf(inputOwnerOf(input, consumer)) }];
     });
@@ -175,14 +205,15 @@ export class Downloads {
   private job(input: RemoteInput, consumer: Address, token: string | undefined): DownloadJob {
     const { now } = this.options;
     const owner = inputOwnerOf(input, consumer);
-    const name = [owner, input.from, input.to, JSON.stringify(input.select), token].join(" ");
+    const name = JSON.stringify([owner, input.from, input.to, input.select, token]);
     const job = this.jobs.get(name) ?? this.begin(input, owner, token);
     this.jobs.set(name, job);
     job.askedAt = now();
     return job;
   }
 
-  private begin({ from, to, select }: RemoteInput, owner: string, token: string | undefined): DownloadJob {
+  private begin(input: RemoteInput, owner: string, token: string | undefined): DownloadJob {
+    const { from, to, select } = input;
     const startedAt = this.options.now();
     const id = ++this.lastId;
     const job: DownloadJob = {
@@ -194,11 +225,13 @@ export class Downloads {
       total: 0,
       ended: new AbortController(),
       loose: new Map(),
+      requests: new LinkRequests(),
     };
     this.byId.set(id, job);
     const scope = owner === PUBLIC_INPUT_OWNER ? "" : `${owner} `;
     const order = { id, from, to, select, token, scope, mtime: startedAt * 1000, ...this.keyOf(owner) };
-    this.fetch(job, order)
+    const isLinked = from.startsWith("hf:") && needsToken(input) && token === undefined;
+    this.fetch(job, { ...order, isLinked, allowedHosts: this.options.allowedHosts })
       .catch((error: unknown) => {
         if (job.ended.signal.aborted) return;
         this.options.log.warn({ from, error: errorFields(error) }, "input-not-downloaded");
@@ -268,11 +301,8 @@ export class Downloads {
         for (const { pieces } of files) for (const [part] of pieces) loose.delete(part);
         await this.cache.add(files);
       },
-      links: ({ id, first }, signal) =>
-        new Promise((give, reject) => {
-          need(id).wanted = { first, give };
-          signal.addEventListener("abort", () => reject(signal.reason), { once: true });
-        }),
+      links: ({ id, first }, signal) => need(id).requests.askBucket(first, signal),
+      hubLink: ({ id, file, maxBytes }, signal) => need(id).requests.askHub(file, maxBytes, signal),
       progress: async ({ id, done, total, problem }) => {
         Object.assign(this.byId.get(id) ?? {}, { done, total, problem });
       },
@@ -285,6 +315,10 @@ export class Downloads {
     return { seed: bytesToHex(new Uint8Array(seed)), salt: bytesToHex(salt) };
   }
 }
+
+/** Puts the inputs last that may have to wait for the order. */
+const inDownloadOrder = (inputs: readonly RemoteInput[] = []): RemoteInput[] =>
+  inputs.toSorted((a, b) => Number(needsToken(a)) - Number(needsToken(b)));
 
 const PUBLIC_INPUT_OWNER = "public";
 /** Returns whose key encrypts an input: the consumer's for a private input, so that it is never shared with others. */

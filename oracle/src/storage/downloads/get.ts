@@ -7,16 +7,19 @@
 import { Agent, type IncomingMessage, request } from "node:http";
 import { request as requestSecurely } from "node:https";
 import { isIP } from "node:net";
+import type { Readable } from "node:stream";
 import { createSecureContext, getCACertificates } from "node:tls";
+import { HUGGING_FACE_URL } from "@dekuper/protocol/internal";
 import { guardedAgent, isPublicAddress, openLookup } from "@dekuper/protocol/node";
 import { containsAddress, toBlockList } from "../../base/ip-ranges.ts";
 import type { PrivateHost } from "../../cluster/driver.ts";
 
-export const HUGGING_FACE_URL = "https://huggingface.co";
 /** A request fails if no data arrives for this long. */
 const IDLE_TIMEOUT_MS = 30_000;
 const MAX_REDIRECTS = 5;
 const MAX_RATE_LIMIT_WAIT_SECONDS = 600;
+/** What object stores and CDNs answer to an expired signature. */
+const EXPIRED_STATUSES: ReadonlySet<number> = new Set([400, 401, 403, 410]);
 const MAIL_PORT = "25";
 /** Tells whether an HTTP status indicates a busy server or a temporary fault, so that a retry may succeed. */
 const isRetryableStatus = (status: number) =>
@@ -47,13 +50,17 @@ export interface FileRequest {
   readonly last?: number | undefined;
   /** The ETag that the object must still have, sent as `If-Match`. */
   readonly etag?: string | undefined;
+  /** True for a signed URL of Hugging Face, which is renewed if it is refused. */
+  readonly isSigned?: boolean;
   /** A Hugging Face access token. It is never sent to another host, even after a redirect. */
   readonly token?: string | undefined;
   readonly signal: AbortSignal;
 }
 
 /** Requests a file, and resolves with a response whose status is 200 or 206. */
-export type FileFetcher = (wanted: FileRequest) => Promise<IncomingMessage>;
+export type FileFetcher = (
+  wanted: FileRequest,
+) => Promise<Readable & Pick<IncomingMessage, "statusCode" | "headers">>;
 
 /** Sends a single GET request, without following redirects. */
 type RequestSender = (
@@ -134,7 +141,7 @@ export function createFileFetcher(
     askOpened.set(host, request);
     return request(url, ...rest);
   };
-  return async ({ url: address, offset = 0, last, etag, token, signal }) => {
+  return async ({ url: address, offset = 0, last, etag, isSigned, token, signal }) => {
     const headers = {
       "user-agent": "dekuper",
       ...((offset > 0 || last !== undefined) && { range: `bytes=${offset}-${last ?? ""}` }),
@@ -158,7 +165,11 @@ export function createFileFetcher(
       if (statusCode === 412) throw new PermanentDownloadError("it has changed since the task was read");
       if (code === "InvalidObjectState") throw new PermanentDownloadError("it is archived: restore it first");
       // A presigned URL also expires when the temporary credentials that signed it do.
-      if ((statusCode === 403 && etag !== undefined) || code === "ExpiredToken")
+      if (
+        (statusCode === 403 && etag !== undefined) ||
+        (isSigned && EXPIRED_STATUSES.has(statusCode)) ||
+        code === "ExpiredToken"
+      )
         throw new UrlExpiredError("the link to it has expired");
       const seconds = Number(/\bt=(\d+)/.exec(String(said.ratelimit))?.[1] ?? said["retry-after"]);
       if (statusCode === 429 && seconds > 0) throw new RateLimitError(seconds);

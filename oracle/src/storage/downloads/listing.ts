@@ -1,10 +1,14 @@
 import { text } from "node:stream/consumers";
 import { type InputLinks, linkTo, pathProblem, type Selection, selectedPath } from "@dekuper/protocol";
-import { z } from "zod";
-import { type FileFetcher, HUGGING_FACE_URL, PermanentDownloadError, withoutQuery } from "./get.ts";
+import {
+  HUGGING_FACE_URL,
+  type HubFile,
+  type HubPage,
+  hubFileUrl,
+  listHubFiles,
+} from "@dekuper/protocol/internal";
+import { type FileFetcher, PermanentDownloadError, withoutQuery } from "./get.ts";
 
-/** Maximum number of pages in a Hugging Face repository listing. A page has about 1,000 files. */
-const MAX_PAGES = 200;
 /** Maximum number of files of one input. */
 const MAX_FILES = 200_000;
 
@@ -35,7 +39,7 @@ export async function listRemoteFiles(
   }: { readonly get: FileFetcher; readonly links: RequestPresignedUrls; readonly signal: AbortSignal },
   select?: Selection,
 ): Promise<RemoteFile[]> {
-  if (from.startsWith("hf://")) return listRepositoryFiles(from.slice("hf://".length), get, signal, select);
+  if (from.startsWith("hf://")) return listRepositoryFiles(from, get, signal, select);
   const [url = "", sum = ""] = from.split("#");
   const [kind, hex = ""] = sum.split("=");
   if (kind === "sha256") return [{ path: "", url, hash: { kind, hex }, key: `sha256:${hex}` }];
@@ -72,79 +76,43 @@ export function filesFromPresignedUrls(base: string, { query, files }: InputLink
   }));
 }
 
-/** A page of a Hugging Face repository listing. Entries for files must have a size and a git or LFS hash. */
-const huggingFacePageSchema = z.array(
-  z.union([
-    z
-      .object({
-        type: z.literal("file"),
-        path: z.string().min(1),
-        oid: z.string().default(""),
-        size: z.int().nonnegative(),
-        lfs: z.object({ oid: z.string() }).nullish(),
-      })
-      .refine(({ oid, lfs }) => (lfs?.oid ?? oid) !== ""),
-    z.object({ type: z.string().refine((type) => type !== "file") }).transform(() => undefined),
-  ]),
-);
-
 async function listRepositoryFiles(
-  source: string,
+  from: string,
   get: FileFetcher,
   signal: AbortSignal,
   select?: Selection,
 ): Promise<RemoteFile[]> {
-  const [name = "", commit = ""] = source.split("@");
-  const kind = name.startsWith("datasets/") ? "" : "models/";
-  const files: RemoteFile[] = [];
-  // The selected path may be a file, which cannot be listed, so list its parent unless there are `include` patterns.
-  const folder =
-    select?.path
-      .split("/")
-      .slice(0, select.include ? undefined : -1)
-      .filter(Boolean) ?? [];
-  const tree = [commit, ...folder].map(encodeURIComponent).join("/");
-  let url: string | undefined = `${HUGGING_FACE_URL}/api/${kind}${name}/tree/${tree}?recursive=true`;
-  const asked = new Set<string>();
-  while (url !== undefined) {
-    if (asked.size === MAX_PAGES) throw new PermanentDownloadError(`${name} has too many files`);
-    if (asked.has(url)) throw new PermanentDownloadError(`the listing of ${name} repeats a page`);
-    asked.add(url);
+  const getPage = async (url: string): Promise<HubPage> => {
     const answer = await get({ url, signal });
     // A truncated page fails to parse. That error is not `PermanentDownloadError`, so the listing is retried.
-    const page = huggingFacePageSchema.safeParse(JSON.parse(await text(answer)));
-    if (!page.success) throw new PermanentDownloadError(`the answer for ${name} is no listing`);
-    for (const { path, oid, size, lfs } of page.data.filter((entry) => entry !== undefined)) {
-      const hex = lfs?.oid ?? oid;
-      const below = selectedPath(path, select);
-      if (below === undefined) continue;
-      files.push({
-        path: requireValidPath(below),
-        url: `${HUGGING_FACE_URL}/${name}/resolve/${commit}/${path.split("/").map(encodeURIComponent).join("/")}`,
-        size,
-        // For small files, which are not in LFS, Hugging Face reports the git blob hash.
-        hash: lfs ? { kind: "sha256", hex } : { kind: "sha1", hex, head: `blob ${size}\0` },
-        key: `${lfs ? "sha256" : "git"}:${hex}`,
-      });
-    }
-    url = nextPageOf(String(answer.headers.link ?? ""), url);
-  }
-  if (select !== undefined && files.length === 0)
-    throw new PermanentDownloadError(`${name} has none of the wanted files`);
-  return requireUniquePaths(files);
+    return { body: JSON.parse(await text(answer)), link: String(answer.headers.link ?? "") };
+  };
+  const fail = (why: string): Error => new PermanentDownloadError(why);
+  return repositoryFilesOf(
+    from,
+    await listHubFiles(HUGGING_FACE_URL, { from, select }, { getPage, fail }),
+    select,
+  );
 }
 
-/** Finds the next page in a `Link` header (RFC 8288). Returns undefined on the last page. */
-function nextPageOf(header: string, url: string): string | undefined {
-  for (const [, target = "", parameters = ""] of header.matchAll(/<([^>]*)>([^<]*)/g)) {
-    const [, quoted, bare] = /;\s*rel\s*=\s*(?:"([^"]*)"|([^\s;,]+))/i.exec(parameters) ?? [];
-    const relations = (quoted ?? bare ?? "").toLowerCase().split(/\s+/);
-    if (!relations.includes("next")) continue;
-    const next = URL.parse(target, url);
-    if (next === null) throw new PermanentDownloadError("its listing has a next page without an address");
-    return next.href;
-  }
-  return undefined;
+/** Converts the listing of a Hugging Face repository into remote files, in the same order. */
+export function repositoryFilesOf(
+  from: string,
+  listed: readonly HubFile[],
+  select?: Selection,
+): RemoteFile[] {
+  const files = listed.map(({ path, size, oid: hex, isLfs }): RemoteFile => {
+    const below = selectedPath(path, select);
+    if (below === undefined) throw new PermanentDownloadError("its listing has a file that is not wanted");
+    return {
+      path: requireValidPath(below),
+      url: hubFileUrl(HUGGING_FACE_URL, from, path),
+      size,
+      hash: isLfs ? { kind: "sha256", hex } : { kind: "sha1", hex, head: `blob ${size}\0` },
+      key: `${isLfs ? "sha256" : "git"}:${hex}`,
+    };
+  });
+  return requireUniquePaths(files);
 }
 
 /** Throws `PermanentDownloadError` if a path occurs twice, which means that pages overlap and files may be missing. */

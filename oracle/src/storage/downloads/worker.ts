@@ -17,6 +17,7 @@ import {
   TaskKey,
   type TreeIndex,
 } from "@dekuper/protocol";
+import type { HubFileAccess } from "@dekuper/protocol/internal";
 import { type Hex, hexToBytes } from "viem";
 import { connectRemoteCalls } from "../chunks/calls.ts";
 import { retryUntilSuccess } from "./content.ts";
@@ -27,6 +28,7 @@ import {
   PermanentDownloadError,
 } from "./get.ts";
 import { type ChunkRanges, downloadFiles, type StoredFile } from "./intake.ts";
+import { LinkedRepository } from "./linked-repository.ts";
 import { filesFromPresignedUrls, listRemoteFiles, type RemoteFile } from "./listing.ts";
 
 export interface WorkerOptions {
@@ -42,6 +44,9 @@ export interface FetchInputRequest {
   readonly select?: Selection | undefined;
   /** The consumer's token for Hugging Face, if the input needs one. */
   readonly token: string | undefined;
+  /** True if the client supplies the links to a private repository instead. */
+  readonly isLinked: boolean;
+  readonly allowedHosts: readonly string[] | undefined;
   /** The seed of the key that encrypts the input. */
   readonly seed: Hex;
   readonly salt: Hex;
@@ -78,6 +83,11 @@ export type MainThreadApi = {
   stored(request: { readonly id: number; readonly files: readonly StoredFile[] }): Promise<void>;
   /** Waits for presigned URLs from the consumer's client. */
   links(request: { readonly id: number; readonly first: number }, signal: AbortSignal): Promise<InputLinks>;
+  /** Waits for the client to supply a file of a private repository, or its listing. */
+  hubLink(
+    request: { readonly id: number; readonly file: number | undefined; readonly maxBytes: number },
+    signal: AbortSignal,
+  ): Promise<HubFileAccess>;
   /** Reports the bytes downloaded, the total known so far, and the current error, if any. */
   progress(request: DownloadProgress & { readonly id: number }): Promise<void>;
 };
@@ -116,7 +126,14 @@ async function fetchInput(order: FetchInputRequest, signal: AbortSignal): Promis
   const { id, from, to, token, scope, mtime } = order;
   for (const address of order.ownAddresses) providerAddresses.add(address);
   const getPublic = createFileFetcher(providerAddresses, order.opened);
-  const get: FileFetcher = (wanted) => getPublic({ ...wanted, token });
+  const linked = order.isLinked
+    ? new LinkedRepository({
+        ask: (file, maxBytes, until) => mainThread.hubLink({ id, file, maxBytes }, until),
+        get: getPublic,
+        allowedHosts: order.allowedHosts,
+      })
+    : undefined;
+  const get: FileFetcher = linked?.get ?? ((wanted) => getPublic({ ...wanted, token }));
   const key = new TaskKey(hexToBytes(order.seed), order.salt);
   const now = { done: 0, total: 0, problem: undefined as string | undefined };
   const timer = setInterval(() => void mainThread.progress({ id, ...now }), PROGRESS_INTERVAL_MS);
@@ -126,8 +143,12 @@ async function fetchInput(order: FetchInputRequest, signal: AbortSignal): Promis
     };
     const [source = ""] = from.split("#");
     const links = (first: number) => mainThread.links({ id, first }, signal);
-    const files = await retryUntilSuccess(source, { onProblem, signal }, () =>
-      listRemoteFiles(from, { get, signal, links }, order.select),
+    const files = await retryUntilSuccess(
+      source,
+      { onProblem, signal },
+      () =>
+        linked?.list(from, order.select, signal) ??
+        listRemoteFiles(from, { get, signal, links }, order.select),
     );
     const keyOf = (file: RemoteFile) => `${scope}${file.key}`;
     const stored = new Map<string, StoredFile>();
@@ -161,6 +182,7 @@ async function fetchInput(order: FetchInputRequest, signal: AbortSignal): Promis
         },
         onProblem,
         renew: async (file) => {
+          if (linked !== undefined) return; // each of its requests gets a new link
           const first = numbers.get(file) ?? 0;
           const fresh = filesFromPresignedUrls(source, await links(first));
           for (const [at, { url }] of fresh.entries()) Object.assign(files[first + at] ?? {}, { url });

@@ -134,6 +134,12 @@ export const taskFileSchema = z
       .describe(
         "Files with environment variables, such as .env, as python-dotenv reads them. Values under `env` take precedence.",
       ),
+    sendHubToken: z
+      .boolean()
+      .optional()
+      .describe(
+        "With false, providers never get HF_TOKEN: one in `envFile` stays on your machine, and one under `env` is an error. Default: they get it if either has it.",
+      ),
     login: z
       .boolean("expected true or nothing")
       .optional()

@@ -32,8 +32,8 @@ export const remoteInputsSchema = z
       /** Which files of the repository to download. If unset, all of them. */
       select: selectionSchema.optional(),
       /**
-       * The size of a private or gated repository. The provider downloads it after the order is placed, with the task's
-       * `HF_TOKEN`.
+       * The size of a private or gated repository. The provider downloads it through the client's `hubLinks`, or else after
+       * the order is placed, with the task's `HF_TOKEN`.
        */
       privateBytes: count(2 ** 50).optional(),
     }),
@@ -87,10 +87,10 @@ export type WantedLinks = z.output<typeof wantedLinksSchema>;
 /** Tells whether an input is in a private bucket, so that the provider needs presigned URLs for it. */
 export const needsLinks = ({ from }: RemoteInput): boolean => from.includes("#listing=");
 
-/** Tells whether an input needs the consumer's Hugging Face token, which the provider receives only after the order is placed. */
+/** Tells whether an input needs the consumer's Hugging Face token, or links that were made with it. */
 export const needsToken = ({ privateBytes }: RemoteInput): boolean => privateBytes !== undefined;
 
-/** Returns the size of the inputs that a provider can download only after billing has started, in bytes. */
+/** Returns the size of the inputs in private and gated Hugging Face repositories, in bytes. */
 export const privateBytesOf = (inputs: readonly RemoteInput[] = []): number =>
   inputs.reduce((sum, { privateBytes = 0 }) => sum + privateBytes, 0);
 

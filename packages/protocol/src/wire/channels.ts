@@ -21,6 +21,7 @@ import { envelopeSchema } from "../task/spec.ts";
 import { featuresSchema } from "./features.ts";
 import { heartbeatsChannel } from "./heartbeats-channel.ts";
 import { historyChannels } from "./history.ts";
+import { hubLinksSchema, MAX_HUB_LINKS_BYTES, wantedHubLinksSchema } from "./hub-links.ts";
 import { failoverChannels } from "./long-runs.ts";
 import { ownerChannels } from "./owner.ts";
 import {
@@ -170,13 +171,15 @@ export const channels = {
    */
   prepare: {
     caller: "consumer",
-    requestBytes: MAX_HEADER_BYTES + MAX_LINK_BYTES,
+    requestBytes: MAX_HEADER_BYTES + MAX_LINK_BYTES + MAX_HUB_LINKS_BYTES,
     request: z.object({
       order: orderSchema,
       index: leaseRefSchema.shape.index,
       envelope: envelopeSchema,
       /** The presigned URLs that the previous response asked for. */
       inputLinks: inputLinksSchema.optional(),
+      /** What `wantsHubLinks` asked for. Even an empty list makes the node download private repositories before the order. */
+      hubLinks: hubLinksSchema.optional(),
       /** True if the client has chosen an offer that was marked as interruptible. */
       acceptsInterruption: z.boolean().optional(),
     }),
@@ -191,6 +194,8 @@ export const channels = {
         isLoading: z.boolean().optional(),
         /** The next batch of presigned URLs that the node needs to download private inputs. */
         wantsLinks: wantedLinksSchema.optional(),
+        /** The files of private Hugging Face repositories that the node is waiting for. */
+        wantsHubLinks: wantedHubLinksSchema.optional(),
         /** True if the node has none of the order's data. The client must then upload it, even if it has done so before. */
         lacksData: z.boolean().optional(),
         /**

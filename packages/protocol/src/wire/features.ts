@@ -65,6 +65,8 @@ export const featureWords = {
   "pod-checks": "checking a pod's network policy and GPUs before it starts",
   /** Adds the spec field `output.exclude`. */
   exclude: "excluding paths from the output",
+  /** Adds the fields `prepare.hubLinks` and `wantsHubLinks`. */
+  "hub-links": "private Hugging Face inputs without your token",
 } as const;
 export type Feature = keyof typeof featureWords;
 
