@@ -55,6 +55,7 @@ const realPods: readonly Need[] = ["contracts", "kubernetes"];
 const lightPods: readonly Need[] = ["contracts", "light"];
 /** For tasks that use fixed paths in their files, or that span providers. */
 const isolatedLightPods: readonly Need[] = [...lightPods, "user-namespaces"];
+const ownHub: readonly Need[] = [...isolatedLightPods, "root", "program:ip", "program:openssl"];
 /** The kind that `npm start` picks on this machine. */
 const defaultPods: readonly Need[] = unless("kubernetes") ? ["contracts", "light-torch"] : realPods;
 const standInDriver: readonly Need[] = ["root", "gcc", "program:mmdebstrap"];
@@ -70,6 +71,7 @@ export const marketSuites: readonly Suite[] = [
     {
       "conformance-kubernetes": { tier: "ci", needs: realPods },
       "conformance-namespaces": { needs: isolatedLightPods },
+      "gated-inputs": { needs: ownHub },
       guides: { needs: [...isolatedLightPods, "light-torch"] },
       manual: { needs: isolatedLightPods },
       start: { tier: "ci", needs: [...lightPods, "light-torch", "chromium"] },
@@ -102,6 +104,7 @@ export const marketSuites: readonly Suite[] = [
       together: { isHeavy: true },
       // These install their one release themselves.
       allowances: { needs: [...isolatedLightPods, "git-history"] },
+      "gated-inputs": { needs: [...ownHub, "git-history"] },
       newest: { tier: "ci", needs: [...realPods, "git-history"] },
     },
   ),

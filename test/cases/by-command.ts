@@ -51,11 +51,11 @@ export function testByCommand(network: TestMarket, servers: Awaited<ReturnType<t
     assert.match(log, /^\{\}\nweights\nrows\nfiles.example.org\/words\ncode\n/);
   });
 
-  it("gets a private model after the hire, with a token that is in no file of the daemon", async () => {
+  it("gets a private model before the hire, with a token that is in no file of the daemon", async () => {
     const { run } = await aConsumer();
     const inputs = ["hf://me/private", "hf://org/tiny"];
     const task = { inputs, env: ["HF_TOKEN=hf_secret"], command: "cat private/weights tiny/config.json" };
-    assert.match(await run("gated", task, "--dry-run").output(), /^paid time +downloading 8 B.* HF_TOKEN$/m);
+    assert.doesNotMatch(await run("gated", task, "--dry-run").output(), /^paid time/m);
     assert.match(await run("gated", task).output(), /^weights\n\{\}$/m);
     assert.deepEqual(await filesWith(record.providers[0]?.nodeDir ?? "", "hf_secret"), []);
   });

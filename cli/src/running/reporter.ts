@@ -155,6 +155,10 @@ export class Reporter {
       );
     switch (event.step) {
       case "preparing":
+        if (event.warning !== undefined) {
+          progress.clear();
+          out.warn(event.warning);
+        }
         preparing(event.provider, event.doing);
         break;
       case "sending": // inputs are uploaded while the node prepares the run

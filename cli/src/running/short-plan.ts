@@ -11,6 +11,7 @@ import {
   type InputSummary,
   sanitizeForDisplay,
   secretLabelsOf,
+  usesHubLinks,
 } from "@dekuper/client/internal";
 import { parseImage, privateBytesOf, type RemoteInput } from "@dekuper/protocol";
 import { formatBytes, formatResources, formatSeconds, plural } from "../output/format.ts";
@@ -45,9 +46,10 @@ export function planTitleOf(found: Proposal): string {
 }
 
 /** Returns the plan's lines about the inputs that the provider downloads, and how much is downloaded on billed time. */
-export function remoteInputFields({ task }: Proposal): [PlanField, PlanField] {
+export function remoteInputFields({ task, offers, hires }: Proposal): [PlanField, PlanField] {
   const { spec } = task;
-  const paid = privateBytesOf(spec.remoteInputs);
+  const isLinked = task.hubLogin && offers.slice(0, hires).every((offer) => usesHubLinks(task, offer));
+  const paid = isLinked ? 0 : privateBytesOf(spec.remoteInputs);
   return [
     [
       "fetches",
@@ -60,12 +62,13 @@ export function remoteInputFields({ task }: Proposal): [PlanField, PlanField] {
   ];
 }
 
-function describeRemoteInput({ from, select }: RemoteInput): string {
+function describeRemoteInput({ from, select, privateBytes }: RemoteInput): string {
   const { path, include, exclude } = select ?? {};
   const address = [from.replace(/([@=]\w{8})\w+$/, "$1"), path, include?.join(" and ")]
     .filter(Boolean)
     .join("/");
-  return exclude === undefined ? address : `${address} without ${exclude.join(" and ")}`;
+  const files = exclude === undefined ? address : `${address} without ${exclude.join(" and ")}`;
+  return privateBytes === undefined ? files : `${files} (private)`;
 }
 
 /** Returns the plan's lines about the secrets and the registry login that providers receive. */

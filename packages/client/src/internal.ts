@@ -221,6 +221,7 @@ export {
 } from "./task/project/interactive.ts";
 export { gitIgnoredInputWarnings, resolveCommandPaths } from "./task/project/typed-paths.ts";
 export { goalOf, rankTrials } from "./task/ranking.ts";
+export { usesHubLinks } from "./task/sources/hub-token.ts";
 export { runInputsOf } from "./task/sources/run-inputs.ts";
 export type { PreparedTask } from "./task/task.ts";
 export { describeTrial, maskTrialValues, type TrialValues, taskOfTrial, trialsOf } from "./task/trials.ts";

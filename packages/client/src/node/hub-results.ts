@@ -1,11 +1,8 @@
-import { readFile } from "node:fs/promises";
-import { homedir } from "node:os";
-import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { DekuperError } from "@dekuper/protocol";
-import { decodeText } from "@dekuper/protocol/internal";
 import { invalidFieldError } from "../model/task-problems.ts";
 import type { Env } from "./bucket/address.ts";
+import { readHubLogin } from "./hub-login.ts";
 import { type CopiedResult, type CopyResultOptions, isLog } from "./result-files.ts";
 
 /** Time limit for checking a Hugging Face repository, in milliseconds. */
@@ -31,13 +28,7 @@ interface HubLogin {
 
 /** Returns the Hugging Face endpoint and token that other tools on this machine use. Throws `LOGIN_MISSING`. */
 async function loginOf(env: Env = process.env): Promise<HubLogin> {
-  const home =
-    env.HF_HOME || join(env.XDG_CACHE_HOME || join(env.HOME || homedir(), ".cache"), "huggingface");
-  const kept = await readFile(env.HF_TOKEN_PATH || join(home, "token"))
-    .then(decodeText)
-    .catch(() => "");
-  const accessToken = env.HF_TOKEN || kept.trim();
-  const hubUrl = env.HF_ENDPOINT || "https://huggingface.co";
+  const { token: accessToken, endpoint: hubUrl } = await readHubLogin(env);
   if (accessToken !== "") return { accessToken, hubUrl };
   throw new DekuperError("LOGIN_MISSING", "There is no login for Hugging Face on this machine.", {
     hint: "Run `hf auth login`, or set HF_TOKEN. The token must be allowed to write.",

@@ -119,7 +119,7 @@ export async function loadTask(from: {
     const [
       { image, login, imageCuda },
       inputs,
-      { remoteInputs, runInputs, signInputs },
+      { remoteInputs, runInputs, signInputs, hubLogin, warnings = [] },
       project,
       bucketHost,
     ] = await Promise.all([
@@ -142,6 +142,7 @@ export async function loadTask(from: {
       inputs,
       remoteInputs,
       runInputs,
+      hubLogin,
       bucketHost,
       defaultIndex: () => indexHostsOf(process.env),
       sealer: threadSealer,
@@ -152,6 +153,7 @@ export async function loadTask(from: {
       ...(from.runs ? await locateVolumes(task, { ...from.runs, key, signal }) : task),
       warnings: [
         ...(task.warnings ?? []),
+        ...warnings,
         ...(inputs.warnings ?? []),
         ...(project?.warnings ?? []),
         ...(await findMistakes(read, inputs, (script) => existsSync(resolve(folder, script)), task.spec.env)),

@@ -133,6 +133,8 @@ export interface HostFiles extends InputEncryptionOptions {
   saveInputs(id: Hex, inputs: SourceFolder): Promise<void>;
   loadInputs(record: RunRecord): Promise<SourceFolder | undefined>;
   dropInputs(id: Hex): Promise<void>;
+  /** Returns this machine's current login for Hugging Face. */
+  hubLogin?: SourceContext["hubLogin"];
   pinInputs(context: SourceContext): Promise<FetchedInputs>;
   /** Rebuilds a run's task from what an earlier release stored. */
   formerTask?(

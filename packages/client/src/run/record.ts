@@ -53,7 +53,7 @@ export type Amount = string;
 /** A task as it was submitted. It is enough to order the task again, without its file. */
 export interface StoredTask
   extends ClientSettings,
-    Pick<PreparedTask, "prepaid" | "sizing" | "secrets" | "sources"> {
+    Pick<PreparedTask, "prepaid" | "sizing" | "secrets" | "sources" | "hubLogin"> {
   readonly spec: TaskSpec;
   readonly rateCap?: Amount | undefined;
   readonly budget?: Amount | undefined;

@@ -21,7 +21,7 @@ const FINGERPRINT_PATTERN = new RegExp(`${FINGERPRINT_PREFIX}[0-9a-f]{58}`, "g")
 
 /** Maps fingerprints to secret values. */
 type Secrets = Readonly<Record<string, string>>;
-type TaskWithSecrets = Pick<StoredTask, "spec" | "secrets" | "notify">;
+type TaskWithSecrets = Pick<StoredTask, "spec" | "secrets" | "notify" | "hubLogin">;
 
 /** Tells whether a variable of a task is secret. */
 export const isSecretVariable = (
@@ -101,7 +101,12 @@ function conceal<Task extends TaskWithSecrets>(
       })),
     }),
   };
-  return { ...task, spec, ...(task.notify !== undefined && { notify: hide(task.notify) }) };
+  return {
+    ...task,
+    spec,
+    ...(task.notify !== undefined && { notify: hide(task.notify) }),
+    ...(task.hubLogin && { hubLogin: { ...task.hubLogin, token: hide(task.hubLogin.token) } }),
+  };
 }
 
 /** Replaces the fingerprints in JSON data with their values. Unknown fingerprints are left as they are. */

@@ -15,7 +15,7 @@ const MAX_STORED_PATHS = 100;
 
 /** Converts a task to its stored form. `inputs` is the id of the host's copy of the task's files. */
 export function storedTaskOf(task: PreparedTask, inputs: Hex): StoredTask {
-  const { spec, sizing, prepaid, secrets, sources, project } = task;
+  const { spec, sizing, prepaid, secrets, sources, project, hubLogin } = task;
   return {
     ...pickClientSettings(task),
     spec,
@@ -23,6 +23,7 @@ export function storedTaskOf(task: PreparedTask, inputs: Hex): StoredTask {
     prepaid,
     secrets,
     sources,
+    ...(hubLogin && { hubLogin: { endpoint: hubLogin.endpoint, token: hubLogin.token } }),
     rateCap: task.rateCap?.toString(),
     budget: task.budget?.toString(),
     project: project && { name: project.name, isCached: project.isCached },
@@ -136,8 +137,12 @@ export async function restoreTask(
     throw new DekuperError("INPUT_CHANGED", `The input ${changed.to} has changed since the run began.`, {
       hint: "Put it back as it was, or resume with the new one: `dekuper run --resume`.",
     });
+  const { hubLogin } = stored;
+  const current = hubLogin && (await files.hubLogin?.());
   return {
     ...settings,
+    ...(hubLogin &&
+      current?.endpoint === hubLogin.endpoint && { hubLogin: { ...hubLogin, newerToken: current.token } }),
     ...(await encryptSpecForOrder(access.key, spec, stored.prepaid)),
     inputs,
     project,

@@ -475,6 +475,8 @@ export class Supervisor {
     if (event.kind === "message") this.#health.log(event.words);
     if (event.kind === "progress" && event.progress.step === "failed")
       this.#health.log(`Skipped ${event.progress.provider}: ${event.progress.words}`);
+    if (event.kind === "progress" && event.progress.step === "preparing" && event.progress.warning)
+      this.#health.log(event.progress.warning);
     void this.#options.onEvent(event);
   }
 }

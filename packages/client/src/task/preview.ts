@@ -9,6 +9,7 @@ import { secretLabelsOf, type TaskSecrets } from "./env/credentials.ts";
 import { replaceValues } from "./env/inline-secrets.ts";
 import { fitWarnings, shortNoticeWarnings } from "./fit-warnings.ts";
 import { unreachableWarning } from "./needed-hosts.ts";
+import { hubTokenWarnings } from "./sources/hub-token.ts";
 import type { PreparedTask } from "./task.ts";
 
 /** Shorter values occur too often in ordinary text to be masked. */
@@ -16,7 +17,7 @@ const MIN_SECRET_LENGTH = 6;
 
 type PreviewTask = Pick<
   PreparedTask,
-  "spec" | "commandText" | "setupText" | "secrets" | "warnings" | "project" | "sizing"
+  "spec" | "commandText" | "setupText" | "secrets" | "warnings" | "project" | "sizing" | "hubLogin"
 >;
 
 /** Formats a task's command for display, with secrets masked and control characters escaped. */
@@ -47,6 +48,7 @@ export function warningsOf(
     ...(task.warnings ?? []).map((warning) => maskedWarning(task, warning)),
     ...volumeWarnings(task.project, task.spec),
     ...unreachableWarning(hired),
+    ...hubTokenWarnings(task, hired),
     ...hired.flatMap((offer) => fitWarnings(task, offer)),
     ...hired.flatMap((offer) => shortNoticeWarnings(task.spec, offer)),
     ...hired.flatMap(slowTransferWarnings),

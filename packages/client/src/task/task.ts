@@ -65,6 +65,8 @@ import { reviewForLightMarket } from "./light-market.ts";
 import { packageIndexHostsOf } from "./needed-hosts.ts";
 import { unusedPackageFilesOf } from "./project/packages/unused-files.ts";
 import { type LegacyWork, legacyWorkOf } from "./released-work.ts";
+import type { HubLogin } from "./sources/hub-files.ts";
+import { withholdHubToken } from "./sources/hub-token.ts";
 import type { RunInputs } from "./sources/run-inputs.ts";
 import { requiredTorchFeatures } from "./torch-needs.ts";
 
@@ -91,6 +93,8 @@ export interface PreparedTask extends ClientSettings {
   readonly bucket?: CheckpointBucket | undefined;
   /** Creates presigned URLs, valid for up to an hour, for inputs in buckets. Undefined if there are no such inputs. */
   readonly signInputs?: ((wanted: WantedLinks) => Promise<InputLinks>) | undefined;
+  /** @internal Makes links to private Hugging Face inputs. It is no part of the spec, and never leaves this machine. */
+  readonly hubLogin?: HubLogin | undefined;
   /** Maximum price per hour, in token base units. */
   readonly rateCap?: bigint | undefined;
   /** Maximum price of the whole run, in token base units. */
@@ -134,6 +138,8 @@ export async function prepareTask(
     readonly defaultIndex?: (() => Promise<readonly string[] | undefined>) | undefined;
     /** Inputs that the provider downloads from the Internet: see `pinRemoteInputs`. Default: none. */
     readonly remoteInputs?: readonly RemoteInput[] | undefined;
+    /** @internal */
+    readonly hubLogin?: HubLogin | undefined;
     /** Outputs of earlier runs: see `runInputsOf`. Default: none. */
     readonly runInputs?: RunInputs | undefined;
     /** The host of the `checkpoints` bucket, as resolved by `loadTask`. */
@@ -176,6 +182,9 @@ export async function prepareTask(
   if (mounts.length > 0) needs.push("volumes");
   if (file.keep !== undefined) needs.push("keep");
   if (from.remoteInputs?.some(({ select }) => select !== undefined)) needs.push("hub-paths");
+  const envFiles = withholdHubToken(file, from.envFiles);
+  const variables = variablesOf(file, from.env, envFiles);
+  if (from.hubLogin !== undefined && !variables.HF_TOKEN) needs.push("hub-links");
   const scripts = await readCommandSources(command, folder);
   needs.push(...requiredTorchFeatures(scripts, (file.providers ?? 1) !== 1));
   const restartCommand = restartCommandOf(file);
@@ -213,7 +222,7 @@ export async function prepareTask(
     ...(file.shards === "own" && { ownShards: true }),
     ...(from.login === undefined ? {} : { login: from.login }),
     ...(setup === undefined ? {} : { setup: withInstaller(scriptSetup(setup), image) }),
-    env: { ...template.env, ...variablesOf(file, from.env, from.envFiles), ...masking },
+    env: { ...template.env, ...variables, ...masking },
     resources: {
       gpus: gpu.count,
       gpuModel: gpu.model,
@@ -251,7 +260,7 @@ export async function prepareTask(
     Math.max(PREPAID_SECONDS, 4 * savingSeconds(spec)),
   );
   const work = await encryptSpecForOrder(key, spec, prepaid);
-  const { secrets, warnings } = reviewVariables(file, from.env, from.envFiles, masking);
+  const { secrets, warnings } = reviewVariables(file, from.env, envFiles, masking);
   return {
     ...work,
     ...(sizing && { sizing }),
@@ -279,6 +288,7 @@ export async function prepareTask(
     asReleased: legacyWorkOf({ file, spec: specAsWritten({ spec, sizing }), folder, treeOf, isSteady }),
     inputs,
     ...(project && { project }),
+    ...(from.hubLogin && { hubLogin: from.hubLogin }),
     borrowed: from.runInputs?.parts,
     sources: [
       ...(file.inputs ?? []).filter(({ from }) => from.startsWith("s3:")),

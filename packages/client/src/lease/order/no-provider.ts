@@ -2,16 +2,23 @@ import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { inTaskFile, type Message, msg, option, setting } from "@dekuper/protocol/internal";
 import type { DeclinedOffer, FoundOffer } from "../../model/offer.ts";
 import { TRUST_REMEDIES } from "../../model/trust.ts";
+import { needsHubLinks, SEND_TOKEN_HINT } from "../../task/sources/hub-token.ts";
 import type { PreparedTask } from "../../task/task.ts";
 
 /** The reason given for skipping a node that the network file does not list. */
 export const UNLISTED_NODE_REASON = "is not among this market's providers";
 
+const OLD_NODE_HINT = msg`Only a newer provider can get private hf:// inputs without your token. ${SEND_TOKEN_HINT}`;
 const INTERRUPTIBLE_HINT = msg`If the task can resume from a checkpoint, accept preemption with ${option("interruptible", "`--interruptible`")}.`;
 
 /** Builds the error that explains why no provider accepts a task. It is retryable if a provider may accept it later. */
 export function noProviderError(
-  { choice, budget, rateCap }: Pick<PreparedTask, "choice" | "budget" | "rateCap">,
+  {
+    choice,
+    budget,
+    rateCap,
+    spec,
+  }: Pick<PreparedTask, "choice" | "budget" | "rateCap"> & Partial<Pick<PreparedTask, "spec">>,
   declined: readonly DeclinedOffer[],
 ): DekuperError {
   const busy = firstToBeFree(declined);
@@ -25,7 +32,7 @@ export function noProviderError(
     return new DekuperError(
       "VERSION_UNSUPPORTED",
       `${outdated.provider}: ${outdated.words.replace(/\.$/, "")}.`,
-      { details },
+      { details, ...(spec && needsHubLinks(spec) && { hint: OLD_NODE_HINT }) },
     );
   if (busy === undefined && declined.some(({ distrust }) => distrust === "unverified"))
     return new DekuperError(
@@ -104,10 +111,12 @@ export function preparationFailedError(
   const [first] = offers;
   if (first === undefined) return new DekuperError("NO_NODE_FITS", "No node offers to run the task.");
   if (isDekuperError(cause, "VERSION_UNSUPPORTED")) return cause;
+  const isDownload = isDekuperError(cause) && cause.details.reason === "inputs-unfit";
+  const hint = cause instanceof Error ? cause.message : "Try again later.";
   const summary = (): string => {
     if (remaining >= fewest)
       return "The remaining providers cost more than the task allows, or cannot connect";
-    if (isDekuperError(cause) && cause.details.reason === "inputs-unfit") {
+    if (isDownload) {
       const isModel = task.spec.remoteInputs?.every(({ from }) =>
         /^hf:\/\/(?!datasets\/|spaces\/)/.test(from),
       );
@@ -118,6 +127,6 @@ export function preparationFailedError(
   };
   return new DekuperError("NO_NODE_FITS", `${summary()}. Nothing was ordered.`, {
     cause,
-    hint: cause instanceof Error ? cause.message : "Try again later.",
+    hint: isDownload && needsHubLinks(task.spec) ? msg`${hint} ${SEND_TOKEN_HINT}` : hint,
   });
 }

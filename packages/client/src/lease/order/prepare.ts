@@ -29,10 +29,12 @@ import type { SpendingKey } from "../../model/keys.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import { isUnverified } from "../../model/trust.ts";
 import type { LeaseVolumes } from "../../model/volume-keys.ts";
+import { needsHubLinks, usesHubLinks } from "../../task/sources/hub-token.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { isConnectionFailure } from "../../transport/retries.ts";
 import { connectionsFor, trustOf } from "../../transport/trust-gate.ts";
+import { HubLinkSupplier } from "../upload/hub-links.ts";
 import { sendTask } from "../upload/inputs.ts";
 import { type ProjectUploadContext, sendProject } from "../upload/volumes.ts";
 import type { StartProgress } from "./start-options.ts";
@@ -59,7 +61,16 @@ export interface PrepareNodeOptions extends Partial<Pick<ProjectUploadContext, "
   readonly lease: LeaseRef;
   readonly task: Pick<
     PreparedTask,
-    "order" | "spec" | "sealedSpec" | "inputs" | "borrowed" | "signInputs" | "secrets" | "project" | "choice"
+    | "order"
+    | "spec"
+    | "sealedSpec"
+    | "inputs"
+    | "borrowed"
+    | "signInputs"
+    | "hubLogin"
+    | "secrets"
+    | "project"
+    | "choice"
   >;
   /** Places the order while the node is still loading data into the pods, because another provider is billing in the meantime. */
   readonly isHurried?: boolean | undefined;
@@ -74,13 +85,35 @@ export async function prepareNode(from: PrepareNodeOptions): Promise<LeaseVolume
   const links = connectionsFor(from.links, from.task.choice);
   await trustOf(from).require(from.offer.node, from.task.choice); // the offer may be hours old
   try {
-    const upload = new Upload({ ...from, links, signal });
-    await waitUntilReady({ ...from, links, signal }, upload);
+    const options = { ...from, links, signal };
+    const upload = new Upload(options);
+    const hub = hubSupplierFor(options);
+    await waitUntilReady(options, upload, hub).catch((error: unknown) => {
+      if (hub === undefined || needsHubLinks(from.task.spec) || !isDownloadFailure(error)) throw error;
+      // The task gives its provider the token in any case, so only the unbilled download is lost.
+      const { node, provider } = from.offer;
+      const warning = `The download through signed links failed, so ${provider} will try with the task's HF_TOKEN, on paid time (${failureReasonOf(error).replace(/\.$/, "")}).`;
+      from.onProgress?.({ step: "preparing", node, provider, doing: "continuing without links", warning });
+      return waitUntilReady(options, upload);
+    });
     return upload.volumes;
   } finally {
     ended.abort(new DekuperError("TIMED_OUT", "The node is not being prepared any more."));
   }
 }
+
+function hubSupplierFor({ task, offer, signal }: PrepareNodeOptions): HubLinkSupplier | undefined {
+  if (!usesHubLinks(task, offer)) return undefined;
+  if (task.hubLogin !== undefined)
+    return new HubLinkSupplier(task.spec.remoteInputs ?? [], task.hubLogin, { signal });
+  throw new DekuperError("INPUT_MISSING", "The run's private inputs need your login for Hugging Face.", {
+    hint: "Use the machine that started the run, or resume with `dekuper run TASK --resume`.",
+  });
+}
+
+const isDownloadFailure = (error: unknown): error is DekuperError =>
+  isDekuperError(error) &&
+  (error.details.reason === "inputs-unfit" || String(error.details.from).startsWith("hf:"));
 
 /** Keeps a prepared node's pods alive until `done` is aborted, which happens when the other providers are ready too. */
 export async function keepReady(from: PrepareNodeOptions, done: AbortSignal): Promise<void> {
@@ -158,7 +191,11 @@ class Upload {
   }
 }
 
-async function waitUntilReady(from: PrepareNodeOptions, upload: Upload): Promise<void> {
+async function waitUntilReady(
+  from: PrepareNodeOptions,
+  upload: Upload,
+  hub?: HubLinkSupplier,
+): Promise<void> {
   const { links, offer, task, onProgress, signal } = from;
   const { node, provider } = offer;
   const request = buildPrepareRequest(from);
@@ -178,12 +215,14 @@ async function waitUntilReady(from: PrepareNodeOptions, upload: Upload): Promise
   let reachedAt = began;
   for (let wait = FIRST_POLL_MS; ; wait = Math.min(POLL_MS, wait + wait / 40)) {
     upload.requireFine();
+    if (hub?.failure !== undefined) throw hub.failure;
+    const hubLinks = hub?.take();
     try {
       const until = AbortSignal.any([AbortSignal.timeout(REQUEST_TIMEOUT_MS), ...(signal ? [signal] : [])]);
       const answer = await links.ask(
         node,
         "prepare",
-        { ...request, ...(inputLinks && { inputLinks }) },
+        { ...request, ...(inputLinks && { inputLinks }), ...(hubLinks && { hubLinks }) },
         until,
       );
       if ("refused" in answer && answer.refused.reason === "balance" && Date.now() - began < MAX_RPC_LAG_MS) {
@@ -210,6 +249,10 @@ async function waitUntilReady(from: PrepareNodeOptions, upload: Upload): Promise
       if (answer.doing !== said) onProgress?.({ step: "preparing", node, provider, doing: answer.doing });
       said = answer.doing;
       if ((answer.isReady || (from.isHurried && answer.isLoading)) && upload.isDone) return;
+      hub?.want(answer.wantsHubLinks);
+      if (hub && answer.wantsHubLinks) wait = FIRST_POLL_MS;
+      // A link is no progress, because a node that cannot reach the Hub asks for one at every retry.
+      if (hubLinks?.some((link) => "bytes" in link)) began = reachedAt;
       inputLinks = answer.wantsLinks && (await task.signInputs?.(answer.wantsLinks));
       if (inputLinks !== undefined) {
         began = reachedAt;

@@ -20,7 +20,12 @@ interface NodeEventFields {
 /** Progress events between the decision to run and the start of the command. */
 export type StartProgress =
   /** `doing` is what the node reports, such as `pulling the image`. */
-  | (NodeEventFields & { readonly step: "preparing"; readonly doing: string })
+  | (NodeEventFields & {
+      readonly step: "preparing";
+      readonly doing: string;
+      /** @internal */
+      readonly warning?: string;
+    })
   /** The upload progress of the encrypted spec and inputs, in bytes. */
   | (NodeEventFields & { readonly step: "sending"; readonly sent: number; readonly total: number })
   /** The node failed before the order, so nothing was paid. The next node is tried. */

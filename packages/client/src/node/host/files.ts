@@ -14,6 +14,7 @@ import { openCheckpointStore } from "../checkpoint-folder.ts";
 import { chunkCache } from "../chunk-cache.ts";
 import { deliverLogs, earlierLogs } from "../earlier-logs.ts";
 import { folderSink } from "../folder-sink.ts";
+import { readHubLoginForInputs } from "../hub-login.ts";
 import { copyInputs, readInputsCopy } from "../inputs-copy.ts";
 import { readOutputCopy } from "../output-copy.ts";
 import { legacyProjectNameOf } from "../project-name.ts";
@@ -109,6 +110,7 @@ export function createDiskFiles(state: string, store: RecordStore, env: Env): Ho
     saveInputs: (id, inputs) => copyInputs(inputs, inputsAt(id)),
     loadInputs: async ({ task }) => task?.inputs && readInputsCopy(inputsAt(task.inputs)),
     dropInputs: (id) => rm(inputsAt(id), { recursive: true, force: true }).catch(() => undefined),
+    hubLogin: () => readHubLoginForInputs(env),
     pinInputs: (context) => pinRemoteInputs({ ...context, env }),
     formerTask: async ({ run, origin: { file: path } }, runs, signal) => {
       if (run === undefined || path === undefined) return undefined;

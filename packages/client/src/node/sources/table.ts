@@ -10,6 +10,7 @@ import type {
 import { webSource } from "../../task/sources/web.ts";
 import { parseBucketAddress } from "../bucket/address.ts";
 import { pinBucketInput } from "../bucket/inputs.ts";
+import { readHubLoginForInputs } from "../hub-login.ts";
 import { gitSource } from "./git.ts";
 
 /** A folder or file in S3 or a compatible store. Credentials stay on this machine, and providers get presigned URLs. */
@@ -42,7 +43,7 @@ export const sourceOf = (from: string): InputSource | undefined =>
 
 /** Pins the inputs that providers download themselves, from any source. `readInputs` collects the uploaded inputs. */
 export function pinRemoteInputs(context: SourceContext): Promise<FetchedInputs> {
-  return pinInputs(inputSources, context);
+  return pinInputs(inputSources, { hubLogin: () => readHubLoginForInputs(context.env), ...context });
 }
 
 /** Returns the path below /input for an input that the provider downloads itself. Does not contact the source. */

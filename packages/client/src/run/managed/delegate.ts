@@ -68,6 +68,7 @@ export async function beginDelegation(
       task: {
         ...task,
         ...(await encryptSpecForOrder(access.key, task.spec, task.prepaid)),
+        hubLogin: undefined,
         project: task.project && { ...task.project, isCached: false },
         choice: mergeProviderChoices(task.choice, { never: [node], controllers: [node] }),
       },
@@ -110,10 +111,11 @@ interface ControllerLaunchOptions {
   readonly earlierKey: SpendingKey | undefined;
 }
 
-/** Leaves out the stored errors, which may name the user's private RPC. */
+/** Leaves out the stored errors, which may name the user's private RPC, and the secrets, which may hold a local login. */
 const asEarlierRun = ({ end, ...record }: RunRecord): RunRecord => ({
   ...record,
   controller: undefined,
+  secrets: undefined,
   isClosed: true,
   wishes: [],
   retries: {},

@@ -23,6 +23,7 @@ import { type Commitments, unfundedCostOf } from "../../chain/balance.ts";
 import { type FoundOffers, findOffers } from "../../lease/order/find.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import { mergeProviderChoices } from "../../model/provider-choice.ts";
+import { needsHubLinks, SEND_TOKEN_HINT } from "../../task/sources/hub-token.ts";
 import { type PreparedTask, prepareTask } from "../../task/task.ts";
 import { addressOf, type Signer } from "../../transport/signer.ts";
 import { trustOf } from "../../transport/trust-gate.ts";
@@ -143,6 +144,12 @@ export function requireManageable(
       `cannot read ${source.replace(/[?@].*/s, "")}`,
       `${own} Download the files, and name their folder.`,
     );
+  if (needsHubLinks(spec))
+    refuse(
+      "inputs",
+      "cannot read private hf:// inputs while your token stays here",
+      msg`${SEND_TOKEN_HINT} The controller gets it too.`,
+    );
   const [first] = problems;
   if (first === undefined) return;
   const linesOf = (key: "message" | "hint"): Message =>
@@ -210,7 +217,7 @@ interface BaseProposal extends FoundOffers {
  */
 export async function proposeManaged<Proposal extends BaseProposal>(
   signer: Signer,
-  task: PreparedTask,
+  { hubLogin: _, ...task }: PreparedTask,
   options: ManagedOptions,
   propose: (task: PreparedTask) => Promise<Proposal>,
 ): Promise<Proposal & { readonly controller?: ControllerProposal }> {

@@ -1,6 +1,20 @@
-import { DekuperError, environmentOf, type Selection, selectedPath } from "@dekuper/protocol";
-import { inTaskFile, msg, subject } from "@dekuper/protocol/internal";
-import { downloadNameOf, type PinnedInput, type ProviderFetchedSource } from "./source.ts";
+import { DekuperError, environmentOf, isDekuperError, type Selection, selectedPath } from "@dekuper/protocol";
+import {
+  HUGGING_FACE_URL,
+  MAX_HUB_UPLOAD_BYTES,
+  type Message,
+  msg,
+  subject,
+} from "@dekuper/protocol/internal";
+import type { TaskWarning } from "../../model/task-problems.ts";
+import { describeHubRefusal, type HubLogin, HubReader } from "./hub-files.ts";
+import { LOGIN_HINT, SEND_TOKEN_HINT } from "./hub-token.ts";
+import {
+  downloadNameOf,
+  type PinnedInput,
+  type ProviderFetchedSource,
+  type SourceContext,
+} from "./source.ts";
 import { invalidInputUrlError } from "./web.ts";
 
 /** Matches Hugging Face's URL syntax, `hf://[TYPE/]ID[@REVISION][/PATH]`. */
@@ -11,17 +25,18 @@ const GLOB_SUFFIX = /(^|\/)[^/]*[*?].*/;
 const COMMIT = /^[0-9a-f]{40}$/;
 const REQUEST_TIMEOUT_MS = 20_000;
 const MAX_LISTED_FILES = 50_000;
-const TOKEN_HINT = msg`A private or gated one needs \`env: [HF_TOKEN]\` ${inTaskFile("in the task file")}. The run's provider gets that token.`;
+/** Uploads of small files are slow. If they are larger than this, a provider that has the token anyway downloads them itself. */
+const MAX_OPTIONAL_UPLOAD_BYTES = 256 * 2 ** 20;
 
 /**
  * Inputs from a Hugging Face repository. A branch is pinned to its latest commit. Throws `INPUT_MISSING` if the repository
- * does not exist, or needs an `HF_TOKEN` that the task does not have.
+ * does not exist, or needs a token that neither the task nor this machine has.
  */
 export const hubSource: ProviderFetchedSource = {
   pattern: HUB_URL,
   usage: "hf://ORG/NAME, hf://datasets/ORG/NAME",
   suffix: /@(refs\/\w+\/)?[^/]*|\/[^/]*[*?].*/g,
-  pin: async ({ from, to, include, exclude }, { file, env, signal, request = fetch }) => {
+  pin: async ({ from, to, include, exclude }, context) => {
     if (/^hf:\/\/(buckets|spaces)\//.test(from))
       throw invalidInputUrlError(from, "a model or a data set, not a bucket or a Space");
     const [, kind = "", id = "", written = "main", rest = ""] = HUB_URL.exec(from) ?? [];
@@ -34,15 +49,16 @@ export const hubSource: ProviderFetchedSource = {
       ? { path, ...(patterns && { include: patterns }), ...(exclude && { exclude }) }
       : undefined;
     const revision = written === "~parquet" ? "refs/convert/parquet" : written.replaceAll(/%2F/gi, "/");
-    const token = environmentOf(file, env).HF_TOKEN;
     const pinned = async (revision: string, select?: Selection): Promise<PinnedInput> => {
-      const isFixed = COMMIT.test(revision) && !token && select === undefined;
-      const { commit, ...size } = isFixed
-        ? { commit: revision }
-        : await resolveRevision({ repository, revision, select }, token, signal, request);
+      const { commit, hubLogin, warning, ...size } = await pinRevision(
+        { repository, revision, select },
+        context,
+      );
       const place = to || downloadNameOf(select?.path || repository);
       return {
         remote: { from: `hf://${repository}@${commit}`, to: place, ...(select && { select }), ...size },
+        hubLogin,
+        warning,
       };
     };
     // A branch name can contain slashes, so what looks like a path may be part of the revision.
@@ -52,37 +68,120 @@ export const hubSource: ProviderFetchedSource = {
   },
 };
 
+interface WantedRevision {
+  readonly repository: string;
+  readonly revision: string;
+  readonly select: Selection | undefined;
+}
+
+interface PinnedRevision {
+  readonly commit: string;
+  readonly privateBytes?: number;
+  readonly hubLogin?: HubLogin;
+  readonly warning?: TaskWarning;
+}
+
+/** Finds the commit, and the way in which a provider gets a private repository. */
+async function pinRevision(wanted: WantedRevision, context: SourceContext): Promise<PinnedRevision> {
+  const { file, env, signal } = context;
+  const machine = await context.hubLogin?.();
+  const listed = environmentOf(file, env).HF_TOKEN?.trim() ?? "";
+  const sent = file.sendHubToken === false ? "" : listed;
+  // The endpoint is never the task's, or a stranger's task file could say where this machine's token goes.
+  const login = {
+    endpoint: machine?.endpoint ?? HUGGING_FACE_URL,
+    token: machine ? listed || machine.token : sent,
+  };
+  const isFixed = COMMIT.test(wanted.revision) && !sent && wanted.select === undefined;
+  if (isFixed && !login.token) return { commit: wanted.revision };
+  const ask = (token: string, endpoint = login.endpoint) =>
+    resolveRevision(wanted, { endpoint, token }, context);
+  let found: ResolvedRevision;
+  try {
+    // A login is used only if it is needed, because the Hub refuses an expired one even for a public repository.
+    found = await ask(sent).catch((error: unknown) => {
+      if (sent || !login.token || isTemporary(error)) throw error;
+      return ask(login.token);
+    });
+  } catch (error) {
+    signal?.throwIfAborted();
+    if (isFixed && isTemporary(error)) return { commit: wanted.revision };
+    if (login.endpoint === HUGGING_FACE_URL) throw error;
+    // Providers download from Hugging Face itself, so a task that needs no links works without the mirror.
+    const { files: _, ...direct } = await ask(sent, HUGGING_FACE_URL).catch(() => Promise.reject(error));
+    const message = `inputs: your HF_ENDPOINT does not serve hf://${wanted.repository}, so it comes from huggingface.co.`;
+    return { ...direct, warning: { kind: "hub-endpoint-skipped", message } };
+  }
+  const { files, ...pinned } = found;
+  if (pinned.privateBytes === undefined || machine === undefined) return pinned;
+  if (sent && sizeOf(files.filter(({ lfs }) => !lfs)) > MAX_OPTIONAL_UPLOAD_BYTES) return pinned;
+  const { rfilename: path, size = 0 } = files.find(({ size = 0 }) => size > MAX_HUB_UPLOAD_BYTES) ?? {};
+  const from = `hf://${wanted.repository}@${pinned.commit}`;
+  try {
+    // Some mirrors serve large files themselves, which the plan should know.
+    if (path !== undefined)
+      await new HubReader({ from }, login, { ...context, retryDelays: [] }).open({ path, size });
+  } catch (error) {
+    signal?.throwIfAborted();
+    if (!isTemporary(error)) return sent ? pinned : Promise.reject(error);
+  }
+  return { ...pinned, hubLogin: login };
+}
+
+const isTemporary = (error: unknown): boolean => !isDekuperError(error) || error.retryable;
+const sizeOf = (files: readonly HubSibling[]): number => files.reduce((sum, { size = 0 }) => sum + size, 0);
+
+interface HubSibling {
+  readonly rfilename?: string;
+  readonly size?: number;
+  readonly lfs?: unknown;
+}
+
 /** A repository at a revision, as Hugging Face describes it. */
 interface HubInfo {
   readonly sha?: string;
   readonly private?: boolean;
   readonly gated?: false | "auto" | "manual";
-  readonly siblings?: readonly { readonly rfilename?: string; readonly size?: number }[];
+  readonly siblings?: readonly HubSibling[];
 }
 
+interface ResolvedRevision extends Pick<PinnedRevision, "commit" | "privateBytes"> {
+  readonly files: readonly HubSibling[];
+}
+
+/** `fetch` follows these requests' redirects, also in a browser, and drops the token at one that leaves the origin. */
 async function resolveRevision(
-  { repository, revision, select }: { repository: string; revision: string; select: Selection | undefined },
-  token: string | undefined,
-  signal: AbortSignal | undefined,
-  request: typeof fetch,
-): Promise<{ readonly commit: string; readonly privateBytes?: number }> {
+  { repository, revision, select }: WantedRevision,
+  { endpoint, token }: HubLogin,
+  { signal, hubLogin, request = fetch }: SourceContext,
+): Promise<ResolvedRevision> {
   const kind = repository.startsWith("datasets/") ? "" : "models/";
-  const url = `https://huggingface.co/api/${kind}${repository}/revision/${encodeURIComponent(revision)}${token ? "?blobs=true" : ""}`;
+  const url = `${endpoint}/api/${kind}${repository}/revision/${encodeURIComponent(revision)}${token ? "?blobs=true" : ""}`;
   const until = AbortSignal.any([AbortSignal.timeout(REQUEST_TIMEOUT_MS), ...(signal ? [signal] : [])]);
-  const refuse = (why: string, cause?: unknown, hint = TOKEN_HINT) =>
+  const tokenHint = hubLogin
+    ? LOGIN_HINT
+    : msg`A browser cannot make links to a private or gated repository; \`dekuper run\` can. ${SEND_TOKEN_HINT}`;
+  const refuse = (why: string, more?: { cause?: unknown; hint?: Message; retryable?: boolean }) =>
     new DekuperError("INPUT_MISSING", msg`${subject("inputs")}hf://${repository}@${revision}: ${why}.`, {
       details: { field: "inputs", from: `hf://${repository}` },
-      hint,
-      cause,
+      hint: tokenHint,
+      ...more,
     });
+  const later = { hint: "Check your connection, and HF_ENDPOINT if you have set it.", retryable: true };
+  if (!/^https?:\/\/[^\s@?#]+$/.test(endpoint))
+    throw refuse("HF_ENDPOINT is not valid", {
+      hint: "Set it to an address without a password, such as https://hub.example.org.",
+    });
+  // `fetch` would quote the token in its error.
+  if (/[^ -~]/.test(token)) throw refuse("your token has characters that no token has");
   const headers = token ? { authorization: `Bearer ${token}` } : {};
   const answer = await request(url, { headers, signal: until }).catch((cause: unknown) => {
     signal?.throwIfAborted();
-    throw refuse("Hugging Face does not answer", cause);
+    throw refuse("Hugging Face does not answer", { ...later, cause });
   });
   if (answer.status === 429 || answer.status >= 500)
-    throw refuse(`Hugging Face is busy, and answers ${answer.status}: try again later`);
-  if (!answer.ok) throw refuse(`Hugging Face answers ${answer.status}: it does not exist, or is private`);
+    throw refuse(`Hugging Face is busy, and answers ${answer.status}: try again later`, later);
+  if (!answer.ok) throw refuse(describeHubRefusal(answer));
   const { sha: commit = "", siblings = [], ...access } = (await answer.json()) as HubInfo;
   if (!COMMIT.test(commit)) throw refuse("Hugging Face names no commit");
   const files = siblings.filter(
@@ -92,21 +191,18 @@ async function resolveRevision(
   if (select !== undefined && files.length === 0 && siblings.length < MAX_LISTED_FILES)
     throw refuse(
       `it has no file at ${[select.path, select.include?.join(" or ")].filter(Boolean).join("/") || "all"}${select.exclude ? " beside those of exclude" : ""}`,
-      undefined,
-      `https://huggingface.co/${repository}/tree/${revision} shows what it has.`,
+      { hint: `${endpoint}/${repository}/tree/${revision} shows what it has.` },
     );
-  if (!access.private && !access.gated) return { commit };
+  if (!access.private && !access.gated) return { commit, files };
   if (!token) throw refuse("it is gated");
   // Anyone can read a gated repository's metadata, so access needs a separate check.
   const check = access.gated
-    ? await request(`https://huggingface.co/api/${kind}${repository}/auth-check`, {
+    ? await request(`${endpoint}/api/${kind}${repository}/auth-check`, {
         headers,
         signal: until,
       }).catch(() => undefined)
     : undefined;
   if (check?.status === 401 || check?.status === 403)
-    throw refuse(
-      `it is gated, and your HF_TOKEN has no access yet: ask for it at https://huggingface.co/${repository}`,
-    );
-  return { commit, privateBytes: files.reduce((sum, { size = 0 }) => sum + size, 0) };
+    throw refuse(`it is gated, and your HF_TOKEN has no access yet: ask for it at ${endpoint}/${repository}`);
+  return { commit, files, privateBytes: sizeOf(files) };
 }

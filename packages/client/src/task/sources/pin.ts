@@ -1,4 +1,6 @@
-import { DekuperError, isRemote, needsLinks, type RemoteInput } from "@dekuper/protocol";
+import { DekuperError, isRemote, needsLinks, needsToken, type RemoteInput } from "@dekuper/protocol";
+import type { TaskWarning } from "../../model/task-problems.ts";
+import type { HubLogin } from "./hub-files.ts";
 import type { RunInputs } from "./run-inputs.ts";
 import type { InputSource, PinnedInput, PresignUrls, SourceContext, TaskFileInput } from "./source.ts";
 import { invalidInputUrlError } from "./web.ts";
@@ -9,6 +11,10 @@ export interface FetchedInputs {
   readonly runInputs: RunInputs;
   /** Creates presigned URLs. Undefined if no input needs them. */
   readonly signInputs: PresignUrls | undefined;
+  /** @internal The login that makes links to the private Hugging Face inputs, if that works for all of them. */
+  readonly hubLogin?: HubLogin | undefined;
+  /** @internal */
+  readonly warnings?: readonly TaskWarning[];
 }
 
 /**
@@ -31,6 +37,7 @@ export async function pinInputs(
       `The provider wants links to ${wanted.from}, which is no input.`,
     );
   };
+  const logins = remote.filter((input) => needsToken(input.remote)).map(({ hubLogin }) => hubLogin);
   return {
     // Inputs that need presigned URLs come last. The order is part of the spec, which is used to recognize earlier runs.
     remoteInputs: remote
@@ -43,6 +50,8 @@ export async function pinInputs(
       size: earlier.reduce((sum, { size }) => sum + size, 0),
     },
     signInputs: remote.some(({ sign }) => sign !== undefined) ? signInputs : undefined,
+    hubLogin: logins.includes(undefined) ? undefined : logins[0],
+    warnings: remote.flatMap(({ warning }) => warning ?? []),
   };
 }
 

@@ -5,6 +5,8 @@
  */
 
 import type { InputLinks, RemoteInput, TaskFile, WantedLinks } from "@dekuper/protocol";
+import type { TaskWarning } from "../../model/task-problems.ts";
+import type { HubLogin } from "./hub-files.ts";
 import type { EarlierRuns, RunInputs } from "./run-inputs.ts";
 
 /** One entry of a task file's `inputs`. */
@@ -21,6 +23,8 @@ export interface SourceContext {
   readonly file: TaskFile;
   /** The user's environment. By default, credentials come from the process's environment, and task variables get none. */
   readonly env?: Readonly<Record<string, string | undefined>> | undefined;
+  /** @internal Reads this machine's login for Hugging Face. A browser has none, and cannot read the Hub's redirects. */
+  readonly hubLogin?: (() => Promise<HubLogin>) | undefined;
   readonly runs?: EarlierRuns | undefined;
   readonly signal?: AbortSignal | undefined;
   /** Default: `fetch`. */
@@ -32,8 +36,13 @@ export type PresignUrls = (wanted: WantedLinks) => Promise<InputLinks>;
 
 /** An input pinned to a fixed version, in a form that providers understand. */
 export type PinnedInput =
-  /** An input that the provider downloads. A private one needs `sign` to create presigned URLs. */
-  | { readonly remote: RemoteInput; readonly sign?: PresignUrls }
+  /** An input that the provider downloads. A private one needs `sign` or `hubLogin` to create presigned URLs. */
+  | {
+      readonly remote: RemoteInput;
+      readonly sign?: PresignUrls;
+      readonly hubLogin?: HubLogin | undefined;
+      readonly warning?: TaskWarning | undefined;
+    }
   /** The output of an earlier run, which is copied between nodes. */
   | { readonly earlier: RunInputs };
 

@@ -24,7 +24,9 @@ const hub = (async (url: string) => {
 async function read(inputs: string) {
   asked.length = 0;
   const file = parseTaskFile(`name: a\nduration: 1h\ninputs: ${inputs}\n`);
-  return (await pinRemoteInputs({ file, env: { HF_TOKEN: "t" }, request: hub })).remoteInputs;
+  return (
+    await pinRemoteInputs({ file, env: { HF_TOKEN: "t", HF_HUB_DISABLE_IMPLICIT_TOKEN: "1" }, request: hub })
+  ).remoteInputs;
 }
 
 describe("inputs on the Internet", () => {
@@ -79,8 +81,8 @@ describe("inputs on the Internet", () => {
     });
   });
 
-  it("wait for the hire if they are gated, and only if the task passes the token on", async () => {
-    await assert.rejects(read("[hf://org/gated]"), { message: /it is gated/, hint: /env: \[HF_TOKEN\]/ });
+  it("need a token if they are gated", async () => {
+    await assert.rejects(read("[hf://org/gated]"), { message: /it is gated/, hint: /hf auth login/ });
     const inputs = await read("[hf://org/gated, hf://org/open]\nenv: [HF_TOKEN]");
     assert.deepEqual(
       inputs.map(({ privateBytes }) => privateBytes),
