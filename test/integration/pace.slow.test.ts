@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
 import { restartDaemon } from "../kit/faults.ts";
-import { jsonHere, outputHere } from "../kit/in-process.ts";
+import { askHere, jsonHere, outputHere } from "../kit/in-process.ts";
 import { TestMarket } from "../kit/market.ts";
 import { GO } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
@@ -35,10 +35,12 @@ async function untilForecast(user: User, total: number): Promise<void> {
 describe("the forecast", () => {
   it("suggests an extension that works, and leaves a pace that outlives the run and the daemon", async (t) => {
     const { user } = await network.consumer();
-    await user.run("run", user.task("train", countingTo(200_000), { budget: "0.2" }), "--detach");
+    await user.run("run", user.task("train", countingTo(200_000), { budget: "0.5" }), "--detach");
     await untilForecast(user, 200_000);
     const text = await outputHere(user, "show", "train");
-    t.diagnostic(text);
+    const { seen } = await askHere(["show", "train"], user);
+    t.diagnostic(seen);
+    assert.match(seen, /dekuper extend train \w+$/m, "a terminal asks before the budget rises");
     assert.match(text, /^pace +[\d.]+s per step, [\d.]+ dUSD per 1,000 steps$/m);
     assert.match(text.replaceAll("\n", " "), /time limit ends the run near step .* more than the budget/);
     const before = await show(user);

@@ -42,6 +42,13 @@ describe("an extension", () => {
     await assert.rejects(extend(run, 60), { code: "WRONG_STATE", message: /has ended/ });
   });
 
+  it("can add exactly the time that the status names, if the owner limits the length of runs", async (t) => {
+    const run = await startRun(t, { config: { maxDuration: "3h" } });
+    const seconds = (await run.status()).extendableSeconds ?? assert.fail();
+    await assert.rejects(extend(run, seconds + 1), { message: /is the most/ });
+    assert.ok((await extend(run, seconds)).isConfirmed);
+  });
+
   it("is declined beyond 30 days, and by a node that is stopping its run", async (t) => {
     const run = await startRun(t);
     await assert.rejects(extend(run, MAX_RUN_SECONDS), { code: "WRONG_STATE", message: /is the most/ });

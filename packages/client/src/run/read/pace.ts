@@ -60,8 +60,11 @@ type PacedRun = Pick<
 
 /** A step is overdue after `factor` times the longest recent wait for one, plus `seconds`. */
 const OVERDUE = { factor: 2, seconds: 60 } as const;
-/** An extension adds this share of the remaining time, and these seconds for a last save. Unused time costs nothing. */
-const EXTENSION_MARGIN = { share: 0.15, seconds: 120 } as const;
+/**
+ * An extension adds this share of the remaining time, because many schedules slow down later, and these seconds for a last
+ * save. Unused time costs nothing.
+ */
+const EXTENSION_MARGIN = { share: 1 / 3, seconds: 120 } as const;
 /** Scripts that run until they are stopped often print a huge total. */
 const MAX_FORECAST_SECONDS = 2 * 365 * 86_400;
 /** `AttemptSteps` has whole seconds and includes the warm-up, so it needs this long to give a pace. */

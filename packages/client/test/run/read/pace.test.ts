@@ -49,7 +49,7 @@ it("warns of the time limit and the budget, until the run is extended as suggest
   const { warning, overrun } = forecast({ record: recordWith(30_000_000n) }) ?? assert.fail();
   assert.equal(
     warning,
-    "At this pace, the time limit ends the run near step 11,000 of 20,000, and finishing costs more than the budget of 30.00 dUSD. To finish, extend it by 6h 32m, which raises the budget to 47.52 dUSD.",
+    "At this pace, the time limit ends the run near step 11,000 of 20,000, and finishing costs more than the budget of 30.00 dUSD. To finish, extend it by 8h 22m, which raises the budget to 54.12 dUSD.",
   );
   const record = recordWith(30_000_000n, {
     wishes: [{ kind: "extend", budget: `${overrun?.raisedBudget}` }],
