@@ -5,11 +5,12 @@
  * warn if not. An answer is stored in the run's record, and covers only that run, its sweep and its kept machine.
  */
 
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import { type AnsweredExposure, describeExposure, type Exposure, type Holder } from "../../model/exposure.ts";
 import type { FoundOffer } from "../../model/offer.ts";
+import { distrustError } from "../../model/trust.ts";
 import { secretLabelsOf } from "../../task/env/credentials.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { trustOf } from "../../transport/trust-gate.ts";
@@ -58,7 +59,7 @@ interface FileExposure {
   readonly needsConsent: boolean;
 }
 
-/** Judges the holders of saved files by today's policy. `providers` are the nodes that get the secrets anyway. */
+/** Judges the holders of saved files by today's policy. `providers` are the nodes that get the secrets anyway. Throws `ENDORSEMENTS_UNREADABLE`. */
 export async function judgeFiles(
   { access, task }: Pick<ConsentContext, "access" | "task">,
   { source, holders }: LoadedFiles,
@@ -68,7 +69,9 @@ export async function judgeFiles(
   if (secrets.length === 0) return undefined;
   const judge = async ({ node, isNamed }: Holder) => {
     const only = task.choice?.only?.includes(node) ? [node] : undefined;
-    const { isTrusted, reason } = await trustOf(access).verdict(node, { only });
+    const verdict = await trustOf(access).verdict(node, { only });
+    const { isTrusted, reason } = verdict;
+    if (reason === "unverified") throw distrustError(node, verdict);
     const isStillNamed = isNamed && reason !== "blocked" && reason !== "lapsed";
     const isCovered = reason === "no-policy" && providers.includes(node);
     return isTrusted || isStillNamed || isCovered ? [] : [{ node, reason }];
@@ -103,8 +106,16 @@ export async function consentToFiles(
       files ? [node, ...files.others] : [],
     );
     const open = holders.filter(({ node }) => !settled.includes(node));
-    const { exposure, needsConsent } =
-      (await judgeFiles(context, { source, holders: open }, providers)) ?? {};
+    const judged = await judgeFiles(context, { source, holders: open }, providers).catch(
+      async (error: unknown) => {
+        if (!isDekuperError(error, "ENDORSEMENTS_UNREADABLE") || !(trustSaved || mustContinue)) throw error;
+        await context.warn(
+          `The endorsements cannot be read, so it is unknown whether a stranger held ${source}.`,
+        );
+        return undefined;
+      },
+    );
+    const { exposure, needsConsent } = judged ?? {};
     if (exposure === undefined) continue;
     const isAgreed = trustSaved || (await confirmSecrets?.(exposure));
     if (isAgreed === false || (!isAgreed && needsConsent && !mustContinue))

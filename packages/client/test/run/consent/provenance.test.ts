@@ -100,10 +100,12 @@ it("a controller's report adds a warning, but can neither remove it nor claim co
 });
 
 describe("an unattended run that loads a stranger's files beside secrets", () => {
-  async function warningsOf(hasPolicy: boolean, mustContinue: boolean): Promise<string> {
+  const closed = { providers: [address(2)] };
+
+  async function warningsOf(policy: Parameters<typeof aNetwork>[0], mustContinue: boolean): Promise<string> {
     const warnings: string[] = [];
     const market = {
-      network: aNetwork(hasPolicy ? { providers: [address(2)] } : {}),
+      network: aNetwork(policy),
       node: async () => ({}),
     };
     const context = {
@@ -122,10 +124,16 @@ describe("an unattended run that loads a stranger's files beside secrets", () =>
     return warnings.join();
   }
 
-  it("is refused under a policy", () => rejects(warningsOf(true, false), { code: "NOT_ALLOWED" }));
+  it("is refused under a policy", () => rejects(warningsOf(closed, false), { code: "NOT_ALLOWED" }));
+
+  it("tries again if the endorsements are unreadable, unless it must continue", async () => {
+    const unreadable = { endorsers: [{ address: address(8) }] };
+    await rejects(warningsOf(unreadable, false), { code: "ENDORSEMENTS_UNREADABLE", retryable: true });
+    match(await warningsOf(unreadable, true), /unknown whether a stranger held the volume data/);
+  });
 
   it("goes ahead with a warning without a policy, or to replace its provider", async () => {
-    match(await warningsOf(false, false), /the volume data.*HF_TOKEN/);
-    match(await warningsOf(true, true), /the volume data.*HF_TOKEN/);
+    match(await warningsOf({}, false), /the volume data.*HF_TOKEN/);
+    match(await warningsOf(closed, true), /the volume data.*HF_TOKEN/);
   });
 });
