@@ -9,7 +9,7 @@ export interface StandInCard {
   readonly usedMiB?: number;
   /** The number in the name of its device file. Default: its index. */
   readonly minor?: number;
-  /** The enforced and the default power limit. Without them, the card supports neither these nor `clockReasons`. */
+  /** The current and the default power limit. Without them, the card supports neither these nor `clockReasons`. */
   readonly watts?: { readonly limit: number; readonly default: number };
   /** NVML's bit mask of the reasons for lowered clocks. */
   readonly clockReasons?: number;

@@ -52,20 +52,11 @@ GET(GetUtilizationRates, nvmlUtilization_t, (nvmlUtilization_t){0})
 GET(GetSupportedEventTypes, unsigned long long, nvmlEventTypeXidCriticalError)
 API nvmlDeviceGetTopologyCommonAncestor(nvmlDevice_t d, nvmlDevice_t other, nvmlGpuTopologyLevel_t *out) { *out = NVML_TOPOLOGY_NODE; return 0; }
 API nvmlDeviceGetCudaComputeCapability(nvmlDevice_t d, int *major, int *minor) { *major = CARD->capability / 10; *minor = CARD->capability % 10; return 0; }
-GET_LIMIT(GetEnforcedPowerLimit, unsigned, 1000 * CARD->limit_watts)
+// nvidia-smi reads enforced.power.limit through its private table, so only power.limit has a value.
+GET_LIMIT(GetPowerManagementLimit, unsigned, 1000 * CARD->limit_watts)
 GET_LIMIT(GetPowerManagementDefaultLimit, unsigned, 1000 * CARD->default_watts)
 GET_LIMIT(GetSupportedClocksThrottleReasons, unsigned long long, nvmlClocksEventReasonAll)
 GET_LIMIT(GetCurrentClocksThrottleReasons, unsigned long long, CARD->clock_reasons)
-GET_LIMIT(GetPowerManagementMode, nvmlEnableState_t, NVML_FEATURE_ENABLED)
-API nvmlDeviceGetFieldValues(nvmlDevice_t d, int n, nvmlFieldValue_t *fields) {
-  if (!CARD->default_watts) return NVML_ERROR_NOT_SUPPORTED;
-  for (nvmlFieldValue_t *field = fields; field < fields + n; field++) {
-    field->valueType = NVML_VALUE_TYPE_UNSIGNED_INT;
-    field->value.ullVal = 1000 * CARD->limit_watts;
-    field->nvmlReturn = field->fieldId == NVML_FI_DEV_POWER_CURRENT_LIMIT ? 0 : NVML_ERROR_NOT_SUPPORTED;
-  }
-  return 0;
-}
 GET_MEMORY(GetMemoryInfo, nvmlMemory_t)
 GET_MEMORY(GetMemoryInfo_v2, nvmlMemory_v2_t)
 API nvmlDeviceGetPciInfo_v3(nvmlDevice_t d, nvmlPciInfo_t *out) {

@@ -1,6 +1,7 @@
 package stats
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"strconv"
@@ -14,8 +15,8 @@ type Limits struct {
 	IsThermallyThrottled   bool  `json:"isThermallyThrottled,omitempty"`
 }
 
-// The enforced limit is the lowest of all that apply, whereas power.limit is only the one that software has set.
-const powerFields = "uuid,enforced.power.limit,power.default_limit"
+// The enforced limit is the lowest of all that apply. power.limit, which software sets, is the fallback.
+const powerFields = "uuid,enforced.power.limit,power.limit,power.default_limit"
 
 // limitQueries are tried in turn, because nvidia-smi refuses a whole query for one field that it does not know.
 // Newer drivers call throttle reasons event reasons. Two reasons are left out: sw_power_cap is normal under
@@ -53,8 +54,8 @@ func parseLimits(text string, columns int) []limitsRow {
 		if len(cells) != columns {
 			continue
 		}
-		limits := Limits{PowerLimitWatts: watts(cells[1]), DefaultPowerLimitWatts: watts(cells[2])}
-		if thermal := cells[3:]; len(thermal) > 0 {
+		limits := Limits{PowerLimitWatts: cmp.Or(watts(cells[1]), watts(cells[2])), DefaultPowerLimitWatts: watts(cells[3])}
+		if thermal := cells[4:]; len(thermal) > 0 {
 			// The software slowdown of an idle GPU delays no work. With MIG, the utilization is [N/A].
 			limits.IsThermallyThrottled = thermal[0] == "Active" || (thermal[1] == "Active" && thermal[2] != "0")
 		}

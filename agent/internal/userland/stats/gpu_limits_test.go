@@ -13,14 +13,14 @@ func TestLimitsAreReadWhereSupportedAndNeverBreakTheCheckOrTheStats(t *testing.T
 		event, throttle, power string
 		wanted                 Limits
 	}{
-		"lowered limit":  {event: row("249.60, 450.00, Not Active, Not Active, 99"), wanted: Limits{250, 450, false}},
-		"hot under load": {event: row("[N/A], 80.00, Not Active, Active, 99"), wanted: Limits{0, 80, true}},
-		"idle":           {event: row("80.00, 80.00, Not Active, Active, 0"), wanted: Limits{80, 80, false}},
-		"MIG":            {event: row("400.00, 400.00, Not Active, Active, [N/A]"), wanted: Limits{400, 400, true}},
-		"unsupported":    {event: row("[N/A], [Not Supported], [N/A], [Unknown Error], 5")},
-		"absurd":         {event: row("4294967.29, NaN, [N/A], [N/A], 5")},
-		"older driver":   {event: refuse, throttle: row("70.00, 70.00, Active, Not Active, 0"), wanted: Limits{70, 70, true}},
-		"no reasons":     {event: refuse, throttle: refuse, power: row("60.00, 70.00"), wanted: Limits{60, 70, false}},
+		"lowered limit":  {event: row("249.60, 450.00, 450.00, Not Active, Not Active, 99"), wanted: Limits{250, 450, false}},
+		"hot under load": {event: row("[N/A], [N/A], 80.00, Not Active, Active, 99"), wanted: Limits{0, 80, true}},
+		"idle":           {event: row("80.00, [N/A], 80.00, Not Active, Active, 0"), wanted: Limits{80, 80, false}},
+		"MIG":            {event: row("400.00, [N/A], 400.00, Not Active, Active, [N/A]"), wanted: Limits{400, 400, true}},
+		"unsupported":    {event: row("[N/A], [N/A], [Not Supported], [N/A], [Unknown Error], 5")},
+		"absurd":         {event: row("4294967.29, [N/A], NaN, [N/A], [N/A], 5")},
+		"older driver":   {event: refuse, throttle: row("70.00, [N/A], 70.00, Active, Not Active, 0"), wanted: Limits{70, 70, true}},
+		"no reasons":     {event: refuse, throttle: refuse, power: row("[N/A], 60.00, 70.00"), wanted: Limits{60, 70, false}},
 		"no such fields": {event: refuse, throttle: refuse, power: refuse},
 	} {
 		t.Run(name, func(t *testing.T) {
