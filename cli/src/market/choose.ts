@@ -29,6 +29,7 @@ export const list: Handler = async ({ env }) => {
         chainId,
         chainName: network?.chain?.name ?? null,
         providers,
+        endorsers: network?.endorsers ?? [],
       };
     }),
   );
@@ -42,10 +43,10 @@ export const list: Handler = async ({ env }) => {
       printTable(
         out,
         [{ title: "MARKET" }, { title: "CHAIN" }, { title: "PROVIDERS" }, { title: "IN USE" }],
-        markets.map(({ name, chainId, chainName, providers, isUsed }) => [
+        markets.map(({ name, chainId, chainName, providers, endorsers, isUsed }) => [
           name,
           `${chainName ?? chainId ?? "its file is damaged"}`,
-          providers === null ? "anybody" : `${providers.length} listed`,
+          providers === null ? (endorsers.length > 0 ? "endorsed" : "anybody") : `${providers.length} listed`,
           isUsed ? "yes" : "",
         ]),
       );
