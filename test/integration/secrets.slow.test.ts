@@ -79,13 +79,13 @@ describe("secrets", { concurrency: true }, () => {
     await outputHere(user, ...train(), ...among(0, 1));
     await outputHere(user, "trust", "remove", trusted.address);
     await assertRefused(user, [...train(), "--resume"], /the saved work/);
-    const { folder, id } = await jsonHere<{ folder: string; id: string }>(user, ...train(), "--resume");
+    const { id } = await jsonHere<{ id: string }>(user, ...train(), "--resume", "--to", user.path("second"));
     await assertRefused(user, [...train(), "--resume"], /the saved work/);
     assert.match(
       await outputHere(user, ...train(), "--resume", ...SECRET, "--dry-run"),
       /could have put code/,
     );
-    renameSync(folder, user.path("best"));
+    renameSync(user.path("second"), user.path("best"));
     for (const input of ["run://train/model", "best/output/model"])
       await assertRefused(user, runOf(user, "eval", "true", { inputs: [input] }), /the result/);
     const other = user.otherMachine();
@@ -110,7 +110,7 @@ describe("secrets", { concurrency: true }, () => {
     await outputHere(user, ...fill());
     await assertRefused(user, fill(), /the volume data/);
     await assertRefused(user, runOf(user, "plain", "true"), /the project's caches/);
-    await user.run("volumes", "remove", "cache:");
+    await user.run("volume", "remove", "cache:");
     await outputHere(user, ...runOf(user, "plain", "true"), ...SECRET);
   });
 
@@ -145,7 +145,7 @@ describe("secrets", { concurrency: true }, () => {
       "the run is at the other node",
       async () => {
         const run = await jsonHere<{ node: string; phase: string; warnings: object }>(user, "show", "long");
-        return run.node !== lost.operator.address && run.phase === "running" && run;
+        return run.node !== lost.operator.address && run.phase === "running" ? run : undefined;
       },
       { timeoutMs: 240_000, intervalMs: 2_000 },
     );

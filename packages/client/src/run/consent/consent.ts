@@ -129,7 +129,7 @@ function untrustedFilesError(exposure: Exposure): DekuperError {
   const { node, secrets, files } = exposure;
   const otherwise =
     files?.source === CACHES_SOURCE
-      ? "delete them with `dekuper volumes remove cache:`"
+      ? "delete them with `dekuper volume remove cache:`"
       : "run the task without secrets";
   return new DekuperError(
     "NOT_ALLOWED",
@@ -143,6 +143,6 @@ function untrustedFilesError(exposure: Exposure): DekuperError {
 
 export const refusedProviderError = ({ node, provider }: FoundOffer): DekuperError =>
   new DekuperError("NOT_ALLOWED", `You refused ${provider} your secrets, so it got nothing.`, {
-    details: { node, reason: "secrets-refused" },
+    details: { node },
     hint: "Choose another provider.",
   });

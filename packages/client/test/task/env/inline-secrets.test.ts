@@ -1,10 +1,12 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { newRecord, newSpendingKey } from "@dekuper/client";
+import { parseTaskFile } from "@dekuper/protocol";
 import { concealRecord, revealRecord } from "../../../src/run/secrets.ts";
 import { storedTaskOf } from "../../../src/run/stored-task.ts";
 import { credentialsOf } from "../../../src/task/env/credentials.ts";
 import { holdsWrittenSecret, secretsIn } from "../../../src/task/env/inline-secrets.ts";
+import { reviewVariables } from "../../../src/task/env/task-variables.ts";
 import { describeCommand, describeSetup } from "../../../src/task/preview.ts";
 import { isSameSpec } from "../../../src/task/same-work.ts";
 import { maskTrialValues } from "../../../src/task/trials.ts";
@@ -123,6 +125,13 @@ describe("a written variable", () => {
       DATA_SHA1=${KEY}
       HF_TOKEN=$HF_TOKEN`))
       ok(!holds(line), line);
+  });
+
+  it("is a secret if a SkyPilot file declares it as one", () => {
+    const file = parseTaskFile("envs: { MOOD: cheerful }\nsecrets: { DOOR: sesame }\nrun: a\n", "sky.yaml", {
+      duration: "1m",
+    });
+    deepEqual(reviewVariables(file).secrets, ["DOOR"]);
   });
 
   it("is masked among the values of a trial", () => {
