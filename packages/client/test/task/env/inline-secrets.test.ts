@@ -128,9 +128,14 @@ describe("a written variable", () => {
   });
 
   it("is a secret if a SkyPilot file declares it as one", () => {
-    const file = parseTaskFile("envs: { MOOD: cheerful }\nsecrets: { DOOR: sesame }\nrun: a\n", "sky.yaml", {
-      duration: "1m",
-    });
+    const file = parseTaskFile(
+      "envs: { MOOD: cheerful }\nsecrets: { DOOR: sesame }\nrun: a\n",
+      "sky.yaml",
+      "sky",
+      {
+        duration: "1m",
+      },
+    );
     deepEqual(reviewVariables(file).secrets, ["DOOR"]);
   });
 
