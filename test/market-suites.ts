@@ -92,6 +92,7 @@ export const marketSuites: readonly Suite[] = [
       moves: { needs: [...isolatedLightPods, "program:script"] },
       packages: { needs: ["root", "images"] },
       "previous-save": { needs: isolatedLightPods },
+      stranger: { needs: [...isolatedLightPods, "root", "python-venv"] },
       "torch-versions": { needs: ["conda"] },
       secrets: { needs: isolatedLightPods },
       volumes: { needs: isolatedLightPods },
