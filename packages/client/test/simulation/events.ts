@@ -1,3 +1,7 @@
+/** The changes of trust, which both kinds of history have. */
+export const TRUST_EVENTS = { revocation: 3, block: 3, "registry outage": 2 } as const;
+export type TrustEvent = keyof typeof TRUST_EVENTS;
+
 /** How often each kind of event happens. */
 export const EVENTS = {
   order: 5,
@@ -17,6 +21,7 @@ export const EVENTS = {
   "RPC outage": 3,
   "rotated key": 2,
   "deleted task file": 2,
+  ...TRUST_EVENTS,
 } as const;
 
 /** Sequences that chance alone rarely produces, with the seconds before each event. Some histories begin with one. */

@@ -17,6 +17,8 @@ export const GOALS = [
   ...Object.keys(PHASES).map((phase) => `phase ${phase}`),
   ...EFFECTS.flatMap((effect) => [`crash before ${effect}`, `crash after ${effect}`]),
   ...["first", "rerun", "replace", "move"].map((kind) => `order ${kind}`),
+  ...["anyone", "none"].map((policy) => `key for a stranger, with the policy ${policy}`),
+  ...["revoked", "blocked", "unverified"].map((why) => `get at a node that is ${why}`),
   ...["late", "never", "unconfirmed"].map((fate) => `mined ${fate}`),
   ...["extended", "moved", "stopped", "delivery", "second supervisor", "lost answer"],
   ...[
@@ -40,6 +42,7 @@ export const MANAGED_GOALS = [
   ...[
     "restart with a stale report",
     "adoption",
+    "block confirmed by a controller",
     "dropped the stop",
     "dropped coin",
     "closed",

@@ -9,6 +9,7 @@ import { LONG_FAULT_SECONDS, LONG_FAULTS } from "./long-faults.ts";
 import { Machine } from "./machine.ts";
 import type { Program } from "./program.ts";
 import { Provider } from "./provider.ts";
+import { type PolicyKind, Trust } from "./trust.ts";
 import { User } from "./user.ts";
 import { short, World } from "./world.ts";
 
@@ -17,7 +18,9 @@ const RATES = [2_000_000n, 2_400_000n, 3_500_000n, 4_500_000n];
 const STOP_SECONDS = 300;
 const END_SECONDS = 3_600;
 /** One history in this many has a single long fault instead of random events. */
-const LONG_FAULT_INTERVAL = 12;
+const LONG_FAULT_INTERVAL = 10;
+/** By the last digit of the seed. All other histories admit only endorsed providers. */
+const OPEN_POLICIES: Readonly<Record<number, PolicyKind>> = { 3: "anyone", 7: "none" };
 
 /** One history: random events, then a calm in which the user finishes all runs. */
 class History {
@@ -25,22 +28,22 @@ class History {
   readonly #chain: Chain;
   readonly #invariants: Invariants;
   readonly #user: User;
+  readonly #trust: Trust;
+  /** Those that may get a run. Nothing happens to a stranger that may not, so it is always free. */
   readonly #providers: Provider[];
   readonly #finishers = new Map<Entry, Program>();
   readonly #fetched = new Set<Entry>();
   #isOver = false;
 
-  constructor(world: World) {
+  constructor(world: World, policy: PolicyKind = "endorsed") {
     const [chain, machine] = [new Chain(world), new Machine()];
     const observer = new Invariants(world, chain, machine);
-    [this.#world, this.#chain, this.#invariants, this.#providers] = [
-      world,
-      chain,
-      observer,
-      observer.providers,
-    ];
-    this.#providers.push(...RATES.map((rate, at) => new Provider({ world, chain, observer }, at + 1, rate)));
-    this.#user = new User(world, chain, machine, observer);
+    [this.#world, this.#chain, this.#invariants] = [world, chain, observer];
+    const endorsed = RATES.map((rate, at) => new Provider({ world, chain, observer }, at + 1, rate));
+    this.#trust = new Trust({ world, chain, observer }, endorsed, machine, policy);
+    observer.providers.push(this.#trust.stranger, ...endorsed);
+    this.#providers = policy === "endorsed" ? endorsed : observer.providers;
+    this.#user = new User(world, chain, machine, observer, this.#trust);
   }
 
   async play(seed: number): Promise<void> {
@@ -95,7 +98,7 @@ class History {
     const provider = this.#providers.find(({ address }) => address === lease.node) ?? assert.fail();
     if (user.programs.size === 0) user.follow(entry);
     world.note(`from now on: ${name}`);
-    const [beganAt, end] = [world.now, begin({ chain, user, lease, provider })];
+    const [beganAt, end] = [world.now, begin({ chain, user, lease, provider, trust: this.#trust })];
     if (random.chance(0.5))
       clock.after(random.between(10_000, 120_000), () => {
         for (const program of user.programs) program.end();
@@ -188,6 +191,9 @@ class History {
       },
       "rotated key": () => [world.note("the user rotates the key"), user.rotateKey()],
       "deleted task file": () => [world.note("the user deletes the project"), user.deleteProject()],
+      revocation: () => this.#trust.happen("revocation", provider),
+      block: () => this.#trust.happen("block", provider),
+      "registry outage": () => this.#trust.happen("registry outage", provider),
     };
     events[event]();
   }
@@ -235,7 +241,7 @@ class History {
 }
 
 export const playHistory = (seed: number): Promise<World> =>
-  inWorld(seed, (world) => new History(world).play(seed));
+  inWorld(seed, (world) => new History(world, OPEN_POLICIES[seed % 10]).play(seed));
 
 /** Plays the history of a seed. It takes over this process's time and randomness for good. */
 export async function inWorld(seed: number, play: (world: World) => Promise<void>): Promise<World> {

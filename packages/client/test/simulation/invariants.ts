@@ -16,7 +16,7 @@ import { short, type World } from "./world.ts";
 const SENDING_SECONDS = 3;
 /** Errors that the troubles of a history explain. */
 export const EXPECTED =
-  /^(RPC_UNAVAILABLE|TRANSACTION_|PEER_UNREACHABLE|TIMED_OUT|NO_NODE_FITS|WRONG_STATE|RUN_EXISTS|NOT_|INSUFFICIENT_FUNDS|INPUT_MISSING)/;
+  /^(RPC_UNAVAILABLE|TRANSACTION_|PEER_UNREACHABLE|TIMED_OUT|NO_NODE_FITS|WRONG_STATE|RUN_EXISTS|NOT_|INSUFFICIENT_FUNDS|INPUT_MISSING|NODE_UNTRUSTED|ENDORSEMENTS_UNREADABLE)/;
 
 const newer = (one: Saved | undefined, other: Saved | undefined): Saved | undefined =>
   (other?.savedAt ?? 0) > (one?.savedAt ?? 0) ? other : one;

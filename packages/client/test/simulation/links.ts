@@ -1,8 +1,10 @@
 import { DekuperError, type Digest, type RequestOf, type TreePart } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { PeerConnections } from "../../src/transport/connections.ts";
+import { withTrustGate } from "../../src/transport/trust-gate.ts";
 import type { Program } from "./program.ts";
 import type { Provider } from "./provider.ts";
+import type { ClientTrust } from "./trust.ts";
 
 const QUESTIONS = ["offer", "prepare", "quote", "status", "extend", "spec"] as const;
 /** These requests change what a pod does. */
@@ -12,17 +14,19 @@ const isAmong = <Kind extends string>(kinds: readonly Kind[], kind: string): kin
 
 const DIAL_MS = 10_000;
 
-/** The providers as one key of one process reaches them. An answer gets lost at times. */
+/** The providers as one key of one process reaches them, through the SDK's trust gate. An answer gets lost at times. */
 export function linksOf(
   program: Program,
   providers: readonly Provider[],
   consumer: Address,
+  trust: ClientTrust,
 ): PeerConnections {
   const { world } = program;
   const at = (node: Address) => providers.find(({ address }) => address === node) as Provider;
   const cut = () => new DekuperError("PEER_UNREACHABLE", "The node does not answer.");
-  const reach = async (node: Address, signal?: AbortSignal): Promise<Provider> => {
+  const reach = async (node: Address, channel: string, signal?: AbortSignal): Promise<Provider> => {
     signal?.throwIfAborted();
+    trust.onRequest(at(node), channel);
     if (at(node).state === "up" && !at(node).isUnreachable && !program.isCutOff) return at(node);
     await program.wait(world.random.between(1_000, DIAL_MS - 1), signal).catch((error: Error) => {
       if (error?.name !== "TimeoutError") throw error;
@@ -30,7 +34,7 @@ export function linksOf(
     throw cut();
   };
   const ask = async (node: Address, kind: string, request: never, signal?: AbortSignal): Promise<unknown> => {
-    const provider = await reach(node, signal);
+    const provider = await reach(node, kind, signal);
     if (kind === "status") {
       const witnesses = providers.flatMap(({ address }) => (address === node ? [] : address));
       return program.read(() => ({ ...provider.status(request, consumer), witnesses }));
@@ -50,7 +54,7 @@ export function linksOf(
       return program.read(() => ({ isGone: at((request as RequestOf<"probe">).node).state !== "up" }));
     if (kind === "copy") {
       const { parts, from } = request as RequestOf<"copy">;
-      const source = await reach(from.node, signal);
+      const source = await reach(from.node, "get", signal);
       await program.read(() => parts.map((name) => provider.parts.set(name, source.parts.require(name))));
     } else if (kind !== "parts" && kind !== "kept") throw new Error(`The model has no channel ${kind}.`);
     return {};
@@ -58,19 +62,19 @@ export function linksOf(
   const links = {
     ask,
     get: async (node: Address, name: Digest, signal?: AbortSignal) => {
-      const { parts, downloadError } = await reach(node, signal);
+      const { parts, downloadError } = await reach(node, "get", signal);
       if (downloadError !== undefined) return program.resume(Promise.reject(downloadError));
       return program.read(() => parts.require(name));
     },
     put: async (node: Address, _lease: unknown, part: TreePart, signal?: AbortSignal) => {
-      const { parts } = await reach(node, signal);
+      const { parts } = await reach(node, "put", signal);
       if (parts.has(part.name)) return;
       const bytes = await part.seal();
       await program.read(() => parts.set(part.name, Uint8Array.from(bytes)));
     },
     /** One request and its answer, as a controller's port takes them. */
     dial: async (node: Address, lease: RequestOf<"dial">, signal?: AbortSignal) => {
-      const provider = await reach(node, signal);
+      const provider = await reach(node, "dial", signal);
       const answer = await program.read(() => provider.listenerOf(lease, consumer));
       const told = Promise.withResolvers<string>();
       told.promise.catch(() => undefined);
@@ -94,6 +98,7 @@ export function linksOf(
     logs: (node: Address, { taskId }: { readonly taskId: Hex }) => ({
       [Symbol.asyncIterator]: () => ({
         next: async () => {
+          trust.onRequest(at(node), "logs");
           await program.resume(at(node).endOf(taskId));
           return { done: true };
         },
@@ -111,5 +116,5 @@ export function linksOf(
     },
     stop: async () => undefined,
   };
-  return links as never;
+  return withTrustGate(links as never, trust.source);
 }

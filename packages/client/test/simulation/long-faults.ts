@@ -2,6 +2,7 @@ import { DekuperError, type ErrorCode } from "@dekuper/protocol";
 import type { DutyType } from "../../src/model/conditions.ts";
 import type { Chain, Lease } from "./chain.ts";
 import type { Provider } from "./provider.ts";
+import type { Trust } from "./trust.ts";
 import type { User } from "./user.ts";
 
 export const LONG_FAULT_SECONDS = 300;
@@ -11,6 +12,7 @@ interface Scene {
   readonly user: User;
   readonly lease: Lease;
   readonly provider: Provider;
+  readonly trust: Trust;
 }
 
 interface LongFault {
@@ -60,6 +62,21 @@ export const LONG_FAULTS: Readonly<Record<string, LongFault>> = {
       provider.isUnreachable = true;
       return () => Object.assign(provider, { isUnreachable: false });
     },
+  },
+  "a revoked provider": {
+    types: ["trust"],
+    code: "NODE_UNTRUSTED",
+    begin: ({ trust, provider }) => trust.begin("revocation", provider),
+  },
+  "a blocked provider": {
+    types: ["trust"],
+    code: "NODE_UNTRUSTED",
+    begin: ({ trust, provider }) => trust.begin("block", provider),
+  },
+  "an unreadable registry": {
+    types: ["trust-check"],
+    code: "ENDORSEMENTS_UNREADABLE",
+    begin: ({ trust, provider }) => trust.begin("registry outage", provider),
   },
   "a long RPC outage": {
     types: ["chain"],

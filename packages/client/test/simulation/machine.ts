@@ -4,6 +4,7 @@ import { Alarm } from "../../src/base/clock.ts";
 import type { CheckpointStore } from "../../src/data/checkpoint.ts";
 import { type MemorySink, memorySink } from "../../src/data/sink.ts";
 import { bytesFile } from "../../src/data/sources.ts";
+import { EMPTY_USER_TRUST, type UserTrust } from "../../src/model/user-trust.ts";
 import type { Host, HostFiles, LockHolder, Locks, RecordStore, ReleaseLock } from "../../src/run/host.ts";
 import type { RunRecord } from "../../src/run/record.ts";
 import { recordText } from "../../src/run/record-format.ts";
@@ -24,6 +25,7 @@ export class Machine {
   readonly folders = new Map<string, MemorySink>();
   /** The runs whose inputs were copied in full at some time. */
   readonly copied = new Set<Hex>();
+  trust: UserTrust = EMPTY_USER_TRUST;
   observer: MachineObserver | undefined;
   readonly #inputs = new Map<Hex, SourceFolder>();
   readonly #checkpoints = new Map<string, CheckpointStore>();

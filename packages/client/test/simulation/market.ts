@@ -29,16 +29,21 @@ export interface Connection {
   onOrderSent(taskId: Hex): void;
 }
 
+const outage = () => new DekuperError("RPC_UNAVAILABLE", "No answer from the RPC.");
+
+export function readChain<Value>(program: Program, chain: Chain, look: () => Value): Promise<Value> {
+  return program.read(() => {
+    const isDown = program.world.now < Math.max(chain.outageUntil, program.outageUntil);
+    if (isDown && !program.isReliable) throw outage();
+    return look();
+  });
+}
+
 /** The market as one key of one process reaches it, through an RPC that fails at times. */
 export function marketOf({ program, chain, nodes, onOrderSent }: Connection, account: Address): Market {
   const { world } = program;
   const { random, clock } = world;
-  const outage = () => new DekuperError("RPC_UNAVAILABLE", "No answer from the RPC.");
-  const read = <Value>(look: () => Value): Promise<Value> =>
-    program.read(() => {
-      if (world.now < Math.max(chain.outageUntil, program.outageUntil) && !program.isReliable) throw outage();
-      return look();
-    });
+  const read = <Value>(look: () => Value): Promise<Value> => readChain(program, chain, look);
   const send = async (call: Call, onSent?: () => void): Promise<SentTransaction> => {
     const error = await read(call.objection);
     if (error !== undefined) {

@@ -21,6 +21,18 @@ export const OLD_FAULTS: Readonly<Record<string, Patch & { readonly breaks: Inva
     to: "await this.#clock.sleep(1_000);",
     breaks: "a fault of five minutes is visible",
   },
+  "the cheapest node gets the run": {
+    file: "client/src/model/trust.ts",
+    from: "if (!policy.exists) return",
+    to: "return",
+    breaks: "a node outside the policy gets only price requests",
+  },
+  "only the search chooses who gets the key": {
+    file: "client/src/transport/trust-gate.ts",
+    from: "!OPEN_CHANNELS.has(kind)",
+    to: 'kind !== "start" && !OPEN_CHANNELS.has(kind)',
+    breaks: "a node outside the policy gets only price requests",
+  },
   "only the runs of the current key are seen": {
     file: "client/src/run/account.ts",
     from: "this.signers.map(async (signer)",

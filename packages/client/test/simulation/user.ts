@@ -12,6 +12,7 @@ import type { Machine } from "./machine.ts";
 import { marketOf } from "./market.ts";
 import { Program } from "./program.ts";
 import { Project } from "./project.ts";
+import type { Trust } from "./trust.ts";
 import { short, type World } from "./world.ts";
 
 const KEYS = [1, 2, 3].map((number) => spendingKeyOf(new Uint8Array(32).fill(number)));
@@ -30,13 +31,15 @@ export class User {
   readonly #chain: Chain;
   readonly #machine: Machine;
   readonly #invariants: Invariants;
+  readonly #trust: Trust;
   /** The current one first. */
   #keys = KEYS.slice(0, 1) as [SpendingKey, ...SpendingKey[]];
   #project: Project | undefined;
   #pid = 0;
 
-  constructor(world: World, chain: Chain, machine: Machine, invariants: Invariants) {
+  constructor(world: World, chain: Chain, machine: Machine, invariants: Invariants, trust: Trust) {
     [this.#world, this.#chain, this.#machine, this.#invariants] = [world, chain, machine, invariants];
+    this.#trust = trust;
     this.keeps = world.random.chance(0.3);
     chain.deposits.set(this.#keys[0].account.address, DEPOSIT);
   }
@@ -74,6 +77,7 @@ export class User {
         resume,
         wait,
         ifRunning,
+        trust: this.#trust.kind === "anyone" ? "anyone" : undefined,
         confirm,
         confirmRate,
         onSubmitted: ({ id }) => {
@@ -187,7 +191,8 @@ export class User {
     };
     const signers = this.#keys.map((key) => {
       const { address } = key.account;
-      return { key, market: marketOf(connection, address), links: linksOf(program, providers, address) };
+      const links = linksOf(program, providers, address, this.#trust.clientOf(program, this.#machine));
+      return { key, market: marketOf(connection, address), links };
     });
     const dekuper = new Dekuper(this.#machine.hostOf(program), signers as [Signer, ...Signer[]]);
     this.programs.add(program);

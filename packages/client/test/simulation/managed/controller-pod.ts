@@ -21,7 +21,7 @@ import type { Program } from "../program.ts";
 export interface Surroundings {
   readonly observer: MachineObserver;
   spawn(words: string): Program;
-  signerOf(program: Program, key: SpendingKey): Signer;
+  signerOf(program: Program, key: SpendingKey, machine: Machine): Signer;
   onError(error: unknown): void;
 }
 
@@ -104,11 +104,12 @@ export class RunningController {
       world.clock.after(world.random.between(1_000, 20_000), () => this.#start(true));
     });
     const brief: ControllerBrief = JSON.parse(this.#input(CONTROLLER_PATHS.brief).toString());
-    this.machine.observer = around.observer;
-    const host = this.machine.hostOf(program);
+    const { machine } = this;
+    machine.observer = around.observer;
+    const host = machine.hostOf(program);
     const files = { ...host.files, loadInputs: async () => this.#inputs() };
     this.keys = keysOfBrief(brief);
-    const signers = this.keys.map((key) => around.signerOf(program, key));
+    const signers = this.keys.map((key) => around.signerOf(program, key, machine));
     const account = new Account({ ...host, files }, signers as [Signer]);
     const own: ControllerPod = {
       ...{ taskId: pod.taskId, isRestart, report: this.#report },
@@ -116,6 +117,9 @@ export class RunningController {
         program.effect("saving a report", () => {
           this.#report = report;
         }),
+      saveTrust: (user) => {
+        if (program.isAlive) machine.trust = user;
+      },
       serve: async (answer) => {
         if (program.isAlive) pod.listener = (request) => answer(this.ignoresRequests ? "{}" : request);
       },

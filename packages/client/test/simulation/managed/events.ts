@@ -1,3 +1,5 @@
+import { TRUST_EVENTS } from "../events.ts";
+
 /** How often each kind of event happens to a managed run. */
 export const MANAGED_EVENTS = {
   "same command": 2,
@@ -15,6 +17,7 @@ export const MANAGED_EVENTS = {
   "lost pod of the controller": 5,
   "lost provider of the controller": 2,
   "silent provider of the controller": 3,
+  ...TRUST_EVENTS,
 } as const;
 
 /** What must not keep a stop from ending the billing. */

@@ -1,5 +1,5 @@
 import { isDekuperError, parseTaskFile } from "@dekuper/protocol";
-import type { Hex } from "viem";
+import type { Address, Hex } from "viem";
 import { bytesFile } from "../../../src/data/sources.ts";
 import { type SpendingKey, spendingKeyOf } from "../../../src/model/keys.ts";
 import { Dekuper } from "../../../src/run/dekuper.ts";
@@ -16,6 +16,7 @@ import { Machine } from "../machine.ts";
 import { marketOf, NETWORK, TOKEN } from "../market.ts";
 import { Program } from "../program.ts";
 import { Provider } from "../provider.ts";
+import { type ClientTrust, Trust } from "../trust.ts";
 import { MANAGED_EFFECTS, type World } from "../world.ts";
 import { RunningController } from "./controller-pod.ts";
 import { MANAGED_EVENTS, STOP_FAULTS } from "./events.ts";
@@ -47,6 +48,9 @@ class ManagedHistory {
   readonly #followers = new Map<Hex, Program>();
   readonly #submissions: Submission[];
   readonly #script: Script | undefined;
+  readonly #trust: Trust;
+  /** The blocks that bind each controller, by its order: those from before its submission, and those that it has confirmed. */
+  readonly #blocks = new Map<Hex, readonly Address[]>();
   #pid = 0;
   #isOver = false;
 
@@ -61,8 +65,14 @@ class ManagedHistory {
     );
     for (const machine of Object.values(this.#machines)) machine.observer = observer;
     chain.deposits.set(USER, 1_000_000_000n);
+    this.#trust = new Trust({ world, chain, observer }, observer.providers, this.#machines.home);
+    this.#trust.named = observer.providers.at(-1);
+    this.#trust.onEdit = () => this.#shareBlocks();
     observer.onController = (pod) => {
-      const around = { observer, spawn: this.#spawn.bind(this), signerOf: this.#signerOf.bind(this) };
+      const blocks = () => this.#blocks.get(pod.taskId) ?? [];
+      const signerOf = (program: Program, key: SpendingKey, machine: Machine) =>
+        this.#signerOf(program, key, this.#trust.clientOf(program, machine, blocks));
+      const around = { observer, spawn: this.#spawn.bind(this), signerOf };
       this.#controllers.push(
         new RunningController(pod, { ...around, onError: (error) => observer.onError(error) }),
       );
@@ -114,6 +124,7 @@ class ManagedHistory {
     const world = this.#world;
     const { clock, random } = world;
     if (random.chance(0.3)) this.#happen("busy market");
+    if (random.chance(0.1)) this.#happen("block");
     this.#happen("same command");
     // A submission has five transactions, and most histories should get past them.
     world.isCalm = random.chance(0.75);
@@ -156,6 +167,10 @@ class ManagedHistory {
       },
       list: () => exitOf(this.#at("home", "lists", (dekuper) => dekuper.list())),
       move: () => exitOf(this.#onRun("moves", (run) => run.move())),
+      block: (provider) => {
+        this.#trust.begin("block", provider);
+        return exitOf([...this.#programs].at(-1) as Program);
+      },
       providers,
       pods: () =>
         providers
@@ -253,12 +268,40 @@ class ManagedHistory {
         if (trusted.state === "up") trusted.state = "away";
         lasting(`${trusted.name} is silent`, 20, 300, [trusted], { state: "up" });
       },
+      revocation: () => this.#trust.happen("revocation", random.pick(others)),
+      block: () => [this.#trust.happen("block", random.pick(others)), soon()],
+      "registry outage": () => this.#trust.happen("registry outage", hired),
     };
     events[event]();
   }
 
+  /** Does what `dekuper trust` does after an edit. */
+  #shareBlocks(): void {
+    const { blocked } = this.#machines.home.trust;
+    for (const [taskId, nodes] of this.#blocks) this.#bind(taskId, nodes);
+    this.#at("home", "edits the trust policy", async (dekuper, program) => {
+      const runs = await dekuper.list();
+      const unconfirmed = await dekuper.account.controllers.awaitTrust(runs);
+      for (const { controller, record } of runs.filter((run) => !unconfirmed.includes(run))) {
+        if (!controller || !record || !hasRemoteController(record)) continue;
+        program.note("has the controller's confirmation", "block confirmed by a controller");
+        this.#bind(controller.taskId, blocked);
+      }
+    });
+  }
+
+  /** Binds a controller to those of these blocks that the user has not lifted. */
+  #bind(taskId: Hex, nodes: readonly Address[]): void {
+    const { blocked } = this.#machines.home.trust;
+    this.#blocks.set(
+      taskId,
+      nodes.filter((node) => blocked.includes(node)),
+    );
+  }
+
   #submit({ address }: Provider, options: RunOptions = {}): Program {
     return this.#at("home", "submits the task", async (dekuper) => {
+      const { blocked } = this.#machines.home.trust;
       const [run] = await dekuper.submit(this.#submissions, {
         managed: true,
         controller: [address],
@@ -267,6 +310,8 @@ class ManagedHistory {
           this.#invariants.agreed += controller?.total ?? price?.atMost ?? 0n;
         },
       });
+      const lease = run?.admission.isNew && this.#machines.home.records.get(run.id)?.controller?.lease;
+      if (lease && !this.#blocks.has(lease.taskId)) this.#bind(lease.taskId, blocked);
       if (run?.admission.isNew) await run.start();
       if (run && options.managed === false) this.#follow(run.id);
     });
@@ -439,8 +484,10 @@ class ManagedHistory {
   /** Runs a command on one of the user's machines. As the real one does, it gives what it takes over a supervisor. */
   #at(place: "home" | "away", words: string, work: Work): Program {
     const program = this.#spawn(`${words} at ${place}`);
-    const signerOf = (key: SpendingKey) => this.#signerOf(program, key);
-    const host = this.#machines[place].hostOf(program);
+    const machine = this.#machines[place];
+    const signerOf = (key: SpendingKey) =>
+      this.#signerOf(program, key, this.#trust.clientOf(program, machine));
+    const host = machine.hostOf(program);
     const onTakeover: typeof host.onTakeover = (records) => {
       for (const { id, task } of records) if (task !== undefined) this.#follow(id);
     };
@@ -467,8 +514,8 @@ class ManagedHistory {
     return program;
   }
 
-  #signerOf(program: Program, key: SpendingKey): Signer {
-    const { providers } = this.#invariants;
+  #signerOf(program: Program, key: SpendingKey, trust: ClientTrust): Signer {
+    const providers = [this.#trust.stranger, ...this.#invariants.providers];
     const { address } = key.account;
     const connection = {
       program,
@@ -478,7 +525,7 @@ class ManagedHistory {
     };
     // Only on a public chain does a client expect dropped blocks.
     const market = { ...marketOf(connection, address), network: { ...NETWORK, local: false } };
-    return { key, market, links: linksOf(program, providers, address) };
+    return { key, market, links: linksOf(program, providers, address, trust) };
   }
 }
 

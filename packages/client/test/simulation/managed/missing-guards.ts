@@ -1,6 +1,6 @@
 import type { Patch } from "../patches.ts";
 
-/** What keeps two supervisors of a managed run apart, taken out of today's source. Some history must fail without each. */
+/** The guards against races in a managed run, taken out of today's source. Some history must fail without each. */
 export const MISSING_GUARDS: Readonly<Record<string, Patch>> = {
   "a restarted controller does not read the chain": {
     file: "client/src/run/managed/catch-up.ts",
@@ -11,6 +11,11 @@ export const MISSING_GUARDS: Readonly<Record<string, Patch>> = {
     file: "client/src/run/managed/controllers.ts",
     from: "isStopping ? await copied() : undefined",
     to: "told",
+  },
+  "a block counts before the controller's node has copied it": {
+    file: "client/src/run/managed/controllers.ts",
+    from: "saved?.trust !== undefined && saved.trust === this.#encodedTrust()",
+    to: "true",
   },
   "a machine that takes over does not look for another machine's stop": {
     file: "client/src/run/managed/catch-up.ts",

@@ -13,6 +13,7 @@ export interface Stage {
   submit(options?: Pick<RunOptions, "resume" | "managed">): Promise<RunningController>;
   list(): Promise<void>;
   move(): Promise<void>;
+  block(provider: Provider): Promise<void>;
   /** The providers of GPUs, cheapest first. */
   readonly providers: readonly [Provider, Provider, ...Provider[]];
   /** The pods that have started there, oldest first. */
@@ -142,6 +143,18 @@ async function outlivePreemption(stage: Stage): Promise<void> {
 }
 outlivePreemption.task = { interruptible: true, budget: "5" };
 
+async function losePodAfterBlock(stage: Stage): Promise<void> {
+  stage.setMarket("busy");
+  const controller = await stage.submit();
+  await controller.nextCopy();
+  await stage.block(stage.providers[0]);
+  controller.losePod();
+  stage.setMarket("free");
+  await stage.wait(300);
+  equal(stage.pods()[0]?.site.name, stage.providers[1].name);
+}
+losePodAfterBlock.task = {};
+
 /** Each of these needs one of the `MISSING_GUARDS`. It has three seeds, which differ in their timing. */
 const RACES = [losePodAfterStop, losePodDuringExtension, outliveTakeover].flatMap((script) => [
   script,
@@ -157,4 +170,5 @@ export const SCRIPTS: readonly Script[] = [
   resumeWithNewKeys,
   takeOverResumedRun,
   outlivePreemption,
+  losePodAfterBlock,
 ];
