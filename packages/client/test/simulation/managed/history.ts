@@ -405,8 +405,7 @@ class ManagedHistory {
     if (newest === undefined) return;
     const run = await dekuper.attach(newest);
     const now = this.#world.random.chance(0.5);
-    // A graceful stop gives a provider two minutes to make progress.
-    this.#invariants.requireEndWithin(now ? 45 : 200, newest.leases);
+    this.#invariants.requireEndOfStop(!now, newest.leases);
     await run.stop({ now });
     program.note(`has stopped ${newest.name}`, "stopped");
     this.#invariants.onStopped(await run.record());

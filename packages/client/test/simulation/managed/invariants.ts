@@ -142,10 +142,17 @@ export class ManagedInvariants implements ChainObserver, PodObserver, MachineObs
     );
   }
 
-  requireEndWithin(seconds: number, leases: readonly { readonly taskId: Hex }[]): void {
-    this.#world.clock.after(seconds * 1_000, () =>
-      this.#requireUnpaid((lease) => leases.some(({ taskId }) => taskId === lease.taskId)),
-    );
+  /** A graceful stop gives a provider two minutes after its last progress, such as a command that starts late. */
+  requireEndOfStop(isGraceful: boolean, leases: readonly { readonly taskId: Hex }[]): void {
+    const world = this.#world;
+    const seconds = isGraceful ? 200 : 45;
+    const check = (taskId: Hex): void => {
+      const lease = this.#chain.leases.get(taskId);
+      const left = ((lease && this.#podAt(lease)?.round?.startedAt) ?? 0) + seconds - world.now;
+      if (isGraceful && left > 0) world.clock.after(left * 1_000, () => check(taskId));
+      else this.#requireUnpaid((one) => one === lease);
+    };
+    for (const { taskId } of leases) world.clock.after(seconds * 1_000, () => check(taskId));
   }
 
   /** Checks now, and again once a dropped block would show. */
