@@ -5,6 +5,8 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
 import { findOffers, type RunDetails, startRun } from "@dekuper/client";
 import type { Address } from "viem";
@@ -170,7 +172,7 @@ describe("the cheapest node, which nobody has endorsed, gets at most price reque
     const task = await consumer.load(path);
     const [offer = assert.fail()] = (await findOffers({ market, links, task })).offers;
     const offers = [{ ...offer, node: stranger.address }];
-    await assert.rejects(startRun({ market, links, key, store, task, offers }), /trust/);
+    await assert.rejects(startRun({ market, links, key, store, task, offers }), { hint: /is not trusted/ });
   });
 });
 
@@ -226,22 +228,21 @@ describe("once that node is endorsed", () => {
     stranger.assertOnlyPriceRequests();
   });
 
-  it("it gets nothing while the registry is unreadable, and a waiting run afterwards", async (t) => {
+  it("it gets no run while the registry is unreadable, unlike a node that the user has added", async (t) => {
     const { rpcUrls, deployment } = network.record.network;
-    const registry = new RegExp(deployment.endorsementRegistry?.slice(2) ?? assert.fail(), "i");
     const rpc = await startPublicRpc(t, rpcUrls[0] ?? "", {
-      isLimited: (method, _, params) => method === "eth_call" && registry.test(JSON.stringify(params)),
+      refusedContract: deployment.endorsementRegistry,
     });
-    const user = (await aUser()).with({ env: { DEKUPER_RPC_URL: rpc.url } });
-    const file = user.task("job", JOB, SECRET);
-    assert.match(await user.start("run", file, "--yes", "--json").said(1), /ENDORSEMENTS_UNREADABLE/);
-    await user.json("run", file, "--wait", "--detach");
-    await when(user, "job", ({ phase }) => phase === "waiting");
+    const user = await aUser();
+    const path = join(user.stateDir, "network.json");
+    writeFileSync(path, JSON.stringify({ ...JSON.parse(user.read(path)), rpcUrls: [rpc.url] }));
+    const refused = user.start("run", user.task("job", "echo done", SECRET), "--yes", "--json");
+    assert.match(await refused.said(1), /ENDORSEMENTS_UNREADABLE/);
+    await jsonHere(user, "trust", "add", dearest.operator.address);
+    assert.equal((await leaseOfRun(user, "during", SECRET)).node, dearest.operator.address);
     stranger.assertOnlyPriceRequests();
-    delete rpc.limits.isLimited;
-    await untilRunningAt(user, "job", stranger.provider);
-    await stopAll(user);
-    await when(user, "job", ({ supervisor }) => supervisor === null);
+    rpc.limits.refusedContract = undefined;
+    assert.equal((await leaseOfRun(user, "afterwards", SECRET)).node, stranger.address);
   });
 
   it("a revocation", async (t) => {

@@ -11,7 +11,9 @@ export interface Limits {
   /** Most blocks in one `eth_getLogs`: 10 on Alchemy's free plan, 500 at Base. */
   logBlocks?: number;
   /** Tells whether a call meets the rate limit, which Base answers inside HTTP 200. `count` counts all calls. */
-  isLimited?: (method: string, count: number, params: readonly unknown[]) => boolean;
+  isLimited?: (method: string, count: number) => boolean;
+  /** Calls of the contract at this address are refused. */
+  refusedContract?: string | undefined;
   /** Blocks and logs below this number are pruned. */
   prunedBelow?: number;
   /** State is pruned but for this number of newest blocks. */
@@ -56,7 +58,10 @@ export async function startPublicRpc(t: Pick<TestContext, "after">, upstream: st
     const { id, method, params = [] } = call;
     const { logBlocks = Number.POSITIVE_INFINITY, prunedBelow = 0 } = limits;
     asked.push(method);
-    if (limits.isLimited?.(method, asked.length, params)) return refusal(id, -32_016, "over rate limit");
+    if (limits.isLimited?.(method, asked.length)) return refusal(id, -32_016, "over rate limit");
+    const refused = limits.refusedContract?.slice(2).toLowerCase();
+    if (method === "eth_call" && refused && JSON.stringify(params).toLowerCase().includes(refused))
+      return refusal(id, -32_001, "contract is not whitelisted");
     if (method === "eth_fillTransaction") return refusal(id, -32_001, "rpc method is not whitelisted");
     const head = await visibleHead();
     if (method === "eth_blockNumber") return { jsonrpc: "2.0", id, result: toHex(head) };
