@@ -1,4 +1,4 @@
-import { describeVerdict, judgeNode, type MarketNode } from "@dekuper/client/internal";
+import { judgeNode, type MarketNode, type TrustPolicy } from "@dekuper/client/internal";
 import { formatCost, type Token } from "@dekuper/protocol";
 import { markSimulated } from "@dekuper/protocol/internal";
 import { shortHex } from "../../ui/short-hex.ts";
@@ -7,6 +7,7 @@ import { countGpus } from "../gpus/models.ts";
 import { NodeStatus } from "../gpus/node-status.tsx";
 import type { PresenceState } from "../peers/presence.ts";
 import { useTrustPolicy } from "../trust/use-trust.ts";
+import { TrustBadge } from "../trust/verdict.tsx";
 import { ExplorerLink } from "./links.tsx";
 import { Unknown } from "./page-frame.tsx";
 
@@ -21,10 +22,6 @@ export function NodeTable({
 }) {
   const { shown, pager } = usePages(nodes);
   const policy = useTrustPolicy();
-  const trustIn = (node: MarketNode["address"]): string | undefined => {
-    const verdict = policy && judgeNode(policy, node);
-    return verdict && verdict.reason !== "no-policy" ? describeVerdict(verdict) : undefined;
-  };
   const columns: Column<MarketNode>[] = [
     {
       title: "Node",
@@ -34,7 +31,7 @@ export function NodeTable({
             <ExplorerLink kind="node" id={address} name={offer?.name} />
           </strong>
           <small>
-            {[shortHex(address), offer?.region, offer?.interruptible && "Interruptible", trustIn(address)]
+            {[shortHex(address), offer?.region, offer?.interruptible && "Interruptible"]
               .filter(Boolean)
               .join(" · ")}
           </small>
@@ -42,6 +39,7 @@ export function NodeTable({
       ),
     },
     { title: "Status", cell: (node) => <NodeStatus node={node} peers={peers} /> },
+    ...(policy && (policy.exists || policy.blocked.length > 0) ? [trustColumnOf(policy)] : []),
     { title: "GPUs", isOptional: true, cell: (node) => describeGpus(node) ?? <Unknown /> },
     {
       title: "Active leases",
@@ -55,6 +53,23 @@ export function NodeTable({
     <Table label="Nodes" columns={columns} rows={shown} keyOf={({ address }) => address} footer={pager} />
   );
 }
+
+const trustColumnOf = (policy: TrustPolicy): Column<MarketNode> => ({
+  title: "Trust",
+  isOptional: true,
+  cell: ({ address }) => {
+    const verdict = judgeNode(policy, address);
+    const { reason, endorser } = verdict;
+    return (
+      <>
+        <TrustBadge verdict={verdict} />
+        {reason === "endorsed" && endorser && (
+          <small>Endorsed by {endorser.name ?? shortHex(endorser.address)}</small>
+        )}
+      </>
+    );
+  },
+});
 
 function describeGpus({ offer }: MarketNode): string | undefined {
   if (offer === undefined) return undefined;

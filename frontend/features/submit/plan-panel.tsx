@@ -48,8 +48,8 @@ export function PlanPanel(props: Props) {
           </Button>
         </Notice>
       )}
+      <Strangers plan={plan} />
       <Offers {...props} />
-      {plan.error !== null && <Strangers plan={plan} />}
       {listFieldOf(draft, "only").length > 0 && (
         <Button size="small" onClick={() => onChange(withPreselected(draft, undefined))}>
           Allow all providers
@@ -86,14 +86,12 @@ function Offers({ plan, draft, onChange }: Props) {
   const { network } = task.spec;
   const { gpus, gpuModel } = task.spec.resources;
   const listed = offers.slice(0, hires + MAX_ALTERNATIVE_OFFERS);
-  const isStrangerFirst = hires === 0 || plan.trust === "anyone";
   const canChoose = hires === 1 && offers.length > 1 && isFormEditable(draft);
   // Narrowing the user's own list keeps the trust that it gives.
   const choose = ({ node, trust }: FoundOffer) =>
     trust?.reason === "only" ? withFields(draft, { only: [node] }) : withPreselected(draft, node);
   return (
     <>
-      {isStrangerFirst && <Strangers plan={plan} />}
       {offers.length === 0 &&
         declined.some(({ isInterruptible }) => isInterruptible) &&
         isFormEditable(draft) && (
@@ -144,7 +142,6 @@ function Offers({ plan, draft, onChange }: Props) {
           </details>
         )}
       </div>
-      {!isStrangerFirst && <Strangers plan={plan} />}
       {ratePerHour === undefined &&
         plan.overBudget === undefined &&
         gpuModel !== "" &&

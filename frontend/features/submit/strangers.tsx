@@ -47,7 +47,7 @@ export function Strangers({ plan }: { plan: Plan }) {
       </p>
       <div className="row">
         {admit}
-        {found.hires === 0 && <AddNodeButton node={node} label="Trust it" />}
+        {found.hires === 0 && <AddNodeButton node={node} />}
       </div>
     </Notice>
   );

@@ -20,19 +20,22 @@ export function TrustButtons({ node }: { node: Address }) {
           {isBlocked ? "Unblock" : "Forget"}
         </Button>
       ) : (
-        <AddNodeButton node={node} label="Trust" />
+        <AddNodeButton node={node} />
       )}
-      {!isBlocked && (
-        <Button size="small" onClick={() => changeUserTrust(network, { kind: "block", address: node })}>
-          Block
-        </Button>
-      )}
+      {/* It stays in place, so that a double click cannot hit Unblock. */}
+      <Button
+        size="small"
+        disabled={isBlocked}
+        onClick={() => changeUserTrust(network, { kind: "block", address: node })}
+      >
+        Block
+      </Button>
     </div>
   );
 }
 
 /** Adds a node to the user's list, after showing its whole address. */
-export function AddNodeButton({ node, label }: { node: Address; label: string }) {
+export function AddNodeButton({ node }: { node: Address }) {
   const network = useNetwork();
   const { settings } = useUserTrust();
   const [isOpen, setOpen] = useState(false);
@@ -43,7 +46,7 @@ export function AddNodeButton({ node, label }: { node: Address; label: string })
   return (
     <>
       <Button size="small" onClick={() => setOpen(true)}>
-        {label}
+        Always trust
       </Button>
       <Dialog open={isOpen} title="Trust this node?" onClose={() => setOpen(false)}>
         <div className="stack">

@@ -13,7 +13,11 @@ export function useSecretConsent() {
     <Dialog key={words.warning} open title="Expose your secrets?" onClose={dismiss}>
       <div className="stack">
         <Notice tone="warning">{words.warning}</Notice>
-        <p>{words.question} Your answer holds only for this run.</p>
+        <p>{words.question}</p>
+        <p className="muted">
+          Your answer holds only for this run.
+          {!asked.question.files && " If this node fails, another stranger may get them in its place."}
+        </p>
         <Button variant="danger" onClick={() => asked.answer(true)}>
           {asked.question.files ? "Load the files" : "Send the secrets"}
         </Button>

@@ -28,6 +28,11 @@ export function TrustLine({ node, verdict: given }: { node: Address; verdict?: T
   ];
   return (
     <span className={styles.line}>
+      {!given && (
+        <>
+          <TrustBadge verdict={verdict} />{" "}
+        </>
+      )}
       <InlineCode text={`It is ${describeVerdict(verdict)}.`} />
       {vouchers.length > 0 &&
         ` ${verdict.isTrusted ? "Also endorsed" : "Endorsed"} by ${new Intl.ListFormat("en").format(vouchers)}.`}

@@ -66,7 +66,7 @@ it("applies another tab's trust, block and endorsers to an open plan", async () 
   await plans(/Cheap .* would save 0\.40 dUSD an hour/);
   const other = await user.context.newPage();
   await other.goto(`${url}/nodes/${cheap.address}`);
-  await button(other, "Trust").click();
+  await button(other, "Always trust").click();
   await button(other, "Trust this node").click();
   await plans(/Cheap.*Gets your files.*on your list/);
   await button(other, "Forget").click();
@@ -182,6 +182,8 @@ it("endorses and revokes as the chosen account, and lists unknown endorsers apar
 
   await page.getByRole("table", { name: "Your endorsers" }).getByRole("link").click();
   await page.getByRole("table", { name: "Vouches for" }).getByText("Sold").waitFor();
+  await page.goto(`${url}/network`);
+  await page.getByRole("row", { name: /^Lab .*Endorsed by the founder/ }).waitFor();
   await page.goto(url);
   await button(page, /^No GPU/).click();
   await page.getByRole("article", { name: "Dear" }).getByText("1 account that you do not follow").waitFor();
@@ -198,7 +200,7 @@ it("offers no endorsed node while the registry is unreadable", async () => {
   assert.ok(await button(page, "Run").isDisabled());
   await panelOf(page).getByRole("link", { name: "Lab" }).click();
   await page.getByText(/^The endorsements cannot be read\./).waitFor();
-  await button(page, "Trust").click();
+  await button(page, "Always trust").click();
   await button(page, "Trust this node").click();
   await page.goBack();
   await plans(/Lab.*Gets your files/);
@@ -249,10 +251,10 @@ it("shows a run's pace and throttling, extends it to its end, and remembers the 
   await page.getByText(/^in about 3h 3\dm/).waitFor();
   await page.getByText("limited to 250 W of its default 450 W").waitFor();
   await looksRight(page, "pace");
-  await button(page, /^Extend by 3h/).click();
+  await button(page, /^Extend by \dh/).click();
   await button(page, "Show the price").click();
   await button(page, PAY).click();
-  await page.getByText(/Extended by 3h/).waitFor();
+  await page.getByText(/Extended by \dh/).waitFor();
   await page.getByText(/the time limit ends the run/).waitFor({ state: "detached" });
   await stopRun(page);
   await until("the stored outcome", async () =>

@@ -136,6 +136,14 @@ it("the form launches a managed run, which has a shell and moves", async () => {
   await button(page, "Move the run").click();
   await page.getByRole("dialog").waitFor({ state: "hidden" });
   await page.getByRole("log").getByText("start 2").waitFor();
+
+  const policy = await page.context().newPage();
+  await policy.goto(`${url}/nodes/${providers[0]?.operator.address}`);
+  await policy.getByText("1 running").waitFor();
+  const unconfirmed = policy.getByText(/confirmed your policy/);
+  await Promise.all([unconfirmed.waitFor(), button(policy, "Block").click()]);
+  await unconfirmed.waitFor({ state: "detached" });
+
   assert.equal(await stopRun(page), "Stopped");
   await until("the controller's end", async () => (await user.runs())[0]?.state !== "running");
 });
