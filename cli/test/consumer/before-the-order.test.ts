@@ -43,7 +43,7 @@ describe("before the hire", () => {
     for (const args of [["plan"], ["run"], ["run", "--sweep", "lr=1"]]) {
       const { stderr, json } = await market.run([...args, file, "--json"]);
       assert.equal(
-        stderr.match(/^Command:\n {2}false\n {2}echo finished\nImage: .*\n.*set -e/gm)?.length,
+        stderr.match(/^Command:\n {2}false\n {2}echo finished\nImage: .*\nTrust: .*\n.*set -e/gm)?.length,
         1,
         stderr,
       );
