@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { it } from "node:test";
 import { encryptKeystore, LIGHT_SCRYPT, Secret, writeKeystore } from "@dekuper/protocol/node";
 import type { Address } from "viem";
@@ -20,38 +20,45 @@ awaitAllOffers();
 it("a local market endorses its own nodes", async (t) => {
   await using local = await TestMarket.open({ mode: "light", providers: 2, unendorsed: [0] });
   const { network, accounts } = local.record;
-  const [cheap, dear] = [local.provider(0), local.provider(1)];
+  const [first, second] = [local.provider(0), local.provider(1)];
   const endorsed = async (): Promise<Address[]> =>
     (
       await jsonHere<{ endorsements: { subject: Address; status: string }[] }>(local.user, "endorsement")
     ).endorsements
       .filter(({ status }) => status === "active")
       .map(({ subject }) => subject);
-  const planned = async (): Promise<unknown> =>
-    (await jsonHere(local.user, "plan", resolve(local.user.path("."), local.user.task("job", "true"))))
-      .provider;
+  async function assertOffers(...names: string[]): Promise<void> {
+    const task = local.user.path(local.user.task("job", "true"));
+    const { offers, declined } = await jsonHere<Record<"offers" | "declined", { provider: string }[]>>(
+      local.user,
+      "plan",
+      task,
+    );
+    assert.deepEqual(offers.map(({ provider }) => provider).sort(), names, JSON.stringify(declined));
+  }
 
   await t.test("except those that a test leaves out", async () => {
-    assert.deepEqual([await endorsed(), await planned()], [[dear.operator.address], dear.name]);
-    await local.endorse(cheap.operator.address);
-    assert.equal(await planned(), cheap.name);
+    assert.deepEqual(await endorsed(), [second.operator.address]);
+    await assertOffers(second.name);
+    await local.endorse(first.operator.address);
+    await assertOffers(first.name, second.name);
   });
 
   await t.test("but not again when a revoked one restarts", async () => {
-    await local.revoke(cheap.operator.address);
-    await restartDaemon(local, cheap);
-    assert.deepEqual(await endorsed(), [dear.operator.address]);
+    await local.revoke(first.operator.address);
+    await restartDaemon(local, first);
+    assert.deepEqual(await endorsed(), [second.operator.address]);
   });
 
   await t.test("and one that its user starts later", async () => {
     // The new node takes over the first provider's cluster and ports.
     await stopProcess(
-      local.state.require().processes.find(({ name }) => name === `${cheap.name} daemon`) ?? assert.fail(),
+      local.state.require().processes.find(({ name }) => name === `${first.name} daemon`) ?? assert.fail(),
     );
     const [node, folder] = [freshAccount(), scratchFolder()];
     await fundAccounts(network, accounts.deployer, [{ to: node.address, ether: "1", dollars: 0 }]);
     const config = {
-      ...JSON.parse(readFileSync(join(cheap.nodeDir, "node.yaml"), "utf8")),
+      ...JSON.parse(readFileSync(join(first.nodeDir, "node.yaml"), "utf8")),
       selfTest: false,
       stateDir: join(folder, "state"),
       keystore: join(folder, "keystore.json"),
@@ -73,6 +80,6 @@ it("a local market endorses its own nodes", async (t) => {
     const [rpcUrl = ""] = network.rpcUrls;
     await rpc(rpcUrl, "evm_increaseTime", [10 * 365 * 86_400]);
     await rpc(rpcUrl, "evm_mine", []);
-    assert.ok((await endorsed()).includes(dear.operator.address));
+    assert.ok((await endorsed()).includes(second.operator.address));
   });
 });
