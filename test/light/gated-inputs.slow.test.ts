@@ -4,7 +4,7 @@ import { hash, randomBytes } from "node:crypto";
 import { after, before, beforeEach, describe, it } from "node:test";
 import { MockHub, SIGNATURE_MARK } from "../../packages/client/test/mock-hub.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { loseProvider } from "../kit/faults.ts";
+import { drain } from "../kit/faults.ts";
 import { TestMarket } from "../kit/market.ts";
 import { enterNetworkWithHub } from "../kit/own-hub.ts";
 import { HOLD } from "../kit/tasks.ts";
@@ -149,7 +149,7 @@ describe("gated Hugging Face inputs", () => {
     assert.match(said, /cannot read private hf:.*env: \[HF_TOKEN\]/s);
   });
 
-  it("follow a background run through a move from a shell without the token, and a replacement after its rotation", async () => {
+  it("follow a background run through a move after a logout, and a preemption after the token is rotated", async () => {
     const { loggedOut } = await aConsumer();
     const user = loggedOut.with({ env: { HF_HOME: loggedOut.path("login") } });
     user.write({ "login/token": hub.token });
@@ -161,7 +161,7 @@ describe("gated Hugging Face inputs", () => {
     assert.equal(downloads(), 2);
     hub.token = "hf_madeUpRotatedToken0123456789";
     user.write({ "login/token": hub.token });
-    await loseProvider(network, network.provider(1));
+    await using _ = await drain(network.provider(1), "now");
     await until("the replacement has the model", async () => {
       if (!hub.visits.some(({ token }) => token === hub.token)) return false;
       const shell = user.start("shell", "long", "--", "sh", "-c", CHECK);
