@@ -157,11 +157,13 @@ describe("gated Hugging Face inputs", () => {
     await user.untilLogged("long", checked());
     assert.equal(`${spawnSync("grep", ["-rlF", hub.token, user.stateDir]).stdout}`, "");
     user.write({ "login/token": "" });
-    await user.run("move", "long");
+    const { node } = await user.json("move", "long");
+    const provider =
+      network.record.providers.find(({ operator }) => operator.address === node) ?? assert.fail();
     assert.equal(downloads(), 2);
     hub.token = "hf_madeUpRotatedToken0123456789";
     user.write({ "login/token": hub.token });
-    await using _ = await drain(network.provider(1), "now");
+    await using _ = await drain(provider, "now");
     await until("the replacement has the model", async () => {
       if (!hub.visits.some(({ token }) => token === hub.token)) return false;
       const shell = user.start("shell", "long", "--", "sh", "-c", CHECK);
