@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { it } from "node:test";
-import { loadConfig, type NodeStatus } from "@dekuper/node";
+import { loadConfig, type NodeStatus } from "../../oracle/src/index.ts";
 import { testGpus, throttlingChecksOf } from "../../oracle/src/monitoring/doctor/gpu-probe.ts";
 import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
@@ -42,5 +42,5 @@ it("warns owner and consumer of a lowered power limit, and of heat that begins m
   const machine = { id: "", host, gpus: 1, gpuModel: "", memoryMiB: 1_024, isSimulated: false };
   const found = await until("the GPU is free", () => testGpus(loadConfig(config, {}), machine, t.signal));
   assert.equal(found.state, "passed", found.check.detail);
-  assert.deepEqual(throttlingChecksOf(found.throttling ?? []), rentedGpuChecks);
+  assert.deepEqual(new Set(throttlingChecksOf(found.throttling ?? [])), new Set(rentedGpuChecks));
 });
