@@ -100,6 +100,7 @@ class ManagedHistory {
     }));
     world.fragile = random.pick([
       ...MANAGED_EFFECTS,
+      "sending a transfer",
       "sending the order",
       "sending the extension",
       "the request start",
@@ -166,7 +167,7 @@ class ManagedHistory {
         return this.#controllers.at(-1) as RunningController;
       },
       list: () => exitOf(this.#at("home", "lists", (dekuper) => dekuper.list())),
-      move: () => exitOf(this.#onRun("moves", (run) => run.move())),
+      move: () => exitOf(this.#move()),
       block: (provider) => {
         this.#trust.begin("block", provider);
         return exitOf([...this.#programs].at(-1) as Program);
@@ -234,13 +235,7 @@ class ManagedHistory {
       list: () => this.#at(random.pick(["home", "away"]), "lists", (dekuper) => dekuper.list()),
       attach: () => this.#onRun("follows", (run) => run.result()),
       extend: () => [this.#extend(random.pick([30, 120, 600])), soon()],
-      move: () => [
-        this.#onRun("moves", async (run, program) => {
-          await run.move({ patienceMs: PATIENCE_MS });
-          program.note("has moved the run", "moved");
-        }),
-        soon(),
-      ],
+      move: () => [this.#move({ patienceMs: PATIENCE_MS }), soon()],
       stop: () => [this.#stop(random.chance(0.5)), soon()],
       "stop among faults": () =>
         this.#amongFaults("stops", (dekuper, program) => this.#stopNewest(dekuper, program)),
@@ -335,6 +330,13 @@ class ManagedHistory {
         },
       });
       program.note("has extended the run", "extended");
+    });
+  }
+
+  #move(options: { readonly patienceMs?: number } = {}): Program {
+    return this.#onRun("moves", async (run, program) => {
+      await run.move(options);
+      program.note("has moved the run", "moved");
     });
   }
 
