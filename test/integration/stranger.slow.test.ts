@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, afterEach, before, beforeEach, describe, it } from "node:test";
+import { after, afterEach, before, describe, it } from "node:test";
 import { findOffers, type RunDetails, startRun } from "@dekuper/client";
 import type { Address } from "viem";
 import { startPublicRpc } from "../../packages/client/test/public-rpc.ts";
@@ -199,7 +199,7 @@ describe("with --trust anyone", () => {
 });
 
 describe("once that node is endorsed", () => {
-  beforeEach(async () => {
+  before(async () => {
     await network.endorse(stranger.address);
     stranger.forget();
   });
