@@ -67,7 +67,7 @@ export async function openDraft(
   // The address changes before the page does, and a form that is still there would not read the link.
   await page.getByRole("heading", { name: "New run", exact: true }).waitFor({ state: "detached" });
   await page.evaluate(
-    `next.router.push(${JSON.stringify(`/submit#${new URLSearchParams({ "task.yaml": stringify(task) })}`)})`,
+    `next.router.push(${JSON.stringify(`/submit#${new URLSearchParams({ "task.yaml": stringify(task, { lineWidth: 0 }) })}`)})`,
   );
   await page.waitForURL(`${url}/submit`);
 }

@@ -5,10 +5,21 @@ import { it } from "node:test";
 import { loseProvider } from "../../../test/kit/faults.ts";
 import { TestMarket } from "../../../test/kit/market.ts";
 import { Stranger, WITH_STRANGER } from "../../../test/kit/stranger.ts";
+import { until } from "../../../test/kit/until.ts";
 import { launchHeadlessShell, looksRight, newProfile, signedIn } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
 import { logs, panelOf } from "../form-page.ts";
-import { button, field, openDraft, PAY, RUN, RUN_PAGE, runDraft, stopRun } from "../task-path.ts";
+import {
+  button,
+  field,
+  openDraft,
+  PAY,
+  RUN,
+  RUN_PAGE,
+  runDraft,
+  stopRun,
+  untilRunning,
+} from "../task-path.ts";
 
 const TASK = {
   script: `echo again >> starts; echo "start $(wc -l < starts)"; trap 'exit 143' TERM; sleep 1800 & wait`,
@@ -39,6 +50,9 @@ it("the app sends a stranger nothing until the user admits it", async (t) => {
   await unseen("when a link preselects it", async () => {
     await open({ only: [stranger.address] });
     await panel.getByText("No trusted provider fits").waitFor();
+    await until("the stored secret", () =>
+      page.evaluate('localStorage.getItem("dekuper.draft.3.Opened.secrets")'),
+    );
     await page.reload();
     await panel.getByText("No trusted provider fits").waitFor();
     await looksRight(page, "trust-preselected");
@@ -85,7 +99,7 @@ it("the app sends a stranger nothing until the user admits it", async (t) => {
       .getByText(/ at provider3/)
       .first()
       .waitFor();
-    await page.getByRole("heading", { name: /^Running for/ }).waitFor();
+    await untilRunning(page);
   });
 
   await unseen("after a revocation, which names the secrets to rotate", async () => {
@@ -122,7 +136,7 @@ it("the app sends a stranger nothing until the user admits it", async (t) => {
       .first()
       .waitFor();
     await dialog.waitFor({ state: "hidden" });
-    await page.getByRole("heading", { name: /^Running for/ }).waitFor();
+    await untilRunning(page);
     assert.ok(stranger.channels().includes("start"));
     await stopRun(page);
   });
@@ -135,7 +149,7 @@ it("the app sends a stranger nothing until the user admits it", async (t) => {
     await looksRight(page, "trust-saved-files");
     await button(dialog, "Load the files").click();
     await page.waitForURL(RUN_PAGE);
-    await logs(page, "start");
+    await untilRunning(page);
   });
 
   assert.deepEqual(errors, []);

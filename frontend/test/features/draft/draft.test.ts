@@ -89,7 +89,7 @@ describe("the app and the command make the same spec", () => {
     });
 });
 
-describe("a link", () => {
+describe("a shared draft", () => {
   const { address } = key.account;
   const shared = (draft: Draft): Draft =>
     parseDraftLink(shareLinkOf(draft).slice("/submit".length)) ?? assert.fail();
