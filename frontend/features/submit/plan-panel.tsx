@@ -52,7 +52,7 @@ export function PlanPanel(props: Props) {
       <Offers {...props} />
       {listFieldOf(draft, "only").length > 0 && (
         <Button size="small" onClick={() => onChange(withPreselected(draft, undefined))}>
-          Allow all providers
+          Allow other providers
         </Button>
       )}
     </>

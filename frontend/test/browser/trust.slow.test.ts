@@ -125,7 +125,7 @@ it("trusts the `only` that the user writes, but not that of a click or of a rele
   await page.goto(`${url}/nodes/${cheap.address}`);
   await page.getByRole("link", { name: "Use this provider" }).click();
   await plans("No trusted provider fits");
-  await button(page, "Allow all providers").click();
+  await button(page, "Allow other providers").click();
   await unfold(page);
   await field(page, "Only these providers").fill(cheap.address);
   await page.reload();
