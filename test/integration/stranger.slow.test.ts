@@ -266,7 +266,6 @@ describe("once that node is endorsed", () => {
     await t.test("shows in the status of a run there, with the secrets to rotate", async () => {
       await when(user, "job", ({ conditions }) => conditions.some(({ type }) => type === "trust"));
       const status = await outputHere(user, "status");
-      t.diagnostic(status);
       assert.match(status, /revoked.*rotate.*WANDB_API_KEY/is);
     });
 
