@@ -43,6 +43,8 @@ export class Trust {
   readonly stranger: Provider;
   /** The node that the user names for a controller, which needs no endorsement. */
   named: Provider | undefined;
+  /** A machine with only the key cannot know a run's `only` or `trust`, so it may extend a lease at any node that it has not blocked. */
+  away: Machine | undefined;
   /** Called when the user has blocked a node, or lifted its block. */
   onEdit: () => void = () => undefined;
   readonly #world: World;
@@ -98,11 +100,12 @@ export class Trust {
       endorsements: (_, nodes) => readChain(program, this.#chain, () => this.#read(nodes)),
       clock: this.#world.clock,
     });
+    const allowed = machine === this.away ? [...LEAVING, "extend"] : LEAVING;
     const onRequest = (provider: Provider, channel: string): void => {
       if (!program.isAlive || channel === "offer") return;
       const why = blocks().includes(provider.address) ? "blocked" : this.#whyUnendorsed(provider, channel);
       if (why === undefined) this.#onAdmitted(provider, channel);
-      else if (LEAVING.includes(channel) && provider.pods.size > 0)
+      else if (allowed.includes(channel) && provider.pods.size > 0)
         this.#world.reached.add(`${channel} at a node that is ${why}`);
       else
         this.#world.fail(

@@ -67,6 +67,7 @@ class ManagedHistory {
     chain.deposits.set(USER, 1_000_000_000n);
     this.#trust = new Trust({ world, chain, observer }, observer.providers, this.#machines.home);
     this.#trust.named = observer.providers.at(-1);
+    this.#trust.away = this.#machines.away;
     this.#trust.onEdit = () => this.#shareBlocks();
     observer.onController = (pod) => {
       const blocks = () => this.#blocks.get(pod.taskId) ?? [];
