@@ -2,8 +2,9 @@ import { type MetricPoint, type MetricSample, parsePythonNumber, thinned } from 
 
 const FLOAT_PATTERN = String.raw`\d+\.\d+(?:e[-+]?\d+)?|\d+e[-+]?\d+|(?:nan|inf(?:inity)?)\b`;
 const DATA_SPLIT_PATTERN = "(train|val|eval|test)[a-z]{0,8}";
-/** Matches a step counter such as `step 10`. */
-const STEP_PATTERN = /(?<![a-z])(?:step|iter(?:ation)?)['"]? ?[:=#]? {0,8}(\d+)(?![.\d])/i;
+/** Matches a step counter such as `step 10/5000`, capturing the current step and the optional total. */
+const STEP_PATTERN =
+  /(?<![a-z])(?:step|iter(?:ation)?)['"]? ?[:=#]? {0,8}(\d+)(?![.\d])(?: ?(?:\/|of) ?(\d+)(?![.,\d]))?/i;
 /** Hugging Face Trainer filters out NaN losses and prints 0, so only the gradient norm reveals them. */
 const NON_FINITE_GRAD_NORM_PATTERN = /grad_norm['"]? ?[:=] ?['"]?(nan|inf)/i;
 /** Only this many characters of each log line are searched. */
@@ -72,6 +73,8 @@ class CurveBuilder {
  * numbers the values itself.
  */
 export class LogCurves {
+  /** The training progress, from the latest line that has a loss, a step and a step total. */
+  progress: { readonly step: number; readonly total: number } | undefined;
   readonly #patterns: readonly (readonly [metric: string, RegExp])[] | undefined;
   readonly #most: number;
   readonly #losses = new Map<string, CurveBuilder>();
@@ -90,7 +93,7 @@ export class LogCurves {
   read(whole: string): void {
     const line = whole.slice(0, MAX_LINE_LENGTH);
     if (this.#patterns === undefined && !TRAINING_LINE_PATTERN.test(line)) return;
-    const [, named] = STEP_PATTERN.exec(line) ?? [];
+    const [, named, total] = STEP_PATTERN.exec(line) ?? [];
     const step = named === undefined ? undefined : Number(named);
     const add = (curves: Map<string, CurveBuilder>, name: string, value: number): void => {
       const curve = curves.get(name) ?? new CurveBuilder();
@@ -104,6 +107,7 @@ export class LogCurves {
         qualifiedMetricName(dataSet, "loss"),
         value === 0 && NON_FINITE_GRAD_NORM_PATTERN.test(line) ? Number.NaN : value,
       );
+      if (step !== undefined && total !== undefined) this.progress = { step, total: Number(total) };
     }
     for (const [name, text] of this.#othersIn(line))
       add(this.#others, name, parsePythonNumber(text) as number);

@@ -104,7 +104,7 @@ describe("all metrics of a log", () => {
   function found(lines: Iterable<string>, most?: number) {
     const log = new LogCurves(undefined, most);
     for (const line of lines) log.read(line);
-    return { curves: tidyCurves(log.figures()) };
+    return { curves: tidyCurves(log.figures()), progress: log.progress };
   }
   const namesIn = (line: string) => [...found([line, line.replace("10", "20")]).curves.keys()];
 
@@ -132,7 +132,7 @@ describe("all metrics of a log", () => {
       { length: 100_000 },
       (_, step) => `step ${step}/200000 loss ${step === 77 ? "99.0" : "1.0"} x${step} 0.5`,
     );
-    const { curves } = found(lines, 200);
+    const { curves, progress } = found(lines, 200);
     const loss = curves.get("loss") ?? [];
     assert.deepEqual([...curves.keys()], ["loss"]);
     assert.ok(loss.length <= 400 && loss.some(({ step, value }) => step === 77 && value === 99));
@@ -140,6 +140,7 @@ describe("all metrics of a log", () => {
       loss.every(({ step }, at) => step - (loss[at - 1]?.step ?? 0) <= 5_000),
       "no stretch is left out",
     );
+    assert.deepEqual(progress, { step: 99_999, total: 200_000 });
   });
 
   it("are named to somebody who asks for one that is not there", async () => {
