@@ -32,7 +32,7 @@ describe("a managed run", { concurrency: 4 }, () => {
     await plan.output();
     assert.match(
       plan.stdout().replace(/\s+/g, " "),
-      /controller provider3, .* trust provider3 could take the budget, 1\.00 \w+, and read your data/,
+      /controller provider3, .* risk provider3 could take the budget, 1\.00 \w+, and read your data/,
     );
     const refusal = async (...flags: string[]) =>
       (await user.start("run", path, "--json", "--yes", ...flags).json<{ error: { message: string } }>(2))

@@ -46,7 +46,7 @@ export function controllerFields({ controller, token, trials }: Proposal): [stri
       `${provider}, ${money(ratePerHour)} an hour, ${money(atMost)} at most in ${formatSeconds(seconds)}. It waits up to ${formatSeconds(waitSeconds)} for a provider, and has ${formatBytes(roomBytes)} for copies.${overtime}${urls}`,
     ],
     [
-      "trust",
+      "risk",
       `${provider} could take ${budget}, ${money(allowance)}, and read your data and secrets.${login}`,
     ],
     [
