@@ -51,7 +51,13 @@ export const list: Handler = async (context) => {
       const unattended = runs.filter(
         ({ phase, supervisor }) => supervisor === undefined && (phase === "waiting" || phase === "replacing"),
       );
-      if (unattended.length === 0) return out.next(`dekuper show ${shortRunId(newest)}`);
+      const troubled = runs.filter(({ isActive, conditions }) => isActive && conditions.length > 0);
+      if (troubled.length > 0)
+        out.paragraph(
+          `\nNeeds your attention: ${troubled.map((run) => shortRunId(run)).join(" ")}`,
+          "yellow",
+        );
+      if (unattended.length === 0) return out.next(`dekuper show ${shortRunId(troubled[0] ?? newest)}`);
       const names = [
         ...new Set(
           unattended.map((run) =>

@@ -92,11 +92,11 @@ export function printError(out: Terminal, error: DekuperError, debug: boolean): 
   if (debug) out.streams.stderr.write(`${error.stack}\n${describeCause(error.cause)}`);
 }
 
-/** Returns true if an error detail is worth printing. Amounts in base units are not, because the message gives them in tokens. */
+/** Returns true if an error detail is worth printing. Booleans and amounts in base units are meant for programs. */
 function shouldPrintDetail(value: ErrorDetails[string]): boolean {
   // An error from a record, a controller or a node has passed through JSON, which turns amounts into strings of digits.
   const isAmount = typeof value === "bigint" || (typeof value === "string" && /^-?\d+$/.test(value));
-  return value !== undefined && value !== null && value !== "" && !isAmount;
+  return value !== undefined && value !== null && value !== "" && typeof value !== "boolean" && !isAmount;
 }
 
 function describeCause(cause: unknown): string {

@@ -122,6 +122,7 @@ describe("the trust policy", () => {
     await lab.revoke();
     for (const command of ["status", "show"])
       assert.match(await said(0, command), /lab, who revoked the endorsement\. Rotate WANDB_API_KEY/);
+    assert.match(await said(0, "list"), /Needs your attention: 0x/);
     assert.deepEqual((await market.listed("job")).conditions[0]?.trust, {
       node: market.node.address,
       reason: "lapsed",

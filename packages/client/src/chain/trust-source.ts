@@ -12,7 +12,6 @@ import {
   distrustError,
   judgeNode,
   type NodeEndorsement,
-  type TrustConcern,
   type TrustPolicy,
   type TrustVerdict,
   trustPolicyOf,
@@ -86,9 +85,9 @@ export class TrustSource {
     node: Address,
     choice: ProviderChoice | undefined,
     maxAgeMs: number,
-  ): Promise<TrustConcern | undefined> {
+  ): Promise<TrustVerdict | undefined> {
     const local = judgeNode(this.#policyWith([]), node, choice);
-    if (local.reason === "blocked") return { verdict: local };
+    if (local.reason === "blocked") return local;
     const read = await this.#endorsementsOf(node, maxAgeMs);
     if (read instanceof Error)
       throw new DekuperError("ENDORSEMENTS_UNREADABLE", read.message, { cause: read });

@@ -148,8 +148,9 @@ export function conditionOf(
 export const describeCondition = ({ message, remedy }: Condition): string => `${message} ${remedy}`;
 
 /** Returns, for example, `Failing for 3m`. `now` is Unix time. */
-export function describeConditionAge({ since, isFinal }: Condition, now: number): string {
+export function describeConditionAge({ type, since, isFinal }: Condition, now: number): string {
   const age = formatSeconds(Math.max(1, now - since));
+  if (type === "trust") return `Noticed ${age} ago`;
   return isFinal ? `Failed ${age} ago` : `Failing for ${age}`;
 }
 

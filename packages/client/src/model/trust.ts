@@ -50,6 +50,8 @@ export interface TrustVerdict {
   readonly lapse?: Exclude<NodeEndorsement["status"], "active"> | undefined;
   /** For `unverified`: why the registry cannot be read. */
   readonly problem?: string | undefined;
+  /** Set if the node is admitted on other grounds, although this endorser has revoked its endorsement. */
+  readonly revokedBy?: Endorser | undefined;
   /** Where the `only` came from. */
   readonly source?: "task-file" | "option" | "earlier-run" | undefined;
 }
@@ -81,6 +83,15 @@ const REFUSED = { isAdmitted: false, isTrusted: false } as const;
 /** Decides whether a node may receive the data of a run with this `choice`, and says why. */
 export function judgeNode(policy: TrustPolicy, address: Address, choice: ProviderChoice = {}): TrustVerdict {
   const node = getAddress(address);
+  const verdict = firstRuleFor(policy, node, choice);
+  const revoked = policy.endorsements?.get(node)?.filter(({ status }) => status === "revoked");
+  const revokedBy = policy.endorsers.find((one) =>
+    revoked?.some(({ endorser }) => getAddress(endorser) === one.address),
+  );
+  return verdict.isAdmitted && revokedBy ? { ...verdict, revokedBy } : verdict;
+}
+
+function firstRuleFor(policy: TrustPolicy, node: Address, choice: ProviderChoice): TrustVerdict {
   if (policy.blocked.includes(node)) return { ...REFUSED, reason: "blocked" };
   if (policy.added.includes(node)) return { ...TRUSTED, reason: "added" };
   if (policy.listed.includes(node)) return { ...TRUSTED, reason: "market" };
@@ -100,25 +111,14 @@ export function judgeNode(policy: TrustPolicy, address: Address, choice: Provide
   return lapsed ?? { ...REFUSED, reason: "stranger" };
 }
 
-/** Why the user should reconsider a node that already runs their task. */
-export interface TrustConcern {
-  readonly verdict: TrustVerdict;
-  /** Set if the node is still admitted on other grounds, although this endorser has revoked its endorsement. */
-  readonly revokedBy?: Endorser | undefined;
-}
-
+/** Returns the verdict on a node that already runs a task, if the user should reconsider that node. */
 export function concernAbout(
   policy: TrustPolicy,
   node: Address,
   choice?: ProviderChoice,
-): TrustConcern | undefined {
+): TrustVerdict | undefined {
   const verdict = judgeNode(policy, node, choice);
-  if (!verdict.isAdmitted) return { verdict };
-  const revoked = policy.endorsements?.get(getAddress(node))?.filter(({ status }) => status === "revoked");
-  const revokedBy = policy.endorsers.find(({ address }) =>
-    revoked?.some(({ endorser }) => getAddress(endorser) === address),
-  );
-  return revokedBy && { verdict, revokedBy };
+  return !verdict.isAdmitted || verdict.revokedBy ? verdict : undefined;
 }
 
 /** Lists every node that is trusted for a run with this `choice`. */
@@ -146,7 +146,12 @@ const LAPSES = {
 } as const;
 
 /** Completes the sentence "The node is …". */
-export function describeVerdict({
+export function describeVerdict(verdict: TrustVerdict): string {
+  const revoker = verdict.revokedBy?.name ?? verdict.revokedBy?.address;
+  return describeReason(verdict) + (revoker ? `, although ${revoker} has revoked its endorsement` : "");
+}
+
+function describeReason({
   reason,
   endorser,
   problem,

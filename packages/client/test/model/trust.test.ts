@@ -1,8 +1,14 @@
-import { deepEqual, equal, throws } from "node:assert/strict";
+import { deepEqual, equal, match, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Address } from "viem";
 import { resumedProviderChoice } from "../../src/model/provider-choice.ts";
-import { concernAbout, judgeNode, type NodeEndorsement, trustPolicyOf } from "../../src/model/trust.ts";
+import {
+  concernAbout,
+  describeVerdict,
+  judgeNode,
+  type NodeEndorsement,
+  trustPolicyOf,
+} from "../../src/model/trust.ts";
 import {
   decodeUserTrust,
   EMPTY_USER_TRUST,
@@ -68,6 +74,12 @@ describe("the verdict on a node", () => {
   it("does not open the market when the last endorser or node is removed", () => {
     equal(judged([suggesting, after(["remove-endorser", lab]), [entry("active")]]), "refused: stranger");
     equal(judged([{}, after(["add", other], ["remove", other]), []]), "refused: stranger");
+  });
+
+  it("names a revocation before a launch that admits the node anyway", () => {
+    const policy = trustPolicyOf(suggesting, after(), [entry("revoked")]);
+    for (const choice of [{ only: [node] }, { trust: "anyone" as const }])
+      match(describeVerdict(judgeNode(policy, node, choice)), /, although lab has revoked its endorsement$/);
   });
 
   it("reports a chosen endorser's revocation even if the node stays admitted", () => {

@@ -6,7 +6,7 @@
 import { DekuperError } from "@dekuper/protocol";
 import type { LostTrust } from "../../model/conditions.ts";
 import { type KnownRun, leaseKey, type NodeLeaseRef, trustChoiceOf } from "../../model/run.ts";
-import { describeVerdict, type TrustConcern } from "../../model/trust.ts";
+import { describeVerdict, type TrustVerdict } from "../../model/trust.ts";
 import { credentialsOf, hasBucketAccess } from "../../task/env/credentials.ts";
 import { trustOf } from "../../transport/trust-gate.ts";
 import type { RunWatchOptions } from "./watch-options.ts";
@@ -18,8 +18,9 @@ const ENDORSEMENT_MAX_AGE_MS = 60_000;
 export function lostTrustOf(
   { taskId, spec, secrets: names }: Pick<KnownRun, "taskId" | "spec" | "secrets">,
   node: NodeLeaseRef["node"],
-  { verdict, revokedBy }: TrustConcern,
+  verdict: TrustVerdict,
 ): { readonly error: DekuperError; readonly trust: LostTrust } {
+  const { revokedBy } = verdict;
   const secrets = spec ? credentialsOf({ spec, secrets: names }) : [];
   const id = taskId.slice(0, 10);
   const message = [
@@ -38,7 +39,7 @@ export function lostTrustOf(
   // A move would carry the old values of the secrets.
   const remedy =
     secrets.length > 0
-      ? `End the run with \`dekuper stop ${id}\`, and resume it with the new secrets.`
+      ? `End the run with \`dekuper stop ${id}\`, and start it again with the new secrets. Resuming from the files that this node held needs \`--trust-saved\`.`
       : `Leave it with \`dekuper move ${id}\` or \`dekuper stop ${id}\`.`;
   return {
     trust: { node, reason: verdict.reason, endorser: (revokedBy ?? verdict.endorser)?.address, secrets },
