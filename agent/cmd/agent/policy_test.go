@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"dekuper.io/agent/internal/task"
+	"dekuper.io/agent/internal/userland/stats"
 )
 
 func TestNothingFromTheImageRunsUntilTheNetworkPolicyIsConfirmed(t *testing.T) {
@@ -38,6 +39,6 @@ func TestNothingFromTheImageRunsUntilTheNetworkPolicyIsConfirmed(t *testing.T) {
 
 	p.call("POST", "/isolated", nil)
 	state := p.waitFor(func(state task.State) bool { return state.Ready })
-	equal(t, "the GPUs", fmt.Sprint(state.GPUs), "[{GPU-a Tesla T4 15360 false}]")
+	equal(t, "the GPUs", fmt.Sprint(state.GPUs), fmt.Sprint([]stats.Device{{UUID: "GPU-a", Name: "Tesla T4", MemoryMiB: 15360}}))
 	equal(t, "the architecture", state.Architecture, runtime.GOARCH)
 }
