@@ -23,6 +23,8 @@ const network = await TestMarket.open({
 after(() => network[Symbol.asyncDispose]());
 const trusted = network.provider(1);
 const MANAGED = managedBy(trusted);
+/** A provider has four cheap controllers. If more launch there at once, the price rises after their plans. */
+const ELSEWHERE = managedBy(network.provider(2));
 const HOLDING = { env: { HOLD: "1" } };
 
 describe("a managed run", { concurrency: true }, () => {
@@ -64,11 +66,11 @@ describe("a managed run", { concurrency: true }, () => {
 
   it("resumes with a new key each time, with or without a controller, and any machine reads the result", async () => {
     const { user, path, market, when } = await aTraining(network, "again", HOLDING);
-    await user.json("run", path, ...MANAGED, "--detach");
+    await user.json("run", path, ...ELSEWHERE, "--detach");
     await user.untilLogged("again", /step 10/);
     await user.json("stop", "again");
     await when("its end", ({ phase }) => phase === "ended");
-    assert.match(await user.run("run", path, ...MANAGED, "--resume", "--yes"), /begins at step 10/);
+    assert.match(await user.run("run", path, ...ELSEWHERE, "--resume", "--yes"), /begins at step 10/);
     // That run has succeeded, so its allowance is closed.
     assert.match(await user.run("run", path, "--resume", "--yes"), /begins at step 20/);
     const other = user.otherMachine();
@@ -98,7 +100,7 @@ describe("a managed run", { concurrency: true }, () => {
       "--import",
       owner.path("key"),
     );
-    await user.json("run", path, ...MANAGED, "--detach");
+    await user.json("run", path, ...ELSEWHERE, "--detach");
     const { controller } = await when("a provider", ({ phase }) => phase === "running", user);
     const print = 'read -r line <"$DEKUPER_INPUT_DIR/.cache/dekuper/network.json"; echo "$line"';
     const seen = await user.run("shell", controller.taskId, "--", "sh", "-c", print);
