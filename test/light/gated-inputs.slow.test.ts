@@ -34,7 +34,7 @@ const hasNodeUsedToken = (): boolean =>
 describe("gated Hugging Face inputs", () => {
   let network: TestMarket;
   before(async () => {
-    network = await TestMarket.open({ mode: "light", providers: 2 });
+    network = await TestMarket.open({ mode: "light", providers: 3 });
   });
   after(() => network?.[Symbol.asyncDispose]());
   beforeEach(() => {
@@ -157,7 +157,10 @@ describe("gated Hugging Face inputs", () => {
     await user.untilLogged("long", checked());
     assert.equal(`${spawnSync("grep", ["-rlF", hub.token, user.stateDir]).stdout}`, "");
     user.write({ "login/token": "" });
+    const { leases } = await user.json<{ leases: [{ node: string }] }>("show", "long");
     const { node } = await user.json("move", "long");
+    // The first provider has cached the model, so a return to it would need no token.
+    await user.json("trust", "block", leases[0].node);
     const provider =
       network.record.providers.find(({ operator }) => operator.address === node) ?? assert.fail();
     assert.equal(downloads(), 2);
