@@ -7,7 +7,7 @@ const only = (from, allowed) => ({
   comment: `docs/internals/architecture.md: ${from} may import ${allowed.join(", ") || "no other workspace"}`,
   from: { path: `^${from}/`, pathNot: `^${from}/test/` },
   to: {
-    path: "^(packages|oracle|cli|devnet|frontend|bench|test|scripts)/",
+    path: "^(packages|oracle|cli|devnet|lab|frontend|bench|test|scripts)/",
     pathNot: [`^${from}/`, ...allowed.map((name) => `^${name}/`)],
   },
 });
@@ -69,6 +69,7 @@ module.exports = {
     only("frontend", [protocol, client]),
     only("cli", [protocol, client, "oracle"]),
     only("devnet/market", [protocol, client, "oracle", "cli", "devnet"]),
+    only("lab", [protocol, client, "oracle", "cli", "devnet"]),
     only("devnet/light", [kubernetes, "devnet/machine", "oracle/src/cluster/objects"]),
     {
       name: "only-the-table-imports-a-command",

@@ -8,10 +8,13 @@ import { isBundleFresh } from "./launcher/bundle-stamp.mjs";
 import { cacheDir, isNodeAtLeast } from "./launcher/machine.mjs";
 import { runInStandby, standbyPlace } from "./launcher/standby.mjs";
 
-/** These commands load the daemon or the local market, which bring the sources of the same packages. */
+/** These commands load the daemon, the local market or a lab's server, which bring the sources of the same packages. */
 const WITH_SOURCES = ["node", "oracle", "start", "up", "down", "demo", "status"];
+const FOUNDING = /\0market\0(?!(join|list|use|show)(\0|$))/;
 const wantsSources =
-  process.env.DEKUPER_DEBUG === "1" || process.argv.some((word) => WITH_SOURCES.includes(word));
+  process.env.DEKUPER_DEBUG === "1" ||
+  process.argv.some((word) => WITH_SOURCES.includes(word)) ||
+  FOUNDING.test(process.argv.join("\0"));
 
 /** The command in a clone, in the package `dekuper`, and as npm installs it from the git URL. */
 const BUNDLE = "../dist/bundle/main.js";

@@ -1,4 +1,5 @@
 import { DekuperError, type ErrorDetails, isDekuperError, toJson } from "@dekuper/protocol";
+import { LAB_PACKAGE } from "../lab.ts";
 import { LOCAL_MARKET_PACKAGE } from "../local-market.ts";
 import { MIN_WRAP_WIDTH } from "./table.ts";
 import type { Terminal } from "./terminal.ts";
@@ -35,6 +36,10 @@ function missingPackageError({ code, message }: NodeJS.ErrnoException): DekuperE
   if (message.includes("'@dekuper/node'"))
     return new DekuperError("PART_MISSING", "To run a node, install the package @dekuper/node too.", {
       hint: "Clone Dekuper's repository, run `npm run pack` there, and install all of dist/*.tgz.",
+    });
+  if (message.includes(`'${LAB_PACKAGE}'`))
+    return new DekuperError("PART_MISSING", "A lab's founder and workstations need Dekuper's repository.", {
+      hint: "Clone it, and run this command there as `npm run dekuper -- …`. Members need no clone.",
     });
   if (!message.includes(`'${LOCAL_MARKET_PACKAGE}'`)) return undefined;
   return new DekuperError("PART_MISSING", "Only Dekuper's repository can start a local market.", {

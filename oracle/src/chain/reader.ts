@@ -5,6 +5,7 @@
  */
 
 import { DekuperError, rpcFaultOf, rpcTransport, rpcWordsOf } from "@dekuper/protocol";
+import type { Lab } from "@dekuper/protocol/internal";
 import { createPublicClient, type Hex, type PublicClient } from "viem";
 import { Backoff } from "../base/backoff.ts";
 import type { Clock } from "../base/clock.ts";
@@ -32,6 +33,7 @@ export interface RespondingRpc {
 
 export interface ChainReaderOptions {
   readonly rpcUrls: readonly string[];
+  readonly lab?: Lab | undefined;
   readonly clock: Pick<Clock, "now">;
   /** Timeout for one request, in milliseconds. Default: 5000. */
   readonly timeoutMs?: number;
@@ -56,13 +58,15 @@ export class ChainReader {
   >();
   private lowest: { readonly head: BlockRef; readonly seenAt: number } | undefined;
 
-  constructor({ rpcUrls, clock, timeoutMs = 5_000 }: ChainReaderOptions) {
+  constructor({ rpcUrls, lab, clock, timeoutMs = 5_000 }: ChainReaderOptions) {
     this.clock = clock;
     // Falling back to the next RPC is better than waiting, and the daemon's polling loop retries anyway.
     const patienceMs = rpcUrls.length > 1 ? 0 : BUSY_RPC_WAIT_MS;
     this.rpcs = rpcUrls.map((url) => ({
       url,
-      client: createPublicClient({ transport: rpcTransport([url], { timeoutMs, patienceMs, tries: 1 }) }),
+      client: createPublicClient({
+        transport: rpcTransport([url], { timeoutMs, patienceMs, tries: 1, lab }),
+      }),
     }));
   }
 

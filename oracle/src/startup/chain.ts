@@ -12,7 +12,7 @@ import type { ChainServices, DaemonContext } from "./components.ts";
 export async function connectChain(base: DaemonContext): Promise<ChainServices> {
   const { config, network, state, clock, log, life, onStep } = base;
   const { deployment } = network;
-  const reader = new ChainReader({ rpcUrls: config.rpcUrls ?? network.rpcUrls, clock });
+  const reader = new ChainReader({ rpcUrls: config.rpcUrls ?? network.rpcUrls, lab: network.lab, clock });
   await retryUntilReachable(() => checkNetwork(reader, deployment), log, life);
   await reader.look();
   const revision = await retryUntilReachable(

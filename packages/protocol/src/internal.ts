@@ -31,7 +31,7 @@ export {
   roundCoinUp,
   sendCoinWords,
 } from "./chain/chain-words.ts";
-export type { Endorser } from "./chain/deployment.ts";
+export type { Endorser, Lab } from "./chain/deployment.ts";
 export { earningsCsv, groupEarnings, sumEarnings } from "./chain/earnings.ts";
 export {
   ADVISED_ORDERS,
@@ -45,6 +45,7 @@ export {
   readFees,
   readGasPrices,
 } from "./chain/gas.ts";
+export { certificateFingerprint, labFetch, pinnedFetch, WrongCertificateError } from "./chain/lab-fetch.ts";
 export { SMALL_CONTROLLER } from "./chain/price.ts";
 export { readMany, readNumbersOrZeros } from "./chain/read-many.ts";
 export {

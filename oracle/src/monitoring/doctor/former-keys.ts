@@ -109,8 +109,8 @@ function describeFormerKey(
 
 /** Checks that no previous operator key in this cluster has left leases or a market registration behind. */
 export async function checkFormerKeys(config: OracleConfig): Promise<DoctorCheck> {
-  const { deployment, rpcUrls } = networkOf(config);
-  const reader = new ChainReader({ rpcUrls: config.rpcUrls ?? rpcUrls, clock: systemClock });
+  const { deployment, rpcUrls, lab } = networkOf(config);
+  const reader = new ChainReader({ rpcUrls: config.rpcUrls ?? rpcUrls, lab, clock: systemClock });
   try {
     const api = new KubernetesApi(reloadingKubeconfig(config.kubeconfig));
     const sources = { api, reader, deployment, node: nodeAddressOf(config) };

@@ -45,8 +45,8 @@ export function checkDisk(
 
 async function checkChain(config: OracleConfig): Promise<DoctorCheck[]> {
   const network = networkOf(config);
-  const { deployment, rpcUrls } = network;
-  const reader = new ChainReader({ rpcUrls: config.rpcUrls ?? rpcUrls, clock: systemClock });
+  const { deployment, rpcUrls, lab } = network;
+  const reader = new ChainReader({ rpcUrls: config.rpcUrls ?? rpcUrls, lab, clock: systemClock });
   const node = nodeAddressOf(config);
   try {
     await checkNetwork(reader, deployment);

@@ -29,14 +29,14 @@ import { isPortFree, tcpListenAddressesOf } from "./node-checks.ts";
  * daemon that still has the old settings. The cluster is queried only if the node already has a key.
  */
 export async function checkSettings(config: OracleConfig, signal: AbortSignal): Promise<void> {
-  const { deployment, rpcUrls, local } = networkOf(config);
+  const { deployment, rpcUrls, lab, local } = networkOf(config);
   if (config.tls !== undefined) readCertificate(config.tls);
   if (config.pullSecretFile !== undefined)
     await readRegistryLogin(config.pullSecretFile, repositoryOf(config.agentImage));
   await checkListeners(config);
   checkStateDatabases(config.stateDir, deployment);
   await findProxy(config.internet.proxy);
-  const reader = new ChainReader({ rpcUrls: config.rpcUrls ?? rpcUrls, clock: systemClock });
+  const reader = new ChainReader({ rpcUrls: config.rpcUrls ?? rpcUrls, lab, clock: systemClock });
   await checkNetwork(reader, deployment);
   if (!existsSync(config.keystore)) return;
   const node = nodeAddressOf(config);

@@ -30,7 +30,7 @@ export function chainOf(network: Network): Chain {
 
 /** Tries the network's RPCs in order, and waits while they are busy. Reads in the same tick are batched into one request. */
 export function transportOf(network: Network): Transport {
-  return rpcTransport(network.rpcUrls, { timeoutMs: 15_000, patienceMs: 30_000, tries: 2 });
+  return rpcTransport(network.rpcUrls, { timeoutMs: 15_000, patienceMs: 30_000, tries: 2, lab: network.lab });
 }
 
 export function publicClientOf(network: Network): PublicClient {

@@ -50,6 +50,27 @@ const endorserSchema = z.object({
 });
 export type Endorser = z.infer<typeof endorserSchema>;
 
+/** The founder's server of a lab's market. */
+const labSchema = z.object({
+  url: z
+    .string()
+    .refine(
+      (url) => url.startsWith("https://") && URL.canParse(url) && new URL(url).origin === url,
+      "expected an origin such as https://gpu1.example.org:4443",
+    ),
+  /** The server's self-signed certificate. */
+  certificate: z
+    .string()
+    .max(8192)
+    .regex(
+      /^-----BEGIN CERTIFICATE-----\r?\n([A-Za-z0-9+/]{4}(\r?\n)?)+([A-Za-z0-9+/]{2}[A-Za-z0-9+/=]=\r?\n)?-----END CERTIFICATE-----\s*$/,
+      "expected one certificate in PEM format",
+    ),
+  /** The account whose endorsements say who is a member or a workstation. */
+  founder: typedAddress,
+});
+export type Lab = z.infer<typeof labSchema>;
+
 /** A network file (`--network`): a deployment, how to reach it, and which image names it knows. Written by `dekuper up`. */
 export const networkSchema = z.object({
   name: z.string().min(1).max(63),
@@ -74,6 +95,8 @@ export const networkSchema = z.object({
   providers: z.array(typedAddress).max(256).optional(),
   /** The accounts whose endorsed nodes users trust, unless they choose otherwise. */
   endorsers: z.array(endorserSchema).max(16, "expected at most 16 endorsers").optional(),
+  /** Set for a market that `dekuper market create` has made. */
+  lab: labSchema.optional(),
   /** STUN servers as `HOST:PORT`, which tell peers behind NAT their public address. See `rtcConfigurationOf`. */
   stunServers: z.array(endpointSchema).max(4).optional(),
 });

@@ -1,4 +1,6 @@
 import { createTransport, type Hex, http, keccak256, type Transport } from "viem";
+import type { Lab } from "./deployment.ts";
+import { labFetch } from "./lab-fetch.ts";
 import { rpcFaultOf, rpcWordsOf } from "./rpc-faults.ts";
 
 export interface RpcOptions {
@@ -8,6 +10,8 @@ export interface RpcOptions {
   readonly patienceMs: number;
   /** The number of attempts per RPC when none of them responds. */
   readonly tries: number;
+  /** The `lab` of the network file, whose certificate its RPC must present. */
+  readonly lab?: Lab | undefined;
 }
 
 interface RpcCall {
@@ -34,8 +38,9 @@ const DUPLICATE_TRANSACTION_PATTERN = /already known|already imported|known tran
  */
 export function rpcTransport(urls: readonly string[], options: RpcOptions): Transport {
   const batch = { batchSize: BATCH_SIZE };
+  const fetchFn = labFetch(options.lab);
   const endpoints = urls.map((url): RpcEndpoint => {
-    const { request } = http(url, { batch, retryCount: 0, timeout: options.timeoutMs })({});
+    const { request } = http(url, { batch, fetchFn, retryCount: 0, timeout: options.timeoutMs })({});
     return { request, restsUntil: 0 };
   });
   const request = (call: RpcCall) => callWithFailover(endpoints, call, options);
