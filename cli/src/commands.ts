@@ -12,9 +12,17 @@ import { machineOptions, resultFolderOption, taskOptions, trustOption } from "./
 export { copiesCommands } from "./consumer/copies-commands.ts";
 export { nodeCommands } from "./node/node-commands.ts";
 
+const TASK_FORMS = [
+  "[options] -- COMMAND...",
+  "[options] SCRIPT [-- ARGUMENT...]",
+  "[options] TASK_FILE",
+] as const;
+const quietOption = ["-q, --quiet", "print only the command's output"] as const;
+
 export const launchCommands: readonly CommandDefinition[] = [
   {
     usage: "run <file> [arguments...]",
+    forms: TASK_FORMS,
     about: "launch a task file, a script, or any command after --, follow the log, and download the result",
     summary: "launch a command, a script or a task file",
     examples: [
@@ -27,6 +35,7 @@ export const launchCommands: readonly CommandDefinition[] = [
       ["--dry-run", "show the price and launch nothing, like `dekuper plan`"],
       resultFolderOption,
       ["-d, --detach", "leave the run to a background supervisor, once it has a provider or waits for one"],
+      quietOption,
       ["--stop-on-exit", "stop the run on Ctrl-C or SIGTERM, as when CI cancels its job"],
       ...resumeOptions,
       ["--replace", "stop a running run of this name first; its output is saved"],
@@ -45,6 +54,7 @@ export const launchCommands: readonly CommandDefinition[] = [
   },
   {
     usage: "plan <file> [arguments...]",
+    forms: TASK_FORMS,
     about: "show which providers can run a task, a script or a command, and what it costs",
     summary: "show what a run would cost, and where it would run",
     examples: [
@@ -140,6 +150,7 @@ export const runCommands: readonly CommandDefinition[] = [
     about: "follow a run or a sweep again, and download its result (default: the newest run)",
     summary: "follow a run again, and download its result",
     options: [
+      quietOption,
       ["-d, --detach", "start a background supervisor instead, unless the run has one"],
       ["--metric <name>", "for a sweep: metric that ranks the runs: loss, or NAME:max, NAME:min"],
     ],

@@ -57,6 +57,8 @@ export interface GlobalOptions {
   readonly events?: boolean | undefined;
   readonly yes?: boolean | undefined;
   readonly verbose?: boolean | undefined;
+  /** Only `run` and `attach` have this option. */
+  readonly quiet?: boolean | undefined;
 }
 
 /** How many RPC requests an event log scan may make before its progress is shown. */
@@ -92,6 +94,9 @@ export class CommandContext {
     );
     this.out.caller = callerOf(env, options);
     this.out.isVerbose = options.verbose === true;
+    this.out.isQuiet = options.quiet === true;
+    if (options.quiet && options.verbose)
+      throw new DekuperError("USAGE", "--quiet and --verbose exclude each other.");
     this.progress = createProgress(this.out);
     this.env = env;
     this.signal = signal;

@@ -2,7 +2,7 @@
 export interface Invocation {
   /** What the user types to start the CLI, such as `dekuper` or `npx dekuper`. */
   readonly program: string;
-  /** The `--network` and `--key` options to append to suggested commands, each with a leading space. */
+  /** The `--market` and `--key` options to append to suggested commands, each with a leading space. */
   readonly options: string;
 }
 
@@ -12,7 +12,7 @@ export type NetworkAndKeyOptions = { readonly [Name in "network" | "key"]?: stri
 export function invocationOf(env: NodeJS.ProcessEnv, options: NetworkAndKeyOptions): Invocation {
   const repeated = (["network", "key"] as const).flatMap((name) => {
     const value = options[name];
-    return value === undefined ? [] : [` --${name} ${shellQuote(value)}`];
+    return value === undefined ? [] : [` --${name === "network" ? "market" : name} ${shellQuote(value)}`];
   });
   return { program: detectCommandPrefix(env), options: repeated.join("") };
 }

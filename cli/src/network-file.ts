@@ -29,7 +29,7 @@ export interface NetworkFile {
 }
 
 /**
- * Finds the network that a command should use. `--network` or `DEKUPER_NETWORK` may give a file or the name of a joined
+ * Finds the network that a command should use. `--market` or `DEKUPER_NETWORK` may give a file or the name of a joined
  * market. The default is the market chosen with `dekuper market use`, or else the local network in the state folder.
  */
 export async function findNetwork(named: string | undefined, env: NodeJS.ProcessEnv): Promise<FoundNetwork> {

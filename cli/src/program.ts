@@ -1,4 +1,4 @@
-import { Command } from "commander";
+import { Command, Option } from "commander";
 import { allowanceCommands } from "./allowance/commands.ts";
 import {
   accountCommands,
@@ -29,13 +29,14 @@ export function buildProgram(runtime: Runtime): Command {
     .description("An open market of GPU clusters: run training tasks on it, or rent out your own cluster.")
     .version("0.5.0")
     .option(
-      "--network <file|name>",
-      "network file or name (default: DEKUPER_NETWORK, else the market in use)",
+      "--market <name|file>",
+      "a market's name or network file (default: DEKUPER_NETWORK, else the market in use)",
     )
+    .addOption(new Option("--network <file|name>", "another name for --market").hideHelp())
     .option("--key <file>", "file of the key to use (default: DEKUPER_KEY, else your spending key)")
     .option("--json", "print results and errors as one JSON value on stdout")
     .option("--events", "print lines of JSON on stdout: what happens, then the answer or error")
-    .option("--verbose", "show the whole plan: all offers, addresses and files")
+    .option("--verbose", "show the whole plan and result: all offers, addresses and files")
     .option("-y, --yes", "do not ask for confirmation")
     .configureHelp(helpLayout())
     .showSuggestionAfterError(true)
@@ -47,6 +48,7 @@ export function buildProgram(runtime: Runtime): Command {
         runtime.help = text;
       },
     });
+  program.on("option:market", (value: string) => program.setOptionValue("network", value));
   program.commandsGroup("Launch:");
   addCommands(program, launchCommands, runtime);
   program.commandsGroup("Manage runs:");
@@ -93,6 +95,7 @@ function addCommands(parent: Command, entries: readonly CommandDefinition[], run
       .command(name, { isDefault: entry.isDefault === true, hidden: entry.isHidden === true })
       .description(entry.about)
       .configureHelp(helpLayout(entry.examples));
+    if (entry.forms !== undefined) command.usage(entry.forms.join(`\n       dekuper ${name} `));
     if (entry.summary !== undefined) command.summary(entry.summary);
     if (entry.alias !== undefined) command.alias(entry.alias);
     for (const arg of args) command.argument(arg);

@@ -37,6 +37,8 @@ export const REPEATABLE_OPTION = Symbol("repeated");
 export interface CommandDefinition {
   /** Name and arguments, such as `fetch [run]`. */
   readonly usage: string;
+  /** The ways to call the command, if the help should not derive them from `usage`. */
+  readonly forms?: readonly string[];
   readonly about: string;
   /** A shorter `about` that fits on one line of the list of commands. */
   readonly summary?: string;

@@ -17,7 +17,7 @@ export async function checkCompletion(shell: keyof typeof DRIVERS): Promise<void
   for (const [line, expected] of [
     ["stat", "stats status"],
     ["superv", ""],
-    ["--network run account dep", "deposit"],
+    ["--market run account dep", "deposit"],
     ["run train.py --gpu 2 --deta", "--detach"],
     ["ls --js", "--json"],
     ["completion z", "zsh"],

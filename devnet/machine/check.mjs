@@ -47,7 +47,7 @@ export function chooseMode({ light = false, kubernetes = false }, findBlockers =
     throw new SetupError(
       `the local market needs ${listOf(missing)}.`,
       "Open the repository in its dev container (docs/start/local-market.md), or use a market that runs elsewhere: " +
-        "`npm run dekuper -- --network FILE run train.py`.",
+        "`npm run dekuper -- --market FILE run train.py`.",
     );
   }
   if (light) return "light";

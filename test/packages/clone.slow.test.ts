@@ -24,7 +24,7 @@ describe("a clone on a machine without dpkg and flock", () => {
 
   it("says what `npm start` needs, and installs nothing for it", async () => {
     const said = await user.start("npm", ["start", "--silent"], { cwd }).said(1);
-    assert.match(said, /the local market needs .+dev container.+`npm run dekuper -- --network FILE/);
+    assert.match(said, /the local market needs .+dev container.+`npm run dekuper -- --market FILE/);
     assert.ok(!existsSync(join(cwd, "node_modules")));
   });
 

@@ -34,7 +34,7 @@ describe("set-up on a machine that is not Debian", { concurrency: true, timeout:
       await endsWith(setUp, failed);
       assert.match(
         setUp.stderr(),
-        new RegExp(`^\nset-up: the local market needs ${needs}\\.\nhint: .*dev container.*--network FILE`),
+        new RegExp(`^\nset-up: the local market needs ${needs}\\.\nhint: .*dev container.*--market FILE`),
       );
       assert.deepEqual([...project.asked("apt-get"), ...project.asked("npm")], []);
     });

@@ -9,7 +9,7 @@ const FIXED =
   /^(DEKUPER_|NODE_|UV_THREAD|SSL_|OPENSSL_|XDG_|LC_)|^(HOME|TMPDIR|TZ|LANG|LANGUAGE|DEBUG)$|_proxy$/i;
 /** Paths that mean another file in each process. */
 const OWN_FILE = /\/dev\/(std|fd\/|tty)|\/proc\/self\//;
-const RUN = /^((-y|--yes|--json|--events|--(network|key)[=\0][^\0]*)\0)*run(\0|$)/;
+const RUN = /^((-y|--yes|--json|--events|--(market|network|key)[=\0][^\0]*)\0)*run(\0|$)/;
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGCONT"];
 /** Longest path of a socket on macOS, without what the standby adds while it starts. */
 const PATH_BYTES = 90;

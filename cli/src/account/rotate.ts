@@ -73,9 +73,8 @@ export async function rotateKey(context: CommandContext, isNew: boolean): Promis
           `${formatAmount(kept, token)} stay for running tasks; --collect moves what they leave.`,
         );
       if (exposed.length > 0)
-        out.paragraph(
+        out.warningParagraph(
           `Whoever has the old key can spend your ${plural(exposed.length, "allowance")} too. \`dekuper allowance list\` shows what to close and give again.`,
-          "yellow",
         );
       if (!isNew) return;
       out.paragraph(

@@ -13,7 +13,7 @@ export const close: Handler<{ now?: boolean }> = async (context, [name = ""], { 
       const stops = stopped > 0 ? ` Stopped ${plural(stopped, "run")}.` : "";
       out.paragraph(`${closed.name} is closed.${stops} ${formatAmount(amount, token)} came back.`);
       if (locked === 0n) return out.next("dekuper allowance list");
-      if (refundProblem !== undefined) out.paragraph(refundProblem, "yellow");
+      if (refundProblem !== undefined) out.warningParagraph(refundProblem);
       out.paragraph(
         refundProblem !== undefined
           ? `Billing has ended, but ${formatCost(locked, token)} could not come back. When the token allows transfers again, run:`

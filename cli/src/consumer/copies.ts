@@ -108,7 +108,7 @@ export async function expireLocalCopies(
       `On ${day}, this machine deletes ${describeCheckpoints(copies)}, with ${formatBytes(totalBytes(copies))}. No other copy is left by then. ` +
       `\`dekuper fetch ${run} --checkpoint\` saves one, and \`dekuper copies\` lists all.`;
     context.progress.clear();
-    context.out.tell(expiring);
+    context.out.warn(expiring);
   };
   const { copies } = await context.dekuper();
   await copies.expire(tell).catch(() => undefined);

@@ -127,7 +127,7 @@ async function saveCheckpoint(
       out.paragraph(`${plural(files.length, "file")} in ${displayPath(path)}`);
       printSkipped(out, fetched);
       if (unfinished === undefined) return;
-      out.paragraph(`Still being written, so perhaps incomplete: ${formatPathList(unfinished)}.`, "yellow");
+      out.warningParagraph(`Still being written, so perhaps incomplete: ${formatPathList(unfinished)}.`);
       if (!previous) out.next(`dekuper fetch ${runNameOrId(run)} --previous`);
     },
   };

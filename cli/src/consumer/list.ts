@@ -53,10 +53,7 @@ export const list: Handler = async (context) => {
       );
       const troubled = runs.filter(({ isActive, conditions }) => isActive && conditions.length > 0);
       if (troubled.length > 0)
-        out.paragraph(
-          `\nNeeds your attention: ${troubled.map((run) => shortRunId(run)).join(" ")}`,
-          "yellow",
-        );
+        out.warningParagraph(`\nNeeds your attention: ${troubled.map((run) => shortRunId(run)).join(" ")}`);
       if (unattended.length === 0) return out.next(`dekuper show ${shortRunId(troubled[0] ?? newest)}`);
       const names = [
         ...new Set(
@@ -66,7 +63,7 @@ export const list: Handler = async (context) => {
         ),
       ].join(" ");
       out.line();
-      out.paragraph(`Nobody looks for a provider for ${names}.`, "yellow");
+      out.warningParagraph(`Nobody looks for a provider for ${names}.`);
       out.next(`dekuper attach ${names} --detach`);
     },
   };

@@ -51,7 +51,7 @@ export const logs: Handler<LogsOptions> = async (
     progress.clear(); // From here on, only the log writes to the terminal.
     if (event.kind === "gap") {
       merged.clear();
-      return out.note(out.paintNote("yellow", describeGap(event.rank, event.bytes)));
+      return out.json ? undefined : out.warn(describeGap(event.rank, event.bytes));
     }
     const { rank, bytes } = event;
     if (out.hasEvents) asEvent(rank, bytes);

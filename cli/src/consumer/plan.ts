@@ -59,7 +59,7 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
       printPlan(out, proposal, wanted.again);
       for (const words of trials ? describeSweep(proposal) : []) out.paragraph(`\n${words}`);
       const others = namesakes.filter(({ id }) => id !== warm?.run.id);
-      if (others.length > 0) out.paragraph("\nStill running under this name:", "yellow");
+      if (others.length > 0) out.warningParagraph("\nStill running under this name:");
       for (const run of others) out.paragraph(describeActiveRun(session, run));
       const command = wanted.again;
       if (problem === undefined) return out.next(resume ? addResumeFlag(command, resume, flags) : command);

@@ -72,7 +72,7 @@ export const skippedJson = ({ skipped }: Pick<DownloadSummary, "skipped">) =>
   skipped.map((one) => ({ ...one, words: describeSkippedFile(one) }));
 
 export function printSkipped(out: Terminal, { skipped }: Pick<DownloadSummary, "skipped">): void {
-  for (const one of skipped) out.paragraph(`Left out ${one.path}: ${describeSkippedFile(one)}.`, "yellow");
+  for (const one of skipped) out.warningParagraph(`Left out ${one.path}: ${describeSkippedFile(one)}.`);
 }
 
 /** Prints a run's result. `words` describes how the run ended, for when the local record knows more than the provider. */
@@ -100,17 +100,16 @@ export function printResult(out: Terminal, result: Delivery, id: string, words?:
     ],
   ]);
   if (result.unconfirmed !== undefined && result.keepsUntil === undefined)
-    out.paragraph("The provider has signed this result, but has not recorded it on the chain.", "yellow");
+    out.warningParagraph("The provider has signed this result, but has not recorded it on the chain.");
   if (result.snapshot?.isCut || result.snapshot?.hasOutput) {
     const { step, isCut } = result.snapshot;
     const at = step === undefined ? "" : `, taken at step ${step}`;
-    out.paragraph(
+    out.warningParagraph(
       `${isCut ? "A save was cut short. " : ""}The output is as the command left it, and --resume takes the last good snapshot${at}.`,
-      "yellow",
     );
   }
   if (result.isLogWithheld)
-    out.paragraph("The copy is public, so the log was excluded. To copy it too: output.publicLog.", "yellow");
+    out.noteParagraph("The copy is public, so the log was excluded. To copy it too: output.publicLog.");
   printFiles(out, result);
 }
 

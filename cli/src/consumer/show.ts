@@ -211,7 +211,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
       const printed = run.conditions.map(describeCondition);
       for (const { message } of warnings.filter((warning) => !printed.includes(warning.message))) {
         out.line();
-        out.paragraph(message, "yellow");
+        out.warningParagraph(message);
       }
       printWorkers(out, status);
       printMetrics(out, figures, wanted.length || undefined);

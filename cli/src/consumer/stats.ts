@@ -130,7 +130,7 @@ export function formatUsageTable(
   });
   const warnings = rows.flatMap(({ worker, now }) =>
     throttlingOf(now?.gpus).map((found) =>
-      out.paint("yellow", `${describeThrottling(found, `worker-${worker}`)}.`),
+      out.paint("yellow", `warning: ${describeThrottling(found, `worker-${worker}`)}.`),
     ),
   );
   const lines = [...formatTable(out, USAGE_COLUMNS, cells), ...warnings];

@@ -41,13 +41,13 @@ export const status: Handler<{ state?: string }> = async (context, args, options
         out.line();
       }
       if (problem !== undefined)
-        out.paragraph(`Could not check whether runs are being billed. ${problem.message}`, "yellow");
+        out.warningParagraph(`Could not check whether runs are being billed. ${problem.message}`);
       else if (token !== undefined && runs.length > 0) printActiveRuns(out, runs, token);
       else if (hasLocalMarket) out.line("No runs are being billed.");
       else if (token === undefined && local !== undefined) local.print(out);
       else out.line("Nothing runs.");
       if (knownMarkets(stateFolder(context.env)).length > 1)
-        out.paragraph("You have joined several markets. --network NAME shows your runs on another.");
+        out.paragraph("You have joined several markets. --market NAME shows your runs on another.");
       if (runs[0] !== undefined) out.next(`dekuper stop ${shortRunId(runs[0])}`, "dekuper list");
     },
   };

@@ -58,38 +58,35 @@ export function reportSweep(
         ]),
       );
       if (trials.some(({ isLogWithheld }) => isLogWithheld))
-        out.paragraph(
+        out.noteParagraph(
           "The copy is public, so the logs were excluded. To copy them too, set `output.publicLog`.",
         );
       out.line();
       const sound = ranked.filter(({ isDiverged, isFailed }) => !isDiverged && !isFailed);
       const [worst] = ranked.slice(-1);
       if (sound.length === 0) {
-        out.paragraph(`No trial is the best: ${describeFailedTrials(ranked)}.`, "yellow");
+        out.warningParagraph(`No trial is the best: ${describeFailedTrials(ranked)}.`);
         return out.next(`dekuper logs ${worst?.name}`);
       }
-      if (sound.length < ranked.length)
-        out.paragraph(`Ranked last: ${describeFailedTrials(ranked)}.`, "yellow");
+      if (sound.length < ranked.length) out.warningParagraph(`Ranked last: ${describeFailedTrials(ranked)}.`);
       if (metrics.length === 0)
         return out.paragraph(
           "There is nothing to compare: the task wrote no metrics to /output/metrics.jsonl, and no loss to its log.",
         );
       const again = (goal: string): string => `dekuper attach ${sweep} --metric ${shellQuote(goal)}`;
       if (direction === undefined && metric !== "") {
-        out.paragraph(`Dekuper does not know whether a higher ${metric} is better.`, "yellow");
+        out.warningParagraph(`Dekuper does not know whether a higher ${metric} is better.`);
         return out.next(again(`${metric}:max`), again(`${metric}:min`));
       }
       if (best === undefined) {
-        out.paragraph(
+        out.warningParagraph(
           `No trial has finished with ${metric || "a result"}. ${describeMetrics(metrics)}`,
-          "yellow",
         );
         return out.next(again("NAME"));
       }
       if (ranked.length > 1 && ranked.every(({ value }) => value === best.value) && sound.length > 1)
-        return out.paragraph(
+        return out.warningParagraph(
           `All trials have the same ${metric}. Check that the script uses ${names.join(" and ")}.`,
-          "yellow",
         );
       const which = direction === "max" ? "highest" : "lowest";
       out.paragraph(

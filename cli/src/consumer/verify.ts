@@ -81,7 +81,7 @@ function readTaskId(text: string): string {
 function printVerification(out: Terminal, found: Verification, verdict: Verdict, token: TokenInfo): void {
   out.paragraph(verdict.headline, verdict.isVerified ? "green" : "red");
   for (const problem of verdict.problems) out.paragraph(problem, "red");
-  for (const warning of verdict.warnings) out.paragraph(warning, "yellow");
+  for (const warning of verdict.warnings) out.warningParagraph(warning);
   if (!verdict.isVerified) return;
   for (const line of [...describeLooseFiles(found), ...describeUnchecked(found)]) out.paragraph(line);
   for (const result of found.results) printSignedResult(out, found, result, token);

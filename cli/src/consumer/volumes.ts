@@ -35,7 +35,7 @@ async function findVolumes(
 }
 
 function printUnreachableProviders(out: Terminal, silent: readonly string[]): void {
-  if (silent.length > 0) out.paragraph(`No answer from ${silent.join(", ")}, which may have more.`, "yellow");
+  if (silent.length > 0) out.warningParagraph(`No answer from ${silent.join(", ")}, which may have more.`);
 }
 
 /** `dekuper volume list`: lists the volumes, inputs and caches that providers store for the account. */
@@ -73,7 +73,7 @@ export const list: Handler = async (context) => {
       const conflicts = volumes.flatMap(({ project, name, conflicts }) =>
         conflicts ? describeConflict(`${name} of ${project}`, conflicts) : [],
       );
-      for (const words of new Set(conflicts)) out.paragraph(words, "yellow");
+      for (const words of new Set(conflicts)) out.warningParagraph(words);
       printUnreachableProviders(out, silent);
     },
   };

@@ -95,6 +95,6 @@ function printRenewals(out: Terminal, due: readonly Endorsement[]): void {
   const [first] = due.toSorted((one, other) => one.expiresAt - other.expiresAt);
   if (first === undefined) return;
   out.line();
-  out.paragraph(`${plural(due.length, "endorsement")} will expire soon. Endorse again to renew.`, "yellow");
+  out.warningParagraph(`${plural(due.length, "endorsement")} will expire soon. Endorse again to renew.`);
   out.next(`dekuper endorsement add ${first.subject}${first.kind === "account" ? " --member" : ""}`);
 }

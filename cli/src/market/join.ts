@@ -133,7 +133,7 @@ export function printMarket(out: Terminal, network: Network, facts: MarketFacts)
       "Nothing shows that its endorsement registry began empty, so the founder could have forged endorsements. " +
         "To check it, join again with an archive node in DEKUPER_RPC_URL.",
   ];
-  for (const warning of warnings) if (warning) out.paragraph(warning, "yellow");
+  for (const warning of warnings) if (warning) out.warningParagraph(warning);
 }
 
 /**

@@ -107,7 +107,7 @@ async function readLogs<Value>(
 function printLimit(out: Terminal, { more }: Paged<unknown>, missing: string | undefined): void {
   if (missing === undefined) return;
   out.line();
-  out.paragraph(more ? `${missing} --all reads the rest, which may take long.` : missing, "yellow");
+  out.warningParagraph(more ? `${missing} --all reads the rest, which may take long.` : missing);
 }
 
 async function marketView(explorer: Explorer): Promise<View> {

@@ -10,7 +10,7 @@ export type Progress = ReturnType<typeof createProgress>;
 
 export function createProgress(out: Terminal) {
   const { stderr } = out.streams;
-  const isAnimated = stderr.isTTY === true && !out.json;
+  const isAnimated = stderr.isTTY === true && !out.json && !out.isQuiet;
   let current: string | undefined;
   /** The last step that was printed as a line. */
   let printed: string | undefined;

@@ -6,6 +6,12 @@ import { wrapText } from "./width.ts";
 
 type Style = Parameters<typeof styleText>[0];
 
+const WARNING_STYLE: Style = ["yellow", "bold"];
+const NOTE_STYLE: Style = "cyan";
+
+/** Puts a label before a text, but after its leading empty lines. */
+const labelled = (label: string, text: string): string => text.replace(/^\n*/, (gap) => `${gap}${label} `);
+
 /** A command's standard streams, supplied by the process or by a test. */
 export interface Streams {
   readonly stdout: NodeJS.WriteStream;
@@ -25,6 +31,8 @@ export class Terminal {
   /** How Dekuper was invoked and whether the task has a file, which decides how hints refer to settings. */
   caller: Caller = callerOf({}, {});
   isVerbose = false;
+  /** True with `--quiet`, which hides progress and notes. */
+  isQuiet = false;
   private readonly invocation: Invocation;
 
   constructor(
@@ -48,10 +56,11 @@ export class Terminal {
     if (this.hasEvents) this.line(JSON.stringify(JSON.parse(toJson({ event, ...fields }))));
   }
 
-  /** Prints a status line on stderr, word-wrapped on a terminal. Does nothing with `--json`. */
+  /** Prints a status line on stderr, word-wrapped on a terminal. Does nothing with `--json` or `--quiet`. */
   note(text: string): void {
     const { stderr } = this.streams;
-    if (!this.json) stderr.write(`${wrapText(text, stderr.isTTY ? stderr.columns : undefined).join("\n")}\n`);
+    if (!this.json && !this.isQuiet)
+      stderr.write(`${wrapText(text, stderr.isTTY ? stderr.columns : undefined).join("\n")}\n`);
   }
 
   /** Prints a message on stderr, even with `--json`. The text is word-wrapped on a terminal. */
@@ -63,7 +72,22 @@ export class Terminal {
 
   /** Prints a warning on stderr, even with `--json`. */
   warn(text: string): void {
-    this.tell(text, "yellow");
+    this.tell(labelled(this.paintNote(WARNING_STYLE, "warning:"), text));
+  }
+
+  /** Prints something that is worth knowing, but no danger, on stderr, even with `--json`. */
+  remark(text: string): void {
+    if (!this.isQuiet) this.tell(labelled(this.paintNote(NOTE_STYLE, "note:"), text));
+  }
+
+  /** Like `warn`, as a part of the result on stdout. */
+  warningParagraph(text: string): void {
+    this.paragraph(labelled(this.paint(WARNING_STYLE, "warning:"), text));
+  }
+
+  /** Like `remark`, as a part of the result on stdout. */
+  noteParagraph(text: string): void {
+    this.paragraph(labelled(this.paint(NOTE_STYLE, "note:"), text));
   }
 
   /** Prints a paragraph of the result on stdout, word-wrapped on a terminal. */

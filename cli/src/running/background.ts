@@ -228,7 +228,7 @@ export async function withBackgroundRetry<Result>(
     if (!isLeft || open.length === 0) throw error;
     await detach(context, open);
     context.progress.clear();
-    if (context.signal.aborted) context.out.warn("That is recorded, and continues in the background.");
+    if (context.signal.aborted) context.out.remark("That is recorded, and continues in the background.");
     throw error;
   }
 }

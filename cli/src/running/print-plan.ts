@@ -117,7 +117,7 @@ export function printPlan(out: Terminal, found: Proposal, next = ""): void {
   if (out.isVerbose || found.offers.length === 0) printDeclined(out, found);
   const warnings = proposalWarnings(out, found);
   if (warnings.length > 0) out.line();
-  for (const warning of warnings) out.paragraph(warning, "yellow");
+  for (const warning of warnings) out.warningParagraph(warning);
 }
 
 /** Returns the full description of a task, as `--verbose` shows it. */

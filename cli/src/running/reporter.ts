@@ -108,7 +108,10 @@ export class Reporter {
     progress.clear();
     this.#merged?.clear();
     if (this.#isStarted) out.event("notice", { words, isWarning, ...(condition && { condition }) });
-    if (isWarning || !out.json) out.warn(words);
+    // A condition is an error of Dekuper's own that can cost money or work, so even --quiet prints it.
+    if (out.isQuiet && condition === undefined) return;
+    if (isWarning) out.warn(words);
+    else if (!out.json) out.remark(words);
   }
 
   #showStatus({
@@ -155,7 +158,7 @@ export class Reporter {
       );
     switch (event.step) {
       case "preparing":
-        if (event.warning !== undefined) {
+        if (event.warning !== undefined && !out.isQuiet) {
           progress.clear();
           out.warn(event.warning);
         }
@@ -166,10 +169,15 @@ export class Reporter {
         break;
       case "failed":
         progress.clear();
-        out.note(out.paintNote("yellow", `${event.provider}: ${event.words}`));
+        if (!out.json && !out.isQuiet) out.warn(`${event.provider}: ${event.words}`);
         break;
       case "ordering":
-        if (event.shortfall !== undefined && token !== undefined && !this.hasWarnedOfBalance) {
+        if (
+          event.shortfall !== undefined &&
+          token !== undefined &&
+          !this.hasWarnedOfBalance &&
+          !out.isQuiet
+        ) {
           progress.clear();
           out.warn(describeShortfall(event.shortfall, token));
         }

@@ -60,7 +60,7 @@ export function printConditions(
   for (const condition of conditions) {
     const age = describeConditionAge(condition, Date.now() / 1000);
     out.line();
-    out.paragraph(`${name === undefined ? "" : `${name}: `}${age}. ${condition.message}`, "yellow");
+    out.warningParagraph(`${name === undefined ? "" : `${name}: `}${age}. ${condition.message}`);
     out.paragraph(condition.remedy);
   }
 }

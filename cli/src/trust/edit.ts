@@ -136,9 +136,9 @@ async function applyToRuns(context: CommandContext, earlier: readonly string[]) 
 }
 
 function printConsequences(out: Terminal, { runs, warnings }: Awaited<ReturnType<typeof applyToRuns>>): void {
-  for (const warning of warnings) out.paragraph(warning, "yellow");
+  for (const warning of warnings) out.warningParagraph(warning);
   for (const { name, condition } of runs ?? []) {
-    out.paragraph(`\n${name}: ${condition.message}`, "yellow");
+    out.warningParagraph(`\n${name}: ${condition.message}`);
     out.paragraph(condition.remedy);
   }
 }

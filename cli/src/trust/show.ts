@@ -81,9 +81,8 @@ export const show: Handler = async (context) => {
         ),
       );
       if (!areEndorsementsRead)
-        out.paragraph(
+        out.warningParagraph(
           `\nThe endorsements cannot be read, so endorsed nodes get nothing new. ${policy.problem}`,
-          "yellow",
         );
       if (!nodes.some(({ isTrusted }) => isTrusted)) out.next("dekuper trust add NODE");
     },

@@ -218,7 +218,7 @@ describe("a suggested command", () => {
     assert.equal(invocationOf(npm, {}).program, "npm run -s dekuper --");
     assert.equal(
       invocationOf({}, { network: "base", key: "my key" }).options,
-      " --network base --key 'my key'",
+      " --market base --key 'my key'",
     );
   });
 });

@@ -50,7 +50,7 @@ export async function startNetwork(options: UpOptions): Promise<StartedNetwork> 
   const { state, progress } = options;
   if (process.platform !== "linux") {
     throw new DekuperError("COMPONENT_FAILED", "The local market needs Linux.", {
-      hint: "Start it in the dev container, or give --network FILE of a market that runs elsewhere.",
+      hint: "Start it in the dev container, or give --market FILE of a market that runs elsewhere.",
     });
   }
   const running = state.load();

@@ -77,7 +77,7 @@ export const catalogue = {
   // Chain
   NETWORK_UNKNOWN: errorEntry(
     "No network is configured",
-    "`dekuper market join URL` joins a market. Or give --network FILE, or run `npm start` in Dekuper's repository: the command finds that market by itself.",
+    "`dekuper market join URL` joins a market. Or give --market FILE, or run `npm start` in Dekuper's repository: the command finds that market by itself.",
   ),
   NETWORK_MISMATCH: errorEntry(
     "The RPC serves another chain",
