@@ -112,6 +112,13 @@ export const runCommands: readonly CommandDefinition[] = [
     load: async () => (await import("./consumer/status.ts")).status,
   },
   {
+    usage: "app",
+    about: "open your lab's app on this machine, signed in; Ctrl-C closes it",
+    summary: "open your lab's app",
+    options: [["--port <port>", "local port (default: the same one each time)"]],
+    load: async () => (await import("./app/open.ts")).openApp,
+  },
+  {
     usage: "list",
     alias: "ls",
     about: "list your runs, newest first",

@@ -45,9 +45,12 @@ type Props = DepositRequest & { spendingKey: SpendingKey; token: Token };
  */
 export function AddMoney(props: Props) {
   const { isSafe } = useKey();
+  const { lab } = useNetwork();
   const step = useRotationStep();
   useKeyExposureCheck(useWallet().address);
   if (step !== undefined) return <KeyRotation step={step} current={props.spendingKey} />;
+  if (lab !== undefined)
+    return <p>Ask your lab's founder for more credits. Gas is refilled automatically.</p>;
   return isSafe ? <DepositForm {...props} /> : <KeyBackupReminder />;
 }
 

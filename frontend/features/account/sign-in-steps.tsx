@@ -9,7 +9,7 @@ import { usePaymentToken } from "../market/market-queries.ts";
 import { useNetwork } from "../network/network-provider.tsx";
 import { WalletProvider } from "../wallet/wallets.tsx";
 import { AddMoney, type DepositRequest } from "./add-money.tsx";
-import { downloadKeyFile, useSignInWithRandomKey } from "./key-file.tsx";
+import { downloadKeyFile, KeyFilePicker, useSignInWithRandomKey } from "./key-file.tsx";
 import { RestoreKey } from "./open-key.tsx";
 import { SignedOutKeys } from "./signed-out-keys.tsx";
 
@@ -41,7 +41,7 @@ export function SignInSteps(need: DepositRequest) {
 
 function SignIn({ onUnrecoverable }: { onUnrecoverable: () => void }) {
   const { setKey, setSecrecy, signedOut } = useKey();
-  const { light } = useNetwork();
+  const { light, lab } = useNetwork();
   const start = useSignInWithRandomKey();
   const [choice, setChoice] = useState<{ opened: SignInResult; secrecy: Secrecy }>();
   const open = ({ key, isRecoverable, former }: SignInResult, secrecy: Secrecy): void => {
@@ -51,6 +51,19 @@ function SignIn({ onUnrecoverable }: { onUnrecoverable: () => void }) {
     downloadKeyFile(key);
     onUnrecoverable();
   };
+  if (lab !== undefined)
+    return (
+      <div className="stack">
+        <p>
+          To sign in, run <code>dekuper app</code> and open the link that it prints.
+        </p>
+        <SignedOutKeys />
+        <KeyFilePicker
+          label="Or open a key file, such as an allowance"
+          onKey={(key, secrecy) => open({ key, isRecoverable: true, former: [] }, secrecy)}
+        />
+      </div>
+    );
   const sharedKey = choice?.opened.sharedKey;
   if (choice !== undefined && sharedKey !== undefined)
     return (

@@ -2,6 +2,7 @@ import { type SpendingKey, spendingKeyOf } from "@dekuper/client/internal";
 import type { Deployment } from "@dekuper/protocol";
 import { createContext, type ReactNode, use, useEffect, useMemo, useState } from "react";
 import { bytesToHex } from "viem";
+import type { AppNetwork } from "../network/load-network.ts";
 import { useNetwork } from "../network/network-provider.tsx";
 import {
   eraseKey,
@@ -48,19 +49,26 @@ const withSignedOutKeys = (deployment: Deployment, current: StoredKey | undefine
   others: readSignedOutKeys(deployment, current),
 });
 
+/** A lab member's key is not stored, because another account could later serve a page at the same port. */
+function signedInKey({ deployment, memberKeys = [] }: AppNetwork): StoredKey | undefined {
+  const secret = memberKeys.at(-1);
+  return readKey(deployment) ?? (secret && { secret, isSafe: true, former: memberKeys.slice(0, -1) });
+}
+
 /** Provides this browser's spending key, which survives a reload and stays in sync across tabs. */
 export function KeyProvider({ children }: { children: ReactNode }) {
-  const { deployment } = useNetwork();
-  const [{ current, others }, setKept] = useState(() => withSignedOutKeys(deployment, readKey(deployment)));
+  const network = useNetwork();
+  const { deployment } = network;
+  const [{ current, others }, setKept] = useState(() => withSignedOutKeys(deployment, signedInKey(network)));
   useEffect(() => {
-    const follow = (): void => setKept(withSignedOutKeys(deployment, readKey(deployment)));
+    const follow = (): void => setKept(withSignedOutKeys(network.deployment, signedInKey(network)));
     const gone = new AbortController();
     const { signal } = gone;
     addEventListener("storage", ({ key }) => isKeyStorageEntry(key) && follow(), { signal });
     // A page receives no storage events while it is in the back/forward cache.
     addEventListener("pageshow", ({ persisted }) => persisted && follow(), { signal });
     return () => gone.abort();
-  }, [deployment]);
+  }, [network]);
   const secret = current?.secret;
   const key = useMemo(() => (secret === undefined ? undefined : spendingKeyOf(secret)), [secret]);
   const former = useMemo(() => (current?.former ?? []).map(spendingKeyOf), [current]);

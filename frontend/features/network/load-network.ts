@@ -6,6 +6,10 @@ import { localMarketAuthHeaders } from "./site-token.ts";
 /** The network file that the website serves. On a local network, it may include a throwaway key with worthless test funds. */
 export interface AppNetwork extends Network {
   readonly burnerKey?: Hex | undefined;
+  /** The keys of the member who runs `dekuper app`: the former ones, and then the current one. */
+  readonly memberKeys?: readonly Hex[];
+  /** The RPCs that tasks are given, where the page uses others. */
+  readonly publicRpcUrls?: string[];
 }
 
 /**
@@ -31,9 +35,20 @@ export async function loadNetwork(signal: AbortSignal): Promise<AppNetwork | nul
     });
   }
   const network = parseNetwork(content, "/network.json");
-  const { burnerKey } = content as { burnerKey?: unknown };
-  const isKey = isHex(burnerKey) && size(burnerKey) === 32;
-  return network.local && LOCAL_CHAIN_IDS.has(network.deployment.chainId) && isKey
+  const { burnerKey, memberKeys } = content as { burnerKey?: unknown; memberKeys?: unknown };
+  if (network.lab !== undefined && globalThis.location?.hostname === "127.0.0.1")
+    return {
+      ...network,
+      // Only `dekuper app` can check the lab's certificate.
+      rpcUrls: network.rpcUrls.map((url) =>
+        url === `${network.lab?.url}/rpc` ? `${location.origin}/rpc` : url,
+      ),
+      publicRpcUrls: network.rpcUrls,
+      memberKeys: Array.isArray(memberKeys) ? memberKeys.filter(isKey) : [],
+    };
+  return network.local && LOCAL_CHAIN_IDS.has(network.deployment.chainId) && isKey(burnerKey)
     ? { ...network, burnerKey }
     : network;
 }
+
+const isKey = (value: unknown): value is Hex => isHex(value) && size(value) === 32;

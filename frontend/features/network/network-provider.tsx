@@ -35,8 +35,10 @@ function NetworkLoader({ children }: { children: ReactNode }) {
   });
   // Pasting a link that differs only in its `#token` does not reload the page, so retry when the fragment changes.
   useEffect(() => {
-    if (error === null) return;
-    const retry = () => void refetch();
+    const retry = () => {
+      if (error !== null) void refetch();
+      else if (location.hash.startsWith("#token=")) location.reload();
+    };
     addEventListener("hashchange", retry);
     return () => removeEventListener("hashchange", retry);
   }, [error, refetch]);

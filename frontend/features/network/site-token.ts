@@ -1,7 +1,7 @@
 const STORAGE_KEY = "dekuper.site-token";
 
 /**
- * Returns the authorization header that a light local market requires for its network file. The token arrives once in the
+ * Returns the authorization header with which a light local market or `dekuper app` gives out a key. The token arrives once in the
  * URL fragment, and is saved in localStorage. A cookie would be sent to every port of this machine.
  */
 export function localMarketAuthHeaders(): Record<string, string> {

@@ -35,7 +35,7 @@ function ProvidePageContent() {
   const { query } = useRouter();
   const { address } = useWallet();
   const token = usePaymentToken();
-  const { chart, light } = useNetwork();
+  const { chart, light, lab } = useNetwork();
   const peers = usePresence();
   const models = gpuModelsOf(useNodes().data ?? [], peers.presence).filter(({ model }) => model !== "");
   const [typed, setTyped] = useState<string>();
@@ -91,6 +91,12 @@ function ProvidePageContent() {
       {address === undefined && owned}
       {light ? (
         <p className="muted">No other node can join a light local market.</p>
+      ) : lab ? (
+        <Card className="stack">
+          <h2>Add a workstation</h2>
+          <p>Ask your lab's founder for an invitation, and run this on the workstation.</p>
+          <Snippet text="sudo dekuper node join INVITATION" />
+        </Card>
       ) : (
         <Card className="stack">
           <h2>Start a node</h2>
