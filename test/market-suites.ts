@@ -160,7 +160,7 @@ export const marketSuites: readonly Suite[] = [
   eachFile({
     group: "lab",
     files: ["test/lab/*.slow.test.ts"],
-    needs: [...realPods, "geth", "program:ip", "program:systemd-analyze"],
+    needs: [...realPods, "geth", "program:ip", "program:systemd-analyze", "chromium"],
   }),
   eachFile(
     { group: "bench", files: ["bench/test/*.slow.test.ts"], needs: realPods },
