@@ -2,6 +2,7 @@
 
 export { allowanceRegistryAbi } from "./abi/allowanceRegistry.ts";
 export { endorsementRegistryAbi } from "./abi/endorsementRegistry.ts";
+export { addressScopeOf } from "./base/address-scope.ts";
 export {
   inTaskFile,
   locationPrefix,
@@ -82,6 +83,7 @@ export {
   hubFileUrl,
   listHubFiles,
 } from "./task/hub-listing.ts";
+export { isLabImage, LAB_REGISTRY } from "./task/image.ts";
 export { MAX_NOTE_BYTES, type RunNote, runNoteSchema } from "./task/note.ts";
 export { describeGpu, markSimulated } from "./task/resources.ts";
 export { MAX_LONG_GRACE_SECONDS } from "./task/spec.ts";

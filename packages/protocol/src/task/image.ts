@@ -15,6 +15,14 @@ export interface RegistryLogin {
   readonly password: string;
 }
 
+/**
+ * The host in the references of a lab's own images. Clusters map it to the lab's URL, whose host may be an IP address or a
+ * single word.
+ */
+export const LAB_REGISTRY = "lab.dekuper.internal";
+
+export const isLabImage = (reference: string): boolean => reference.startsWith(`${LAB_REGISTRY}/`);
+
 const REGISTRY_HOST_PATTERN =
   "(?:[a-z0-9](?:[a-z0-9-]*[a-z0-9])?(?:\\.[a-z0-9](?:[a-z0-9-]*[a-z0-9])?)+(?::\\d{1,5})?|localhost)";
 const REPOSITORY_PATTERN = "[a-z0-9]+(?:[._-]+[a-z0-9]+)*(?:/[a-z0-9]+(?:[._-]+[a-z0-9]+)*)*";

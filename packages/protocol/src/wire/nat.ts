@@ -11,7 +11,8 @@ const PUBLIC_STUN_SERVERS = ["stun.cloudflare.com:3478", "stun.l.google.com:1930
 /** Returns the WebRTC configuration for a network. By default, a local network uses no public STUN servers. */
 export function rtcConfigurationOf({
   local,
-  stunServers = local ? [] : PUBLIC_STUN_SERVERS,
-}: Pick<Network, "local" | "stunServers">): { iceServers: { urls: string }[] } {
+  lab,
+  stunServers = local || lab ? [] : PUBLIC_STUN_SERVERS,
+}: Pick<Network, "local" | "lab" | "stunServers">): { iceServers: { urls: string }[] } {
   return { iceServers: stunServers.map((server) => ({ urls: `stun:${server}` })) };
 }

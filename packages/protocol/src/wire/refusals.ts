@@ -45,6 +45,7 @@ const refusalMessages = (needs: string, has: string, symbol: string) =>
     prepaid: `${has} s are prepaid, the node wants ${needs} s`,
     balance: `the account's free balance is ${inTokens(has, symbol)}, the prepaid time costs ${inTokens(needs, symbol)}`,
     "not-served": "the node serves only the accounts that its owner lists",
+    "not-member": "this account is not a member of the lab; ask its founder for an invitation",
     "not-prepared": "the node has not prepared this order",
     "no-links": "the node does not connect its workers to those of other providers",
     "busy-measuring": "the node has too many connections to measure",
@@ -68,6 +69,7 @@ const refusalMessages = (needs: string, has: string, symbol: string) =>
     draining: "the node is drained for maintenance",
     "no-machines": "none of the node's machines is ready",
     "not-registered": "the node is not registered yet",
+    "not-endorsed": "the lab's founder does not endorse the node",
     "test-failed": "the node's cluster has failed its test",
     untested: "the node is testing its cluster",
     "gas-too-dear": "gas costs more than the node's owner allows",
@@ -109,6 +111,7 @@ const transientReasons: ReadonlySet<string> = new Set<RefusalReason>([
   "cluster-unauthorized",
   "draining",
   "not-registered",
+  "not-endorsed",
   "untested",
 ]);
 
