@@ -1,6 +1,8 @@
 /** The gate of gate.ts on Kubernetes: an admission policy gives pods a scheduling gate, which this controller removes. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ApiClient } from "../control-plane/api-client.ts";
+import { nodePath } from "../control-plane/node.ts";
 import { GPU_RESOURCE } from "../devices/gpus.ts";
 import type { ClusterLayout } from "../layout.ts";
 import type { ClusterSettings } from "../settings.ts";
@@ -12,14 +14,15 @@ interface Pod {
   spec: { schedulingGates?: { name: string }[]; containers: { image: string }[] };
 }
 
+/** Also the label that tells the daemon that this machine adds CUDA to the torch image. */
 const GATE = "dekuper.io/cuda-torch";
 const POLICY = "dekuper-cuda-torch";
 const ADMISSION = "admissionregistration.k8s.io";
 const POLL_MS = 500;
 
 /** Returns the torch image, if the cluster needs a CUDA variant of it. Only the first machine can have real GPUs. */
-const baseImageOf = ({ gpus, images }: ClusterSettings): string | undefined =>
-  gpus?.real && images.find(({ name }) => name === "torch")?.reference;
+const baseImageOf = ({ gpus, images, registry }: ClusterSettings): string | undefined =>
+  gpus?.real && (registry?.images.torch ?? images.find(({ name }) => name === "torch")?.reference);
 
 /** Mutating admission policies are a beta in conda's Kubernetes 1.34, and stable from 1.36. */
 export function admissionFlags(settings: ClusterSettings): string[] {
@@ -41,6 +44,11 @@ export async function applyGatePolicy(api: ApiClient, settings: ClusterSettings)
     });
   await apply("mutatingadmissionpolicies", "MutatingAdmissionPolicy", policyFor(image));
   await apply("mutatingadmissionpolicybindings", "MutatingAdmissionPolicyBinding", { policyName: POLICY });
+  await api.call(nodePath(settings.name), {
+    method: "PATCH",
+    contentType: "application/merge-patch+json",
+    body: { metadata: { labels: { [GATE]: "true" } } },
+  });
   const containers = [{ name: "main", image, resources: { limits: { [GPU_RESOURCE]: "1" } } }];
   const body = { metadata: { name: POLICY }, spec: { containers } };
   return isGated(await api.call("/api/v1/namespaces/default/pods?dryRun=All", { method: "POST", body }));

@@ -10,11 +10,11 @@ import { basename, dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { pack } from "tar-stream";
 import type { CacheOptions } from "../build/make-once.ts";
+import { type Ctr, ctrOf, pinImage } from "../images/ctr.ts";
 import { importImage } from "../images/image-store.ts";
-import { header, type Layer, layerOf, writeOciArchive } from "../images/oci-archive.ts";
+import { digestOf, header, type Layer, layerOf, writeOciArchive } from "../images/oci-archive.ts";
 import { PYTHON, SITE } from "../images/torch-layer.ts";
 import type { ClusterLayout } from "../layout.ts";
-import { runCommand } from "../machine/command.ts";
 import { ensureTool } from "../tools/install.ts";
 import { lockFileOf, type TorchBuild } from "./builds.ts";
 import INSTALLER from "./python.conda.json" with { type: "json" };
@@ -30,16 +30,13 @@ export interface CudaImageOptions extends CacheOptions {
 const NAME = "torch-cuda";
 const REPLACED = [`{${SITE},usr/lib/python3/dist-packages}/${TORCH_ENTRIES}`];
 
-type Ctr = (...args: string[]) => Promise<string>;
-
 /** Returns the variant's reference by digest. */
 export async function addCudaImage(build: TorchBuild, options: CudaImageOptions): Promise<string> {
   const { binDir, layout } = options;
   const wheels = await ensureWheels(build, await ensureTool(INSTALLER, options), options);
-  const ctr: Ctr = (...args) =>
-    runCommand(join(binDir, "ctr"), ["--address", layout.containerdSocket, "--namespace", "k8s.io", ...args]);
-  const manifest = JSON.parse(await ctr("content", "get", options.base.replace(/.*@/, "")));
-  const { config } = JSON.parse(await ctr("content", "get", manifest.config.digest));
+  const ctr = ctrOf(binDir, layout.containerdSocket);
+  const manifest = JSON.parse(await ctr(["content", "get", digestOf(options.base)]));
+  const { config } = JSON.parse(await ctr(["content", "get", manifest.config.digest]));
   const base: Layer = manifest.layers[0];
 
   await using scratch = await mkdtempDisposable(join(layout.stateDir, `${NAME}-`));
@@ -51,6 +48,7 @@ export async function addCudaImage(build: TorchBuild, options: CudaImageOptions)
   await writeLayer(layerFile, build, await folderOfSnapshot(ctr, base.digest));
   const reference = `localhost/${NAME}@${await writeOciArchive({ layerFile, base, config, tag, output: tar })}`;
   await importImage(binDir, layout.containerdSocket, { name: NAME, tar, tag, reference });
+  await pinImage(ctr, reference);
 
   const chainId = `sha256:${hash("sha256", `${base.digest} ${(await layerOf(layerFile)).digest}`)}`;
   await linkInto(wheels, join(await folderOfSnapshot(ctr, chainId), SITE));
@@ -70,7 +68,7 @@ async function writeLayer(output: string, build: TorchBuild, baseRoot: string): 
 /** A view of a snapshot binds its folder, or has it as the top of an overlay. containerd's garbage collector removes the view. */
 async function folderOfSnapshot(ctr: Ctr, chainId: string): Promise<string> {
   const [{ Source, Options }]: [{ Source: string; Options: string[] }] = JSON.parse(
-    await ctr("snapshots", "view", "--mounts", randomUUID(), chainId),
+    await ctr(["snapshots", "view", "--mounts", randomUUID(), chainId]),
   );
   return /^lowerdir=([^:\n]+)/m.exec(Options.join("\n"))?.[1] ?? Source;
 }

@@ -6,19 +6,17 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { type CacheOptions, makeOnce } from "../build/make-once.ts";
 import { KubernetesError } from "../errors.ts";
-import { type CommandOptions, endingWithUs, runCommand, succeeds } from "../machine/command.ts";
+import { endingWithUs, runCommand, succeeds } from "../machine/command.ts";
 import { stopChild } from "../machine/processes.ts";
 import { tellEachSecond } from "../progress.ts";
 import { type ClusterImage, readJson, writeJson } from "../settings.ts";
-import { COMPRESSED, type Layer, readArchive } from "./oci-archive.ts";
+import { ctrOf, discardLayers } from "./ctr.ts";
+import { COMPRESSED, readArchive } from "./oci-archive.ts";
 
 export interface ImageStoreOptions extends CacheOptions {
   binDir: string;
   images: readonly ClusterImage[];
 }
-
-/** Where the kubelet's images live in containerd. */
-const NAMESPACE = "k8s.io";
 
 const STORE_VERSION = 1;
 
@@ -83,20 +81,14 @@ export async function importImage(
   socket: string,
   { tar, tag, reference }: ClusterImage,
 ): Promise<void> {
-  const ctr = (args: readonly string[], options?: CommandOptions): Promise<string> =>
-    runCommand(join(binDir, "ctr"), ["--address", socket, "--namespace", NAMESPACE, ...args], options);
+  const ctr = ctrOf(binDir, socket);
   await ctr(["images", "import", "--local", "--snapshotter", "overlayfs", "-"], { input: readArchive(tar) });
   await ctr(["images", "tag", "--force", tag, reference]);
-  if (!tar.endsWith(COMPRESSED)) return;
-  // Pods need only the unpacked snapshot. The blob's file goes at the next garbage collection, which `--sync` runs.
-  const { layers }: { layers: Layer[] } = JSON.parse(
-    await ctr(["content", "get", reference.replace(/.*@/, "")]),
-  );
-  await ctr(["content", "delete", ...layers.map(({ digest }) => digest)]);
-  await ctr(["leases", "delete", "--sync", (await ctr(["leases", "create"])).trim()]);
+  if (tar.endsWith(COMPRESSED)) await discardLayers(ctr, reference);
 }
 
-async function withContainerd(
+/** Runs a containerd without Kubernetes on `rootDir` while `use` runs. */
+export async function withContainerd(
   binDir: string,
   rootDir: string,
   runDir: string,

@@ -3,7 +3,7 @@ import { createReadStream, createWriteStream, statSync } from "node:fs";
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { constants, createZstdCompress, createZstdDecompress } from "node:zlib";
-import { type Header, pack } from "tar-stream";
+import { extract, type Header, pack } from "tar-stream";
 
 export interface ImageConfig {
   Env?: string[];
@@ -94,6 +94,25 @@ export function readArchive(path: string): Readable {
   const plain = createZstdDecompress({ chunkSize: CHUNK_BYTES }).once("close", () => file.destroy());
   return file.once("error", (error) => plain.destroy(error)).pipe(plain);
 }
+
+/** Yields an archive's manifest, configuration and top layer. Read each to its end before asking for the next. */
+export async function* readBlobs(
+  path: string,
+): AsyncGenerator<{ digest: string; content: AsyncIterable<Uint8Array> }> {
+  const [archive, entries] = [readArchive(path), extract()];
+  archive.on("error", (error) => entries.destroy(error)).pipe(entries);
+  try {
+    for await (const entry of entries) {
+      const [, hex] = /^blobs\/sha256\/([0-9a-f]{64})$/.exec(entry.header.name) ?? [];
+      if (hex === undefined) entry.resume();
+      else yield { digest: `sha256:${hex}`, content: entry as AsyncIterable<Uint8Array> };
+    }
+  } finally {
+    archive.destroy();
+  }
+}
+
+export const digestOf = (reference: string): string => reference.replace(/.*@/, "");
 
 /** Returns a file's tar header without values that differ between machines. */
 export function header(name: string, fields: Partial<Header> = {}): Partial<Header> & { name: string } {

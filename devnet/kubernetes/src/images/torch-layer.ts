@@ -3,7 +3,8 @@ import { linkSync, readFileSync, renameSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type CacheOptions, makeOnce } from "../build/make-once.ts";
-import { runCommand } from "../machine/command.ts";
+import { KubernetesError } from "../errors.ts";
+import { findExecutable, runCommand } from "../machine/command.ts";
 import type { Progress } from "../progress.ts";
 import { STABLE_SUITE, withStableSource } from "../tools/debian.ts";
 
@@ -155,6 +156,10 @@ async function bootstrap(
   onLine: Progress,
   signal?: AbortSignal,
 ): Promise<void> {
+  if (process.getuid?.() !== 0 || findExecutable(["mmdebstrap"], process.env) === undefined)
+    throw new KubernetesError("TOOL_MISSING", "building the torch image needs root and mmdebstrap", {
+      hint: "install mmdebstrap and python3-pip with apt, and run the command with sudo",
+    });
   await withStableSource((source) =>
     runCommand("mmdebstrap", torchArguments(source, output), {
       onLine: (line) =>
