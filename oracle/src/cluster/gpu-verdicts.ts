@@ -11,6 +11,8 @@ export const HOSTNAME_LABEL = "kubernetes.io/hostname";
 export const SIMULATED_GPUS_LABEL = "dekuper.io/simulated-gpus";
 /** The label on machines whose GPUs go only to tasks that name their model. */
 export const GPUS_BY_NAME_LABEL = "dekuper.io/gpus-by-name";
+/** The label on machines of the embedded cluster that give GPU pods a CUDA variant of the market's torch image. */
+const CUDA_TORCH_LABEL = "dekuper.io/cuda-torch";
 
 export interface GpuVerdict {
   /** `untested` means that a pod can get the GPUs, but no test kernel has run on them yet. */
@@ -30,6 +32,7 @@ export interface GpuSet {
   readonly id: string;
   readonly host: string;
   readonly isSimulated: boolean;
+  readonly addsCudaTorch?: boolean;
   /** How many whole GPUs the kubelet offers, free or not. */
   readonly wholeGpus?: number | undefined;
 }
@@ -51,7 +54,13 @@ export function gpuSetOf(node: KubeNodeJson): GpuSet {
     driverCudaVersionOf(node)?.version,
   ]);
   const wholeGpus = gpuKindsOf(node).find((kind) => !isMigSlice(kind))?.count;
-  return { id, host, wholeGpus, isSimulated: labels[SIMULATED_GPUS_LABEL] === "true" };
+  return {
+    id,
+    host,
+    wholeGpus,
+    isSimulated: labels[SIMULATED_GPUS_LABEL] === "true",
+    ...(labels[CUDA_TORCH_LABEL] === "true" && { addsCudaTorch: true }),
+  };
 }
 
 /** GPUs of one kind. If they were measured, `labelled` is what the machine's labels say about them. */

@@ -27,7 +27,7 @@ export interface ExtensionSignerDeps {
   readonly reader: Pick<ChainReader, "now">;
   readonly health: Pick<Health, "problems">;
   readonly gas: Pick<GasWatch, "refusalOf">;
-  readonly accounts: Pick<Accounts, "isServed">;
+  readonly accounts: Pick<Accounts, "refusalOf">;
   readonly capacity: Pick<Capacity, "read">;
   readonly controllerSlots?: ControllerSlots | undefined;
   readonly signal: AbortSignal;
@@ -85,7 +85,8 @@ export class ExtensionSigner {
     const problem = health.problems.find(({ reason }) => !NEW_ORDER_ONLY_PROBLEMS.has(reason));
     if (problem !== undefined) return { reason: problem.reason };
     if (terms === undefined || seen?.features === undefined) return { reason: "not-ready" };
-    if (!(await this.deps.accounts.isServed(consumer, consumers))) return { reason: "not-served" };
+    const unserved = await this.deps.accounts.refusalOf(consumer, consumers);
+    if (unserved !== undefined) return unserved;
     const hasControllerSlot = getsControllerSlot(envelope, this.deps.controllerSlots);
     const [choice] = placementOptionsFor(
       envelope.resources,

@@ -1,6 +1,7 @@
-import { type Deployment, isOpenAllowance, paymentEscrowAbi } from "@dekuper/protocol";
+import { type Deployment, isOpenAllowance, paymentEscrowAbi, type Refusal } from "@dekuper/protocol";
 import { type Address, getAddress } from "viem";
 import { type RpcSet, readAgreed } from "../chain/agreement.ts";
+import type { LabRoster } from "../chain/lab-roster.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { AccessPolicy } from "../peers/peer.ts";
 import type { DiskAllocator } from "../storage/disk/disk-capacity.ts";
@@ -12,21 +13,24 @@ const MAX_CACHE_ENTRIES = 1_024;
 
 type ContractAddresses = Pick<Deployment, "paymentEscrow" | "taskRegistry" | "token" | "allowanceRegistry">;
 
-/** Reads consumers' escrow balances, and checks which account an allowance belongs to. */
+/** Reads consumers' escrow balances, and decides which accounts may order. */
 export class Accounts {
   private readonly reader: Pick<ChainReader, "read"> & RpcSet;
   private readonly deployment: ContractAddresses;
   private readonly clock: { now(): number };
+  private readonly roster: Pick<LabRoster, "read"> | undefined;
   private readonly answers = new Map<string, { readonly at: number; readonly answer: Promise<unknown> }>();
 
   constructor(
     reader: Pick<ChainReader, "read"> & RpcSet,
     deployment: ContractAddresses,
     clock: { now(): number },
+    roster?: Pick<LabRoster, "read">,
   ) {
     this.reader = reader;
     this.deployment = deployment;
     this.clock = clock;
+    this.roster = roster;
   }
 
   /** Returns an account's available escrow balance, in token base units. Throws `RPC_UNAVAILABLE`. */
@@ -45,17 +49,44 @@ export class Accounts {
   }
 
   /**
+   * Returns why an account may not order or extend. Both take the node's signature, so nobody can bypass this on the chain. In a
+   * lab, `consumers` narrows the members down. Throws `RPC_UNAVAILABLE`.
+   */
+  async refusalOf(
+    consumer: Address,
+    consumers: readonly Address[] | undefined,
+  ): Promise<Refusal | undefined> {
+    if (!(await this.isMember(consumer))) return { reason: "not-member" };
+    return (await this.isServed(consumer, consumers)) ? undefined : { reason: "not-served" };
+  }
+
+  /**
    * Tells whether an account is on the `consumers` allowlist, or descends from such an account through open allowances. Without an
    * allowlist, every account is served. Throws `RPC_UNAVAILABLE`.
    */
   async isServed(consumer: Address, consumers: readonly Address[] | undefined): Promise<boolean> {
     if (consumers === undefined || consumers.includes(consumer)) return true;
-    return this.cached(`served ${consumer}`, () =>
-      readAgreed(this.reader, {
-        what: "whose allowance this account is",
-        read: (client) => isOpenAllowance(client, this.deployment, consumer, consumers),
-      }),
-    );
+    return this.cached(`served ${consumer}`, () => this.isAllowanceOf(consumer, consumers));
+  }
+
+  private async isMember(consumer: Address): Promise<boolean> {
+    const { roster } = this;
+    if (roster === undefined) return true;
+    const account = getAddress(consumer);
+    return this.cached(`member ${account}`, async () => {
+      const { members, formerMembers } = await roster.read();
+      return (
+        members.includes(account) ||
+        (!formerMembers.includes(account) && this.isAllowanceOf(account, members))
+      );
+    });
+  }
+
+  private isAllowanceOf(account: Address, parents: readonly Address[]): Promise<boolean> {
+    return readAgreed(this.reader, {
+      what: "whose allowance this account is",
+      read: (client) => isOpenAllowance(client, this.deployment, account, parents),
+    });
   }
 
   private cached<Answer>(name: string, read: () => Promise<Answer>): Promise<Answer> {

@@ -1,4 +1,5 @@
 import { isDekuperError, parseImage, type Refusal } from "@dekuper/protocol";
+import { isLabImage } from "@dekuper/protocol/internal";
 import { findImage, type RegistryImage } from "@dekuper/protocol/node";
 import type { Clock } from "../base/clock.ts";
 import type { ClusterDriver, ClusterImages } from "../cluster/driver.ts";
@@ -11,6 +12,8 @@ export interface ImageCheckerDeps {
   readonly clock: Pick<Clock, "now">;
   readonly settings: {
     readonly isLocalNetwork: boolean;
+    /** The network file's images. */
+    readonly marketImages?: readonly string[];
     readonly imageHosts: readonly string[];
     readonly maxImageBytes: number;
   };
@@ -56,6 +59,7 @@ export class ImageChecker {
    * request's, because several requests may share the result.
    */
   async find(image: string, signal: AbortSignal): Promise<ImageCheckResult> {
+    if (isLabImage(image)) return this.findLabImage(image, signal);
     const { imageHosts, isLocalNetwork } = this.deps.settings;
     const { host } = parseImage(image);
     const isLocal = host === "localhost";
@@ -74,9 +78,20 @@ export class ImageChecker {
   /** Like `find`, but also queries the registry, because an image on a machine may be another consumer's private image. */
   async check(image: string, signal: AbortSignal): Promise<ImageCheckResult> {
     const found = await this.find(image, signal);
-    if ("refused" in found || parseImage(image).host === "localhost") return found;
+    if ("refused" in found || isLabImage(image) || parseImage(image).host === "localhost") return found;
     const known = await this.ofRegistry(image, found.isHere, signal);
     return "refused" in known ? known : found;
+  }
+
+  /** A lab's registry has only what its founder built, so nobody asks it, and it may be down. */
+  private async findLabImage(image: string, signal: AbortSignal): Promise<ImageCheckResult> {
+    const isHere = await this.clusterImages(signal).then(
+      ({ names }) => names.has(image),
+      () => false, // an unreachable cluster is reported elsewhere
+    );
+    return isHere || this.deps.settings.marketImages?.includes(image)
+      ? { isHere }
+      : imageRefusal("image-missing");
   }
 
   private clusterImages(signal: AbortSignal): Promise<ClusterImages> {

@@ -56,7 +56,7 @@ export interface QuoteServiceDeps {
   readonly controllerSlots?: ControllerSlots | undefined;
   readonly room: Pick<DiskAllocator, "refusalOf" | "spareStorageOf">;
   readonly gas: Pick<GasWatch, "refusalOf">;
-  readonly accounts: Pick<Accounts, "freeOf" | "isServed">;
+  readonly accounts: Pick<Accounts, "freeOf" | "refusalOf">;
   readonly capacity: Pick<Capacity, "read">;
   readonly images: Pick<ImageChecker, "find" | "check">;
   readonly hosts: Pick<HostCheck, "unreachable">;
@@ -226,8 +226,8 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
   private async judge(envelope: Envelope, consumer?: Address, known?: LeaseRecord): Promise<OfferDecision> {
     const { capacity, links, problem, signal } = this.deps;
     const { consumers, ...settings } = this.deps.settings();
-    if (consumer !== undefined && !(await this.deps.accounts.isServed(consumer, consumers)))
-      return { refused: { reason: "not-served" } };
+    const unserved = consumer && (await this.deps.accounts.refusalOf(consumer, consumers));
+    if (unserved !== undefined) return { refused: unserved };
     this.requireFeatures(envelope);
     if (envelope.mounts !== undefined && !this.deps.volumes.hasRoom(consumer))
       return { refused: { reason: "no-volumes" } };

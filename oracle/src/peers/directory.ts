@@ -134,7 +134,8 @@ export class NodeDirectory implements PeerDirectory {
     return rows;
   }
 
-  private async readInFull(nodes: readonly Address[]): Promise<void> {
+  /** Rereads these nodes' addresses. Throws `RPC_UNAVAILABLE`. */
+  async readInFull(nodes: readonly Address[]): Promise<void> {
     const since = this.deps.reader.now() - MAX_ANNOUNCEMENT_AGE_SECONDS;
     for (let from = 0; from < nodes.length; from += NODE_DETAILS_BATCH_SIZE) {
       const batch = nodes.slice(from, from + NODE_DETAILS_BATCH_SIZE);

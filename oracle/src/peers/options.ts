@@ -73,6 +73,8 @@ export interface PeerNodeOptions {
    * `filesPerDay` is how many bytes of files this node relays for others each day (default 0).
    */
   readonly relay?: { readonly use: "auto" | "always" | "never"; readonly filesPerDay: number };
+  /** Set in a lab, where the node announces this address, and `auto` uses no relays. */
+  readonly labAddress?: (() => Promise<string | undefined>) | undefined;
   /** If set, the node asks the router by UPnP to forward the ports in `listen` and `tcpPorts`. */
   readonly upnp?: { readonly tcpPorts: readonly number[] } | undefined;
   /** Enables WebRTC. The certificate file is created on the first start. */

@@ -206,13 +206,13 @@ export class PeerNode {
     for (const { remoteAddr } of libp2p.getConnections(peer)) {
       const host = directHost(remoteAddr.getComponents());
       if (host === undefined) continue;
-      // A listed node is exempt only on the usual port, which a consumer chooses, and not under a name that a peer has reported.
-      const isExempt =
-        dialPolicy.isListedNode(node) &&
+      // A node's privileges hold only on the usual port, which a consumer chooses, and not under a name that a peer has reported.
+      const multiaddr = remoteAddr.toString();
+      const isItsOwn =
         port === DEFAULT_CHUNK_STORE_PORT &&
-        (isIP(host) > 0 || dialPolicy.isListedAddress(remoteAddr.toString()));
-      if (isExempt || dialPolicy.isLocalNetwork) return host;
-      return (await dialPolicy.resolve(host))[0];
+        (isIP(host) > 0 || dialPolicy.isListedAddress(multiaddr) || dialPolicy.isEndorsedAddress(multiaddr));
+      if (dialPolicy.isLocalNetwork || (isItsOwn && dialPolicy.isListedNode(node))) return host;
+      return (await dialPolicy.resolve(host, isItsOwn && dialPolicy.isEndorsedNode(node)))[0];
     }
     throw peerUnreachableError(node, "can only be reached through a relay");
   }

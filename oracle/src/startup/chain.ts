@@ -7,6 +7,7 @@ import { TransactionQueue } from "../chain/transactions.ts";
 import { GasWatch } from "../offers/availability/gas-watch.ts";
 import { NodeDirectory } from "../peers/directory.ts";
 import type { ChainServices, DaemonContext } from "./components.ts";
+import { followLabRoster } from "./lab-roster.ts";
 
 /** Waits for an RPC server on the expected chain, then creates the services that read from and write to that chain. */
 export async function connectChain(base: DaemonContext): Promise<ChainServices> {
@@ -46,5 +47,7 @@ export async function connectChain(base: DaemonContext): Promise<ChainServices> 
     onLogs: (logs) => base.ledger.paid(logs),
     ...(onStep === undefined ? {} : { onStep }),
   });
-  return { reader, revision, queue, gas, directory: new NodeDirectory({ reader, deployment, clock, log }) };
+  const directory = new NodeDirectory({ reader, deployment, clock, log });
+  const roster = await followLabRoster(base, { reader, directory });
+  return { reader, revision, queue, gas, directory, roster };
 }

@@ -9,6 +9,7 @@ import type { Clock } from "../base/clock.ts";
 import type { Lifetime } from "../base/lifetime.ts";
 import type { OracleLog } from "../base/log.ts";
 import type { Metrics } from "../base/metrics.ts";
+import type { LabRoster } from "../chain/lab-roster.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { TransactionQueue } from "../chain/transactions.ts";
 import type { ClusterDriver } from "../cluster/driver.ts";
@@ -51,6 +52,8 @@ export interface ChainServices {
   readonly gas: GasWatch;
   /** The other nodes of the market. */
   readonly directory: NodeDirectory;
+  /** Undefined unless the market is a lab. */
+  readonly roster: LabRoster | undefined;
 }
 
 export interface ClusterServices {

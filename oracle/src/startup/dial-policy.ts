@@ -10,13 +10,14 @@ const CLUSTER_TIMEOUT_MS = 15_000;
 /** Creates the policy for dialling peers, and keeps it informed of the cluster's and the announced addresses. */
 export async function openDialPolicy(
   { config, network, clock, log, life }: DaemonContext,
-  { directory }: ChainServices,
+  { directory, roster }: ChainServices,
   { driver }: ClusterServices,
 ): Promise<DialPolicy> {
   const policy = new DialPolicy({
     isLocalNetwork: network.local,
     privatePeers: config.privatePeers,
     listedNodes: () => network.providers?.flatMap((node) => directory.find(node) ?? []) ?? [],
+    endorsedNodes: () => roster?.latest.nodes.flatMap((node) => directory.find(node) ?? []) ?? [],
   });
   if (network.local) return policy;
   // After a failure, the source's previous addresses stay closed.

@@ -32,7 +32,7 @@ export function egressAllowlistOf({ allow, sets }: OracleConfig["internet"]): re
 /** Creates the components that answer requests for offers, prepare pods and sign quotes. */
 export function createMarketServices(
   base: DaemonContext,
-  { reader, gas }: ChainServices,
+  { reader, gas, roster }: ChainServices,
   { driver, view, gpuHolds, selfTest }: ClusterServices,
   links: NodeMesh | undefined,
   dialPolicy: DialPolicy,
@@ -41,7 +41,7 @@ export function createMarketServices(
   const { deployment } = network;
   const { leases: journal, account, blobs } = state;
   const shared = { ...base, deployment, account, reader, driver, journal, seen: () => view.leases };
-  const accounts = new Accounts(reader, deployment, clock);
+  const accounts = new Accounts(reader, deployment, clock, roster);
   const capacity = new Capacity({
     ...shared,
     endOf: (lease) => gas.termsOf(lease)?.endsAt,
@@ -119,7 +119,10 @@ export function createMarketServices(
     accounts,
     gas,
     capacity,
-    images: new ImageChecker({ ...shared, settings: { ...config, isLocalNetwork: network.local } }),
+    images: new ImageChecker({
+      ...shared,
+      settings: { ...config, isLocalNetwork: network.local, marketImages: Object.values(network.images) },
+    }),
     slots: new QuoteNonceAllocator(shared),
     pods: waiting,
     controllerSlots: { count: config.controllerSlots, image: network.images.dekuper },

@@ -65,6 +65,7 @@ export async function openMesh(
           (list) => list.length > 0,
         ) ?? [],
       isLocalNetwork: network.local,
+      isLab: network.lab !== undefined,
     });
   const measures = new BandwidthMeter({ door, nodes: directory, node, clock });
   const links = new MeshService({

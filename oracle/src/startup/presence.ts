@@ -19,6 +19,7 @@ import type { RequestHandlers } from "../peers/peer.ts";
 import type { PeerNode } from "../peers/peer-node.ts";
 import { createPeerNode } from "../peers/peer-node.ts";
 import { isLoopback } from "../peers/reach/addresses.ts";
+import { labAddressOf } from "../peers/reach/lab-address.ts";
 import { PeerProber } from "../peers/witness.ts";
 import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
 import type { runLeases } from "./leases.ts";
@@ -37,7 +38,7 @@ export async function startPeerService(
   dialPolicy: DialPolicy,
 ): Promise<PeerNode> {
   const { config, network, state, clock, log, life, metrics, health, ledger } = base;
-  const { deployment } = network;
+  const { deployment, lab } = network;
   const { accounts, desk, volumeService } = market;
   const { leases: journal, blobs } = state;
   const readPolicy = createAccessPolicy(journal, accounts, market.room);
@@ -114,6 +115,7 @@ export async function startPeerService(
     operatorPrivateKey: state.key.reveal() as Hex,
     listen: config.listen,
     announce: config.announce,
+    labAddress: lab && (() => labAddressOf(lab.url)),
     relay: config.relay,
     tls: config.tls,
     upnp: config.upnp

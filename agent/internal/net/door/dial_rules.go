@@ -19,12 +19,36 @@ type dialRules struct {
 	Allowed []netip.Prefix
 	// Listed has the relays of the network file's nodes, each as HOST:PORT.
 	Listed []string
+	// Endorsed has those of a lab's nodes, which may resolve to private addresses.
+	Endorsed []string
+}
+
+var (
+	// sharedRange is that of carrier-grade NAT, which VPNs such as Tailscale use.
+	sharedRange = netip.MustParsePrefix("100.64.0.0/10")
+	// metadataServices has those of Alibaba, Amazon and Google that lie in private ranges.
+	metadataServices = []netip.Prefix{
+		netip.MustParsePrefix("100.100.100.200/32"),
+		netip.MustParsePrefix("fd00:ec2::/32"),
+		netip.MustParsePrefix("fd20:ce::/32"),
+	}
+)
+
+// isLabAddress reports whether a lab's node may have this address. Loopback and link-local ones never qualify.
+func isLabAddress(address netip.Addr) bool {
+	address = address.Unmap()
+	contains := func(prefix netip.Prefix) bool { return prefix.Contains(address) }
+	if address.Zone() != "" || slices.ContainsFunc(metadataServices, contains) {
+		return false
+	}
+	return address.IsPrivate() || contains(sharedRange) || gateway.IsPublic(address)
 }
 
 // allow reports whether the relay may connect to the address that endpoint has resolved to.
 func (r dialRules) allow(endpoint string, address netip.Addr) bool {
 	contains := func(prefix netip.Prefix) bool { return prefix.Contains(gateway.UnwrapIPv4(address)) }
 	return slices.Contains(r.Listed, endpoint) || slices.ContainsFunc(r.Allowed, contains) ||
+		slices.Contains(r.Endorsed, endpoint) && isLabAddress(address) ||
 		gateway.IsPublic(address) && !slices.ContainsFunc(r.Own, contains)
 }
 

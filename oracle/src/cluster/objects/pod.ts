@@ -6,6 +6,7 @@
  */
 
 import { MAX_GRACE_SECONDS, parseImage } from "@dekuper/protocol";
+import { isLabImage } from "@dekuper/protocol/internal";
 import type {
   V1Container,
   V1OwnerReference,
@@ -283,7 +284,9 @@ function agentInstallerContainer(agentImage: string): V1Container {
 
 /** Always pulls a private image, so that the registry checks the credentials even if another consumer's pull has cached it. */
 function pullPolicyOf({ image, isPrivate }: LeasePodsRequest["envelope"]): "Always" | "IfNotPresent" {
-  return isPrivate && parseImage(image).host !== "localhost" ? "Always" : "IfNotPresent";
+  return isPrivate && !isLabImage(image) && parseImage(image).host !== "localhost"
+    ? "Always"
+    : "IfNotPresent";
 }
 
 function mainContainer(

@@ -1,5 +1,5 @@
 import { isDekuperError } from "@dekuper/protocol";
-import { throttlingOf } from "@dekuper/protocol/internal";
+import { isLabImage, throttlingOf } from "@dekuper/protocol/internal";
 import { PROBE_OPERATOR_ADDRESS } from "../../cluster/abilities.ts";
 import { reloadingKubeconfig } from "../../cluster/api/kubeconfig.ts";
 import { KubernetesApi } from "../../cluster/api/kubernetes-api.ts";
@@ -103,6 +103,7 @@ const DEVICE_FAILURE_HINT =
   "Install NVIDIA's container toolkit and restart the container runtime, set `runtimeClass` to its RuntimeClass (or to none, with CDI), or cordon the faulty machine.";
 const KERNEL_FAILURE_HINT =
   "Check `nvidia-smi` and `dmesg` there. After an update of the driver, reboot the machine.";
+const UNFIT_IMAGE_HINT = "The node sells these GPUs only to tasks with another torch.";
 const PULL_FAILURE_HINT = "The machine must be able to pull the market's images, and have the disk for them.";
 
 async function testGpusOnce(
@@ -158,7 +159,7 @@ async function runGpuTestPods(
     startSeconds = 60,
     pullSeconds = startSeconds,
   }: GpuTestOptions,
-  { host, gpus, gpuModel, memoryMiB, isSimulated }: GpuMachine,
+  { host, gpus, gpuModel, memoryMiB, isSimulated, addsCudaTorch }: GpuMachine,
   signal: AbortSignal,
 ): Promise<GpuFindings | undefined> {
   const model = gpuModel || "GPU";
@@ -182,13 +183,23 @@ async function runGpuTestPods(
     });
     const { error, unfit } = kernelResultOf(await kernel.run(signal));
     if (error !== undefined) return failure(`a kernel fails: ${error}`, KERNEL_FAILURE_HINT);
+    if (isLabImage(torchImage) && !addsCudaTorch)
+      return {
+        state: "passed",
+        unfit: { image: torchImage, needs: "a CUDA build", has: "only the CPU build" },
+        check: warned(
+          GPU_CHECK_NAME,
+          `${host}: only the embedded cluster adds CUDA to the lab's PyTorch image`,
+          UNFIT_IMAGE_HINT,
+        ),
+      };
     if (unfit === undefined)
       return { state: "passed", check: passed(GPU_CHECK_NAME, `A kernel runs on ${gpus}x ${model}`) };
     const detail = `${host}: the market's PyTorch image needs ${unfit.needs}, and the ${model} has ${unfit.has}`;
     return {
       state: "passed",
       unfit: { ...unfit, image: torchImage },
-      check: warned(GPU_CHECK_NAME, detail, "The node sells these GPUs only to tasks with another torch."),
+      check: warned(GPU_CHECK_NAME, detail, UNFIT_IMAGE_HINT),
     };
   } catch (error) {
     signal.throwIfAborted();

@@ -25,6 +25,7 @@ export const SUGGESTED_FIXES = {
   "test-failed": "`dekuper node doctor` shows more.",
   untested: "This takes a minute, and a machine for sale with room for three small pods.",
   "not-registered": "It registers by itself, after the test of its cluster.",
+  "not-endorsed": "A new node is endorsed within seconds. A removed one needs a new invitation.",
 } as const;
 export type NotSellingReason = keyof typeof SUGGESTED_FIXES;
 
@@ -53,6 +54,8 @@ export class Health {
   isRegistered = false;
   /** True once the owner has retired the node, after which nobody can order from it. */
   isRetired = false;
+  /** Tells whether the node is in a lab whose founder does not endorse it. */
+  lacksEndorsement: () => boolean = () => false;
   isChainReadable = false;
   isClusterReachable = false;
   isTokenRefused = false;
@@ -109,7 +112,7 @@ export class Health {
       this.gasProblem,
       this.drain && "draining",
       this.testProblem,
-      !this.isRegistered && "not-registered",
+      this.isRegistered ? this.lacksEndorsement() && "not-endorsed" : "not-registered",
     ];
     return reasons.flatMap((reason) =>
       reason

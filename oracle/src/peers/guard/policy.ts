@@ -1,12 +1,14 @@
 /**
  * Decides where peers may make the daemon send packets. Anybody can register a node or call one, and name any address, while
  * the daemon runs behind its provider's firewall. So it connects only to public addresses that are not the provider's own,
- * to the ranges in `privatePeers`, and to what the nodes of the network file have published on the chain.
+ * to the ranges in `privatePeers`, and to what the nodes of the network file have published on the chain. A lab's
+ * endorsed nodes may publish private addresses too, but never loopback or link-local ones.
  */
 
 import { lookup } from "node:dns/promises";
 import { type BlockList, isIP } from "node:net";
 import { DekuperError, type DirectoryNode, isDekuperError } from "@dekuper/protocol";
+import { addressScopeOf } from "@dekuper/protocol/internal";
 import { isPublicAddress } from "@dekuper/protocol/node";
 import type { Address } from "viem";
 import { containsAddress, toBlockList, toCidr } from "../../base/ip-ranges.ts";
@@ -24,6 +26,8 @@ export interface DialPolicyOptions {
   readonly privatePeers?: readonly string[] | undefined;
   /** Returns the registry's entries for the network file's `providers`. */
   readonly listedNodes?: () => readonly DirectoryNode[];
+  /** Returns those of the nodes that a lab's founder endorses. */
+  readonly endorsedNodes?: () => readonly DirectoryNode[];
 }
 
 /** The policy as the mesh relay takes it: see agent/internal/net/README.md. */
@@ -31,6 +35,7 @@ export interface MeshDialRules {
   readonly own: readonly string[];
   readonly allowed: readonly string[];
   readonly listed: readonly string[];
+  readonly endorsed: readonly string[];
 }
 
 export class DialPolicy {
@@ -38,14 +43,21 @@ export class DialPolicy {
   private readonly privatePeers: readonly string[];
   private readonly allowed: BlockList;
   private readonly listedNodes: () => readonly DirectoryNode[];
+  private readonly endorsedNodes: () => readonly DirectoryNode[];
   private readonly ownBySource = new Map<string, readonly string[]>();
   private own: { readonly until: number; readonly ranges: BlockList } | undefined;
 
-  constructor({ isLocalNetwork, privatePeers = [], listedNodes = () => [] }: DialPolicyOptions) {
+  constructor({
+    isLocalNetwork,
+    privatePeers = [],
+    listedNodes = () => [],
+    endorsedNodes = () => [],
+  }: DialPolicyOptions) {
     this.isLocalNetwork = isLocalNetwork;
     this.privatePeers = privatePeers;
     this.allowed = toBlockList(privatePeers);
     this.listedNodes = listedNodes;
+    this.endorsedNodes = endorsedNodes;
   }
 
   /** Replaces the provider's addresses that are known from one source, such as its cluster or its router. */
@@ -66,13 +78,15 @@ export class DialPolicy {
 
   /**
    * Resolves a host, and returns its allowed addresses. Connect to these and never to the name, which may resolve to
-   * something else the next time. Throws `PEER_UNREACHABLE`.
+   * something else the next time. Set `isEndorsed` if host and port are an endorsed node's. Throws `PEER_UNREACHABLE`.
    */
-  async resolve(host: string): Promise<[string, ...string[]]> {
+  async resolve(host: string, isEndorsed = false): Promise<[string, ...string[]]> {
     const found = await lookup(host, { all: true }).catch((cause: unknown) => {
       throw new DekuperError("PEER_UNREACHABLE", `${sanitizeText(host)} cannot be resolved.`, { cause });
     });
-    const [first, ...others] = found.map(({ address }) => address).filter((address) => this.allows(address));
+    const [first, ...others] = found
+      .map(({ address }) => address)
+      .filter((address) => this.allows(address) || (isEndorsed && isLabAddress(address)));
     if (first !== undefined) return [first, ...others];
     // Strangers get to read this message, so it does not say what the name resolves to.
     throw new DekuperError(
@@ -88,10 +102,15 @@ export class DialPolicy {
 
   /** Tells whether a listed node has published this multiaddr. Its peer id proves nothing, because anybody can append it. */
   isListedAddress(multiaddr: string): boolean {
-    const endpointOf = (text: string): string => text.replace(/\/(p2p\/\w+)?$/, "");
-    return this.listedNodes().some(({ multiaddrs }) =>
-      multiaddrs.map(endpointOf).includes(endpointOf(multiaddr)),
-    );
+    return isPublishedBy(this.listedNodes(), multiaddr);
+  }
+
+  isEndorsedNode(node: Address): boolean {
+    return this.endorsedNodes().some((endorsed) => endorsed.node === node);
+  }
+
+  isEndorsedAddress(multiaddr: string): boolean {
+    return isPublishedBy(this.endorsedNodes(), multiaddr);
   }
 
   /** Returns the provider's public addresses, without their subnets. Downloads and bucket uploads avoid them too. */
@@ -105,6 +124,7 @@ export class DialPolicy {
       own: this.ownRanges(),
       allowed: this.privatePeers.map(toCidr),
       listed: this.listedNodes().flatMap(({ links }) => links?.door ?? []),
+      endorsed: this.endorsedNodes().flatMap(({ links }) => links?.door ?? []),
     };
   }
 
@@ -124,6 +144,15 @@ export function refusalIn(error: unknown): DekuperError | undefined {
   if (error instanceof AggregateError) return error.errors.map(refusalIn).find(Boolean);
   return isDekuperError(error) && error.details.setting === SETTING ? error : undefined;
 }
+
+function isPublishedBy(nodes: readonly DirectoryNode[], multiaddr: string): boolean {
+  const endpointOf = (text: string): string => text.replace(/\/(p2p\/\w+)?$/, "");
+  return nodes.some(({ multiaddrs }) => multiaddrs.map(endpointOf).includes(endpointOf(multiaddr)));
+}
+
+/** A campus may give its workstations public addresses in one subnet. */
+const isLabAddress = (address: string): boolean =>
+  addressScopeOf(address) === "private" || isPublicAddress(address);
 
 /** On a network without IPv4, DNS64 wraps each IPv4 address in the prefix of RFC 6052. */
 function withoutNat64(address: string): string {

@@ -34,7 +34,8 @@ export function guarded<Components>(
       transport.dial.bind(transport);
     transport.dial = async (address, options) => {
       if (policy.isLocalNetwork || policy.isListedAddress(address.toString())) return dial(address, options);
-      const checked = await unlessAborted(policy.resolve(hostOf(address)), options.signal);
+      const isEndorsed = policy.isEndorsedAddress(address.toString());
+      const checked = await unlessAborted(policy.resolve(hostOf(address), isEndorsed), options.signal);
       const found = checked.map((ip) => ({ address: ip, family: isIP(ip) }));
       const lookup: LookupFunction = (_, { all }, answer) =>
         process.nextTick(() => (all ? answer(null, found) : answer(null, checked[0], isIP(checked[0]))));

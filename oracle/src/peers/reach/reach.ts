@@ -6,6 +6,7 @@
 
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
+import { addressScopeOf } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import type { DaemonLibp2p } from "../libp2p-node.ts";
 import type { PeerContext } from "../options.ts";
@@ -33,6 +34,7 @@ export class ReachabilityMaintainer {
   private readonly stopped = new AbortController();
   /** The public address of a router that has opened the ports. */
   private router: string | undefined;
+  private labAddress: string | undefined;
   /** The IPv4 address of each announced DNS name, because WebRTC Direct does not accept names. */
   private readonly resolved = new Map<string, string>();
   private certificate: TlsCertificate | undefined;
@@ -58,12 +60,17 @@ export class ReachabilityMaintainer {
       (address) => this.resolved.get(hostOfMultiaddr(address)) ?? hostOfMultiaddr(address),
     );
     const direct = listening.filter(isWebRtcDirect);
+    // A name is not enough in a lab: on the workstation itself, it may resolve to a loopback address.
+    const inLab = named.some((address) => isIP(hostOfMultiaddr(address)) > 0)
+      ? []
+      : listening.filter((address) => hostOfMultiaddr(address) === this.labAddress);
     const plain = [
       ...replaceHosts(
         this.router === undefined ? [] : [this.router],
         listening.filter((address) => !address.includes("/tls/")),
       ),
       ...named,
+      ...inLab,
       ...(named.some(isWebRtcDirect) ? [] : replaceHosts(hosts, direct)),
     ];
     const announce = [
@@ -92,7 +99,9 @@ export class ReachabilityMaintainer {
 
   private get needsRelays(): boolean {
     const { use = "auto" } = this.context.relay ?? {};
-    return use === "always" || (use === "auto" && !this.now.isPublic);
+    return (
+      use === "always" || (use === "auto" && this.context.labAddress === undefined && !this.now.isPublic)
+    );
   }
 
   private async work(): Promise<void> {
@@ -101,9 +110,21 @@ export class ReachabilityMaintainer {
       await Promise.all([this.askRouter(), this.resolveNames()]);
       this.checkCertificate();
     }
+    await this.findLabAddress();
     if (this.needsRelays)
       await this.reservations.tend(this.peer.reservations, this.peer.libp2p.getConnections());
     else this.reservations.clear();
+  }
+
+  /** Looks again whenever the machine has lost the address, as after a new DHCP lease. */
+  private async findLabAddress(): Promise<void> {
+    const { labAddress } = this.context;
+    if (
+      labAddress === undefined ||
+      this.listening.some((address) => hostOfMultiaddr(address) === this.labAddress)
+    )
+      return;
+    this.labAddress = await labAddress();
   }
 
   private async askRouter(): Promise<void> {
@@ -133,7 +154,9 @@ export class ReachabilityMaintainer {
       this.context.announce?.map(hostOfMultiaddr).filter((host) => isIP(host) === 0),
     )) {
       const found = await lookup(name, { family: 4 }).catch(() => undefined); // On failure, keep the previous address.
-      if (found !== undefined) this.resolved.set(name, found.address);
+      if (found === undefined || (this.context.labAddress && addressScopeOf(found.address) === "closed"))
+        continue;
+      this.resolved.set(name, found.address);
     }
   }
 

@@ -44,6 +44,8 @@ export interface NodeDirectory extends PeerDirectory {
   some?(nodes: readonly Address[]): Promise<MarketNode[]>;
   /** @internal */
   readonly endorsements?: ReadEndorsements;
+  /** @internal Tells whether the lab's founder has ever endorsed a node. */
+  wasEndorsed?(node: Address): Promise<boolean>;
 }
 
 /** The summary of a node that the registry's `list` returns. */
@@ -111,6 +113,7 @@ export class NodeReader implements NodeDirectory {
     Address,
     { readonly entry: DirectoryNode | undefined; readonly at: number }
   >();
+  private readonly labNodes = new Set<Address>();
   private ahead: { readonly list: Promise<NodeList>; readonly until: number } | undefined;
 
   constructor(client: PublicClient, network: Network) {
@@ -138,6 +141,17 @@ export class NodeReader implements NodeDirectory {
     const lists = await Promise.all(endorsers.map((one) => registry.by(one, { count: Infinity })));
     return lists.flatMap(({ endorsements }) => endorsements).filter(({ kind }) => kind === "node");
   };
+
+  async wasEndorsed(node: Address): Promise<boolean> {
+    const { lab } = this.network;
+    if (
+      lab !== undefined &&
+      !this.labNodes.has(node) &&
+      (await this.endorsements([lab.founder], [node])).length > 0
+    )
+      this.labNodes.add(node);
+    return this.labNodes.has(node);
+  }
 
   /** Prefetches the node list for the next search. Offers are not read until the search itself. */
   readAhead(): void {

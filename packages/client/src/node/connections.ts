@@ -1,3 +1,4 @@
+import { lookup } from "node:dns/promises";
 import { holdDataChannels, openInThread, useProxy } from "@dekuper/protocol/node";
 import { type ConnectionOptions, createConnections, type PeerConnections } from "../transport/connections.ts";
 import type { LoadWebRtc } from "../transport/webrtc.ts";
@@ -36,6 +37,8 @@ export function createNodeConnections(
       options.userTrust ?? (() => readUserTrust(runsFolder(stateFolder(process.env), options.network))),
     transports: [proxiedTcp, proxiedWebSockets].map(withSocketCleanup),
     webRtc: loadWebRtc,
+    resolveHost: async (host) =>
+      (await lookup(host, { all: true }).catch(() => [])).map(({ address }) => address),
     openPartLine: openChunkConnection,
     openPart: openInThread,
   });

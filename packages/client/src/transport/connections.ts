@@ -47,6 +47,7 @@ import {
 } from "./chunk-connections.ts";
 import type { Dialer } from "./dialer.ts";
 import { FileRoutes } from "./file-routes.ts";
+import type { ResolveHost } from "./lab-guard.ts";
 import { ResumableStream } from "./lasting-stream.ts";
 import type { TransportFactory } from "./libp2p.ts";
 import { isConnectionFailure, RetryBudget, toUnreachableError } from "./retries.ts";
@@ -76,6 +77,8 @@ export interface ConnectionOptions {
    * to transfer files to nodes behind NAT.
    */
   readonly webRtc?: LoadWebRtc | undefined;
+  /** @internal Resolves the names of a lab's nodes. */
+  readonly resolveHost?: ResolveHost | undefined;
   /** Opens a faster connection for file chunks. By default, chunks are sent over libp2p. */
   readonly openPartLine?: OpenChunkConnection | undefined;
   /** Decrypts chunks. By default, they are decrypted on the calling thread. */
@@ -415,10 +418,12 @@ class ConnectionPool {
 
   private dialer(): Promise<Dialer> {
     this.stopped.signal.throwIfAborted();
-    const { directory } = this.options;
+    const { network, directory, resolveHost } = this.options;
+    const wasEndorsed = async (node: Address) => (await directory.wasEndorsed?.(node)) ?? false;
+    const labGuard = network.lab && !network.local ? { wasEndorsed, resolveHost } : undefined;
     const lookUp = (node: Address) => directory.lookUp(node, ADDRESS_MAX_AGE_MS);
     this.starting ??= import("./dialer.ts").then(({ startDialer }) =>
-      startDialer({ ...this.options, lookUp }),
+      startDialer({ ...this.options, lookUp, labGuard }),
     );
     return this.starting;
   }

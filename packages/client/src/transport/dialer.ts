@@ -12,6 +12,7 @@ import { webSockets } from "@libp2p/websockets";
 import { type Multiaddr, multiaddr } from "@multiformats/multiaddr";
 import { base58 } from "@scure/base";
 import { type Address, type Hex, hexToBytes } from "viem";
+import { type LabGuard, permittedAddresses } from "./lab-guard.ts";
 import { type ClientLibp2p, createClientLibp2p, type TransportFactory } from "./libp2p.ts";
 import { PROXY_FAILED } from "./retries.ts";
 import { type LoadWebRtc, webRtcTransports } from "./webrtc.ts";
@@ -25,10 +26,18 @@ export interface DialerOptions {
   /** Default: the transports that work in browsers. */
   readonly transports?: readonly TransportFactory[] | undefined;
   readonly webRtc?: LoadWebRtc | undefined;
+  /** Outside a lab, every address is dialled. */
+  readonly labGuard?: LabGuard | undefined;
 }
 
 /** Starts libp2p. Import this module only when needed, because it loads all of libp2p. */
-export async function startDialer({ network, lookUp, transports, webRtc }: DialerOptions): Promise<Dialer> {
+export async function startDialer({
+  network,
+  lookUp,
+  transports,
+  webRtc,
+  labGuard,
+}: DialerOptions): Promise<Dialer> {
   const topics = Object.values(heartbeatTopics(network.deployment));
   const rtcConfiguration = rtcConfigurationOf(network);
   const all = [
@@ -36,7 +45,7 @@ export async function startDialer({ network, lookUp, transports, webRtc }: Diale
     ...(webRtc ? webRtcTransports(webRtc, { rtcConfiguration }, transports === undefined) : []),
     circuitRelayTransport(),
   ];
-  return new Dialer(await createClientLibp2p(all, topics), lookUp);
+  return new Dialer(await createClientLibp2p(all, topics), lookUp, labGuard);
 }
 
 /**
@@ -46,13 +55,15 @@ export async function startDialer({ network, lookUp, transports, webRtc }: Diale
 export class Dialer {
   readonly libp2p: ClientLibp2p;
   private readonly lookUp: RelayLookup;
+  private readonly labGuard: LabGuard | undefined;
   private readonly dialling = new Map<string, Promise<Connection>>();
   /** Connections reserved for file transfers. Requests avoid them, so that they do not queue behind files. */
   private readonly forFiles = new WeakSet<Connection>();
 
-  constructor(libp2p: ClientLibp2p, lookUp: RelayLookup) {
+  constructor(libp2p: ClientLibp2p, lookUp: RelayLookup, labGuard?: LabGuard) {
     this.libp2p = libp2p;
     this.lookUp = lookUp;
+    this.labGuard = labGuard;
   }
 
   /**
@@ -105,7 +116,10 @@ export class Dialer {
     id: string,
     signal: AbortSignal,
   ): Promise<Connection> {
-    const addresses = multiaddrs.flatMap((text) => parseNodeAddress(text, id) ?? []);
+    const permitted = this.labGuard
+      ? await permittedAddresses({ node, multiaddrs }, this.labGuard)
+      : multiaddrs;
+    const addresses = permitted.flatMap((text) => parseNodeAddress(text, id) ?? []);
     if (addresses.length === 0)
       throw new DekuperError(
         "PEER_UNREACHABLE",
