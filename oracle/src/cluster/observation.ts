@@ -1,5 +1,6 @@
 /** What a driver reports about a lease. */
 import type { LeaseRef } from "@dekuper/protocol";
+import type { WorkerIncident } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import type { GpuDevice } from "./gpu-devices.ts";
 
@@ -34,6 +35,8 @@ export interface WorkerObservation {
   readonly podUid?: string;
   /** Exit code of the command's last attempt, 0 to 255. After a signal, 128 plus its number. */
   readonly exitCode?: number;
+  /** @internal The incidents of that attempt. They belong only in the encrypted result. */
+  readonly incidents?: readonly WorkerIncident[];
 }
 
 /** How an attempt ended. */

@@ -38,7 +38,11 @@ export async function storeAndSignResult(
     const log = await logs.finish(record, seen.workers[rank] ?? { rank }, limit.signal);
     // If the pod agent noticed the full disk before an eviction, it has already said so in the log.
     const isEvicted = record.stopCause === "disk-full" && seen.workers[rank]?.state !== "ended";
-    return { tree: output?.trees[rank] ?? null, log: isEvicted ? withEvictionNotice(log, envelope) : log };
+    return {
+      tree: output?.trees[rank] ?? null,
+      log: isEvicted ? withEvictionNotice(log, envelope) : log,
+      incidents: seen.workers[rank]?.incidents,
+    };
   };
   const pin = `${resultPinPrefix(record, record.round?.number)}logs`;
   const delivery = await storeResultBundle(

@@ -125,6 +125,7 @@ export { type Condition, describeCondition, describeConditionAge } from "./model
 export { describeEnd, describeMove, describeStop, endMessage } from "./model/end-messages.ts";
 export { endKindOf, endRuleOf } from "./model/ends.ts";
 export { describeExposure, type Exposure } from "./model/exposure.ts";
+export { describeIncidents, type Incident } from "./model/incidents.ts";
 export type { InputSummary } from "./model/input-facts.ts";
 export { newSpendingKey, type SpendingKey, spendingKeyOf, taskKeyOf } from "./model/keys.ts";
 export type { FoundOffer, ProviderTrackRecord } from "./model/offer.ts";

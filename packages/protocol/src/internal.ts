@@ -66,6 +66,7 @@ export {
   symlinkContent,
 } from "./receipt/manifest.ts";
 export { IN_TOTO_STATEMENT, type ReceiptSubject, receiptSchema } from "./receipt/schema.ts";
+export { incidentsSchema, type WorkerIncident } from "./sealed/incidents.ts";
 export { parseLongJson } from "./sealed/long-json.ts";
 export { PRIVATE_TREE_PREFIX } from "./sealed/path.ts";
 export { hasPrivateWork, hasSavedWork, MIN_PRIVATE_WORK_BYTES } from "./sealed/private-files.ts";

@@ -1,4 +1,5 @@
 import { FEATURES, type Feature } from "@dekuper/protocol";
+import { incidentsSchema } from "@dekuper/protocol/internal";
 import { z } from "zod";
 import { gpuDeviceSchema } from "../gpu-devices.ts";
 
@@ -36,6 +37,8 @@ export const agentStateSchema = z.object({
    * (torch found no GPU). For any other value, the exit code decides the outcome.
    */
   reason: z.string().optional(),
+  /** Set once the command has ended. They are the consumer's private data, so never log them. */
+  incidents: incidentsSchema.optional(),
   /** Bytes that the command wrote to stdout and stderr. */
   logBytes: z.number().int().min(0),
   /** True if the command may have started writing a checkpoint since the last snapshot. */

@@ -110,7 +110,15 @@ function observeWorker(worker: Worker, place: number): WorkerObservation {
     podName: pod?.metadata?.name,
     podUid: pod?.metadata?.uid,
     exitCode: state?.exitCode,
+    incidents: place < 0 ? undefined : incidentsOf(worker),
   });
+}
+
+/** When the kernel kills a whole container, its cgroup may be gone before the agent has read the count. */
+function incidentsOf({ pod, state }: Worker): WorkerObservation["incidents"] {
+  const isKilled = pod && containerStatusOf(pod, names.main)?.state?.terminated?.reason === "OOMKilled";
+  if (!isKilled || state?.incidents?.some(({ kind }) => kind === "memory-kill")) return state?.incidents;
+  return [{ kind: "memory-kill", count: 1 }, ...(state?.incidents ?? [])];
 }
 
 function phaseOf(worker: Worker): WorkerObservation["state"] {

@@ -8,7 +8,13 @@ import {
   sealBundle,
   type TaskKey,
 } from "@dekuper/protocol";
-import { filesRoot, manifestRoot, type ResultShare, sealBundleWithRoot } from "@dekuper/protocol/internal";
+import {
+  filesRoot,
+  manifestRoot,
+  type ResultShare,
+  sealBundleWithRoot,
+  type WorkerIncident,
+} from "@dekuper/protocol/internal";
 import type { StoredTree } from "../../storage/journal/leases.ts";
 
 /** The output and log of one worker. */
@@ -17,6 +23,7 @@ export interface WorkerResult {
   readonly tree: StoredTree | null;
   /** The worker's log, as a stream of bytes. */
   readonly log: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+  readonly incidents?: readonly WorkerIncident[] | undefined;
 }
 
 /** The encrypted bundle of a run's outputs and logs, stored on the node's disk. */
@@ -47,7 +54,7 @@ export async function storeResultBundle(
   const entries: Bundle["workers"] = [];
   let size = 0;
   for (let rank = 0; rank < workers; rank++) {
-    const { tree, log } = await resultOf(rank);
+    const { tree, log, incidents = [] } = await resultOf(rank);
     const names: Digest[] = [];
     for await (const plain of splitIntoChunks(log)) {
       const { name, bytes } = await key.seal(plain);
@@ -59,6 +66,7 @@ export async function storeResultBundle(
     entries.push({
       ...(tree === null ? {} : { tree: tree.root }),
       ...(names.length === 0 ? {} : { log: names }),
+      ...(incidents.length === 0 ? {} : { incidents: [...incidents] }),
     });
   }
   const { name, bytes } =

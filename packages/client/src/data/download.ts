@@ -22,6 +22,7 @@ import {
 } from "@dekuper/protocol";
 import { streamJsonBytes } from "@dekuper/protocol/internal";
 import { PARALLEL_TRANSFERS, readAhead } from "../base/prefetch.ts";
+import type { Incident } from "../model/incidents.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { DecryptChunk } from "../transport/chunk-connections.ts";
 import { saltOf } from "./checkpoint.ts";
@@ -68,6 +69,8 @@ export interface DownloadSummary {
   readonly unnamed: number;
   /** Files that may be incomplete, because a command had them open for writing during the copy. Omitted if there are none. */
   readonly unfinished?: readonly string[] | undefined;
+  /** Killed processes and lines that could not run, in the last attempt. Omitted if the providers report none. */
+  readonly incidents?: readonly Incident[] | undefined;
   /** What the commands wrote into their home and temporary folders, if anything. `largest` is a path below `private/`. */
   readonly privateFiles?:
     | { readonly count: number; readonly bytes: number; readonly largest: string }
@@ -107,6 +110,7 @@ export async function download(from: {
   const readers = new Map<Digest, ReadPart>();
   const trees = new Map<Digest, OpenedTree>();
   const data: (WorkerData & { readonly root?: Digest })[] = [];
+  const incidents: Incident[] = [];
   await inParallel(sealed, PARALLEL_TRANSFERS, async ({ site, read, list }) => {
     const { workers } = await openBundle(taskKey, list);
     const each = spec === undefined ? workers.length : workersOfSite(spec);
@@ -118,8 +122,9 @@ export async function download(from: {
     await inParallel(
       workers.entries(),
       PARALLEL_TRANSFERS,
-      async ([place, { tree, log = hasLogs ? [] : undefined }]) => {
+      async ([place, { tree, log = hasLogs ? [] : undefined, incidents: own = [] }]) => {
         const rank = site * each + place;
+        incidents.push(...own.map((incident) => ({ ...incident, rank })));
         for (const name of log ?? []) readers.set(name, read);
         if (tree === undefined) return void data.push({ rank, log });
         const cached = indexes.get(tree);
@@ -167,6 +172,7 @@ export async function download(from: {
   );
   return {
     ...summarizePrivate(shadowed.filter(isPrivate)),
+    ...(incidents.length > 0 && { incidents: incidents.sort((one, other) => one.rank - other.rank) }),
     ...(unfinished.length > 0 && { unfinished }),
     files: output.map((file) => ({ path: file.path.slice(OUTPUT_PREFIX.length), size: file.size })),
     skipped,

@@ -13,6 +13,7 @@ import type { SnapshotCopy } from "../lease/watch/copies.ts";
 import type { Condition } from "../model/conditions.ts";
 import type { EndKind } from "../model/ends.ts";
 import type { AnsweredExposure, Holder } from "../model/exposure.ts";
+import type { Incident } from "../model/incidents.ts";
 import type { LeaseVerdict } from "../model/lease-outcome.ts";
 import {
   type KnownRun,
@@ -198,6 +199,8 @@ export interface RunEnd {
   readonly reached?: Reached | undefined;
   /** @internal Set if the last attempt was a restart or a resume, and ended before it showed that it could load its save. */
   readonly briefRestart?: BriefRestart | undefined;
+  /** The incidents of the result, once it is downloaded. */
+  readonly incidents?: readonly Incident[] | undefined;
   /** Why nothing was ordered. */
   readonly error?: StoredError | undefined;
 }

@@ -12,6 +12,7 @@ import { DekuperError } from "../base/errors.ts";
 import { MAX_WORKERS } from "../base/units.ts";
 import { MAX_LEASES } from "../chain/order.ts";
 import { newerThanThis } from "../wire/features.ts";
+import { incidentsSchema } from "./incidents.ts";
 import { MAX_INDEX_CHUNKS, MAX_TREE_ENTRIES } from "./limits.ts";
 import { parseLongJson } from "./long-json.ts";
 import { pathProblem } from "./path.ts";
@@ -148,7 +149,13 @@ const bundleSchema = z.object({
   version: z.literal(1),
   /** One entry per worker, by rank. A worker that wrote no files has no `tree`. `log` lists the chunks of its log in order. */
   workers: z
-    .array(z.object({ tree: hex32.optional(), log: z.array(hex32).max(MAX_LOG_CHUNKS).optional() }))
+    .array(
+      z.object({
+        tree: hex32.optional(),
+        log: z.array(hex32).max(MAX_LOG_CHUNKS).optional(),
+        incidents: incidentsSchema.optional(),
+      }),
+    )
     .max(MAX_WORKERS),
   /** Set for a result that commits to its workers' manifests: see `sealBundleWithRoot`. */
   share: resultShareSchema.optional(),

@@ -128,7 +128,7 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
     })
     .catch((error: unknown) => Promise.reject(withDiskFullHint(error, run)));
   if (delivery === undefined) return undefined;
-  const { statement, ended, keepsUntil } = delivery;
+  const { statement, ended, keepsUntil, incidents } = delivery;
   const status = { result: { statement }, ended };
   await context.update((now) => {
     // A lease that ended for a move or a drain also has a result, but the run may continue elsewhere.
@@ -149,7 +149,14 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
       hasCheckpoint: now.saved?.hasCheckpoint ?? false,
       hasFiles: delivery.files.length > 0 || (delivery.privateFiles?.bytes ?? 0) >= MIN_PRIVATE_WORK_BYTES,
     };
-    return { ...now, end, saved, folder: delivery.folder, isDelivered: true, warmUntil: keepsUntil };
+    return {
+      ...now,
+      end: { ...end, ...(incidents && { incidents }) },
+      saved,
+      folder: delivery.folder,
+      isDelivered: true,
+      warmUntil: keepsUntil,
+    };
   });
   return delivery;
 }

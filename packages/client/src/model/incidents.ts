@@ -1,0 +1,77 @@
+import type { WorkerIncident } from "@dekuper/protocol/internal";
+
+/**
+ * Something that went wrong at a worker, even if the command succeeded. An entry without a name counts those that did not
+ * fit into the list. Later releases may add kinds.
+ */
+export type Incident = WorkerIncident & { readonly rank: number };
+
+interface RunShape {
+  /** With more than one worker, the sentences say where each incident happened. */
+  readonly workers?: number | undefined;
+  /** True if the machine is kept, so that background processes live until its next run. */
+  readonly isKept?: boolean | undefined;
+}
+
+const MAX_LISTED = 8;
+
+/** Describes a run's incidents in a few sentences. Those that several workers share appear once. */
+export function describeIncidents(
+  incidents: readonly Incident[],
+  { workers = 1, isKept = false }: RunShape = {},
+): string[] {
+  const hasPeers = workers > 1 || incidents.some(({ rank }) => rank > 0);
+  const where = (some: readonly Incident[]): string => {
+    const ranks = [...new Set(some.map(({ rank }) => String(rank)))];
+    return hasPeers ? ` on ${ranks.length > 1 ? "workers" : "worker"} ${formatList(ranks)}` : "";
+  };
+  const sentences: string[] = [];
+
+  const kills = incidents.filter((one) => one.kind === "memory-kill");
+  if (kills.length > 0)
+    sentences.push(`The task ran out of memory${where(kills)}, and the kernel killed ${processesIn(kills)}.`);
+
+  const skipped = incidents.filter((one) => one.kind === "not-run");
+  const lines = [...Map.groupBy(skipped, (one) => describeLine(one, "")).values()];
+  for (const same of lines.slice(0, MAX_LISTED))
+    if (same[0]) sentences.push(describeLine(same[0], where(same)));
+  if (lines.length > MAX_LISTED) sentences.push("More lines could not run: see the log.");
+
+  const left = incidents.filter((one) => one.kind === "left-running");
+  if (left.length > 0) {
+    const names = [...Map.groupBy(left, ({ command }) => (command ? `\`${command}\`` : "others")).keys()];
+    const were = totalOf(left) === 1 ? "was" : "were";
+    const fate = isKept ? "will be killed by the next run" : `${were} killed`;
+    sentences.push(
+      `${processesIn(left)} ${were} still running${where(left)} when the command ended, and ${fate}: ${formatList(names)}. ` +
+        "To let background work finish, make the script `wait` for it.",
+    );
+  }
+  return sentences;
+}
+
+function describeLine(
+  { reason, program, path, script, line }: Extract<Incident, { kind: "not-run" }>,
+  where: string,
+): string {
+  if (reason === "failed") return `A task of \`${program}\` failed${where}.`;
+  if (program === undefined && path === undefined) return `More lines could not run${where}: see the log.`;
+  const place =
+    script === undefined ? "A line" : `${line === undefined ? "A line" : `Line ${line}`} of ${script}`;
+  const causes = new Map([
+    ["not-found", `\`${program}\` was not found`],
+    ["not-executable", `\`${program}\` is not executable`],
+    ["unsupported", `\`${program}\` is not supported`],
+    ["no-path", `${path} could not be opened`],
+  ]);
+  return `${place} could not run${where}: ${causes.get(reason ?? "") ?? program ?? path}.`;
+}
+
+const totalOf = (some: readonly Incident[]): number => some.reduce((sum, { count }) => sum + count, 0);
+
+const processesIn = (some: readonly Incident[]): string =>
+  totalOf(some) === 1 ? "1 process" : `${totalOf(some)} processes`;
+
+const formatList = (names: readonly string[]): string =>
+  names.slice(0, MAX_LISTED).join(", ") +
+  (names.length > MAX_LISTED ? ` and ${names.length - MAX_LISTED} more` : "");

@@ -1,0 +1,36 @@
+/**
+ * What a pod's agent observed that the exit code does not tell. Incidents name the user's programs and files, so they reach
+ * the client only inside the encrypted result.
+ */
+
+import { z } from "zod";
+import { count, printable } from "../base/codecs.ts";
+
+/** The agent stays below both limits: see agent/internal/incidents. */
+const MAX_INCIDENTS = 32;
+const name = printable(128).optional();
+const times = count(2 ** 32);
+
+const incidentSchema = z.discriminatedUnion("kind", [
+  /** Processes that outlived the command. `command` has the program and its script, but no other arguments. */
+  z.object({ kind: z.literal("left-running"), count: times, command: name }),
+  /** Processes that the kernel killed for lack of memory. */
+  z.object({ kind: z.literal("memory-kill"), count: times }),
+  /** A line of a shell script that did not do its work. */
+  z.object({
+    kind: z.literal("not-run"),
+    count: times,
+    /** `not-found`, `not-executable`, `unsupported` or `failed` with a `program`, and `no-path` with a `path`. */
+    reason: name,
+    program: name,
+    path: name,
+    script: name,
+    line: times.optional(),
+  }),
+]);
+export type WorkerIncident = z.output<typeof incidentSchema>;
+
+/** Skips entries that this release cannot read, because a newer kind must not make a result unreadable. */
+export const incidentsSchema = z
+  .array(z.unknown())
+  .transform((all) => all.slice(0, MAX_INCIDENTS).flatMap((one) => incidentSchema.safeParse(one).data ?? []));
