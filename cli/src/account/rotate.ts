@@ -29,6 +29,11 @@ export async function rotateKey(context: CommandContext, isNew: boolean): Promis
   const file = spendingKeyFile(env);
   const key = isNew ? newSpendingKey() : before;
   if (isNew) {
+    if (market.network.lab !== undefined)
+      context.out.warn(
+        "The new key is not a member of the lab until it joins. " +
+          "Ask the founder for an invitation: `dekuper market invite --name NAME --replace`.",
+      );
     await context.confirm(`Replace the key of ${before.account.address}, and move its money?`);
     writeFileAtomically(formerKeyFile(env, before.account.address), writeKeyFile(before));
     writeFileAtomically(file, writeKeyFile(key));

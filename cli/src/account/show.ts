@@ -1,10 +1,12 @@
 import type { AccountInfo, Market } from "@dekuper/client/internal";
 import {
   ADVISED_ORDERS,
+  addFundsHint,
   chainName,
   chainNameAndId,
   explorerUrl,
   formatCoinNeeded,
+  sendCoinWords,
 } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import { readAddress } from "../arguments.ts";
@@ -67,6 +69,12 @@ export const show: Handler = async (context, [text = ""]) => {
       if (own === undefined) return;
       if (atFormerKeys > 0n) return out.next("dekuper account key --collect");
       const hasMoney = account.free + account.tokens > 0n;
+      if (network.lab !== undefined && (isShort || !hasMoney)) {
+        out.line();
+        if (!hasMoney) out.paragraph(addFundsHint(network, "AMOUNT"));
+        if (isShort) out.paragraph(sendCoinWords(advised, address, network));
+        return;
+      }
       const lacking = [!hasMoney && token.symbol, isShort && `${formatCoinNeeded(advised, network)} for gas`];
       if (isShort || !hasMoney) {
         out.line();

@@ -1,11 +1,12 @@
+import { labHandlerLoader } from "../lab.ts";
 import type { CommandDefinition } from "../run.ts";
 
 export const marketCommands: readonly CommandDefinition[] = [
   {
-    usage: "join <file|url>",
-    about: "check a market's network file against the chain, and remember the market",
+    usage: "join <invitation|file|url>",
+    about: "join a lab by invitation, or any market by its network file",
     options: [["--name <name>", "what to call it here (default: its own name)"]],
-    more: "The first market that you join is used from then on. Join again to get a newer list of providers or images.",
+    more: "`-` reads the invitation from stdin. A lab, or the first market that you join, is used from then on. Join again to get a newer list of providers or images.",
     load: async () => (await import("./join.ts")).join,
   },
   {
@@ -26,8 +27,35 @@ export const marketCommands: readonly CommandDefinition[] = [
     load: async () => (await import("./show.ts")).show,
   },
   {
-    usage: "issue <amount> <address>",
-    about: "put new credits into a member's balance; needs the founder's --key",
+    usage: "invite",
+    about: "invite a member or a workstation to your lab",
+    examples: ["dekuper market invite --name ada --credits 100", "dekuper market invite --node"],
+    options: [
+      ["--name <name>", "who is invited (default with --node: its host name)"],
+      ["--credits <amount>", "what the member starts with (default: 0)"],
+      ["--node", "invite a workstation"],
+      ["--expires <duration>", "how long the invitation is valid (default: 7d)"],
+      ["--replace", "replace this name's lost key or invitation"],
+      ["--list", "list the invitations instead"],
+      ["--revoke <id|name>", "revoke an unused invitation instead"],
+    ],
+    load: labHandlerLoader("membership/commands/invite", "invite"),
+  },
+  {
+    usage: "members",
+    about: "list your lab's members and nodes, with their use",
+    load: labHandlerLoader("membership/commands/members", "members"),
+  },
+  {
+    usage: "remove <name>",
+    about: "remove a member or a node from your lab",
+    more: "That ends new orders, extensions and gas. Credits stay, and results can still be fetched.",
+    load: labHandlerLoader("membership/commands/remove", "remove"),
+  },
+  {
+    usage: "issue <amount> <name|address>",
+    about: "put new credits into a member's balance",
+    more: "Outside a lab, give an address and the founder's --key.",
     options: [["--coin <amount>", "also send this much of the chain's coin, for gas", "0"]],
     load: async () => (await import("./issue.ts")).issue,
   },

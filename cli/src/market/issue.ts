@@ -1,24 +1,57 @@
-import { requireReceiver } from "@dekuper/client/internal";
+import { type Market, requireReceiver } from "@dekuper/client/internal";
 import { DekuperError, parseAmount } from "@dekuper/protocol";
 import { lacksCoin } from "@dekuper/protocol/internal";
-import { parseEther } from "viem";
+import { type Address, parseEther } from "viem";
 import { readAddress } from "../arguments.ts";
+import type { CommandContext } from "../context.ts";
+import { labHandlerLoader } from "../lab.ts";
 import { formatAmount, formatCoin } from "../output/format.ts";
-import type { Handler } from "../run.ts";
+import type { CommandResult, Handler } from "../run.ts";
 
-/** `dekuper market issue AMOUNT ADDRESS`: issues credits straight into an account's balance. Requires the founder's key. */
-export const issue: Handler<{ coin: string }> = async (context, [text = "", address = ""], options) => {
-  const to = readAddress(address, "address");
+export interface IssueOptions {
+  readonly coin: string;
+}
+
+/** `amount` and `coin` are as the user typed them. */
+interface Gift extends IssueOptions {
+  readonly amount: string;
+  /** Signs as `founder`. */
+  readonly market: Market;
+  readonly founder: Address;
+  readonly to: Address;
+  readonly name?: string | undefined;
+  /** Takes turns with other users of the founder's key. */
+  readonly exclusively?: <Result>(send: () => Promise<Result>) => Promise<Result>;
+}
+
+/** `dekuper market issue AMOUNT NAME|ADDRESS`: issues credits straight into an account's balance. Requires the founder's key. */
+export const issue: Handler<IssueOptions> = async (context, args, options) => {
+  const [amount = "", subject = ""] = args;
   if (!/^\d+(\.\d{1,18})?$/.test(options.coin))
     throw new DekuperError(
       "USAGE",
       `--coin: got ${JSON.stringify(options.coin)}, expected an amount such as 0.01.`,
     );
-  const coin = parseEther(options.coin);
-  const { market, owner: founder } = await context.ownersMarket("the market's founder");
+  if (await usesLabKey(context, subject))
+    return (await labHandlerLoader("membership/commands/issue", "issue")())(context, args, options as never);
+  const to = readAddress(subject, "address");
+  const { market, owner } = await context.ownersMarket("the market's founder");
+  return giveCredits(context, { market, founder: owner.account.address, to, amount, coin: options.coin });
+};
+
+/** Only a lab has names, and keeps its founder's key. */
+async function usesLabKey(context: CommandContext, subject: string): Promise<boolean> {
+  const found = await context.findNetwork().catch(() => undefined);
+  const [isLab, isName] = [found?.network.lab !== undefined, !/^0x/i.test(subject)];
+  return context.options.key || context.env.DEKUPER_KEY ? isLab && isName : isLab || isName;
+}
+
+export async function giveCredits(context: CommandContext, gift: Gift): Promise<CommandResult> {
+  const { market, founder: account, to, name = to, exclusively } = gift;
+  const coin = parseEther(gift.coin);
   requireReceiver(market.network, to);
   const { token, issuer } = await market.inspect();
-  const amount = parseAmount(text, token);
+  const amount = parseAmount(gift.amount, token);
   if (amount + coin === 0n) throw new DekuperError("USAGE", "Give an amount above zero, or --coin.");
   if (amount > 0n && issuer === undefined)
     throw new DekuperError(
@@ -29,7 +62,6 @@ export const issue: Handler<{ coin: string }> = async (context, [text = "", addr
       },
     );
   const { network } = market;
-  const account = founder.account.address;
   const [funds, gas] = await Promise.all([market.funds(account), market.coinFor(1)]);
   if (funds.coin < coin + gas)
     throw lacksCoin(network, "give this", { account, has: funds.coin, needs: coin + gas });
@@ -39,15 +71,22 @@ export const issue: Handler<{ coin: string }> = async (context, [text = "", addr
   ];
   const words = gifts.filter(Boolean).join(" and ");
   if (amount > 0n && (await market.node(to).catch(() => undefined)))
-    context.out.warn(`${to} is a node, which orders nothing. Credits belong to its group's account.`);
-  await context.confirm(`Give ${words} to ${to}?`);
+    context.out.warn(`${name} is a node, which orders nothing. Credits belong to its group's account.`);
+  await context.confirm(`Give ${words} to ${name}?`);
   context.progress.step(`giving ${words}`);
-  // An interrupted attempt may have left credits in the founder's wallet, so issue only the difference.
-  if (amount > funds.tokens) await market.issue(amount - funds.tokens, account);
-  const sent = await market.deposit(amount, { to, coin });
+  const send = async () => {
+    // An interrupted attempt may have left credits in the founder's wallet, so issue only the difference.
+    const { tokens } = await market.funds(account);
+    if (amount > tokens) await market.issue(amount - tokens, account);
+    return market.deposit(amount, { to, coin });
+  };
+  const sent = await (exclusively?.(send) ?? send());
   const { free } = await market.funds(to);
   return {
     json: { ...sent, to, amount, coin, free },
-    print: (out) => out.paragraph(`Gave ${words} to ${to}. Its balance is ${formatAmount(free, token)}.`),
+    print: (out) =>
+      out.paragraph(
+        `Gave ${words} to ${name}. ${name === to ? "Its" : "The"} balance is ${formatAmount(free, token)}.`,
+      ),
   };
-};
+}

@@ -1,15 +1,18 @@
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { createMarket, type MarketFacts } from "@dekuper/client/internal";
+import { createMarket, type Market, type MarketFacts } from "@dekuper/client/internal";
 import { DekuperError, LOCAL_CHAIN_IDS, type Network, ownRpcUrls } from "@dekuper/protocol";
 import { chainNameAndId, decodeText, explorerUrl } from "@dekuper/protocol/internal";
+import type { CommandContext } from "../context.ts";
 import { stateFolder } from "../folders.ts";
-import { parseNetworkFile, readNetworkFile } from "../network-file.ts";
-import { plural } from "../output/format.ts";
+import { openSpendingKey } from "../keys.ts";
+import { type NetworkFile, parseNetworkFile, readNetworkFile } from "../network-file.ts";
+import { formatMoney, plural } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
-import type { Handler } from "../run.ts";
+import type { CommandResult, Handler } from "../run.ts";
 import { writeFileAtomically } from "../write-whole.ts";
+import { isInvitation, readInvitation } from "./invitation.ts";
 import {
   knownMarkets,
   LOCAL_MARKET_NAME,
@@ -17,9 +20,9 @@ import {
   readDefaultMarket,
   setDefaultMarket,
 } from "./known-markets.ts";
+import { readResponse } from "./read-response.ts";
+import { fetchLabNetwork, redeemInvitation } from "./redeem.ts";
 
-/** Maximum size of a network file, in bytes. */
-const MAX_NETWORK_FILE_BYTES = 2 ** 20;
 const FETCH_TIMEOUT_MS = 30_000;
 /** A later file may add these contracts, but neither drop nor replace them. */
 const REGISTRIES = [
@@ -27,12 +30,96 @@ const REGISTRIES = [
   { key: "endorsementRegistry", title: "endorsement registry", holds: "revocations" },
 ] as const;
 
-/** `dekuper market join URL|FILE`: checks a market's network file against the chain, and saves it on this machine. */
+/** A market whose network file agrees with its chain. */
+interface CheckedMarket extends NetworkFile {
+  readonly name: string;
+  readonly file: string;
+  readonly market: Market;
+  readonly facts: MarketFacts;
+}
+
+/** `dekuper market join INVITATION|URL|FILE`: checks a market's network file against the chain, and saves it on this machine. */
 export const join: Handler<{ name?: string }> = async (context, [source = ""], options) => {
+  if (isInvitation(source)) return joinLab(context, source, options.name);
   const stateDir = stateFolder(context.env);
   context.progress.step("reading the network file");
-  const { network, content } = parseNetworkFile(await readFileOrUrl(source, context.signal), source);
-  const name = validateMarketName(options.name ?? network.name);
+  const given = parseNetworkFile(await readFileOrUrl(source, context.signal), source);
+  const checked = await checkMarket(context, given, source, options.name);
+  const isFirst =
+    readDefaultMarket(stateDir) === undefined && !knownMarkets(stateDir).includes(LOCAL_MARKET_NAME);
+  const json = saveMarket(stateDir, checked, isFirst);
+  return {
+    json,
+    print: (out) => {
+      const { network, name, facts, market } = checked;
+      printMarket(out, { ...network, name }, facts);
+      out.line();
+      const [rpc = ""] = market.network.rpcUrls;
+      const advice = ownRpcUrls(context.env)
+        ? ""
+        : " The file chose it; DEKUPER_RPC_URL names one that you trust.";
+      out.paragraph(`The contracts are Dekuper's own, says ${new URL(rpc).origin}.${advice}`);
+      out.next(json.isUsed ? "dekuper account" : `dekuper market use ${name}`);
+    },
+  };
+};
+
+/** Uses the invitation up only after every check has passed, and after the key is on disk. */
+async function joinLab(
+  context: CommandContext,
+  argument: string,
+  wanted: string | undefined,
+): Promise<CommandResult> {
+  const { env, out, signal, progress } = context;
+  const stateDir = stateFolder(env);
+  if (argument === "-" && out.isInteractive) out.note("Paste the invitation, and press Enter.");
+  const invitation = await readInvitation(argument, "member", out.streams.stdin, signal);
+  progress.step("reading the network file");
+  const checked = await checkMarket(
+    context,
+    await fetchLabNetwork(invitation, signal),
+    invitation.url,
+    wanted,
+  );
+  const { network, name, market, facts } = checked;
+  progress.clear();
+  const { account } = await openSpendingKey(
+    { file: context.options.key, env, out, signal },
+    { network, stateDir },
+  );
+  progress.step("redeeming the invitation");
+  const { name: member } = await redeemInvitation(invitation, { account }, signal);
+  const before = readDefaultMarket(stateDir) ?? LOCAL_MARKET_NAME;
+  const json = saveMarket(stateDir, checked, true);
+  const { free } = await market.funds(account.address);
+  return {
+    json: { ...json, member, account: account.address, free },
+    print: () => {
+      out.paragraph(
+        `Joined ${out.bold(name)} as ${member}. Your balance is ${formatMoney(free, facts.token)}.`,
+      );
+      if (network.rpcUrls.some((rpc) => new URL(rpc).origin === network.lab?.url))
+        out.paragraph("The founder runs this lab's chain and could rewrite it, so it is for credits only.");
+      else {
+        out.line();
+        printMarket(out, { ...network, name }, facts);
+      }
+      if (before !== name && knownMarkets(stateDir).includes(before))
+        out.paragraph(`Commands now use this market. \`dekuper market use ${before}\` switches back.`);
+      if (env.DEKUPER_NETWORK && env.DEKUPER_NETWORK !== name)
+        out.warn("DEKUPER_NETWORK is set, and takes precedence.");
+      out.next("dekuper run --help", "dekuper app");
+    },
+  };
+}
+
+async function checkMarket(
+  context: CommandContext,
+  { network, content }: NetworkFile,
+  source: string,
+  wanted: string | undefined,
+): Promise<CheckedMarket> {
+  const name = validateMarketName(wanted ?? network.name);
   const { chainId } = network.deployment;
   if (network.local && !LOCAL_CHAIN_IDS.has(chainId))
     throw invalidNetworkFileError(
@@ -45,43 +132,37 @@ export const join: Handler<{ name?: string }> = async (context, [source = ""], o
       source,
       "endorsers",
     );
-  const file = networkFileOf(stateDir, name);
+  const file = networkFileOf(stateFolder(context.env), name);
   const known = existsSync(file) ? await readNetworkFile(file).catch(() => undefined) : undefined;
   if (known !== undefined) requireSameMarket(known.network, network, file, name);
   context.progress.step("checking it against the chain");
-  const own = ownRpcUrls(context.env);
-  const rpcUrls = own ?? network.rpcUrls;
-  const facts = await createMarket({ network: { ...network, rpcUrls } }).inspect();
+  const market = createMarket({
+    network: { ...network, rpcUrls: ownRpcUrls(context.env) ?? network.rpcUrls },
+  });
+  const facts = await market.inspect();
   const loosening = known && describeLoosening(known.network, network, name);
   if (loosening !== undefined) {
     context.out.warn(loosening);
     await context.confirm("Take this file?");
   }
-  const isFirst =
-    readDefaultMarket(stateDir) === undefined && !knownMarkets(stateDir).includes(LOCAL_MARKET_NAME);
+  return { network, content, name, file, market, facts };
+}
+
+/** Returns what `--json` says about the market. */
+function saveMarket(stateDir: string, checked: CheckedMarket, isDefault: boolean): Record<string, unknown> {
+  const { network, content, name, file, facts } = checked;
   writeFileAtomically(file, `${JSON.stringify({ ...content, name }, null, 2)}\n`);
-  if (isFirst) setDefaultMarket(stateDir, name);
-  const isUsed = readDefaultMarket(stateDir) === name;
+  if (isDefault) setDefaultMarket(stateDir, name);
   return {
-    json: {
-      name,
-      file,
-      isUsed,
-      chainId,
-      providers: network.providers ?? null,
-      endorsers: network.endorsers ?? [],
-      ...facts,
-    },
-    print: (out) => {
-      printMarket(out, { ...network, name }, facts);
-      out.line();
-      const [rpc = ""] = rpcUrls;
-      const advice = own === undefined ? " The file chose it; DEKUPER_RPC_URL names one that you trust." : "";
-      out.paragraph(`The contracts are Dekuper's own, says ${new URL(rpc).origin}.${advice}`);
-      out.next(isUsed ? "dekuper account" : `dekuper market use ${name}`);
-    },
+    name,
+    file,
+    isUsed: readDefaultMarket(stateDir) === name,
+    chainId: network.deployment.chainId,
+    providers: network.providers ?? null,
+    endorsers: network.endorsers ?? [],
+    ...facts,
   };
-};
+}
 
 /** Returns a warning if a market's new file drops what has limited who gets the user's data, or lets others decide that. */
 function describeLoosening(
@@ -191,14 +272,7 @@ async function readFileOrUrl(source: string, signal: AbortSignal): Promise<strin
     });
     if (!response.ok) throw new Error(`the server answers ${response.status}`);
     if (!isHttpsOrLoopback(response.url)) throw new Error("it leads to an address without https");
-    const chunks: Uint8Array[] = [];
-    let bytes = 0;
-    for await (const chunk of response.body ?? []) {
-      chunks.push(chunk);
-      bytes += chunk.length;
-      if (bytes > MAX_NETWORK_FILE_BYTES) throw new Error("it is larger than any network file");
-    }
-    return decodeText(Buffer.concat(chunks));
+    return await readResponse(response);
   } catch (error) {
     const { cause = error } = error as Error;
     throw unreadable((cause as Error).message, error);

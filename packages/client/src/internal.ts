@@ -64,7 +64,10 @@ export {
 } from "./chain/network-client.ts";
 export { readNodeOwners, readNodes } from "./chain/node-owners.ts";
 export { DISPLAY_SAMPLE, type MarketNode } from "./chain/nodes.ts";
+export { findReceipt } from "./chain/pending.ts";
 export { receiverProblem, requireReceiver } from "./chain/receiver.ts";
+export { costSoFarOf, type RunSummary } from "./chain/runs.ts";
+export { senderOf, sendTransfer } from "./chain/send.ts";
 export type { PaymentLine, Period, Statement, StatementLine } from "./chain/statement.ts";
 export { TrustSource } from "./chain/trust-source.ts";
 export type { CheckpointStore, StoredCheckpoint } from "./data/checkpoint.ts";

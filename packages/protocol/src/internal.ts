@@ -21,6 +21,7 @@ export { decodeBlob, decodeText, detectEncoding } from "./base/text.ts";
 export { checksummed, hasWrongChecksum, typedAddress } from "./base/typed-address.ts";
 export { allowanceTypedData, MAX_ALLOWANCE_DEPTH } from "./chain/allowance.ts";
 export {
+  addFundsHint,
   chainName,
   chainNameAndId,
   coinSymbol,

@@ -72,7 +72,7 @@ export async function waitForReceipt(
   }
 }
 
-async function findReceipt(client: PublicClient, hash: Hex): Promise<TransactionReceipt | undefined> {
+export async function findReceipt(client: PublicClient, hash: Hex): Promise<TransactionReceipt | undefined> {
   return client.getTransactionReceipt({ hash }).catch((error: unknown) => {
     if (error instanceof TransactionReceiptNotFoundError) return undefined;
     throw error;

@@ -5,8 +5,7 @@ import {
   USER_TRUST_FORMAT,
   type UserTrust,
 } from "../model/user-trust.ts";
-import { LegacyRecords } from "./host/former-records.ts";
-import { FileLocks } from "./host/locks.ts";
+import { withFileLock } from "./host/locks.ts";
 import { readRecord, writeRecord } from "./record-file.ts";
 
 /** Returns where the user's policy for a market is stored. `folder` is that market's `runsFolder`. */
@@ -22,15 +21,10 @@ export const writeUserTrust = (folder: string, user: UserTrust): void =>
   writeRecord(USER_TRUST_FORMAT, trustFileIn(folder), user);
 
 /** Serializes edits, so that two commands at once cannot lose a block. */
-export async function withTrustLock<Result>(
+export function withTrustLock<Result>(
   folder: string,
   signal: AbortSignal,
   edit: () => Result,
 ): Promise<Result> {
-  const release = await new FileLocks(folder, new LegacyRecords(folder)).take("trust policy", { signal });
-  try {
-    return edit();
-  } finally {
-    release();
-  }
+  return withFileLock(folder, "trust policy", signal, edit);
 }

@@ -1,4 +1,6 @@
-import { costOf, DekuperError, FEATURES, formatAmount, lowestRateOf } from "@dekuper/protocol";
+import { costOf, DekuperError, FEATURES, formatAmount, lowestRateOf, type Network } from "@dekuper/protocol";
+import { addFundsHint } from "@dekuper/protocol/internal";
+import { formatUnits } from "viem";
 import type { TokenInfo } from "../chain/account.ts";
 import { type Commitments, commitmentsAfterStopping, readCommitments } from "../chain/balance.ts";
 import { partition } from "../lease/order/asking.ts";
@@ -113,7 +115,10 @@ export async function proposeOrder(
     ...proposal,
     price: { ratePerHour, atMost: costOf(ratePerHour, task.order.duration) },
     gpu: gpusOfOffers(candidates),
-    problem: prepaid > money.account.free ? insufficientFundsError(prepaid, money) : undefined,
+    problem:
+      prepaid > money.account.free
+        ? insufficientFundsError(prepaid, money, access.market.network)
+        : undefined,
   };
 }
 
@@ -240,13 +245,14 @@ async function busyOffers(
 function insufficientFundsError(
   needs: bigint,
   { account: { free }, token }: Pick<Proposal, "account" | "token">,
+  network: Network,
 ): DekuperError {
   return new DekuperError(
     "INSUFFICIENT_FUNDS",
     `The run needs ${formatAmount(needs, token)} in advance; your balance is ${formatAmount(free, token)}.`,
     {
       details: { needs, free },
-      hint: `\`dekuper account deposit ${formatAmount(needs - free, token).split(" ")[0]}\` adds what is missing.`,
+      hint: addFundsHint(network, formatUnits(needs - free, token.decimals)),
     },
   );
 }

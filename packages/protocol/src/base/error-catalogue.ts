@@ -74,6 +74,11 @@ export const catalogue = {
     "Correct the named key. docs/reference/node-settings.md explains each one.",
   ),
   USAGE: errorEntry("The command line is not valid", "Run the command with --help."),
+  INVITATION_INVALID: errorEntry(
+    "The invitation is damaged, or not meant for this command or server",
+    "Copy the whole invitation again from the founder's message.",
+  ),
+  INVITATION_REFUSED: errorEntry("The lab refuses the invitation", "Ask the lab's founder for a new one."),
   // Chain
   NETWORK_UNKNOWN: errorEntry(
     "No network is configured",

@@ -1,10 +1,12 @@
 /** Formats chain names, native coin amounts and insufficient-gas errors for user-facing messages. */
-import { type Address, formatEther, type Hex } from "viem";
+import { type Address, formatEther, type Hex, isAddressEqual } from "viem";
 import { DekuperError } from "../base/errors.ts";
 import { type Deployment, LOCAL_CHAIN_IDS, type Network } from "./deployment.ts";
 
 /** The part of a network file that names its chain. */
-export type NamedChain = Pick<Network, "chain"> & { readonly deployment: Pick<Deployment, "chainId"> };
+export type NamedChain = Pick<Network, "chain" | "lab"> & {
+  readonly deployment: Pick<Deployment, "chainId">;
+};
 
 /** Returns the chain's name, such as `Sepolia`, or `chain 1337` if the network file gives no name. */
 export function chainName({ chain, deployment }: NamedChain): string {
@@ -52,9 +54,21 @@ export function roundCoinUp(wei: bigint): bigint {
 
 const roundingStepOf = (wei: bigint): bigint => 10n ** BigInt(Math.max(0, String(wei).length - 2));
 
-/** Returns a hint such as `Send 0.02 ETH to 0x… on Sepolia.` */
+/** Returns a hint such as `Send 0.02 ETH to 0x… on Sepolia.` In a lab, gas comes from the founder. */
 export function sendCoinWords(wei: bigint, to: Address, network: NamedChain): string {
-  return `Send ${formatCoinNeeded(wei, network)} to ${to} on ${chainName(network)}.`;
+  if (network.lab === undefined || isAddressEqual(network.lab.founder, to))
+    return `Send ${formatCoinNeeded(wei, network)} to ${to} on ${chainName(network)}.`;
+  return (
+    "The lab refills its members and nodes within a minute, up to a cap for 30 days. If no gas arrives, ask its founder to run " +
+    `\`dekuper market issue 0 ${to} --coin ${formatEther(roundCoinUp(wei))}\`.`
+  );
+}
+
+/** Says how to add `amount`, a number of tokens, to a balance. A lab's members have no tokens to deposit. */
+export function addFundsHint({ lab }: Pick<Network, "lab">, amount: string): string {
+  return lab === undefined
+    ? `\`dekuper account deposit ${amount}\` adds what is missing.`
+    : `Ask the lab's founder for credits: \`dekuper market issue ${amount} NAME\` adds them.`;
 }
 
 /** An account's native coin balance and the amount that it needs, both in wei. */

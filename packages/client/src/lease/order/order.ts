@@ -12,7 +12,7 @@ import {
   isDekuperError,
   taskIdOf,
 } from "@dekuper/protocol";
-import { lacksCoin } from "@dekuper/protocol/internal";
+import { addFundsHint, lacksCoin } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { systemClock } from "../../base/clock.ts";
 import { retry } from "../../base/polling.ts";
@@ -227,7 +227,10 @@ async function requireFunds(
     throw new DekuperError(
       "INSUFFICIENT_FUNDS",
       `The balance is ${formatAmount(free, token)}, but the prepaid time costs ${formatAmount(needs, token)}.`,
-      { details: { account, has: free, needs } },
+      {
+        details: { account, has: free, needs },
+        ...(market.network.lab && { hint: addFundsHint(market.network, "AMOUNT") }),
+      },
     );
   }
   if (coin < gas)

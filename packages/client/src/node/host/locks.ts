@@ -116,6 +116,21 @@ export class FileLocks implements Locks {
   }
 }
 
+/** Runs `work` while no other caller on this machine holds the lock of this name in `folder`. */
+export async function withFileLock<Result>(
+  folder: string,
+  name: string,
+  signal: AbortSignal | undefined,
+  work: () => Result | Promise<Result>,
+): Promise<Result> {
+  const release = await new FileLocks(folder, new LegacyRecords(folder)).take(name, { signal });
+  try {
+    return await work();
+  } finally {
+    release();
+  }
+}
+
 type Lock = readonly [folder: string, prefix: string];
 
 const holderOf = ({ process: own, logFile }: Claim = {}): LockHolder | undefined =>
