@@ -1,0 +1,32 @@
+import { DekuperError } from "@dekuper/protocol";
+import { isAddress } from "viem";
+import { readAddress } from "../../../../cli/src/arguments.ts";
+import { giveCredits, type IssueOptions } from "../../../../cli/src/market/issue.ts";
+import type { Handler } from "../../../../cli/src/run.ts";
+import { findLab } from "../../founder/lab-folder.ts";
+import { findEntry, requireEntry } from "../roster.ts";
+import { isAdmitted, readMembership } from "../status.ts";
+import { Treasury } from "../treasury.ts";
+
+/** `dekuper market issue AMOUNT NAME` in a lab, where the founder's key is on this machine and shared with the server. */
+export const issue: Handler<IssueOptions> = async (context, [amount = "", subject = ""], { coin }) => {
+  const lab = await findLab(context);
+  const treasury = new Treasury(lab);
+  const { market } = treasury;
+  const { roster, endorsed } = await readMembership(lab, market);
+  const to = /^0x/i.test(subject) ? readAddress(subject, "address") : requireEntry(roster, subject).address;
+  const entry = findEntry(roster, to);
+  if (entry !== undefined && !isAddress(subject, { strict: false }) && !isAdmitted(entry, endorsed))
+    throw new DekuperError("NOT_ALLOWED", `${entry.name} is no longer in the lab.`, {
+      hint: `Invite the ${entry.kind} again, or give its address: ${to}.`,
+    });
+  return giveCredits(context, {
+    market,
+    founder: lab.key.account.address,
+    to,
+    name: entry?.name,
+    amount,
+    coin,
+    exclusively: (send) => treasury.exclusively(context.signal, send),
+  });
+};
