@@ -24,7 +24,8 @@ export function reconcile(treasury: Treasury, address: Address, signal: AbortSig
       const current = requireEntry(roster, address);
       // A removal or another invitation may have come meanwhile.
       if (current.pending !== pending || current.owner !== owner) return;
-      if (pending === "revoke") current.owed = "0";
+      current.wasRemoved = pending === "revoke";
+      if (current.wasRemoved) current.owed = "0";
       if (current.owed === "0") current.pending = undefined;
     });
   });

@@ -36,6 +36,8 @@ export interface Entry {
   readonly owner?: Address | undefined;
   /** The change that has yet to reach the chain. Without one, the chain says whether the key is admitted. */
   pending?: "endorse" | "revoke" | undefined;
+  /** True from a completed removal until the next endorsement. A restore needs it, because it rewinds the chain. */
+  wasRemoved?: boolean;
   /** Credits from invitations that have yet to be deposited. */
   owed: string;
   refills: Refill[];
@@ -78,6 +80,19 @@ export function editRoster<Result>(folder: string, edit: (roster: Roster) => Res
     const result = edit(roster);
     writeRecord(ROSTER_FORMAT, rosterFile(folder), roster);
     return result;
+  });
+}
+
+/** Removes from a restored lab whoever the lab that it replaces had removed since the backup. Returns their names. */
+export function carryOverRemovals(replacedFolder: string, restoredFolder: string): Promise<string[]> {
+  const isRemoved = (entry?: Entry): boolean => entry?.pending === "revoke" || entry?.wasRemoved === true;
+  const newer = readRoster(replacedFolder);
+  return editRoster(restoredFolder, ({ entries }) => {
+    const revived = entries.filter(
+      (entry) => !isRemoved(entry) && isRemoved(findEntry(newer, entry.address)),
+    );
+    for (const entry of revived) entry.pending = "revoke";
+    return revived.map(({ name }) => name);
   });
 }
 
