@@ -6,9 +6,16 @@
 
 import { isAbsolute, relative, resolve, sep } from "node:path";
 import type { RunOverview } from "@dekuper/client";
-import { type Namesake, poll, type RunRecord, requireNotSuperseded } from "@dekuper/client/internal";
+import {
+  findRunByNameOrId,
+  type Namesake,
+  offlineOverviewOf,
+  poll,
+  type RunRecord,
+  requireNotSuperseded,
+} from "@dekuper/client/internal";
 import { originOf } from "@dekuper/client/node/internal";
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, isDekuperError, TOKEN_DECIMALS } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatCost, formatTime } from "../output/format.ts";
 import { type Session, sessionForConsumer } from "../session.ts";
@@ -67,15 +74,62 @@ export async function findRuns(
 
 const POLL_INTERVAL_MS = 250;
 
+interface LaunchedRunOptions {
+  readonly waits?: boolean;
+  readonly prefersActive?: boolean;
+}
+
+interface LaunchedRun {
+  readonly run: RunOverview;
+  readonly session: Session;
+}
+
 /**
  * Finds a run that has providers, and returns it with the session of the key that ordered it. With `waits`, waits for a
  * queued run to get a provider. With `prefersActive`, an empty `text` means the newest active run, if there is one.
+ * While a lab's chain is down, this machine's records take its place.
  */
 export async function findLaunchedRun(
   context: CommandContext,
   text: string,
-  { waits = false, prefersActive = false } = {},
-): Promise<{ run: RunOverview; session: Session }> {
+  options: LaunchedRunOptions = {},
+): Promise<LaunchedRun> {
+  try {
+    return await findOnChain(context, text, options);
+  } catch (error) {
+    const isLabDown =
+      isDekuperError(error, "RPC_UNAVAILABLE") && (await context.findNetwork()).network.lab !== undefined;
+    const found = isLabDown ? await findInRecords(context, text) : undefined;
+    if (found === undefined) throw error;
+    context.progress.clear();
+    context.out.warn(`The lab's chain is down. Using this machine's record of ${shortRunId(found.run)}.`);
+    return found;
+  }
+}
+
+/** Considers only active runs: a later run may have taken the machine of an ended one. */
+async function findInRecords(context: CommandContext, text: string): Promise<LaunchedRun | undefined> {
+  const dekuper = await context.dekuper();
+  const { account } = dekuper;
+  const runs = (await account.records())
+    .map((record) => offlineOverviewOf(account.access(record.consumer).key, record, account.now()))
+    .filter(({ state }) => state === "running");
+  try {
+    const run = findRunByNameOrId(runs, text);
+    const { key, market, links } = account.access(run.consumer);
+    const token = { address: market.network.deployment.token, symbol: "", decimals: TOKEN_DECIMALS };
+    return { run, session: { dekuper, key, market, links, token } };
+  } catch (error) {
+    if (isDekuperError(error, "NOT_FOUND")) return undefined;
+    throw error;
+  }
+}
+
+async function findOnChain(
+  context: CommandContext,
+  text: string,
+  { waits = false, prefersActive = false }: LaunchedRunOptions,
+): Promise<LaunchedRun> {
   const session = await context.session();
   const candidates = prefersActive && text === "" ? await session.dekuper.list() : [];
   const active = candidates.filter(({ isActive, allowance }) => isActive && allowance === undefined);

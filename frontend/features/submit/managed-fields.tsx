@@ -2,6 +2,7 @@ import type { Address } from "viem";
 import { SelectField, TextField } from "../../ui/field.tsx";
 import { listFieldOf } from "../draft/edit.ts";
 import { ProviderOptions } from "../market/provider-options.tsx";
+import { useNetwork } from "../network/network-provider.tsx";
 import { useUserTrust } from "../trust/use-trust.ts";
 import styles from "./submit.module.css";
 import type { DraftEditorProps } from "./use-draft.ts";
@@ -12,6 +13,8 @@ export function ManagedFields({ draft, onChange, problems }: DraftEditorProps) {
   const { added = [], listed = [] } = useUserTrust().settings ?? {};
   const named = draft.isPreselected ? [] : listFieldOf(draft, "only");
   const hasTrusted = [...added, ...listed, ...named].length > 0;
+  // A lab has no managed runs, but an imported draft must still be able to turn this off.
+  if (useNetwork().lab !== undefined && managed === undefined) return null;
   return (
     <div>
       <label className={styles.switch}>

@@ -183,6 +183,7 @@ export { filesInMemory } from "./run/memory/host.ts";
 export type { IfRunningChoice, Namesake } from "./run/namesakes.ts";
 export { readNote } from "./run/note.ts";
 export { OUTCOME_LOG_FORMAT } from "./run/outcome-log.ts";
+export { offlineOverviewOf } from "./run/overview.ts";
 export { newRecord } from "./run/phase.ts";
 export { diagnose } from "./run/read/advice.ts";
 export { describeGoodput, type Goodput, goodputOf } from "./run/read/goodput.ts";

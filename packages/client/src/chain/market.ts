@@ -135,7 +135,7 @@ export function createMarket(options: MarketOptions): Market {
   const { deployment } = network;
   const client = options.publicClient ?? publicClientOf(network);
   const sender = { client, network, wallet };
-  const directory = new NodeReader(client, network);
+  const directory = new NodeReader(client, network, logStore);
   const token = memoizeRead(() => readToken(client, network));
   const revision = memoizeRead(() =>
     readRevision(client, deployment).catch(failedTo("read the contracts", network)),

@@ -8,6 +8,7 @@ import {
   DekuperError,
   type DirectoryNode,
   decodeNodeOffer,
+  isDekuperError,
   type Network,
   type NodeOffer,
   nodeRegistryAbi,
@@ -16,6 +17,8 @@ import {
 import { type Address, encodeFunctionData, getAddress, type Hex, type PublicClient } from "viem";
 import { endorsementsOf } from "./endorsements.ts";
 import { failedTo, isRpcRefusal } from "./errors.ts";
+import { LabNodeCache } from "./lab-nodes.ts";
+import type { LogStore } from "./log-cache.ts";
 import type { ReadEndorsements } from "./trust-source.ts";
 
 /** A node's entry in the registry. */
@@ -44,7 +47,7 @@ export interface NodeDirectory extends PeerDirectory {
   some?(nodes: readonly Address[]): Promise<MarketNode[]>;
   /** @internal */
   readonly endorsements?: ReadEndorsements;
-  /** @internal Tells whether the lab's founder has ever endorsed a node. */
+  /** @internal Tells whether the lab's founder has ever endorsed a node that was looked up. */
   wasEndorsed?(node: Address): Promise<boolean>;
 }
 
@@ -113,12 +116,13 @@ export class NodeReader implements NodeDirectory {
     Address,
     { readonly entry: DirectoryNode | undefined; readonly at: number }
   >();
-  private readonly labNodes = new Set<Address>();
+  private readonly labNodes: LabNodeCache;
   private ahead: { readonly list: Promise<NodeList>; readonly until: number } | undefined;
 
-  constructor(client: PublicClient, network: Network) {
+  constructor(client: PublicClient, network: Network, store?: LogStore) {
     this.client = client;
     this.network = network;
+    this.labNodes = new LabNodeCache(store);
   }
 
   find(node: Address): DirectoryNode | undefined {
@@ -131,7 +135,12 @@ export class NodeReader implements NodeDirectory {
 
   async lookUp(node: Address, maxAgeMs = Number.POSITIVE_INFINITY): Promise<DirectoryNode | undefined> {
     const known = this.read.get(node);
-    if (known?.entry === undefined || Date.now() - known.at > maxAgeMs) await this.details([node]);
+    if (known?.entry === undefined || Date.now() - known.at > maxAgeMs)
+      await this.details([node]).catch(async (error: unknown) => {
+        const entry = isDekuperError(error, "RPC_UNAVAILABLE") ? await this.labNodes.get(node) : undefined;
+        if (entry === undefined) throw error;
+        this.read.set(node, { entry, at: Date.now() });
+      });
     return this.find(node);
   }
 
@@ -143,14 +152,12 @@ export class NodeReader implements NodeDirectory {
   };
 
   async wasEndorsed(node: Address): Promise<boolean> {
-    const { lab } = this.network;
-    if (
-      lab !== undefined &&
-      !this.labNodes.has(node) &&
-      (await this.endorsements([lab.founder], [node])).length > 0
-    )
-      this.labNodes.add(node);
-    return this.labNodes.has(node);
+    const [{ lab }, entry] = [this.network, this.find(node)];
+    if (lab === undefined || entry === undefined) return false;
+    const isKnown = (await this.labNodes.get(node)) !== undefined;
+    if (!isKnown && (await this.endorsements([lab.founder], [node])).length === 0) return false;
+    await this.labNodes.set(entry);
+    return true;
   }
 
   /** Prefetches the node list for the next search. Offers are not read until the search itself. */

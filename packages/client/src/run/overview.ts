@@ -210,6 +210,24 @@ export function overviewOf(known: OverviewSources, now: number): RunOverview {
   };
 }
 
+/** Describes a run without the chain, well enough to find it and to ask its providers. Its amounts are zero. */
+export function offlineOverviewOf(key: SpendingKey, record: RunRecord, now: number): RunOverview {
+  const overview = overviewOf({ key, tasks: [], record }, now);
+  const { run, phase, end } = record;
+  if (run === undefined) return overview;
+  const isActive = end === undefined && phase !== "ended";
+  const state: RunState = isActive ? "running" : "completed";
+  const leases = run.leases.map(({ node, taskId, index }) => ({
+    node,
+    taskId,
+    index,
+    state,
+    ratePerHour: 0n,
+    paid: 0n,
+  }));
+  return { ...overview, taskId: run.taskId, leases, state, phase, isActive, isListed: true };
+}
+
 function controllerOf({ record, controller: order }: OverviewSources, now: number) {
   const { allowance, runs, lease, goneAt } = record?.controller ?? {};
   if (order === undefined || lease === undefined || allowance === undefined) return undefined;

@@ -3,6 +3,7 @@ import { addFundsHint } from "@dekuper/protocol/internal";
 import { formatUnits } from "viem";
 import type { TokenInfo } from "../chain/account.ts";
 import { type Commitments, commitmentsAfterStopping, readCommitments } from "../chain/balance.ts";
+import { refuseFormerMember } from "../chain/lab-membership.ts";
 import { partition } from "../lease/order/asking.ts";
 import { type FoundOffers, findOffers } from "../lease/order/find.ts";
 import { sizeRangeAt } from "../lease/order/fit.ts";
@@ -81,6 +82,7 @@ export async function proposeOrder(
   how: ProposalOptions,
 ): Promise<Proposal> {
   const { stopped, trials, waits, signal } = how;
+  await refuseFormerMember(access.market, addressOf(access));
   const [asked, money] = await Promise.all([
     findOffers({ ...access, task, signal }),
     readAvailableFunds(account, access, stopped),

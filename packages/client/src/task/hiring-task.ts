@@ -21,10 +21,19 @@ export interface CliTaskSettings {
 
 /**
  * Returns everything except a key that a task needs to launch other runs on this market. `stateFolder` is where the CLI
- * keeps its records in the pod. Throws `CONFIG_INVALID` if the network file lists no CLI image.
+ * keeps its records in the pod. Throws `CONFIG_INVALID` if the network file lists no CLI image, or is a lab's.
  */
 export function cliTaskSettings(given: NetworkWithOwnRpcs, stateFolder: string): CliTaskSettings {
   const { publicRpcUrls = given.rpcUrls, ...network } = given;
+  if (network.lab !== undefined)
+    throw new DekuperError(
+      "CONFIG_INVALID",
+      "A lab has no managed runs, because a controller is a task, and tasks cannot reach the lab's network.",
+      {
+        details: { key: "lab" },
+        hint: "Launch an ordinary run from a machine that stays on, such as a workstation.",
+      },
+    );
   if (!Object.hasOwn(network.images, CLI_IMAGE))
     throw new DekuperError("CONFIG_INVALID", `The market ${network.name} names no image with the command.`, {
       details: { key: `images.${CLI_IMAGE}` },
