@@ -8,6 +8,7 @@ const { signal } = new AbortController();
 const digest = `sha256:${"ab".repeat(32)}`;
 const local = `localhost/busybox@${digest}`;
 const remote = `ghcr.io/owner/app@${digest}`;
+const ofLab = `lab.dekuper.internal/torch@${digest}`;
 const unreachable = (code: "IMAGE_NOT_FOUND" | "CLUSTER_UNREACHABLE") =>
   Promise.reject(new DekuperError(code, "Nobody answers.", { retryable: true }));
 
@@ -32,6 +33,7 @@ function aChecker(world: {
     settings: {
       isLocalNetwork: state.isLocalNetwork ?? true,
       imageHosts: ["ghcr.io", "*.pkg.dev"],
+      marketImages: [ofLab],
       maxImageBytes: 1_000,
     },
     find: (image) => {
@@ -191,4 +193,15 @@ it("a star in imageHosts stands for one name between dots", async () => {
   assert.deepEqual(await find(`eu-docker.pkg.dev/a/b@${digest}`), elsewhere);
   for (const needs of ["pkg.dev", "a.b.pkg.dev", "a.pkg.dev.example.org"])
     assert.deepEqual(await find(`${needs}/a/b@${digest}`), { refused: { reason: "image-host", needs } });
+});
+
+it("accepts a lab's image that the network file names or the cluster has, without asking the founder", async () => {
+  const [pulled, unknown] = [ofLab.replace("ab".repeat(32), "1".repeat(64)), ofLab.replace("torch", "other")];
+  const { state, check } = aChecker({ names: [pulled], isLocalNetwork: false });
+  assert.deepEqual(await Promise.all([ofLab, pulled, unknown].map(check)), [
+    elsewhere,
+    here,
+    refused("image-missing"),
+  ]);
+  assert.deepEqual(state.asked, []);
 });

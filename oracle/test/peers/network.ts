@@ -90,7 +90,8 @@ export interface TestLease {
 
 export type TestNode = Awaited<ReturnType<typeof startTestNode>>;
 
-export interface TestNodeOptions extends Partial<Pick<PeerNodeOptions, "dialPolicy" | "webRtc">> {
+export interface TestNodeOptions
+  extends Partial<Pick<PeerNodeOptions, "dialPolicy" | "webRtc" | "labAddress">> {
   /** Default: one in which it is alone. */
   readonly registry?: Registry;
   readonly key?: Hex;
@@ -119,6 +120,7 @@ export async function startTestNode(options: TestNodeOptions = {}) {
   const silent = () => undefined;
   const peer = createPeerNode({
     webRtc: options.webRtc,
+    labAddress: options.labAddress,
     dialPolicy: options.dialPolicy ?? new DialPolicy({ isLocalNetwork: true }),
     operatorPrivateKey: key,
     listen: options.listen ?? ["/ip4/127.0.0.1/tcp/0", "/ip4/127.0.0.1/tcp/0/ws"],

@@ -8,6 +8,7 @@ import type { GpuSet, GpuVerdict } from "../../cluster/gpu-verdicts.ts";
 import { createKubernetesDriver, type KubernetesDriverOptions } from "../../cluster/kubernetes-driver.ts";
 import type { ClusterMachine } from "../../cluster/pools.ts";
 import { helmOwnerReferences } from "../../cluster/settings-secret.ts";
+import type { GpuIncompatibleImage } from "../../cluster/unfit-image.ts";
 import { GPUS_IN_USE_REASON } from "../../cluster/workers/reasons.ts";
 import { type MachineThrottling, throttlingWarningOf } from "../../offers/availability/throttling.ts";
 import { kernelCommand, kernelResultOf } from "./gpu-kernel.ts";
@@ -159,9 +160,10 @@ async function runGpuTestPods(
     startSeconds = 60,
     pullSeconds = startSeconds,
   }: GpuTestOptions,
-  { host, gpus, gpuModel, memoryMiB, isSimulated, addsCudaTorch }: GpuMachine,
+  machine: GpuMachine,
   signal: AbortSignal,
 ): Promise<GpuFindings | undefined> {
+  const { host, gpus, gpuModel, memoryMiB, isSimulated } = machine;
   const model = gpuModel || "GPU";
   const failure = (problem: string, hint: string): GpuFindings => ({
     state: "failed",
@@ -183,24 +185,7 @@ async function runGpuTestPods(
     });
     const { error, unfit } = kernelResultOf(await kernel.run(signal));
     if (error !== undefined) return failure(`a kernel fails: ${error}`, KERNEL_FAILURE_HINT);
-    if (isLabImage(torchImage) && !addsCudaTorch)
-      return {
-        state: "passed",
-        unfit: { image: torchImage, needs: "a CUDA build", has: "only the CPU build" },
-        check: warned(
-          GPU_CHECK_NAME,
-          `${host}: only the embedded cluster adds CUDA to the lab's PyTorch image`,
-          UNFIT_IMAGE_HINT,
-        ),
-      };
-    if (unfit === undefined)
-      return { state: "passed", check: passed(GPU_CHECK_NAME, `A kernel runs on ${gpus}x ${model}`) };
-    const detail = `${host}: the market's PyTorch image needs ${unfit.needs}, and the ${model} has ${unfit.has}`;
-    return {
-      state: "passed",
-      unfit: { ...unfit, image: torchImage },
-      check: warned(GPU_CHECK_NAME, detail, UNFIT_IMAGE_HINT),
-    };
+    return findingsAfterKernel(machine, torchImage, unfit);
   } catch (error) {
     signal.throwIfAborted();
     if (isDekuperError(error, "CLUSTER_UNREACHABLE")) throw error;
@@ -213,4 +198,31 @@ async function runGpuTestPods(
       isOfImage ? PULL_FAILURE_HINT : isKernel ? KERNEL_FAILURE_HINT : DEVICE_FAILURE_HINT,
     );
   }
+}
+
+/** Judges GPUs on which a kernel has run. `unfit` is set if the image's CUDA build does not support them. */
+export function findingsAfterKernel(
+  { host, gpus, gpuModel, addsCudaTorch }: GpuMachine,
+  torchImage: string,
+  unfit?: Omit<GpuIncompatibleImage, "image">,
+): GpuFindings {
+  const model = gpuModel || "GPU";
+  if (isLabImage(torchImage) && !addsCudaTorch)
+    return {
+      state: "passed",
+      unfit: { image: torchImage, needs: "a CUDA build", has: "only the CPU build" },
+      check: warned(
+        GPU_CHECK_NAME,
+        `${host}: only the embedded cluster adds CUDA to the lab's PyTorch image`,
+        UNFIT_IMAGE_HINT,
+      ),
+    };
+  if (unfit === undefined)
+    return { state: "passed", check: passed(GPU_CHECK_NAME, `A kernel runs on ${gpus}x ${model}`) };
+  const detail = `${host}: the market's PyTorch image needs ${unfit.needs}, and the ${model} has ${unfit.has}`;
+  return {
+    state: "passed",
+    unfit: { ...unfit, image: torchImage },
+    check: warned(GPU_CHECK_NAME, detail, UNFIT_IMAGE_HINT),
+  };
 }

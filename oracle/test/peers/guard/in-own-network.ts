@@ -1,4 +1,5 @@
 /** Tests that guard.test.ts runs in a new network namespace, where every address leads to a listener of this process. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { createSocket } from "node:dgram";
@@ -19,6 +20,7 @@ import { ownSubnets } from "../../../src/base/own-subnets.ts";
 import { peerIdOfNode } from "../../../src/peers/dialer.ts";
 import { DialPolicy } from "../../../src/peers/guard/policy.ts";
 import { MeshRelay } from "../../../src/peers/mesh/relay.ts";
+import { labAddressOf } from "../../../src/peers/reach/lab-address.ts";
 import { openDialPolicy } from "../../../src/startup/dial-policy.ts";
 import { createFileFetcher } from "../../../src/storage/downloads/get.ts";
 import { storeProgram } from "../../stores.ts";
@@ -55,6 +57,7 @@ const NAMES: Record<string, string[]> = {
   localhost: [PUBLIC],
   "lan.test": [LAN],
   "both.test": [LAN, PUBLIC],
+  "self.test": ["127.0.1.1"],
   "own.test": [ANNOUNCED],
 };
 const { lookup } = dns;
@@ -274,6 +277,88 @@ describe("a node of an open market", () => {
     for (const endpoint of [`${PUBLIC}:${TRAP}`, `${ALLOWED}:${TRAP}`, ...listed.links.door])
       await assert.rejects(relay.measure([endpoint]));
     assert.deepEqual([...reached], [PUBLIC, ALLOWED, LISTED]);
+  });
+});
+
+describe("a node of a lab", async () => {
+  const endorsed: (typeof listed)[] = [];
+  const dialPolicy = new DialPolicy({ isLocalNetwork: false, endorsedNodes: () => endorsed });
+  const { peer } = await startTestNode({ ...quiet, registry, dialPolicy });
+  const endorse = (multiaddrs: string[], door: string[] = [], key = generatePrivateKey()) => {
+    const entry = { ...registry.register(key, multiaddrs), links: { door } };
+    endorsed.push(entry);
+    return entry.node;
+  };
+  const NEVER = ["127.0.0.1", "127.0.1.1", "0.0.0.0", "169.254.7.7"];
+  const NEVER_IPV6 = ["::1", "::", "fe80::1", "::ffff:7f00:1", "::ffff:a9fe:707", "64:ff9b::7f00:1"];
+  beforeEach(() => reached.clear());
+
+  it("reaches an endorsed node's private address and chunk store, until the node is removed", async () => {
+    for (const [host, address] of [
+      ["/dns4/lan.test", LAN],
+      [`/ip4/${NEIGHBOUR}`, NEIGHBOUR],
+    ]) {
+      const key = generatePrivateKey();
+      await startTestNode({ ...quiet, key, listen: [`/ip4/${address}/tcp/7010`] });
+      const other = endorse([`${host}/tcp/7010`], [], key);
+      assert.equal(await peer.hostOf(other, 4003, patient()), address);
+      await assert.rejects(peer.hostOf(other, TRAP, patient()), REFUSAL);
+      endorsed.length = 0;
+      await assert.rejects(peer.hostOf(other, 4003, patient()), REFUSAL);
+    }
+  });
+
+  it("dials no loopback or link-local address of an endorsed node, and no private one of a stranger", async () => {
+    const hosts = [
+      ...NEVER.map((ip) => `/ip4/${ip}`),
+      ...NEVER_IPV6.map((ip) => `/ip6/${ip}`),
+      "/dns4/self.test",
+    ];
+    for (const host of hosts) {
+      const other = endorse([`${host}/tcp/${TRAP}`, `${host}/tcp/${TRAP}/ws`]);
+      await assert.rejects(peer.hostOf(other, 4003, patient()), REFUSAL, host);
+    }
+    endorse([`/ip4/${LAN}/tcp/4001`]);
+    const stranger = registry.register(generatePrivateKey(), [`/ip4/${LAN}/tcp/${TRAP}`]);
+    await assert.rejects(peer.hostOf(stranger.node, 4003, patient()), REFUSAL);
+    assert.deepEqual([...reached], []);
+  });
+
+  it("applies the same rules in its mesh relay", async () => {
+    const relay = new MeshRelay({
+      program: await storeProgram(),
+      port: 0,
+      dialPolicy,
+      onLinks: () => undefined,
+      onProblem: assert.ifError,
+    });
+    started.push(relay);
+    await relay.start();
+    const open = [LAN, "100.64.0.9", NEIGHBOUR];
+    const closed = [...NEVER, ...NEVER_IPV6.map((ip) => `[${ip}]`), "localhost"];
+    endorse(
+      [],
+      [...open, ...closed].map((host) => `${host}:${TRAP}`),
+    );
+    for (const endpoint of [...closed.map((host) => `${host}:${TRAP}`), `${LAN}:${LISTED_PORT}`])
+      await assert.rejects(relay.measure([endpoint]), REFUSAL, endpoint);
+    assert.deepEqual([...reached], []);
+    for (const host of open) await assert.rejects(relay.measure([`${host}:${TRAP}`]));
+    assert.deepEqual([...reached], open);
+  });
+
+  it("announces only its address in the lab, also on the founder's machine and after a new DHCP lease", async () => {
+    assert.equal(await labAddressOf("https://lan.test:4443"), LAN);
+    const ip = (input: string) => execFileSync("ip", ["-batch", "-"], { input: `${input}\n` });
+    ip("address add 10.7.0.5/24 dev switch\nroute add default dev switch");
+    const labAddress = () => labAddressOf("https://self.test:4443");
+    const own = await startTestNode({ ...quiet, labAddress, listen: ["/ip4/0.0.0.0/tcp/7011"] });
+    assert.deepEqual(own.peer.reachability.announce, ["/ip4/10.7.0.5/tcp/7011"]);
+    ip("address add 10.7.1.6/24 dev switch\naddress delete 10.7.0.5/24 dev switch");
+    await eventually(
+      "the new address",
+      () => `${own.peer.reachability.announce}` === "/ip4/10.7.1.6/tcp/7011",
+    );
   });
 });
 

@@ -38,6 +38,11 @@ describe("a task that hires", () => {
     });
   });
 
+  it("is refused in a lab, whose network tasks cannot reach", () => {
+    const lab = { url: "https://gpu1:4443", certificate: "", founder: "0x" } as const;
+    assert.throws(() => cliTaskSettings({ ...aNetwork(), lab }, "/state"), /cannot reach the lab's network/);
+  });
+
   it("is refused on a market without the image", () => {
     assert.throws(() => cliTaskSettings(aNetwork(), "/state"), {
       code: "CONFIG_INVALID",
