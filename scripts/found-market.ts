@@ -46,6 +46,7 @@ try {
 } catch (thrown) {
   const error = toDekuperError(thrown);
   printError(out, error, env.DEKUPER_DEBUG === "1");
+  process.send?.(error.toJSON()); // to `dekuper market create`
   process.exitCode = exitCodeOf(error);
 }
 

@@ -4,12 +4,13 @@ import { type GeneratedFile, pathOf } from "./generated-file.ts";
 
 const SOURCES = {
   demoDollar: "contracts/test/DemoDollar.sol",
+  credits: "contracts/Credits.sol",
   taskRegistry: "contracts/TaskRegistry.sol",
   allowanceRegistry: "contracts/AllowanceRegistry.sol",
   endorsementRegistry: "contracts/EndorsementRegistry.sol",
 };
 
-/** The creation code that a local market deploys, so that its start needs no Solidity compiler. */
+/** The creation code that a local market or a lab deploys, so that its start needs no Solidity compiler. */
 export const localBytecode: GeneratedFile = {
   path: "devnet/market/src/bytecode.ts",
   render: () =>

@@ -4,7 +4,13 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { type BinaryRecipe, defaultCacheDir, ensureBinaries, printProgress } from "@dekuper/kubernetes";
+import {
+  type BinaryRecipe,
+  defaultCacheDir,
+  type EnsureBinariesOptions,
+  ensureBinaries,
+  printProgress,
+} from "@dekuper/kubernetes";
 import { type Address, toHex } from "viem";
 import { type DetachedProcess, startDetached } from "../../../cli/src/processes.ts";
 import { rpc } from "./chain.ts";
@@ -51,8 +57,8 @@ export interface Geth extends AsyncDisposable {
 }
 
 /** Returns the path of geth. The first call on a machine builds it, which takes minutes. */
-export async function ensureGeth(): Promise<string> {
-  const options = { cacheDir: defaultCacheDir(), recipes: [GETH], onProgress: printProgress() };
+export async function ensureGeth(given: Partial<EnsureBinariesOptions> = {}): Promise<string> {
+  const options = { cacheDir: defaultCacheDir(), recipes: [GETH], onProgress: printProgress(), ...given };
   return join(await ensureBinaries(options), "geth");
 }
 

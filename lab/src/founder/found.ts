@@ -1,0 +1,100 @@
+/** Fills a lab's folder. Each step stores its result before the next begins, and a repetition keeps what it finds. */
+import { X509Certificate } from "node:crypto";
+import { existsSync, readFileSync, rmSync } from "node:fs";
+import { newSpendingKey, type SpendingKey, writeKeyFile } from "@dekuper/client/internal";
+import { DekuperError, type Network } from "@dekuper/protocol";
+import { writeFileAtomically } from "../../../cli/src/write-whole.ts";
+import { prepareChain } from "../chain/geth.ts";
+import { hostOf } from "./address.ts";
+import { newCertificate } from "./certificate.ts";
+import { deployOnExistingChain, deployOnOwnChain } from "./contracts.ts";
+import {
+  type Lab,
+  type LabSettings,
+  missingFileError,
+  openLab,
+  pathIn,
+  readFounderKey,
+  readSettings,
+  writeSettings,
+} from "./lab-folder.ts";
+
+export type LabRequest = Pick<LabSettings, "name" | "url" | "rpcUrl" | "ownRpcUrls">;
+
+export interface FoundingSteps {
+  /** Returns the path of geth. */
+  geth(): Promise<string>;
+  images(folder: string): Promise<Network["images"]>;
+  onDeploy?(): void;
+  readonly signal?: AbortSignal;
+}
+
+/** Throws if the request would change what others rely on, or abandon contracts. Until then, a typo can be corrected. */
+export function requireSameLab(folder: string, { name, url, rpcUrl }: LabRequest): void {
+  const before = readSettings(folder);
+  if (before === undefined && existsSync(pathIn(folder, "key")))
+    throw missingFileError(pathIn(folder, "settings"));
+  if (before?.deployment === undefined) return;
+  const isSame = before.isPublished
+    ? before.url === url && before.rpcUrl === rpcUrl
+    : (before.rpcUrl === undefined) === (rpcUrl === undefined);
+  if (isSame) return;
+  const chain = before.rpcUrl === undefined ? "its own chain" : `an RPC at ${new URL(before.rpcUrl).origin}`;
+  throw new DekuperError("WRONG_STATE", `The lab ${name} exists already, at ${before.url} with ${chain}.`, {
+    details: { folder },
+    hint: "A lab is never overwritten. Repeat its options, or choose another name and port.",
+  });
+}
+
+export async function foundLab(folder: string, request: LabRequest, steps: FoundingSteps): Promise<Lab> {
+  requireSameLab(folder, request);
+  const { name, url, rpcUrl } = request;
+  const before = readSettings(folder);
+  if (before?.isPublished) await openLab(folder); // A lost key or certificate must not be replaced.
+  const tls = pathIn(folder, "tls");
+  if (before?.url !== url) rmSync(tls, { force: true });
+  const ownRpcUrls = request.ownRpcUrls ?? (before?.rpcUrl === rpcUrl ? before?.ownRpcUrls : undefined);
+  const settings = { ...before, name, url, rpcUrl, ownRpcUrls };
+  writeSettings(folder, settings);
+  const key = await ensureKey(folder, settings);
+  const founder = key.account.address;
+  if (!existsSync(tls)) writeFileAtomically(tls, await newCertificate(hostOf(url)));
+  if (rpcUrl === undefined) await prepareChain(pathIn(folder, "chain"), await steps.geth(), founder);
+  if (settings.isPublished) return openLab(folder);
+
+  let { deployment, chain } = settings;
+  if (deployment === undefined) {
+    steps.onDeploy?.();
+    ({ deployment, chain } = await (rpcUrl === undefined
+      ? deployOnOwnChain(folder, name, key, steps.signal)
+      : deployOnExistingChain(folder, ownRpcUrls ?? [rpcUrl], steps.signal)));
+    writeSettings(folder, { ...settings, deployment, chain });
+  }
+  const network: Network = {
+    name,
+    local: false,
+    rpcUrls: [rpcUrl ?? `${url}/rpc`],
+    chain,
+    deployment,
+    images: await steps.images(pathIn(folder, "images")),
+    endorsers: [{ address: founder, name }],
+    lab: { url, certificate: new X509Certificate(readFileSync(tls)).toString(), founder },
+  };
+  writeFileAtomically(pathIn(folder, "network"), `${JSON.stringify(network, null, 2)}\n`);
+  return openLab(folder);
+}
+
+/** Fixes the lab's address, certificate and network file, before anybody else learns of them. */
+export function markPublished(folder: string): void {
+  const settings = readSettings(folder);
+  if (settings !== undefined) writeSettings(folder, { ...settings, isPublished: true });
+}
+
+function ensureKey(folder: string, { deployment }: LabSettings): Promise<SpendingKey> {
+  const file = pathIn(folder, "key");
+  if (!existsSync(file)) {
+    if (deployment !== undefined) throw missingFileError(file);
+    writeFileAtomically(file, writeKeyFile(newSpendingKey()));
+  }
+  return readFounderKey(folder);
+}
