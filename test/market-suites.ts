@@ -141,7 +141,10 @@ export const marketSuites: readonly Suite[] = [
       files: ["test/gpu/*.slow.test.ts"],
       needs: [...isolatedLightPods, "light-torch", ...standInDriver],
     },
-    { kubernetes: { needs: [...realPods, ...standInDriver] } },
+    {
+      kubernetes: { needs: [...realPods, ...standInDriver] },
+      lab: { needs: [...realPods, ...standInDriver, "geth", "program:ip"] },
+    },
   ),
   eachFile({
     group: "nvidia",
