@@ -8,7 +8,7 @@ export { clusterLayout, defaultCacheDir } from "./layout.ts";
 export { acquireLock } from "./machine/file-lock.ts";
 export { type PrepareOptions, prepareCluster } from "./prepare.ts";
 export { type Progress, printProgress } from "./progress.ts";
-export type { ClusterImage, Distribution, Gpus, MachineSettings } from "./settings.ts";
+export type { ClusterImage, Distribution, Gpus, MachineSettings, OwnerReserve } from "./settings.ts";
 export { type RunningCluster, type StartOptions, startCluster } from "./start.ts";
 export { type ClusterStatus, clusterStatus } from "./status.ts";
 export { type StopOptions, stopCluster } from "./stop.ts";

@@ -60,6 +60,13 @@ export interface ClusterImage {
   tag: string;
 }
 
+/** What pods leave to a workstation's owner. */
+export interface OwnerReserve {
+  memoryBytes: number;
+  /** Free space on the disk of the state folder. */
+  diskBytes: number;
+}
+
 /** What `startCluster` hands to the supervisor, through the state folder. */
 export interface ClusterSettings extends MachineSettings {
   /** Machines beside the first, which has the cluster's name. */
@@ -74,6 +81,8 @@ export interface ClusterSettings extends MachineSettings {
   loopbackAt?: string | undefined;
   /** See `StartOptions`. */
   nvidiaRuntime?: string | undefined;
+  /** See `StartOptions`. */
+  workstation?: OwnerReserve | undefined;
   images: ClusterImage[];
   distribution: Distribution;
   cacheDir: string;

@@ -16,12 +16,14 @@ import {
   type ClusterImage,
   type ClusterSettings,
   type MachineSettings,
+  type OwnerReserve,
   readJson,
   type SupervisorStatus,
   writeJson,
 } from "./settings.ts";
 import { stopLocked, TURN_MS } from "./stop.ts";
 import { sweepCluster } from "./sweep.ts";
+import { resetControlPlane } from "./workstation.ts";
 
 /** The cluster has the name of its first machine. */
 export interface StartOptions extends PrepareOptions, MachineSettings {
@@ -34,6 +36,8 @@ export interface StartOptions extends PrepareOptions, MachineSettings {
   loopbackAt?: string | undefined;
   /** The path of NVIDIA's container runtime, for the RuntimeClass `nvidia`. The caller then also runs the GPUs' device plugin. */
   nvidiaRuntime?: string | undefined;
+  /** Makes it the long-lived cluster of a machine that somebody works on: see workstation.ts. */
+  workstation?: OwnerReserve | undefined;
 }
 
 /** A running cluster. It keeps running after this process has ended, until it is stopped. */
@@ -57,7 +61,8 @@ export async function startCluster(options: StartOptions): Promise<RunningCluste
   const { onProgress, signal } = options;
   const layout = clusterLayout(options.stateDir);
   await checkMachine(options.name);
-  const distribution = chooseDistribution(options, { existing: existingCluster(layout) });
+  const existing = options.workstation ? undefined : existingCluster(layout);
+  const distribution = chooseDistribution(options, { existing });
   const prepared = await prepareCluster({ ...options, distribution });
   const lock = await acquireLock(layout.lifecycleLock, {
     waitMs: TURN_MS,
@@ -106,6 +111,7 @@ async function startLocked(
 ): Promise<RunningCluster> {
   try {
     await sweepCluster(layout);
+    if (options.workstation) resetControlPlane(layout);
     const settings = await makeKernelObjects(layout, options, built);
     const supervisor = launchSupervisor(layout, settings);
     await waitForReady(layout, supervisor, options.signal);
@@ -129,6 +135,7 @@ async function makeKernelObjects(
     internet = false,
     loopbackAt,
     nvidiaRuntime,
+    workstation,
     cacheDir,
   }: StartOptions,
   built: Prepared,
@@ -137,7 +144,7 @@ async function makeKernelObjects(
   const preferred = earlier?.addresses.index;
   const routes = await hostRoutes();
   const { index } = await registerCluster(layout.id, layout.stateDir, (taken) =>
-    chooseSubnet({ taken, hostRoutes: routes, preferred }),
+    chooseSubnet({ taken, hostRoutes: routes, preferred, avoidsPrivate: workstation !== undefined }),
   );
   const addresses = clusterAddresses(index);
   const settings: ClusterSettings = {
@@ -148,13 +155,14 @@ async function makeKernelObjects(
     gang,
     loopbackAt,
     nvidiaRuntime,
+    workstation,
     cacheDir: resolve(cacheDir),
     internet: internet && (await hasDefaultRoute()),
     ...built,
   };
   mkdirSync(layout.logDir, { recursive: true });
   createCgroups(layout.cgroup, 1 + (settings.moreMachines?.length ?? 0));
-  await createNetwork(layout, addresses);
+  await createNetwork(layout, addresses, workstation !== undefined);
   if (settings.internet && loopbackAt !== undefined) await closeOwnAddresses(layout);
   writeJson(layout.clusterFile, settings);
   const status: SupervisorStatus = { phase: "starting", components: [] };
@@ -168,7 +176,8 @@ function launchSupervisor(layout: ClusterLayout, settings: ClusterSettings): Chi
   const command = [
     "--mount",
     "--propagation",
-    "private",
+    // A private copy of the machine's mounts would keep Docker's containers and unplugged disks busy.
+    "slave",
     "--",
     process.execPath,
     "--max-old-space-size=128",

@@ -6,6 +6,7 @@ import { KUBELET_HOME, machinesOf, type PlannedMachine } from "../machines.ts";
 import { API_PORT, PUBLIC_RESOLVER } from "../network/addresses.ts";
 import { WAN_LINK } from "../network/ruleset.ts";
 import type { ClusterSettings } from "../settings.ts";
+import { proxyVariables, withHiddenSysctls } from "../workstation.ts";
 import { SERVICE_CIDR } from "./pki.ts";
 
 /** One process of the cluster. */
@@ -78,7 +79,7 @@ export function planComponents(layout: ClusterLayout, settings: ClusterSettings)
       "--advertise-client-urls=http://127.0.0.1:2379",
       "--listen-peer-urls=http://127.0.0.1:2380",
       // Data survives a killed process, because the kernel keeps the page cache. Only a power failure can
-      // lose data, which is acceptable for a developer's cluster.
+      // lose data, which is acceptable for a developer's cluster. A workstation's starts empty.
       "--unsafe-no-fsync",
       "--auto-compaction-mode=periodic",
       "--auto-compaction-retention=5m",
@@ -128,7 +129,7 @@ export function planComponents(layout: ClusterLayout, settings: ClusterSettings)
         "containerd",
         "nothing",
         [`--config=${join(own.configDir, "containerd.toml")}`, "--log-level=info"],
-        { TMPDIR: own.containerdTmpDir, CDI_DIR: gpus?.real?.cdiDir ?? machine.devicesDir },
+        { TMPDIR: own.containerdTmpDir, CDI_DIR: gpus?.real?.cdiDir ?? machine.devicesDir, ...(settings.workstation && proxyVariables(process.env)) },
       );
       const kubelet = part("kubelet", "api-and-runtime", [
         `--config=${join(own.configDir, "kubelet.json")}`,
@@ -140,6 +141,7 @@ export function planComponents(layout: ClusterLayout, settings: ClusterSettings)
         ...(settings.moreMachines?.length ? ["--housekeeping-interval=1m"] : []),
         ...(gpus ? [`--register-with-taints=${GPU_RESOURCE}=present:NoSchedule`] : []),
       ]);
+      if (settings.workstation) kubelet.command = withHiddenSysctls(kubelet.command, own);
       return [containerd, inOwnHome(kubelet, machine)].map((one) => ({ ...one, name: one.name + suffix }));
     }),
     part("kube-controller-manager", "api", [

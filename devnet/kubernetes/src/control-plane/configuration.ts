@@ -4,6 +4,7 @@ import type { ClusterLayout } from "../layout.ts";
 import type { PlannedMachine } from "../machines.ts";
 import { PUBLIC_RESOLVER } from "../network/addresses.ts";
 import type { ClusterSettings } from "../settings.ts";
+import { kubeletLimits } from "../workstation.ts";
 
 /** The reference under which containerd finds the sandbox image of every pod. */
 const PAUSE_TAG = "localhost/pause:1";
@@ -97,7 +98,7 @@ export function cniConfig(
 /** KubeletConfiguration v1beta1, as JSON, which is YAML too. */
 export function kubeletConfig(
   { layout, index, suffix }: PlannedMachine,
-  { addresses, distribution, moreMachines = [] }: ClusterSettings,
+  { addresses, distribution, workstation, moreMachines = [] }: ClusterSettings,
 ): string {
   // Several machines hold hundreds of pods, and keep Kubernetes' own periods of a minute.
   const isAlone = moreMachines.length === 0;
@@ -151,6 +152,7 @@ export function kubeletConfig(
       // Without it, the kubelet notices the end of an init container up to a second late. With it, that of
       // Kubernetes 1.34 reports a pod as running only when it renews its cache, every five seconds.
       featureGates: { EventedPLEG: distribution !== "conda" },
+      ...(workstation && kubeletLimits(workstation)),
     },
     undefined,
     2,

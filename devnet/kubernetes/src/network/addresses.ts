@@ -2,7 +2,7 @@ import { KubernetesError } from "../errors.ts";
 
 /** The addresses of one cluster. */
 export interface ClusterAddresses {
-  /** Which of the 256 address plans this is; distinct among the clusters of one machine. */
+  /** Which of the address plans this is; distinct among the clusters of one machine. */
   index: number;
   /** The host's end of the link, with prefix length. */
   hostCidr: string;
@@ -24,17 +24,25 @@ export const API_SERVICE_ADDRESS = "10.96.0.1";
 /** Kubernetes listens here on every cluster's own address. */
 export const API_PORT = 6443;
 
-const PLANS = 256;
+const plansFrom = (first: number, length: number): number[] => Array.from({ length }, (_, at) => first + at);
+const PRIVATE_PLANS = plansFrom(0, 256);
+/** These lie in the range for benchmarks (RFC 2544), which neither a campus nor Docker hands out. */
+const BENCHMARK_PLANS = plansFrom(PRIVATE_PLANS.length, 128);
+/** VPNs replace the default route by shorter prefixes than this, such as 0.0.0.0/1 and 128.0.0.0/1. */
+const WIDEST_NETWORK = 8;
 
 export function clusterAddresses(index: number): ClusterAddresses {
+  const at = BENCHMARK_PLANS.indexOf(index);
+  const [link, pods] =
+    at < 0 ? [`10.213.${index}`, `10.214.${index}`] : [`198.19.${2 * at}`, `198.19.${2 * at + 1}`];
   return {
     index,
-    hostCidr: `10.213.${index}.1/30`,
-    node: `10.213.${index}.2`,
-    nodeCidr: `10.213.${index}.2/30`,
-    linkCidr: `10.213.${index}.0/30`,
-    podCidr: `10.214.${index}.0/24`,
-    podGateway: `10.214.${index}.1`,
+    hostCidr: `${link}.1/30`,
+    node: `${link}.2`,
+    nodeCidr: `${link}.2/30`,
+    linkCidr: `${link}.0/30`,
+    podCidr: `${pods}.0/24`,
+    podGateway: `${pods}.1`,
   };
 }
 
@@ -45,20 +53,21 @@ export interface SubnetChoice {
   hostRoutes: readonly string[];
   /** Tried first: the plan that this state folder had before. */
   preferred?: number | undefined;
+  /** True to try 10.0.0.0/8 last. No route shows which parts of it lie behind the router. */
+  avoidsPrivate?: boolean;
 }
 
 /** Chooses an address plan that no other cluster uses and that does not overlap the host's routes. */
 export function chooseSubnet(choice: SubnetChoice): number {
+  const { taken, preferred = -1, avoidsPrivate } = choice;
+  const routes = choice.hostRoutes.filter((route) => parseCidr(route).length >= WIDEST_NETWORK);
   const isFree = (index: number): boolean => {
-    const plan = clusterAddresses(index);
-    if (choice.taken.includes(index)) return false;
-    return !choice.hostRoutes.some(
-      (route) => overlaps(route, plan.linkCidr) || overlaps(route, plan.podCidr),
-    );
+    const { linkCidr, podCidr } = clusterAddresses(index);
+    return !taken.includes(index) && !routes.some((route) => overlaps(route, linkCidr) || overlaps(route, podCidr));
   };
-  const { preferred } = choice;
-  if (preferred !== undefined && preferred >= 0 && preferred < PLANS && isFree(preferred)) return preferred;
-  for (let index = 0; index < PLANS; index++) if (isFree(index)) return index;
+  const plans = avoidsPrivate ? [...BENCHMARK_PLANS, ...PRIVATE_PLANS] : [...PRIVATE_PLANS, ...BENCHMARK_PLANS];
+  const found = plans.includes(preferred) && isFree(preferred) ? preferred : plans.find(isFree);
+  if (found !== undefined) return found;
   throw new KubernetesError(
     "NO_FREE_SUBNET",
     "every address plan is in use by a cluster or overlaps the host's routes",

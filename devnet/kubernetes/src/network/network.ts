@@ -17,6 +17,9 @@ const NAMESPACE_SYSCTLS = {
   "net/ipv6/conf/default/disable_ipv6": "1",
 };
 
+/** Lets the packet filter redirect containerd's questions to a resolver on loopback. It drops all that arrives for loopback. */
+const PULL_SYSCTLS = { "net/ipv4/conf/default/route_localnet": "1" };
+
 /** Runs a command in the cluster's network namespace, without changing mounts as `ip netns exec` does. */
 export function inNetworkNamespace(path: string, command: readonly string[]): string[] {
   return ["nsenter", `--net=${path}`, "--", ...command];
@@ -36,14 +39,14 @@ export async function hasDefaultRoute(): Promise<boolean> {
 }
 
 /** Makes the namespace, its one link to the host, and the packet filter, before anything runs in it. */
-export async function createNetwork(layout: ClusterLayout, addresses: ClusterAddresses): Promise<void> {
+export async function createNetwork(layout: ClusterLayout, addresses: ClusterAddresses, pullsImages = false): Promise<void> {
   const { netns, netnsPath, hostLink } = layout;
   await runCommand("ip", ["netns", "add", netns]);
   await inNamespace(
     netnsPath,
     ["sh", "-c", "cd /proc/sys && while read -r k v; do [ ! -e $k ] || echo $v > $k; done"],
     {
-      input: Object.entries(NAMESPACE_SYSCTLS)
+      input: Object.entries({ ...NAMESPACE_SYSCTLS, ...(pullsImages && PULL_SYSCTLS) })
         .map(([key, value]) => `${key} ${value}\n`)
         .join(""),
     },
@@ -85,8 +88,7 @@ export async function applyRuleset(netnsPath: string, ruleset: string): Promise<
 /** Removes the namespace, with it every pod's veth and the filter, and the host's end of the link. */
 export async function removeNetwork(layout: ClusterLayout): Promise<void> {
   // Remove the link first. The namespace's end disappears asynchronously, but its address must be free when `down` returns.
-  if (existsSync(`/sys/class/net/${layout.hostLink}`))
-    await succeeds("ip", ["link", "delete", layout.hostLink]);
+  await succeeds("ip", ["link", "delete", layout.hostLink]);
   if (existsSync(layout.netnsPath)) await succeeds("ip", ["netns", "delete", layout.netns]);
 }
 

@@ -1,4 +1,4 @@
-import { API_PORT, API_SERVICE_ADDRESS, type ClusterAddresses } from "./addresses.ts";
+import { API_PORT, API_SERVICE_ADDRESS, type ClusterAddresses, PUBLIC_RESOLVER } from "./addresses.ts";
 import { type Exits, NO_EXITS } from "./exits.ts";
 import type { PodFacts } from "./pod-facts.ts";
 
@@ -11,14 +11,29 @@ export const WAN_LINK = "wan";
 /** An address that no packet has: a set needs an element. */
 const NOBODY = "0.0.0.0";
 
-/** Only pods that leave are tracked. */
 const MASQUERADE = `  chain leaving {
     type nat hook postrouting priority srcnat; policy accept;
     oifname "${WAN_LINK}" masquerade
   }
-  chain untracked {
+`;
+
+/** Only pods that leave are tracked. */
+const UNTRACKED = `  chain untracked {
     type filter hook output priority raw; policy accept;
     notrack
+  }
+`;
+
+/** containerd reads the machine's resolv.conf, which names a loopback address under systemd-resolved. */
+const REDIRECTED_DNS = `  chain untracked {
+    type filter hook output priority raw; policy accept;
+    oifname "${WAN_LINK}" accept
+    ip daddr 127.0.0.0/8 udp dport 53 accept
+    notrack
+  }
+  chain resolver {
+    type nat hook output priority -100; policy accept;
+    ip daddr 127.0.0.0/8 udp dport 53 dnat ip to ${PUBLIC_RESOLVER}
   }
 `;
 
@@ -44,6 +59,9 @@ export type PodsByNamespace = ReadonlyMap<string, readonly string[]>;
  * crosses these inet hooks: a pod reaches the pods of its own namespace, and the cluster's DNS if it is configured to ask
  * it. `exits` says which pods may leave the cluster: to addresses in its network namespace, and with `hasInternet` beyond. Whatever is not named here is dropped, which covers a pod whose address is not known yet.
  *
+ * Only this machine may use the link to the cluster, even if it forwards packets for its LAN, as it does with Docker. With
+ * `pullsImages`, the cluster's own processes reach the Internet too.
+ *
  * A pod in the machines' own network reaches the agents in other pods, and the API server at its service's address.
  *
  * Conntrack follows only pods that may leave the cluster, so the others cannot fill its table. Each pod's new
@@ -55,8 +73,10 @@ export function renderRuleset(
   resolving: readonly string[] = [],
   exits: Exits = NO_EXITS,
   hasInternet = false,
+  pullsImages = false,
 ): string {
   const host = addresses.hostCidr.split("/")[0];
+  const answers = `iifname "${WAN_LINK}" ct state established accept`;
   const groups = [...pods.values()].filter((ips) => ips.length > 0);
   const elements = groups.flatMap((ips, group) => ips.map((ip) => `${ip} : jump namespace_${group}`));
   return `table inet dekuper
@@ -81,6 +101,8 @@ ${resolving.length > 0 ? `    elements = { ${resolving.join(", ")} }\n` : ""}  }
   chain prerouting {
     type filter hook prerouting priority raw; policy accept;
     meta nfproto ipv6 drop
+    iifname "${CLUSTER_LINK}" ip saddr != ${host} drop
+    iifname != "lo" ip daddr 127.0.0.0/8 drop
     iifname { "lo", "${CLUSTER_LINK}", "${WAN_LINK}" } accept
     ip saddr != ${addresses.podCidr} drop
     tcp flags & (syn | ack) == syn ${overRate("opening", POD_CONNECTION_RATE)} drop
@@ -92,16 +114,16 @@ ${hasInternet ? lines([`ip saddr != { ${[NOBODY, ...exits.pods].join(", ")} } no
     ip daddr ${addresses.podGateway} tcp sport ${AGENT_PORT} tcp flags & (syn | ack) != syn accept
     ip saddr @resolving ip daddr ${addresses.node} udp dport 53 accept
     ip saddr @resolving ip daddr ${addresses.node} tcp dport 53 accept
-${lines(exits.rules)}  }
+${pullsImages ? lines([answers]) : ""}${lines(exits.rules)}  }
   chain forward {
     type filter hook forward priority filter; policy drop;
     iifname "${CLUSTER_LINK}" ip saddr ${host} tcp dport ${AGENT_PORT} accept
     oifname "${CLUSTER_LINK}" ip daddr ${host} tcp sport ${AGENT_PORT} tcp flags & (syn | ack) != syn accept
     iifname "${CLUSTER_LINK}" drop
     oifname "${CLUSTER_LINK}" drop
-${hasInternet ? lines([`iifname "${WAN_LINK}" ct state established accept`, ...exits.rules.map((rule) => `oifname "${WAN_LINK}" ${rule}`)]) : ""}    ip saddr vmap @sender
+${hasInternet ? lines([answers, ...exits.rules.map((rule) => `oifname "${WAN_LINK}" ${rule}`)]) : ""}    ip saddr vmap @sender
   }
-${hasInternet ? MASQUERADE : ""}  chain output {
+${hasInternet ? MASQUERADE + (pullsImages ? REDIRECTED_DNS : UNTRACKED) : ""}  chain output {
     type filter hook output priority filter; policy accept;
     meta nfproto ipv6 drop
     ip daddr ${API_SERVICE_ADDRESS} tcp dport 443 ip daddr set ${addresses.node} tcp dport set ${API_PORT}

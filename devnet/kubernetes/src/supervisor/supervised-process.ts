@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { closeSync, existsSync, openSync, renameSync, statSync } from "node:fs";
+import { closeSync, openSync } from "node:fs";
 import { join } from "node:path";
 import type { Component } from "../control-plane/components.ts";
 import { stopChild } from "../machine/processes.ts";
@@ -20,7 +20,6 @@ const FIRST_BACKOFF_MS = 250;
 const LONGEST_BACKOFF_MS = 30_000;
 /** A process that lived this long starts over with the shortest wait. */
 const STEADY_MS = 60_000;
-const KEPT_LOG_BYTES = 64 << 20;
 
 /** Returns the time to wait before restarting a process. */
 export function nextBackoff(previousMs: number | undefined, livedMs: number): number {
@@ -50,7 +49,7 @@ export class SupervisedProcess {
   }
 
   start(): void {
-    const log = openLog(join(this.#options.logDir, `${this.name}.log`));
+    const log = openSync(join(this.#options.logDir, `${this.name}.log`), "a");
     const { command, outside } = this.#component;
     const [program = "", ...args] = outside ? command : inNetworkNamespace(this.#options.netnsPath, command);
     const startedAt = Date.now();
@@ -91,10 +90,4 @@ export class SupervisedProcess {
       this.start();
     }, this.#backoffMs);
   }
-}
-
-/** Opens a log for appending. Rotates it first if it is large. */
-function openLog(path: string): number {
-  if (existsSync(path) && statSync(path).size > KEPT_LOG_BYTES) renameSync(path, `${path}.1`);
-  return openSync(path, "a");
 }

@@ -22,6 +22,7 @@ import {
   writeJson,
   writeWhole,
 } from "../settings.ts";
+import { rotateLogs } from "./logs.ts";
 import { prepareMounts } from "./mounts.ts";
 import { SupervisedProcess } from "./supervised-process.ts";
 import { WorkerMachine } from "./worker-machine.ts";
@@ -91,6 +92,7 @@ export class Supervisor {
       ...machines.map(async (machine) => {
         await this.#until("runtime", () => answersAt(machine.planned.layout.containerdSocket));
         await machine.addMissingImages();
+        this.#mark("images");
       }),
     ]);
     const since = Date.now();
@@ -183,7 +185,7 @@ export class Supervisor {
       apply: (...wanted) =>
         applyRuleset(
           this.#layout.netnsPath,
-          renderRuleset(this.#settings.addresses, ...wanted, this.#settings.internet),
+          renderRuleset(this.#settings.addresses, ...wanted, this.#settings.internet, this.#settings.workstation !== undefined),
         ),
       onError: (error) => this.#logError("pod policy", error),
       signal: this.#stopping.signal,
@@ -195,6 +197,7 @@ export class Supervisor {
     const { signal } = this.#stopping;
     while (!signal.aborted) {
       for (const machine of this.#machines) await machine.tend(api, 0, signal).catch(() => undefined);
+      await rotateLogs(this.#layout.logDir).catch((error) => this.#logError("log rotation", error));
       await delay(NODE_CHECK_MS, undefined, { signal }).catch(() => undefined);
     }
   }

@@ -8,6 +8,7 @@ import { DevicePlugin, type Devices } from "../devices/device-plugin.ts";
 import { gpuDevices, simulateGpus } from "../devices/gpus.ts";
 import { adoptImageStore, importImage, recordedImages, recordImages } from "../images/image-store.ts";
 import { createCgroups } from "../machine/cgroups.ts";
+import { runCommand } from "../machine/command.ts";
 import { labelsOf, type PlannedMachine } from "../machines.ts";
 import type { ClusterSettings } from "../settings.ts";
 
@@ -57,6 +58,18 @@ export class WorkerMachine {
     const missing = images.filter(({ reference }) => !present.has(reference));
     for (const image of missing) await importImage(binDir, containerdSocket, image);
     if (missing.length > 0) recordImages(containerdDir, images);
+    if (this.#settings.workstation) await this.#pinImages(present);
+  }
+
+  /** Exempts the imported images, which no registry has, from the kubelet's garbage collection. Releases the `former` ones. */
+  async #pinImages(former: ReadonlySet<string>): Promise<void> {
+    const { binDir, images } = this.#settings;
+    const address = ["--address", this.planned.layout.containerdSocket, "--namespace", "k8s.io"];
+    const ctr = (...args: string[]) => runCommand(join(binDir, "ctr"), [...address, "images", ...args]);
+    const current = new Set(images.map(({ reference }) => reference));
+    for (const reference of current) await ctr("label", reference, "io.cri-containerd.pinned=pinned");
+    for (const reference of former.difference(current)) await ctr("remove", reference);
+    recordImages(this.planned.layout.containerdDir, images);
   }
 
   /** Offers the machine's devices to its kubelet. Returns true if a kubelet that started at `since` is ready, and the node shows them. */

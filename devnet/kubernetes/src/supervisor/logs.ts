@@ -1,0 +1,13 @@
+import { copyFile, readdir, stat, truncate } from "node:fs/promises";
+import { join } from "node:path";
+
+const MAX_LOG_BYTES = 16 << 20;
+
+/** Moves the content of each large log into `NAME.log.1`. The file itself stays, because its writer has it open for appending. */
+export async function rotateLogs(logDir: string, maxBytes = MAX_LOG_BYTES): Promise<void> {
+  for (const name of await readdir(logDir)) {
+    const path = join(logDir, name);
+    if (!name.endsWith(".log") || (await stat(path)).size <= maxBytes) continue;
+    await copyFile(path, `${path}.1`).finally(() => truncate(path));
+  }
+}
