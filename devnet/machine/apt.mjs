@@ -20,15 +20,19 @@ const SERVICE_TOOLS = [
   "update-rc.d",
 ];
 
+/** @type {(list: string) => string[]} */
+export function missingSystemPackages(list) {
+  return (readFileSync(list, "utf8").match(/^[^#\s]+/gm) ?? []).filter((name) => !isInstalled(name));
+}
+
 /**
  * Installs the missing packages of a `debian-packages.txt`.
  * @type {(list: string) => Promise<void>}
  */
 export async function installSystemPackages(list) {
-  const wanted = readFileSync(list, "utf8").match(/^[^#\s]+/gm) ?? [];
-  if (wanted.every(isInstalled)) return;
+  if (missingSystemPackages(list).length === 0) return;
   await withLock("debian-packages", async (lock) => {
-    const missing = wanted.filter((name) => !isInstalled(name));
+    const missing = missingSystemPackages(list);
     if (missing.length === 0) return;
     say(`installing with apt: ${missing.join(" ")}`);
     const log = join(cacheDir, "apt.log");

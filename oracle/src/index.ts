@@ -20,4 +20,6 @@ export { type OracleHandle, type OracleOptions, runOracle } from "./oracle.ts";
 export { type Earning, readEarnings, readRequests } from "./storage/sales/reports.ts";
 export { writeBackup } from "./storage/state-folder/backup.ts";
 /** @internal */
+export { type Holdings, readHoldings } from "./storage/state-folder/holdings.ts";
+/** @internal */
 export { stageBackup } from "./storage/state-folder/restore.ts";

@@ -79,6 +79,7 @@ async function restoreFrom(
     print: (out) => {
       out.paragraph(`From its next start on, the daemon is ${node}, with the state of the backup.`);
       if (release !== undefined) out.next(`kubectl rollout restart ${release.deployment}`);
+      else if (present?.isWorkstation) out.next(present.revive());
       else
         out.nextAfter(
           "stop the daemon if it runs, then",

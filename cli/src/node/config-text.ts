@@ -33,3 +33,10 @@ function commentedOutSetting(key: string, initial: unknown): string {
   const text = initial === undefined ? `${key}:` : stringify({ [key]: initial }).trimEnd();
   return text.replace(/^/gm, "# ");
 }
+
+/** Returns the libp2p addresses that a node announces for a host, using the default ports. */
+export function announceAddressesOf(host: string): string[] {
+  if (host === "none") return [];
+  const kind = /^[\d.]+$/.test(host) ? "ip4" : host.includes(":") ? "ip6" : "dns4";
+  return [`/${kind}/${host}/tcp/4001`, `/${kind}/${host}/tcp/4002/ws`];
+}

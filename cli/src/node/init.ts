@@ -28,7 +28,7 @@ interface Options {
 
 /** `dekuper node init`: inspects the cluster, then creates the node's key and configuration file. */
 export const init: Handler<Options> = async (context, _, options) => {
-  const { configText } = await import("./config-text.ts");
+  const { announceAddressesOf, configText } = await import("./config-text.ts");
   const dir = resolve(options.dir);
   const files = {
     config: join(dir, "node.yaml"),
@@ -43,12 +43,13 @@ export const init: Handler<Options> = async (context, _, options) => {
   const agentImage = await agentImageOf(context, options.agentImage);
   const kubeconfig = kubeconfigOf(context, options.kubeconfig);
   const capacity = await measureCluster(context, { kubeconfig, agentImage });
-  const answers = await promptForMissingOptions(context, options, capacity);
+  const { host, ...answers } = await promptForMissingOptions(context, options, capacity);
 
   context.progress.step("encrypting the node's key");
   const node = await createKey(files);
   const text = configText({
     ...answers,
+    announce: announceAddressesOf(host),
     rates: decimalPrices(answers.rates),
     network,
     // These paths are relative to the configuration file, so that the folder can be moved.
@@ -121,14 +122,7 @@ async function promptForMissingOptions(
     provider,
     owner: readAddress(owner, "--owner"),
     rates,
-    announce: announceAddressesOf(host),
+    host,
     ...(options.region !== undefined && { region: options.region }),
   };
-}
-
-/** Returns the libp2p addresses that a node announces for a host, using the default ports. */
-function announceAddressesOf(host: string): string[] {
-  if (host === "none") return [];
-  const kind = /^[\d.]+$/.test(host) ? "ip4" : host.includes(":") ? "ip6" : "dns4";
-  return [`/${kind}/${host}/tcp/4001`, `/${kind}/${host}/tcp/4002/ws`];
 }

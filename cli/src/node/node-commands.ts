@@ -1,10 +1,36 @@
+import { labHandlerLoader } from "../lab.ts";
 import { csvOption, dateRangeOptions } from "../report-options.ts";
 import type { CommandDefinition } from "../run.ts";
 import { DEFAULT_CONFIG_PATH } from "./own-node.ts";
+import { withWorkstationDefaults } from "./workstation.ts";
 
 const configOption = ["--config <file>", "the node's configuration", DEFAULT_CONFIG_PATH] as const;
 
-export const nodeCommands: readonly CommandDefinition[] = [
+const setupCommands: readonly CommandDefinition[] = [
+  {
+    usage: "join [invitation]",
+    about: "make this machine a node of a lab; - reads the invitation from the standard input",
+    options: [
+      ["--name <text>", "the node's name, unless the invitation has one (default: the host name)"],
+      ["--gpu-rate <amount>", "price of a GPU for an hour (default: 1.00)"],
+      ["--cpu-rate <amount>", "price of a vCPU for an hour (default: 0.01)"],
+      ["--address <host>", "where the lab reaches this machine (default: found by itself)"],
+      ["--kubeconfig <file>", "use this cluster instead of setting one up"],
+    ],
+    more: "It needs sudo, and asks before it changes anything. Without an invitation, it continues an interrupted join, or upgrades the node to the clone's version.",
+    load: labHandlerLoader("workstation/join", "join"),
+  },
+  {
+    usage: "leave",
+    about: "drain this machine's node, and remove all of it but its keys",
+    load: labHandlerLoader("workstation/leave", "leave"),
+  },
+  {
+    usage: "serve",
+    about: "run a workstation's cluster and daemon, as its systemd unit does",
+    isHidden: true,
+    load: labHandlerLoader("workstation/serve", "serve"),
+  },
   {
     usage: "init",
     about: "make the node's key and its configuration",
@@ -25,6 +51,9 @@ export const nodeCommands: readonly CommandDefinition[] = [
     more: "On a terminal it asks for missing options.",
     load: async () => (await import("./init.ts")).init,
   },
+];
+
+const ownNodeCommands: readonly CommandDefinition[] = [
   {
     usage: "start",
     about: "register the node and rent it out until it is stopped",
@@ -124,6 +153,11 @@ export const nodeCommands: readonly CommandDefinition[] = [
     about: "name who may take over a node, or `none`; needs the owner's --key",
     load: async () => (await import("../market/successors.ts")).nameNodeSuccessor,
   },
+];
+
+export const nodeCommands: readonly CommandDefinition[] = [
+  ...setupCommands,
+  ...ownNodeCommands.map(withWorkstationDefaults),
   {
     usage: "take-over <node>",
     about: "become the owner of a node; needs the successor's --key",

@@ -12,6 +12,7 @@ import type { Address } from "viem";
 import { parseDocument } from "yaml";
 import type { CommandContext } from "../context.ts";
 import { shellQuote } from "../invocation.ts";
+import { isWorkstationConfig, RESTART_WORKSTATION } from "./workstation.ts";
 
 export const DEFAULT_CONFIG_PATH = "dekuper-node/node.yaml";
 /** The settings that locate the node's state, key, daemon and RPCs. An error in one of them cannot be ignored. */
@@ -22,6 +23,8 @@ const REQUEST_TIMEOUT_MS = 5_000;
 export interface OwnNode {
   readonly config: OracleConfig;
   readonly address: Address;
+  /** True if `dekuper node join` set it up. */
+  readonly isWorkstation?: boolean;
   /** Builds a command line for this node to suggest to the user, such as `dekuper node status --config FILE`. */
   command(words: string): string;
   /** Returns the command to suggest when the daemon does not respond: `dekuper node start`, or `kubectl logs` under Helm. */
@@ -47,13 +50,22 @@ export async function loadOwnNode(context: CommandContext, path: string): Promis
   const address = nodeAddressOf(config);
   const release = helmReleaseOf(config);
   const inPod = release === undefined ? "" : `kubectl exec ${release.deployment} -- `;
+  const isWorkstation = isWorkstationConfig(path, context.env);
   const command = (words: string) =>
-    `${inPod}dekuper node ${words}${path === DEFAULT_CONFIG_PATH ? "" : ` --config ${shellQuote(path)}`}`;
+    isWorkstation
+      ? `sudo dekuper node ${words}`
+      : `${inPod}dekuper node ${words}${path === DEFAULT_CONFIG_PATH ? "" : ` --config ${shellQuote(path)}`}`;
   return {
     config,
     address,
+    isWorkstation,
     command,
-    revive: () => (release === undefined ? command("start") : `kubectl logs ${release.deployment}`),
+    revive: () =>
+      isWorkstation
+        ? RESTART_WORKSTATION
+        : release === undefined
+          ? command("start")
+          : `kubectl logs ${release.deployment}`,
     status: async () => {
       const status = (await tryFetchJson(statusUrlOf(config))) as Partial<NodeStatus> | undefined;
       // Check the address, because another node may be listening on this port. A 0.1.0 daemon omits `problems`.

@@ -8,6 +8,7 @@ import type { Handler } from "../run.ts";
 import { writeFileAtomically } from "../write-whole.ts";
 import { helmReleaseOf } from "./own-node.ts";
 import { describeRates, readRate } from "./rates.ts";
+import { isWorkstationConfig } from "./workstation.ts";
 
 interface Options {
   readonly config: string;
@@ -43,6 +44,10 @@ export const price: Handler<Options> = async (
   }
   if (isChanged && fromConsole !== undefined) writeConsolePrices(running, undefined);
   const source = isChanged || fromConsole === undefined ? "configuration" : "console";
+  const command = (name: string): string =>
+    isWorkstationConfig(path, context.env)
+      ? `sudo dekuper node ${name}`
+      : `dekuper node ${name} --config ${shellQuote(path)}`;
   return {
     json: { rates: decimalPrices(rates), before: decimalPrices(before), isChanged, source },
     print: (out) => {
@@ -55,9 +60,9 @@ export const price: Handler<Options> = async (
         return out.next(
           `helm upgrade ${release.name} CHART -n ${release.namespace} --reset-then-reuse-values --set rates.gpuHour=PRICE`,
         );
-      if (!isChanged) return out.next(`dekuper node price --config ${shellQuote(path)} --gpu-rate PRICE`);
+      if (!isChanged) return out.next(`${command("price")} --gpu-rate PRICE`);
       out.line("Its daemon announces that within a minute. Current runs keep their price.");
-      out.next(`dekuper node status --config ${shellQuote(path)}`);
+      out.next(command("status"));
     },
   };
 };

@@ -1,9 +1,11 @@
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { setFlagsFromString } from "node:v8";
+import { DekuperError } from "@dekuper/protocol";
 import type { Handler } from "../run.ts";
+import { reduceBufferGcOverhead } from "./gc-flags.ts";
 import { createMissingKey } from "./key.ts";
 import { describeRates } from "./rates.ts";
+import { isWorkstationConfig, RESTART_WORKSTATION } from "./workstation.ts";
 
 interface Options {
   readonly config: string;
@@ -19,6 +21,10 @@ export const start: Handler<Options> = async (context, _, options) => {
     await checkSettings(config, context.signal);
     return { json: { ok: true }, print: (out) => out.line("The daemon takes these settings.") };
   }
+  if (isWorkstationConfig(options.config, context.env))
+    throw new DekuperError("WRONG_STATE", "A service runs this machine's node, together with its cluster.", {
+      hint: `\`${RESTART_WORKSTATION}\` starts it.`,
+    });
   if (context.out.isInteractive && !existsSync(config.stateDir)) {
     const question = `Register this node and rent it out for ${describeRates(config.rates)}?`;
     await context.confirm(`${question} Registering costs gas.`);
@@ -45,12 +51,3 @@ export const start: Handler<Options> = async (context, _, options) => {
   }
   return { json: { stopped: true }, print: () => undefined };
 };
-
-/**
- * Works around V8 in Node 24, which marks the whole heap for every 16 MB of checkpoint data transferred and so doubles the
- * cost. Later versions enable this flag by default. Setting it before startup would invalidate the compile cache.
- */
-function reduceBufferGcOverhead(): void {
-  if (process.versions.v8.startsWith("13.6."))
-    setFlagsFromString("--external-memory-accounted-in-global-limit");
-}

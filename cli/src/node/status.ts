@@ -20,6 +20,7 @@ import { readAddress } from "../arguments.ts";
 import type { CommandContext } from "../context.ts";
 import { endorserCell, endorserColumn, endorserField } from "../endorsement/format.ts";
 import { type Endorsed, readEndorsed } from "../endorsement/lookup.ts";
+import { exitCodes } from "../output/errors.ts";
 import {
   formatAmount,
   formatCoin,
@@ -39,7 +40,13 @@ type StatusFields = Parameters<typeof printFields>[1];
 /** `dekuper node status [NODE|all]`: shows a node's offer, runs and earnings. Defaults to the node in the configuration file. */
 export const status: Handler<{ config: string }> = async (context, [text = ""], { config }) => {
   const own = text === "" ? await loadOwnNode(context, config) : undefined;
-  const market = await (own?.market() ?? context.readMarket());
+  let market: Market;
+  try {
+    market = await (own?.market() ?? context.readMarket());
+  } catch (error) {
+    if (!own?.isWorkstation || !isDekuperError(error, "RPC_UNAVAILABLE")) throw error;
+    return showWithoutChain(own, error);
+  }
   const token = await market.token();
   if (text === "all") {
     const listed = await market.nodes();
@@ -102,9 +109,28 @@ async function showNode(
       else if (daemon !== undefined) out.line("No runs are active.");
       // Do not suggest `withdraw` inside the daemon's pod, because the owner's key must never be copied there.
       const isInPod = own !== undefined && helmReleaseOf(own.config) !== undefined;
-      const withdraw = owner.free > 0n && !isInPod ? ["dekuper node withdraw all --key OWNER_KEY_FILE"] : [];
+      const payOut = own?.isWorkstation
+        ? own.command("withdraw all --to ADDRESS")
+        : "dekuper node withdraw all --key OWNER_KEY_FILE";
+      const withdraw = owner.free > 0n && !isInPod ? [payOut] : [];
       out.next(...(own === undefined ? [] : [own.command(node.paid > 0n ? "earnings" : "why")]), ...withdraw);
     },
+  };
+}
+
+/** A workstation's owner must see whether the machine is in use, even while the founder's is off. */
+async function showWithoutChain(own: OwnNode, { message }: Error): Promise<CommandResult> {
+  const { address, config } = own;
+  const daemon = await own.status();
+  return {
+    json: { address, owner: config.owner, chainError: message, daemon: daemon ?? null },
+    exitCode: exitCodes.failed,
+    print: (out) =>
+      printDaemonStatus(out, own, daemon, [
+        ["node", `${out.bold(address)}  ${config.provider}`],
+        ["lab", `${out.paint("yellow", message)} The daemon waits for it.`],
+        ["runs", daemon && `${daemon.leases.filter(isRunning).length} active`],
+      ]),
   };
 }
 
@@ -139,7 +165,7 @@ async function showUnregisteredNode(market: Market, own: OwnNode): Promise<Comma
 /** Prints `fields`, followed by whether the daemon accepts orders and, if it does not, why and how to fix that. */
 export function printDaemonStatus(
   out: Terminal,
-  { config }: OwnNode,
+  { config, isWorkstation }: OwnNode,
   daemon: NodeStatus | undefined,
   fields: StatusFields,
 ): void {
@@ -150,10 +176,17 @@ export function printDaemonStatus(
       : problems.length > 0
         ? "runs"
         : "runs, and takes orders";
+  // A lab's members reach its private addresses.
+  const inLab = isWorkstation ? daemon?.reachability?.announce[0]?.split("/")[2] : undefined;
   printFields(out, [
     ...fields,
     ["daemon", state],
-    ["reached", daemon?.reachability && describeReachability(daemon.reachability, config.relay.use)],
+    [
+      "reached",
+      inLab
+        ? `at ${inLab}`
+        : daemon?.reachability && describeReachability(daemon.reachability, config.relay.use),
+    ],
     ...problems.flatMap(
       ({ words, hint }): StatusFields => [
         ["no orders", out.paint("yellow", words)],

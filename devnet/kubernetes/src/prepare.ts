@@ -4,12 +4,15 @@ import { chooseDistribution, type DistributionWish } from "./build/distribution.
 import type { CacheOptions } from "./build/make-once.ts";
 import { ensureImage, type ImageName, type TaskImageName } from "./images/ensure-image.ts";
 import { ensureImageStore } from "./images/image-store.ts";
+import { cachedImages } from "./images/pull.ts";
 import { shareProgress, silent } from "./progress.ts";
-import type { ClusterSettings } from "./settings.ts";
+import type { ClusterSettings, ImageRegistry } from "./settings.ts";
 
 export interface PrepareOptions extends CacheOptions, DistributionWish {
   /** What pods may run; `pause`, `agent` and `node` are always there. `dekuper` takes the bundle that `cli/dist` has. */
   images: readonly TaskImageName[];
+  /** A lab's images, which the cluster pulls when it starts. */
+  registry?: ImageRegistry | undefined;
 }
 
 /** What a cluster takes from the cache. */
@@ -35,7 +38,10 @@ export async function prepareCluster(options: PrepareOptions): Promise<Prepared>
   // Every store has `node`, so that clusters with and without `dekuper` share one.
   const [pause, others] = [
     image("pause"),
-    [...options.images.filter((name) => name !== "dekuper"), "node" as const].map(image),
+    [
+      ...[...options.images.filter((name) => name !== "dekuper"), "node" as const].map(image),
+      ...cachedImages(cacheDir, options.registry),
+    ],
   ];
   const command = options.images.filter((name) => name === "dekuper").map(image);
   const binDir = step((cache) => ensureBinaries({ ...cache, distribution }));

@@ -60,6 +60,15 @@ export interface ClusterImage {
   tag: string;
 }
 
+export interface ImageRegistry {
+  /** The https origin that serves the images, whatever host their references name. */
+  readonly url: string;
+  /** Its self-signed certificate, as PEM. */
+  readonly certificate: string;
+  /** References by digest, all with one host. */
+  readonly images: Readonly<Record<string, string>>;
+}
+
 /** What pods leave to a workstation's owner. */
 export interface OwnerReserve {
   memoryBytes: number;
@@ -83,6 +92,7 @@ export interface ClusterSettings extends MachineSettings {
   nvidiaRuntime?: string | undefined;
   /** See `StartOptions`. */
   workstation?: OwnerReserve | undefined;
+  registry?: ImageRegistry | undefined;
   images: ClusterImage[];
   distribution: Distribution;
   cacheDir: string;

@@ -129,7 +129,11 @@ export function planComponents(layout: ClusterLayout, settings: ClusterSettings)
         "containerd",
         "nothing",
         [`--config=${join(own.configDir, "containerd.toml")}`, "--log-level=info"],
-        { TMPDIR: own.containerdTmpDir, CDI_DIR: gpus?.real?.cdiDir ?? machine.devicesDir, ...(settings.workstation && proxyVariables(process.env)) },
+        {
+          TMPDIR: own.containerdTmpDir,
+          CDI_DIR: gpus?.real?.cdiDir ?? machine.devicesDir,
+          ...(settings.workstation && proxyVariables(process.env)),
+        },
       );
       const kubelet = part("kubelet", "api-and-runtime", [
         `--config=${join(own.configDir, "kubelet.json")}`,

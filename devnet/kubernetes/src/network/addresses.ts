@@ -63,9 +63,13 @@ export function chooseSubnet(choice: SubnetChoice): number {
   const routes = choice.hostRoutes.filter((route) => parseCidr(route).length >= WIDEST_NETWORK);
   const isFree = (index: number): boolean => {
     const { linkCidr, podCidr } = clusterAddresses(index);
-    return !taken.includes(index) && !routes.some((route) => overlaps(route, linkCidr) || overlaps(route, podCidr));
+    return (
+      !taken.includes(index) && !routes.some((route) => overlaps(route, linkCidr) || overlaps(route, podCidr))
+    );
   };
-  const plans = avoidsPrivate ? [...BENCHMARK_PLANS, ...PRIVATE_PLANS] : [...PRIVATE_PLANS, ...BENCHMARK_PLANS];
+  const plans = avoidsPrivate
+    ? [...BENCHMARK_PLANS, ...PRIVATE_PLANS]
+    : [...PRIVATE_PLANS, ...BENCHMARK_PLANS];
   const found = plans.includes(preferred) && isFree(preferred) ? preferred : plans.find(isFree);
   if (found !== undefined) return found;
   throw new KubernetesError(

@@ -39,7 +39,11 @@ export async function hasDefaultRoute(): Promise<boolean> {
 }
 
 /** Makes the namespace, its one link to the host, and the packet filter, before anything runs in it. */
-export async function createNetwork(layout: ClusterLayout, addresses: ClusterAddresses, pullsImages = false): Promise<void> {
+export async function createNetwork(
+  layout: ClusterLayout,
+  addresses: ClusterAddresses,
+  pullsImages = false,
+): Promise<void> {
   const { netns, netnsPath, hostLink } = layout;
   await runCommand("ip", ["netns", "add", netns]);
   await inNamespace(

@@ -185,7 +185,12 @@ export class Supervisor {
       apply: (...wanted) =>
         applyRuleset(
           this.#layout.netnsPath,
-          renderRuleset(this.#settings.addresses, ...wanted, this.#settings.internet, this.#settings.workstation !== undefined),
+          renderRuleset(
+            this.#settings.addresses,
+            ...wanted,
+            this.#settings.internet,
+            this.#settings.workstation !== undefined,
+          ),
         ),
       onError: (error) => this.#logError("pod policy", error),
       signal: this.#stopping.signal,

@@ -6,9 +6,10 @@ import { advertise, isReady, type NodeObject, nodePath, shows } from "../control
 import { describeRealGpus } from "../devices/cdi.ts";
 import { DevicePlugin, type Devices } from "../devices/device-plugin.ts";
 import { gpuDevices, simulateGpus } from "../devices/gpus.ts";
+import { ctrOf, pinImage } from "../images/ctr.ts";
 import { adoptImageStore, importImage, recordedImages, recordImages } from "../images/image-store.ts";
+import { pullImages } from "../images/pull.ts";
 import { createCgroups } from "../machine/cgroups.ts";
-import { runCommand } from "../machine/command.ts";
 import { labelsOf, type PlannedMachine } from "../machines.ts";
 import type { ClusterSettings } from "../settings.ts";
 
@@ -53,22 +54,22 @@ export class WorkerMachine {
   /** Imports what the store or an earlier run lacks: a new agent, or another choice of images. */
   async addMissingImages(): Promise<void> {
     const { containerdDir, containerdSocket } = this.planned.layout;
-    const { binDir, images } = this.#settings;
+    const { binDir, images, registry } = this.#settings;
     const present = recordedImages(containerdDir);
     const missing = images.filter(({ reference }) => !present.has(reference));
     for (const image of missing) await importImage(binDir, containerdSocket, image);
     if (missing.length > 0) recordImages(containerdDir, images);
     if (this.#settings.workstation) await this.#pinImages(present);
+    if (registry) await pullImages(registry, binDir, this.planned.layout);
   }
 
   /** Exempts the imported images, which no registry has, from the kubelet's garbage collection. Releases the `former` ones. */
   async #pinImages(former: ReadonlySet<string>): Promise<void> {
     const { binDir, images } = this.#settings;
-    const address = ["--address", this.planned.layout.containerdSocket, "--namespace", "k8s.io"];
-    const ctr = (...args: string[]) => runCommand(join(binDir, "ctr"), [...address, "images", ...args]);
+    const ctr = ctrOf(binDir, this.planned.layout.containerdSocket);
     const current = new Set(images.map(({ reference }) => reference));
-    for (const reference of current) await ctr("label", reference, "io.cri-containerd.pinned=pinned");
-    for (const reference of former.difference(current)) await ctr("remove", reference);
+    for (const reference of current) await pinImage(ctr, reference);
+    for (const reference of former.difference(current)) await ctr(["images", "remove", reference]);
     recordImages(this.planned.layout.containerdDir, images);
   }
 

@@ -33,8 +33,20 @@ describe("address plans", () => {
     assert.equal(chooseSubnet({ taken: [], hostRoutes: ["10.214.0.0/23", "10.213.2.1"] }), 3);
   });
 
+  it("stays out of 10.0.0.0/8 on a workstation, and where the host routes all of it", () => {
+    for (const choice of [{ hostRoutes: [], avoidsPrivate: true }, { hostRoutes: ["10.0.0.0/8"] }]) {
+      const { linkCidr, podCidr } = clusterAddresses(chooseSubnet({ taken: [], ...choice }));
+      assert.deepEqual([linkCidr, podCidr], ["198.19.0.0/30", "198.19.1.0/24"]);
+    }
+    assert.equal(chooseSubnet({ taken: [], hostRoutes: ["198.18.0.0/15"], avoidsPrivate: true }), 0);
+  });
+
+  it("does not take a VPN's default route for a network", () => {
+    assert.equal(chooseSubnet({ taken: [], hostRoutes: ["0.0.0.0/1", "128.0.0.0/1"] }), 0);
+  });
+
   it("says so when a network of the host covers them all", () => {
-    const choose = () => chooseSubnet({ taken: [], hostRoutes: ["10.0.0.0/8"] });
+    const choose = () => chooseSubnet({ taken: [], hostRoutes: ["10.0.0.0/8", "198.18.0.0/15"] });
     assert.throws(choose, (error) => error instanceof KubernetesError && error.code === "NO_FREE_SUBNET");
   });
 });

@@ -1,0 +1,117 @@
+/** Starts or adopts a workstation's embedded cluster, and decides when it must start again. */
+import { X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import {
+  buildAgent,
+  clusterLayout,
+  defaultCacheDir,
+  offerRealGpus,
+  type PrepareOptions,
+  type Progress,
+  prepareCluster,
+  startCluster,
+  stopCluster,
+} from "@dekuper/kubernetes";
+import { DekuperError, type Network } from "@dekuper/protocol";
+import type { WorkstationFiles } from "../../../cli/src/node/workstation.ts";
+import { lockHolder } from "../../../devnet/kubernetes/src/machine/file-lock.ts";
+import { hasDefaultRoute } from "../../../devnet/kubernetes/src/network/network.ts";
+import {
+  type ClusterSettings,
+  type ImageRegistry,
+  readJson,
+  type SupervisorStatus,
+} from "../../../devnet/kubernetes/src/settings.ts";
+import type { Programs } from "./config.ts";
+import type { WorkstationRecord } from "./record.ts";
+
+export interface Workstation {
+  readonly files: WorkstationFiles;
+  readonly record: WorkstationRecord;
+  readonly network: Network;
+}
+
+/** What a cluster learns only at its start, and what may come late after a boot. */
+export type Hardware = Pick<ClusterSettings, "gpus" | "internet">;
+
+interface Task {
+  readonly onProgress: Progress;
+  readonly signal: AbortSignal;
+}
+
+export async function findHardware(
+  env: NodeJS.ProcessEnv,
+  onNote: Progress = () => undefined,
+): Promise<Hardware> {
+  return {
+    gpus: await offerRealGpus({ env, onNote }),
+    // Before the first join, `ip` may be missing.
+    internet: await hasDefaultRoute().catch(() => false),
+  };
+}
+
+/** The embedded cluster keeps colleagues' mistakes apart. It has not been reviewed for tasks of strangers. */
+export function registryOf({ lab, images }: Network): ImageRegistry {
+  if (lab !== undefined) return { url: lab.url, certificate: lab.certificate, images };
+  throw new DekuperError(
+    "NOT_ALLOWED",
+    "A workstation serves only a lab, and this market is open to strangers.",
+    {
+      hint: "To sell there, install a node with Helm: docs/providers/install.md.",
+    },
+  );
+}
+
+const contentsOf = (network: Network, task: Task): PrepareOptions => ({
+  ...task,
+  cacheDir: defaultCacheDir(),
+  images: [],
+  registry: registryOf(network),
+});
+
+/** Downloads and builds what `openCluster` needs, without touching a cluster that runs. */
+export async function installPrograms({ record, network }: Workstation, task: Task): Promise<void> {
+  if (record.kubeconfig === undefined) await prepareCluster(contentsOf(network, task));
+  else await buildAgent(defaultCacheDir(), task.onProgress, task.signal);
+}
+
+/** Adopts a cluster that runs, so that a crash of the daemon ends no pod. */
+export async function openCluster({ files, record, network }: Workstation, task: Task): Promise<Programs> {
+  const contents = contentsOf(network, task);
+  const linksProgram = join(await buildAgent(contents.cacheDir, task.onProgress, task.signal), "internet");
+  if (record.kubeconfig !== undefined)
+    return { kubeconfig: record.kubeconfig, agentImage: network.images.agent ?? "", linksProgram };
+  const start = async () => {
+    await stopCluster(files.cluster);
+    return startCluster({
+      ...contents,
+      ...(await findHardware(process.env, task.onProgress)),
+      name: "workstation",
+      stateDir: files.cluster,
+      workstation: record.reserve,
+    });
+  };
+  const { images } = workingCluster(files) ?? (await start());
+  const agentImage = images.find(({ name }) => name === "agent")?.reference ?? "";
+  return { kubeconfig: clusterLayout(files.cluster).kubeconfig, agentImage, linksProgram };
+}
+
+/** Returns the cluster's settings, unless it is down or its certificates are not valid, as after the clock was set back. */
+export function workingCluster(
+  { cluster }: Pick<WorkstationFiles, "cluster">,
+  now = new Date(),
+): ClusterSettings | undefined {
+  const { supervisorLock, statusFile, pkiDir, clusterFile } = clusterLayout(cluster);
+  if (!lockHolder(supervisorLock) || readJson<SupervisorStatus>(statusFile)?.phase !== "ready")
+    return undefined;
+  const { validFromDate, validToDate } = new X509Certificate(readFileSync(join(pkiDir, "ca.crt")));
+  return validFromDate <= now && now < validToDate ? readJson(clusterFile) : undefined;
+}
+
+/** Says what a restart would gain. A loss is no reason: it may be brief, and the daemon's tests withhold broken GPUs. */
+export function gainOfRestart(running: Hardware, found: Hardware): string | undefined {
+  if (found.gpus !== undefined && JSON.stringify(found.gpus) !== JSON.stringify(running.gpus))
+    return "the GPUs or their driver have changed";
+  return found.internet && !running.internet ? "the network has come up" : undefined;
+}

@@ -1,0 +1,187 @@
+/**
+ * `dekuper node join`. Every step can be repeated, so the same command continues an interrupted join and upgrades a finished
+ * one. The invitation is redeemed only once the cluster runs, and the keys are on disk before that.
+ */
+import { chmodSync, existsSync, mkdirSync } from "node:fs";
+import { hostname } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
+import { acquireLock, defaultCacheDir, stopCluster } from "@dekuper/kubernetes";
+import { loadConfig, type NodeStatus, statusUrlOf } from "@dekuper/node";
+import { DekuperError } from "@dekuper/protocol";
+import type { CommandContext } from "../../../cli/src/context.ts";
+import { redeemInvitation } from "../../../cli/src/market/redeem.ts";
+import { tryFetchJson } from "../../../cli/src/node/own-node.ts";
+import { askText } from "../../../cli/src/output/prompt.ts";
+import type { Handler } from "../../../cli/src/run.ts";
+import { writeFileAtomically } from "../../../cli/src/write-whole.ts";
+import { writeRegistryHosts } from "../../../devnet/kubernetes/src/images/pull.ts";
+import { runCommand } from "../../../devnet/kubernetes/src/machine/command.ts";
+import { installSystemPackages } from "../../../devnet/machine/apt.mjs";
+import { kubernetesBlockers } from "../../../devnet/machine/check.mjs";
+import { installPrograms, openCluster, registryOf } from "./cluster.ts";
+import { writeConfig } from "./config.ts";
+import { ensureKeys } from "./keys.ts";
+import { refuseBlockers, requireRoot } from "./machine.ts";
+import {
+  type JoinOptions,
+  type JoinPlan,
+  PACKAGE_LIST,
+  planJoin,
+  printPlan,
+  refuseActiveRuns,
+} from "./plan.ts";
+import { writeRecord } from "./record.ts";
+import { installLauncher, rootPath, serviceOf, setupLockOf, stopService, unitOf } from "./unit.ts";
+
+const POLL_MS = 500;
+/** How long the daemon may report the same reason for not selling. */
+const STALLED_MS = 10 * 60_000;
+const FINAL_PROBLEMS: readonly string[] = ["test-failed", "retired", "another-daemon", "disk-full"];
+
+export const join: Handler<JoinOptions> = async (context, [text = ""], options) => {
+  requireRoot("join");
+  // Check and build with the programs that the unit will find, so that a boot needs no build and no Internet.
+  process.env.PATH = rootPath(process.env);
+  const plan = await planJoin(context, text, options);
+  const { files, record, sells } = plan;
+  printPlan(context, plan);
+  await context.confirm("Set up this machine as shown?");
+  Object.assign(process.env, record.env);
+  // Other accounts may see that there is a node, but nothing of it. Pods must be able to read their images.
+  process.umask(0o022);
+  mkdirSync(files.folder, { recursive: true });
+  chmodSync(files.folder, 0o711);
+  mkdirSync(files.service, { recursive: true, mode: 0o700 });
+  const lock = await acquireLock(setupLockOf(files));
+  await setUp(context, plan).finally(() => lock.release());
+  const { node, drain, reachability, gpuWarnings = [] } = await untilSelling(context, plan);
+  const { provider: name, owner } = loadConfig(files.config, record.env);
+  const address = reachability?.announce[0]?.split("/")[2];
+  for (const { words, hint } of gpuWarnings) context.out.warn(`${words}. ${hint}`);
+  return {
+    json: {
+      node,
+      name,
+      owner,
+      address: address ?? null,
+      sells,
+      folder: files.folder,
+      unit: serviceOf(context.env).file,
+    },
+    print: (out) => {
+      const state = drain ? "is still drained" : `takes orders${address ? ` at ${address}` : ""}`;
+      out.paragraph(`${out.bold(name)} has passed its self-test, and ${state}.`);
+      if (drain) out.next("sudo dekuper node resume");
+      else out.nextAfter("whenever you need the machine yourself:", "sudo dekuper node drain --by now");
+    },
+  };
+};
+
+async function setUp(context: CommandContext, plan: JoinPlan): Promise<void> {
+  const { env, out, progress, signal } = context;
+  const { files, record, invitation } = plan;
+  const step = (title: string) => {
+    signal.throwIfAborted();
+    progress.step(title);
+    return { signal, onProgress: (line: string) => progress.step(title, line, { mayBeLong: true }) };
+  };
+  const stopEmbedded = async () => existsSync(files.cluster) && stopCluster(files.cluster);
+  writeRecord(files, record);
+  writeFileAtomically(files.network, plan.networkText);
+  mkdirSync(files.state, { recursive: true, mode: 0o700 });
+  installLauncher(env);
+  const keys = await ensureKeys(files);
+  if (plan.packages.length > 0) await installPackages();
+  if (record.kubeconfig !== undefined) await askForRegistry(context, plan);
+  await installPrograms(plan, step("installing the programs"));
+  refuseActiveRuns(files, plan.config);
+  await stopService(env);
+  await stopEmbedded();
+  try {
+    const programs = await openCluster(
+      plan,
+      step(record.kubeconfig ? "using your cluster" : "starting Kubernetes with the lab's images"),
+    );
+    // Programs and images count as complete once they have their names, so a power cut must not empty them.
+    await runCommand("sync", ["--file-system", files.folder, defaultCacheDir()], { signal });
+    let name = record.flags?.name;
+    if (invitation !== undefined) {
+      step("redeeming the invitation");
+      ({ name } = await redeemInvitation(
+        invitation,
+        { ...keys, name: name ?? hostname().replace(/\..*/, "") },
+        signal,
+      ));
+    }
+    writeConfig(files, record, { name, owner: keys.owner }, programs);
+    writeRecord(files, { ...record, invitation: undefined, flags: undefined });
+    const { warnings } = await serviceOf(env).install(unitOf(env));
+    progress.done();
+    for (const warning of warnings) out.warn(warning);
+  } catch (error) {
+    await stopEmbedded();
+    throw error;
+  }
+}
+
+async function installPackages(): Promise<void> {
+  await installSystemPackages(PACKAGE_LIST).catch((cause: Error) => {
+    throw new DekuperError(
+      "COMPONENT_FAILED",
+      `apt did not install what Kubernetes needs: ${cause.message}`,
+      {
+        cause,
+        hint: "Your invitation is still good. Try again, or add --kubeconfig FILE for a cluster of your own.",
+      },
+    );
+  });
+  refuseBlockers(kubernetesBlockers());
+}
+
+/** The owner's containerd is not ours to configure. */
+async function askForRegistry(context: CommandContext, { files, network }: JoinPlan): Promise<void> {
+  const folder = writeRegistryHosts(files.registryHosts, registryOf(network));
+  context.out.tell(
+    `Your cluster must pull the lab's images. On each of its machines, copy ${folder} into /etc/containerd/certs.d, or for k3s into /var/lib/rancher/k3s/agent/etc/containerd/certs.d.`,
+  );
+  if (context.isAttended) await askText(context.out, "Press Enter when it is there.", context.signal);
+}
+
+/** Waits until the daemon has tested its cluster, registered, and been endorsed. */
+async function untilSelling(
+  { env, progress, signal }: CommandContext,
+  { config }: JoinPlan,
+): Promise<NodeStatus> {
+  const service = serviceOf(env);
+  const again = "Then run `sudo dekuper node join` again.";
+  let last = { reason: "", since: performance.now() };
+  for (; ; await sleep(POLL_MS, undefined, { signal })) {
+    const status = (await tryFetchJson(statusUrlOf(config))) as NodeStatus | undefined;
+    const problems = status?.problems.filter(({ reason }) => reason !== "draining") ?? [];
+    const problem = problems.find(({ reason }) => FINAL_PROBLEMS.includes(reason)) ?? problems[0];
+    progress.step("running the self-test", problem?.words, { mayBeLong: true });
+    if (status !== undefined && problem === undefined) {
+      progress.done();
+      return status;
+    }
+    if (problem !== undefined && problem.reason !== last.reason)
+      last = { reason: problem.reason, since: performance.now() };
+    const isStalled = performance.now() - last.since > STALLED_MS;
+    if (problem !== undefined && (isStalled || FINAL_PROBLEMS.includes(problem.reason)))
+      throw new DekuperError(
+        "COMPONENT_FAILED",
+        `The node is installed, but takes no orders: ${problem.words}.`,
+        {
+          hint: `${problem.hint} ${again}`,
+        },
+      );
+    if (status === undefined && (isStalled || !(await service.isRunning())))
+      throw new DekuperError(
+        "COMPONENT_FAILED",
+        `The node's service did not start:\n${await service.lastLines()}`,
+        {
+          hint: `Correct what \`sudo ${service.logHint}\` shows. ${again}`,
+        },
+      );
+  }
+}

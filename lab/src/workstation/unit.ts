@@ -1,0 +1,80 @@
+/** What a workstation installs outside its folder: its unit, and a `dekuper` on sudo's PATH. */
+import { chmodSync, lstatSync, readFileSync, rmSync } from "node:fs";
+import { delimiter, isAbsolute, join, resolve } from "node:path";
+import { shellQuote } from "../../../cli/src/invocation.ts";
+import {
+  WORKSTATION_UNIT,
+  type WorkstationFiles,
+  workstationFiles,
+} from "../../../cli/src/node/workstation.ts";
+import { writeFileAtomically } from "../../../cli/src/write-whole.ts";
+import { ProcessFile } from "../service/process-file.ts";
+import { dekuperCommand, inheritedEnv, Service } from "../service/service.ts";
+import type { Unit } from "../service/unit.ts";
+import { otherWriters } from "./machine.ts";
+
+const STOP_TIMEOUT_MS = 90_000;
+const SYSTEM_PATH = ["/usr/sbin", "/usr/bin", "/sbin", "/bin"];
+const LAUNCHER_HEAD = "#!/bin/sh\n# Written by `dekuper node join`, and removed by `dekuper node leave`.\n";
+
+export const serviceOf = (env: NodeJS.ProcessEnv): Service =>
+  new Service(WORKSTATION_UNIT, { env, folder: workstationFiles(env).service });
+
+export const serviceLockOf = (files: WorkstationFiles): string => join(files.service, "serve.lock");
+
+/** Lets only one join or leave work at a time. */
+export const setupLockOf = (files: WorkstationFiles): string => join(files.service, "setup.lock");
+
+export function unitOf(env: NodeJS.ProcessEnv): Unit {
+  return {
+    name: WORKSTATION_UNIT,
+    description: "Dekuper: this machine's node in its lab",
+    command: dekuperCommand("node", "serve"),
+    env: { ...inheritedEnv(env), PATH: rootPath(env), DEKUPER_NODE_DIR: workstationFiles(env).folder },
+    // As for k3s. Delegation makes systemd keep all cgroup controllers enabled, which the cluster's own cgroups need.
+    settings: { Delegate: "yes", TasksMax: "infinity", LimitNOFILE: "1048576" },
+  };
+}
+
+/** Returns the PATH without the folders that npm adds, and those into which another account could put a program. */
+export function rootPath({ PATH = "" }: NodeJS.ProcessEnv): string {
+  const safe = PATH.split(delimiter).filter(
+    (folder) => isAbsolute(folder) && !folder.includes("/node_modules/") && otherWriters(folder).length === 0,
+  );
+  return [...new Set([...safe, ...SYSTEM_PATH])].join(delimiter);
+}
+
+/** Also stops a `dekuper node serve` that somebody started by hand. */
+export async function stopService(env: NodeJS.ProcessEnv): Promise<void> {
+  await serviceOf(env).stop();
+  await new ProcessFile(serviceLockOf(workstationFiles(env))).stop(STOP_TIMEOUT_MS);
+}
+
+/** Returns where the launcher goes, or undefined if another `dekuper` is there. */
+export function launcherPath(env: NodeJS.ProcessEnv): string | undefined {
+  const path = resolve(env.DEKUPER_UNIT_DIR || "/usr/local/bin", "dekuper");
+  const found = lstatSync(path, { throwIfNoEntry: false });
+  return found === undefined || (found.isFile() && readFileSync(path, "utf8").startsWith(LAUNCHER_HEAD))
+    ? path
+    : undefined;
+}
+
+export function installLauncher(env: NodeJS.ProcessEnv): void {
+  const path = launcherPath(env);
+  if (path === undefined) return;
+  const [node, command] = dekuperCommand().map(shellQuote);
+  writeFileAtomically(
+    path,
+    `${LAUNCHER_HEAD}[ -n "$DEKUPER_NODE_DIR" ] || export DEKUPER_NODE_DIR=${shellQuote(workstationFiles(env).folder)}
+node=${node}
+[ -x "$node" ] || node=node # Other accounts cannot read root's cache.
+exec "$node" ${command} "$@"
+`,
+  );
+  chmodSync(path, 0o755);
+}
+
+export function removeLauncher(env: NodeJS.ProcessEnv): void {
+  const path = launcherPath(env);
+  if (path !== undefined) rmSync(path, { force: true });
+}
