@@ -42,7 +42,7 @@ import {
   serviceVariables,
   type WorkstationRecord,
 } from "./record.ts";
-import { launcherPath, serviceLockOf, serviceOf } from "./unit.ts";
+import { commandWarning, launcherPath, serviceLockOf, serviceOf } from "./unit.ts";
 
 const CLONE = resolve(import.meta.dirname, "../../..");
 export const PACKAGE_LIST = fileURLToPath(
@@ -156,8 +156,7 @@ async function findRisks(
     yours.length > 0 &&
       `Root will rely on ${yours.join(" and ")} at each boot, so any program of your account could become root. Prefer a place that only root can change, such as /opt/dekuper.`,
     firewall && `This machine has a firewall, which stays as it is. To let members in: \`${firewall}\``,
-    launcherPath(env) === undefined &&
-      `Another dekuper is installed, and stays. If it lacks a node command, run that as \`sudo npm run dekuper -- node …\` in ${CLONE}.`,
+    commandWarning(env),
   ].filter((warning) => typeof warning === "string");
 }
 

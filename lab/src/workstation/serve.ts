@@ -4,7 +4,7 @@
  * SIGTERM stops both. After a crash the cluster keeps running in its own cgroups, and the next process adopts it.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { acquireLock, stopCluster } from "@dekuper/kubernetes";
+import { acquireLock, type Progress, stopCluster } from "@dekuper/kubernetes";
 import { loadConfig, networkOf, readHoldings, runOracle } from "@dekuper/node";
 import { useProxy } from "@dekuper/protocol/node";
 import { reduceBufferGcOverhead } from "../../../cli/src/node/gc-flags.ts";
@@ -34,7 +34,8 @@ export const serve: Handler = async ({ env, out, signal }) => {
   try {
     for (;;) {
       const workstation = { files, record, network: networkOf(loadConfig(files.config)) };
-      if (isEmbedded && workingCluster(files) === undefined) await awaitHardware(workstation, signal);
+      if (isEmbedded && workingCluster(files) === undefined)
+        await awaitHardware(workstation, onProgress, signal);
       updatePrograms(files, await openCluster(workstation, { onProgress, signal }));
       onProgress(`Restarting, because ${await runDaemon(workstation, signal)}.`);
       await stopCluster(files.cluster);
@@ -48,10 +49,16 @@ export const serve: Handler = async ({ env, out, signal }) => {
   }
 };
 
-async function awaitHardware({ record: { expects } }: Workstation, signal: AbortSignal): Promise<void> {
+async function awaitHardware(
+  { record: { expects } }: Workstation,
+  onProgress: Progress,
+  signal: AbortSignal,
+): Promise<void> {
   for (const end = performance.now() + HARDWARE_MS; performance.now() < end; ) {
     const { gpus, internet } = await findHardware(process.env);
-    if ((gpus !== undefined || !expects.gpus) && (internet || !expects.internet)) return;
+    const lacksGpus = expects.gpus && gpus === undefined;
+    if (!lacksGpus && (internet || !expects.internet)) return;
+    onProgress(`Waiting for ${lacksGpus ? "NVIDIA's driver" : "the network"}.`);
     await sleep(POLL_MS, undefined, { signal });
   }
 }

@@ -1,5 +1,5 @@
 /** What a workstation installs outside its folder: its unit, and a `dekuper` on sudo's PATH. */
-import { chmodSync, lstatSync, readFileSync, rmSync } from "node:fs";
+import { chmodSync, existsSync, lstatSync, readFileSync, realpathSync, rmSync } from "node:fs";
 import { delimiter, isAbsolute, join, resolve } from "node:path";
 import { shellQuote } from "../../../cli/src/invocation.ts";
 import {
@@ -50,9 +50,23 @@ export async function stopService(env: NodeJS.ProcessEnv): Promise<void> {
   await new ProcessFile(serviceLockOf(workstationFiles(env))).stop(STOP_TIMEOUT_MS);
 }
 
+const commandPath = (env: NodeJS.ProcessEnv): string =>
+  resolve(env.DEKUPER_UNIT_DIR || "/usr/local/bin", "dekuper");
+
+/** Says what the owner must know if the `dekuper` on sudo's PATH will not be the launcher. */
+export function commandWarning(env: NodeJS.ProcessEnv): string | undefined {
+  const [path, [, own]] = [commandPath(env), dekuperCommand()];
+  if (launcherPath(env) !== undefined) return undefined;
+  if (!existsSync(path) || realpathSync(path) !== own)
+    return `${path} is another installation, and stays. For the node commands, run ${own} instead.`;
+  return env.DEKUPER_NODE_DIR
+    ? `Each node command will need DEKUPER_NODE_DIR, unless you delete ${path} and let the join write it.`
+    : undefined;
+}
+
 /** Returns where the launcher goes, or undefined if another `dekuper` is there. */
 export function launcherPath(env: NodeJS.ProcessEnv): string | undefined {
-  const path = resolve(env.DEKUPER_UNIT_DIR || "/usr/local/bin", "dekuper");
+  const path = commandPath(env);
   const found = lstatSync(path, { throwIfNoEntry: false });
   return found === undefined || (found.isFile() && readFileSync(path, "utf8").startsWith(LAUNCHER_HEAD))
     ? path

@@ -14,5 +14,8 @@ it("a large log is rotated while its writer runs, and one older part is kept", a
     await rotateLogs(folder.path, 10);
   }
   assert.deepEqual(await readdir(folder.path), ["kubelet.log", "kubelet.log.1"]);
-  assert.deepEqual([await readFile(`${path}.1`, "utf8"), await readFile(path, "utf8")], ["the next lines", "short"]);
+  assert.deepEqual(
+    [await readFile(`${path}.1`, "utf8"), await readFile(path, "utf8")],
+    ["the next lines", "short"],
+  );
 });

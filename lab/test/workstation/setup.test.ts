@@ -1,0 +1,221 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import {
+  appendFileSync,
+  chmodSync,
+  chownSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { loadConfig, readDrain } from "@dekuper/node";
+import type { Network } from "@dekuper/protocol";
+import { workstationFiles } from "../../../cli/src/node/workstation.ts";
+import { freePort } from "../../../devnet/market/src/processes.ts";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
+import { outputHere, runHere } from "../../../test/kit/in-process.ts";
+import { unless } from "../../../test/lib/needs.ts";
+import { dekuperCommand } from "../../src/service/service.ts";
+import { gainOfRestart, registryOf } from "../../src/workstation/cluster.ts";
+import { previewConfig, updatePrograms, writeConfig } from "../../src/workstation/config.ts";
+import {
+  checkCapacity,
+  checkFolder,
+  checkPorts,
+  checkWriters,
+  firewallCommand,
+  reserveOf,
+} from "../../src/workstation/machine.ts";
+import { serviceVariables, type WorkstationRecord, writeRecord } from "../../src/workstation/record.ts";
+import { commandWarning, installLauncher, removeLauncher, unitOf } from "../../src/workstation/unit.ts";
+
+const GIB = 2 ** 30;
+const DISK = { sizeBytes: 1000 * GIB, freeBytes: 100 * GIB, type: 0xef53 };
+const OWNER = `0x${"1".repeat(40)}` as const;
+const PROGRAMS = {
+  kubeconfig: "/cluster/kubeconfig",
+  agentImage: `localhost/agent@sha256:${"2".repeat(64)}`,
+  linksProgram: "/cache/internet",
+};
+const RECORD: WorkstationRecord = {
+  version: 1,
+  reserve: reserveOf(64 * GIB, DISK),
+  expects: { gpus: true, internet: true },
+  env: {},
+};
+
+async function aWorkstation() {
+  const env = {
+    DEKUPER_NODE_DIR: scratchFolder({ "keystore.json": JSON.stringify({ address: OWNER }) }),
+    DEKUPER_UNIT_DIR: scratchFolder(),
+    DEKUPER_ORACLE_HTTP_PORT: String(await freePort()),
+  };
+  const files = workstationFiles(env);
+  mkdirSync(files.state);
+  writeRecord(files, RECORD);
+  writeConfig(files, RECORD, { name: "gpu2", owner: OWNER }, PROGRAMS);
+  return { files, env, stateDir: scratchFolder() };
+}
+
+describe("the check of a machine", () => {
+  it("leaves the owner a quarter of the memory, between 2 and 16 GiB", () => {
+    assert.deepEqual(
+      [4, 32, 512].map((size) => reserveOf(size * GIB, DISK).memoryBytes / GIB),
+      [2, 8, 16],
+    );
+  });
+
+  it("refuses a full disk, a network disk and too little memory", () => {
+    checkCapacity("/node", 8 * GIB, DISK);
+    assert.throws(() => checkCapacity("/node", 8 * GIB, { ...DISK, freeBytes: 29 * GIB }), {
+      code: "DISK_FULL",
+    });
+    assert.throws(() => checkCapacity("/node", 8 * GIB, { ...DISK, type: 0x6969 }), /NFS/);
+    assert.throws(() => checkCapacity("/node", 2 * GIB, DISK), /of memory/);
+  });
+
+  it("takes a folder with former keys, but none with files that a leave could delete", () => {
+    const check = (name: string) =>
+      checkFolder(workstationFiles({ DEKUPER_NODE_DIR: scratchFolder({ [name]: "" }) }));
+    check("keystore.json");
+    assert.throws(() => check("cluster/thesis.tex"), /other files, such as "cluster"/);
+  });
+
+  it("names a port that is in use", async () => {
+    await using server = createServer().listen(0, "127.0.0.1");
+    await once(server, "listening");
+    const { port } = server.address() as AddressInfo;
+    await assert.rejects(checkPorts([port]), new RegExp(`port ${port}, which is in use`));
+  });
+
+  it("says how to open an active firewall", async () => {
+    const commandFor = (program: string, answer: string) => {
+      const PATH = scratchFolder();
+      writeFileSync(join(PATH, program), `#!/bin/sh\necho '${answer}'\n`, { mode: 0o755 });
+      return firewallCommand([4001, 4003], { PATH });
+    };
+    assert.equal(await commandFor("ufw", "Status: active"), "sudo ufw allow 4001,4003/tcp");
+    assert.equal(await commandFor("ufw", "Status: inactive"), undefined);
+    assert.match((await commandFor("firewall-cmd", "running")) ?? "", /--add-port=4003\/tcp/);
+  });
+
+  it("lets root run only a clone of its own, or of the account that called sudo", {
+    skip: unless("root"),
+  }, () => {
+    const home = scratchFolder({ "clone/file": "" });
+    const clone = join(home, "clone");
+    assert.deepEqual(checkWriters([clone], {}), []);
+    chownSync(home, 1000, 100);
+    assert.deepEqual(checkWriters([clone], { SUDO_UID: "1000" }), [clone]);
+    assert.throws(() => checkWriters([clone], { SUDO_UID: "1001" }), /another account can change/);
+    assert.ok(!unitOf({ PATH: `${clone}:/usr/bin` }).env?.PATH?.includes(clone));
+    chmodSync(home, 0o770);
+    assert.throws(
+      () => checkWriters([clone], { SUDO_UID: "1000", SUDO_GID: "100" }),
+      /another account can change/,
+    );
+  });
+
+  it("refuses an open market", () => {
+    assert.throws(() => registryOf({ images: {} } as Network), /only a lab/);
+  });
+});
+
+describe("a workstation's settings", () => {
+  it("keep the owner's edits through later joins and boots", async () => {
+    const { files } = await aWorkstation();
+    appendFileSync(files.config, "maxDuration: 12h # mine\n");
+    writeConfig(files, { ...RECORD, flags: { cpuRate: "0.5" } }, { owner: OWNER }, PROGRAMS);
+    updatePrograms(files, { ...PROGRAMS, linksProgram: "/cache/newer" });
+    const { rates, links, provider, owner } = loadConfig(files.config, {});
+    assert.deepEqual(
+      [rates, links.program, provider, owner],
+      [{ gpuHour: 1_000_000n, vCpuHour: 500_000n }, "/cache/newer", "gpu2", OWNER],
+    );
+    assert.match(readFileSync(files.config, "utf8"), /^maxDuration: 12h # mine$/m);
+  });
+
+  it("refuse a wrong flag before anything is written", () => {
+    const files = workstationFiles({ DEKUPER_NODE_DIR: scratchFolder() });
+    assert.throws(() => previewConfig(files, { ...RECORD, flags: { gpuRate: "0" } }), /--gpu-rate/);
+    for (const address of ["127.0.1.1", "10.0.0.300", "gpu2:4001"])
+      assert.throws(() => previewConfig(files, { ...RECORD, flags: { address } }), /--address/);
+    assert.equal(
+      previewConfig(files, { ...RECORD, flags: { address: "gpu2" } }).announce[0],
+      "/dns4/gpu2/tcp/4001",
+    );
+  });
+
+  it("keep a proxy's password out of the unit", () => {
+    const env = { https_proxy: "http://me:secret@proxy.example:3128" };
+    assert.doesNotMatch(JSON.stringify(unitOf(env)), /secret/);
+    assert.deepEqual(serviceVariables({ ...env, DEKUPER_KEY: "0x1", DEKUPER_REAL_GPUS: "" }), env);
+  });
+});
+
+it("a cluster restarts for a late or updated driver, but not for a missing one", () => {
+  const gpus = { count: 1, product: "RTX-4090", memoryMiB: 24_564, cuda: "12.8" };
+  const [without, working] = [{ internet: true }, { internet: true, gpus }];
+  assert.match(gainOfRestart(without, working) ?? "", /driver/);
+  assert.match(gainOfRestart(working, { internet: true, gpus: { ...gpus, cuda: "13.0" } }) ?? "", /driver/);
+  assert.match(gainOfRestart({ internet: false }, without) ?? "", /network/);
+  assert.deepEqual(
+    [gainOfRestart(working, working), gainOfRestart(working, without)],
+    [undefined, undefined],
+  );
+});
+
+describe("the command on a workstation", () => {
+  it("finds the node without flags, and suggests sudo", async () => {
+    const here = await aWorkstation();
+    assert.match(await outputHere(here, "node", "drain", "--by", "now"), /sudo dekuper node resume$/m);
+    assert.notEqual(readDrain(here.files.state)?.by, undefined);
+    await outputHere(here, "node", "resume");
+    assert.equal(readDrain(here.files.state), undefined);
+    assert.match((await runHere(["node", "start"], here)).stderr, /systemctl restart dekuper-node/);
+    assert.match(
+      (await runHere(["node", "drain", "--config", "other.yaml"], here)).stderr,
+      /other\.yaml cannot be read/,
+    );
+  });
+
+  it("asks for sudo if it cannot read the node's files", async () => {
+    const { env, files } = await aWorkstation();
+    installLauncher(env);
+    chmodSync(files.record, 0);
+    const unprivileged =
+      process.getuid?.() === 0 ? ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] : [];
+    // The launcher knows the node's folder by itself.
+    const line = [...unprivileged, join(env.DEKUPER_UNIT_DIR, "dekuper"), "node", "drain"];
+    assert.throws(() => execFileSync("env", line, { stdio: "pipe" }), /`sudo dekuper node drain`/);
+  });
+
+  it("neither replaces nor removes a dekuper that the owner installed", () => {
+    const env = { DEKUPER_UNIT_DIR: scratchFolder({ dekuper: "theirs" }) };
+    installLauncher(env);
+    removeLauncher(env);
+    assert.equal(readFileSync(join(env.DEKUPER_UNIT_DIR, "dekuper"), "utf8"), "theirs");
+    assert.match(commandWarning(env) ?? "", /another installation/);
+    const linked = scratchFolder();
+    symlinkSync(dekuperCommand()[1] ?? "", join(linked, "dekuper"));
+    assert.equal(commandWarning({ DEKUPER_UNIT_DIR: linked }), undefined);
+  });
+
+  it("leaves after a join that did not finish", { skip: unless("root") }, async () => {
+    const env = {
+      DEKUPER_NODE_DIR: scratchFolder({ "keystore.json": "" }),
+      DEKUPER_UNIT_DIR: scratchFolder(),
+    };
+    const [files, here] = [workstationFiles(env), { env, stateDir: scratchFolder() }];
+    writeRecord(files, RECORD);
+    await outputHere(here, "node", "leave");
+    assert.deepEqual([files.record, files.keystore].map(existsSync), [false, true]);
+    assert.match((await runHere(["node", "leave"], here)).stderr, /has not joined/);
+  });
+});
