@@ -11,6 +11,7 @@ import { shellQuote } from "../../cli/src/invocation.ts";
 import { ctrOf } from "../../devnet/kubernetes/src/images/ctr.ts";
 import { HIDDEN_SYSCTLS } from "../../devnet/kubernetes/src/workstation.ts";
 import { workingCluster } from "../../lab/src/workstation/cluster.ts";
+import { diskOf } from "../../lab/src/workstation/machine.ts";
 import { enterNewNetwork } from "../kit/own-network.ts";
 import { until } from "../kit/until.ts";
 import { calling } from "./calling.ts";
@@ -134,7 +135,7 @@ it("a workstation's cluster", { timeout: 900_000 }, async (t) => {
     assert.equal(workingCluster(files), undefined);
     writeFileSync(join(layout.etcdDir, "member/snap/db"), "torn");
     await machine.boot();
-    await start(2 ** 50); // No disk has that much free.
+    await start(2 * (diskOf(machine.home).sizeBytes - GIB)); // The kubelet now finds the disk full.
     assert.notEqual(authority(), before);
     assert.equal(await kubectl("get pods -o name"), "");
   });
