@@ -95,7 +95,11 @@ it("a workstation", { timeout: 1_800_000 }, async (t) => {
     await machine.cutPower();
     await machine.boot();
     assert.deepEqual((await founder.json("market members")).nodes, []);
-    assert.match(await machine.run("dekuper node status", 1), /not finished joining/);
+    // The launcher knows the node's folder by itself.
+    assert.match(
+      await machine.run("DEKUPER_NODE_DIR= ~/units/dekuper node status", 1),
+      /not finished joining/,
+    );
     const joined = await machine.json("node join --yes");
     assert.deepEqual(
       [joined.name, joined.address, loadConfig(files.config, {}).rates.gpuHour],

@@ -28,6 +28,8 @@ const OUTCOME_DESCRIPTIONS: Readonly<Record<string, string>> = {
   "image-host": "had an image from outside `imageHosts`",
   "too-long": "needed longer than `maxDuration`",
   "not-served": "came from accounts outside `consumers`",
+  "not-member": "came from accounts outside the lab",
+  "not-endorsed": "came while the lab's founder did not endorse the node",
   "no-links": "needed links to other providers",
   "pod-refused": "had a pod that did not start",
   balance: "had too little money",

@@ -1,5 +1,5 @@
 /** Lets the `dekuper node` commands find the node that `dekuper node join` set up on this machine, without any flag. */
-import { accessSync, constants, existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandDefinition, Handler } from "../run.ts";
@@ -81,7 +81,7 @@ export function withWorkstationDefaults(definition: CommandDefinition): CommandD
 
 function isReadable(path: string): boolean {
   try {
-    accessSync(path, constants.R_OK);
+    readFileSync(path);
     return true;
   } catch {
     return false;

@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import {
   appendFileSync,
@@ -185,15 +184,13 @@ describe("the command on a workstation", () => {
     );
   });
 
-  it("asks for sudo if it cannot read the node's files", async () => {
-    const { env, files } = await aWorkstation();
-    installLauncher(env);
-    chmodSync(files.record, 0);
-    const unprivileged =
-      process.getuid?.() === 0 ? ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] : [];
-    // The launcher knows the node's folder by itself.
-    const line = [...unprivileged, join(env.DEKUPER_UNIT_DIR, "dekuper"), "node", "drain"];
-    assert.throws(() => execFileSync("env", line, { stdio: "pipe" }), /`sudo dekuper node drain`/);
+  it("tells another account to use sudo", { skip: unless("root") }, async (t) => {
+    const here = await aWorkstation();
+    await outputHere(here, "node", "resume"); // loads the command's modules, which only root may be able to read
+    chmodSync(here.files.folder, 0o711);
+    process.seteuid?.(65_534);
+    t.after(() => process.seteuid?.(0));
+    assert.match((await runHere(["node", "drain"], here)).stderr, /`sudo dekuper node drain`/);
   });
 
   it("neither replaces nor removes a dekuper that the owner installed", () => {
