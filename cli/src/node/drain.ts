@@ -3,6 +3,7 @@ import { formatTime, plural } from "../output/format.ts";
 import type { Handler } from "../run.ts";
 import { isRunning } from "./leases.ts";
 import { loadOwnNode } from "./own-node.ts";
+import { WORKSTATION_UNIT } from "./workstation.ts";
 
 /** `dekuper node drain`: stops accepting orders. With `--by`, current runs also end at that deadline. */
 export const drain: Handler<{ config: string; by?: string }> = async (context, _, options) => {
@@ -17,6 +18,10 @@ export const drain: Handler<{ config: string; by?: string }> = async (context, _
     print: (out) => {
       out.line("The node takes no more orders.");
       if (running === undefined) out.warn("Its daemon does not answer. The drain begins when it starts.");
+      if (running === undefined && node.isWorkstation)
+        out.tell(
+          `If pods still use this machine, \`sudo systemctl stop ${WORKSTATION_UNIT}\` ends those of its embedded cluster, without a save.`,
+        );
       if (running === 0) out.line("No runs are active.");
       else if (by === undefined)
         out.line(`${describeRunCount(running)} may continue until the end. --by sets a deadline.`);
