@@ -27,6 +27,35 @@ export const marketCommands: readonly CommandDefinition[] = [
     load: async () => (await import("./show.ts")).show,
   },
   {
+    usage: "create <name>",
+    about: "found a lab's market, and serve it from this machine",
+    examples: ["dekuper market create lab --host gpu1.example.org"],
+    options: [
+      ["--host <host>", "name or IP address at which the others reach this machine"],
+      ["--port <port>", "the lab's one TCP port", "4443"],
+      ["--rpc-url <url>", "use this existing chain, which the founder cannot rewrite"],
+      ["--images <names>", "serve only these, such as busybox,agent, or `none`"],
+      ["--no-app", "do not build the app"],
+    ],
+    more: "Repeat the command to continue after an interruption, or to upgrade the server. It never overwrites a lab.",
+    load: labHandlerLoader("founder/create", "create"),
+  },
+  {
+    usage: "serve [name|folder]",
+    about: "run your lab's server, as its systemd unit does",
+    load: labHandlerLoader("founder/serve", "serve"),
+  },
+  {
+    usage: "backup <file>",
+    about: "save your lab with its keys, while it runs",
+    load: labHandlerLoader("founder/backup", "backup"),
+  },
+  {
+    usage: "restore <file>",
+    about: "return a lab to its backup, here or on a new machine",
+    load: labHandlerLoader("founder/restore", "restore"),
+  },
+  {
     usage: "invite",
     about: "invite a member or a workstation to your lab",
     examples: ["dekuper market invite --name ada --credits 100", "dekuper market invite --node"],

@@ -8,7 +8,7 @@ import { copyFile, link, mkdir, open, readdir, realpath, rename, rm } from "node
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, type Deployment } from "@dekuper/protocol";
 import { type Address, type Hex, toHex, zeroAddress, zeroHash } from "viem";
 import { writeFileAtomically } from "../../../cli/src/write-whole.ts";
 import { ProcessFile } from "../service/process-file.ts";
@@ -87,6 +87,17 @@ export async function readHead(folder: string): Promise<Head> {
     Record<"number" | "hash" | "timestamp" | "gasUsed", Hex>
   >(folder, "eth_getHeaderByNumber", ["latest"], AbortSignal.timeout(CALL_TIMEOUT_MS));
   return { number: Number(number), hash, timestamp: Number(timestamp), isEmpty: Number(gasUsed) === 0 };
+}
+
+/** Without its database, geth begins a new chain in silence. */
+export async function requireDeployment(folder: string, deployment: Deployment): Promise<void> {
+  const header = await askGeth<{ hash: Hex } | null>(folder, "eth_getHeaderByNumber", [
+    toHex(deployment.deploymentBlock),
+  ]);
+  if (header?.hash === deployment.deploymentBlockHash) return;
+  throw new DekuperError("STATE_DAMAGED", `The chain in ${folder} has lost the market's contracts.`, {
+    hint: "`dekuper market restore FILE` brings back a backup.",
+  });
 }
 
 export class Geth implements AsyncDisposable {

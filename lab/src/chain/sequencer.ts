@@ -3,16 +3,15 @@
  * from before an outage. `geth --dev` offers neither, and must either fill the disk with empty blocks or let time drift.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { DekuperError, type Deployment } from "@dekuper/protocol";
-import { type Hex, toHex } from "viem";
+import type { Deployment } from "@dekuper/protocol";
 import { BUSY_SECONDS, IDLE_BLOCK_SECONDS, nextBlockTime } from "./block-time.ts";
-import { Geth, type Head, readHead } from "./geth.ts";
-import { askGeth, type CallLimits, callGeth, type RpcCall, type RpcReply } from "./ipc.ts";
+import { Geth, type Head, readHead, requireDeployment } from "./geth.ts";
+import { type CallLimits, callGeth, type RpcCall, type RpcReply } from "./ipc.ts";
 
 const MAX_RESTART_DELAY_MS = 30_000;
 
 export interface SequencerOptions {
-  /** What the chain must hold already. Without its database, geth would begin a new chain in silence. */
+  /** What the chain must hold already. */
   readonly deployment?: Deployment | undefined;
   readonly log?: ((line: string) => void) | undefined;
   /** Cancels the first start. */
@@ -84,7 +83,7 @@ export class Sequencer implements AsyncDisposable {
   async #startGeth(signal?: AbortSignal): Promise<Geth> {
     const geth = await Geth.start(this.#folder, signal, this.#options.log);
     try {
-      await this.#requireDeployment();
+      if (this.#options.deployment) await requireDeployment(this.#folder, this.#options.deployment);
       await geth.flush();
       this.#head = await readHead(this.#folder);
       this.#mining = undefined;
@@ -113,17 +112,5 @@ export class Sequencer implements AsyncDisposable {
     const head = await readHead(this.#folder);
     if (!head.isEmpty) this.#busyTicks = BUSY_SECONDS; // The block may have been too small for all.
     this.#head = head;
-  }
-
-  async #requireDeployment(): Promise<void> {
-    const { deployment } = this.#options;
-    if (deployment === undefined) return;
-    const header = await askGeth<{ hash: Hex } | null>(this.#folder, "eth_getHeaderByNumber", [
-      toHex(deployment.deploymentBlock),
-    ]);
-    if (header?.hash === deployment.deploymentBlockHash) return;
-    throw new DekuperError("STATE_DAMAGED", `The chain in ${this.#folder} has lost the market's contracts.`, {
-      hint: "`dekuper market restore FILE` brings back a backup.",
-    });
   }
 }

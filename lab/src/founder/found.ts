@@ -59,8 +59,10 @@ export async function foundLab(folder: string, request: LabRequest, steps: Found
   const key = await ensureKey(folder, settings);
   const founder = key.account.address;
   if (!existsSync(tls)) writeFileAtomically(tls, await newCertificate(hostOf(url)));
+  // The images come first, because only their build may need root.
+  const images = settings.isPublished ? undefined : await steps.images(pathIn(folder, "images"));
   if (rpcUrl === undefined) await prepareChain(pathIn(folder, "chain"), await steps.geth(), founder);
-  if (settings.isPublished) return openLab(folder);
+  if (images === undefined) return openLab(folder);
 
   let { deployment, chain } = settings;
   if (deployment === undefined) {
@@ -76,7 +78,7 @@ export async function foundLab(folder: string, request: LabRequest, steps: Found
     rpcUrls: [rpcUrl ?? `${url}/rpc`],
     chain,
     deployment,
-    images: await steps.images(pathIn(folder, "images")),
+    images,
     endorsers: [{ address: founder, name }],
     lab: { url, certificate: new X509Certificate(readFileSync(tls)).toString(), founder },
   };

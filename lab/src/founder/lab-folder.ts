@@ -1,5 +1,5 @@
 /** What a founder's machine stores about a lab, in one private folder. */
-import { existsSync, globSync } from "node:fs";
+import { existsSync, globSync, mkdirSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { type RecordFormat, readKeyFile, type SpendingKey } from "@dekuper/client/internal";
@@ -138,6 +138,7 @@ export function lockServer(folder: string): Promise<Disposable> {
 
 /** Lets one command at a time create, back up or restore this account's labs. */
 export function lockLabs(env: NodeJS.ProcessEnv): Promise<Disposable> {
+  mkdirSync(labsFolder(env), { recursive: true, mode: 0o700 });
   return lock(join(labsFolder(env), ".lock"), "is creating, backing up or restoring a lab");
 }
 

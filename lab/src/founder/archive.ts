@@ -1,0 +1,114 @@
+/** A lab's backup: a tar archive of its folder with the chain as exported blocks, and a manifest with every file's digest. */
+import { execFile } from "node:child_process";
+import { createHash } from "node:crypto";
+import { createReadStream, mkdirSync, rmSync } from "node:fs";
+import { open, readdir, rename, rm } from "node:fs/promises";
+import { join, relative } from "node:path";
+import { promisify } from "node:util";
+import type { RecordFormat } from "@dekuper/client/internal";
+import { readRecord, writeRecord } from "@dekuper/client/node/internal";
+import { DekuperError } from "@dekuper/protocol";
+import type { Head } from "../chain/geth.ts";
+import { labsFolder } from "./lab-folder.ts";
+
+export const BLOCKS_FILE = "blocks.rlp.gz";
+const MANIFEST_FILE = "backup.json";
+
+export interface BackupFacts {
+  /** Unix seconds. */
+  readonly createdAt: number;
+  /** The last block of an embedded chain. */
+  readonly head?: Pick<Head, "number" | "hash"> | undefined;
+}
+
+const MANIFEST_FORMAT: RecordFormat<BackupFacts & { readonly sha256: Record<string, string> }> = {
+  name: "manifest of a lab's backup",
+  version: 1,
+  fields: { createdAt: "number", head: "object?", sha256: "object" },
+};
+
+/** Returns an empty, private folder on the labs' file system. The caller holds `lockLabs`. */
+export function stagingFolder(env: NodeJS.ProcessEnv): Disposable & { readonly path: string } {
+  const path = join(labsFolder(env), ".staging");
+  const remove = () => rmSync(path, { recursive: true, force: true });
+  remove();
+  mkdirSync(path, { recursive: true, mode: 0o700 });
+  return { path, [Symbol.dispose]: remove };
+}
+
+/** `file` appears only when it is complete, and only its owner can read it. */
+export async function pack(
+  folder: string,
+  file: string,
+  facts: BackupFacts,
+  signal: AbortSignal,
+): Promise<void> {
+  writeRecord(MANIFEST_FORMAT, join(folder, MANIFEST_FILE), {
+    ...facts,
+    sha256: await digestsIn(folder, signal),
+  });
+  const draft = `${file}.${process.pid}.draft`;
+  try {
+    await using written = await open(draft, "wx", 0o600);
+    await tar(["--create", "--file", draft, "--directory", folder, "."], signal);
+    await written.sync();
+    await rename(draft, file);
+  } catch (cause) {
+    await rm(draft, { force: true });
+    throw new DekuperError("PATH_INVALID", `${file} cannot be written: ${(cause as Error).message}`, {
+      hint: "Choose a folder that has room, and that you may write to.",
+      cause,
+    });
+  }
+}
+
+/** Throws unless `folder` then holds exactly what was packed. */
+export async function unpack(file: string, folder: string, signal: AbortSignal): Promise<BackupFacts> {
+  await tar(
+    ["--extract", "--no-same-owner", "--no-overwrite-dir", "--file", file, "--directory", folder],
+    signal,
+  ).catch(({ message }: Error) => {
+    throw unusableBackup(file, message);
+  });
+  const manifest = readRecord(MANIFEST_FORMAT, join(folder, MANIFEST_FILE));
+  if (manifest === undefined) throw unusableBackup(file, "it is not a whole backup of a lab");
+  await rm(join(folder, MANIFEST_FILE));
+  const { sha256, ...facts } = manifest;
+  const found = await digestsIn(folder, signal);
+  const wrong = Object.keys({ ...sha256, ...found }).find(
+    (path) => !found[path] || found[path] !== sha256[path],
+  );
+  if (wrong !== undefined) throw unusableBackup(file, `its ${JSON.stringify(wrong)} is damaged`);
+  return facts;
+}
+
+export const unusableBackup = (file: string, why: string): DekuperError =>
+  new DekuperError("STATE_DAMAGED", `${file} cannot be restored: ${why}.`, {
+    hint: "Nothing was changed. Give a file that `dekuper market backup` wrote.",
+  });
+
+/** Anything but a regular file has an empty digest. */
+async function digestsIn(folder: string, signal: AbortSignal): Promise<Record<string, string>> {
+  const digests: Record<string, string> = {};
+  for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
+    const path = join(entry.parentPath, entry.name);
+    if (!entry.isDirectory())
+      digests[relative(folder, path)] = entry.isFile() ? await digestOf(path, signal) : "";
+  }
+  return digests;
+}
+
+async function digestOf(path: string, signal: AbortSignal): Promise<string> {
+  const hash = createHash("sha256");
+  for await (const chunk of createReadStream(path, { signal, highWaterMark: 2 ** 20 })) hash.update(chunk);
+  return hash.digest("hex");
+}
+
+async function tar(args: readonly string[], signal: AbortSignal): Promise<void> {
+  await promisify(execFile)("tar", ["--force-local", ...args], {
+    signal,
+    env: { PATH: process.env.PATH },
+  }).catch((cause) => {
+    throw new Error(cause.stderr?.split("\n")[0] || cause.message, { cause });
+  });
+}

@@ -1,0 +1,58 @@
+/** Builds the parts of a lab, with a command's cache and progress line. */
+import { defaultCacheDir, type ImageName } from "@dekuper/kubernetes";
+import { DekuperError, type Network } from "@dekuper/protocol";
+import type { CommandContext } from "../../../cli/src/context.ts";
+import type { CacheOptions } from "../../../devnet/kubernetes/src/build/make-once.ts";
+import { ensureGeth } from "../../../devnet/market/src/geth.ts";
+import { installApp } from "../app/files.ts";
+import { installImages } from "../images/install.ts";
+
+const LAB_IMAGES: readonly ImageName[] = ["torch", "busybox", "agent", "dekuper"];
+
+export function requireLinux(): void {
+  if (process.platform === "linux") return;
+  throw new DekuperError("USAGE", "A lab's server needs Linux.", {
+    hint: "Run this on one of the workstations.",
+  });
+}
+
+/** Parses `--images`. */
+export function readImageNames(text: string | undefined): readonly ImageName[] {
+  if (text === undefined) return LAB_IMAGES;
+  const typed = new Set(text === "none" ? [] : text.split(","));
+  const names = LAB_IMAGES.filter((name) => typed.has(name));
+  if (names.length === typed.size) return names;
+  throw new DekuperError(
+    "USAGE",
+    `--images: got ${JSON.stringify(text)}, expected none, or some of ${LAB_IMAGES.join()}.`,
+  );
+}
+
+export function buildGeth(context: CommandContext): Promise<string> {
+  return ensureGeth(begin(context, "building geth"));
+}
+
+export function buildImages(
+  context: CommandContext,
+  folder: string,
+  names: readonly ImageName[],
+): Promise<Network["images"]> {
+  return installImages(folder, { ...begin(context, "building the images"), names });
+}
+
+export function buildApp(context: CommandContext, folder: string): Promise<void> {
+  const { onProgress: show, signal } = begin(context, "building the app");
+  return installApp(folder, { step: show, detail: show, activity: show, done: show }, signal);
+}
+
+function begin(
+  { env, progress, signal }: CommandContext,
+  step: string,
+): CacheOptions & { onProgress(line: string): void } {
+  progress.step(step);
+  return {
+    cacheDir: defaultCacheDir(env),
+    signal,
+    onProgress: (line) => progress.step(step, line, { mayBeLong: true }),
+  };
+}

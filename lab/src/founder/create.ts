@@ -1,0 +1,157 @@
+import { lookup } from "node:dns/promises";
+import { join } from "node:path";
+import { createMarket } from "@dekuper/client/internal";
+import { DekuperError, ownRpcUrls } from "@dekuper/protocol";
+import { chainNameAndId } from "@dekuper/protocol/internal";
+import type { CommandContext } from "../../../cli/src/context.ts";
+import { validateMarketName } from "../../../cli/src/market/join.ts";
+import { formatTime } from "../../../cli/src/output/format.ts";
+import { printFields } from "../../../cli/src/output/table.ts";
+import type { Handler } from "../../../cli/src/run.ts";
+import { createInvitation } from "../membership/invitations.ts";
+import { checkRpcUrl, hostOf, isLoopback, mayHoldSecret, originOf, portOf } from "./address.ts";
+import { buildApp, buildGeth, buildImages, readImageNames, requireLinux } from "./builds.ts";
+import { foundLab, type LabRequest, markPublished, requireSameLab } from "./found.ts";
+import { type Lab, labsFolder, lockLabs, pathIn, readSettings } from "./lab-folder.ts";
+import { requireFreePort, serviceOf, startService, whyUnreachable } from "./lab-service.ts";
+import { requireFreeName, useAsOwnMarket } from "./own-market.ts";
+
+interface CreateOptions {
+  readonly host?: string;
+  readonly port: string;
+  readonly rpcUrl?: string;
+  readonly images?: string;
+  readonly app: boolean;
+}
+
+const EMBEDDED_CHAIN_NOTICE =
+  "The chain runs on this machine, so you, the founder, could rewrite it. It is for credits only, never for money. " +
+  "If members should not have to trust you with it, found the lab with --rpc-url.";
+
+/** `dekuper market create`: founds a lab. For one that exists, it renews only geth, the app and the unit. */
+export const create: Handler<CreateOptions> = async (context, [typedName = ""], options) => {
+  const { env, progress, signal } = context;
+  const request = readRequest(context, typedName, options);
+  const imageNames = readImageNames(options.images);
+  const { name, url } = request;
+  const folder = join(labsFolder(env), name);
+  requireLinux();
+  using _lock = await lockLabs(env);
+  const before = readSettings(folder);
+  const isNew = !before?.isPublished;
+  requireSameLab(folder, request);
+  await requireFreeName(env, name, before?.deployment);
+  if (isNew) await checkAddresses(context, folder, request);
+  const lab = await foundLab(folder, request, {
+    geth: () => buildGeth(context),
+    images: (into) => buildImages(context, into, imageNames),
+    onDeploy: () => progress.step("deploying the contracts"),
+    signal,
+  });
+  if (options.app) await buildApp(context, pathIn(folder, "app"));
+  const service = await startService(lab, context);
+  await checkAsMember(lab);
+  markPublished(folder);
+  useAsOwnMarket(env, lab);
+  const { invitation, expiresAt } = await createInvitation(lab, { kind: "node" });
+  const { isEmbedded, network } = lab;
+  const [founder, { chainId }] = [lab.key.account.address, network.deployment];
+  return {
+    json: {
+      name,
+      url,
+      folder,
+      unit: service.file,
+      chainId,
+      founder,
+      isEmbedded,
+      isNew,
+      invitation,
+      expiresAt,
+    },
+    print: (out) => {
+      out.paragraph(
+        isNew
+          ? `Founded ${name}. Your commands now use it.`
+          : `${name} exists already, and keeps its chain, keys and images. Its server has restarted.`,
+      );
+      printFields(out, [
+        ["server", url],
+        ["chain", chainNameAndId(network)],
+        ["folder", folder],
+        ["log", service.logHint],
+      ]);
+      out.line();
+      out.paragraph(
+        isEmbedded ? EMBEDDED_CHAIN_NOTICE : `Everybody's gas comes from ${founder}. Keep it funded.`,
+        "yellow",
+      );
+      out.line();
+      out.paragraph(
+        `Run this on a workstation that can reach TCP port ${portOf(url)} here. It works once, until ${formatTime(expiresAt)}:`,
+      );
+      out.line(`\n  sudo dekuper node join ${invitation}`);
+      out.next(
+        "dekuper market invite --node",
+        "dekuper market invite --name NAME --credits 100",
+        "dekuper market backup FILE",
+      );
+    },
+  };
+};
+
+function readRequest(
+  { env, options }: CommandContext,
+  name: string,
+  { host, port, rpcUrl }: CreateOptions,
+): LabRequest {
+  try {
+    validateMarketName(name);
+  } catch (cause) {
+    throw new DekuperError("USAGE", (cause as Error).message, {
+      hint: "Choose a name of letters, digits and hyphens, other than `local`.",
+    });
+  }
+  if (options.key !== undefined)
+    throw new DekuperError("USAGE", "A lab's server gets a key of its own, so this command takes no --key.");
+  const url = originOf(host, port);
+  if (rpcUrl === undefined) return { name, url };
+  checkRpcUrl(rpcUrl, url);
+  return { name, url, rpcUrl, ownRpcUrls: ownRpcUrls(env) };
+}
+
+/** Finds what can be found before the builds, which take minutes. */
+async function checkAddresses(
+  context: CommandContext,
+  folder: string,
+  { name, url, rpcUrl }: LabRequest,
+): Promise<void> {
+  await lookup(hostOf(url)).catch((cause) => {
+    throw new DekuperError("USAGE", `--host: ${hostOf(url)} does not resolve (${cause.code}).`, {
+      hint: "Correct the name, or give this machine's IP address.",
+      cause,
+    });
+  });
+  if (isLoopback(url)) context.out.warn(`No other machine can reach ${url}.`);
+  const before = readSettings(folder);
+  if (before !== undefined) await serviceOf({ name, folder }, context.env).stop();
+  await requireFreePort(url);
+  if (rpcUrl === undefined || rpcUrl === before?.rpcUrl || !mayHoldSecret(rpcUrl)) return;
+  context.out.warn(
+    "--rpc-url may hold an API key, and everybody who reaches the lab's port can read it. To keep it to yourself, put it into DEKUPER_RPC_URL, and give a public RPC here.",
+  );
+  await context.confirm("Publish this URL?");
+}
+
+async function checkAsMember(lab: Lab): Promise<void> {
+  const why = await whyUnreachable(lab);
+  if (why !== undefined)
+    throw new DekuperError(
+      "PEER_UNREACHABLE",
+      `The server runs, but ${lab.url} does not lead to it: ${why}.`,
+      {
+        hint: "Correct --host or the firewall, and repeat this command.",
+      },
+    );
+  await createMarket({ network: lab.network }).inspect();
+}

@@ -1,0 +1,21 @@
+import { once } from "node:events";
+import type { Handler } from "../../../cli/src/run.ts";
+import { findLab } from "./lab-folder.ts";
+import { labRoutes } from "./routes.ts";
+import { startServer } from "./server.ts";
+
+/** `dekuper market serve`: what the founder's unit runs. */
+export const serve: Handler = async (context, [named]) => {
+  const { out, signal } = context;
+  const lab = await findLab(context, named);
+  const { name, url } = lab;
+  const log = (line: string) => out.tell(`${new Date().toISOString()} ${line}`);
+  await using _server = await startServer(lab, {
+    routes: (_, cleanup) => labRoutes(lab, cleanup, log),
+    log,
+    signal,
+  });
+  log(`Serving ${name} at ${url}.`);
+  if (!signal.aborted) await once(signal, "abort");
+  return { json: { name, url }, print: () => log(`Stopped serving ${name}.`) };
+};
