@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 
 	"dekuper.io/agent/internal/commit"
 	"dekuper.io/agent/internal/container"
@@ -18,6 +19,7 @@ import (
 	"dekuper.io/agent/internal/remote"
 	"dekuper.io/agent/internal/serve"
 	"dekuper.io/agent/internal/sessions/sshd"
+	"dekuper.io/agent/internal/slurm"
 	"dekuper.io/agent/internal/unconfined"
 	"dekuper.io/agent/internal/userland"
 	"dekuper.io/agent/internal/userland/stats"
@@ -29,6 +31,10 @@ const usage = "usage: agent init | run | serve | connect | rsh HOST COMMAND..."
 func main() {
 	executable, _ := os.Executable()
 	unconfined.IgnoreInContainer(os.Getpid(), executable)
+	if name := filepath.Base(os.Args[0]); slurm.IsCommand(name) {
+		root := strings.TrimSuffix(executable, paths.Root("/").Agent())
+		os.Exit(slurm.Run(paths.Root(cmp.Or(root, "/")), name, os.Args[1:]))
+	}
 	root := flag.String("root", cmp.Or(os.Getenv(unconfined.RootVariable), "/"), "folder under which all paths lie")
 	peers := flag.String("peers", ":"+remote.Port, "address where `serve` waits for the agents of the same run")
 	if filepath.Base(os.Args[0]) == commit.Command {

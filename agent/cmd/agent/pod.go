@@ -11,6 +11,7 @@ import (
 
 	"dekuper.io/agent/internal/commit"
 	"dekuper.io/agent/internal/paths"
+	"dekuper.io/agent/internal/slurm"
 	"dekuper.io/agent/internal/userland"
 	"dekuper.io/agent/internal/userland/torchcheck"
 )
@@ -49,6 +50,9 @@ func prepare(root paths.Root) error {
 		return err
 	}
 	if err := commit.Install(root); err != nil {
+		return err
+	}
+	if err := slurm.Install(root); err != nil {
 		return err
 	}
 	program, err := os.ReadFile("/proc/self/exe")

@@ -23,6 +23,8 @@ const (
 	Saved = "saved"
 	// Begin announces that the task's setup script has finished and its command is about to start.
 	Begin = "begin"
+	// NotRun is followed by a reason and a program, and reports a line of a script that did not do its work.
+	NotRun = "not-run"
 )
 
 const (

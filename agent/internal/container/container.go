@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"dekuper.io/agent/internal/sealed"
 	"dekuper.io/agent/internal/sessions/frames"
@@ -47,6 +48,7 @@ type Order struct {
 	// Question asks the first process instead of starting a command. The answer is JSON.
 	Question string
 	Search   unsaved.Search `json:",omitzero"`
+	Since    time.Time      `json:",omitzero"`
 }
 
 // Container is the task's container.

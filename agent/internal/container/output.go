@@ -14,6 +14,7 @@ const pipeHolds = 1 << 20
 // Output copies a command's output from a pipe or a terminal. Background programs may keep the pipe open
 // after the command's end. So use `Settle` to wait for the command's own output.
 type Output struct {
+	Ended  chan struct{} // Closes when the copying has ended.
 	from   *os.File
 	to     io.Writer
 	lock   sync.Mutex // Held from reading to writing, to keep the order.
@@ -22,8 +23,9 @@ type Output struct {
 
 // CopyOutput copies in the background until `from` ends or is closed.
 func CopyOutput(from *os.File, to io.Writer) *Output {
-	o := &Output{from: from, to: to}
+	o := &Output{Ended: make(chan struct{}), from: from, to: to}
 	go func() {
+		defer close(o.Ended)
 		defer from.Close()
 		if waiting, err := from.SyscallConn(); err == nil {
 			waiting.Read(func(from uintptr) (ended bool) { return o.take(from, math.MaxInt) })

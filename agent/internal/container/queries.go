@@ -5,6 +5,7 @@ import (
 	"os"
 	"time"
 
+	"dekuper.io/agent/internal/incidents"
 	"dekuper.io/agent/internal/unsaved"
 	"dekuper.io/agent/internal/userland/stats"
 	"dekuper.io/agent/internal/userland/torchcheck"
@@ -13,14 +14,16 @@ import (
 // The helper container sends these queries to `agent run`, the agent's process in the task's container,
 // because they cannot be handled from outside that container.
 const (
-	queryDiskUsage     = "disk"
-	queryTorchFault    = "torch"
-	queryClearCaches   = "clear"
-	queryKillAll       = "kill"
-	queryPrivateLayout = "layout"
-	queryUnsavedFiles  = "unsaved"
-	queryMappedFiles   = "mapped"
-	queryPause         = "pause"
+	queryDiskUsage        = "disk"
+	queryTorchFault       = "torch"
+	queryClearCaches      = "clear"
+	queryKillAll          = "kill"
+	queryPrivateLayout    = "layout"
+	queryUnsavedFiles     = "unsaved"
+	queryMappedFiles      = "mapped"
+	queryLeftovers        = "leftovers"
+	queryRedirectedErrors = "errors"
+	queryPause            = "pause"
 )
 
 // Queries that may walk through millions of files get a longer timeout than the others.
@@ -80,6 +83,10 @@ func (f *first) answer(c command) {
 		answer = torchcheck.Read(f.root.TorchReport()).Reason
 	case queryMappedFiles:
 		answer = findMappedFiles()
+	case queryLeftovers:
+		answer = f.findLeftovers()
+	case queryRedirectedErrors:
+		answer = incidents.FindRedirectedErrors([]string{f.root.Input(), f.root.Output()}, c.Since)
 	case queryPause:
 		f.pauses.serve(c)
 		return

@@ -35,12 +35,14 @@ func adoptOrphans() error {
 }
 
 // descendants returns the children of this process, their children, and so on.
-func descendants() []process {
+func descendants() []process { return descendantsOf(os.Getpid()) }
+
+func descendantsOf(pid int) []process {
 	children := map[int][]process{}
 	for _, proc := range listProcesses() {
 		children[proc.parentPID] = append(children[proc.parentPID], proc)
 	}
-	found := children[os.Getpid()]
+	found := children[pid]
 	for i := 0; i < len(found); i++ {
 		found = append(found, children[found[i].pid]...)
 		delete(children, found[i].pid)

@@ -3,10 +3,12 @@ package serve
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 
 	"dekuper.io/agent/internal/activity"
 	"dekuper.io/agent/internal/commit"
+	"dekuper.io/agent/internal/incidents"
 	"dekuper.io/agent/internal/sealed"
 	"dekuper.io/agent/internal/task"
 	"dekuper.io/agent/internal/userland"
@@ -133,7 +135,11 @@ func (s *server) answerProgram(request string) error {
 	if watcher == nil {
 		return task.ErrNotStarted
 	}
-	switch request {
+	switch verb, rest, _ := strings.Cut(request, " "); verb {
+	case commit.NotRun:
+		if reason, program, _ := strings.Cut(rest, " "); reason == incidents.Unsupported || reason == incidents.Failed {
+			s.ShellErrors.Add(reason, program)
+		}
 	case commit.Begin:
 		s.saves.Lock()
 		defer s.saves.Unlock()
@@ -143,6 +149,7 @@ func (s *server) answerProgram(request string) error {
 			}
 			s.saves.isInSetup = false
 			watcher.ForgetSetupWrites()
+			s.BeginCommand()
 		}
 	case commit.Saved:
 		watcher.ConfirmSave(false)

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -17,6 +18,7 @@ import (
 
 	"dekuper.io/agent/internal/commit"
 	"dekuper.io/agent/internal/container"
+	"dekuper.io/agent/internal/incidents"
 	"dekuper.io/agent/internal/net/mesh"
 	"dekuper.io/agent/internal/net/proxy"
 	"dekuper.io/agent/internal/paths"
@@ -79,7 +81,8 @@ func Serve(root paths.Root, peers string) error {
 		return err
 	}
 	log := &task.Log{}
-	mask := task.NewMask(log)
+	shellErrors := &incidents.ShellErrors{}
+	mask := task.NewMask(io.MultiWriter(log, shellErrors))
 	main, err := container.Await(root.MainSocket(), mask)
 	if err != nil {
 		return err
@@ -97,6 +100,7 @@ func Serve(root paths.Root, peers string) error {
 		folder.Spare = root.Parts()
 	}
 	s.Borrowed, s.OnStart, s.OnTerm = s.folders["checkpoint"].BorrowedBytes, s.beginAttempt, s.beforeTerm
+	s.ShellErrors = shellErrors
 	s.OnEnd = func() { s.reportUnsaved(true) }
 	s.addPrivate = sync.OnceFunc(func() { s.folders["output"].AddPrivate(main.Private...) })
 	s.saves.holds = map[string]heldFiles{}

@@ -6,11 +6,13 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"dekuper.io/agent/internal/container"
+	"dekuper.io/agent/internal/incidents"
 	"dekuper.io/agent/internal/net/proxy"
 	"dekuper.io/agent/internal/paths"
 	"dekuper.io/agent/internal/sessions/frames"
@@ -67,7 +69,11 @@ type Attempts struct {
 	OnTerm   func()
 	OnEnd    func()
 
+	// ShellErrors reads the masked output.
+	ShellErrors *incidents.ShellErrors
+
 	hasSaved, isCommitting atomic.Bool
+	commandBeganAt         atomic.Int64 // Unix nanoseconds.
 
 	// Turn is held while files are opened or a command starts, because only one of these may happen at a time.
 	Turn sync.Mutex
@@ -167,7 +173,8 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 	for _, name := range order.Secrets {
 		a.mask.Add(order.Env[name])
 	}
-	kills := a.container.MemoryKills()
+	killsBefore := a.container.MemoryKills()
+	a.BeginCommand()
 	order.IsTask = true
 	if err := a.OnStart(order); err != nil {
 		return err
@@ -191,12 +198,19 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		defer close(over)
 		defer limit.Stop()
 		exitCode, err := command.Wait() // The last output arrives before the news of the end.
-		kills := a.container.MemoryKills() - kills
-		a.mask.Flush()
 		a.lock.Lock()
 		told := a.told
 		a.lock.Unlock()
 		endedAt := time.Now()
+		var leftovers incidents.List
+		// A command that a signal has killed had no chance to dismiss its helpers, and the signal is the news.
+		if told == "" && (exitCode <= exitSignals || exitCode > exitLastSignal) {
+			leftovers = a.awaitLeftovers(exitCode)
+		}
+		kills := a.container.MemoryKills() - killsBefore
+		a.mask.Flush()
+		notRun := a.linesNotRun()
+		a.logIncidents(kills, leftovers)
 		torchFault := a.container.TorchFault(exitCode)
 		if told == evicted {
 			exitCode = cmp.Or(exitCode, exitTerm) // A daemon that does not know this reason would take 0 for a success.
@@ -208,7 +222,11 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		a.change(func(state *State) {
 			state.Phase, state.EndedAt, state.ExitCode = Ended, endedAt.UnixMilli(), &exitCode
 			state.Reason = endReason(exitCode, err != nil, cmp.Or(told, torchFault), kills)
+			state.Incidents = slices.Concat(memoryKills(kills), notRun, leftovers)
 		})
+		if len(order.Workers) > 1 {
+			go a.refreshIncidents(order.Attempt, killsBefore, kills, notRun, leftovers)
+		}
 	}()
 	return nil
 }

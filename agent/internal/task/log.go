@@ -33,6 +33,16 @@ func (l *Log) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
+// writeNotice adds one of the agent's messages, on a line of its own.
+func (l *Log) writeNotice(text string) {
+	last := []byte{'\n'}
+	l.Read(max(0, l.size()-1), last)
+	if last[0] != '\n' {
+		l.Write([]byte{'\n'})
+	}
+	l.Write([]byte("dekuper: " + text + "\n"))
+}
+
 // WrittenAt returns the time of the last output.
 func (l *Log) WrittenAt() time.Time {
 	l.lock.Lock()

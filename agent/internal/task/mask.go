@@ -78,6 +78,16 @@ func (m *Mask) Write(text []byte) (int, error) {
 	return len(text), m.writeMasked(safeLength)
 }
 
+// Redact masks the secrets in a text that is not part of the stream.
+func (m *Mask) Redact(text string) string {
+	m.lock.Lock()
+	defer m.lock.Unlock()
+	var redacted strings.Builder
+	whole := Mask{out: &redacted, secrets: m.secrets, pending: []byte(text)}
+	whole.writeMasked(len(text))
+	return redacted.String()
+}
+
 // Flush writes the buffered bytes after the command has ended. These bytes may be a truncated secret, so they
 // are masked if there are at least minSecretFragmentBytes of them.
 func (m *Mask) Flush() error {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"dekuper.io/agent/internal/incidents"
 	"dekuper.io/agent/internal/userland/stats"
 )
 
@@ -19,6 +20,8 @@ type State struct {
 	ExitCode  *int   `json:"exitCode,omitempty"` // 128 + the signal's number after a signal.
 	Reason    string `json:"reason,omitempty"`
 	LogBytes  int64  `json:"logBytes"`
+	// Incidents are set once the attempt has ended.
+	Incidents incidents.List `json:"incidents,omitempty"`
 	// ExtendedSeconds is the time by which the attempt's time limit was moved.
 	ExtendedSeconds int `json:"extendedSeconds,omitempty"`
 	// Bytes to and from the Internet.
@@ -56,13 +59,14 @@ func (s State) IsKilled() bool {
 }
 
 // features are what this agent can do beyond release 0.1.0, by the names in packages/protocol/src/wire/features.ts.
-var features = []string{"restore", "mask-secrets", "extend", "volumes", "saves", "keep", "torch", "torch-shards", "shards", "long-grace", "split", "private-files", "pod-checks", "exclude"}
+var features = []string{"restore", "mask-secrets", "extend", "volumes", "saves", "keep", "torch", "torch-shards", "shards", "long-grace", "split", "private-files", "pod-checks", "exclude", "slurm"}
 
 // Exit codes after a signal, as in a shell.
 const (
-	exitSignals = 128
-	exitKilled  = exitSignals + 9
-	exitTerm    = exitSignals + 15
+	exitSignals    = 128
+	exitKilled     = exitSignals + 9
+	exitTerm       = exitSignals + 15
+	exitLastSignal = exitSignals + 31
 )
 
 // Phases.

@@ -1,0 +1,106 @@
+package task
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"dekuper.io/agent/internal/incidents"
+)
+
+const (
+	// Libraries' helper processes exit once they notice that their parent has, and a DataLoader's workers check
+	// every five seconds. After a failure the wait is short, because the daemon must stop the other workers, and
+	// must not mistake a half-written save for a quiet moment.
+	helpersExitWithin       = 6 * time.Second
+	helpersExitAfterFailure = time.Second
+	leftoverPollInterval    = 100 * time.Millisecond
+	incidentRefreshInterval = time.Second
+
+	// fileClockLag is how far the kernel's coarse clock, which dates files, may be behind.
+	fileClockLag = 20 * time.Millisecond
+)
+
+// BeginCommand discards the shell errors so far. Those of a setup that succeeded come from build tools that
+// probe for programs.
+func (a *Attempts) BeginCommand() {
+	a.container.SettleOutput()
+	a.ShellErrors.Take()
+	a.commandBeganAt.Store(time.Now().Add(-fileClockLag).UnixNano())
+}
+
+// awaitLeftovers returns the processes that do not exit by themselves soon after the command.
+func (a *Attempts) awaitLeftovers(exitCode int) incidents.List {
+	deadline := time.Now().Add(helpersExitWithin)
+	if exitCode != 0 {
+		deadline = time.Now().Add(helpersExitAfterFailure)
+	}
+	defer a.container.SettleOutput()
+	for ; ; time.Sleep(leftoverPollInterval) {
+		if found := a.leftovers(); len(found) == 0 || time.Now().After(deadline) {
+			return found
+		}
+	}
+}
+
+func (a *Attempts) leftovers() (found incidents.List) {
+	for _, command := range a.container.Leftovers() {
+		found.Add(incidents.Incident{Kind: incidents.LeftRunning, Command: a.mask.Redact(command)})
+	}
+	return found
+}
+
+// linesNotRun returns the shell errors of the attempt that has just ended.
+func (a *Attempts) linesNotRun() incidents.List {
+	for _, line := range a.container.RedirectedErrors(time.Unix(0, a.commandBeganAt.Load())) {
+		fmt.Fprintf(a.ShellErrors, "\n%s\n", a.mask.Redact(line))
+	}
+	return a.ShellErrors.Take()
+}
+
+func memoryKills(count int) incidents.List {
+	if count <= 0 {
+		return nil
+	}
+	return incidents.List{{Kind: incidents.MemoryKill, Count: count}}
+}
+
+// logIncidents adds what the log does not show yet, for clients that do not know incidents.
+func (a *Attempts) logIncidents(kills int, leftovers incidents.List) {
+	if kills > 0 {
+		a.log.writeNotice(fmt.Sprintf("The task ran out of memory, and the kernel killed %d of its processes.", kills))
+	}
+	var names []string
+	for _, leftover := range leftovers {
+		names = append(names, cmp.Or(leftover.Command, "others"))
+	}
+	if len(names) > 0 {
+		a.log.writeNotice("The command has ended, and the run does not wait for what is still running: " + strings.Join(names, ", "))
+	}
+}
+
+// refreshIncidents keeps an ended attempt's incidents current while other workers may still be running. With MPI
+// or Ray, most workers do all their work after their own command has ended.
+func (a *Attempts) refreshIncidents(attempt, killsBefore, kills int, notRun, leftovers incidents.List) {
+	for {
+		time.Sleep(incidentRefreshInterval)
+		if len(leftovers) > 0 {
+			leftovers = a.leftovers()
+		}
+		kills = max(kills, a.container.MemoryKills()-killsBefore)
+		current := slices.Concat(memoryKills(kills), notRun, leftovers)
+		state, _ := a.Now()
+		if state.Attempt != attempt {
+			return
+		}
+		if !slices.Equal(state.Incidents, current) {
+			a.change(func(state *State) {
+				if state.Attempt == attempt {
+					state.Incidents = current
+				}
+			})
+		}
+	}
+}
