@@ -10,6 +10,8 @@ import { offersJson } from "../running/offers.ts";
 import { printPlan } from "../running/print-plan.ts";
 import { Reporter } from "../running/reporter.ts";
 import { addResumeFlag } from "../running/resume-words.ts";
+import { sweepWithArray } from "../running/slurm-script.ts";
+import { taskFlagsOf } from "../running/task-flags.ts";
 import { type TaskCommandLineFlags, taskFromCommandLine } from "../running/typed-task.ts";
 import { describeSweep } from "./sweep-words.ts";
 
@@ -22,7 +24,8 @@ interface Flags extends TaskCommandLineFlags, ResumeFlags {
 export const plan: Handler<Flags> = async (context, args, flags) => {
   const wanted = await taskFromCommandLine(context, args, flags);
   const session = await context.session();
-  const trials = flags.sweep && trialsOf(flags.sweep);
+  const values = sweepWithArray(wanted.array, { ...taskFlagsOf(context), ...flags });
+  const trials = values && trialsOf(values);
   const { resume, earlier, previous, wait } = { ...flags, ...normalizeResumeFlags(flags) };
   const options = await taskOptionsOf(context, wanted, { isLaunch: false });
   context.progress.step("reading the task and its inputs");

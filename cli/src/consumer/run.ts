@@ -9,6 +9,8 @@ import { saveTask } from "../running/generated-file.ts";
 import { taskOptionsOf } from "../running/launch-options.ts";
 import { explainRunExistsError, launchPrompts, type NameConflictFlags } from "../running/questions.ts";
 import { Reporter } from "../running/reporter.ts";
+import { sweepWithArray } from "../running/slurm-script.ts";
+import { taskFlagsOf } from "../running/task-flags.ts";
 import { type TaskCommandLineFlags, taskFromCommandLine } from "../running/typed-task.ts";
 import { expireLocalCopies } from "./copies.ts";
 import { detachAndReport, followToEnd } from "./follow.ts";
@@ -42,8 +44,9 @@ const submit: Handler<RunFlags> = async (context, args, flags) => {
       context.progress.clear();
       context.out.note(line);
     });
-  if (flags.sweep !== undefined)
-    return sweep(context, wanted, save, { ...flags, ...normalizeResumeFlags(flags), sweep: flags.sweep });
+  const swept = sweepWithArray(wanted.array, { ...taskFlagsOf(context), ...flags });
+  if (swept !== undefined)
+    return sweep(context, wanted, save, { ...flags, ...normalizeResumeFlags(flags), sweep: swept });
   const { to, wait } = flags;
   const reporter = new Reporter(context);
   const options = {

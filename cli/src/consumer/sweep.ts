@@ -61,6 +61,7 @@ export async function sweep(
       ...launchPrompts(context, session, flags, reporter, describeSweep),
       ...(await taskOptionsOf(context, wanted)),
       to: flags.to,
+      maxParallel: wanted.array?.maxParallel,
       onEvent: (event) => (isSubmitted ? undefined : reporter.show(event)),
     })
     .catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));

@@ -7,19 +7,25 @@
 import { open, stat } from "node:fs/promises";
 import { basename, dirname, join, parse, relative, resolve } from "node:path";
 import { inferTask } from "@dekuper/client";
-import { SCRIPT_EXTENSION, splitAtArguments, type TaskRequest } from "@dekuper/client/internal";
+import {
+  inferSlurmTask,
+  SCRIPT_EXTENSION,
+  splitAtArguments,
+  type TaskRequest,
+} from "@dekuper/client/internal";
 import { projectFiles } from "@dekuper/client/node";
 import { isSharedFolder, projectRootOf } from "@dekuper/client/node/internal";
-import { DekuperError, parseGpu, type TaskFile } from "@dekuper/protocol";
+import { DekuperError, parseGpu, parseWorkers, type TaskFile } from "@dekuper/protocol";
 import { parseFlagValue } from "../arguments.ts";
 import { shellQuote } from "../invocation.ts";
 import { applyScriptInvocation, commandTextOf, containsPath, relativePosixPath } from "./edited-task.ts";
 import { readGeneratedTaskFile, renderGeneratedTaskFile } from "./generated-file.ts";
 import { type Shell, withSecretsFromShell, withShellVariables } from "./secret-references.ts";
-import type { ResolvedTask } from "./task-flags.ts";
+import { slurmCommandOf } from "./slurm-script.ts";
+import type { ResolvedTask, TaskFlags } from "./task-flags.ts";
 
 /** The flags that decide how a script starts. */
-export interface ScriptOptions {
+export interface ScriptOptions extends Pick<TaskFlags, "slurm" | "duration" | "memory"> {
   /** The GPUs of each worker, such as `H100` or `8x H100`. */
   readonly gpu?: string | undefined;
   readonly workers?: string | undefined;
@@ -41,6 +47,8 @@ export async function findTask(
 ): Promise<ResolvedTask> {
   const [named = "", argument] = words;
   parseFlagValue("--gpu", () => parseGpu(options.gpu ?? 0));
+  const batch = slurmCommandOf(words, options.slurm);
+  if (batch !== undefined) return taskForSlurmScript(batch, options, here);
   const mayBeCommand = options.afterDashes === words.length;
   const facts = await stat(resolve(here, named)).catch(() => undefined);
   if (SCRIPT_EXTENSION.test(named) && (facts !== undefined || !mayBeCommand || !/\s/.test(named)))
@@ -105,6 +113,33 @@ export async function taskForCommand(
     variables: sweepVariableNames(options),
   });
   return { path: join(root, "dekuper.task.yaml"), file, inference: { root, unseenProgram } };
+}
+
+/** Infers a task for a batch script. As with sbatch, it starts in the user's folder, if that is in the script's project. */
+async function taskForSlurmScript(
+  [named = "", ...args]: readonly string[],
+  options: ScriptOptions,
+  here: string,
+): Promise<ResolvedTask> {
+  const script = resolve(here, named);
+  const start =
+    containsPath(projectRootOf(dirname(script)) ?? here, here) && containsPath(projectAt(here).root, script)
+      ? here
+      : dirname(script);
+  const { root, ...place } = projectAt(start);
+  const { gpu, workers, duration, memory, images } = options;
+  parseFlagValue("--workers", () => parseWorkers(workers ?? 1));
+  const { file, unseenProgram, array } = await inferSlurmTask({
+    ...place,
+    command: [relativePosixPath(start, script), ...args],
+    gpu,
+    workers,
+    duration,
+    memory,
+    images,
+    variables: sweepVariableNames(options),
+  });
+  return { path: join(root, "dekuper.task.yaml"), file, inference: { root, unseenProgram }, array };
 }
 
 /** Returns the task for a script. The task file of `train.py` is `train.task.yaml` in the same folder. */

@@ -1,4 +1,4 @@
-import { withRebuild } from "@dekuper/client/internal";
+import { type JobArray, withRebuild } from "@dekuper/client/internal";
 import { readTaskFile } from "@dekuper/client/node";
 import {
   DekuperError,
@@ -30,6 +30,7 @@ export interface TaskFlags extends SettingFlags {
   readonly keep?: string | undefined;
   readonly rebuild?: boolean | undefined;
   readonly askNetwork?: boolean | undefined;
+  readonly slurm?: boolean | undefined;
 }
 
 /** The task that the command-line arguments resolve to. */
@@ -43,6 +44,8 @@ export interface ResolvedTask {
   readonly file?: TaskFile;
   /** Set only if the whole task was inferred from the project in the folder `root`, without a file that the user wrote or edited. */
   readonly inference?: { readonly root: string; readonly unseenProgram: string | undefined };
+  /** The job array of a Slurm script. */
+  readonly array?: JobArray | undefined;
   /** The nodes that the flags name, if they have been looked up already. */
   readonly nodes?: ResolvedNodes;
 }
@@ -61,6 +64,7 @@ export function taskFlagsToArgs({ env = [], duration, keep, ...settings }: TaskF
     ...env.flatMap((flag) => ["--env", shellQuote(flag)]),
     ...(duration === undefined ? [] : ["--duration", shellQuote(duration)]),
     ...(keep === undefined ? [] : ["--keep", shellQuote(keep)]),
+    ...(settings.slurm ? ["--slurm"] : []),
   ];
 }
 

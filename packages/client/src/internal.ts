@@ -226,6 +226,9 @@ export {
 } from "./task/project/interactive.ts";
 export { gitIgnoredInputWarnings, resolveCommandPaths } from "./task/project/typed-paths.ts";
 export { goalOf, rankTrials } from "./task/ranking.ts";
+export { SLURM_EXTENSION } from "./task/slurm/detection.ts";
+export { ARRAY_INDEX_VARIABLE, type JobArray, sweepOfArray } from "./task/slurm/directives.ts";
+export { inferSlurmTask } from "./task/slurm/slurm-task.ts";
 export { usesHubLinks } from "./task/sources/hub-token.ts";
 export { runInputsOf } from "./task/sources/run-inputs.ts";
 export type { PreparedTask } from "./task/task.ts";

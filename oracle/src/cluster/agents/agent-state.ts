@@ -70,6 +70,7 @@ const AGENT_FEATURES: readonly Feature[] = [
   "split",
   "private-files",
   "pod-checks",
+  "slurm",
   "exclude",
 ];
 

@@ -7,6 +7,7 @@
 import { graceOf, type TaskSpec } from "@dekuper/protocol";
 import { huggingFaceVariables } from "./hub-variables.ts";
 import { proxyVariables } from "./proxy-variables.ts";
+import { slurmVariables } from "./slurm-variables.ts";
 import type { EnvVariableDefinition, WorkerContext } from "./variable.ts";
 
 /** Paths of the task's folders. */
@@ -34,9 +35,12 @@ const defineVariable = (
 });
 
 /** The thread count per process. By default, libraries start one thread per CPU of the machine and get throttled. */
-const threadsPerProcess: EnvVariableDefinition["value"] = ({ command, resources }) => {
+const threadsPerProcess: EnvVariableDefinition["value"] = ({ command, resources, workers }) => {
   const [, processes = resources.gpus] = /--nproc[-_]per[-_]node[= ](\d+)/.exec(command.join(" ")) ?? [];
-  return String(Math.max(1, Math.floor(resources.vCpus / Math.max(1, Number(processes)))));
+  const [, isPerNode, tasks = 1] =
+    /dekuper-sbatch .*?--ntasks(-per-node)?=(\d+)/.exec(command.join(" ")) ?? [];
+  const sharers = Math.max(1, Number(processes), Number(tasks) / (isPerNode ? 1 : workers));
+  return String(Math.max(1, Math.floor(resources.vCpus / sharers)));
 };
 
 /** Useful defaults that the task may override. */
@@ -189,6 +193,7 @@ export function environmentOf(spec: TaskSpec, place: WorkerContext): Record<stri
     ...valuesOf(spec.resources.interconnect === "rdma" ? rdmaVariables : []),
     ...valuesOf(spec.network === undefined ? [] : proxyVariables),
     ...huggingFaceVariables(spec),
+    ...slurmVariables(spec),
     ...spec.env,
     ...valuesOf(reservedVariables),
     ...(spec.setup === undefined ? {} : { DEKUPER_SETUP: spec.setup }),

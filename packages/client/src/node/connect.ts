@@ -220,7 +220,10 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
   async sweep(
     path: string,
     values: readonly string[],
-    options: Omit<TaskOptions, "resume" | "wait"> = {},
+    options: Omit<TaskOptions, "resume" | "wait"> & {
+      /** @internal How many trials may run at once. */
+      readonly maxParallel?: number | undefined;
+    } = {},
   ): Promise<RunHandle[]> {
     const combinations = trialsOf(values);
     const { keep, ...file } = options.file ?? (await readTaskFile(path));
@@ -229,7 +232,12 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
     const folder = options.to ?? `${file.name}-sweep`;
     const submissions = combinations.map((values, at) => {
       const own = taskOfTrial(file, at + 1, values);
-      const trial = { sweep: file.name, number: at + 1, values };
+      const trial = {
+        sweep: file.name,
+        number: at + 1,
+        values,
+        ...(options.maxParallel && { maxParallel: options.maxParallel }),
+      };
       return { ...this.#submissionOf(path, { ...options, file: own, to: join(folder, own.name) }), trial };
     });
     return this.submit(submissions, options);

@@ -115,7 +115,7 @@ async function readRange(path: string, offset: number, length: number): Promise<
  * lose it. Throws if the command uses a shell script with Windows line ends, which no Linux shell can read.
  */
 export async function scriptMode(path: string, { mode, size }: Stats, isNamed: boolean): Promise<number> {
-  const isShell = /\.(sh|bash)$/i.test(path);
+  const isShell = /\.(sh|bash|sbatch|slurm)$/i.test(path);
   if (size === 0 || !(isShell || isNamed)) return mode;
   const [line = ""] = Buffer.from(await readRange(path, 0, FIRST_LINE_BYTES))
     .toString("latin1")

@@ -88,6 +88,8 @@ export interface Trial {
   readonly sweep: string;
   readonly number: number;
   readonly values: TrialValues;
+  /** @internal How many of the sweep's trials may run at once. */
+  readonly maxParallel?: number | undefined;
 }
 
 /** What the user agreed to before the first order. */

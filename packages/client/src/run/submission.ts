@@ -1,14 +1,13 @@
 import type { Address, Hex } from "viem";
 import { checkedTrustOption, mergeProviderChoices } from "../model/provider-choice.ts";
 import type { PreparedTask } from "../task/task.ts";
-import type { TrialValues } from "../task/trials.ts";
 import type { AccountSigner } from "./account.ts";
 import type { SupervisorEvent } from "./events.ts";
 import type { ControllerSettings } from "./managed/proposal.ts";
 import type { IfRunningChoice, Namesake } from "./namesakes.ts";
 import type { RunOverview } from "./overview.ts";
 import type { Proposal } from "./proposal.ts";
-import type { Origin } from "./record.ts";
+import type { Origin, Trial } from "./record.ts";
 import type { ConfirmCallbacks } from "./steps/context.ts";
 
 /** A task that the user wants to run. */
@@ -19,9 +18,7 @@ export interface Submission {
   /** The folder for the result. */
   readonly to?: string | undefined;
   /** Set for a trial of a sweep. */
-  readonly trial?:
-    | { readonly sweep: string; readonly number: number; readonly values: TrialValues }
-    | undefined;
+  readonly trial?: Omit<Trial, "sweepId"> | undefined;
 }
 
 /** How to launch or attach a run, and the callbacks through which a program answers questions and hears of events. */

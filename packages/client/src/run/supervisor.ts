@@ -47,6 +47,7 @@ import { launch, settlePendingOrder } from "./steps/launch.ts";
 import { moveEndedSite, moveSite, replaceLostProvider, unassignSites } from "./steps/relocate.ts";
 import { extend, MOVE_UNCONFIRMED_ERROR, stop, withSettledRequest } from "./steps/requests.ts";
 import { withLegacyTask } from "./stored-task.ts";
+import { awaitTrialSlot } from "./trial-limit.ts";
 import { describeWait } from "./waiting.ts";
 
 /** These steps change a run's leases, so only one process may take them at a time. A stop request aborts them. */
@@ -316,8 +317,10 @@ export class Supervisor {
   ): Promise<boolean> {
     const account = this.#account;
     const { locks } = account.host;
-    if (step.kind === "hire" && record.trial)
-      this.#turn ??= await locks.take(`sweep ${record.trial.sweepId}`, { signal });
+    if (step.kind === "hire" && record.trial && this.#turn === undefined) {
+      await awaitTrialSlot(account, record, signal);
+      this.#turn = await locks.take(`sweep ${record.trial.sweepId}`, { signal });
+    }
     if (step.kind === "deliver") releases.push(await locks.take(`result ${record.id}`, { signal }));
     else if (LEASE_CHANGING_STEPS.includes(step.kind)) {
       const machine = runOf(record.reuses === undefined ? record : await account.load(record.reuses));

@@ -65,6 +65,7 @@ import { reviewForLightMarket } from "./light-market.ts";
 import { packageIndexHostsOf } from "./needed-hosts.ts";
 import { unusedPackageFilesOf } from "./project/packages/unused-files.ts";
 import { type LegacyWork, legacyWorkOf } from "./released-work.ts";
+import { usesSlurm } from "./slurm/detection.ts";
 import type { HubLogin } from "./sources/hub-files.ts";
 import { withholdHubToken } from "./sources/hub-token.ts";
 import type { RunInputs } from "./sources/run-inputs.ts";
@@ -191,6 +192,7 @@ export async function prepareTask(
   if (restartCommand !== undefined) needs.push("on-restart");
   const { exclude = [] } = file.output ?? {};
   if (exclude.length > 0) needs.push("exclude");
+  if (usesSlurm(command.text)) needs.push("slurm");
   if (file.shards === "own") needs.push("shards");
   const grace = parseOrDefault(file.grace, parseSeconds, DEFAULT_GRACE_SECONDS);
   if (grace > MAX_GRACE_SECONDS) needs.push("long-grace");

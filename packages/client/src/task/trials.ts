@@ -7,7 +7,7 @@ import { holdsWrittenSecret, secretsIn } from "./env/inline-secrets.ts";
 export type TrialValues = Readonly<Record<string, string>>;
 
 /** Maximum number of trials in a sweep. */
-const MAX_TRIALS = 256;
+export const MAX_TRIALS = 256;
 const SWEEP_ARGUMENT = /^(\+{0,2}[A-Za-z_]\w*|\+{0,2}[A-Za-z_][\w-]*(?:[./@][\w-]+)+)=(.+)$/s;
 /** In an override, commas between brackets belong to one value. */
 const OVERRIDE_VALUE = /(?:\[(?:[^[\]]|\[[^[\]]*\])*\]|\{[^{}]*\}|[^,])+/g;

@@ -103,14 +103,14 @@ export async function readUnconditionalCode(
 
 /** Programs that run a script passed as an argument. */
 const SCRIPT_RUNNERS =
-  /(^|\/)(python[\d.]*|(ba)?sh|source|\.|exec|torchrun|accelerate|deepspeed|uv|mpirun)$|\.(py|sh)$|^\$/;
+  /(^|\/)(python[\d.]*|(ba)?sh|source|\.|exec|torchrun|accelerate|deepspeed|uv|mpirun|srun|dekuper-sbatch)$|\.(py|sh)$|^\$/;
 /** A placeholder file name for code passed to `python -c`. */
 const INLINE_SCRIPT_NAME = "-c.py";
 
 /** Reads the scripts named in a command's arguments. If several files match a name, only an exact path match counts. */
 async function startedScripts(words: readonly string[], inputs: SourceFolder | undefined) {
   const named = words
-    .filter((word) => /\.(py|sh)$/.test(word))
+    .filter((word) => /\.(py|sh|sbatch|slurm)$/.test(word))
     .map((word) => word.replace(/^(\.|\/input)\//, ""));
   if (named.length === 0) return [];
   const scripts = await readReferencedScripts(named.join(" "), inputs);
@@ -148,7 +148,7 @@ export async function readReferencedScripts(
   const scripts = [];
   for (const file of inputs?.files ?? []) {
     const name = file.path.split("/").at(-1) ?? "";
-    if (/\.(py|sh)$/.test(name) && file.size <= MAX_SCRIPT_BYTES && command.includes(name))
+    if (/\.(py|sh|sbatch|slurm)$/.test(name) && file.size <= MAX_SCRIPT_BYTES && command.includes(name))
       scripts.push({ path: file.path, text: await textOf(file) });
   }
   return scripts;

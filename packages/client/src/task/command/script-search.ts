@@ -9,6 +9,12 @@ export interface ProjectSource {
 }
 
 export const SCRIPT_EXTENSION = /\.(py|sh|ipynb)$/;
+/** Also matches batch scripts for Slurm, which are searched like any shell script but launched differently. */
+export const SOURCE_EXTENSION = /\.(py|sh|ipynb|sbatch|slurm)$/;
+
+/** Tells a shell script from Python code. With `--slurm`, it may have any name. */
+export const isShellSource = ({ path }: Pick<ProjectSource, "path">): boolean => !/\.(py|ipynb)$/.test(path);
+
 /** Limits on how much of each file, and how many files, the search reads. */
 export const MAX_SOURCE_BYTES = 256 * 1024;
 const MAX_SOURCES = 150;
@@ -36,7 +42,7 @@ export async function findReachableSources(
     if (bytes === undefined) continue;
     const text = new TextDecoder().decode(bytes);
     sources.push({ path, text });
-    const found = path.endsWith(".sh")
+    const found = isShellSource({ path })
       ? search.startedBy(text, folderOf(path))
       : search.importedBy(text, path);
     for (const other of await found) paths.add(other);
@@ -62,7 +68,7 @@ class ScriptResolver {
       for (const [at, { text }] of words.entries()) {
         const before = words[at - 1]?.text ?? "";
         if (before === "cd") for (const one of await this.find(text, own)) this.folders.add(one);
-        else if (SCRIPT_EXTENSION.test(text)) {
+        else if (SOURCE_EXTENSION.test(text)) {
           const [path] = await this.find(text, own);
           if (path === undefined) continue;
           found.push(path);

@@ -1,7 +1,7 @@
 import type { SourceFolder } from "@dekuper/protocol";
 import { projectFromFileList } from "../inputs/project-files.ts";
 import { readReferencedScripts } from "./missing-network.ts";
-import { findReachableSources, SCRIPT_EXTENSION } from "./script-search.ts";
+import { findReachableSources, SOURCE_EXTENSION } from "./script-search.ts";
 import type { TaskCommand } from "./task-command.ts";
 
 const DEKUPER_TORCH_IMPORT =
@@ -12,7 +12,7 @@ export async function readCommandSources(
   { text }: TaskCommand,
   inputs: SourceFolder | undefined,
 ): Promise<string[]> {
-  const scripts = inputs?.files.filter(({ path }) => SCRIPT_EXTENSION.test(path)) ?? [];
+  const scripts = inputs?.files.filter(({ path }) => SOURCE_EXTENSION.test(path)) ?? [];
   const files = projectFromFileList(scripts, async (file, most) => file.read(0, Math.min(file.size, most)));
   // Also match by file name, because the command may refer to an input through an alias path.
   const named = (await readReferencedScripts(text, { files: scripts })).map(({ path }) => path);

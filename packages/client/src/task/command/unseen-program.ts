@@ -1,6 +1,7 @@
 import { baseNameOf } from "../../base/paths.ts";
 import { argumentsOf, parseShell } from "../../base/shell-syntax.ts";
-import type { ProjectSource } from "./script-search.ts";
+import { parseOptions, SRUN_OPTIONS } from "../slurm/options.ts";
+import { isShellSource, type ProjectSource } from "./script-search.ts";
 
 /** Words to skip when looking for the program's name: variable assignments, options and wrappers. */
 export const COMMAND_PREFIX = /^(\w+=|-|(uv|poetry|conda|run|env|time|nohup)$)/;
@@ -10,7 +11,7 @@ const STANDARD_COMMANDS: ReadonlySet<string> = new Set(
   `. alias awk basename break case cat cd chmod command continue cp curl cut date declare df dirname done du echo esac exit export
   false fi find for function git grep gzip head hostname kill ln local ls mkdir mktemp mv nproc nvidia-smi popd printf pushd pwd
   read realpath return rm sed seq set shift sleep sort source tail tar tee test touch tr trap true ulimit uname unset unzip wait wc
-  wget which`.split(/\s+/),
+  wget which ml module sbatch scontrol`.split(/\s+/),
 );
 const MANAGES_PACKAGES = /^(\S+ -m )?(pip3?|venv|apt|apt-get|uv|poetry|conda) (?!(tool )?run )/;
 
@@ -19,7 +20,7 @@ const MANAGES_PACKAGES = /^(\S+ -m )?(pip3?|venv|apt|apt-get|uv|poetry|conda) (?
  * `trl sft`. The hosts that such a program needs cannot be inferred.
  */
 export function unseenProgramIn(command: string, sources: readonly ProjectSource[]): string | undefined {
-  const scripts = [command, ...sources.flatMap(({ path, text }) => (path.endsWith(".sh") ? text : []))];
+  const scripts = [command, ...sources.filter(isShellSource).map(({ text }) => text)];
   const functions = new Set(
     scripts.flatMap((script) => script.match(/\b\w+(?= ?\(\))|(?<=function )\w+/g) ?? []),
   );
@@ -29,7 +30,8 @@ export function unseenProgramIn(command: string, sources: readonly ProjectSource
     sources.some(({ path }) => `.${path.replaceAll("/", ".")}`.includes(`.${name}.`));
   const programsIn = (script: string): string[] =>
     parseShell(script).commands.flatMap((simple) => {
-      const words = argumentsOf(simple).map(({ text }) => text);
+      const all = argumentsOf(simple).map(({ text }) => text);
+      const words = all[0] === "srun" ? parseOptions(all.slice(1), SRUN_OPTIONS).rest : all;
       const start = words.findIndex((word) => word !== "exec" && !COMMAND_PREFIX.test(word));
       const [path = "", option = "", inline = ""] = start < 0 ? [] : words.slice(start);
       const program = baseNameOf(path);

@@ -1,6 +1,7 @@
 import type { SourceFolder, TaskSpec } from "@dekuper/protocol";
 import { argumentsOf, parseShell, type SimpleCommand } from "../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
+import { slurmHint } from "../slurm/detection.ts";
 import { shebangOf } from "./interpreter.ts";
 import { readReferencedScripts } from "./missing-network.ts";
 import { importsDekuperTorch, readCommandSources } from "./sources.ts";
@@ -15,6 +16,7 @@ export async function commandWarnings(
   const warnings = [
     missingErrexitWarning(command),
     ambiguousListWarning(command),
+    await slurmHint(command.text, inputs),
     await separateModelsWarning(command, spec, inputs),
   ];
   return warnings.filter((warning) => warning !== undefined);

@@ -9,7 +9,7 @@ const MOVE_OR_COPY_COMMAND = /(?<![\w./-])(?:mv|cp|ln|rsync)[ \t][^\n;&|]*/g;
 /** Limits on the size and number of the scripts that are searched for input paths. */
 const MAX_SCRIPT_BYTES = 256 * 1024;
 const MAX_SCRIPTS = 16;
-const SCRIPT = /\.(py|sh|bash|r|jl|js|ya?ml|toml)$|^[^.]+$/i;
+const SCRIPT = /\.(py|sh|bash|sbatch|slurm|r|jl|js|ya?ml|toml)$|^[^.]+$/i;
 
 /** Returns the words in a task's command that could be file names. */
 export const fileNamesInCommand = ({ command = "" }: Pick<TaskFile, "command">): Set<string> =>

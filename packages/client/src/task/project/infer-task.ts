@@ -19,7 +19,12 @@ import type { TaskWarning } from "../../model/task-problems.ts";
 import { interpreterPrefixFor } from "../command/interpreter.ts";
 import { choosePythonLauncher } from "../command/launcher.ts";
 import { possibleNetworkIn } from "../command/possible-network.ts";
-import { findReachableSources, type ProjectSource, SCRIPT_EXTENSION } from "../command/script-search.ts";
+import {
+  findReachableSources,
+  isShellSource,
+  type ProjectSource,
+  SCRIPT_EXTENSION,
+} from "../command/script-search.ts";
 import { COMMAND_PREFIX, unseenProgramIn } from "../command/unseen-program.ts";
 import type { ProjectFiles } from "../inputs/project-files.ts";
 import { commandTextOf, PAPERMILL_OPTIONS, quotedArgument } from "./command-text.ts";
@@ -48,6 +53,8 @@ export interface TaskRequest {
   readonly isLoose?: boolean | undefined;
   /** @internal Packages to install in addition to the project's. */
   readonly extra?: readonly string[] | undefined;
+  /** @internal Shell code that starts the command's first word, which is then a script whatever its name. */
+  readonly launcher?: string | undefined;
   /** @internal Variables that the arguments may refer to, such as those of a sweep. */
   readonly variables?: readonly string[] | undefined;
 }
@@ -77,7 +84,7 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
   const [first = ""] = request.command;
   if (first.trim() === "") throw new DekuperError("USAGE", "The command is empty.");
   const wish = parseGpu(gpu ?? 0);
-  const script = SCRIPT_EXTENSION.test(first) ? await resolveScript(request) : undefined;
+  const script = request.launcher || SCRIPT_EXTENSION.test(first) ? await resolveScript(request) : undefined;
   const typed =
     script === undefined ? request.command : request.command.with(0, relativePathFrom(folder, script));
   const paths = await resolveCommandPaths(files, typed, folder);
@@ -87,7 +94,8 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
   const command =
     script === undefined ? text : startCommandOf(script, paths.words, sources, wish.count, request);
   const starts = [main === undefined ? folder : folderOf(main), folder];
-  const isBare = request.images?.includes("torch") === false && script?.endsWith(".sh") === true;
+  const isBare =
+    request.images?.includes("torch") === false && script !== undefined && isShellSource({ path: script });
   const installation = await planInstallation({
     files,
     folders: isBare
@@ -159,12 +167,13 @@ function startCommandOf(
   words: readonly string[],
   sources: readonly ProjectSource[],
   gpus: number,
-  { folder = "", workers = "1", variables = [] }: TaskRequest,
+  { folder = "", workers = "1", variables = [], launcher }: TaskRequest,
 ): string {
   const [{ text = "" } = {}] = sources;
   const args = words.slice(1).map((word) => quotedArgument(word, variables));
   const start = (program: string, ...more: string[]): string =>
     [program, shellQuoted(relativePathFrom(folder, script).replace(/^-/, "./-")), ...more, ...args].join(" ");
+  if (launcher !== undefined) return start(launcher);
   if (script.endsWith(".sh")) return start(interpreterPrefixFor(text));
   if (script.endsWith(".ipynb")) {
     // Jupyter starts a notebook in its own folder.

@@ -1,0 +1,27 @@
+import type { SourceFolder } from "@dekuper/protocol";
+import type { TaskWarning } from "../../model/task-problems.ts";
+import { readReferencedScripts } from "../command/missing-network.ts";
+
+export const SLURM_EXTENSION = /\.(sbatch|slurm)$/;
+/** The pod's command that runs a batch script: see agent/internal/slurm. */
+export const SBATCH_COMMAND = "dekuper-sbatch";
+
+export const usesSlurm = (command: string): boolean => command.split(/[\s;&|(]/).includes(SBATCH_COMMAND);
+
+/** Points to `--slurm` if a command runs a script for Slurm as an ordinary one. */
+export async function slurmHint(
+  command: string,
+  inputs: SourceFolder | undefined,
+): Promise<TaskWarning | undefined> {
+  if (usesSlurm(command)) return undefined;
+  const scripts = await readReferencedScripts(command, inputs);
+  const script = scripts.find(
+    ({ path, text }) => /^#SBATCH\s/m.test(text) || (!path.endsWith(".py") && /^srun\s/m.test(text)),
+  );
+  return (
+    script && {
+      kind: "slurm-script",
+      message: `${script.path} is written for Slurm, but this run ignores #SBATCH and has no srun. To get both, run the script with --slurm.`,
+    }
+  );
+}
