@@ -1,4 +1,10 @@
-import { describeTrial, rankTrials, type TrialValues } from "@dekuper/client/internal";
+import {
+  describeIncidents,
+  describeTrial,
+  type Incident,
+  rankTrials,
+  type TrialValues,
+} from "@dekuper/client/internal";
 import { shellQuote } from "../invocation.ts";
 import { formatMetricValue } from "../output/chart.ts";
 import { describeMetrics, type MetricCurves } from "../output/figures.ts";
@@ -15,6 +21,7 @@ export interface TrialResult {
   readonly endKind: string;
   /** Why the trial failed, or undefined if it succeeded. */
   readonly problem?: string;
+  readonly incidents?: readonly Incident[];
   /** True if the log was kept out of a public copy of the result. */
   readonly isLogWithheld?: boolean;
 }
@@ -57,6 +64,13 @@ export function reportSweep(
           isDiverged ? ["diverged", problem].filter(Boolean).join(". ") : (problem ?? "succeeded"),
         ]),
       );
+      const notices = trials.flatMap(({ name, incidents = [] }) =>
+        describeIncidents(incidents).map((text) => ({ name, text })),
+      );
+      for (const [text, same] of Map.groupBy(notices, (notice) => notice.text))
+        out.warningParagraph(
+          `${same.length === trials.length ? "All trials" : same.map(({ name }) => name).join(", ")}: ${text}`,
+        );
       if (trials.some(({ isLogWithheld }) => isLogWithheld))
         out.noteParagraph(
           "The copy is public, so the logs were excluded. To copy them too, set `output.publicLog`.",

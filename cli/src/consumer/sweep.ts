@@ -185,12 +185,13 @@ async function followTrial(
     }
     const { end, delivery } = await run.result();
     if (delivery === undefined) return { ...known, endKind: end.kind, problem: end.words };
-    const { isLogWithheld, outputPath } = delivery;
+    const { isLogWithheld, outputPath, incidents } = delivery;
     const measured = {
       ...known,
       folder: delivery.folder,
       figures: await metricsOnDisk(outputPath, wanted),
       endKind: end.kind,
+      ...(incidents && { incidents }),
       ...(isLogWithheld && { isLogWithheld }),
     };
     if (end.kind !== "succeeded") return { ...measured, problem: end.words };

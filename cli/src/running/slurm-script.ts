@@ -21,6 +21,8 @@ const STARTS_SCRIPT = /^(\S*\/)?((ba|z)?sh|sbatch|python3?)( |$)/;
 interface ArrayFlags extends TaskFlags, ResumeFlags {
   readonly sweep?: readonly string[] | undefined;
   readonly save?: string | undefined;
+  /** Set by Python's `run`, which cannot return several runs. */
+  readonly isSingleRun?: boolean | undefined;
 }
 
 /** Returns the `--sweep` flags, with the array's indexes unless `--sweep` or `--env` chooses them. */
@@ -31,6 +33,10 @@ export function sweepWithArray(
   const { sweep = [], env = [] } = flags;
   if (array === undefined || [...sweep, ...env].some((flag) => flag.split("=")[0] === ARRAY_INDEX_VARIABLE))
     return flags.sweep;
+  if (flags.isSingleRun)
+    throw new DekuperError("USAGE", "The script has #SBATCH --array, so it starts several runs.", {
+      hint: "Submit it with dekuper.sweep(script, {}).",
+    });
   const single = (["resume", "earlier", "previous", "keep", "save"] as const).find((name) => flags[name]);
   if (single === undefined) return [sweepOfArray(array), ...sweep];
   throw new DekuperError("USAGE", `--${single} goes with a single run, but the script has #SBATCH --array.`, {

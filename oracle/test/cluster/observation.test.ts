@@ -175,6 +175,15 @@ describe("an attempt that ended", () => {
     const end = observe(killed, saying(atEnd({ exitCode: 137, reason: "killed", ready: false }))).end;
     assert.deepEqual([end?.exitCode, end?.outOfMemory], [137, true]);
   });
+
+  it("has one incident for a container that was killed for memory, whether or not its agent could count", () => {
+    const killed = aLease([aPod(0, { main: terminated(137, "OOMKilled") })]);
+    for (const count of [0, 3]) {
+      const incidents = count > 0 ? [{ kind: "memory-kill" as const, count }] : [];
+      const { workers } = observe(killed, saying(atEnd({ exitCode: 137, reason: "killed", incidents })));
+      assert.deepEqual(workers[0]?.incidents, [{ kind: "memory-kill", count: count || 1 }]);
+    }
+  });
 });
 
 describe("a lease that is gone", () => {

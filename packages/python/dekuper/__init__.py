@@ -167,11 +167,11 @@ def plan(
     flags = _to_flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
-    flags += _to_flags(trust=trust)
+    flags += _to_flags(trust=trust, slurm=slurm)
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
-    return answer(["plan", *flags, "--", os.fspath(file), *args], _encode_task_env(env))
+    return answer(["plan", *flags, "--", os.fspath(file), *args], variables)
 
 
 def run(
@@ -209,6 +209,7 @@ def run(
     share_bucket_login: bool = False,
     detach: bool = False,
     stop_on_exit: bool = False,
+    slurm: bool = False,
 ) -> Run:
     """Launches a run without asking for confirmation, and returns once the task has started.
 
@@ -232,11 +233,11 @@ def run(
     flags = _to_flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
-    flags += _to_flags(trust=trust)
+    flags += _to_flags(trust=trust, slurm=slurm)
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
-    submitted = _submit(file, args, env, if_running, [*flags, *_to_flags(to=to, wait=wait)])
+    submitted = _submit(file, args, env, if_running, [*flags, *_to_flags(to=to, wait=wait)], is_single=True)
     started = _run_from_submission(submitted, stop_on_exit)
     if detach or submitted["phase"] not in _PHASES_BEFORE_LAUNCH:
         return started
@@ -280,6 +281,7 @@ def sweep(
     controller_disk: str | None = None,
     share_bucket_login: bool = False,
     stop_on_exit: bool = False,
+    slurm: bool = False,
 ) -> list[Run]:
     """Submits one trial for each combination of `values`, such as `{"lr": [0.1, 0.01]}`.
 
@@ -292,7 +294,7 @@ def sweep(
     flags = _to_flags(gpu=gpu, duration=duration, to=to, only=only, never=never, region=region, sweep=sweep_arguments)
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
-    flags += _to_flags(trust=trust)
+    flags += _to_flags(trust=trust, slurm=slurm)
     flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
     return [
@@ -336,9 +338,15 @@ def _fetch_and_warn(arguments: Sequence[str]) -> Json:
 
 
 def _submit(
-    file: Path, args: Sequence[str], env: Mapping[str, str] | None, if_running: str | None, flags: Sequence[str]
+    file: Path,
+    args: Sequence[str],
+    env: Mapping[str, str] | None,
+    if_running: str | None,
+    flags: Sequence[str],
+    is_single: bool = False,
 ) -> Json:
     choice = [f"--{if_running}"] if if_running else []
+    variables = _encode_task_env(env, is_single)
     submitted: Json = answer(["run", "--detach", *choice, *flags, "--", os.fspath(file), *args], _encode_task_env(env))
     if "expiring" in submitted:
         _warn([submitted["expiring"]])
@@ -372,9 +380,11 @@ def _to_flags(**values: float | Path | Sequence[str] | None) -> list[str]:
     return flags
 
 
-def _encode_task_env(env: Mapping[str, str] | None) -> dict[str, str]:
+def _encode_task_env(env: Mapping[str, str] | None, is_single: bool = False) -> dict[str, str]:
     """Packs the task's environment variables into one variable for the `dekuper` command.
 
     They may be secret, and every user of this machine could read them if they were passed as arguments.
+    With `is_single`, the command refuses a Slurm array before it orders anything.
     """
-    return {"DEKUPER_TASK_FLAGS": json.dumps({"env": [f"{name}={value}" for name, value in (env or {}).items()]})}
+    entries = [f"{name}={value}" for name, value in (env or {}).items()]
+    return {"DEKUPER_TASK_FLAGS": json.dumps({"env": entries, "isSingleRun": is_single})}

@@ -1,0 +1,139 @@
+/** Slurm scripts on real pods, and what a pod observes about a command that succeeds. */
+
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { after, describe, it } from "node:test";
+import type { Incident } from "@dekuper/client/internal";
+import { pythonPackages } from "../../scripts/python-programs.ts";
+import { TestMarket } from "../kit/market.ts";
+import { HOLD } from "../kit/tasks.ts";
+
+const network = await TestMarket.open({ providers: 2, images: ["busybox", "torch"] });
+after(() => network[Symbol.asyncDispose]());
+
+const SMALL = ["--cpu", "1", "--storage", "2Gi", "--wait", "--to", "got"];
+
+// Lightning is uploaded, so it is imported in a way that does not make the setup install it.
+const LIGHTNING = `import importlib, torch
+L = importlib.import_module("lightning")
+class Model(L.LightningModule):
+    def __init__(self):
+        super().__init__()
+        self.layer = torch.nn.Linear(1, 1)
+    def training_step(self, batch):
+        return self.layer(batch).square().mean()
+    def configure_optimizers(self):
+        return torch.optim.SGD(self.parameters(), lr=0.1)
+    def on_train_end(self):
+        t, weights = self.trainer, set(self.all_gather(self.layer.weight).flatten().tolist())
+        cluster = type(t.strategy.cluster_environment).__name__
+        print(cluster, t.global_rank, t.node_rank, t.local_rank, t.world_size, "models", len(weights))
+trainer = L.Trainer(accelerator="cpu", strategy="ddp", devices=2, num_nodes=2, max_epochs=1, logger=False, enable_progress_bar=False)
+trainer.fit(Model(), torch.utils.data.DataLoader(torch.rand(8, 1)))
+`;
+const SUM = `import torch, torch.distributed as dist
+dist.init_process_group("gloo")
+total = torch.tensor(dist.get_rank() + 1)
+dist.all_reduce(total)
+print(f"sum {total.item()}")
+dist.destroy_process_group()
+`;
+
+describe("a Slurm script", { timeout: 1_800_000 }, () => {
+  it("starts Lightning, torchrun and mpirun on two nodes", async () => {
+    const { user } = await network.consumer();
+    const site = pythonPackages(
+      "trainers",
+      join(import.meta.dirname, "../../packages/python/test/requirements.txt"),
+    );
+    user.write({
+      "train.py": LIGHTNING,
+      "sum.py": SUM,
+      "job.sbatch": `#!/bin/bash -l
+#SBATCH --nodes=2 --ntasks-per-node=2 --mem=2G --time=20
+set -euo pipefail
+module load cuda
+PYTHONPATH=$SLURM_SUBMIT_DIR/site srun -K python train.py
+head=$(scontrol show hostnames $SLURM_JOB_NODELIST | head -n 1)
+address=$(srun --nodes=1 --ntasks=1 -w $head hostname -i)
+srun --ntasks-per-node=1 torchrun --nnodes $SLURM_NNODES --rdzv_id $SLURM_JOB_ID \\
+  --rdzv_backend c10d --rdzv_endpoint $address:29400 sum.py
+echo mpi $(mpirun --bind-to none hostname | sort)
+`,
+    });
+    const { incidents } = await user.json("run", "job.sbatch", "--input", site, ...SMALL);
+    const log = user.read("got/log");
+    const ranks = log.match(/(?<=^SLURMEnvironment ).*(?= 4 models 1$)/gm)?.sort();
+    assert.deepEqual(ranks, ["0 0 0", "1 0 1", "2 1 0", "3 1 1"], log);
+    assert.equal(log.match(/^sum 3$/gm)?.length, 2, log);
+    assert.match(log, /^mpi worker-0 worker-0 worker-1 worker-1$/m);
+    assert.equal(incidents, undefined);
+  });
+
+  it("keeps its job id, and gives all nodes the save of rank 0, after a move and a resume", async () => {
+    const { user } = await network.consumer();
+    user.write({
+      "job.sbatch":
+        "#!/bin/sh\n#SBATCH -J moss -N2 --mem=128 -t 20\nmkdir -p $SLURM_JOB_ID\nsrun sh task.sh\n",
+      "task.sh": `cd $SLURM_JOB_ID; saves=$(cat saves 2>/dev/null || echo 0)
+        trap '[ $SLURM_PROCID = 0 ] && echo $((saves + 1)) >saves; exit 0' TERM
+        echo task $SLURM_PROCID found $saves; [ $saves = 2 ] || ${HOLD}`,
+    });
+    const run = user.start("run", "job.sbatch", "--yes", ...SMALL);
+    const untilFound = async (saves: number): Promise<void> => {
+      for (const rank of [0, 1]) await run.until(new RegExp(`task ${rank} found ${saves}`));
+    };
+    await untilFound(0);
+    await user.run("move", "moss");
+    await untilFound(1);
+    await user.run("stop", "moss");
+    await run.ended;
+    assert.match(await user.run("run", "job.sbatch", ...SMALL, "--resume"), /task 1 found 2/);
+  });
+
+  it("runs its array as a sweep, within the limit", async () => {
+    const { user } = await network.consumer();
+    user.write({
+      "job.sh": `#SBATCH --array=2-6:4%1 --mem=128 -t 20\necho $1 $SLURM_ARRAY_TASK_ID of $SLURM_ARRAY_TASK_COUNT; absent
+        [ $SLURM_ARRAY_TASK_ID = 6 ] || ${HOLD}`,
+    });
+    await user.run("run", "job.sh", "seed", "--slurm", "--detach", ...SMALL);
+    await user.untilLogged("job-1", /seed 2 of 2/);
+    assert.equal((await user.json("show", "job-2")).phase, "waiting");
+    await user.release("job-1");
+    const { trials } = await user.json<{ trials: { incidents: Incident[] }[] }>("attach", "job");
+    assert.deepEqual(
+      trials.map(({ incidents }) => incidents[0]?.kind),
+      ["not-run", "not-run"],
+    );
+    assert.match(user.read("got/job-2/log"), /seed 6 of 2/);
+  });
+});
+
+describe("the outcome", { timeout: 600_000 }, () => {
+  it("names every worker's killed processes and skipped lines after a success, and so does a later show", async () => {
+    const { user } = await network.consumer();
+    const file = user.task("quiet", "if [ $NODE_RANK = 0 ]; then absent; else setsid sleep 900 & fi; true", {
+      workers: 2,
+    });
+    const wanted = [
+      { kind: "not-run", count: 1, rank: 0, reason: "not-found", program: "absent" },
+      { kind: "left-running", count: 1, rank: 1, command: "sleep" },
+    ];
+    assert.deepEqual((await user.json("run", file, "--wait")).incidents, wanted);
+    assert.deepEqual((await user.json("show", "quiet")).incidents, wanted);
+  });
+
+  it("names a kill for memory, whether it hits a child or the whole container", async () => {
+    const { user } = await network.consumer();
+    const run = user.start(
+      "run",
+      user.task("greedy", "dd if=/dev/zero of=/dev/null bs=500M count=1; true"),
+      "--yes",
+      "--wait",
+      "--json",
+    );
+    await run.ended;
+    assert.equal(JSON.parse(run.stdout()).incidents?.[0]?.kind, "memory-kill", run.stdout());
+  });
+});
