@@ -40,6 +40,19 @@ export const machineOptions = (about: { readonly gpu: string; readonly duration:
       REPEATABLE_OPTION,
     ],
     ["--ask-network", "ask again whether this project may reach all hosts"],
+    "Packages:",
+    [
+      "--with <package>",
+      "also install a Python package, by name, URL or path; can be repeated",
+      REPEATABLE_OPTION,
+    ],
+    ["--extra <name>", "also install an extra of the project; can be repeated", REPEATABLE_OPTION],
+    [
+      "--apt <package>",
+      "install a system package, such as ffmpeg or g++; can be repeated",
+      REPEATABLE_OPTION,
+    ],
+    ["--setup <line>", "run a shell line after installing packages; can be repeated", REPEATABLE_OPTION],
     ["--rebuild", "install the packages again instead of using the cached environment"],
     "Providers:",
     [

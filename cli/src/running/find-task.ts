@@ -10,6 +10,7 @@ import { inferTask } from "@dekuper/client";
 import {
   inferSlurmTask,
   SCRIPT_EXTENSION,
+  type SetupAdditions,
   splitAtArguments,
   type TaskRequest,
 } from "@dekuper/client/internal";
@@ -20,12 +21,13 @@ import { parseFlagValue } from "../arguments.ts";
 import { shellQuote } from "../invocation.ts";
 import { applyScriptInvocation, commandTextOf, containsPath, relativePosixPath } from "./edited-task.ts";
 import { readGeneratedTaskFile, renderGeneratedTaskFile } from "./generated-file.ts";
+import { requestedPackagesOf } from "./package-flags.ts";
 import { type Shell, withSecretsFromShell, withShellVariables } from "./secret-references.ts";
 import { slurmCommandOf } from "./slurm-script.ts";
 import type { ResolvedTask, TaskFlags } from "./task-flags.ts";
 
 /** The flags that decide how a script starts. */
-export interface ScriptOptions extends Pick<TaskFlags, "slurm" | "duration" | "memory"> {
+export interface ScriptOptions extends SetupAdditions, Pick<TaskFlags, "slurm" | "duration" | "memory"> {
   /** The GPUs of each worker, such as `H100` or `8x H100`. */
   readonly gpu?: string | undefined;
   readonly workers?: string | undefined;
@@ -111,6 +113,7 @@ export async function taskForCommand(
     workers,
     name,
     variables: sweepVariableNames(options),
+    requested: requestedPackagesOf(options),
   });
   return { path: join(root, "dekuper.task.yaml"), file, inference: { root, unseenProgram } };
 }
@@ -170,7 +173,7 @@ async function taskForScript(
     const file = await applyScriptInvocation(saved.file, { ...typed, args: hasArguments ? args : undefined });
     return file === saved.file ? { path } : { path, file };
   }
-  const { file: made, unseenProgram } = await inferTask({
+  const request = {
     files,
     command: [relativePosixPath(start, script), ...args],
     folder: relativePosixPath(root, start),
@@ -180,9 +183,14 @@ async function taskForScript(
     workers: options.workers,
     images: options.images,
     variables,
-  });
-  const file = hasArguments || saved === undefined ? made : withLastArguments(made, saved.file, named);
-  const stored = withSecretsFromShell(file, options.shell ?? {});
+  };
+  const { file: made, unseenProgram } = await inferTask(request);
+  const withArguments = (task: TaskFile) =>
+    hasArguments || saved === undefined ? task : withLastArguments(task, saved.file, named);
+  // Packages that flags add are for one run, so the saved task lacks them.
+  const requested = start === here ? requestedPackagesOf(options) : undefined;
+  const file = withArguments(requested ? (await inferTask({ ...request, requested })).file : made);
+  const stored = withSecretsFromShell(withArguments(made), options.shell ?? {});
   const text = renderGeneratedTaskFile(stored.file, `dekuper run ${shellQuote(basename(named))}`);
   const message = `${path} will not store the secret in the arguments. To reuse them, set ${stored.names.join(", ")}.`;
   const isNews = stored.names.length > 0 && text !== saved?.text;
@@ -190,7 +198,7 @@ async function taskForScript(
     ...(file.inferred?.warnings ?? []),
     ...(isNews ? [{ kind: "secret-not-saved", message }] : []),
   ];
-  const inferred = { warnings, hasFile: true };
+  const inferred = { warnings, hasFile: true, ...(requested && { hasRequestedPackages: true }) };
   return {
     path,
     file: { ...file, inferred },

@@ -16,7 +16,7 @@ const CHECKSUM_HEADER = /^# Made by .*, anew at each run until you edit it \(([0
 
 const checksumOf = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 8);
 
-function taskToYaml({ inferred: _, translated: __, ...file }: TaskFile): string {
+function taskToYaml({ inferred: _, translated: __, flagWarnings: ___, ...file }: TaskFile): string {
   const { name, template, image, setup, command, inputs, network, resources, ...rest } = file;
   const short = inputs?.map(({ from, ...more }) =>
     Object.keys(more).length === 0 ? from : { from, ...more, ...(more.to === "" && { to: "." }) },

@@ -1,4 +1,4 @@
-import { type JobArray, withRebuild } from "@dekuper/client/internal";
+import { type JobArray, type SetupAdditions, withRebuild } from "@dekuper/client/internal";
 import { readTaskFile } from "@dekuper/client/node";
 import {
   DekuperError,
@@ -11,6 +11,7 @@ import {
 import { parseFlagValue } from "../arguments.ts";
 import type { CommandContext } from "../context.ts";
 import { shellQuote } from "../invocation.ts";
+import { applyPackageFlags, packageFlagsToArgs } from "./package-flags.ts";
 import type { ResolvedNodes } from "./provider-flags.ts";
 import { applySettingFlags, type SettingFlags, settingFlagsToArgs } from "./setting-flags.ts";
 
@@ -23,7 +24,7 @@ export const TASK_FLAGS_ENV_VAR = "DEKUPER_TASK_FLAGS";
 const PACKAGE_INDEX_VARIABLE = /^(PIP_(EXTRA_)?INDEX_URL|UV_(DEFAULT_)?INDEX)(=|$)/;
 
 /** Flags that change a task for one run. They are not saved. */
-export interface TaskFlags extends SettingFlags {
+export interface TaskFlags extends SettingFlags, SetupAdditions {
   /** The `--env` flags: each is `NAME=VALUE`, or a bare `NAME` whose value comes from the user's environment. */
   readonly env?: readonly string[] | undefined;
   readonly duration?: string | undefined;
@@ -61,6 +62,7 @@ export function taskFlagsOf({ options, env: own }: FlagSources): TaskFlags {
 export function taskFlagsToArgs({ env = [], duration, keep, ...settings }: TaskFlags): string[] {
   return [
     ...settingFlagsToArgs(settings),
+    ...packageFlagsToArgs(settings),
     ...env.flatMap((flag) => ["--env", shellQuote(flag)]),
     ...(duration === undefined ? [] : ["--duration", shellQuote(duration)]),
     ...(keep === undefined ? [] : ["--keep", shellQuote(keep)]),
@@ -84,7 +86,8 @@ export async function withTaskFlags(
     );
   if (duration !== undefined) parseFlagValue("--duration", () => parseSeconds(duration));
   const values = env.map((flag) => /^([^=]*)=(.*)$/s.exec(flag)?.slice(1) ?? [flag, context.env[flag] ?? ""]);
-  const read = known ?? (await readTaskFile(path, { duration, env: Object.fromEntries(values) }));
+  const written = known ?? (await readTaskFile(path, { duration, env: Object.fromEntries(values) }));
+  const read = await applyPackageFlags(written, flags, path);
   const file = {
     ...applySettingFlags(env.length > 0 ? withEnvFlags(read, env, context.env) : read, flags, path),
     // A custom package index may redirect to hosts that are not known in advance, so allow all hosts.

@@ -12,3 +12,4 @@ export type { ClusterImage, Distribution, Gpus, MachineSettings, OwnerReserve } 
 export { type RunningCluster, type StartOptions, startCluster } from "./start.ts";
 export { type ClusterStatus, clusterStatus } from "./status.ts";
 export { type StopOptions, stopCluster } from "./stop.ts";
+export { mirrorForTasks } from "./tools/debian.ts";

@@ -1,5 +1,6 @@
 import { mkdirSync } from "node:fs";
 import { createMarket, walletClientOf } from "@dekuper/client/internal";
+import { mirrorForTasks } from "@dekuper/kubernetes";
 import { DekuperError, type Deployment, type Network } from "@dekuper/protocol";
 import { createPublicClient, type Hex, http } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
@@ -111,7 +112,7 @@ async function startMarket(
   const network: Network = {
     name: "local",
     local: true,
-    ...(light && { light }),
+    ...(light ? { light } : mirrorForTasks()),
     // A stranger's node that hosted a controller would get an allowance, and could order with it.
     ...(light && policy && unendorsed === undefined && { providers: nodes }),
     ...(hasEndorser && { endorsers: [{ address: consumer.address, name: LOCAL_ENDORSER_NAME }] }),

@@ -224,6 +224,8 @@ export {
   notebookTokenOf,
   SHELL_TASK,
 } from "./task/project/interactive.ts";
+export { type SetupAdditions, withSetupAdditions } from "./task/project/packages/additions.ts";
+export { findPackageRemedy, type PackageRemedy } from "./task/project/packages/remedies.ts";
 export { gitIgnoredInputWarnings, resolveCommandPaths } from "./task/project/typed-paths.ts";
 export { goalOf, rankTrials } from "./task/ranking.ts";
 export { SLURM_EXTENSION } from "./task/slurm/detection.ts";

@@ -143,6 +143,10 @@ def plan(
     input: Words = (),
     exclude_output: Words = (),
     allow_host: Words = (),
+    with_packages: Words = (),
+    extras: Words = (),
+    apt: Words = (),
+    setup: Words = (),
     duration: str | None = None,
     env: Mapping[str, str] | None = None,
     keep: str | None = None,
@@ -167,6 +171,7 @@ def plan(
     flags = _to_flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
+    flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
     flags += _to_flags(trust=trust, slurm=slurm)
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
@@ -188,6 +193,10 @@ def run(
     input: Words = (),
     exclude_output: Words = (),
     allow_host: Words = (),
+    with_packages: Words = (),
+    extras: Words = (),
+    apt: Words = (),
+    setup: Words = (),
     duration: str | None = None,
     env: Mapping[str, str] | None = None,
     to: Path | None = None,
@@ -218,6 +227,8 @@ def run(
 
     Args:
         file: A task file, a script, or the program of any command, as in `run("torchrun", ["-m", "pkg.train"])`.
+        with_packages: The values of `--with`.
+        extras: The values of `--extra`.
         to: The folder to download the result to.
         if_running: What to do if a run with the same name is still running.
         wait: Waits for a provider to become available.
@@ -233,6 +244,7 @@ def run(
     flags = _to_flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
+    flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
     flags += _to_flags(trust=trust, slurm=slurm)
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
@@ -266,6 +278,10 @@ def sweep(
     input: Words = (),
     exclude_output: Words = (),
     allow_host: Words = (),
+    with_packages: Words = (),
+    extras: Words = (),
+    apt: Words = (),
+    setup: Words = (),
     duration: str | None = None,
     env: Mapping[str, str] | None = None,
     to: Path | None = None,
@@ -294,6 +310,7 @@ def sweep(
     flags = _to_flags(gpu=gpu, duration=duration, to=to, only=only, never=never, region=region, sweep=sweep_arguments)
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
+    flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
     flags += _to_flags(trust=trust, slurm=slurm)
     flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)

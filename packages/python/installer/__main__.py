@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import argparse
+import os
 import shutil
 import sys
 import time
 
-import archives
-import sources
-from environment import DOWNLOADS_DIR, ENVIRONMENT_DIR, INSTALLER_DIR, Environment, remove_user_site_hook
+from environment import DOWNLOADS_DIR, remove_user_site_hook
+from installation import Installation
+from local_paths import moved_paths
 from process import CommandError, log_line
-from recipes import build
+from task import INSTALLER_DIR, ROOT
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -29,9 +30,10 @@ def parse_arguments() -> argparse.Namespace:
         "rebuild",
     ]:
         parser.add_argument(f"--{name}")
-    for name in ["extra", "group", "skip", "local", "imports", "package", "tool", "https"]:
+    for name in ["extra", "group", "skip", "local", "imports", "package", "tool", "https", "source", "moved"]:
         parser.add_argument(f"--{name}", action="append", default=[])
-    for name in ["poetry", "own-torch", "no-dev", "no-index", "for-run", "no-project-install"]:
+    parser.add_argument("--with", dest="additions", action="append", default=[])
+    for name in ["poetry", "own-torch", "no-dev", "no-index", "for-run", "no-project-install", "frozen", "on-top"]:
         parser.add_argument(f"--{name}", action="store_true")
     options = parser.parse_args()
     if (options.uv_sync or options.poetry) and not options.project:
@@ -43,27 +45,18 @@ def main() -> None:
     options = parse_arguments()
     started_at = time.time()
     remove_user_site_hook()
-    for folder in (ENVIRONMENT_DIR, DOWNLOADS_DIR):
-        shutil.rmtree(folder, ignore_errors=True)
-    key = archives.cache_key(options)
-    if archives.restore(key, options.rebuild):
-        environment = Environment.load()
+    if options.on_top:
+        os.chdir(ROOT)
+    moved_paths.update(pair.rsplit("=", 1) for pair in options.moved)
+    options.local += [str(ROOT / pair.partition("=")[2]) for pair in options.source]
+    installation = Installation(options)
+    if environment := installation.restore():
         outcome = "Restored the installed packages"
-        for note in environment.notes:
-            log_line(note)
     else:
-        log_line("Installing packages...")
-        archives.prepare_downloads(is_fresh=bool(options.rebuild))
-        builds = sources.BuildTracker([*options.local, *filter(None, [options.project])])
-        try:
-            environment = build(options)
-        finally:
-            builds.remove_build_leftovers()
-        environment.store()
-        archives.save(key, options.rebuild, environment, builds)
-        shutil.rmtree(DOWNLOADS_DIR, ignore_errors=True)
+        environment = installation.install()
         count = len(environment.installed_packages())
         outcome = f"Installed {count} package{'' if count == 1 else 's'}"
+    shutil.rmtree(DOWNLOADS_DIR, ignore_errors=True)
     environment.activate(INSTALLER_DIR / "bin" / "dekuper-activate")
     log_line(f"{outcome} in {time.time() - started_at:.1f} s.")
 

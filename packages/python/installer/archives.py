@@ -9,18 +9,15 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import shutil
 import time
-from argparse import Namespace
 from contextlib import suppress
 from pathlib import Path
 
 import sources
-from environment import DOWNLOADS_DIR, ENVIRONMENT_DIR, INSTALLER_DIR, Environment, image_packages
-from process import CommandError, command_succeeds, read_text, run
-from project import inline_dependencies
-from requirements import read_groups
+from environment import DOWNLOADS_DIR, ENVIRONMENT_DIR
+from process import CommandError, command_succeeds, run
+from task import INSTALLER_DIR
 
 CACHE_DIR = Path(os.environ.get("DEKUPER_ROOT", "/"), "dekuper", "cache", "environment")
 IS_CACHE_ENABLED = "environment" in os.environ.get("DEKUPER_CACHES", "").split()
@@ -30,47 +27,9 @@ MAX_TOTAL_BYTES = 2**30
 # Environments larger than this are not cached.
 MAX_ENVIRONMENT_BYTES = 12 * 2**30
 MAX_UNUSED_DOWNLOAD_BYTES = 2**28
-# Matches the environment variables that can affect which packages are installed or how they are compiled.
-BUILD_VARIABLE_PATTERN = re.compile(r"^(PIP|UV|CONDA|MAMBA|POETRY|CMAKE)_|CUDA_(ARCH|HOME)|FORCE_CUDA|FLAGS$")
-
-
-def image_cache_key() -> str:
-    # Include torch's build, because a local market gives GPU tasks a different one under the same image name.
-    torch = image_packages().get("torch")
-    build = [torch.version, torch.requires] if torch else None
-    return sources.hash_files([], read_text(INSTALLER_DIR / "image"), os.uname().machine, build)[:8]
-
-
-def cache_key(options: Namespace) -> str:
-    """Returns a hash of the installer, its options, the dependency files, build variables and GPU models."""
-    requirement_files = list(options.requirement)
-    files = set((INSTALLER_DIR / "program").glob("*.py"))
-    if options.conda:
-        files.add(Path(options.conda))
-        included = re.findall(r"- (?:-r|--requirement)[ =]*(?:file:)?(\S+)", read_text(options.conda))
-        requirement_files += filter(
-            os.path.isfile, (os.path.join(os.path.dirname(options.conda), name) for name in included)
-        )
-    for folder in filter(None, [options.project, options.uv_sync]):
-        files |= sources.glob_all(Path(folder), [*sources.PACKAGE_METADATA_GLOBS, "*.lock", "uv.toml"])
-    files.update(map(Path, options.local))
-    groups = read_groups(requirement_files)
-    return sources.hash_files(
-        files.union(*(group.files for group in groups)),
-        {**vars(options), "rebuild": None, "script": options.script and inline_dependencies(options.script)},
-        [os.path.expandvars(line) for group in groups for line in [*group.options, *group.lines]],
-        sorted(item for item in os.environ.items() if BUILD_VARIABLE_PATTERN.search(item[0])),
-        gpu_models(),
-    )
-
-
-def gpu_models() -> list[str]:
-    """Returns the machine's GPU models.
-
-    They are part of the cache key, because CUDA extensions are compiled for them.
-    """
-    files = Path("/proc/driver/nvidia/gpus").glob("*/information")
-    return sorted({read_text(file).partition("\n")[0] for file in files})
+MANIFEST_VERSION = 2
+# Describes the environment that is in place, which the next run on a kept machine finds.
+INSTALLED_MANIFEST = INSTALLER_DIR / "installed.json"
 
 
 def cache_files_newest_first(pattern: str) -> list[Path]:
@@ -85,51 +44,102 @@ def extract(archive: Path, *folders: Path) -> bool:
     return False
 
 
-def restore(key: str, rebuild: str | None) -> bool:
-    """Restores the newest cached environment that is still valid, and returns whether there was one.
+def read_manifest(path: Path) -> dict:
+    """Returns an empty manifest if the file is missing, damaged or from another release."""
+    with suppress(OSError, ValueError, KeyError, TypeError):
+        manifest = json.loads(path.read_text())
+        if manifest["version"] == MANIFEST_VERSION:
+            return {**manifest, "path": path}
+    return {}
+
+
+def write_manifest(path: Path, manifest: dict) -> None:
+    path.write_text(json.dumps({**manifest, "version": MANIFEST_VERSION}))
+
+
+def mark_installed(manifest: dict, is_complete: bool) -> None:
+    if is_complete:
+        write_manifest(INSTALLED_MANIFEST, manifest)
+    else:
+        INSTALLED_MANIFEST.unlink(missing_ok=True)
+
+
+def find(key: str, rebuild: str | None) -> dict | None:
+    """Returns the manifest of the newest environment with this key.
 
     `rebuild` is the random token of a run that asked for a fresh environment. Only an archive saved with that
     token is accepted, so the run builds once and reuses the result when it restarts.
     """
-    for path in cache_files_newest_first(f"{image_cache_key()}-{key}-*.json"):
-        with suppress(ValueError, KeyError):
-            manifest = json.loads(path.read_text())
-            is_wanted = rebuild in (None, manifest["rebuild"]) and sources.are_sources_unchanged(manifest)
-            if is_wanted and extract(path.with_suffix(".tar"), ENVIRONMENT_DIR):
-                copy_files(manifest["products"], ENVIRONMENT_DIR / "products", Path())
-                return True
-    return False
+    manifests = map(read_manifest, [INSTALLED_MANIFEST, *cache_files_newest_first(f"{key}-*.json")])
+    return next((one for one in manifests if one.get("key") == key and rebuild in (None, one["rebuild"])), None)
 
 
-def copy_files(names: list[str], source: Path, target: Path) -> None:
-    for name in names:
-        (target / name).parent.mkdir(parents=True, exist_ok=True)
-        (target / name).unlink(missing_ok=True)
-        shutil.copy2(source / name, target / name, follow_symlinks=False)
+def installed_at() -> float:
+    """Returns when the environment in place was completed. On a new machine, that lies in the future."""
+    return INSTALLED_MANIFEST.stat().st_mtime if INSTALLED_MANIFEST.exists() else float("inf")
 
 
-def prepare_downloads(is_fresh: bool) -> None:
-    """Sets up the download cache, and seeds it from the newest archive for this image unless `is_fresh` is set."""
-    archives = [] if is_fresh else cache_files_newest_first(f"{image_cache_key()}-*.tar")
-    if archives:
-        # Extract the environment too, because the archived downloads are hard links to its files.
-        extract(archives[0], ENVIRONMENT_DIR, DOWNLOADS_DIR)
-        shutil.rmtree(ENVIRONMENT_DIR, ignore_errors=True)
+def remove_installed() -> None:
+    sources.remove_products(read_manifest(INSTALLED_MANIFEST).get("sources"))
+    INSTALLED_MANIFEST.unlink(missing_ok=True)
     for folder in (ENVIRONMENT_DIR, DOWNLOADS_DIR):
-        folder.mkdir(exist_ok=True)
+        shutil.rmtree(folder, ignore_errors=True)
+
+
+def restore(manifest: dict, with_downloads: bool) -> bool:
+    path = manifest.pop("path")
+    if path == INSTALLED_MANIFEST:
+        return ENVIRONMENT_DIR.exists()
+    remove_installed()
+    is_extracted = extract(path.with_suffix(".tar"), ENVIRONMENT_DIR, *([DOWNLOADS_DIR] if with_downloads else []))
+    mark_installed(manifest, is_extracted)
+    return is_extracted
+
+
+def start_afresh(image_key: str | None) -> dict[str, str]:
+    """Empties the environment, and seeds the download cache from the newest archive for this image, if any.
+
+    Returns the versions of that archive's packages.
+    """
+    remove_installed()
+    versions = {}
+    for archive in cache_files_newest_first(f"{image_key}-*.tar")[:1] if image_key else []:
+        # Extract the environment too, because the archived downloads are hard links to its files.
+        extract(archive, ENVIRONMENT_DIR, DOWNLOADS_DIR)
+        shutil.rmtree(ENVIRONMENT_DIR, ignore_errors=True)
+        versions = read_manifest(archive.with_suffix(".json")).get("versions", {})
+    ENVIRONMENT_DIR.mkdir()
+    if not versions:
+        remove_cached_builds()
+    return versions
+
+
+def uv_cache() -> Path:
+    return DOWNLOADS_DIR / "uv" if IS_CACHE_ENABLED else Path(os.environ.get("UV_CACHE_DIR", Path.home() / ".cache/uv"))
+
+
+def remove_cached_builds(only_local: bool = False) -> None:
+    for builds in sources.glob_all(uv_cache(), ["sdists-*/path", "sdists-*/editable"] if only_local else ["sdists-*"]):
+        shutil.rmtree(builds, ignore_errors=True)
+
+
+def use_downloads(build_key: str, is_fresh: bool) -> bool:
+    """Points the package managers at the download cache, and returns whether its builds may be reused."""
+    DOWNLOADS_DIR.mkdir(exist_ok=True)
     if IS_CACHE_ENABLED or is_fresh:
         os.environ.update(UV_CACHE_DIR=str(DOWNLOADS_DIR / "uv"), UV_LINK_MODE="hardlink")
         os.environ["CONDA_PKGS_DIRS"] = str(DOWNLOADS_DIR / "conda")
     if is_fresh:
         os.environ["PIP_NO_CACHE_DIR"] = "1"
-    # Delete uv's cached builds of local folders. It reuses them until setup.py changes, even if other sources
-    # have changed.
-    cache = Path(os.environ.get("UV_CACHE_DIR") or Path.home() / ".cache" / "uv")
-    for builds in sources.glob_all(cache, ("sdists-*/path", "sdists-*/editable")):
-        shutil.rmtree(builds, ignore_errors=True)
+    marker = DOWNLOADS_DIR / "build-key"
+    is_reusable = marker.exists() and marker.read_text() == build_key
+    # uv would reuse the build of a local folder until its setup.py changes, whatever else has.
+    remove_cached_builds(only_local=is_reusable)
+    marker.write_text(build_key)
+    return is_reusable
 
 
-def save(key: str, rebuild: str | None, environment: Environment, builds: sources.BuildTracker) -> None:
+def save(manifest: dict, is_complete: bool) -> None:
     """Archives the environment for later runs.
 
     Caching is optional, so a failure here does not fail the setup. Only the first worker saves, because the
@@ -138,11 +148,10 @@ def save(key: str, rebuild: str | None, environment: Environment, builds: source
     """
     if not IS_CACHE_ENABLED or os.environ.get("PET_NODE_RANK", "0") != "0":
         return
-    archive = CACHE_DIR / f"{image_cache_key()}-{key}-{time.time_ns()}.tar"
+    key = manifest["key"]
+    archive = CACHE_DIR / f"{key}-{time.time_ns()}.tar"
     temporary = CACHE_DIR.with_name(".draft")
     with suppress(CommandError, OSError):
-        manifest = {**builds.create_manifest(environment), "rebuild": rebuild}
-        copy_files(manifest["products"], Path(), ENVIRONMENT_DIR / "products")
         size, unused = (
             int(line.split()[0]) * 1024 for line in run("du", "-sk", ENVIRONMENT_DIR, DOWNLOADS_DIR).splitlines()
         )
@@ -157,11 +166,11 @@ def save(key: str, rebuild: str | None, environment: Environment, builds: source
         # first.
         for count, older in enumerate(cache_files_newest_first("*.tar"), 2):
             size += older.stat().st_size
-            if count > MAX_ARCHIVES or size > MAX_TOTAL_BYTES or older.name.startswith(f"{image_cache_key()}-{key}"):
+            if count > MAX_ARCHIVES or size > MAX_TOTAL_BYTES or older.name.startswith(key):
                 older.with_suffix(".json").unlink(missing_ok=True)
                 older.unlink()
         run("tar", "-cf", temporary, "-C", INSTALLER_DIR, ENVIRONMENT_DIR.name, DOWNLOADS_DIR.name)
         temporary.rename(archive)
-        if environment.is_complete:
-            archive.with_suffix(".json").write_text(json.dumps(manifest))
+        if is_complete:
+            write_manifest(archive.with_suffix(".json"), manifest)
     temporary.unlink(missing_ok=True)

@@ -22,8 +22,8 @@ def package_name(spec: str) -> str:
     return re.split(r"[^\w.-]", spec.rpartition("::")[2])[0]
 
 
-def create(environment: Environment, file: str, name: str) -> Requirements:
-    """Creates the conda environment described by `file`, and returns the requirements left for pip."""
+def read_file(file: str) -> tuple[dict, list[str], Requirements]:
+    """Returns the settings in an environment file, its conda packages, and the requirements left for pip."""
     text = read_text(file)
     pip_requirements = Requirements(folder=Path(file).parent)
     if file.endswith(".txt"):
@@ -41,7 +41,12 @@ def create(environment: Environment, file: str, name: str) -> Requirements:
     pip_requirements.is_export = is_pinned or "prefix" in config or any(map(SPEC_WITH_BUILD_STRING.match, specs))
     for line in lines:
         pip_requirements.add_line(line, pip_requirements.folder)
+    return config, specs, pip_requirements
 
+
+def create(environment: Environment, file: str, name: str) -> Requirements:
+    """Creates the conda environment described by `file`, and returns the requirements left for pip."""
+    config, specs, pip_requirements = read_file(file)
     ensure_program("micromamba")
     root = ENVIRONMENT_DIR / "conda"
     environment.prefix = str(root / "envs" / name)

@@ -7,26 +7,30 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shlex
 import shutil
 import site
 import sys
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass, field
 from functools import lru_cache
 from importlib.metadata import Distribution, distributions
 from pathlib import Path
 
+from origins import is_compiled, origin_of
 from process import log_line, run
-from requirements import normalize_name
+from requirements import normalize_name, requirement_name
+from task import INSTALLER_DIR, was_made_by_setup
 
-INSTALLER_DIR = Path(__file__).resolve().parent.parent
 ENVIRONMENT_DIR = INSTALLER_DIR / "env"
 DOWNLOADS_DIR = INSTALLER_DIR / "downloads"
 # This file makes the installed packages visible to programs that start the image's Python directly.
 USER_SITE_HOOK = Path(site.getusersitepackages(), "dekuper-environment.pth")
 IMAGE_PYTHON = f"python3.{sys.version_info[1]}"
+# torch is compiled against NumPy and these libraries, whether or not its metadata says so.
+TORCH_FAMILY = re.compile(r"torch(vision|audio)?|numpy|(pytorch-)?triton|nvidia-.*")
 
 
 def distributions_in(folders: list[str]) -> dict[str, Distribution]:
@@ -41,6 +45,25 @@ def distributions_in(folders: list[str]) -> dict[str, Distribution]:
 def image_packages() -> dict[str, Distribution]:
     """Returns the Python packages that are preinstalled in the container image, by normalized name."""
     return distributions_in(image_site_packages())
+
+
+@lru_cache(maxsize=None)
+def irreplaceable_image_packages() -> set[str]:
+    """Returns the image's packages that a fresh resolution leaves alone, as long as they meet the requirements.
+
+    These are torch, what it pins and what is compiled against it; custom builds, which no index has; and whatever
+    earlier lines of the setup have installed.
+    """
+    torch = image_packages().get("torch")
+    names = {requirement_name(line) for line in (torch and torch.requires) or [] if "==" in line.partition(";")[0]}
+    for folder in map(Path, image_site_packages()):
+        names |= {normalize_name(one.name.split("-")[0]) for one in folder.glob("*-info") if was_made_by_setup(one)}
+    for name, package in image_packages().items():
+        needs_torch = any(requirement_name(line) == "torch" and "extra" not in line for line in package.requires or [])
+        is_custom = "+" in package.version or origin_of(package)
+        if TORCH_FAMILY.fullmatch(name) or is_custom or (needs_torch and is_compiled(package)):
+            names.add(name)
+    return names
 
 
 def image_site_packages() -> list[str]:
@@ -66,6 +89,10 @@ class Environment:
     alias: str | None = None
     # The messages that tell the user how the installation deviates from the project's requirements.
     notes: list[str] = field(default_factory=list)
+    # The constraint on torch under which the recipe has succeeded.
+    torch_constraint: str = ""
+    # The packages whose exact version or commit comes from a lock file.
+    locked: list[str] = field(default_factory=list)
 
     @property
     def python(self) -> Path:
@@ -78,8 +105,23 @@ class Environment:
     def installed_packages(self) -> dict[str, Distribution]:
         return distributions_in([str(self.site_packages)])
 
+    def visible_packages(self) -> dict[str, Distribution]:
+        return {**(image_packages() if self.shares_image else {}), **self.installed_packages()}
+
     def has_package(self, name: str) -> bool:
-        return name in self.installed_packages() or (self.shares_image and name in image_packages())
+        return name in self.visible_packages()
+
+    def uninstall(self, names: set[str]) -> None:
+        site_packages = self.site_packages
+        for package in [package for name, package in self.installed_packages().items() if name in names]:
+            for path in [Path(os.path.normpath(file.locate())) for file in package.files or []]:
+                if ENVIRONMENT_DIR in path.parents:
+                    shutil.rmtree(path.with_name("__pycache__"), ignore_errors=True)
+                    with suppress(OSError):
+                        path.unlink()
+                        os.removedirs(path.parent)
+        # An environment without any package has just lost this folder too.
+        site_packages.mkdir(parents=True, exist_ok=True)
 
     def add_note(self, line: str) -> None:
         """Prints a message for the user, and saves it to be repeated when this environment is restored."""
@@ -104,8 +146,21 @@ class Environment:
         self.shares_image = True
 
     @contextmanager
-    def stub_image_packages(self) -> Iterator[None]:
-        """Temporarily makes the container image's packages appear to be installed in this environment.
+    def hide_image_packages(self) -> Iterator[None]:
+        """Temporarily makes the image's packages invisible, because pip keeps every package that it can import."""
+        files = filter(Path.exists, [Path(self.prefix, "pyvenv.cfg"), self.site_packages / "~image.pth"])
+        texts = {file: file.read_text() for file in files}
+        try:
+            for file, text in texts.items():
+                file.write_text("" if file.suffix == ".pth" else text.replace("packages = true", "packages = false"))
+            yield
+        finally:
+            for file, text in texts.items():
+                file.write_text(text)
+
+    @contextmanager
+    def stub_image_packages(self, names: Container[str]) -> Iterator[None]:
+        """Temporarily makes these packages of the container image appear to be installed in this environment.
 
         uv inspects only the environment's own site-packages, and would otherwise download torch again. Each
         stub consists of a package's metadata without its files.
@@ -114,7 +169,7 @@ class Environment:
         stubs = []
         inherited = image_packages() if self.shares_image else {}
         for name, package in inherited.items():
-            if name in installed:
+            if name in installed or name not in names:
                 continue
             stub = self.site_packages / f"{name.replace('-', '_')}-{package.version}.dist-info"
             lines = ["Metadata-Version: 2.1", f"Name: {name}", f"Version: {package.version}"]

@@ -6,11 +6,12 @@ import os
 import re
 import sys
 import tempfile
+from contextlib import ExitStack
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import diagnosis
-from environment import Environment, image_packages
+from environment import Environment, image_packages, irreplaceable_image_packages
 from process import CommandError, command_succeeds, run
 from requirements import Requirements, normalize_name, requirement_name, requirement_path
 from tools import find_uv, pip_settings
@@ -51,6 +52,9 @@ class Installer:
     torch_constraint: str = ""
     is_offline: bool = False
     flags: list[str] = field(default_factory=list)
+    # The image's packages that count as installed. All others are resolved afresh if something requires them.
+    retained: set[str] = field(default_factory=lambda: set(irreplaceable_image_packages()))
+    constraints: list[str] = field(default_factory=list)
 
     def install_packages(self, *lines: str) -> None:
         self.install(Requirements(list(lines)))
@@ -72,7 +76,13 @@ class Installer:
                 if self.torch_constraint and diagnosis.conflicts_with(failure, self.torch_constraint):
                     raise TorchConflict(failure.output) from None
                 module = diagnosis.module_missing_in_build(failure)
-                if (lines := self.repair_requirements(failure, requirements)) is not None:
+                replaceable = image_packages().keys() - self.retained if self.environment.shares_image else set()
+                unavailable = diagnosis.package_missing_from_index(failure) or requirement_name(
+                    diagnosis.failed_build_target(failure) if diagnosis.is_build_failure(failure) else ""
+                )
+                if unavailable in replaceable:
+                    self.retained.add(unavailable)
+                elif (lines := self.repair_requirements(failure, requirements)) is not None:
                     requirements = replace(requirements, lines=lines)
                 elif module and module not in provided_modules:
                     provided_modules.add(module)
@@ -89,8 +99,16 @@ class Installer:
                     # Fall back to pip, which supports more options than uv and tolerates invalid package
                     # metadata.
                     uv = None
+                elif replaceable and not uv and not diagnosis.is_build_failure(failure):
+                    return self.install_with_image_versions(requirements, flags)
                 else:
                     raise
+
+    def install_with_image_versions(self, requirements: Requirements, flags: tuple[str, ...]) -> None:
+        """The last resort, as when the index is unreachable and the image has all that is required."""
+        replace(self, retained=set(image_packages())).run_install_command(None, requirements, flags)
+        self.environment.add_note("A fresh resolution has failed, so the image's versions of packages are used.")
+        self.environment.is_complete = False
 
     def repair_requirements(self, failure: CommandError, requirements: Requirements) -> list[str] | None:
         """Returns the requirement lines with the failing one replaced or removed, or None if no repair applies.
@@ -185,10 +203,10 @@ class Installer:
     def run_install_command(self, uv: str | None, requirements: Requirements, flags: tuple[str, ...]) -> None:
         python = self.environment.python
         env = {"PATH": f"{python.parent}:{os.environ['PATH']}"}
-        with tempfile.TemporaryDirectory() as folder:
+        with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
             files = {
                 "-r": [*requirements.options, *requirements.lines],
-                "-c": [*requirements.constraints, self.torch_constraint],
+                "-c": [*requirements.constraints, *self.constraints, self.torch_constraint],
             }
             offline_flags = ["--no-index", NO_BUILD_ISOLATION] if self.is_offline else []
             arguments = [*self.flags, *sorted({*flags, *offline_flags})]
@@ -198,15 +216,22 @@ class Installer:
                     Path(arguments[-1]).write_text("\n".join(lines) + "\n", "utf-8")
             if uv is None:
                 has_pip = self.environment.has_package("pip")
+                needs_image = NO_BUILD_ISOLATION in arguments or self.retained >= image_packages().keys()
+                if self.environment.shares_image and not needs_image:
+                    has_pip = "pip" in self.environment.installed_packages()
+                    stack.enter_context(self.environment.stub_image_packages(self.retained))
+                    stack.enter_context(self.environment.hide_image_packages())
                 pip = [str(python), "-m", "pip"] if has_pip else [sys.executable, "-m", "pip", f"--python={python}"]
                 arguments += ["--use-pep517", "--no-compile", "--src", f"{self.environment.prefix}/src"]
+                # pip would reuse a wheel that it has built under other conditions.
+                arguments.append("--no-cache-dir")
                 if "--no-deps" in flags:
                     arguments.append("--ignore-requires-python")
                 run(*pip, "install", *arguments, cwd=requirements.folder, env=env)
                 return
             if "cert" in pip_settings():
                 env["SSL_CERT_FILE"] = pip_settings()["cert"]
-            with self.environment.stub_image_packages():
+            with self.environment.stub_image_packages(self.retained):
                 run(
                     uv,
                     "pip",

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import os
+import re
+import tempfile
 from argparse import Namespace
 from pathlib import Path
+from urllib.parse import unquote
 
 import diagnosis
 from installs import Installer
-from process import CommandError, run
-from project import Project
-from requirements import Requirements, requirement_name
+from process import CommandError, read_text, run
+from project import Project, parse_toml
+from requirements import Requirements, normalize_name, requirement_extras, requirement_name
 from tools import ensure_program
 
 
@@ -19,25 +22,81 @@ def install_from_lockfile(options: Namespace, installer: Installer, project: Pro
     environment.alias = str(Path(options.uv_sync or options.project, ".venv").resolve())
     env = {"VIRTUAL_ENV": environment.prefix, "UV_PROJECT_ENVIRONMENT": environment.prefix}
     if options.poetry:
-        ensure_program("poetry")
-        extras = [f"--extras={extra}" for extra in options.extra]
-        run("poetry", "install", "--no-interaction", "--no-root", *extras, cwd=project.folder, env=env)
-        return
+        return install_with_poetry(options, installer, project, env)
     ensure_program("uv")
     lock = Path(options.uv_sync, "uv.lock")
     is_locked = lock.exists()
     command = ["uv", "sync", "--inexact", "--no-install-project", f"--python={environment.python}"]
-    if is_locked:
+    packages = parse_toml(read_text(lock)).get("package", []) if is_locked else []
+    environment.locked = [package.get("name") for package in packages]
+    # uv's own check would also discard a lock file that was made with the index or settings of the user's machine.
+    if is_locked and (options.frozen or options.skip or all(is_locked_as_declared(lock, one) for one in packages)):
         command.append("--frozen")
+    elif is_locked:
+        environment.add_note("uv.lock may be behind pyproject.toml, so uv updates it for this run.")
+    skipped = [*options.skip, *filter(None, (requirement_name(pair) for pair in options.source))]
     if options.no_dev:
         command.append("--no-dev")
-    for flag, values in (("extra", options.extra), ("group", options.group), ("no-install-package", options.skip)):
+    for flag, values in (("extra", options.extra), ("group", options.group), ("no-install-package", skipped)):
         command += [f"--{flag}={value}" for value in values]
     try:
         run_uv_sync(command, installer, project, env)
     finally:
         if not is_locked and lock.exists():
             os.remove(lock)
+
+
+def install_with_poetry(options: Namespace, installer: Installer, project: Project, env: dict[str, str]) -> None:
+    ensure_program("poetry")
+    packages = parse_toml(read_text(project.folder / "poetry.lock")).get("package", [])
+    installer.environment.locked = [normalize_name(package["name"]) for package in packages]
+    command = ["poetry", "install", "--no-interaction", "--no-root", *(f"--extras={extra}" for extra in options.extra)]
+    # Poetry would reuse a wheel that it has built under other conditions.
+    with tempfile.TemporaryDirectory() as cache:
+        env = {**env, "POETRY_CACHE_DIR": cache}
+        try:
+            run(*command, cwd=project.folder, env=env)
+        except CommandError as failure:
+            if "changed significantly" not in failure.unwrapped_output:
+                raise
+            # This keeps the locked versions wherever they still fit.
+            run("poetry", "lock", "--no-interaction", cwd=project.folder, env=env)
+            run(*command, cwd=project.folder, env=env)
+
+
+def is_locked_as_declared(lock: Path, package: dict) -> bool:
+    """Returns whether a package's entry in uv.lock has the requirements and sources of its pyproject.toml, if any."""
+    source, metadata = package.get("source", {}), package.get("metadata", {})
+    folder = source.get("editable") or source.get("virtual") or source.get("directory")
+    if not folder or not (file := lock.parent / folder / "pyproject.toml").exists():
+        return True
+    pyproject = parse_toml(read_text(file))
+    table, settings = pyproject.get("project", {}), pyproject.get("tool", {}).get("uv", {})
+    if not table:
+        return True
+    lists = [table.get("dependencies", []), settings.get("dev-dependencies", [])]
+    lists += [*table.get("optional-dependencies", {}).values(), *pyproject.get("dependency-groups", {}).values()]
+    entries = sum(metadata.get("requires-dev", {}).values(), metadata.get("requires-dist", []))
+    unversioned = {entry["name"] for entry in entries if entry.keys() & {"git", "url", "path", "editable", "directory"}}
+
+    def summary(name: str, extras: list[str], versions: str) -> str:
+        bounds = [] if name in unversioned else re.findall(r"[<>=!~]+[\w.*+]+", versions.replace(" ", ""))
+        return repr((name, sorted(map(normalize_name, extras)), sorted(bounds)))
+
+    lines = [line for group in lists for line in group if isinstance(line, str)]
+    declared = {summary(requirement_name(line), requirement_extras(line), line.partition(";")[0]) for line in lines}
+    locked = {summary(entry["name"], entry.get("extras", []), entry.get("specifier", "")) for entry in entries}
+    # The parts of a URL or source, such as its repository and branch, all appear in the locked entry.
+    origins = [(requirement_name(line), url) for line in lines for url in re.findall(r"://([^\s;#]+)", line)]
+    for name, origin in settings.get("sources", {}).items():
+        values = re.findall(r"'(?:git|url|path|rev|tag|branch)': '(.*?)'", repr(origin))
+        origins += [(normalize_name(name), value) for value in values]
+    texts = {name: unquote(repr([entry for entry in entries if entry["name"] == name])) for name, _ in origins}
+    return declared == locked and all(
+        texts[name] == "[]" or word in texts[name]
+        for name, origin in origins
+        for word in re.findall(r"[\w-][\w.-]*", unquote(origin))[-2:]
+    )
 
 
 def run_uv_sync(command: list[str], installer: Installer, project: Project, env: dict[str, str]) -> None:

@@ -31,6 +31,12 @@ def log_line(line: str) -> None:
     print(line, file=sys.stderr, flush=True)
 
 
+def describe_step(command: tuple[str | Path, ...]) -> str:
+    """Names a command that has printed nothing yet, such as `uv pip install`."""
+    words = [os.path.basename(command[0]), *map(str, command[1:])]
+    return " ".join(word for word in words if re.fullmatch(r"\w[\w .*=-]*", word))[:60]
+
+
 def run(*command: str | Path, cwd: str | Path = ".", env: dict[str, str] | None = None) -> str:
     """Runs a command and returns its output, or raises CommandError if it fails.
 
@@ -45,7 +51,7 @@ def run(*command: str | Path, cwd: str | Path = ".", env: dict[str, str] | None 
                 break
             except subprocess.TimeoutExpired:
                 last_line = read_text(log.name).strip().rpartition("\n")[2]
-                log_line(f"Still installing: {last_line.strip()[:60]}")
+                log_line(f"Still installing: {last_line.strip()[:60] or describe_step(command)}")
         output = read_text(log.name)
     if child.returncode == -signal.SIGKILL:
         sys.exit(f"{CommandError(output).output_tail()}\nThe installer was killed. The task may need more memory.")

@@ -10,9 +10,10 @@ from typing import Any
 
 import diagnosis
 from installs import Installer
+from local_paths import parse_local_requirement
+from origins import local_source_folder
 from process import CommandError, read_text
 from requirements import Requirements, normalize_name, requirement_extras, requirement_name, requirement_path
-from sources import local_source_folder
 from tools import import_or_install
 
 
@@ -66,7 +67,13 @@ class Project:
         # An extra can refer to other extras of the project, so repeat until no new ones appear.
         while True:
             extras = set(self.extras)
-            requirements = self.remove_self_references(Requirements(self.declared_dependencies(installer), self.folder))
+            declared = Requirements(folder=self.folder)
+            for line in self.declared_dependencies(installer):
+                if parse_local_requirement(line):
+                    declared.add_line(line, self.folder)
+                else:
+                    declared.lines.append(line)
+            requirements = self.remove_self_references(declared)
             if extras == self.extras:
                 urls = [source["url"] for source in self.poetry_table.get("source", []) if "url" in source]
                 return replace(requirements, options=[f"--extra-index-url {url}" for url in urls])
@@ -85,7 +92,9 @@ class Project:
                 if not dependency.is_optional() or self.extras & set(dependency.in_extras)
             ]
             return [dependency.to_pep_508(False) for dependency in chosen]
-        if self.project_table and "dependencies" not in self.project_table.get("dynamic", []):
+        dynamic = self.project_table.get("dynamic", [])
+        has_dynamic_requirements = "dependencies" in dynamic or (self.extras and "optional-dependencies" in dynamic)
+        if self.project_table and not has_dynamic_requirements:
             optional = self.project_table.get("optional-dependencies", {})
             chosen = [line for extra in optional if normalize_name(extra) in self.extras for line in optional[extra]]
             return [*self.project_table.get("dependencies", []), *chosen]
@@ -97,6 +106,9 @@ class Project:
             """Replaces an `extra == ...` marker with one that holds only if that extra is selected."""
             return 'os_name == "posix"' if normalize_name(extra[1]) in self.extras else 'os_name == "none"'
 
+        provided = (built and built.metadata.get_all("Provides-Extra")) or []
+        for extra in sorted(self.extras - set(map(normalize_name, provided))):
+            installer.environment.add_note(f"The project has no extra {extra}.")
         requires = built.requires if built else None
         lines = [re.sub(r"""extra *== *["'](.*?)["']""", resolve_extra_marker, line) for line in requires or []]
         return [line for line in lines if requirement_name(line) != self.name or '"none"' not in line]

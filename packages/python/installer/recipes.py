@@ -18,6 +18,7 @@ import diagnosis
 import locks
 from environment import ENVIRONMENT_DIR, IMAGE_PYTHON, Environment, image_packages
 from installs import Installer, TorchConflict, image_torch_constraint
+from overrides import Overrides
 from process import CommandError, command_succeeds, run
 from project import Project, inline_dependencies
 from requirements import Requirements, read_groups
@@ -29,21 +30,31 @@ FIND_MISSING_MODULES_SCRIPT = (
 )
 
 
-def build(options: Namespace) -> Environment:
-    """Creates the environment, and installs everything that the command-line options ask for."""
-    environment = Environment(variables=pip_environment_overrides())
-    os.environ.update(environment.variables)
+def prepare_tools(options: Namespace) -> None:
+    os.environ.update(pip_environment_overrides())
     rewrite_git_urls_to_https(options.https)
     for program in options.tool:
         ensure_program(program)
+
+
+def build(options: Namespace, environment: Environment, is_update: bool) -> None:
+    """Installs everything that the command-line options ask for. Except in an update, it creates the environment."""
+    environment.variables.update(pip_environment_overrides())
+    prepare_tools(options)
     installer = Installer(environment, image_torch_constraint("=="), options.no_index)
+    # No release meets this constraint, so a local package that is missing cannot come from an index.
+    installer.constraints = [f"{name}<0" for name in options.skip]
+    if options.no_index or options.on_top:
+        installer.retained = set(image_packages())
     # Require wheels for these packages, because an old version would compile for minutes and then fail.
     if options.only_binary:
         installer.flags = [f"--only-binary={name}" for name in options.only_binary.split(",")]
     if options.own_torch:
         environment.add_note("The project has its own torch, so the image's packages are not used.")
         installer.torch_constraint = ""
-    if options.conda:
+    if is_update:
+        update(options, installer)
+    elif options.conda:
         build_with_conda(options, installer)
     elif options.uv_sync or options.poetry:
         build_from_lockfile(options, installer)
@@ -55,7 +66,21 @@ def build(options: Namespace) -> Environment:
         environment.variables.update(UV_PYTHON=str(environment.python), UV_NO_SYNC="1")
     apply_pod_workarounds(installer)
     environment.wrap_image_programs()
-    return environment
+
+
+def update(options: Namespace, installer: Installer) -> None:
+    """Repeats the steps that have built the environment, with the Python and torch that they have settled on."""
+    environment = installer.environment
+    os.environ.update(environment.variables)
+    installer.torch_constraint = environment.torch_constraint
+    environment.python_path = []
+    project = load_project(options)
+    if project and (options.uv_sync or options.poetry):
+        locks.install_from_lockfile(options, installer, project)
+        install_all(options, installer, project, [], are_dependencies_installed=True)
+    else:
+        groups = [conda.read_file(options.conda)[2]] if options.conda else read_groups(options.requirement)
+        install_all(options, installer, project, groups)
 
 
 def rewrite_git_urls_to_https(hosts: list[str]) -> None:
@@ -105,7 +130,7 @@ def build_with_pip(options: Namespace, installer: Installer) -> None:
                     python = switch_to_isolated_environment(installer, next_python)
                 except CommandError as other:
                     raise CommandError(f"{other.output}\n{failure.output}") from None
-            elif isinstance(failure, TorchConflict):
+            elif isinstance(failure, TorchConflict) and environment.torch_constraint:
                 if environment.shares_image and not options.no_index:
                     switch_to_isolated_environment(installer, None)
                 installer.torch_constraint = ""
@@ -186,19 +211,23 @@ def install_all(
 ) -> None:
     """Installs the requirements files, the project and its dependencies, and any missing imports, in that order."""
     environment = installer.environment
+    environment.torch_constraint = installer.torch_constraint
+    overrides = Overrides(options)
     has_requirement_files = bool(groups)
     if options.script:
         groups = [*groups, Requirements(inline_dependencies(options.script))]
     for group in groups:
         if group.skipped:
             environment.add_note(f"Skipping what a pod cannot install: {', '.join(group.skipped)}.")
-        installer.install(project.remove_self_references(group) if project and project.is_package else group)
+        if project and project.is_package:
+            group = project.remove_self_references(group)
+        installer.install(overrides.apply_to(group))
     if project and not are_dependencies_installed:
         try:
             requirements = project.dependencies(installer)
             if groups:
                 requirements.options += groups[-1].options
-            installer.install(requirements)
+            installer.install(overrides.apply_to(requirements))
         except CommandError as failure:
             # If the project also has a requirements file, its package metadata may be outdated. The failure
             # is then only a warning, unless that file asks for the project itself.
@@ -207,6 +236,10 @@ def install_all(
             warn_not_installed(environment, "The project's own dependencies", failure)
     if project:
         project.install(installer)
+    additions = Requirements(overrides.lines, options=[line for group in groups[-1:] for line in group.options])
+    if options.additions:
+        additions.options = [line for line in additions.options if line not in ("--no-index", "--require-hashes")]
+    replace(installer, is_offline=options.no_index and not options.additions).install(additions)
     if "torch" in (installed := environment.installed_packages()):
         installer.torch_constraint = f"torch=={installed['torch'].version}"
     install_missing_imports(options.imports, installer)

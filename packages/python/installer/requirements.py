@@ -5,17 +5,20 @@ The repairs happen in memory, so the user's files are never modified.
 
 from __future__ import annotations
 
-import os
 import re
 import sys
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from local_paths import URL_PATTERN, LocalRequirement, is_package, is_uploaded, locate, parse_local_requirement, path_in
 from process import read_text
 
 # A file with at least this many requirements, all pinned, is assumed to come from a tool like `pip freeze`.
 MIN_LINES_OF_EXPORT = 10
-URL_PATTERN = re.compile(r"(?:https?|ssh|git)://|git@|git\+file:|\$\{")
+# `pip freeze` names the folder in which conda, Poetry or Apple built or stored a published package.
+PUBLISHED_BUILD_PATH = re.compile(
+    r"^/(.*/)?(work$|[^/]*_\d{10,}/|(croot|conda-bld|feedstock_root|pypoetry|AppleInternal)/)"
+)
 
 
 def normalize_name(name: str) -> str:
@@ -33,11 +36,8 @@ def requirement_extras(line: str) -> list[str]:
 
 
 def requirement_path(line: str) -> str | None:
-    target = re.sub(r"^(-e|--editable)[\s=]*", "", line)
-    is_path = re.search(r"^([.~/]|file:|[a-zA-Z]:\\|[\w.-]+/)|^[^@]*\.(whl|tar\.gz|zip)$", target)
-    if URL_PATTERN.search(target) or not (is_path or target != line):
-        return None
-    return re.sub(r"^file:(//)?|\[.*|\s*;.*|#egg=.*", "", target)
+    local = parse_local_requirement(line)
+    return local.path if local else None
 
 
 @dataclass
@@ -68,13 +68,10 @@ class Requirements:
             self.is_export = True
 
     def add_line(self, line: str, containing_folder: Path, is_constraint: bool = False) -> None:
-        option = re.match(r"(-[rcf]|--requirement|--constraint|--find-links)[\s=]*(?:file:)?(.+)", line)
-        if option and not URL_PATTERN.search(line):
+        option = re.match(r"(-[rcf]|--requirement|--constraint|--find-links)[\s=]*(.+)", line)
+        if option and not URL_PATTERN.search(line) and "${" not in (argument := path_in(option[2])):
             kind = option[1].lstrip("-")[0]
-            argument = option[2].strip("\"'")
-            path = next(
-                (folder / argument for folder in (containing_folder, self.folder) if (folder / argument).exists()), None
-            )
+            path = locate(containing_folder, argument) or locate(self.folder, argument)
             if path is None:
                 self.skipped.append(argument)
             elif kind == "f":
@@ -94,25 +91,29 @@ class Requirements:
     def repair_line(self, line: str) -> str | None:
         """Returns a requirement in a form that can be installed in a pod, or None if it must be skipped.
 
-        `name @ file:///...` with a path from another machine becomes just the name. A local path is accepted
-        only if it was uploaded with the project. conda's `name=1.0` and `pip list`'s `name 1.0` become
-        `name==1.0`.
+        conda's `name=1.0` and `pip list`'s `name 1.0` become `name==1.0`.
         """
-        file_url = re.match(r"([\w.-]+(?:\[.*\])?)\s*@\s*file://(/\S*)", line)
-        if file_url and not os.path.exists(file_url[2]):
-            self.is_export = True
-            return file_url[1]
-        if (path := requirement_path(line)) is not None:
-            if (self.folder / path).is_file():
-                self.files.append(self.folder / path)
-            is_in_project = (self.folder / path).exists() and not os.path.relpath(self.folder / path).startswith("..")
-            return line if is_in_project else None
+        if local := parse_local_requirement(line):
+            return self.repair_local_line(line, local)
         line = re.sub(r"^([\w.-]+)(?: *= *| +)(\d[\w.+]*)$", r"\1==\2", line)
         # Skip standard library modules. A package of that name is an outdated backport or an unrelated
         # upload.
         if requirement_name(line) in {"python", *getattr(sys, "stdlib_module_names", ())} and ";" not in line:
             return None
-        return line if requirement_name(line) or URL_PATTERN.search(line) else None
+        return line if requirement_name(line) or URL_PATTERN.search(line) or "${" in line else None
+
+    def repair_local_line(self, line: str, local: LocalRequirement) -> str | None:
+        """Points a requirement at the uploaded package. Without one it is skipped, and never sought on an index."""
+        path = locate(self.folder, local.path)
+        if path is None or not (is_uploaded(path) or is_package(path)):
+            if not local.name or not PUBLISHED_BUILD_PATH.search(local.path):
+                return None
+            self.is_export = True
+            return local.name + local.extras
+        if path.is_file():
+            self.files.append(path)
+        is_plain = not re.search("file:|[@{]", line) and path == (self.folder / local.path).resolve()
+        return line if is_plain else local.line_for(path)
 
 
 def read_groups(paths: list[str]) -> list[Requirements]:

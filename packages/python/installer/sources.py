@@ -1,119 +1,159 @@
-"""Tracks the project files that an environment was built from, to detect when a cached environment is stale."""
+"""Records which uploaded files a build has used and made, so that a later run can tell whether it is current.
+
+No input is guessed from its name. A file that the build opened counts with its content. The other files of the
+local packages count with their size and date, which is all that a tool like make looks at. Compiling can take
+many minutes, so after a build that compiled code, those others count only with their names.
+
+A build that could not be observed is never current.
+"""
 
 from __future__ import annotations
 
 import hashlib
-import json
 import os
-import re
 import shutil
-import time
-from collections.abc import Iterable, Iterator
-from importlib.metadata import Distribution
+import stat
+from collections.abc import Iterable
 from pathlib import Path
-from urllib.parse import unquote
 
-from environment import Environment
+from environment import ENVIRONMENT_DIR
+from local_paths import is_uploaded
+from task import INSTALLER_DIR, ROOT
+from watcher import Watcher
 
-# Files beyond these limits are compared by size and modification time, because hashing a dataset is too slow.
-MAX_HASHED_BYTES = 2**22
-MAX_HASHED_FILES = 5000
-# Files with these suffixes are not compiler inputs, so editing them does not require rebuilding an extension.
-UNCOMPILED_SUFFIXES = (".py", ".ipynb", ".sh", ".yaml", ".yml", ".md")
-# Matches the files that an editable install creates. Any other installed file is a copy of project code.
-EDITABLE_INSTALL_FILE = re.compile(r"\.dist-info/|\.pth$|\.pyc$|^_+editable")
-PACKAGE_METADATA_GLOBS = ("pyproject.toml", "setup.py", "setup.cfg", "*requirements*.txt", "requirements/*")
+# Listing a larger upload is slow, and watching it could use up the watches that the pod's agent needs.
+MAX_FILES = 200_000
+MAX_FOLDERS = 5000
+# The pod's agent, Python and the installer write these.
+UNTRACKED_FOLDERS = {".cache", ".venv", "__pycache__"}
 BUILD_LEFTOVER_GLOBS = ("build", ".eggs", "*.egg-info", "*/*.egg-info")
-
-
-def local_source_folder(package: Distribution) -> Path | None:
-    origin = json.loads(package.read_text("direct_url.json") or "{}")
-    return Path(unquote(origin["url"][len("file://") :])).resolve() if "dir_info" in origin else None
-
-
-def walk_files(folder: Path) -> Iterator[Path]:
-    for parent, folders, files in os.walk(folder):
-        folders[:] = [name for name in folders if not name.startswith(".") and name != "__pycache__"]
-        yield from (Path(parent, name) for name in files)
+PRODUCTS_DIR = ENVIRONMENT_DIR / "products"
 
 
 def glob_all(folder: Path, patterns: Iterable[str]) -> set[Path]:
     return {path for pattern in patterns for path in folder.glob(pattern)}
 
 
-def hash_files(files: Iterable[Path], *extra_inputs: object) -> str:
+def hash_files(files: Iterable[str | Path], *extra_inputs: object) -> str:
     digest = hashlib.sha256(repr(extra_inputs).encode())
-    for count, path in enumerate(sorted(filter(Path.is_file, files))):
-        info = path.stat()
-        is_small = info.st_size <= MAX_HASHED_BYTES and count < MAX_HASHED_FILES
-        digest.update(repr((str(path), info.st_size, is_small or int(info.st_mtime))).encode())
-        if is_small:
-            digest.update(path.read_bytes())
+    for path in sorted(map(str, filter(os.path.isfile, files))):
+        digest.update(repr((os.path.basename(path), os.path.getsize(path))).encode())
+        with open(path, "rb") as file:
+            while block := file.read(2**20):
+                digest.update(block)
     return digest.hexdigest()[:24]
 
 
-def fingerprint_sources(folder: Path, kind: str, build_outputs: list[str]) -> str:
-    """Hashes the files whose modification would require reinstalling the local package in `folder`.
+def list_upload() -> dict[str, os.stat_result]:
+    """Returns every file, symlink and folder of the working folder, or nothing if there are too many."""
+    found = {str(ROOT): ROOT.stat()}
+    folders = [str(ROOT)]
+    try:
+        for folder in folders:
+            for entry in os.scandir(folder):
+                if len(found) > MAX_FILES or len(folders) > MAX_FOLDERS:
+                    return {}
+                if entry.name not in UNTRACKED_FOLDERS and entry.path != str(INSTALLER_DIR):
+                    found[entry.path] = entry.stat(follow_symlinks=False)
+                    if entry.is_dir(follow_symlinks=False):
+                        folders.append(entry.path)
+    except OSError:
+        return {}
+    return found
 
-    Which files these are depends on the `kind` of installation:
 
-    - `linked` is a pure editable install, so only the package's metadata matters.
-    - `built` is an editable install with generated files, so possible compiler inputs matter too.
-    - `copied` is a regular install, so every file matters.
-    """
-    files = glob_all(folder, PACKAGE_METADATA_GLOBS)
-    if kind != "linked":
-        files |= {path for path in walk_files(folder) if kind == "copied" or path.suffix not in UNCOMPILED_SUFFIXES}
-    packages = sorted(map(str, glob_all(folder, ("*/__init__.py", "src/*/__init__.py"))))
-    return hash_files(files - {Path(product).resolve() for product in build_outputs}, packages)
+def fingerprint(record: dict, listing: dict[str, os.stat_result]) -> str:
+    opened, products = set(record["opened"]), set(record["products"])
+    packages = tuple(f"{folder}/" for folder in record["folders"])
+    visible = []
+    for path, info in sorted(listing.items()):
+        is_nearby = path.startswith(packages) or os.path.dirname(path) in opened
+        if is_nearby and path not in products and not stat.S_ISDIR(info.st_mode) and "/.git/" not in path:
+            has_date = stat.S_ISREG(info.st_mode) and not record["is_compiled"] and path not in opened
+            target = stat.S_ISLNK(info.st_mode) and os.readlink(path)
+            visible.append((path, target, has_date and (info.st_size, int(info.st_mtime))))
+    return hash_files(opened, visible)
+
+
+def is_current(record: dict | None, installed_at: float) -> bool:
+    """Returns whether a recorded build would find the same files now, and no other file in a product's place."""
+    if record is None:
+        return False
+    listing = list_upload() if record["folders"] else {}
+    if record["is_compiled"]:
+        # On a kept machine, ignore the output of earlier commands. Unlike an upload, it has never had its date set.
+        listing = {path: one for path, one in listing.items() if not one.st_mtime == one.st_ctime > installed_at}
+    return fingerprint(record, listing) == record["digest"] and all(
+        hash_files([path]) == digest for path, digest in record["products"].items() if os.path.lexists(path)
+    )
+
+
+def copy_missing(source: Path, target: Path) -> None:
+    if os.path.lexists(target):
+        return
+    target.parent.mkdir(parents=True, exist_ok=True)
+    if source.is_dir() and not source.is_symlink():
+        target.mkdir()
+    else:
+        shutil.copy2(source, target, follow_symlinks=False)
+
+
+def restore_products(record: dict) -> None:
+    """Puts back the files that the build has generated. It never replaces an uploaded file."""
+    for path in map(Path, record["products"]):
+        copy_missing(PRODUCTS_DIR / path.relative_to(ROOT), path)
+
+
+def remove_products(record: dict | None) -> None:
+    """Deletes what an earlier build on this machine has generated, unless an upload has replaced it since."""
+    for path, digest in (record["products"] if record else {}).items():
+        copy = PRODUCTS_DIR / Path(path).relative_to(ROOT)
+        has_same_date = os.path.isfile(path) and copy.is_file() and os.path.getmtime(path) == os.path.getmtime(copy)
+        if has_same_date and hash_files([path]) == digest:
+            os.remove(path)
 
 
 class BuildTracker:
-    """Tracks the files that package builds create in the project's folders."""
+    """Observes an installation, for as long as it is used as a context manager."""
 
     def __init__(self, folders: list[str]) -> None:
         self.folders = {Path(folder).resolve() for folder in folders}
+
+    def __enter__(self) -> None:
         self.preexisting_leftovers = self.find_build_leftovers()
-        self.started_at = time.time()
+        self.before = list_upload()
+        self.watcher = Watcher(path for path, info in self.before.items() if stat.S_ISDIR(info.st_mode))
+
+    def __exit__(self, *_: object) -> None:
+        self.opened = self.watcher.stop()
+        # Delete the temporary folders of builds, so that they do not end up in the task's result.
+        for path in self.find_build_leftovers() - self.preexisting_leftovers:
+            shutil.rmtree(path, ignore_errors=True)
 
     def find_build_leftovers(self) -> set[Path]:
         return {path for folder in self.folders for path in glob_all(folder, BUILD_LEFTOVER_GLOBS)}
 
-    def remove_build_leftovers(self) -> None:
-        """Deletes the temporary folders of builds, so that they do not end up in the task's result."""
-        for path in self.find_build_leftovers() - self.preexisting_leftovers:
-            shutil.rmtree(path, ignore_errors=True)
-
-    def create_manifest(self, environment: Environment) -> dict:
-        """Returns the cache manifest, with each local package's fingerprint and generated files."""
-        kinds = dict.fromkeys(self.folders, "built" if environment.python_path else "linked")
-        build_outputs: list[str] = []
-        for package in environment.installed_packages().values():
-            folder = local_source_folder(package)
-            if folder and Path.cwd() in (folder, *folder.parents):
-                generated = [
-                    os.path.relpath(path) for path in walk_files(folder) if path.lstat().st_ctime > self.started_at
-                ]
-                programs = {entry.name for entry in package.entry_points}
-                is_copy = any(
-                    not EDITABLE_INSTALL_FILE.search(str(file)) and file.name not in programs
-                    for file in package.files or []
-                )
-                if is_copy:
-                    kinds[folder] = "copied"
-                elif generated:
-                    kinds[folder] = "built"
-                else:
-                    kinds[folder] = "linked"
-                build_outputs += generated
-        sources = [
-            [str(folder), kind, fingerprint_sources(folder, kind, build_outputs)] for folder, kind in kinds.items()
+    def record(self, built: set[Path], is_compiled: bool) -> dict | None:
+        """Saves the products of the packages in the `built` folders, and returns the record for `is_current`."""
+        after = list_upload() if built else {}
+        is_observed = self.opened and after and all(map(is_uploaded, built))
+        if built and not is_observed:
+            return None
+        products = sorted(after.keys() - self.before.keys())
+        shutil.rmtree(PRODUCTS_DIR, ignore_errors=True)
+        for path in map(Path, products):
+            copy_missing(path, PRODUCTS_DIR / path.relative_to(ROOT))
+        # An uploaded file that the build has rewritten counts with its new content. So the build is current only
+        # if the user uploads what it would write.
+        used = [
+            path
+            for path in after.keys() & self.before.keys()
+            if path in (self.opened or ()) or after[path].st_ctime_ns != self.before[path].st_ctime_ns
         ]
-        return {"sources": sources, "products": sorted(set(build_outputs))}
-
-
-def are_sources_unchanged(manifest: dict) -> bool:
-    build_outputs = manifest["products"]
-    return all(
-        fingerprint_sources(Path(folder), kind, build_outputs) == digest for folder, kind, digest in manifest["sources"]
-    )
+        record = {
+            "folders": sorted(map(str, built)),
+            "opened": sorted(used),
+            "products": {path: hash_files([path]) for path in products},
+            "is_compiled": is_compiled or any(path.endswith(".so") for path in products),
+        }
+        return {**record, "digest": fingerprint(record, after)}

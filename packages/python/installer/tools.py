@@ -12,6 +12,7 @@ import shutil
 import sys
 from functools import lru_cache
 from importlib import import_module, invalidate_caches
+from importlib.util import find_spec
 from pathlib import Path
 from types import ModuleType
 from urllib.parse import urlsplit
@@ -21,8 +22,13 @@ from process import CommandError, command_succeeds, run
 
 # The script ends with `os._exit`, because Rattler's threads can crash Python during a normal shutdown.
 CONDA_INSTALL_SCRIPT = """import asyncio, os, sys, rattler as r
-found = asyncio.run(r.solve(["conda-forge"], sys.argv[2:], virtual_packages=r.VirtualPackage.detect()))
-asyncio.run(r.install(found, sys.argv[1], show_progress=False))
+print("fetching", *sys.argv[2:], "from conda-forge", flush=True)
+try:
+    found = asyncio.run(r.solve(["conda-forge"], sys.argv[2:], virtual_packages=r.VirtualPackage.detect()))
+    asyncio.run(r.install(found, sys.argv[1], show_progress=False))
+except Exception as error:
+    print("error: conda-forge did not deliver", *sys.argv[2:], "-", error, flush=True)
+    os._exit(1)
 os._exit(0)"""
 
 
@@ -53,7 +59,9 @@ def ensure_program(program: str) -> None:
     if shutil.which(program):
         return
     folder = ENVIRONMENT_DIR / "tools" / program
-    if program == "uv":
+    if (folder / "bin" / program).exists():
+        pass  # A restored environment has it.
+    elif program == "uv":
         # Do not pin the version of uv, because a project may require a recent one.
         pip_install_to_folder("uv", folder)
     elif program == "poetry":
@@ -95,7 +103,8 @@ def pip_environment_overrides() -> dict[str, str]:
 @lru_cache(maxsize=None)
 def pip_settings() -> dict[str, str]:
     """Returns pip's effective settings, from both its configuration files and environment variables."""
-    listed = run(sys.executable, "-m", "pip", "config", "list")
+    # An earlier line of the setup may have activated an environment of uv, which has no pip.
+    listed = run(sys.executable, "-m", "pip", "config", "list") if find_spec("pip") else ""
     return {
         name: ast.literal_eval(value)
         for section in ("global", "install", ":env:")

@@ -37,6 +37,12 @@ export function debianMirror(env: NodeJS.ProcessEnv = process.env): string {
   });
 }
 
+/** Returns the network file's entry that lets tasks use this machine's mirror. A URL with a login is not passed on. */
+export function mirrorForTasks(env: NodeJS.ProcessEnv = process.env): { debianMirror?: string } {
+  const mirror = env.DEKUPER_DEBIAN_MIRROR || findExecutable(["mmdebstrap"], env) ? debianMirror(env) : "";
+  return /^https?:[^@]+$/.test(mirror) ? { debianMirror: mirror } : {};
+}
+
 /** Unpacks a package into the cache, unless it is there, and returns the folder with its `usr`. None of its scripts runs. */
 export async function ensureDebianPackage(pin: DebianPin, options: DebianOptions): Promise<string> {
   const { cacheDir, signal, env = process.env } = options;

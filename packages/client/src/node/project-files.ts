@@ -5,6 +5,7 @@ import { dekuperRules, type GitRules } from "../task/inputs/ignore-rules.ts";
 import type { ProjectFiles, ResolvedPath } from "../task/inputs/project-files.ts";
 import { isWithin, localFileSystem } from "./inputs/disk.ts";
 import { gitRulesOf } from "./inputs/git-rules.ts";
+import { readInstalledPackages } from "./installed-packages.ts";
 import { indexHostsOf } from "./package-index.ts";
 
 /**
@@ -18,7 +19,14 @@ export function projectFiles(folder: string): ProjectFiles {
   const root = resolve(folder);
   let rules: Promise<GitRules> | undefined;
   const gitRules = (): Promise<GitRules> => (rules ??= gitRulesOf(root, { warn: () => undefined }));
-  return {
+  const files: ProjectFiles = {
+    relativePathOf: (path) => {
+      const expanded = path
+        .replace(/^~(?=$|\/)/, homedir())
+        .replace(/\$\{(\w+)\}/g, (all, name) => process.env[name] ?? all);
+      return relative(root, resolve(root, expanded)).split(sep).join("/");
+    },
+    installedPackages: (options) => readInstalledPackages(files, root, options?.all === true),
     list: (path) => readdir(join(root, path)).catch(() => []),
     indexHosts: () => indexHostsOf(process.env),
     read: (path, maxBytes) => readFirstBytes(join(root, path), maxBytes).catch(() => undefined),
@@ -33,6 +41,7 @@ export function projectFiles(folder: string): ProjectFiles {
       return { path: names?.join("/"), exists, isIgnored };
     },
   };
+  return files;
 }
 
 async function readFirstBytes(path: string, maxBytes: number): Promise<Uint8Array | undefined> {

@@ -35,6 +35,8 @@ export function reviewForLightMarket(
   const shellText = [spec.setup ?? "", spec.command.join(" ")].join("\n");
   const noApt = "a light market has no system of its own for apt to install into.";
   const hint = `Tasks see the programs in your /usr. For others, ${KUBERNETES_HINT}.`;
+  if (/^(set -- ')?dekuper-apt /m.test(spec.setup ?? ""))
+    throw new DekuperError("USAGE", `--apt: ${noApt}`, { hint });
   if (ALWAYS_CALLS_APT.test(spec.setup ?? ""))
     throw new DekuperError("TASK_FILE_INVALID", msg`${subject("setup")}${noApt}`, {
       details: { field: "setup" },

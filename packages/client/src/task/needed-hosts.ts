@@ -30,6 +30,7 @@ export async function packageIndexHostsOf(
   { script, env, network = [] }: InstallContext,
   inputs: SourceFolder | undefined,
   defaultIndex?: () => Promise<readonly string[] | undefined>,
+  debianMirror?: string,
 ): Promise<string[]> {
   if (network.every((word) => HOST.test(word))) return [];
   const lines = withoutComments(script.replaceAll("\\\n", " ")).split(/\n|&&|;/);
@@ -39,6 +40,9 @@ export async function packageIndexHostsOf(
     ...lines.filter((line) => !INSTALL_COMMAND.test(line)),
   ].filter((line) => /^\s*(export )?(PIP|UV)_|\bpip3? config set\b/.test(line));
   const hosts = new Set<string>();
+  if (debianMirror !== undefined && /^dekuper-apt /m.test(script)) hosts.add(new URL(debianMirror).hostname);
+  // Providers do not check sets of hosts, so name the one from which the installer is going to clone.
+  if (network.includes("github") && script.includes(" --tool git")) hosts.add("github.com");
   let asksDefault = false;
   for (const line of lines.filter((each) => INSTALL_COMMAND.test(each))) {
     const text = [...settings, line, ...(await requirementsOf(line, inputs))].join("\n");

@@ -15,6 +15,7 @@ import {
 import { bytesToHex, zeroHash } from "viem";
 import type { Run } from "../model/run.ts";
 import { type Sizing, specAsWritten } from "../model/sizing.ts";
+import { withoutInstaller } from "./command/installer.ts";
 import { withoutMaskingVariables } from "./env/inline-secrets.ts";
 import type { LegacyWork } from "./released-work.ts";
 
@@ -58,6 +59,8 @@ function hasEqualSpec(left: Work, right: Work): boolean {
       encodeSpec({
         ...others,
         ...(providers === undefined || isVague ? {} : { providers }),
+        // Each release has its own installer.
+        ...(spec.setup !== undefined && { setup: withoutInstaller(spec.setup) }),
         env: withoutMaskingVariables(spec.env),
         salt: zeroHash,
         inputBytes: 0,

@@ -49,7 +49,7 @@ import type { TaskWarning } from "../model/task-problems.ts";
 import { invalidFieldError } from "../model/task-problems.ts";
 import { requireDistinctPaths, requireNoOverlap, validateSpec } from "./checks.ts";
 import { type ClientSettings, readClientSettings } from "./client-settings.ts";
-import { withInstaller } from "./command/installer.ts";
+import { installerVariablesFor, withInstaller } from "./command/installer.ts";
 import { scriptSetup } from "./command/interpreter.ts";
 import { missingLauncherWarnings } from "./command/launcher.ts";
 import { type MissingNetwork, missingNetworkOf } from "./command/missing-network.ts";
@@ -63,6 +63,7 @@ import { inputSizesOf } from "./input-sizes.ts";
 import { createInputTrees, type InputEncryptionOptions } from "./input-trees.ts";
 import { reviewForLightMarket } from "./light-market.ts";
 import { packageIndexHostsOf } from "./needed-hosts.ts";
+import { unsentPackageWarnings } from "./project/packages/unsent-packages.ts";
 import { unusedPackageFilesOf } from "./project/packages/unused-files.ts";
 import { type LegacyWork, legacyWorkOf } from "./released-work.ts";
 import { usesSlurm } from "./slurm/detection.ts";
@@ -223,8 +224,15 @@ export async function prepareTask(
     ...(restartCommand && { restartCommand }),
     ...(file.shards === "own" && { ownShards: true }),
     ...(from.login === undefined ? {} : { login: from.login }),
-    ...(setup === undefined ? {} : { setup: withInstaller(scriptSetup(setup), image) }),
-    env: { ...template.env, ...variables, ...masking },
+    ...(setup === undefined
+      ? {}
+      : {
+          setup: withInstaller(scriptSetup(setup), image, {
+            variables: Object.keys(variables),
+            debianMirror: network.debianMirror,
+          }),
+        }),
+    env: { ...template.env, ...variables, ...masking, ...installerVariablesFor(scriptSetup(setup ?? "")) },
     resources: {
       gpus: gpu.count,
       gpuModel: gpu.model,
@@ -274,11 +282,13 @@ export async function prepareTask(
       { ...spec, script: `${setup ?? ""}\n${command.script ?? spec.command.join(" ")}` },
       folder,
       from.defaultIndex,
+      network.debianMirror,
     ),
     commandText: (file.translated ?? file.inferred)?.commandText ?? command.text,
     setupText: setup,
     warnings: [
-      ...(file.inferred?.warnings ?? []),
+      ...(file.inferred?.warnings ?? (await unsentPackageWarnings(setup ?? "", folder))),
+      ...(file.flagWarnings ?? []),
       ...(file.translated?.notes.map((message) => ({ kind: "translated", message })) ??
         (await commandWarnings(command, spec, folder))),
       ...(await missingLauncherWarnings(file.translated?.commandText ?? command.text, spec, folder)),

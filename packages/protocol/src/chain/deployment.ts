@@ -86,6 +86,12 @@ export const networkSchema = z.object({
   images: z.record(z.string(), z.string()),
   /** The CUDA version of each image in `images` that has CUDA, keyed by short name. */
   imageCuda: z.record(z.string(), z.string().regex(/^\d{1,3}\.\d{1,3}$/)).optional(),
+  /** Where `--apt` finds packages for those of `images` that name no source themselves. */
+  debianMirror: z
+    .url()
+    .regex(/^https?:\/\/[\w.:~%/[\]-]+$/)
+    .optional()
+    .catch(undefined),
   /** The Helm chart that the market's providers install, if its founder has published one. */
   chart: z
     .string()

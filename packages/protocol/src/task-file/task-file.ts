@@ -382,7 +382,11 @@ export type TaskFile = z.infer<typeof taskFileSchema> & {
     readonly commandText?: string;
     /** The command line that runs the same task again. */
     readonly again?: string;
+    /** @internal True if the setup already installs what `--with` and `--extra` ask for. */
+    readonly hasRequestedPackages?: boolean;
   };
+  /** @internal Warnings about what flags have added to the task. */
+  flagWarnings?: readonly { readonly kind: string; readonly message: string }[];
 };
 
 /** The published JSON Schema of `task.yaml`, for editors. */

@@ -12,6 +12,9 @@ const TOP_LEVEL_PACKAGE = /^(src\/)?[^/]+\/__init__\.py$/;
 export function mustRepeatSetup(before: Pick<Run, "inputs">, next: Pick<Run, "inputs" | "spec">): boolean {
   const setup = withoutInstaller(next.spec.setup);
   if (setup === undefined) return false;
+  // The installer knows what its builds have read, and leaves a current environment in place. Other lines may not be repeatable.
+  const hasOnlyInstallers = setup.split("\n").every((line) => /^(#|$|(\. )?dekuper-[^;&|]*$)/.test(line));
+  if (hasOnlyInstallers && / --(project|local|source) /.test(setup)) return true;
   const copied = copiedFolders(setup);
   const buildsProject = /\s(--project|-e|--editable)\s/.test(setup);
   const matters = (path: string): boolean =>
@@ -36,8 +39,10 @@ function copiedFolders(setup: string): string[] {
     const words = argumentsOf(command).map(({ text }) => text);
     const isCopied = (word: string, at: number): boolean =>
       words[0] === INSTALLER
-        ? words[at - 1] === "--local"
+        ? /^--(local|source)$/.test(words[at - 1] ?? "")
         : words.includes("install") && /^\.|\//.test(word) && !/^(-e|--editable)$/.test(words[at - 1] ?? "");
-    return words.filter(isCopied).map((word) => word.replace(/^\.\/(?=.)|\/?(\[.*)?$/g, ""));
+    return words
+      .filter(isCopied)
+      .map((word) => word.replace(/.*=/, "").replace(/^\.\/(?=.)|\/?(\[.*)?$/g, ""));
   });
 }

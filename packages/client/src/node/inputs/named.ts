@@ -1,9 +1,11 @@
+import { existsSync } from "node:fs";
 import { glob, readdir, realpath, stat } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, dirname, relative, resolve, sep } from "node:path";
 import { DekuperError, pathProblem } from "@dekuper/protocol";
 import { msg, subject } from "@dekuper/protocol/internal";
 import type { InputRoot } from "../../task/inputs/walk.ts";
+import { OUTSIDE_FOLDER } from "../../task/project/packages/local-paths.ts";
 import { isWithin } from "./disk.ts";
 
 /**
@@ -19,7 +21,11 @@ export async function resolveInputPaths(
   const describe = (named: string, root: string, place: string, kind: InputRoot["kind"]): InputRoot => {
     const base = [resolve(folder), project].find((one) => isWithin(named, one));
     const own = base === undefined || to !== undefined ? "" : relative(base, named).split(sep).join("/");
-    const isProject = isWithin(project, root) || isWithin(resolve(folder), named);
+    // A package from outside is a checkout like the project, with data and builds that git ignores.
+    const isPackage =
+      to?.startsWith(`${OUTSIDE_FOLDER}/`) &&
+      ["pyproject.toml", "setup.py"].some((name) => existsSync(resolve(root, name)));
+    const isProject = isPackage || isWithin(project, root) || isWithin(resolve(folder), named);
     return { root, place, own: pathProblem(own) ? undefined : own, kind: isProject ? "project" : kind };
   };
   const path = from.replace(/^~(?=$|[/\\])/, homedir());

@@ -10,6 +10,20 @@ export interface ProjectFiles {
   locate?(typed: string, folder: string): Promise<ResolvedPath>;
   /** @internal Returns the hosts of the user's package index. */
   indexHosts?(): Promise<readonly string[] | undefined>;
+  /** @internal Converts any path of the user's machine to one relative to the root, which `list` and `read` accept even if it begins with `..`. */
+  relativePathOf?(path: string): string;
+  /** @internal Returns the packages of the user's Python environment. Without `all`, it may return none if none is local. */
+  installedPackages?(options?: { readonly all: boolean }): Promise<readonly InstalledPackage[]>;
+}
+
+export interface InstalledPackage {
+  readonly name: string;
+  /** The folder or wheel that it was installed from, relative to the project's root. Undefined if it came from an index. */
+  readonly path: string | undefined;
+  readonly modules: readonly string[];
+  readonly programs: readonly string[];
+  /** The names of the packages that it always needs. */
+  readonly requires: readonly string[];
 }
 
 /** The result of resolving a path that the user typed. */

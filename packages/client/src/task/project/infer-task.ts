@@ -29,6 +29,8 @@ import { COMMAND_PREFIX, unseenProgramIn } from "../command/unseen-program.ts";
 import type { ProjectFiles } from "../inputs/project-files.ts";
 import { commandTextOf, PAPERMILL_OPTIONS, quotedArgument } from "./command-text.ts";
 import { planInstallation } from "./packages/installation.ts";
+import { isOutside, uploadedPathOf } from "./packages/local-paths.ts";
+import type { PackageRequests } from "./packages/requested-packages.ts";
 import { type CommandPaths, gitIgnoredInputWarnings, resolveCommandPaths } from "./typed-paths.ts";
 
 /** A project, and the command that the user would type to run it locally. */
@@ -55,6 +57,8 @@ export interface TaskRequest {
   readonly extra?: readonly string[] | undefined;
   /** @internal Shell code that starts the command's first word, which is then a script whatever its name. */
   readonly launcher?: string | undefined;
+  /** @internal The packages and extras that the user asks for. */
+  readonly requested?: PackageRequests | undefined;
   /** @internal Variables that the arguments may refer to, such as those of a sweep. */
   readonly variables?: readonly string[] | undefined;
 }
@@ -107,22 +111,26 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
     extra: [...extra, ...(script?.endsWith(".ipynb") ? ["papermill", "ipykernel"] : [])],
     gpus: wish.count,
     indexHosts: files.indexHosts,
+    requested: request.requested,
+    folder,
   });
   const { cuda } = installation;
   const downloads = possibleNetworkIn([command, ...sources.map(({ text }) => text)], installation.network);
   const network = downloads.includes("*") ? downloads : [...installation.network, ...downloads];
   const installed = await Promise.all(
-    (installation.paths ?? []).map(async (path) => ({
-      path,
-      isIgnored: (await files.locate?.(path, ""))?.isIgnored === true,
-    })),
+    (installation.paths ?? [])
+      .filter((path) => !isOutside(path))
+      .map(async (path) => ({
+        path,
+        isIgnored: (await files.locate?.(path, ""))?.isIgnored === true,
+      })),
   );
   const uploaded = { ...paths, named: [...paths.named, ...installed] };
   const fields = {
     template: isBare ? "batch" : "pytorch",
     setup: installation.setup,
     command: folder === "" ? command : prefixWithCd(folder, command),
-    inputs: inferInputs(request, uploaded, sources),
+    inputs: inferInputs(request, uploaded, sources, installation.paths?.filter(isOutside) ?? []),
     network: network.length > 0 ? network : undefined,
     resources: wish.count > 0 ? { gpu, cuda, duration: "1h" } : suggestResources(wish, []),
   };
@@ -137,7 +145,10 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
     request.name ?? defaultTaskName(main, typed),
   );
   return {
-    file: { ...file, inferred: { hasFile: false, warnings } },
+    file: {
+      ...file,
+      inferred: { hasFile: false, warnings, ...(request.requested && { hasRequestedPackages: true }) },
+    },
     warnings,
     unseenProgram: unseenProgramIn(text, sources),
   };
@@ -200,6 +211,7 @@ function inferInputs(
   { taskFolder = "", isLoose }: TaskRequest,
   { named }: CommandPaths,
   sources: readonly ProjectSource[],
+  outside: readonly string[],
 ): unknown[] | undefined {
   // A package next to a standalone script is uploaded in full, including its data files.
   const own = folderOf(sources[0]?.path ?? "");
@@ -216,6 +228,9 @@ function inferInputs(
       const from = relativePathFrom(taskFolder, path);
       return taskFolder === "" && !path.includes("/") ? from : { from, to: path || "." };
     });
+  inputs.push(
+    ...outside.map((path) => ({ from: relativePathFrom(taskFolder, path), to: uploadedPathOf(path) })),
+  );
   return inputs.length > 0 ? inputs : undefined;
 }
 

@@ -59,7 +59,7 @@ const CREATES_NO_SCRIPTS = /^(set|export|echo|mkdir|nvidia-smi|pip3?|apt(-get)?)
 /** Returns the first script that a task runs, or undefined if it could come from anywhere but the uploaded files. */
 function firstScriptOf(file: TaskFile, command: TaskCommand, setup: string): string | undefined {
   if (file.volumes !== undefined || file.inputs?.some(({ from }) => isRemote(from))) return undefined;
-  const lines = [file.inferred && setup.startsWith("# Installs ") ? "" : setup, command.text];
+  const lines = [file.inferred ? setup.replace(/^(\. )?dekuper-.*/gm, "") : setup, command.text];
   for (const one of lines.flatMap((text) => parseShell(text).commands)) {
     const words = argumentsOf(one).map(({ text }) => text);
     const [program] = words;

@@ -14,7 +14,7 @@ import { pipRecipe, type RequirementGroup, requirementGroupOf } from "./pip-reci
 import { type InstallRecipe, optionFor } from "./recipe.ts";
 import type { PackageUsage } from "./requests.ts";
 import { requirementFilesIn } from "./requirement-files.ts";
-import { readText, stringsOf, valueAt } from "./text.ts";
+import { readText, stringsOf, tableOf, valueAt } from "./text.ts";
 import { isTorch, requiredCudaVersion } from "./torch.ts";
 import { normalizePackageName } from "./versions.ts";
 
@@ -53,6 +53,7 @@ function uvScriptRecipe(
   const message = `${file} names ${name} in its header, so uv takes it from the index unless the header gives a source, as at home. To run your own copy, start the script with python.`;
   return {
     names: ["uv"],
+    isIsolated: true,
     options: [],
     paths: [],
     requirements,
@@ -120,7 +121,16 @@ async function lockRecipe(
   }
   if (poetry) return poetryRecipe(wishes, project, poetry);
   // pip would ignore `tool.uv.sources` and use the index, where the same name may belong to someone else's package.
-  const hasSources = valueAt(project.pyproject, "tool.uv.sources") !== undefined && !hasRequirements;
+  const sources = Object.keys(tableOf(valueAt(project.pyproject, "tool.uv.sources"))).map(
+    normalizePackageName,
+  );
+  // uv would fetch even the sources of development tools, so those alone are no reason to use it.
+  const usesSource = (name: string) =>
+    project.isDynamic ||
+    wishes.callsOf("uv").length > 0 ||
+    wishes.imports.has(name) ||
+    project.requirements.some((one) => one.name === name);
+  const hasSources = sources.some(usesSource) && !hasRequirements;
   const isSynced = wishes.callsOf("uv").some(([verb]) => verb === "sync");
   return hasSources || isSynced ? uvRecipe(wishes, project, project.folder, undefined) : undefined;
 }

@@ -54,7 +54,7 @@ export async function readCondaFile(
   const specs = stringsOf(table.dependencies).filter(Boolean);
   if (specs.length + lines.length === 0) return undefined;
   for (const line of lines) {
-    const skipped = await reader.addLine(line.replace(/^-r file:/, "-r "), file);
+    const skipped = await reader.addLine(line, file);
     if (skipped === undefined) continue;
     const message = `${file} names ${skipped}, which pip cannot get in a pod. Setup skips it.`;
     reader.list.warnings.push({ kind: "package-unavailable", message });
@@ -95,10 +95,6 @@ export function condaRecipe(
     ...optionFor("--name", [name]),
     ...optionFor("--tool", runners),
     ...projectOptions(project),
-    ...optionFor(
-      "--local",
-      pip.locals.filter((folder) => folder !== project?.folder),
-    ),
     ...(pin ? ["--own-torch"] : unlistedTorchOptions(imports, all)),
   ];
   const versionOf = (names: RegExp) =>
@@ -108,9 +104,15 @@ export function condaRecipe(
     names: [`${file} with micromamba`, ...(project?.isPackage ? ["the project"] : [])],
     options,
     requirements: all,
+    project,
+    references: pip.references,
     sets: ["conda"],
     paths: [file, ...pip.paths],
-    addresses: [...packageUrlsIn(conda.channels.join(" "), file), ...pip.addresses],
+    addresses: [
+      ...packageUrlsIn(conda.channels.join(" "), file),
+      ...pip.addresses,
+      ...(project?.addresses ?? []),
+    ],
     torch: pin && { pin, isCertain: true },
     cuda: isForCpu
       ? "cpu"

@@ -64,7 +64,9 @@ export async function readPythonProject(
   if (!project && !poetry && !hasScript && !hasConfig) return undefined;
   const isPackage = ![valueAt(poetry, "package-mode"), valueAt(pyproject, "tool.uv.package")].includes(false);
   const own = { folder, pyproject, isPackage };
-  const isStatic = project && !stringsOf(valueAt(project, "dynamic")).includes("dependencies");
+  const dynamic = stringsOf(valueAt(project, "dynamic"));
+  const needsComputedExtras = wishes.extras.length > 0 && dynamic.includes("optional-dependencies");
+  const isStatic = project && !dynamic.includes("dependencies") && !needsComputedExtras;
   if (valueAt(poetry, "dependencies") && !valueAt(project, "dependencies"))
     return { ...own, ...poetryDependencies(wishes, tableOf(poetry), file) };
   if (isStatic) return { ...own, ...pep621Dependencies(wishes, tableOf(project), file) };
@@ -76,7 +78,7 @@ export async function readPythonProject(
     ...own,
     ...parseDependencyLines(plainRequirements(script ?? "", config ?? ""), joinPaths(folder, source)),
     python: stringsOf(valueAt(project, "requires-python")).join(),
-    extras,
+    extras: [...extras, ...wishes.extras],
     isDynamic: true,
   };
 }

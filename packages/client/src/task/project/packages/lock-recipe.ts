@@ -1,6 +1,7 @@
 import { joinPaths } from "../../../base/paths.ts";
 import { packageUrlsIn } from "./addresses.ts";
 import type { PythonProject } from "./declaration.ts";
+import { findPath } from "./local-paths.ts";
 import { type LockedPackages, readPoetryLock, readUvLock } from "./lock-files.ts";
 import { requiredPython } from "./python.ts";
 import {
@@ -12,7 +13,7 @@ import {
   unlistedTorchOptions,
 } from "./recipe.ts";
 import { optionValuesIn, type PackageUsage } from "./requests.ts";
-import { readText, resolveInProject, stringsOf, type Table, tableOf, valueAt } from "./text.ts";
+import { readText, stringsOf, type Table, tableOf, valueAt } from "./text.ts";
 import { isTorch, requiredCudaVersion } from "./torch.ts";
 import { normalizePackageName } from "./versions.ts";
 
@@ -47,7 +48,6 @@ export async function uvRecipe(
         groups,
       })
     : { ...project, addresses: [...project.addresses, ...sources], locals: [] };
-  const outside = locked.locals.filter(({ path }) => resolveInProject(folder, path) === undefined);
   const options = [
     ...optionFor("--uv-sync", [folder]),
     ...optionFor("--group", typed),
@@ -55,16 +55,26 @@ export async function uvRecipe(
       "--no-dev",
       calls.some((words) => words.includes("--no-dev")),
     ),
-    ...optionFor(
-      "--skip",
-      outside.map(({ name }) => name),
+    ...flagIf(
+      "--frozen",
+      calls.some((words) => words.includes("--frozen")),
     ),
   ];
+  // The installer updates a lock file that lacks a dependency.
+  const isBehind = project.requirements.some(
+    ({ name }) => !locked.requirements.some((one) => one.name === name),
+  );
   const isPackage = valueAt(pyproject, "tool.uv.package") ?? pyproject["build-system"] !== undefined;
   const recipe = await syncRecipe(
     wishes,
     { ...project, isPackage: isPackage === true },
-    { ...locked, file, folder, options },
+    {
+      ...locked,
+      addresses: [...locked.addresses, ...(isBehind ? [...project.addresses, ...sources] : [])],
+      file,
+      folder,
+      options,
+    },
   );
   return { ...recipe, isLocked: lock !== undefined };
 }
@@ -103,22 +113,20 @@ async function syncRecipe(
       ? requiredPython(sync.python, requirements)
       : requiredPython(`${sync.python},=${chosen}`, []);
   const pin = requirements.find(isTorch);
-  const locals = sync.locals.map(({ name, path }) => ({
-    name,
-    path,
-    inside: resolveInProject(folder, path),
-  }));
-  const built = locals.flatMap(({ inside }) =>
-    inside === undefined || inside === project.folder ? [] : inside,
+  const references = await Promise.all(
+    sync.locals.map(async ({ name, path }) => ({
+      name: normalizePackageName(name),
+      file,
+      isHandled: true,
+      ...(await findPath(files, folder, path)),
+    })),
   );
   const options = [
     ...sync.options,
     ...projectOptions(project),
-    ...optionFor("--local", built),
     ...pythonOptions(python),
     ...(pin ? ["--own-torch"] : python ? unlistedTorchOptions(imports, requirements) : []),
   ];
-  const outside = locals.filter(({ inside }) => inside === undefined);
   const cuda = requiredCudaVersion(
     requirements,
     addresses.map(({ url }) => url).filter((url) => url.includes("/torch-")),
@@ -128,13 +136,13 @@ async function syncRecipe(
     options,
     requirements,
     sets: python ? ["conda"] : [],
-    paths: [file, project.file, ...locals.flatMap(({ inside }) => inside ?? [])],
+    paths: [file, project.file],
+    project,
+    references,
+    isSynced: true,
     addresses,
     torch: pin && { pin, isCertain: true },
     cuda,
-    warnings: outside.map(({ name, path }) => ({
-      kind: "package-skipped",
-      message: `${file} takes ${name} from ${path}, which is outside the project and cannot be installed.`,
-    })),
+    warnings: [],
   };
 }

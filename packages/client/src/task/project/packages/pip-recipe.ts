@@ -11,8 +11,9 @@ import {
 } from "./recipe.ts";
 import type { PackageUsage } from "./requests.ts";
 import { type RequirementList, RequirementReader } from "./requirement-files.ts";
+import { stringsOf, tableOf } from "./text.ts";
 import { requiredCudaVersion, torchPinOf } from "./torch.ts";
-import type { Requirement } from "./versions.ts";
+import { type Requirement, requirementsIn } from "./versions.ts";
 
 /** Requirements files that are installed by a single pip command. */
 export interface RequirementGroup {
@@ -22,6 +23,8 @@ export interface RequirementGroup {
 
 /** Packages that compile CUDA code, or fetch their wheels from GitHub. Only the plan needs to know them. */
 const BUILT_WITH_TORCH = /^(flash-attn|mamba-ssm|causal-conv1d|torch-(scatter|sparse|cluster))$/;
+
+export const isBuiltWithTorch = ({ name }: Requirement): boolean => BUILT_WITH_TORCH.test(name);
 
 /** Reads a folder's requirements files. Returns undefined if they list no packages. */
 export async function requirementGroupOf(
@@ -70,10 +73,7 @@ export function pipRecipe(
       groups.flatMap(({ paths }) => paths),
     ),
     ...projectOptions(project),
-    ...optionFor(
-      "--local",
-      locals.filter((folder) => folder !== project?.folder),
-    ),
+    ...optionFor("--package", groups.length === 0 ? importedDevelopmentPackages(wishes, project) : []),
     ...pythonOptions(python),
     ...optionFor("--only-binary", withoutWheels.size > 0 ? [[...withoutWheels].join()] : []),
     ...(isOffline ? ["--no-index"] : unlistedTorchOptions(wishes.imports, requirements)),
@@ -90,7 +90,10 @@ export function pipRecipe(
     paths: [...lists.flatMap(({ paths }) => paths), ...(project ? [project.file] : [])],
     addresses,
     isOffline,
-    sets: [...(compiled.length > 0 ? ["github"] : []), ...(python && hasPackages ? ["conda"] : [])],
+    project,
+    references: lists.flatMap(({ references }) => references),
+    // Any package may turn out to need another Python, which comes from conda-forge.
+    sets: [...(compiled.length > 0 ? ["github"] : []), ...(isOffline ? [] : ["conda"])],
     torch: pin && { pin, isCertain: false },
     cuda: requiredCudaVersion(
       requirements,
@@ -102,6 +105,18 @@ export function pipRecipe(
       ...compilerWarnings(compiled),
     ],
   };
+}
+
+/** Returns the packages of the group `dev` that the code imports. At home, uv installs that group by default. */
+function importedDevelopmentPackages(
+  { imports }: PackageUsage,
+  project: PythonProject | undefined,
+): string[] {
+  return stringsOf(tableOf(project?.pyproject["dependency-groups"]).dev).filter(
+    (line) =>
+      !line.includes("@") &&
+      requirementsIn(line, "").some(({ name }) => imports.has(name) && !/^torch(vision|audio)?$/.test(name)),
+  );
 }
 
 function oldPinWarnings(python: PythonRequest | undefined): TaskWarning[] {

@@ -2,6 +2,7 @@ import { shellQuoted } from "../../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
 import type { PackageUrl } from "./addresses.ts";
 import type { PythonProject } from "./declaration.ts";
+import type { LocalReference } from "./local-paths.ts";
 import type { PythonRequest } from "./python.ts";
 import type { Requirement } from "./versions.ts";
 
@@ -15,6 +16,13 @@ export interface InstallRecipe {
   readonly paths: readonly string[];
   readonly requirements: readonly Requirement[];
   readonly addresses: readonly PackageUrl[];
+  readonly project?: PythonProject | undefined;
+  /** The local paths that its files name. */
+  readonly references?: readonly LocalReference[];
+  /** True if uv or Poetry installs the project, along with its path sources. */
+  readonly isSynced?: boolean;
+  /** True if the command makes its own environment, which the installer cannot add to. */
+  readonly isIsolated?: boolean;
   /** True if `addresses` covers every download, as it does for a lock file. */
   readonly isLocked?: boolean;
   /** True if the installation uses no package index. */

@@ -11,6 +11,10 @@ export interface PackageUsage {
   readonly modules: readonly string[];
   /** The packages that the code seems to import. */
   readonly imports: ReadonlySet<string>;
+  /** The extras that the user has asked for. */
+  readonly extras: readonly string[];
+  /** Tells whether the code imports a module anywhere, or the command runs it. */
+  mayImport(module: string): boolean;
   /** Returns the arguments of each call of a program. */
   callsOf(program: string): readonly (readonly string[])[];
 }
@@ -28,7 +32,12 @@ const importsIn = (text: string): string[] =>
   );
 
 export function detectPackageUsage(
-  { files, gpus, command }: { files: ProjectFiles; gpus: number; command: string },
+  {
+    files,
+    gpus,
+    command,
+    extras = [],
+  }: { files: ProjectFiles; gpus: number; command: string; extras?: readonly string[] },
   sources: readonly { readonly path: string; readonly text: string }[],
 ): PackageUsage {
   const scripts = [command, ...sources.filter(({ path }) => path.endsWith(".sh")).map(({ text }) => text)];
@@ -54,7 +63,12 @@ export function detectPackageUsage(
     ]),
   );
   if (callsOf("torchrun").length > 0) imports.add("torch");
-  return { files, gpus, modules: [...new Set(modules)].sort(), imports, callsOf };
+  const anywhere = new Set([
+    ...sources.flatMap(({ text }) => importsIn(text.replace(/^[ \t]+/gm, ""))),
+    ...optionValuesIn(calls, "-m").map((name) => name.replace(/\..*/, "")),
+  ]);
+  const mayImport = (module: string) => anywhere.has(module);
+  return { files, gpus, extras, mayImport, modules: [...new Set(modules)].sort(), imports, callsOf };
 }
 
 /** Returns the values of an option, such as `--extra a --extra=b`. */
@@ -72,7 +86,7 @@ export const optionValuesIn = (calls: readonly (readonly string[])[], ...options
  * `base`. torch is ignored, because the image provides it.
  */
 export function chooseExtras(
-  { imports, callsOf }: PackageUsage,
+  { imports, callsOf, extras: requested }: PackageUsage,
   extras: ReadonlyMap<string, readonly string[]>,
   base: readonly string[],
 ): string[] {
@@ -80,9 +94,12 @@ export function chooseExtras(
   const names = [...extras.keys()].filter((name) => /^[\w.-]+$/.test(name));
   if (calls.some((words) => words.includes("--all-extras"))) return names;
   const typed = optionValuesIn(calls, "--extra", "--extras", "-E").map(normalizePackageName);
-  if (typed.length > 0) return names.filter((name) => typed.includes(normalizePackageName(name)));
+  const asked = names.filter((name) =>
+    [...typed, ...requested.map(normalizePackageName)].includes(normalizePackageName(name)),
+  );
+  if (typed.length > 0) return asked;
   const packagesOf = (name: string) => extras.get(name) ?? [];
-  const chosen = names.filter((name) => /^train(ing)?$/.test(name));
+  const chosen = names.filter((name) => /^train(ing)?$/.test(name) || asked.includes(name));
   const smallestFirst = names.toSorted((a, b) => packagesOf(a).length - packagesOf(b).length);
   for (const wanted of imports) {
     if (/^torch(vision|audio)?$/.test(wanted) || [...base, ...chosen.flatMap(packagesOf)].includes(wanted))

@@ -8,8 +8,15 @@ import type { TaskWarning } from "../../../model/task-problems.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
 import { type PackageUrl, packageUrlsIn } from "./addresses.ts";
 import { isStdlibModule } from "./import-names.ts";
-import { readText, resolveInProject } from "./text.ts";
-import { type Requirement, requirementsIn } from "./versions.ts";
+import {
+  findPath,
+  type LocalReference,
+  type LocalRequirement,
+  parseLocalRequirement,
+  pathIn,
+} from "./local-paths.ts";
+import { readText } from "./text.ts";
+import { normalizePackageName, type Requirement, requirementsIn } from "./versions.ts";
 
 /** The combined contents of some requirements files and the files they include. */
 export interface RequirementList {
@@ -17,8 +24,9 @@ export interface RequirementList {
   readonly addresses: PackageUrl[];
   /** The project folders that are installed as packages. */
   readonly locals: string[];
-  /** All project files and folders that pip reads during the installation. */
+  /** The requirements files themselves. */
   readonly paths: string[];
+  readonly references: LocalReference[];
   readonly warnings: TaskWarning[];
   /** The pip options found in the files, such as `--no-index`. */
   readonly options: Set<string>;
@@ -26,8 +34,10 @@ export interface RequirementList {
   hasPackages: boolean;
 }
 
-const FOREIGN_FILE_URL = /^[\w.-]+(\[.*\])?\s*@\s*file:\/\/\//;
-const INCLUDE = /^(?:-([rc])|--(r)equirement|--(c)onstraint)[\s=]*(.+)/;
+/** `pip freeze` names the folder in which conda, Poetry or Apple built or stored a published package. */
+const PUBLISHED_BUILD_PATH =
+  /^\/(.*\/)?(work$|[^/]*_\d{10,}\/|(croot|conda-bld|feedstock_root|pypoetry|AppleInternal)\/)/;
+const PATH_OPTION = /^(?:-([rcf])|--(r)equirement|--(c)onstraint|--(f)ind-links)[\s=]*(.+)/;
 /** Invisible characters and colour codes that get copied from web pages and terminals. */
 const INVISIBLE_CHARACTERS = /[\u00a0\u200b\ufeff]|\p{Cc}\[[0-9;]*m/gu;
 /** Matches a version in the style of conda (`name=1.0`) or `pip list` (`name 1.0`). */
@@ -73,6 +83,7 @@ export class RequirementReader {
     addresses: [],
     locals: [],
     paths: [],
+    references: [],
     warnings: [],
     options: new Set(),
     hasPackages: false,
@@ -105,67 +116,56 @@ export class RequirementReader {
     }
     if (skipped.length > 0) {
       const named = skipped.length > 3 ? [...skipped.slice(0, 3), `${skipped.length - 3} more`] : skipped;
-      const message = `Setup skips what ${path} names and pip cannot get in a pod: ${named.join(", ")}.`;
+      const message = `These lines of ${path} name nothing that pip can install, and are skipped: ${named.join(", ")}.`;
       this.list.warnings.push({ kind: "package-skipped", message });
-    }
-    if (lines.some((line) => FOREIGN_FILE_URL.test(line))) {
-      const message = `${path} names files of another machine (@ file:///), so setup takes those packages from the index, in any version.`;
-      this.list.warnings.push({ kind: "package-unpinned", message });
     }
     return true;
   }
 
-  /** Parses one line. Returns what it names if setup will skip it. */
+  /** Parses one line. Returns what it names if setup will skip it, except that a missing local package is in `references`. */
   async addLine(line: string, file: string, isConstraint = false): Promise<string | undefined> {
     const { list } = this;
-    const [, short, r, c, included] = INCLUDE.exec(line) ?? [];
     const addresses = packageUrlsIn(line, file);
     list.addresses.push(...addresses);
     for (const option of line.match(/(?<=^|\s)--[a-z-]+/g) ?? []) list.options.add(option);
-    if (included !== undefined && addresses.length === 0) {
-      const path = resolveInProject(folderOf(file), included.replace(/^["']|["']$/g, ""));
-      const isThere =
-        path !== undefined && (await this.addFile(path, isConstraint || (short ?? r ?? c) === "c"));
-      return isThere ? undefined : included;
-    }
-    const links = /^(?:-f|--find-links)[\s=]*(.+)/.exec(line)?.[1];
-    if (links !== undefined && addresses.length === 0) {
+    const [kind, written = ""] = PATH_OPTION.exec(line)?.slice(1).filter(Boolean) ?? [];
+    if (kind !== undefined && addresses.length === 0 && !pathIn(written).includes("${")) {
       // pip first looks relative to the requirements file.
-      const paths = [folderOf(file), this.folder].flatMap((folder) => resolveInProject(folder, links) ?? []);
-      return (await this.addPath(paths)) === undefined ? links : undefined;
+      for (const folder of [folderOf(file), this.folder]) {
+        const { named, path } = await findPath(this.files, folder, pathIn(written));
+        if (path === undefined) continue;
+        list.references.push({ named, path, file, isHandled: true });
+        if (kind === "f" || (await this.addFile(path, isConstraint || kind === "c"))) return undefined;
+      }
+      return written;
     }
     if (NONSTANDARD_PIN.test(line))
       return this.addLine(line.replace(NONSTANDARD_PIN, "$1==$2"), file, isConstraint);
     if (/^-(?!e|-editable|r|-requirement)/.test(line)) return undefined;
-    const target = line.replace(/^(-e|--editable)[\s=]*/, "");
-    const [requirement] = requirementsIn(target, file);
-    const name = /^[\w.-]+/.exec(target)?.[0] ?? "";
-    if (requirement && !target.includes(";") && (name === "python" || isStdlibModule(name))) return name;
-    const isPath =
-      addresses.length === 0 && /^([.~/]|file:|[a-z]:\\|[\w.-]+\/)|\.(whl|tar\.gz|zip)$/i.test(target);
-    if (FOREIGN_FILE_URL.test(target)) {
-      list.requirements.push(...requirementsIn(name, file));
-      list.hasPackages = true;
-      return undefined;
-    }
-    if (isPath || (target !== line && addresses.length === 0)) {
-      const typed = target.replace(/^file:(\/\/)?|\[.*|\s*;.*|#egg=.*/g, "");
-      const path = await this.addPath([resolveInProject(this.folder, typed) ?? []].flat());
-      if (path === undefined) return typed;
-      if ((await this.files.list(path)).length > 0) list.locals.push(path);
-    } else if (requirement) list.requirements.push(requirement);
-    else if (addresses.length === 0 && !target.includes(";")) return JSON.stringify(line.slice(0, 40));
     list.hasPackages ||= !isConstraint;
-    return undefined;
+    const local = parseLocalRequirement(line);
+    if (local !== undefined) return void (await this.addLocal(local, file));
+    const [requirement] = requirementsIn(line, file);
+    const name = /^[\w.-]+/.exec(line)?.[0] ?? "";
+    if (requirement && !line.includes(";") && (name === "python" || isStdlibModule(name))) return name;
+    if (requirement) list.requirements.push(requirement);
+    const variable = /\$\{\w+\}\S*/.exec(line)?.[0];
+    if (variable !== undefined && addresses.length === 0) list.addresses.push({ url: variable, file });
+    const isKept = requirement || variable || addresses.length > 0 || line.includes(";");
+    return isKept ? undefined : JSON.stringify(line.slice(0, 40));
   }
 
-  /** Records and returns the first of these paths that exists in the project. */
-  private async addPath(paths: readonly string[]): Promise<string | undefined> {
-    for (const path of paths) {
-      if ((await this.files.list(path)).length === 0 && !(await this.files.read(path, 0))) continue;
-      this.list.paths.push(path);
-      return path;
+  private async addLocal({ name, path: written }: LocalRequirement, file: string): Promise<void> {
+    const { list } = this;
+    const { named, path } = await findPath(this.files, this.folder, written);
+    if (name !== "" && PUBLISHED_BUILD_PATH.test(written) && (path === undefined || path.endsWith(".whl"))) {
+      list.requirements.push(...requirementsIn(name, file));
+      const message = `${file} names files of another machine (@ file:///), so setup takes those packages from the index, in any version.`;
+      if (!list.warnings.some((one) => one.message === message))
+        list.warnings.push({ kind: "package-unpinned", message });
+      return;
     }
-    return undefined;
+    list.references.push({ name: normalizePackageName(name), named, path, file, isHandled: true });
+    if (path !== undefined) list.locals.push(path);
   }
 }

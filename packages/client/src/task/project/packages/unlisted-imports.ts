@@ -34,6 +34,7 @@ export async function unlistedImports(
       .match(/\w[\w.-]*/g)
       ?.map(normalizePackageName),
   );
+  for (const { name } of recipe.requirements) listed.add(name);
   const missing = modules.filter(
     (name) =>
       ![own.has(name), isStdlibModule(name), PREINSTALLED_MODULES.test(name)].includes(true) &&
@@ -45,7 +46,7 @@ export async function unlistedImports(
   const pairs = known.map((name) =>
     distributionOf(name) === name ? name : `${name}=${distributionOf(name)}`,
   );
-  const message = `The code imports ${unknown.join(", ")}, and the project lists no packages. If the image lacks that, the run fails: add a requirements.txt.`;
+  const message = `The code imports ${unknown.join(", ")}, and the project lists no packages. If the image lacks that, the run fails: add a requirements.txt, or \`--with PACKAGE\`.`;
   return {
     names: known.length > 0 ? [`the imported ${known.join(", ")}`] : [],
     options: optionFor("--imports", pairs),
