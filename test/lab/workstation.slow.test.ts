@@ -110,11 +110,7 @@ it("a workstation", { timeout: 1_800_000 }, async (t) => {
   });
 
   await step("sells its cards, and is not upgraded under a run", async () => {
-    await until(
-      "the test of the cards",
-      async () => /machines .*2x .*4090/.test(await machine.run("dekuper node status")),
-      { intervalMs: 5_000 },
-    );
+    assert.match(await machine.run("dekuper node status"), /machines .*2x .*4090.* isolation user-namespace/);
     await member.run("dekuper run task.yaml --yes --detach");
     await untilStarts(1);
     // Nothing shall move or fetch the run.

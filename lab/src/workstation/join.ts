@@ -36,6 +36,8 @@ import { installLauncher, rootPath, serviceOf, setupLockOf, stopService, unitOf 
 const POLL_MS = 500;
 /** How long the daemon may report the same reason for not selling. */
 const STALLED_MS = 10 * 60_000;
+/** How long to wait for a kernel on the cards. Those that their owner is using are tested later. */
+const GPU_TEST_MS = 3 * 60_000;
 const FINAL_PROBLEMS: readonly string[] = ["test-failed", "retired", "another-daemon", "disk-full"];
 
 export const join: Handler<JoinOptions> = async (context, [text = ""], options) => {
@@ -150,7 +152,7 @@ async function askForRegistry(context: CommandContext, { files, network }: JoinP
 /** Waits until the daemon has tested its cluster, registered, and been endorsed. */
 async function untilSelling(
   { env, progress, signal }: CommandContext,
-  { config }: JoinPlan,
+  { config, record }: JoinPlan,
 ): Promise<NodeStatus> {
   const service = serviceOf(env);
   const again = "Then run `sudo dekuper node join` again.";
@@ -159,14 +161,17 @@ async function untilSelling(
     const status = (await tryFetchJson(statusUrlOf(config))) as NodeStatus | undefined;
     const problems = status?.problems.filter(({ reason }) => reason !== "draining") ?? [];
     const problem = problems.find(({ reason }) => FINAL_PROBLEMS.includes(reason)) ?? problems[0];
-    progress.step("running the self-test", problem?.words, { mayBeLong: true });
+    progress.step("running the self-test", (problem ?? status?.gpuWarnings?.[0])?.words, { mayBeLong: true });
+    const reason = problem?.reason ?? (status === undefined ? last.reason : "none");
+    if (reason !== last.reason) last = { reason, since: performance.now() };
+    const waitedMs = performance.now() - last.since;
     if (status !== undefined && problem === undefined) {
+      const awaitsGpus = record.expects.gpus && status.gpus.free + status.gpus.sold === 0;
+      if (awaitsGpus && waitedMs < GPU_TEST_MS) continue;
       progress.done();
       return status;
     }
-    if (problem !== undefined && problem.reason !== last.reason)
-      last = { reason: problem.reason, since: performance.now() };
-    const isStalled = performance.now() - last.since > STALLED_MS;
+    const isStalled = waitedMs > STALLED_MS;
     if (problem !== undefined && (isStalled || FINAL_PROBLEMS.includes(problem.reason)))
       throw new DekuperError(
         "COMPONENT_FAILED",
