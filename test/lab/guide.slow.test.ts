@@ -152,7 +152,7 @@ it("a lab shares two workstations, and has everything after a power cut", {
   });
 
   await step("balances, nodes and results survive a kill of every process", async () => {
-    await until("the last payment", async () => BigInt((await member.json("account show")).locked) === 0n);
+    await until("the last payment", async () => BigInt((await member.json("account show")).prepaid) === 0n);
     const [list = "", ...more] = next("The founder");
     assert.match(await founder.run(list), /student.*gpu2.*gpu3/);
     for (const line of more) await founder.run(line);
@@ -188,7 +188,7 @@ it("a lab shares two workstations, and has everything after a power cut", {
   });
 
   await step("a removed member keeps credits and results, and cannot launch", async () => {
-    await until("the last payment", async () => BigInt((await member.json("account show")).locked) === 0n);
+    await until("the last payment", async () => BigInt((await member.json("account show")).prepaid) === 0n);
     const { free } = await member.json("account show");
     for (const line of next("The founder")) await founder.run(line);
     await until("a refusal", async () => /member/.test(await member.run("dekuper plan -- true || true")));

@@ -21,13 +21,15 @@ const ADDRESSES = {
 
 const ip = (lines: string) => execFileSync("ip", ["-batch", "-"], { input: `${lines}\n` });
 
-/** Runs in a machine's new namespaces, with its folder as $0 and its name as $1. sysfs shows the links of whoever mounted it. */
+/**
+ * Runs in a machine's new namespaces, with its folder as $0 and its name as $1. sysfs shows the links of whoever mounted it,
+ * and pods in user namespaces need one mount of it that nothing covers.
+ */
 const BOOT = `
 hostname "$1"
 for name in hosts resolv.conf; do mount --bind "$0/$name" "/etc/$name"; done
 mkdir -p /run/netns "$0/sys" && mount -t tmpfs tmpfs /run/netns && mount -t sysfs sysfs "$0/sys"
 for path in class/net devices/virtual/net; do mount --bind "$0/sys/$path" "/sys/$path"; done
-umount "$0/sys"
 echo up && exec sleep 7200`;
 
 export class Lan implements AsyncDisposable {
