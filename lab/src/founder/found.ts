@@ -2,6 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { newSpendingKey, type SpendingKey, writeKeyFile } from "@dekuper/client/internal";
+import { mirrorForTasks } from "@dekuper/kubernetes";
 import { DekuperError, type Network } from "@dekuper/protocol";
 import { writeFileAtomically } from "../../../cli/src/write-whole.ts";
 import { prepareChain } from "../chain/geth.ts";
@@ -79,6 +80,7 @@ export async function foundLab(folder: string, request: LabRequest, steps: Found
     chain,
     deployment,
     images,
+    ...mirrorForTasks(),
     endorsers: [{ address: founder, name }],
     lab: { url, certificate: new X509Certificate(readFileSync(tls)).toString(), founder },
   };
