@@ -167,7 +167,10 @@ export const marketSuites: readonly Suite[] = [
   }),
   eachFile(
     { group: "bench", files: ["bench/test/*.slow.test.ts"], needs: realPods },
-    { benches: { needs: [...realPods, "chromium"] }, "runs-list": { needs: ["contracts", "chromium"] } },
+    {
+      benches: { needs: [...realPods, "chromium", "geth"] },
+      "runs-list": { needs: ["contracts", "chromium"] },
+    },
   ),
   nodeTests({
     group: "integration",
