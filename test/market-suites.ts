@@ -92,6 +92,7 @@ export const marketSuites: readonly Suite[] = [
       losses: { needs: lightPods },
       moves: { needs: [...isolatedLightPods, "program:script"] },
       packages: { needs: ["root", "images"] },
+      "cached-environment": { needs: ["root", "images"] },
       "previous-save": { needs: isolatedLightPods },
       stranger: { needs: [...isolatedLightPods, "root", "python-venv"] },
       "torch-versions": { needs: ["conda"] },

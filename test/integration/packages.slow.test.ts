@@ -14,9 +14,8 @@ interface Case {
   readonly files: Readonly<Record<string, string | Uint8Array>>;
   /** What its author has run at home, such as `uv lock`. */
   readonly before?: string;
-  /** What changes between the two setups, and whether that outdates the cache. */
+  /** What changes between the two setups. */
   readonly edit?: string;
-  readonly isRebuilt?: boolean;
   readonly command: string;
   readonly log: readonly RegExp[];
 }
@@ -153,7 +152,6 @@ const CASES: Readonly<Record<string, Case>> = {
       "train.py": 'import quickops\nprint("edit", quickops.EDIT)',
     },
     edit: "echo 'EDIT = 2' >ops/quickops.py",
-    isRebuilt: true,
     command: "python train.py",
     log: [/^edit 2$/m],
   },
@@ -230,7 +228,7 @@ describe("a generated setup", { concurrency: 2 }, () => {
     image = await unpackImage();
   });
 
-  for (const [at, [name, { files, before: atHome, command, log, edit = "", isRebuilt }]] of Object.entries(
+  for (const [at, [name, { files, before: atHome, command, log, edit = "" }]] of Object.entries(
     CASES,
   ).entries())
     for (const id of sized([at % 2 === 0 ? 1000 : 0], [0, 1000]))
@@ -240,9 +238,10 @@ describe("a generated setup", { concurrency: 2 }, () => {
         const sent = filesIn(folder);
         const { file } = await inferTask({ files: projectFiles(folder), command: [command] });
         // The command runs in the environment that the second setup has taken from the cache.
-        const script = `(\n${file.setup})\n${edit}\n${file.setup}${file.command}`;
+        const script = `(\n${file.setup})\n${edit}\nrm "$installer/installed.json"\n${file.setup}${file.command}`;
         const said = await runInImage(image, folder, id, withInstaller(script, "torch"));
-        assert.equal(/^Restored the installed packages/m.test(said), !isRebuilt, said);
+        assert.match(said, /^Restored the installed packages/m);
+        assert.equal(/^Rebuilding /m.test(said), edit !== "", said);
         for (const line of log) assert.match(said, line);
         assert.deepEqual(filesIn(folder), sent);
       });

@@ -140,6 +140,7 @@ async function taskForSlurmScript(
     duration,
     memory,
     images,
+    requested: start === here ? requestedPackagesOf(options) : undefined,
     variables: sweepVariableNames(options),
   });
   return { path: join(root, "dekuper.task.yaml"), file, inference: { root, unseenProgram }, array };

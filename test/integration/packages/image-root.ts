@@ -28,6 +28,7 @@ mkdir -p root/input root/home/user root/dekuper/cache/environment && mount --bin
 mount -t proc proc root/proc
 for name in null zero random urandom; do rm -f "root/dev/$name"; touch "root/dev/$name"; mount --bind "/dev/$name" "root/dev/$name"; done
 cp -L /etc/resolv.conf /etc/hosts root/etc/ && cp /etc/ssl/certs/ca-certificates.crt root/etc/ssl/certs/
+install -m 644 script root/script
 (cd root && rm -rf $WITHOUT)
 exec chroot --userspec "$ID:$ID" root env -i -C /input "$@"`;
 
@@ -57,21 +58,23 @@ export async function runInImage(
   project: string,
   id: number,
   script: string,
+  without: readonly string[] = WITHOUT,
 ): Promise<string> {
   const cwd = scratchFolder();
   const log = join(cwd, "log");
   writeFileSync(log, "");
+  writeFileSync(join(cwd, "script"), script);
   const env = {
     PATH: process.env.PATH,
     IMAGE: image,
     PROJECT: project,
     ID: `${id}`,
-    WITHOUT: WITHOUT.join(" "),
+    WITHOUT: without.join(" "),
   };
   const words = ["--mount", "--pid", "--kill-child", "sh", "-ec", `exec >log 2>&1${ENTER}`, "sh"];
   // Unlike pods, scripts that run side by side share their ports.
   const variables = [...VARIABLES, `PET_MASTER_PORT=${await freePort()}`];
-  const failed = await run("unshare", [...words, ...variables, "sh", "-ec", script], { cwd, env }).then(
+  const failed = await run("unshare", [...words, ...variables, "sh", "-e", "/script"], { cwd, env }).then(
     () => false,
     () => true,
   );

@@ -15,6 +15,7 @@ import { systemClock } from "../base/clock.ts";
 import type { ScanOptions } from "../chain/log-cache.ts";
 import { createMarket } from "../chain/market.ts";
 import { parseNetworkText, walletClientOf } from "../chain/network-client.ts";
+import { withOfferedRepairHosts } from "../lease/order/repair-hosts.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import { mergeProviderChoices, type ProviderChoice } from "../model/provider-choice.ts";
 import type { VolumeName } from "../model/volume-keys.ts";
@@ -285,7 +286,11 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
           projects: this.#projects,
         };
         const task = await loadTask({ ...from, network: market.network, token: await market.token() });
-        return { ...task, choice: mergeProviderChoices(task.choice, { ...choice, onlySource: "option" }) };
+        const chosen = {
+          ...task,
+          choice: mergeProviderChoices(task.choice, { ...choice, onlySource: "option" }),
+        };
+        return file?.inferred ? withOfferedRepairHosts(runs, chosen) : chosen;
       },
     };
   }

@@ -4,7 +4,12 @@ import { spawnSync } from "node:child_process";
 import { describe, it } from "node:test";
 import { unless } from "../../../../../test/lib/needs.ts";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
-import { withInstaller, withoutInstaller, withRebuild } from "../../../src/task/command/installer.ts";
+import {
+  installerVariablesFor,
+  withInstaller,
+  withoutInstaller,
+  withRebuild,
+} from "../../../src/task/command/installer.ts";
 
 const PREVIEW = "2.14.0a0+4fdf77b940.nv26.8";
 const SETUP = "dekuper-install -r requirements.txt --no-index\n. dekuper-activate";
@@ -72,6 +77,11 @@ describe("the installer", { skip: unless("pip") }, () => {
     assert.match(log, /Set SIMULATOR_HOME first/);
     assert.doesNotMatch(log, /^started/m);
     assert.equal(run("ls dekuper/cache/environment"), "");
+  });
+
+  it("works beside a setup that leaves no room for all of it", () => {
+    const setup = `dekuper-install --no-index\n${"#".repeat(38_000)}`;
+    assert.match(aProject({})(setup, { env: installerVariablesFor(setup) }), /^Installed 0 packages/m);
   });
 
   it("lets pip follow the index that the task names for uv, unless it has its own", () => {

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { inflateSync } from "node:zlib";
 import { unless } from "../../../../../test/lib/needs.ts";
+import { installerVariablesFor, withInstaller } from "../../../src/task/command/installer.ts";
 import { INSTALLER_SOURCE } from "../../../src/task/command/installer-source.ts";
 
 const COMPARE_SYNTAX_TREES = `import ast, json, pathlib, sys
@@ -26,5 +27,9 @@ it("packing the installer changes neither its code nor its line numbers", { skip
 });
 
 it("the packed installer leaves 38,000 of a setup's 65,536 characters for the rest", () => {
-  assert.ok(INSTALLER_SOURCE.length <= 65_536 - 38_000, `It has ${INSTALLER_SOURCE.length} characters.`);
+  for (const length of [15_900, 38_000]) {
+    const setup = `dekuper-apt a\ndekuper-install\n${"#".repeat(length)}`;
+    assert.ok(withInstaller(setup, "torch").length <= 65_536);
+    assert.ok(Object.values(installerVariablesFor(setup)).every((value) => value.length <= 32_768));
+  }
 });

@@ -11,7 +11,8 @@ export interface PackageUrl {
 const ANY_HOST = "*";
 /** Host sets that cover all downloads from a package source. PyTorch's index also links to NVIDIA's. */
 const PACKAGE_HOST_SETS = [["github"], ["pytorch", "nvidia"], ["nvidia"], ["conda"]];
-const URL = /(?:[a-z]+\+)?(?:https?|ssh|git):\/\/[^\s"',;]+|(?:git\+)?git@[\w.-]+:[^\s"',;]+/gi;
+const URL =
+  /git\+file:[^\s"',;]+|(?:[a-z]+\+)?(?:https?|ssh|git):\/\/[^\s"',;]+|(?:git\+)?git@[\w.-]+:[^\s"',;]+/gi;
 
 export const packageUrlsIn = (text: string, file: string): PackageUrl[] =>
   (text.match(URL) ?? []).map((url) => ({ url, file }));

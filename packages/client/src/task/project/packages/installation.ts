@@ -65,7 +65,9 @@ export async function planInstallation(
   const { files, script, extra, gpus } = search;
   const own = script === undefined ? undefined : await readText(files, script);
   const added = await requestedRequirements(files, search.folder ?? "", search.requested?.with ?? []);
-  const extras = search.requested?.extra?.flatMap((names) => names.split(",")) ?? [];
+  // `--with '.[a]'` is how pip names an extra of the project.
+  const ownExtras = added.flatMap((line) => /^\.\/\[(.*)\]$/.exec(line)?.[1] ?? []);
+  const extras = [...(search.requested?.extra ?? []), ...ownExtras].flatMap((names) => names.split(/, */));
   const wishes = detectPackageUsage(
     { ...search, extras },
     search.sources ?? (own ? [{ path: script ?? "", text: own.text }] : []),

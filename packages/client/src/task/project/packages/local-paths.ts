@@ -81,7 +81,9 @@ export interface LocalReference extends PathReference {
 export async function findPath(files: ProjectFiles, folder: string, written: string): Promise<PathReference> {
   const named = ABSOLUTE_PATH.test(written) ? written : normalizePath(joinPaths(folder, written));
   const path = files.relativePathOf?.(named) ?? named;
-  if (ABSOLUTE_PATH.test(path)) return { named, path: undefined };
+  // A home folder may have a pyproject.toml for its tools.
+  const isHome = isOutside(path) && path === files.relativePathOf?.("~");
+  if (isHome || ABSOLUTE_PATH.test(path)) return { named, path: undefined };
   const names = await files.list(path);
   const exists = names.length > 0 || (await files.read(path, 0)) !== undefined;
   return { named, path: exists && (!isOutside(path) || holdsPackages(path, names)) ? path : undefined };

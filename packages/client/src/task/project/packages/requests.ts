@@ -1,4 +1,5 @@
 import { argumentsOf, parseShell } from "../../../base/shell-syntax.ts";
+import { isShellSource } from "../../command/script-search.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
 import { distributionOf } from "./import-names.ts";
 import { normalizePackageName } from "./versions.ts";
@@ -24,7 +25,7 @@ const IMPORT = /^(?:[ \t]*")?(?:from +(\w+)[\w.]* +import\b|import +([\w., ]+))/
 const OPTIONAL_IMPORT_BLOCK =
   /^([ \t]*)(?:try|except\b.*|if (?:typing\.)?TYPE_CHECKING):.*(?:\n\1[ \t].*|\n\r?(?=\n))*/gm;
 /** Wrappers that run another program given in their arguments. */
-const WRAPPER_PROGRAMS = /^(env|exec|nohup|time|uv|poetry|conda|mamba|micromamba)$/;
+const WRAPPER_PROGRAMS = /^(env|exec|nohup|srun|time|uv|poetry|conda|mamba|micromamba)$/;
 
 const importsIn = (text: string): string[] =>
   [...text.replace(/""".*?"""/gs, "").matchAll(IMPORT)].flatMap(
@@ -40,7 +41,7 @@ export function detectPackageUsage(
   }: { files: ProjectFiles; gpus: number; command: string; extras?: readonly string[] },
   sources: readonly { readonly path: string; readonly text: string }[],
 ): PackageUsage {
-  const scripts = [command, ...sources.filter(({ path }) => path.endsWith(".sh")).map(({ text }) => text)];
+  const scripts = [command, ...sources.filter(isShellSource).map(({ text }) => text)];
   const calls = scripts.flatMap((script) =>
     parseShell(script).commands.map((one) => argumentsOf(one).map(({ text }) => text)),
   );
@@ -49,7 +50,7 @@ export function detectPackageUsage(
       const at = words.indexOf(program);
       return at === 0 || (at > 0 && WRAPPER_PROGRAMS.test(words[0] ?? "")) ? [words.slice(at + 1)] : [];
     });
-  const main = sources.find(({ path }) => !path.endsWith(".sh"))?.text ?? "";
+  const main = sources.find(({ path }) => !isShellSource({ path }))?.text ?? "";
   // Any branch of the main script may run, so its indented imports of well-known packages count too.
   const inBranches = importsIn(main.replace(OPTIONAL_IMPORT_BLOCK, "").replace(/^[ \t]+/gm, ""));
   const modules = [

@@ -1,6 +1,7 @@
 import type { SourceFile, SourceFolder } from "@dekuper/protocol";
 import { folderAndAncestors, folderOf, joinPaths } from "../../../base/paths.ts";
 import { readReferencedScripts } from "../../command/missing-network.ts";
+import { isShellSource } from "../../command/script-search.ts";
 import { isSetupScript } from "./declaration.ts";
 import { isRequirementsFile } from "./requirement-files.ts";
 import { decodePackageFile, resolveInProject } from "./text.ts";
@@ -40,7 +41,7 @@ export async function unusedPackageFilesOf(
 ): Promise<string[]> {
   const candidates = (inputs?.files ?? []).filter(({ path }) => isPackageFile(path));
   if (candidates.length === 0) return [];
-  const shell = (await readReferencedScripts(script, inputs)).filter(({ path }) => path.endsWith(".sh"));
+  const shell = (await readReferencedScripts(script, inputs)).filter(isShellSource);
   const text = withoutComments([script, ...shell.map((one) => one.text)].join("\n"));
   const starts = ["", ...[...text.matchAll(/\bcd\s+(\S+)/g)].flatMap(([, word = ""]) => pathsIn(word, [""]))];
   const named = new Set(pathsIn(text, starts));

@@ -51,7 +51,7 @@ describe("requirements that pip would refuse", { skip: unless("python") }, () =>
     };
     assert.deepEqual(await repaired(files), ["a", "osqp", "pywin32-ctypes", "./own", "b"]);
     const { said } = await install(files);
-    assert.match(said, /: os, \.\.\/lib, gone\.txt\.\n.*in any version/);
+    assert.match(said, /in any version.\n.*: os, gone\.txt\.\n\.\.\/lib will not be installed/);
   });
 
   it("are read as people have pasted them", async () => {

@@ -156,7 +156,7 @@ it("uploads what setup reads, also if git ignores it", async () => {
 
 describe("the hosts of a setup", () => {
   it("are those of the default index and of known sets, and all if they cannot be known", async () => {
-    assert.deepEqual((await required("peft")).network, INDEX);
+    assert.deepEqual((await required("peft")).network, [...INDEX, "conda"]);
     const nested = {
       "requirements.txt": "-r a/b.txt",
       "a/b.txt": "-r b.txt\n-r ../c.txt",
@@ -165,7 +165,7 @@ describe("the hosts of a setup", () => {
     assert.deepEqual((await install(nested)).network, [...INDEX, "conda", "github"]);
     assert.deepEqual(
       (await install({ "pyproject.toml": `${PROJECT}urls = { a = "https://example.org" }` })).network,
-      INDEX,
+      [...INDEX, "conda"],
     );
     assert.deepEqual((await required("-i https://other.example.org\na")).network, ["*"]);
     assert.deepEqual((await required("peft", { indexHosts: undefined })).network, ["*"]);
@@ -321,13 +321,15 @@ it("warns if GPUs are rented for a JAX without CUDA", async () => {
   assert.equal((await required("jax", { gpus: 0 })).said, "");
 });
 
-it("repeats a kept machine's setup only after an edit of something that it has copied or compiled", () => {
+it("repeats a kept machine's setup only after an edit of something that it may have copied or built", () => {
   const repeats = (setup: string, path: string) => {
     const run = (digest: string) =>
       ({ spec: { setup }, inputs: { files: { digests: [[path, digest]] } } }) as never;
     return mustRepeatSetup(run("1"), run("2"));
   };
-  const setup = "dekuper-install --project . --local ops";
+  assert.equal(repeats("# Installs it\ndekuper-install --project .\n. dekuper-activate\n", "ops.yaml"), true);
+  assert.equal(repeats("dekuper-install -r requirements.txt", "train.py"), false);
+  const setup = "mkdir once\ndekuper-install --project . --local ops";
   assert.deepEqual(
     ["ops/a.py", "csrc/a.cu", "train.py"].map((path) => repeats(setup, path)),
     [true, true, false],
