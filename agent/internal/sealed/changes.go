@@ -43,7 +43,7 @@ func (f *Folder) Excludes(dir string) bool {
 		}
 	}
 	name, isInWork := strings.CutPrefix(dir, f.work+"/")
-	return f.work != "" && isInWork && (name == staging || slices.Contains(madeByTools, path.Base(name)))
+	return f.work != "" && isInWork && (name == staging || name == InheritedFolder || slices.Contains(madeByTools, path.Base(name)))
 }
 
 // affectedEntries converts absolute paths into locations relative to f.dir or f.work, and ignores paths
@@ -90,9 +90,13 @@ func (f *Folder) newListing(options Wish) *listing {
 		provenance:     f.provenance,
 		isVolume:       f.isVolume,
 		start:          f.start,
+inheritedOutput: f.inherited.output,
 		foreignFolders: map[string]bool{},
 		changedFolders: map[string]bool{".": true},
 	}
+	if began := f.commandBegan.Load(); began != nil && options.Ended {
+l.setupEnded = *began
+}
 	if options.WithLeftovers {
 		l.leftovers = f.leftovers
 	}
@@ -121,6 +125,7 @@ func (f *Folder) list(options Wish) (*listing, error) {
 		l.close()
 		return nil, err
 	}
+	l.addDeletedOutput(slices.Collect(maps.Keys(l.inheritedOutput))...)
 	f.dropBorrowed(l)
 	return l, nil
 }
@@ -254,7 +259,9 @@ func (l *listing) relistEntry(entry location) *listing {
 	delete(l.isLeftover, entry)
 	isPresent := patch.visitEntry(from, entry.path)
 	switch {
-	case !entry.isWork || !l.start.has(entry.path):
+	case !entry.isWork:
+patch.addDeletedOutput(entry.path)
+case !l.start.has(entry.path):
 	case !isPresent:
 		patch.addIfDeleted(from, entry.path)
 	case l.start[entry.path] != nil && slices.ContainsFunc(l.deleted, entry.isWithin):

@@ -93,6 +93,9 @@ func (f *Folder) applyPending() ([]*restoredEntry, error) {
 	defer root.Close()
 	f.written = nil
 	if f.start == nil {
+		if err := f.placeInherited(root); err != nil {
+return nil, err
+}
 		f.start = scanLayout(source{root, true, f.filled, f.area})
 	}
 	if f.area != nil {
@@ -101,15 +104,9 @@ func (f *Folder) applyPending() ([]*restoredEntry, error) {
 	if err := Unstage(f.work); err != nil || f.pending == nil {
 		return nil, err
 	}
-	pending, handles := f.pending, folderHandles{}
-	defer handles.close()
-	for _, name := range pending.deleted {
-		if _, err = handles.find(f.work, name); err == nil {
-			err = removeAll(root, name)
-		}
-		if err != nil && !isAbsent(err) {
-			return nil, fmt.Errorf("cannot delete %q, as the command had: %w", name, err)
-		}
+	pending := f.pending
+	if err := repeatDeletions(root, pending.deleted); err != nil {
+		return nil, err
 	}
 	f.pending = nil
 	for _, entry := range pending.entries {
@@ -118,6 +115,22 @@ func (f *Folder) applyPending() ([]*restoredEntry, error) {
 		}
 	}
 	return append(pending.entries, f.start.entriesToReset(f.work, pending.folders, f.filled)...), nil
+}
+
+// repeatDeletions removes paths without following symlinks.
+func repeatDeletions(root *os.Root, names []string) error {
+	handles := folderHandles{}
+	defer handles.close()
+	for _, name := range names {
+		_, err := handles.find(root.Name(), name)
+		if err == nil {
+			err = removeAll(root, name)
+		}
+		if err != nil && !isAbsent(err) {
+			return fmt.Errorf("cannot delete %q, as the command had: %w", name, err)
+		}
+	}
+	return nil
 }
 
 // removeAll is like Root.RemoveAll, but also removes read-only folders.

@@ -54,6 +54,10 @@ type Folder struct {
 	noRoomFor      int64                   // See Restored.
 	root           string                  // Of a volume's last tree, which was filled in or sent.
 	entries        map[string]stamped      // Of that tree.
+
+	inherited inheritance
+	inheritedFiles matches // Of all runs in this pod.
+	savedOutput savedPaths // Of the last restore or rollback.
 }
 
 // NewFolder makes a Folder. A snapshot of a steady folder is void if a file changes under it, even without Freeze.
@@ -78,6 +82,7 @@ func (f *Folder) WorkIsFilled() {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	f.filled, f.written, f.start = time.Now(), nil, nil
+	f.inherited = newInheritance()
 	f.commandBegan.Store(nil)
 	time.Sleep(clockTick)
 }

@@ -2,6 +2,8 @@ package sealed
 
 import (
 	"io/fs"
+"os"
+"path/filepath"
 	"time"
 )
 
@@ -11,8 +13,8 @@ import (
 type leftovers struct {
 	// since is when the pod's first run received its inputs.
 	since time.Time
-	// inputs holds the paths of the current run's inputs.
-	inputs places
+	// inputs and inherited hold the paths that the current run gets in every pod.
+	inputs, inherited places
 	// firstStart is the layout at the start of the pod's first run.
 	firstStart startLayout
 }
@@ -32,6 +34,10 @@ func (f *Folder) NextRun(inputs *Inputs) {
 		private.resetPrivateForNextRun()
 	}
 	f.WorkIsFilled()
+	f.lock.Lock()
+	defer f.lock.Unlock()
+	f.leftovers.inherited = f.inherited.work
+	_ = os.RemoveAll(filepath.Join(f.work, InheritedFolder)) // It exists only if the last run's setup script failed.
 }
 
 // has reports whether an entry is a leftover of an earlier run that snapshots can include. Call it only for
@@ -40,7 +46,7 @@ func (l *leftovers) has(name string, info fs.FileInfo) bool {
 	if l == nil || info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink) != 0 {
 		return false
 	}
-	if _, isInput := l.inputs[name]; isInput {
+	if _, isInput := l.inputs[name]; isInput || l.inherited[name] {
 		return false
 	}
 	// An entry that is older than the first run, but was not there at its start, lies in a renamed folder.

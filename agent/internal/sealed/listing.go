@@ -55,6 +55,10 @@ type listing struct {
 	// isVolume leaves out what a merge of volumes would lose: ctimes, and entries that only a pod can have.
 	isVolume bool
 
+	inheritedOutput places
+// setupEnded is zero unless the command has run and ended.
+setupEnded time.Time
+
 	start startLayout
 	// foreignFolders were not at their paths at the start, so all their entries count as new. changedFolders
 	// may have lost entries.
@@ -73,7 +77,7 @@ func (s source) skips(folder string) bool {
 	if s.area != nil {
 		return s.area.skips(folder)
 	}
-	return folder == staging || !s.since.IsZero() && slices.Contains(madeByTools, path.Base(folder))
+	return folder == staging || folder == InheritedFolder || !s.since.IsZero() && slices.Contains(madeByTools, path.Base(folder))
 }
 
 // place returns the folder's path as the task sees it.
@@ -183,6 +187,7 @@ func (l *listing) visit(from source, name string, entry fs.DirEntry) error {
 		file := fileOf(root, at, info)
 		file.setAttributes(l.attributesOf(info))
 		file.isMovedInput = !isChanged && !isLeftover && l.area == nil
+file.BySetup = isWork && isChanged && !changedAt(info).After(l.setupEnded)
 		l.Files = append(l.Files, file)
 	}
 	if isWork && since.IsZero() { // Staged entries will replace those of the working folder.

@@ -134,7 +134,7 @@ func (f *Folder) finishRestore(own *union, ownFolders map[string]*attributes, si
 
 func (f *Folder) finishOutputRestore(own *union, staged []*union) error {
 	f.restoredPlaces = map[bool]places{false: own.places, true: staged[0].places}
-	f.restored = time.Time{}
+	f.restored, f.savedOutput = time.Time{}, savedPathsOf(own)
 	entries := own.restoredEntries(false)
 	// Release 0.1.0 did not mark the entries of the working folder. See isOutdated.
 	isExact := func(entry *restoredEntry) bool { return entry.exact != exact{} }

@@ -52,7 +52,7 @@ func (f *Folder) RollBack(ctx context.Context, key *Key, store *Store, roots []s
 	}
 	f.pending.lostInputs, f.pending.reopened = f.findLostInputs(), map[string]bool{}
 	f.rememberRestoredScratch(trees)
-	f.isFilling, f.written = false, nil
+	f.isFilling, f.written, f.savedOutput = false, nil, savedPathsOf(own)
 	return nil, nil
 }
 
@@ -81,6 +81,24 @@ func (f *Folder) RestoreInputs(
 	root string,
 	rank int,
 ) (missing []string, err error) {
+	return f.restoreLost(ctx, key, store, root, rank, func(entry location) bool {
+		return !f.inherited.work[entry.path] && !isAtOrBelow(entry.path, f.inherited.deleted)
+	})
+}
+
+// RestoreInherited is RestoreInputs for a tree that was given to Inherit.
+func (f *Folder) RestoreInherited(ctx context.Context, key *Key, store *Store, root string, rank int) (missing []string, err error) {
+	return f.restoreLost(ctx, key, store, root, rank, func(entry location) bool { return entry.isWork })
+}
+
+func (f *Folder) restoreLost(
+	ctx context.Context,
+	key *Key,
+	store *Store,
+	root string,
+	rank int,
+	isWanted func(location) bool,
+) (missing []string, err error) {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	pending := f.pending
@@ -91,7 +109,8 @@ func (f *Folder) RestoreInputs(
 	if err != nil || len(missing) > 0 {
 		return missing, err
 	}
-	isLost := func(entry location) bool { return isAtOrBelow(entry.path, pending.lostInputs) }
+	isLost := func(entry location) bool { return isAtOrBelow(entry.path, pending.lostInputs) && isWanted(entry) }
+	index = index.all()
 	for _, name := range index.filterByRank(rank) {
 		index.Folders = append(index.Folders, treeFolder{Path: name, Mode: plainFolder})
 	}

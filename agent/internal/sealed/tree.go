@@ -98,6 +98,8 @@ type treeFile struct {
 	Work bool `json:"work,omitempty"`
 	// Unfinished: a program was writing it, so it is a log or half of a file.
 	Unfinished bool `json:"unfinished,omitempty"`
+	// BySetup: the setup script wrote it, and the command has not changed it.
+	BySetup bool `json:"bySetup,omitempty"`
 	// Rank is the only worker that gets this input. nil: all do.
 	Rank *int32 `json:"rank,omitempty"`
 	// In a volume: see stamps.go.

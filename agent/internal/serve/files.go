@@ -40,6 +40,7 @@ type openOrder struct {
 	Attempt int
 
 	inputs keyedTree // Has the key of `Inputs`.
+	inherited []keyedTree // The outputs of earlier runs, which arrive among `Trees`.
 }
 
 // keyedTree is a tree with a key of its own. All its paths begin with To. Without To, it stands for `Inputs`.
@@ -47,6 +48,8 @@ type keyedTree struct {
 	Root, To   string
 	Seed, Salt hexadecimal
 }
+
+func (t keyedTree) isInherited() bool { return t.To == sealed.InheritedFolder }
 
 type hexadecimal []byte
 
@@ -74,6 +77,12 @@ func (s *server) open(w http.ResponseWriter, r *http.Request) error {
 	} else {
 		order.inputs = keyedTree{Seed: order.Seed, Salt: order.Salt}
 	}
+	for _, tree := range order.Trees {
+		if tree.isInherited() {
+			order.inherited = append(order.inherited, tree)
+		}
+	}
+	order.Trees = slices.DeleteFunc(order.Trees, keyedTree.isInherited)
 	var key *sealed.Key
 	if len(order.Seed) > 0 {
 		var err error
@@ -150,10 +159,10 @@ func (s *server) fill(ctx context.Context, key *sealed.Key, order openOrder) (mi
 		}
 		s.openedCheckpoint = name
 	}
-	if missing, err = s.openOutput(ctx, key, order); err != nil || len(missing) > 0 {
+	if missing, err = s.openOutputs(ctx, key, order); err != nil || len(missing) > 0 {
 		return missing, err
 	}
-	s.opened, s.openedCheckpoint = order, ""
+	s.opened, s.openedCheckpoint, s.openedOutput = order, "", nil
 	return nil, nil
 }
 
@@ -171,6 +180,33 @@ func (s *server) openCheckpoint(ctx context.Context, key *sealed.Key, order open
 			"gets only its own shards. If it needs all, raise `resources.storage` to the size of the whole checkpoint.", restored.NoRoomFor>>30)
 	}
 	return nil, folder.Adopt(key, s.store, order.Checkpoint...)
+}
+
+// openOutputs restores the run's own output, and then adds those that it inherits. A step that is done must not be
+// repeated when a later one asks for parts.
+func (s *server) openOutputs(ctx context.Context, key *sealed.Key, order openOrder) (missing []string, err error) {
+	if name := fmt.Sprint(order.Attempt, order.Place, order.Output); !slices.Contains(s.openedOutput, name) {
+		s.openedOutput = nil
+		if missing, err = s.openOutput(ctx, key, order); err != nil || len(missing) > 0 {
+			return missing, err
+		}
+		s.openedOutput = []string{name}
+	}
+	folder := s.folders["output"]
+	for _, tree := range order.inherited[min(len(s.openedOutput)-1, len(order.inherited)):] {
+		treeKey, err := sealed.NewKey(tree.Seed, tree.Salt)
+		if err != nil {
+			return nil, refusal{http.StatusBadRequest, err}
+		}
+		if missing, err = folder.RestoreInherited(ctx, treeKey, s.store, tree.Root, order.Rank); err != nil || len(missing) > 0 {
+			return missing, err
+		}
+		if missing, err = folder.Inherit(ctx, treeKey, s.store, tree.Root, order.Rank); err != nil || len(missing) > 0 {
+			return missing, err
+		}
+		s.openedOutput = append(s.openedOutput, tree.Root)
+	}
+	return nil, nil
 }
 
 func (s *server) openOutput(ctx context.Context, key *sealed.Key, order openOrder) (missing []string, err error) {

@@ -136,3 +136,4 @@ export { describeSnapshot, isFallbackBetter, overdueWarning, restartOutputOf } f
 export { USAGE_GAP_SECONDS, type Usage, type UsageSample, withStats } from "./wire/usage.ts";
 export { ENVIRONMENT_CACHE, PROJECT_CACHES } from "./wire/volumes.ts";
 export { withWholeWrites } from "./wire/whole-writes.ts";
+export { INHERITED_FOLDER, isInherited, MAX_INHERITED_TREES } from "./task/spec.ts";

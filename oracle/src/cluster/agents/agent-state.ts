@@ -72,6 +72,7 @@ const AGENT_FEATURES: readonly Feature[] = [
   "pod-checks",
   "slurm",
   "exclude",
+  "inherit",
 ];
 
 /** Returns the features that the daemon and all these agents support, or undefined if no agent has reported yet. */

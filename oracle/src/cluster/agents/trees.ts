@@ -1,3 +1,4 @@
+import { isInherited } from "@dekuper/protocol/internal";
 import { DekuperError, type Digest, inParallel } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { ChunkStorage, InputTreeWithKey, WorkerVolume } from "../driver.ts";
@@ -63,12 +64,14 @@ export async function unpackTreesInPod(
   signal: AbortSignal,
 ): Promise<void> {
   const sent = new Map<Digest, number>();
+  // The trees of an earlier run's workers may share chunks too, in both of their folders.
+  const maxSends = MAX_SENDS_PER_CHUNK + 2 * (order.trees?.filter(isInherited).length ?? 0);
   for (;;) {
     // The agent first asks for the chunks of a tree's index, and then for the chunks that the index lists.
     const answer = await link.ask({ method: "POST", path: "/open", body: order }, signal);
     const { missing } = answer as { missing: Digest[] };
     if (missing.length === 0) return;
-    const again = missing.find((name) => sent.get(name) === MAX_SENDS_PER_CHUNK);
+    const again = missing.find((name) => sent.get(name) === maxSends);
     if (again !== undefined)
       throw new DekuperError("CLUSTER_UNREACHABLE", `The agent has lost the part ${again}.`, {
         details: { name: again },

@@ -56,6 +56,8 @@ const fileSchema = z.object({
   work: fromWorkdirSchema,
   /** The file was open for writing when it was copied. */
   unfinished: z.literal(true).optional(),
+  /** The setup script wrote the file, and the command has not changed it. */
+  bySetup: z.literal(true).optional(),
   rank: workerRankSchema,
   by: changedBySchema,
   /** For a file in a volume, a content checksum that does not depend on the encryption key. */

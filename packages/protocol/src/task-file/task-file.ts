@@ -275,6 +275,13 @@ export const taskFileSchema = z
       .describe(
         "The provider caches the inputs, the installed environment and the downloads of pip, uv and Hugging Face for the project's next run, encrypted. Default: true.",
       ),
+    after: z
+      .string(RUN_REFERENCE)
+      .regex(/^[a-z0-9][a-z0-9-]{0,79}$/, RUN_REFERENCE)
+      .optional()
+      .describe(
+        "The name or id of a run. The task waits unbilled until that run has succeeded, and starts with its files in the working folder and /output.",
+      ),
     keep: durationSchema(MAX_KEEP_SECONDS, "15m")
       .optional()
       .describe(

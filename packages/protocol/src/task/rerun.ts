@@ -1,5 +1,5 @@
 import { canonicalJson } from "../base/canonical-json.ts";
-import type { TaskSpec } from "./spec.ts";
+import { isInherited, type TaskSpec } from "./spec.ts";
 
 /** The settings that are fixed when a pod is created, keyed by task file field. */
 const IMMUTABLE_POD_SETTINGS: Readonly<Record<string, (spec: TaskSpec) => unknown>> = {
@@ -11,7 +11,7 @@ const IMMUTABLE_POD_SETTINGS: Readonly<Record<string, (spec: TaskSpec) => unknow
   checkpoints: ({ checkpoints = "", bucketHost = "" }) => [checkpoints, bucketHost],
   volumes: ({ mounts = [], volumes = [] }) => [mounts, volumes],
   // Whether there are inputs matters, because without them commands start in the image's own working directory.
-  inputs: ({ remoteInputs = [], runInputs = [], inputBytes }) => [remoteInputs, runInputs, inputBytes > 0],
+  inputs: ({ remoteInputs = [], runInputs = [], inputBytes }) => [remoteInputs, runInputs.filter((input) => !isInherited(input)), inputBytes > 0],
 };
 
 /** Returns the task file field that prevents `next` from reusing the warm pods of `kept`, or undefined if it can reuse them. */

@@ -58,6 +58,13 @@ const runInputSchema = passthroughObject({
 });
 export type RunInput = z.output<typeof runInputSchema>;
 
+/** A run input with this destination is a whole output. The agent puts its entries where the earlier run wrote them. */
+export const INHERITED_FOLDER = ".dekuper-inherited";
+export const isInherited = ({ to }: { readonly to?: string | undefined }): boolean => to === INHERITED_FOLDER;
+/** The most inherited trees of a task. Each worker of each earlier run whose files remain has one. */
+export const MAX_INHERITED_TREES = 512;
+const MAX_RUN_INPUTS = 8;
+
 /** The spec fields that are also sent unencrypted, in the envelope. */
 const plaintextFields = {
   image: z.string().max(512).refine(isImageByDigest, "expected host/name@sha256:<64 hex>"),
@@ -140,7 +147,9 @@ const specFieldsSchema = passthroughObject({
   /** The folder of a bucket that gets the checkpoints, as `s3://bucket/folder`. */
   checkpoints: z.string().max(1024).optional(),
   /** Outputs of earlier runs that are placed in /input. */
-  runInputs: z.array(runInputSchema).min(1).max(8).optional(),
+  runInputs: z.array(runInputSchema).min(1).max(MAX_RUN_INPUTS + MAX_INHERITED_TREES).refine((inputs) => inputs.filter((input) => !isInherited(input)).length <= MAX_RUN_INPUTS, `expected at most ${MAX_RUN_INPUTS} run:// inputs`).optional(),
+  /** The run with whose files this one starts. `ancestors` has the ids of the whole chain, oldest first. Only clients read this. */
+  inherits: passthroughObject({ run: hex32, ancestors: z.array(z.string().max(80)).optional() }).optional(),
   /** The order that this one follows, as after a lost provider or a failed move. Both have the same salt, and so the same key. */
   after: hex32.optional(),
 });

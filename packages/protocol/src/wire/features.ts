@@ -69,6 +69,8 @@ export const featureWords = {
   exclude: "excluding paths from the output",
   /** Adds the fields `prepare.hubLinks` and `wantsHubLinks`. */
   "hub-links": "private Hugging Face inputs without your token",
+  /** Adds the spec field `inherits`, and `runInputs` whose `to` is `INHERITED_FOLDER`. */
+  inherit: "starting with the files of an earlier run",
 } as const;
 export type Feature = keyof typeof featureWords;
 
