@@ -99,5 +99,6 @@ export const taskOptions = [
   "Run:",
   ["--name <name>", "name of the run (default: that of the task or script)"],
   ["--slurm", "run the script as sbatch would; the default for .sbatch and .slurm"],
+  ["--after <run>", "wait until this run has succeeded, and start with its files"],
   ["--save <file>", "write the task with these settings as a task file"],
 ] as const;

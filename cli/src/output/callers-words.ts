@@ -22,6 +22,7 @@ export const SETTINGS = {
   workers: { field: "workers", flag: "--workers", argument: "workers" },
   budget: { field: "budget", flag: "--budget", argument: "budget" },
   image: { field: "image", flag: "--image", argument: "image" },
+  after: { field: "after", flag: "--after", argument: "after" },
   network: { field: "network", flag: "--allow-host", argument: "allow_host", isList: true },
   inputs: { field: "inputs", flag: "--input", argument: "input", isList: true },
 } as const satisfies Record<SettingName, object>;

@@ -7,7 +7,7 @@ import { slugify } from "@dekuper/protocol/internal";
 import { shellQuote } from "../invocation.ts";
 
 const RESOURCE_FLAGS = ["gpu", "cpu", "memory", "storage"] as const;
-const TASK_FIELD_FLAGS = ["name", "workers", "budget", "image"] as const;
+const TASK_FIELD_FLAGS = ["name", "workers", "budget", "image", "after"] as const;
 
 export interface SettingFlags
   extends Readonly<

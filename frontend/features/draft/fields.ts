@@ -157,6 +157,7 @@ export const FIELD_GROUPS = {
     },
     rate: textField("Most for an hour", "No limit", scalarCodec, "With it, you can wait for a machine"),
     prepaid: textField("Paid ahead", "1h", scalarCodec, "You get the unused part back"),
+    after: textField("Start after the run", "None", scalarCodec, "Its name or id. This run gets its files"),
     keep: textField("Keep the machine for", "Not at all", scalarCodec, "For the next run. You pay meanwhile"),
   },
   "Stops and restarts": {

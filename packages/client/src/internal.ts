@@ -239,3 +239,7 @@ export type { RunNotification } from "./task/webhook.ts";
 export { createConnections, type LogPiece, type PeerConnections } from "./transport/connections.ts";
 export { type OwnerConsole, openOwnerConsole } from "./transport/owner-console.ts";
 export { connectionsFor, trustOf } from "./transport/trust-gate.ts";
+export { describeInheritance } from "./model/inheritance.ts";
+export { findRunThatWrote } from "./run/after/earlier-files.ts";
+export { describeAwaited } from "./run/waiting.ts";
+export { belongsToProject } from "./run/saved-work.ts";

@@ -142,6 +142,7 @@ def plan(
     image: str | None = None,
     input: Words = (),
     exclude_output: Words = (),
+    after: str | Run | None = None,
     allow_host: Words = (),
     with_packages: Words = (),
     extras: Words = (),
@@ -173,6 +174,7 @@ def plan(
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
     flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
     flags += _to_flags(trust=trust, slurm=slurm)
+    flags += _to_flags(after=after.id if isinstance(after, Run) else after)
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
@@ -192,6 +194,7 @@ def run(
     image: str | None = None,
     input: Words = (),
     exclude_output: Words = (),
+    after: str | Run | None = None,
     allow_host: Words = (),
     with_packages: Words = (),
     extras: Words = (),
@@ -233,6 +236,7 @@ def run(
         if_running: What to do if a run with the same name is still running.
         wait: Waits for a provider to become available.
         detach: Leaves that waiting to the background process, and returns immediately.
+        after: A run, or its name or id. This one waits unbilled for its success, and starts with its files.
         resume: True to resume the previous run, or the name of the run to resume.
         earlier: Resumes from the files that the run saved before a restart.
         previous: Resumes from the save before the newest, for a script that cannot load that one.
@@ -246,6 +250,7 @@ def run(
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
     flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
     flags += _to_flags(trust=trust, slurm=slurm)
+    flags += _to_flags(after=after.id if isinstance(after, Run) else after)
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
@@ -277,6 +282,7 @@ def sweep(
     image: str | None = None,
     input: Words = (),
     exclude_output: Words = (),
+    after: str | Run | None = None,
     allow_host: Words = (),
     with_packages: Words = (),
     extras: Words = (),
@@ -312,6 +318,7 @@ def sweep(
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
     flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
     flags += _to_flags(trust=trust, slurm=slurm)
+    flags += _to_flags(after=after.id if isinstance(after, Run) else after)
     flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
     return [

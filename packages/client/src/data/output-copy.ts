@@ -1,3 +1,4 @@
+import { decodeIndex } from "@dekuper/protocol/internal";
 import {
   FolderTree,
   openIndex,
@@ -7,6 +8,7 @@ import {
   type SourceFile,
   sealIndex,
   type TaskKey,
+  type TreeFile,
   type TreeIndex,
   type TreePart,
 } from "@dekuper/protocol";
@@ -56,10 +58,7 @@ export async function encryptOutputCopy(
   signal?: AbortSignal,
 ): Promise<SavedTrees> {
   const byRank = <Entry extends WithOrigin<{ readonly path: string }>>(entries: readonly Entry[]) =>
-    Map.groupBy(
-      entries.map((entry) => toWorkerEntry(entry, workers)),
-      ({ rank }) => rank,
-    );
+groupByRank(entries, workers);
   const [files, links, folders] = [byRank(copy.files), byRank(copy.links), byRank(copy.folders)];
   const twice = copy.files.filter(({ origin }) => origin?.isTwice);
   const shadowed = byRank([...copy.shadowed, ...twice]);
@@ -113,6 +112,51 @@ export async function encryptOutputCopy(
   }
   return Array.from(trees);
 }
+
+/**
+ * Returns the workers' indexes of a local copy, without reading the files. `sources` has the content of each file that is
+ * still as the run wrote it.
+ */
+export async function listOutputCopy(
+  copy: OutputCopy,
+  workers: number,
+): Promise<{ readonly indexes: readonly (TreeIndex | undefined)[]; readonly sources: ReadonlyMap<TreeFile, SourceFile> }> {
+  const byRank = <Entry extends WithOrigin<{ readonly path: string }>>(entries: readonly Entry[]) => groupByRank(entries, workers);
+  const [files, links, folders] = [byRank(copy.files), byRank(copy.links), byRank(copy.folders)];
+  const shadowed = byRank([...copy.shadowed, ...copy.files.filter(({ origin }) => origin?.isTwice)]);
+  const edited = byRank(copy.edited.map((path) => ({ path, mode: 0, mtime: 0, size: 0 })));
+  const describe = ({ path, mode, mtime, size, work }: Omit<TreeFile, "parts">): TreeFile => ({ path, mode, mtime, size, work, parts: [] });
+  const indexes: (TreeIndex | undefined)[] = [];
+  const sources = new Map<TreeFile, SourceFile>();
+  for (const rank of new Set([files, links, folders, shadowed, edited].flatMap((group) => [...group.keys()]))) {
+    const [shown = [], hidden = []] = [files.get(rank), shadowed.get(rank)];
+    const indexCopy = hidden.find(({ path }) => path === INDEX_COPY_PATH);
+    const index: TreeIndex = indexCopy
+      ? decodeIndex(await indexCopy.read(0, indexCopy.size))
+      : {
+          version: 1,
+          parts: [],
+          files: [...shown, ...(edited.get(rank) ?? [])].map(describe),
+          links: (links.get(rank) ?? []).map(({ path, target, work }) => ({ path, target, work })),
+          folders: (folders.get(rank) ?? []).map(({ path, mode, work }) => ({ path, mode, work })),
+          shadowed: { files: hidden.map((file) => describe({ ...file, work: true })) },
+          skipped: [],
+          unnamed: 0,
+        };
+    for (const [listed = [], found] of [[index.files, shown], [index.shadowed?.files, hidden]] as const) {
+      const byPath = new Map(listed.map((file) => [file.path, file]));
+      for (const { rank: _, ...source } of found) {
+        const file = byPath.get(source.path);
+        if (file !== undefined) sources.set(file, source);
+      }
+    }
+    indexes[rank] = index;
+  }
+  return { indexes: Array.from(indexes), sources };
+}
+
+const groupByRank = <Entry extends WithOrigin<{ readonly path: string }>>(entries: readonly Entry[], workers: number) =>
+  Map.groupBy(entries.map((entry) => toWorkerEntry(entry, workers)), ({ rank }) => rank);
 
 /** Reverses `layoutOf`: returns an entry with its worker's rank and the path that it had on that worker. */
 function toWorkerEntry<Entry extends WithOrigin<{ readonly path: string }>>(entry: Entry, workers: number) {

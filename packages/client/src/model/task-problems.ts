@@ -9,11 +9,16 @@ export interface TaskWarning {
   readonly message: string;
   /** @internal The structured form of `message`, if it mentions a setting. */
   readonly parts?: Message | undefined;
+  /** @internal The file that the warning expects to be missing. */
+  readonly path?: string | undefined;
 }
 
 /** `parts` is not enumerable, so that programs which print or compare warnings see only `kind` and `message`. */
 export const taskWarning = (kind: string, parts: Message): TaskWarning =>
   Object.defineProperty({ kind, message: plainText(parts) }, "parts", { value: parts });
+
+export const aboutPath = (path: string, warning: TaskWarning): TaskWarning =>
+  Object.defineProperty(warning, "path", { value: path });
 
 /** Creates the error for an invalid field in a task file. */
 export function invalidFieldError(field: string, got: string, expected: string): DekuperError {

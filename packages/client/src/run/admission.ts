@@ -5,6 +5,8 @@
  * Otherwise it proposes a new run, lets the user confirm it, and stores a record for a supervisor to order. A lock on the
  * task's name keeps two processes from doing this at once, unless the user has asked for both runs.
  */
+import { withPredecessors } from "./after/at-admission.ts";
+import { withEarlierFileWarnings } from "./after/earlier-files.ts";
 import { DekuperError, taskIdOf } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
@@ -58,7 +60,7 @@ export async function propose(
   options: RunOptions,
   trials = 1,
 ): Promise<Proposal> {
-  const submission = withTrustOption(given, options);
+  const [submission] = withPredecessors(account, [withTrustOption(given, options)], options) as [Submission];
   const task = await submission.load(account.access(), undefined);
   const entry = { submission, task };
   const runs = await listRelevantRuns(account, [entry], options, false);
@@ -83,7 +85,7 @@ export async function admit(
   given: readonly Submission[],
   options: RunOptions,
 ): Promise<RunHandle[]> {
-  const submissions = given.map((submission) => withTrustOption(submission, options));
+  const submissions = withPredecessors(account, given.map((submission) => withTrustOption(submission, options)), options);
   const readRecords = () =>
     account.recent(
       (heads) =>
@@ -275,14 +277,15 @@ async function proposeNew(
   const start: StartingPoint = options.resume
     ? await prepareResume(account, runs, entry, options)
     : { access: account.access(), task };
-  const waits = mayWait(submission, options);
+  const waits = mayWait(submission, start.task, options);
+ const advised = await withEarlierFileWarnings(account, start.task, submission.origin);
   await reportActivity(options, "asking providers");
   const proposing = (own: PreparedTask) =>
     proposeOrder(account, start.access, own, { stopped, trials, waits, signal: options.signal });
   const [proposal, unused] = await Promise.all([
     options.managed
-      ? proposeManaged(account.access(), start.task, options, proposing)
-      : proposing(start.task),
+      ? proposeManaged(account.access(), advised, options, proposing)
+      : proposing(advised),
     options.resume || submission.trial
       ? undefined
       : findResumableRun(account, runs, task.spec.name, submission),
@@ -292,8 +295,8 @@ async function proposeNew(
   return { ...start, task: proposal.task, proposal: { ...proposal, problem, resume: start.resume, unused } };
 }
 
-const mayWait = ({ trial }: Pick<Submission, "trial">, { wait, managed }: RunOptions): boolean =>
-  wait === true || managed === true || trial !== undefined;
+const mayWait = ({ trial }: Pick<Submission, "trial">, { inheritance }: PreparedTask, { wait, managed }: RunOptions): boolean =>
+  wait === true || managed === true || trial !== undefined || inheritance?.isPending === true;
 
 async function requireFolder(
   account: Account,
@@ -373,7 +376,7 @@ async function recordNewRun(
   const { warm, stopped, price, isWaiting } = proposal;
   const id = taskIdOf(access.market.network.deployment, addressOf(access), task.order);
   const inputs = shared?.inputs ?? id;
-  const waits = !warm && mayWait({ trial }, options);
+  const waits = !warm && mayWait({ trial }, task, options);
   const record = await account.create(
     newRecord({
       id,
@@ -407,7 +410,7 @@ async function recordNewRun(
     source && inputs === id ? () => files.dropInputs(id).then(() => files.saveInputs(id, source)) : undefined;
   const copying = copy && (waits ? copy() : copyInputsOrReport(account, record, copy, options.onEvent));
   if (shared) shared.inputs = inputs;
-  const isAtOnce = !isWaiting && stopped.length === 0 && !trial && !managed;
+  const isAtOnce = !isWaiting && stopped.length === 0 && !trial && !managed && !task.inheritance?.isPending;
   const submitted = waits && !isAtOnce ? undefined : { task, offers: isAtOnce ? proposal.offers : undefined };
   const handle = new RunHandle(account, record.id, options, {
     isNew: true,

@@ -1,4 +1,5 @@
 /** Decides whether each submitted task follows an existing run, replaces one, or starts a new one. */
+import { awaitedRuns } from "./after/predecessor.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
 import { unfinishedRun } from "./earlier-run.ts";
@@ -34,8 +35,10 @@ export async function decideAdmission(
   for (const { submission, task } of entries) {
     const { trial } = submission;
     const namesakes: Namesake[] = [];
+    // A run of the same name that the task follows is no rival.
+ const awaited = awaitedRuns(runs, task.spec).filter(({ name }) => name === task.spec.name);
     for (const { run } of given === "both" && !trial ? [] : namesakesOf(runs, task.spec.name))
-      namesakes.push({ run, work: await compareWork(account, run.record, task, signal) });
+if (!awaited.includes(run)) namesakes.push({ run, work: await compareWork(account, run.record, task, signal) });
     const [first, ...rest] = namesakes;
     const same = namesakes.find(({ work }) => work === "same");
     if (trial && same) found.push({ follows: same.run, isSame: true });
@@ -51,7 +54,7 @@ export async function decideAdmission(
       found.push(
         follows
           ? { follows, isSame: true, isLost: last?.is === "lost", isDone: done !== undefined }
-          : { isAdded: given === "both" },
+          : { isAdded: given === "both" || awaited.length > 0 },
       );
     }
   }

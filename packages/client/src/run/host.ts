@@ -109,6 +109,13 @@ export interface DeliveryOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** A file of a result. `path` is relative to the working folder, or begins with `/output/`. */
+export interface WrittenFile {
+ readonly path: string;
+ /** Unix time, milliseconds. */
+ readonly mtime: number;
+}
+
 /** Local storage for the inputs, outputs, checkpoints and logs of runs. */
 export interface HostFiles extends InputEncryptionOptions {
   /** True if processes do not share their copies, so even a process that only watches a run must make its own. */
@@ -121,6 +128,8 @@ export interface HostFiles extends InputEncryptionOptions {
   output(record: RunRecord, folder?: string): Promise<ResultSink>;
   /** Returns what has been written to the `output` sink so far. */
   outputCopy: (record: RunRecord) => ReturnType<NonNullable<ResultSink["copy"]>>;
+  /** @internal Lists the files in the `output` sink quickly. For a very large result, it may look only for the `wanted` paths. */
+  writtenFiles?(record: RunRecord, wanted: readonly string[]): Promise<WrittenFile[]>;
   checkpoints(record: RunRecord): Checkpoints;
   /** Deletes all of a run's checkpoints, the second newest, or only the leftovers of an interrupted copy. */
   dropCheckpoints?(record: RunRecord, which: "all" | "previous" | "partial"): Promise<void>;

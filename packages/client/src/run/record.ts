@@ -54,7 +54,7 @@ export type Amount = string;
 /** A task as it was submitted. It is enough to order the task again, without its file. */
 export interface StoredTask
   extends ClientSettings,
-    Pick<PreparedTask, "prepaid" | "sizing" | "secrets" | "sources" | "hubLogin"> {
+    Pick<PreparedTask, "prepaid" | "sizing" | "secrets" | "sources" | "hubLogin" | "inheritance"> {
   readonly spec: TaskSpec;
   readonly rateCap?: Amount | undefined;
   readonly budget?: Amount | undefined;
@@ -75,6 +75,8 @@ export interface Origin {
   readonly root?: string | undefined;
   /** The command line that repeats a run started without a task file, including its flags. */
   readonly again?: string | undefined;
+  /** @internal The flags that changed the task, by their names in the command's options. Secret variables have no value. */
+  readonly flags?: Readonly<Record<string, unknown>> | undefined;
   /** The user's working directory when the run was submitted. */
   readonly startedIn?: string | undefined;
   /** The id of the draft in the web app. */

@@ -1,4 +1,5 @@
 /** Finds what a new run can start from: one of its project's kept machines, or the saved work of an earlier run. */
+import { withEarlierFileWarnings } from "./after/earlier-files.ts";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
 import { poll } from "../base/polling.ts";
@@ -61,7 +62,7 @@ export async function proposeWarmMachine(
 ): Promise<(StartingPoint & { readonly proposal: Proposal }) | undefined> {
   for (const listed of runs) {
     const { record: stale, isActive, consumer } = listed;
-    if (options.managed) break;
+    if (options.managed || read.inheritance?.isPending) break;
     if (!isActive || stale?.run?.spec.keep === undefined) continue;
     const { root } = submission.origin;
     if (!belongsToProject(stale, submission.origin) && (root === undefined || stale.origin.root !== root))
@@ -86,7 +87,8 @@ export async function proposeWarmMachine(
       continue;
     }
     try {
-      const proposal = await proposeRerun(account, access, task, run, trust);
+const advised = await withEarlierFileWarnings(account, task, submission.origin, kept.taskId);
+      const proposal = await proposeRerun(account, access, advised, run, trust);
       return { access, task: proposal.task, proposal };
     } catch (error) {
       if (!isMachineGone(error)) throw error;

@@ -15,7 +15,7 @@ const MAX_STORED_PATHS = 100;
 
 /** Converts a task to its stored form. `inputs` is the id of the host's copy of the task's files. */
 export function storedTaskOf(task: PreparedTask, inputs: Hex): StoredTask {
-  const { spec, sizing, prepaid, secrets, sources, project, hubLogin } = task;
+  const { spec, sizing, prepaid, secrets, sources, project, hubLogin, inheritance } = task;
   return {
     ...pickClientSettings(task),
     spec,
@@ -23,6 +23,7 @@ export function storedTaskOf(task: PreparedTask, inputs: Hex): StoredTask {
     prepaid,
     secrets,
     sources,
+    ...(inheritance && { inheritance }),
     ...(hubLogin && { hubLogin: { endpoint: hubLogin.endpoint, token: hubLogin.token } }),
     rateCap: task.rateCap?.toString(),
     budget: task.budget?.toString(),

@@ -25,6 +25,11 @@ export interface Submission {
 export interface RunOptions extends ConfirmCallbacks, ControllerSettings {
   /** Resumes from the newest work saved by a run of the same name and project. A string selects the run by name or id. */
   readonly resume?: boolean | string | undefined;
+  /**
+   * Starts with the files of the run with this name or id, instead of the task file's `after`. If that run is still going, this one
+   * waits unbilled, and is ordered only after a success.
+   */
+  readonly after?: string | undefined;
   /** With `resume`, uses the snapshot that the run saved before its commands were restarted. */
   readonly earlier?: boolean | undefined;
   /** With `resume`, goes back to the save before the newest, for a script that cannot load that one. */

@@ -48,7 +48,7 @@ import { moveEndedSite, moveSite, replaceLostProvider, unassignSites } from "./s
 import { extend, MOVE_UNCONFIRMED_ERROR, stop, withSettledRequest } from "./steps/requests.ts";
 import { withLegacyTask } from "./stored-task.ts";
 import { awaitTrialSlot } from "./trial-limit.ts";
-import { describeWait } from "./waiting.ts";
+import { describeAwaited, describeWait, isAwaitingRun } from "./waiting.ts";
 
 /** These steps change a run's leases, so only one process may take them at a time. A stop request aborts them. */
 const LEASE_CHANGING_STEPS: readonly Step["kind"][] = [
@@ -435,11 +435,11 @@ export class Supervisor {
     } else if (isRepeated) {
       const activity =
         step.kind === "hire"
-          ? "waiting for a free provider"
+          ? `waiting for ${describeAwaited(record)}`
           : isSearch
             ? "looking for another provider"
             : "trying again";
-      this.#emit({ kind: "activity", doing: activity, detail: describeWait(error, account.now()) });
+      this.#emit({ kind: "activity", doing: activity, detail: isAwaitingRun(error) ? "unbilled" : describeWait(error, account.now()) });
     }
     const { condition } = record.retries[key] ?? {};
     if (isSearch && error.code === "INSUFFICIENT_FUNDS") {

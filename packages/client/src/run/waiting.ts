@@ -5,6 +5,17 @@ import { isPreemption } from "../model/ends.ts";
 import type { StoredError } from "../model/stored-error.ts";
 import { type RunRecord, unassignedSitesOf } from "./record.ts";
 
+/** The `reason` of the error with which a launch waits for the run in the task's `after`. */
+export const AWAITS_RUN = "awaits-run";
+
+export const isAwaitingRun = ({ details }: StoredError): boolean => details.reason === AWAITS_RUN;
+
+/** Says what a run that has not been ordered waits for. */
+export function describeAwaited(record: RunRecord | undefined): string {
+  const { isPending, label } = record?.task?.inheritance ?? {};
+  return isPending ? `${label} to succeed` : "a free provider";
+}
+
 /** Says when a failed search expects room, if its providers know. `now` is Unix time. */
 export function describeExpectedRoom({ details }: StoredError, now: number): string | undefined {
   const minutes = Math.ceil((Number(details.freeAt) - now) / 60);

@@ -10,6 +10,8 @@ import { type ProviderChoice, providerChoiceOf } from "../model/provider-choice.
 import { resolveWebhookUrl } from "./webhook.ts";
 
 export interface ClientSettings {
+  /** The name or id of the run with whose files the task starts. */
+  readonly after?: string | undefined;
   /** Which providers may run the task. Default: all. */
   readonly choice?: ProviderChoice | undefined;
   /** The bucket or repository that gets a copy of the result. */
@@ -28,6 +30,7 @@ export const copyTargetOf = ({ output }: TaskFile): string | undefined =>
 const SETTING_READERS: {
   readonly [Name in keyof ClientSettings]-?: (file: TaskFile, env?: Environment) => ClientSettings[Name];
 } = {
+  after: ({ after }) => after,
   choice: (file) => providerChoiceOf(file),
   copyTo: copyTargetOf,
   publicLog: ({ output }) => output?.publicLog,

@@ -4,6 +4,7 @@
  * are compared by content.
  */
 
+import { isInherited } from "@dekuper/protocol/internal";
 import {
   type Digest,
   encodeSpec,
@@ -53,7 +54,7 @@ function hasEqualSpec(left: Work, right: Work): boolean {
     inputFiles: _files,
     ...spec
   }: TaskSpec) => {
-    const { providers, ...others } = spec;
+    const { providers, inherits, runInputs = [], ...others } = spec;
     const isVague = spec.minProviders !== undefined;
     return bytesToHex(
       encodeSpec({
@@ -61,6 +62,8 @@ function hasEqualSpec(left: Work, right: Work): boolean {
         ...(providers === undefined || isVague ? {} : { providers }),
         // Each release has its own installer.
         ...(spec.setup !== undefined && { setup: withoutInstaller(spec.setup) }),
+        ...(inherits && { inherits: { run: inherits.run } }),
+ runInputs: runInputs.filter((input) => !isInherited(input)),
         env: withoutMaskingVariables(spec.env),
         salt: zeroHash,
         inputBytes: 0,

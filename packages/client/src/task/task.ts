@@ -4,6 +4,7 @@
  * optional features that the task uses, so that only nodes which support them accept it.
  */
 
+import type { Inheritance } from "../model/inheritance.ts";
 import {
   DekuperError,
   encodeSpec,
@@ -85,6 +86,8 @@ export interface PreparedTask extends ClientSettings {
   readonly borrowed?: readonly TreePart[] | undefined;
   /** @internal The inputs from buckets and earlier runs, kept so that `signInputs` and `borrowed` can be rebuilt. */
   readonly sources?: readonly { readonly from: string; readonly to?: string | undefined }[] | undefined;
+  /** @internal Set once admission has found the run that `after` names. */
+  readonly inheritance?: Inheritance | undefined;
   /** @internal The result folders of earlier runs from which local inputs come. */
   readonly resultFolders?: readonly { readonly path: string; readonly salt?: Hex | undefined }[] | undefined;
   /** The caches and volumes that the task shares with other runs, if any. */

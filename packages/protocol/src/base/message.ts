@@ -20,6 +20,7 @@ export type SettingName =
   | "workers"
   | "budget"
   | "image"
+  | "after"
   | "network"
   | "inputs";
 

@@ -276,8 +276,8 @@ export const taskFileSchema = z
         "The provider caches the inputs, the installed environment and the downloads of pip, uv and Hugging Face for the project's next run, encrypted. Default: true.",
       ),
     after: z
-      .string(RUN_REFERENCE)
-      .regex(/^[a-z0-9][a-z0-9-]{0,79}$/, RUN_REFERENCE)
+      .string("expected the name or id of a run")
+      .regex(/^[a-z0-9][a-z0-9-]{0,79}$/, "expected the name or id of a run")
       .optional()
       .describe(
         "The name or id of a run. The task waits unbilled until that run has succeeded, and starts with its files in the working folder and /output.",

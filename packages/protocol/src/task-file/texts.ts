@@ -4,7 +4,7 @@ import { parseYaml } from "./parse.ts";
 import type { TaskFileProblem } from "./problem.ts";
 
 /** Fields whose values are always strings, even if YAML would read something else. */
-const STRING_FIELDS: ReadonlySet<string | undefined> = new Set(["name", "command", "setup"]);
+const STRING_FIELDS: ReadonlySet<string | undefined> = new Set(["name", "after", "command", "setup"]);
 const SCRIPT_FIELDS: ReadonlySet<string> = new Set(["command", "setup"]);
 
 /** Matches the `A: ` of an `A: 1` item in a list of environment variables. */

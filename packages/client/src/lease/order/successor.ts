@@ -139,8 +139,10 @@ export async function planSuccessor(
   const mostRate = task.rateCap ?? (task.budget === undefined ? MAX_PRICE_FACTOR * firstRate : undefined);
   // The successor's workers must not be larger than in the first order, because download limits are based on that size.
   const before = { ...buildSize((kind) => run.spec.resources[kind]), isOld: old.fit?.oldCuda !== undefined };
+  // Inherited files have other trees once they come from the user's copy.
+  const { inherits, runInputs } = task.spec;
   return {
-    spec: withCompatibleTorch({ ...spread, duration, after: predecessorOf(run, old) }, run.leases),
+    spec: withCompatibleTorch({ ...spread, ...(inherits && runInputs && { runInputs }), duration, after: predecessorOf(run, old) }, run.leases),
     limits: {
       budget,
       rateCap: remainingLimit(mostRate, totalRateOf(going)),

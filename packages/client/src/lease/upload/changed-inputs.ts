@@ -1,4 +1,4 @@
-import type { Digest, FolderTree, TaskSpec } from "@dekuper/protocol";
+import type { Digest, FolderTree, SourceFile, TaskSpec } from "@dekuper/protocol";
 import type { InputDigests, KnownRun } from "../../model/run.ts";
 import { withInputLayoutOfRun } from "../../task/same-work.ts";
 import type { PreparedTask } from "../../task/task.ts";
@@ -36,26 +36,31 @@ export async function changedInputs(
   signal?: AbortSignal,
 ): Promise<readonly string[]> {
   const { spec, inputs } = task;
-  const before = earlier.spec && remoteInputVersions(earlier.spec);
-  const changed = [...remoteInputVersions(spec)].flatMap(([to, from]) =>
-    before && before.get(to) !== from ? to : [],
-  );
+  const changed = changedRemoteInputs(spec, earlier.spec);
   if (inputs === undefined) return changed;
   const same =
     earlier.spec && (await withInputLayoutOfRun({ ...earlier, spec: earlier.spec }, task, signal)).inputs;
   if (same && (await same.sealed(signal)).content === earlier.inputs?.content) return changed;
+  const isChanged = inputComparer(inputs, earlier, orderedAt);
+  for (const file of inputs.files) if (await isChanged(file)) changed.push(file.path);
+  return changed;
+}
+
+/** Returns a function that tells whether one file counts among the `changedInputs`. */
+export function inputComparer(inputs: FolderTree, earlier: Pick<KnownRun, "spec" | "inputs">, orderedAt: number): (file: SourceFile) => Promise<boolean> {
   const hadNone = earlier.spec !== undefined && earlier.inputs === undefined;
   const { digests = [], isComplete = hadNone } = earlier.inputs?.files ?? {};
   const known = new Map(digests);
-  for (const file of inputs.files) {
+  return async (file) => {
     const digest = known.get(file.path);
-    const isChanged =
-      digest === undefined
-        ? isComplete || file.mtime > orderedAt
-        : digest !== truncateDigest(await inputs.digestOf(file));
-    if (isChanged) changed.push(file.path);
-  }
-  return changed;
+    return digest === undefined ? isComplete || file.mtime > orderedAt : digest !== truncateDigest(await inputs.digestOf(file));
+  };
+}
+
+/** Returns the paths of the inputs that nodes fetch, and that an earlier task had in another version or not at all. */
+export function changedRemoteInputs(spec: TaskSpec, earlier: TaskSpec | undefined): string[] {
+  const before = earlier && remoteInputVersions(earlier);
+  return [...remoteInputVersions(spec)].flatMap(([to, from]) => (before && before.get(to) !== from ? to : []));
 }
 
 /** Returns the versions of the inputs that nodes fetch, by their path below /input. */

@@ -1,3 +1,4 @@
+import { listWrittenFiles } from "../written-files.ts";
 import { readFile, rm } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
@@ -98,6 +99,7 @@ export function createDiskFiles(state: string, store: RecordStore, env: Env): Ho
         ? undefined
         : readOutputCopy(folder);
     },
+    writtenFiles: async ({ folder }, wanted) => (folder === undefined ? [] : listWrittenFiles(folder, wanted)),
     checkpoints: (record) => (site) => checkpointsOf(record, site),
     dropCheckpoints: async (record, which) => {
       if (which === "all") return removeCopy(checkpointsFolder(state, record));

@@ -19,7 +19,7 @@ import type { PreparedTask } from "../../task/task.ts";
 import { REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import type { Account, AccountSigner } from "../account.ts";
 import { fetchNote } from "../note.ts";
-import type { RunRecord } from "../record.ts";
+import { type RunRecord, runOf } from "../record.ts";
 import { loadSelectedRecords } from "../record-heads.ts";
 import { holderIn, ownHoldersOf } from "./recorded.ts";
 
@@ -157,7 +157,17 @@ export async function traceStartingFiles(
     ...runInputIdsOf(task).map((id) => traced(context, `the result of run ${id.slice(0, 10)}`, [id])),
     ...(task.resultFolders ?? []).map(({ path, salt }) => traceResultFolder(context, path, salt)),
   ]);
-  return [...files, ...(await traceVolumes(context, task.project?.named ?? []))];
+  return [...files, ...(await traceInherited(context, task)), ...(await traceVolumes(context, task.project?.named ?? []))];
+}
+
+/** Traces the files that a task inherits. A run that still waits has none yet, so its successor traces them again at its launch. */
+export async function traceInherited(context: TraceContext, { spec, inheritance }: PreparedTask): Promise<LoadedFiles[]> {
+  const id = spec.inherits?.run;
+  if (id === undefined) return [];
+  const source = `the files of ${inheritance?.label}`;
+  const record = await context.account.host.store.load(id);
+  const isWaiting = record !== undefined && runOf(record) === undefined;
+  return [isWaiting ? { source, holders: record.heldBy ?? [] } : await traced(context, source, [id])];
 }
 
 /** A folder that was moved or copied is recognized by its salt, which all runs that resume from each other share. */

@@ -3,12 +3,13 @@
 import { type Address, type Hex, isAddress } from "viem";
 import { type AnsweredExposure, describeExposure, type Holder, mergeHolders } from "../../model/exposure.ts";
 import { credentialsOf, hasBucketAccess, type TaskSecrets } from "../../task/env/credentials.ts";
-import type { RunRecord } from "../record.ts";
+import type { RunRecord, StoredTask } from "../record.ts";
 
 /** Lists what a provider of this task could misuse. */
-export const exposedBy = (task: TaskSecrets): string[] => [
+export const exposedBy = (task: TaskSecrets & Pick<StoredTask, "inheritance" | "choice">): string[] => [
   ...credentialsOf(task),
   ...(hasBucketAccess(task) ? ["presigned URLs for your bucket"] : []),
+  ...(task.inheritance && (task.inheritance.guardsSecrets || task.choice?.trust) ? [`the encryption key of ${task.inheritance.label}`] : []),
 ];
 
 export const holderIn = ({ task, run }: RunRecord, node: Address): Holder => ({

@@ -1,5 +1,6 @@
 /** Finds a run's current conditions: those of its duties, and those of the steps that its supervisor keeps retrying. */
 
+import { isAwaitingRun } from "../waiting.ts";
 import {
   type Condition,
   conditionOf,
@@ -50,7 +51,7 @@ export function withStepCondition(
   const isQueued =
     error.code === "NO_NODE_FITS" &&
     (type === "launch" || (type === "replacement" && error.details.isForNow));
-  if (type === undefined || isQueued) return retry;
+  if (type === undefined || isQueued || isAwaitingRun(error)) return retry;
   const isFinal = againAt === undefined;
   // Any other step that is given up ends the run or refuses a request, with the error as the reason.
   const isReported = isFinal

@@ -5,6 +5,7 @@
  * whichever process made it.
  */
 
+import { isAwaitingRun } from "../waiting.ts";
 import { leaseKey } from "../../model/run.ts";
 import type { RunLogEntry, RunRecord, RunRequest } from "../record.ts";
 
@@ -51,6 +52,7 @@ export function describeChanges(before: RunRecord | undefined, after: RunRecord)
       const known = before?.retries[key];
       const isRepeat =
         known?.error.message === error.message && (againAt !== undefined || known.tries === tries);
+      if (isAwaitingRun(error)) return !isRepeat && error.message;
       const [kind, id] = key.split(" ");
       const step = after.wishes.find((request) => request.id === id)?.kind ?? kind;
       return (

@@ -1,3 +1,4 @@
+import { inheritFiles, requirePredecessor } from "./inherit.ts";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { endedBecause } from "@dekuper/protocol/internal";
 import { readMinedOrders } from "../../chain/runs.ts";
@@ -26,18 +27,21 @@ import { orderOptionsFor, type StepContext, type SubmittedTask, withoutPendingOr
 
 /** Sends a run's first order, or starts it on a kept machine. `isHeir` is true if another process showed the user the price. */
 export async function launch(
-  context: StepContext,
+  planned: StepContext,
   submitted: SubmittedTask | undefined,
   isHeir: boolean,
 ): Promise<void> {
-  const { account, access, record, signal } = context;
-  let task =
+  const { account, access, record, signal } = planned;
+  const chain = await requirePredecessor(planned);
+  const loaded =
     submitted?.task ??
-    (await withSavedWork(context, await restoreTask(account, await account.reveal(record), signal)));
+    (await withSavedWork(planned, await restoreTask(account, await account.reveal(record), signal)));
+  const { context, attach, task: sized } = await inheritFiles(planned, loaded, chain);
+  let task = sized;
   // Locate the volumes again: a run that was just replaced, or that ran in the meantime, may have saved one.
   if (submitted?.offers === undefined) task = await locateVolumes(task, { ...access, signal });
   if (record.reuses !== undefined)
-    return launchOnKeptMachine(context, task, await account.load(record.reuses), isHeir);
+    return launchOnKeptMachine(context, await attach(task), await account.load(record.reuses), isHeir);
   // A waiting or background run cannot prompt the user, so the price that was shown is its limit.
   if (record.terms?.waits || (isHeir && context.confirmRate === undefined))
     task = withAgreedRate(task, record);
@@ -53,7 +57,7 @@ export async function launch(
     );
     if (others.length > 0) throw new RunExists(others, true);
   };
-  await startRun({ ...orderOptionsFor(context, "first", task, guard), offers });
+  await startRun({ ...orderOptionsFor(context, "first", await attach(task), guard), offers });
   await context.update((now) => ({ ...now, pending: undefined }));
 }
 

@@ -1,3 +1,4 @@
+import { inheritFiles, requirePredecessor } from "./inherit.ts";
 import { DekuperError, isDekuperError, KEPT_SECONDS, ranksOfSite } from "@dekuper/protocol";
 import { readMinedOrders } from "../../chain/runs.ts";
 import { allowedSecondsOf } from "../../chain/time-limit.ts";
@@ -59,7 +60,9 @@ async function prepareRelocation(
 ): Promise<{ run: Run; task: PreparedTask }> {
   const { account, watch, signal } = context;
   const record = await account.reveal(context.record);
-  const task = await withoutRefusedNodes(context, await restoreTask(account, record, signal));
+  const stored = await withoutRefusedNodes(context, await restoreTask(account, record, signal));
+  const inheriting = await inheritFiles(context, stored, await requirePredecessor(context));
+  const task = await inheriting.attach(inheriting.task);
   const own = requireStage("launched", record).run;
   // An order that was adopted from the chain does not list its inputs.
   const inputs = own.inputs ?? (record.controller && (await recordedInputs(task, leaseAt(own, site))));

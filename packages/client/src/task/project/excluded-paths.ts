@@ -1,7 +1,7 @@
 import type { SourceFolder } from "@dekuper/protocol";
 import { baseNameOf, folderAndAncestors, folderOf, normalizePath } from "../../base/paths.ts";
 import { shellQuoted } from "../../base/shell-syntax.ts";
-import type { TaskWarning } from "../../model/task-problems.ts";
+import { aboutPath, type TaskWarning } from "../../model/task-problems.ts";
 import { MAX_SOURCE_BYTES } from "../command/script-search.ts";
 import { readCommandSources } from "../command/sources.ts";
 import { isKeyPath } from "../inputs/key-files.ts";
@@ -72,5 +72,5 @@ export async function excludedPathWarnings(
       : `${typed(first)} and ${found.length - 1} more, which are`;
   const remedy = inTerminal ? `--input ${input}` : `${input} by itself`;
   const message = `The code names ${paths} not uploaded. If the run reads that, add ${remedy}.`;
-  return [{ kind: "excluded-path-named", message }];
+  return [aboutPath(first, { kind: "excluded-path-named", message })];
 }

@@ -7,7 +7,7 @@ import { msg, setting } from "@dekuper/protocol/internal";
 import { baseNameOf } from "../../base/paths.ts";
 import { argumentsOf, parseShell } from "../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
-import { taskWarning } from "../../model/task-problems.ts";
+import { aboutPath, taskWarning } from "../../model/task-problems.ts";
 import { missingLoginWarnings } from "../command/missing-logins.ts";
 import { MAX_SOURCE_BYTES } from "../command/script-search.ts";
 import { readCommandSources } from "../command/sources.ts";
@@ -43,7 +43,7 @@ export async function findMistakes(
       ),
     ),
     ...(isMistyped
-      ? [{ kind: "path-missing", message: `command: ${first} is not among the files. Is it mistyped?` }]
+      ? [aboutPath(first, { kind: "path-missing", message: `command: ${first} is not among the files. Is it mistyped?` })]
       : []),
     ...missingPipInstallWarnings(setup),
     ...(await missingLoginWarnings(command, setup, env, inputs)),

@@ -1,6 +1,6 @@
 import { folderOf, joinPaths } from "../../base/paths.ts";
 import { shellQuoted } from "../../base/shell-syntax.ts";
-import type { TaskWarning } from "../../model/task-problems.ts";
+import { aboutPath, type TaskWarning } from "../../model/task-problems.ts";
 import { isKeyPath } from "../inputs/key-files.ts";
 import type { ProjectFiles } from "../inputs/project-files.ts";
 
@@ -87,7 +87,7 @@ export async function resolveCommandPaths(
         SCRIPT_OR_CONFIG_PATH.test(value) &&
         (await files.read(path, 0)) === undefined
       )
-        warnings.push({ kind: "path-missing", message: `There is no ${value} here. Is it mistyped?` });
+        warnings.push(aboutPath(path, { kind: "path-missing", message: `There is no ${value} here. Is it mistyped?` }));
       if (isInput && path !== "" && !isKeyPath(path, false)) named.push({ path, isIgnored });
     } else if (files.locate === undefined || POD_PATH.test(value)) continue;
     else if (isOutput && /^(?!~\/|\/tmp\/)[/~.]/.test(value))

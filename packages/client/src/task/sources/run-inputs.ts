@@ -3,8 +3,6 @@ import {
   type Digest,
   isDekuperError,
   openBundle,
-  openIndex,
-  openRoot,
   partOf,
   type RunInput,
   sealIndex,
@@ -19,8 +17,8 @@ import { listRuns, type NamedRun } from "../../chain/list-runs.ts";
 import type { Market } from "../../chain/market.ts";
 import { saltOf } from "../../data/checkpoint.ts";
 import { checkOnChain, signedResults } from "../../data/fetch-result.ts";
-import { type ChunkedFile, layoutOf, type WorkerData } from "../../data/layout.ts";
-import { contentChunksOf } from "../../data/saved-tree.ts";
+import { type ChunkedFile, layoutOf } from "../../data/layout.ts";
+import { openTree, type SavedTree, type SavedTrees } from "../../data/saved-tree.ts";
 import { OUTPUT_PREFIX } from "../../data/sink.ts";
 import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
 import type { RunStore } from "../../model/run.ts";
@@ -133,15 +131,12 @@ async function findRun(from: string, name: string, earlier: EarlierRuns, own?: s
   });
 }
 
-async function outputAsInput(
-  run: EarlierRun,
-  path: string,
-  to: string | undefined,
+/** Reads the file lists of a run's signed result, by rank. Other nodes can fetch the contents directly from its providers. */
+export async function openResultTrees(
   { market, links, key }: Pick<EarlierRuns, "market" | "links" | "key">,
+  run: EarlierRun,
   signal: AbortSignal,
-): Promise<
-  { readonly input: RunInput; readonly size: number; readonly parts: readonly TreePart[] } | undefined
-> {
+): Promise<{ readonly key: TaskKey | undefined; readonly trees: SavedTrees; readonly round: number | undefined }> {
   const results = await signedResults(market, links, run, signal);
   if (results.length < run.leases.length)
     throw new DekuperError(
@@ -151,8 +146,7 @@ async function outputAsInput(
   await Promise.all(
     results.map(({ lease, result, ...rest }) => checkOnChain(market, lease, result, signal, rest)),
   );
-  const contents = new Map<Digest, TreePart>();
-  const data: WorkerData[] = [];
+  const trees: (SavedTree | undefined)[] = [];
   let taskKey: TaskKey | undefined;
   for (const { site, lease, result, status } of results) {
     const read = (name: Digest) => links.get(lease.node, name, signal);
@@ -163,12 +157,27 @@ async function outputAsInput(
     const { workers } = await openBundle(taskKey, bundle);
     for (const [number, { tree }] of workers.entries()) {
       if (tree === undefined) continue;
-      const index = await openIndex(taskKey, await openRoot(taskKey, tree, read), read);
-      for (const part of contentChunksOf(index, read, { node: lease.node, tree }))
-        contents.set(part.name, part);
-      data.push({ rank: site * workers.length + number, index });
+      const opened = await openTree(taskKey, tree, read, lease.node);
+      // Another key may order the run that gets these chunks: see `RemoteChunk`.
+      const parts = opened.parts.map((part) => ({ ...part, owner: links }));
+      trees[site * workers.length + number] = { ...opened, parts };
     }
   }
+  return { key: taskKey, trees: Array.from(trees), round: results[0]?.round };
+}
+
+async function outputAsInput(
+  run: EarlierRun,
+  path: string,
+  to: string | undefined,
+  owner: Pick<EarlierRuns, "market" | "links" | "key">,
+  signal: AbortSignal,
+): Promise<
+  { readonly input: RunInput; readonly size: number; readonly parts: readonly TreePart[] } | undefined
+> {
+  const { key: taskKey, trees } = await openResultTrees(owner, run, signal);
+  const contents = new Map(trees.flatMap((tree) => tree?.parts ?? []).map((part) => [part.name, part]));
+  const data = trees.map((tree, rank) => ({ rank, index: tree?.index }));
   if (taskKey === undefined) return undefined;
   const place = to || path.split("/").at(-1) || run.name;
   const placed = (at: string): string | undefined => {

@@ -1,0 +1,57 @@
+import { DekuperError } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import { baseNameOf } from "../../base/paths.ts";
+import type { PreparedTask } from "../../task/task.ts";
+import type { Account } from "../account.ts";
+import type { Origin, StoredTask } from "../record.ts";
+import { belongsToProject } from "../saved-work.ts";
+import { type RunOptions, reportActivity, type Submission } from "../submission.ts";
+import { type Chain, openChain, planInheritance } from "./inherit.ts";
+import { loadRun, pickPredecessor } from "./predecessor.ts";
+
+/** Returns submissions whose tasks are pinned to the run that `after` names. The trials of a sweep all follow the same one. */
+export function withPredecessors(account: Account, submissions: readonly Submission[], options: RunOptions): Submission[] {
+  const { signal = new AbortController().signal } = options;
+  const chains = new Map<string, Chain>();
+  return submissions.map((submission) => ({
+    ...submission,
+    load: async (access, salt) => {
+      const { origin } = submission;
+      const loaded = await submission.load(access, salt);
+      const named = options.after ?? loaded.after;
+      const resumed = options.resume ? await findResumedTask(account, loaded, origin, salt) : undefined;
+      const after = named ?? (salt && resumed?.after);
+      if (after === undefined) return loaded;
+      requireUsable(after, options);
+      // Saved work is a difference from the files that its run inherited, so a newer run of that name must not take their place.
+      const pinned = resumed?.after === after ? resumed.spec.inherits?.run : undefined;
+      let chain = chains.get(pinned ?? after);
+      if (chain === undefined) {
+        await reportActivity(options, `looking for the files of ${after}`);
+        const last = pinned ? await loadRun(account, pinned) : pickPredecessor(account, await account.list(), after, loaded, origin);
+        chain = await openChain(account, last, signal);
+        chains.set(pinned ?? after, chain);
+      }
+      const { task, warnings, kept } = await planInheritance(access.key, { ...loaded, after }, chain);
+      const names = new Set([...kept.keys()].map(({ path }) => baseNameOf(path)));
+const mayBeInherited = (path: string) => chain.isPending || names.has(baseNameOf(path));
+const own = loaded.warnings?.filter(({ path }) => path === undefined || !mayBeInherited(path));
+      return { ...task, warnings: [...(own ?? []), ...warnings] };
+    },
+  }));
+}
+
+/** Until the saved work is found and `salt` is known, this assumes that it is the newest run's. */
+async function findResumedTask(account: Account, { spec }: PreparedTask, origin: Origin, salt: Hex | undefined): Promise<StoredTask | undefined> {
+  const ordered = (await account.records()).filter(({ run }) => run !== undefined);
+  return ordered.find((record) => (salt ? record.run?.spec.salt === salt : record.name === spec.name && belongsToProject(record, origin)))?.task;
+}
+
+function requireUsable(after: unknown, { managed }: RunOptions): void {
+  if (typeof after !== "string" || after === "")
+    throw new DekuperError("USAGE", `after: got ${JSON.stringify(after)}, expected the name or id of a run.`);
+  if (managed)
+    throw new DekuperError("USAGE", "A managed run cannot start after another, because its controller cannot reach that run's files.", {
+      hint: "Leave out --managed, or copy the files from the result folder into the project.",
+    });
+}

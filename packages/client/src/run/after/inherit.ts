@@ -1,0 +1,158 @@
+/**
+ * Gives a task the files of the run that its `after` names.
+ *
+ * Admission pins that run and counts the files. Their trees are attached as `runInputs` only for an order, and again for each
+ * later provider: the run may still be going at first, and its provider deletes the result long before a month's training ends.
+ * The choice of files depends only on the results and on the task's inputs, so it is the same each time.
+ */
+
+import { DekuperError, type RunInput, type TreePart } from "@dekuper/protocol";
+import { INHERITED_FOLDER, MAX_INHERITED_TREES } from "@dekuper/protocol/internal";
+import { bytesToHex } from "viem";
+import { entriesOf } from "../../data/saved-tree.ts";
+import { changedRemoteInputs, inputComparer } from "../../lease/upload/changed-inputs.ts";
+import type { Inheritance } from "../../model/inheritance.ts";
+import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
+import { invalidFieldError, type TaskWarning } from "../../model/task-problems.ts";
+import { encryptSpecForOrder, type PreparedTask } from "../../task/task.ts";
+import type { Account } from "../account.ts";
+import type { RunOverview } from "../overview.ts";
+import { hasSecrets } from "../secrets.ts";
+import { Claims, type MergedLayers, mergeLayers, podPathOf } from "./merge.ts";
+import { omissionsOf, warningAbout, widerChoiceWarnings } from "./omissions.ts";
+import { type Ancestor, ancestryOf, describeRun, hasSucceeded, stableIdOf, submittedAt } from "./predecessor.ts";
+import { openResult, type ResultTrees } from "./result-trees.ts";
+
+type OpenedAncestor = Ancestor & { readonly result?: ResultTrees | undefined };
+
+export interface Chain {
+  readonly last: RunOverview;
+  readonly isPending: boolean;
+  /** Oldest first, and including `last`. */
+  readonly ancestors: readonly OpenedAncestor[];
+}
+
+/** Lists the files of a run and of its ancestors. Throws `WRONG_STATE` if it has failed. */
+export async function openChain(account: Account, last: RunOverview, signal: AbortSignal): Promise<Chain> {
+  const isPending = !(await hasSucceeded(account, last, signal));
+  const opening = (await ancestryOf(account, last, signal)).map(async (ancestor) => ({
+    ...ancestor,
+    result: isPending ? undefined : await openResult(account, ancestor.run, signal),
+  }));
+  return { last, isPending, ancestors: await Promise.all(opening) };
+}
+
+export interface InheritingTask<Task> {
+  /** The task with room for the files, which is enough to ask for offers. */
+  readonly task: Task & { readonly inheritance: Inheritance };
+  readonly warnings: readonly TaskWarning[];
+  readonly kept: MergedLayers["kept"];
+}
+
+/** Chooses the files that a task inherits. Throws `INPUT_MISSING` if more are gone than the task has accepted. */
+export async function planInheritance<Task extends PreparedTask>(
+  key: SpendingKey,
+  task: Task,
+  { last, isPending, ancestors }: Chain,
+): Promise<InheritingTask<Task>> {
+  const layers = await Promise.all(ancestors.map((ancestor) => compareInputs(task, ancestor)));
+  const merged = mergeLayers(layers, task.spec.workers);
+  const kept = new Map(merged.kept);
+  const missing: Record<string, number | "all"> = {};
+  const warnings: TaskWarning[] = [];
+  for (const ancestor of ancestors) {
+    const { run, result } = ancestor;
+    warnings.push(...omissionsOf(ancestor, result?.indexes ?? [], task.spec));
+    if (run === last) warnings.push(...widerChoiceWarnings(ancestor, task));
+    const lost = result?.lost.filter((file) => kept.delete(file));
+    if (isPending || lost?.length === 0) continue;
+    const count = lost?.length ?? "all";
+    const id = stableIdOf(run);
+    const accepted = task.inheritance === undefined ? count : (task.inheritance.missing[id] ?? 0);
+    const isAccepted = accepted === "all" || (count !== "all" && count <= accepted);
+    if (!isAccepted || (run === last && count === "all")) throw filesGoneError(run);
+    missing[id] = count;
+    const why = `Its provider does not have the result, and your copy was ${lost ? "changed" : "removed"}.`;
+    warnings.push(
+      ...warningAbout("not-inherited", lost?.map(podPathOf) ?? ["all files"], (list) => `Not inherited from ${run.name}: ${list}. ${why}`),
+    );
+  }
+  warnings.push(
+    ...warningAbout("edit-wins", merged.replaced, (list) => `Your newer edits replace the inherited ${list}.`),
+    ...warningAbout(
+      "inherited-wins",
+      layers.flatMap(({ olderInputs }) => olderInputs),
+      (list) => `The earlier run's work replaces your older ${list}. To use yours, \`touch\` it.`,
+    ),
+    ...warningAbout("not-inherited", merged.contested, (list) => `Several workers wrote ${list}. The versions of workers that this run lacks are not inherited.`),
+  );
+  const files = [...kept].flatMap(([entry, rank]) => ("size" in entry ? { size: entry.size, rank } : []));
+  const sizeOf = (some: typeof files) => some.reduce((sum, { size }) => sum + size, 0);
+  const shared = files.filter(({ rank }) => rank === undefined);
+  // Without any input bytes, the command would not start in /input.
+  const bytes = Math.max(1, sizeOf(shared));
+  const guardsSecrets = ancestors.some(({ run: { record } }) => {
+    const known = record?.task ?? record?.run;
+    return known === undefined || hasSecrets(known) || known.spec.runInputs?.some(({ to }) => to !== INHERITED_FOLDER);
+  });
+  const spec = {
+    ...task.spec,
+    needs: [...new Set([...(task.spec.needs ?? []), "inherit"])],
+    inputBytes: task.spec.inputBytes - (task.inheritance?.bytes ?? 0) + bytes,
+    inherits: { run: stableIdOf(last), ancestors: ancestors.map(({ run }) => run.id) },
+  };
+  const inheritance = { label: describeRun(last), isPending, files: shared.length, bytes, missing, guardsSecrets };
+  return { task: { ...task, ...(await encryptSpecForOrder(key, spec, task.prepaid)), inheritance }, warnings, kept };
+}
+
+/** Finds the inputs that differ from a run's own and collide with its result. As in a resume, only those newer than the run win. */
+async function compareInputs(task: PreparedTask, { run, spec, result }: OpenedAncestor) {
+  const { inputs } = task;
+  const { indexes = [] } = result ?? {};
+  const written = new Claims();
+  for (const entry of indexes.flatMap((index) => (index ? entriesOf(index) : [])))
+    if (entry.work) written.add(entry.path, "size" in entry || !("mode" in entry));
+  const launchedAt = submittedAt(run);
+  const isChanged = inputs && inputComparer(inputs, run.record?.run ?? {}, launchedAt);
+  const newerInputs = changedRemoteInputs(task.spec, spec);
+  const olderInputs: string[] = [];
+  for (const file of inputs?.files ?? [])
+    if (written.collides(file.path) && (await isChanged?.(file)))
+      (file.mtime > 0 && file.mtime <= launchedAt ? olderInputs : newerInputs).push(file.path);
+  return { indexes, newerInputs, olderInputs };
+}
+
+/** Adds the trees of the chosen files to a task. This reads the files that come from the user's copy. */
+export async function attachTrees<Task extends PreparedTask>(
+  key: SpendingKey,
+  task: Task,
+  { ancestors }: Chain,
+  kept: MergedLayers["kept"],
+): Promise<Task> {
+  const inherited: RunInput[] = [];
+  const parts: (readonly TreePart[])[] = [task.borrowed ?? []];
+  for (const { result } of ancestors)
+    for (const { key: own, tree } of (await result?.seal(kept, taskKeyOf(key, task.spec.salt))) ?? []) {
+      inherited.push({ tree: tree.root, to: INHERITED_FOLDER, seed: bytesToHex(own.reveal()), salt: own.salt });
+      parts.push(tree.parts);
+    }
+  if (inherited.length === 0) return task;
+  if (inherited.length > MAX_INHERITED_TREES)
+    throw invalidFieldError("after", `files from ${inherited.length} workers`, `at most ${MAX_INHERITED_TREES} in the whole chain`);
+  const spec = { ...task.spec, runInputs: [...(task.spec.runInputs ?? []), ...inherited] };
+  const borrowed = [...new Map(parts.flat().map((part) => [part.name, part])).values()];
+  return { ...task, ...(await encryptSpecForOrder(key, spec, task.prepaid)), borrowed };
+}
+
+function filesGoneError(run: RunOverview): DekuperError {
+  const { folder } = run.record ?? {};
+  return new DekuperError(
+    "INPUT_MISSING",
+    `The files of ${describeRun(run)} are not available: its provider does not answer or has deleted them, and this machine has no complete copy.`,
+    {
+      details: { field: "after", after: run.id },
+      hint: folder === undefined ? "Try again later, or repeat that run." : `Put its result back into ${folder}, or repeat that run.`,
+      retryable: true,
+    },
+  );
+}

@@ -1,0 +1,46 @@
+/** Names what a task does not get from the runs that it follows, and what their copy replaces. */
+
+import type { TaskSpec, TreeIndex } from "@dekuper/protocol";
+import { hasPrivateWork } from "@dekuper/protocol/internal";
+import { describeSkippedFile } from "../../data/layout.ts";
+import { formatPathList } from "../../lease/resume/resume-task.ts";
+import type { TaskWarning } from "../../model/task-problems.ts";
+import type { PreparedTask } from "../../task/task.ts";
+import type { Ancestor } from "./predecessor.ts";
+
+/** Returns a warning about these paths, unless there are none. */
+export const warningAbout = (kind: string, paths: readonly string[], word: (list: string) => string): TaskWarning[] =>
+  paths.length === 0 ? [] : [{ kind, message: word(formatPathList([...new Set(paths)])) }];
+
+/** Lists what a run has written outside its result. `indexes` is empty while it is still going. */
+export function omissionsOf({ run, spec }: Ancestor, indexes: readonly (TreeIndex | undefined)[], own: TaskSpec): TaskWarning[] {
+  const present = indexes.filter((index) => index !== undefined);
+  const skipped = present.flatMap(({ skipped, podOnly, shadowed }) => {
+    const restored = [podOnly?.links, podOnly?.aliases, shadowed?.links, shadowed?.files];
+    const paths = new Set(restored.flatMap((entries = []) => entries.map(({ path }) => path)));
+    return skipped.filter(({ path }) => !paths.has(path));
+  });
+  const volumes = spec?.volumes?.filter((name) => !own.volumes?.includes(name)) ?? [];
+  const omitted = [
+    run.record?.saved?.hasCheckpoint && "its CHECKPOINT_DIR",
+    present.some(hasPrivateWork) && "its files in ~ and /tmp",
+    spec?.output.exclude && `${formatPathList(spec.output.exclude)} (excluded from its output)`,
+    ...[...Map.groupBy(skipped, describeSkippedFile)].map(
+      ([reason, entries]) => `${formatPathList(entries.map(({ path }) => path))} (${reason})`,
+    ),
+    ...volumes.map((name) => `its volume ${name}`),
+    run.record?.reuses && !spec?.inherits && "possibly what earlier runs left on its kept machine",
+    spec === undefined && "anything that it inherited, because its task is unknown here",
+  ].filter(Boolean);
+  if (omitted.length === 0) return [];
+  return [{ kind: "not-inherited", message: `Not inherited from ${run.name}: ${omitted.join("; ")}.` }];
+}
+
+/** Warns if the earlier run's files were limited to certain providers, and the task names none. */
+export function widerChoiceWarnings({ run }: Ancestor, { choice = {} }: PreparedTask): TaskWarning[] {
+  const before = run.record?.task?.choice ?? {};
+  const dropped = (["only", "never", "region"] as const).filter((name) => before[name] && !choice[name]);
+  if (dropped.length === 0 || choice.only) return [];
+  const message = `${run.name} was limited by \`${dropped.join("` and `")}\`, and this run is not, so other providers may get its files.`;
+  return [{ kind: "wider-choice", message }];
+}

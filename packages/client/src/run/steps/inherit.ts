@@ -1,0 +1,50 @@
+import { DekuperError } from "@dekuper/protocol";
+import { mergeHolders } from "../../model/exposure.ts";
+import type { PreparedTask } from "../../task/task.ts";
+import { attachTrees, type Chain, openChain, planInheritance } from "../after/inherit.ts";
+import { loadRun } from "../after/predecessor.ts";
+import { traceInherited } from "../consent/provenance.ts";
+import { AWAITS_RUN } from "../waiting.ts";
+import { emitMessage, type StepContext } from "./context.ts";
+
+/** Lists the files of the run that this one follows, if any. Throws a retryable error while that run is still going. */
+export async function requirePredecessor({ account, record, signal }: StepContext): Promise<Chain | undefined> {
+  const id = record.task?.spec.inherits?.run;
+  if (id === undefined) return undefined;
+  // A wait may last for weeks, so leave the chain alone while a supervisor keeps the record up to date.
+  const known = await account.host.store.load(id);
+  const isWatched = known && !known.end && !known.controller && (await account.host.locks.supervisorOf(known));
+  const chain = isWatched ? undefined : await openChain(account, await loadRun(account, id), signal);
+  if (chain !== undefined && !chain.isPending) return chain;
+  throw new DekuperError("WRONG_STATE", `${record.task?.inheritance?.label} has not ended yet.`, {
+    details: { reason: AWAITS_RUN },
+    hint: "Nothing is billed until it has succeeded.",
+    retryable: true,
+  });
+}
+
+/**
+ * Makes room in a task for the files of `chain`. Call `attach` once there is a provider, because it may read them all.
+ * The returned context knows every node that has held them.
+ */
+export async function inheritFiles<Task extends PreparedTask>(
+  context: StepContext,
+  given: Task,
+  chain: Chain | undefined,
+): Promise<{ readonly context: StepContext; readonly task: Task; attach(task: Task): Promise<Task> }> {
+  if (chain === undefined) return { context, task: given, attach: async (task) => task };
+  const { key } = context.access;
+  const { task, warnings, kept } = await planInheritance(key, given, chain);
+  const attach = (final: Task) => attachTrees(key, final, chain, kept);
+  if (!given.inheritance?.isPending) return { context, task, attach };
+  for (const { message } of warnings) emitMessage(context, message, true);
+  // The earlier run may have got its provider, or another one, since this run was admitted.
+  const holders = (await traceInherited(context, task)).map((files) => files.holders);
+  const { inheritance, spec: { inputBytes } } = task;
+  const record = await context.update((now) => ({
+    ...now,
+    heldBy: mergeHolders(now.heldBy ?? [], ...holders),
+    task: now.task && { ...now.task, inheritance, spec: { ...now.task.spec, inputBytes } },
+  }));
+  return { context: { ...context, record }, task, attach };
+}
