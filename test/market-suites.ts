@@ -82,6 +82,7 @@ export const marketSuites: readonly Suite[] = [
   eachFile(
     { group: "integration", files: ["test/integration/*.test.ts"], needs: realPods },
     {
+      after: { needs: isolatedLightPods },
       "light-market": { needs: lightPods },
       pace: { needs: lightPods },
       receipts: { needs: lightPods },

@@ -80,23 +80,23 @@ func (f *Folder) recordChanges(paths map[string]bool, isComplete bool) {
 
 func (f *Folder) newListing(options Wish) *listing {
 	l := &listing{
-		opens:          options.Ended,
-		seen:           map[location]bool{},
-		filled:         map[location]bool{},
-		isLeftover:     map[location]bool{},
-		isOutdated:     f.isOutdated,
-		dropBorrowed:   f.dropBorrowed,
-		excluded:       f.excluded.Load(),
-		provenance:     f.provenance,
-		isVolume:       f.isVolume,
-		start:          f.start,
-inheritedOutput: f.inherited.output,
-		foreignFolders: map[string]bool{},
-		changedFolders: map[string]bool{".": true},
+		opens:           options.Ended,
+		seen:            map[location]bool{},
+		filled:          map[location]bool{},
+		isLeftover:      map[location]bool{},
+		isOutdated:      f.isOutdated,
+		dropBorrowed:    f.dropBorrowed,
+		excluded:        f.excluded.Load(),
+		provenance:      f.provenance,
+		isVolume:        f.isVolume,
+		start:           f.start,
+		inheritedOutput: f.inherited.output,
+		foreignFolders:  map[string]bool{},
+		changedFolders:  map[string]bool{".": true},
 	}
 	if began := f.commandBegan.Load(); began != nil && options.Ended {
-l.setupEnded = *began
-}
+		l.setupEnded = *began
+	}
 	if options.WithLeftovers {
 		l.leftovers = f.leftovers
 	}
@@ -260,8 +260,8 @@ func (l *listing) relistEntry(entry location) *listing {
 	isPresent := patch.visitEntry(from, entry.path)
 	switch {
 	case !entry.isWork:
-patch.addDeletedOutput(entry.path)
-case !l.start.has(entry.path):
+		patch.addDeletedOutput(entry.path)
+	case !l.start.has(entry.path):
 	case !isPresent:
 		patch.addIfDeleted(from, entry.path)
 	case l.start[entry.path] != nil && slices.ContainsFunc(l.deleted, entry.isWithin):

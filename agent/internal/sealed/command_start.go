@@ -94,8 +94,8 @@ func (f *Folder) applyPending() ([]*restoredEntry, error) {
 	f.written = nil
 	if f.start == nil {
 		if err := f.placeInherited(root); err != nil {
-return nil, err
-}
+			return nil, err
+		}
 		f.start = scanLayout(source{root, true, f.filled, f.area})
 	}
 	if f.area != nil {

@@ -20,6 +20,7 @@ type scriptPod struct {
 	inputs             Inputs
 	inputsRoot, setup  string
 	output, checkpoint *Folder
+	inherited          []string
 	// node keeps every chunk, whereas a restore deletes those in b.store.
 	node *box
 }
@@ -90,6 +91,13 @@ func (p *scriptPod) restore(folder *Folder, roots []string) {
 	p.supply(func() ([]string, error) { return folder.Restore(p.t.Context(), p.key, p.store, roots) })
 }
 
+func (p *scriptPod) inherit() {
+	for _, root := range p.inherited {
+		p.supply(func() ([]string, error) { return p.output.RestoreInherited(p.t.Context(), p.key, p.store, root, 0) })
+		p.supply(func() ([]string, error) { return p.output.Inherit(p.t.Context(), p.key, p.store, root, 0) })
+	}
+}
+
 // replace starts the command in a new pod.
 func (p *scriptPod) replace(saved podRoots) {
 	p.wipe()
@@ -100,6 +108,7 @@ func (p *scriptPod) replace(saved podRoots) {
 	p.output.AddPrivate(&Area{Name: "home", Dir: p.path("home"), Place: p.path("home")})
 	p.restore(p.checkpoint, saved.checkpoint)
 	p.restore(p.output, saved.output)
+	p.inherit()
 	p.run(p.setup, "work")
 	must(p.t, p.output.RecordCommandStart())
 }
@@ -110,6 +119,7 @@ func (p *scriptPod) rollBack(saved podRoots) {
 	p.restore(p.checkpoint, saved.checkpoint)
 	p.supply(func() ([]string, error) { return p.output.RollBack(ctx, p.key, p.store, saved.output) })
 	p.supply(func() ([]string, error) { return p.output.RestoreInputs(ctx, p.key, p.store, p.inputsRoot, 0) })
+	p.inherit()
 	must(p.t, p.output.RecordCommandStart())
 }
 

@@ -55,9 +55,9 @@ type Folder struct {
 	root           string                  // Of a volume's last tree, which was filled in or sent.
 	entries        map[string]stamped      // Of that tree.
 
-	inherited inheritance
-	inheritedFiles matches // Of all runs in this pod.
-	savedOutput savedPaths // Of the last restore or rollback.
+	inherited      inheritance
+	inheritedFiles matches    // Of all runs in this pod.
+	savedOutput    savedPaths // Of the last restore or rollback.
 }
 
 // NewFolder makes a Folder. A snapshot of a steady folder is void if a file changes under it, even without Freeze.

@@ -2,8 +2,8 @@ package sealed
 
 import (
 	"io/fs"
-"os"
-"path/filepath"
+	"os"
+	"path/filepath"
 	"time"
 )
 

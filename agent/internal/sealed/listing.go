@@ -56,8 +56,8 @@ type listing struct {
 	isVolume bool
 
 	inheritedOutput places
-// setupEnded is zero unless the command has run and ended.
-setupEnded time.Time
+	// setupEnded is zero unless the command has run and ended.
+	setupEnded time.Time
 
 	start startLayout
 	// foreignFolders were not at their paths at the start, so all their entries count as new. changedFolders
@@ -187,7 +187,7 @@ func (l *listing) visit(from source, name string, entry fs.DirEntry) error {
 		file := fileOf(root, at, info)
 		file.setAttributes(l.attributesOf(info))
 		file.isMovedInput = !isChanged && !isLeftover && l.area == nil
-file.BySetup = isWork && isChanged && !changedAt(info).After(l.setupEnded)
+		file.BySetup = isWork && isChanged && !changedAt(info).After(l.setupEnded)
 		l.Files = append(l.Files, file)
 	}
 	if isWork && since.IsZero() { // Staged entries will replace those of the working folder.

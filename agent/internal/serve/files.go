@@ -39,7 +39,7 @@ type openOrder struct {
 	// Attempt is the attempt that needs the files. If it has started already, the files are not changed.
 	Attempt int
 
-	inputs keyedTree // Has the key of `Inputs`.
+	inputs    keyedTree   // Has the key of `Inputs`.
 	inherited []keyedTree // The outputs of earlier runs, which arrive among `Trees`.
 }
 

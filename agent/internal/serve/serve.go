@@ -61,7 +61,7 @@ type server struct {
 	openedTrees      []string  // Roots.
 	openedCheckpoint string    // Of the order that is being opened.
 	rolledBack       string    // The same for its output.
-	openedOutput []string // The steps of openOutputs that are done.
+	openedOutput     []string  // The steps of openOutputs that are done.
 }
 
 // Serve returns when the kubelet ends the pod. peers is the TCP address for the agents of the same run.

@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import type { RunDetails, RunOverview } from "@dekuper/client";
 import {
+  describeAwaited,
   describeCondition,
   describeEnd,
   describePace,
@@ -340,7 +341,7 @@ function describeStateDetail(
     const [last] = Object.values(record?.retries ?? {}).filter(({ againAt }) => againAt !== undefined);
     const why = last && `. ${describeWait(last.error, Date.now() / 1000)}`;
     if (isPreempted(record)) return ` a provider that preempted the run${why ?? ""}`;
-    return `${phase === "waiting" ? " for a free provider" : " a provider"}${why ?? ""}`;
+    return `${phase === "waiting" ? ` for ${describeAwaited(record)}` : " a provider"}${why ?? ""}`;
   }
   // The description of an ordinary stop would only repeat the state.
   if (phase === "ended" && end?.kind === "stopped" && ended?.by === "command" && status?.left === undefined)

@@ -11,7 +11,7 @@ export async function taskOptionsOf(
   context: CommandContext,
   task: ResolvedTask,
   { overrides, isLaunch = true }: { readonly overrides?: TaskFlags; readonly isLaunch?: boolean } = {},
-): Promise<Pick<TaskOptions, "file" | "choice" | "trust" | keyof ManagedFlags>> {
+): Promise<Pick<TaskOptions, "file" | "again" | "choice" | "trust" | keyof ManagedFlags>> {
   const options: CommandContext["options"] & ManagedFlags & ProviderFlags = {
     ...context.options,
     ...overrides,
@@ -19,6 +19,7 @@ export async function taskOptionsOf(
   const file = await withTaskFlags({ env: context.env, options }, task.path, task.file);
   const { only, never, controller } = task.nodes ?? (await resolveNodeFlags(context));
   return {
+    again: task.recorded,
     managed: isManaged(options),
     trust: checkedTrustOption(options.trust),
     controller,

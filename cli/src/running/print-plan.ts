@@ -32,7 +32,7 @@ import { bandwidthFields } from "./link-fields.ts";
 import { controllerFields } from "./managed.ts";
 import { balanceShortfallOf, chosenOffersOf, estimateCostAtRate } from "./offers.ts";
 import { projectStorageFields, unreachableProviderWarning } from "./project-fields.ts";
-import { describeResumableWork, resumeFields } from "./resume-words.ts";
+import { afterFields, describeResumableWork, resumeFields } from "./resume-words.ts";
 import {
   type PlanField,
   planTitleOf,
@@ -129,6 +129,7 @@ export function taskFields(found: Proposal): PlanField[] {
     ["image", spec.image.replace(/(@\w+:\w{12})\w+$/, "$1")],
     ["setup", describeSetup(task)],
     ["unused", task.unusedPackageFiles?.join(", ") || undefined],
+    ...afterFields(found),
     ...resumeFields(found.resume),
     ...(task.inputFacts === undefined ? [] : inputFields(task.inputFacts)),
     ...remoteInputFields(found),

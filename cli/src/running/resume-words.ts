@@ -1,5 +1,5 @@
 import type { Proposal } from "@dekuper/client";
-import { formatPathList, type ResumeSummary } from "@dekuper/client/internal";
+import { describeInheritance, formatPathList, type ResumeSummary } from "@dekuper/client/internal";
 import { type Message, msg, option } from "@dekuper/protocol/internal";
 import { formatBytes, formatSeconds, plural } from "../output/format.ts";
 import type { ResumeFlags } from "../resume-flag.ts";
@@ -36,6 +36,12 @@ export function resumeFields(facts: ResumeSummary | undefined): (readonly [strin
       : []),
     ...(replacedFiles.length > 0 ? [["replaces", replaced] as const] : []),
   ];
+}
+
+/** Returns the plan's line about the run that the task follows. */
+export function afterFields({ task }: Pick<Proposal, "task">): (readonly [string, string])[] {
+  const text = describeInheritance(task);
+  return text === undefined ? [] : [["after", text]];
 }
 
 /** Returns a hint about `--resume` if the run starts from scratch although an earlier run has saved work. */

@@ -21,7 +21,7 @@ import { bandwidthFields } from "./link-fields.ts";
 import { controllerFields } from "./managed.ts";
 import { chosenOffersOf } from "./offers.ts";
 import { projectStorageFields } from "./project-fields.ts";
-import { resumeFields } from "./resume-words.ts";
+import { afterFields, resumeFields } from "./resume-words.ts";
 import { trustFields } from "./trust-fields.ts";
 
 export type PlanField = readonly [label: string, text: string | undefined];
@@ -97,6 +97,7 @@ export function shortPlanFields(
   const shared = projectStorageFields(task, chosenOffersOf(found)?.chosen[0]);
   const whole = [
     paidTime,
+    ...afterFields(found),
     ...resumeFields(found.resume),
     ...shared.filter(([label]) => label !== "reuses" && label !== "cached"),
     ...secretFields(found),

@@ -49,6 +49,8 @@ export interface ResolvedTask {
   readonly array?: JobArray | undefined;
   /** The nodes that the flags name, if they have been looked up already. */
   readonly nodes?: ResolvedNodes;
+  /** The command line for the run's record. */
+  readonly recorded?: string;
 }
 
 type FlagSources = Pick<CommandContext, "options" | "env">;

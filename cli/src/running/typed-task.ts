@@ -1,13 +1,17 @@
 /** Resolves the task of `dekuper plan` or `dekuper run`, and rebuilds the command line that would run it again. */
+
 import { existsSync } from "node:fs";
 import { secretsIn } from "@dekuper/client/internal";
 import { readTaskFile } from "@dekuper/client/node";
 import type { CommandContext } from "../context.ts";
 import { shellQuote } from "../invocation.ts";
+import { callerOf } from "../output/callers-words.ts";
+import { normalizeResumeFlags, type ResumeFlags } from "../resume-flag.ts";
 import { findTask, type ScriptOptions } from "./find-task.ts";
 import { saveTaskAs } from "./generated-file.ts";
 import { type ManagedFlags, managedFlagsToArgs } from "./managed.ts";
 import { type ProviderFlags, providerFlagsToArgs, resolveNodeFlags } from "./provider-flags.ts";
+import { findResumedRecord, flagsToKeep } from "./resumed-flags.ts";
 import {
   referToSecrets,
   type Shell,
@@ -15,9 +19,23 @@ import {
   secretsOfSweep,
   withSecretsFromShell,
 } from "./secret-references.ts";
-import { type ResolvedTask, type TaskFlags, taskFlagsToArgs, withTaskFlags } from "./task-flags.ts";
+import {
+  type ResolvedTask,
+  type TaskFlags,
+  taskFlagsOf,
+  taskFlagsToArgs,
+  withTaskFlags,
+} from "./task-flags.ts";
 
-export interface TaskCommandLineFlags extends ScriptOptions, ProviderFlags, TaskFlags, ManagedFlags {
+export interface TaskCommandLineFlags
+  extends ScriptOptions,
+    ProviderFlags,
+    TaskFlags,
+    ManagedFlags,
+    ResumeFlags {
+  readonly wait?: boolean | undefined;
+  readonly stopOnExit?: boolean | undefined;
+  readonly metric?: string | undefined;
   readonly save?: string | undefined;
 }
 
@@ -25,8 +43,9 @@ export interface TaskCommandLineFlags extends ScriptOptions, ProviderFlags, Task
 export async function taskFromCommandLine(
   context: CommandContext,
   args: readonly string[],
-  typed: TaskCommandLineFlags,
+  given: TaskCommandLineFlags,
 ): Promise<ResolvedTask & { readonly again: string }> {
+  const typed = await withResumedFlags(context, args, given);
   const { network } = await context.findNetwork();
   const task = await findTask(args, { ...typed, images: Object.keys(network.images), shell: context.env });
   const nodes = await resolveNodeFlags(context);
@@ -34,8 +53,7 @@ export async function taskFromCommandLine(
   const flags = { ...typed, ...nodes };
   if (found.file !== undefined)
     context.out.caller = { ...context.out.caller, hasFile: existsSync(found.path) };
-  // Values of `--env` may be secrets, so only the names go into task files and run records.
-  const env = flags.env?.map((flag) => flag.replace(/=.*/s, ""));
+  const env = variableNamesOf(flags);
   if (flags.save !== undefined) {
     const options = { ...flags, env: [] } as CommandContext["options"];
     const file =
@@ -50,12 +68,40 @@ export async function taskFromCommandLine(
   const { file } = found;
   const isCommand = file?.inferred?.hasFile === false;
   const again = formatRunCommand(args, flags, isCommand, context.env);
-  if (file?.inferred === undefined) return { ...found, again };
-  const inferred = {
-    ...file.inferred,
-    again: formatRunCommand(args, { ...flags, env }, isCommand, context.env),
-  };
-  return { ...found, file: { ...file, inferred }, again };
+  const recorded = formatRunCommand(
+    args,
+    { ...flags, env: variableNamesOf(taskFlagsOf(context)) },
+    isCommand,
+    context.env,
+  );
+  return { ...found, again, recorded };
+}
+
+/** Values of `--env` may be secrets, so only the names go into task files and run records. */
+const variableNamesOf = ({ env }: TaskFlags): string[] | undefined =>
+  env?.map((flag) => flag.replace(/=.*/s, ""));
+
+/** With `--resume`, adds the resumed run's settings to the flags and to the context's options, and says so. */
+async function withResumedFlags(
+  context: CommandContext,
+  args: readonly string[],
+  given: TaskCommandLineFlags,
+): Promise<TaskCommandLineFlags> {
+  const { resume } = normalizeResumeFlags(given);
+  if (!resume || given.sweep) return given;
+  const task = await findTask(args, { ...given, shell: context.env });
+  const isCommand = task.file?.inferred?.hasFile === false;
+  const line = formatRunCommand(args, {}, isCommand, context.env);
+  const record = await findResumedRecord(context, task, { resume, name: given.name, line });
+  const own = taskFlagsOf(context);
+  const kept = record ? flagsToKeep(record, own, context.env) : {};
+  if (Object.keys(kept).length === 0) return given;
+  const shown = formatRunCommand([], { ...kept, env: variableNamesOf(kept) }, true, context.env);
+  context.out.remark(`Keeping the resumed run's settings:${shown.replace("dekuper run", "")}`);
+  const added = { ...kept, ...(kept.env && { env: [...kept.env, ...(own.env ?? [])] }) };
+  Object.assign(context.options, added);
+  context.out.caller = callerOf(context.env, context.options);
+  return { ...given, ...added };
 }
 
 /** Builds a `dekuper run` command line without secrets. `isCommand` means that `args` are a plain command, not a script or task file. */
@@ -77,6 +123,9 @@ export function formatRunCommand(
     ...(flags.sweep ?? []).flatMap((values) => ["--sweep", shellQuote(values)]),
     ...providerFlagsToArgs(flags),
     ...managedFlagsToArgs(flags),
+    ...(flags.metric === undefined ? [] : ["--metric", shellQuote(flags.metric)]),
+    ...(flags.wait ? ["--wait"] : []),
+    ...(flags.stopOnExit ? ["--stop-on-exit"] : []),
   ];
   const rest = words.length > 0 || flags.afterDashes === 0 ? ["--", ...words] : [];
   const line = ["dekuper run", ...named, ...options, ...rest].join(" ");

@@ -88,7 +88,7 @@ export {
 export { isLabImage, LAB_REGISTRY } from "./task/image.ts";
 export { MAX_NOTE_BYTES, type RunNote, runNoteSchema } from "./task/note.ts";
 export { describeGpu, markSimulated } from "./task/resources.ts";
-export { MAX_LONG_GRACE_SECONDS } from "./task/spec.ts";
+export { INHERITED_FOLDER, isInherited, MAX_INHERITED_TREES, MAX_LONG_GRACE_SECONDS } from "./task/spec.ts";
 export { LARGE_FILE_BYTES, lastWriteOf, stateFilesOf } from "./task/state-files.ts";
 export { slugify } from "./task-file/name.ts";
 export { taskFileProblemsOf } from "./task-file/problem.ts";
@@ -110,7 +110,6 @@ export {
   MAX_HUB_URL_LENGTH,
   type WantedHubLink,
 } from "./wire/hub-links.ts";
-
 export { livenessOptions } from "./wire/liveness.ts";
 export type { NodeHealth } from "./wire/node-health.ts";
 export {
@@ -136,4 +135,3 @@ export { describeSnapshot, isFallbackBetter, overdueWarning, restartOutputOf } f
 export { USAGE_GAP_SECONDS, type Usage, type UsageSample, withStats } from "./wire/usage.ts";
 export { ENVIRONMENT_CACHE, PROJECT_CACHES } from "./wire/volumes.ts";
 export { withWholeWrites } from "./wire/whole-writes.ts";
-export { INHERITED_FOLDER, isInherited, MAX_INHERITED_TREES } from "./task/spec.ts";

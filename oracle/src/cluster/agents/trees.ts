@@ -1,5 +1,5 @@
-import { isInherited } from "@dekuper/protocol/internal";
 import { DekuperError, type Digest, inParallel } from "@dekuper/protocol";
+import { isInherited } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import type { ChunkStorage, InputTreeWithKey, WorkerVolume } from "../driver.ts";
 import type { AgentConnection } from "./agent-link.ts";

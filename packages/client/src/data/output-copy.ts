@@ -1,4 +1,3 @@
-import { decodeIndex } from "@dekuper/protocol/internal";
 import {
   FolderTree,
   openIndex,
@@ -12,6 +11,7 @@ import {
   type TreeIndex,
   type TreePart,
 } from "@dekuper/protocol";
+import { decodeIndex } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { applyIndexCopy, INDEX_COPY_PATH } from "./index-copy.ts";
 import type { SavedTree, SavedTrees } from "./saved-tree.ts";
@@ -58,7 +58,7 @@ export async function encryptOutputCopy(
   signal?: AbortSignal,
 ): Promise<SavedTrees> {
   const byRank = <Entry extends WithOrigin<{ readonly path: string }>>(entries: readonly Entry[]) =>
-groupByRank(entries, workers);
+    groupByRank(entries, workers);
   const [files, links, folders] = [byRank(copy.files), byRank(copy.links), byRank(copy.folders)];
   const twice = copy.files.filter(({ origin }) => origin?.isTwice);
   const shadowed = byRank([...copy.shadowed, ...twice]);
@@ -120,15 +120,28 @@ groupByRank(entries, workers);
 export async function listOutputCopy(
   copy: OutputCopy,
   workers: number,
-): Promise<{ readonly indexes: readonly (TreeIndex | undefined)[]; readonly sources: ReadonlyMap<TreeFile, SourceFile> }> {
-  const byRank = <Entry extends WithOrigin<{ readonly path: string }>>(entries: readonly Entry[]) => groupByRank(entries, workers);
+): Promise<{
+  readonly indexes: readonly (TreeIndex | undefined)[];
+  readonly sources: ReadonlyMap<TreeFile, SourceFile>;
+}> {
+  const byRank = <Entry extends WithOrigin<{ readonly path: string }>>(entries: readonly Entry[]) =>
+    groupByRank(entries, workers);
   const [files, links, folders] = [byRank(copy.files), byRank(copy.links), byRank(copy.folders)];
   const shadowed = byRank([...copy.shadowed, ...copy.files.filter(({ origin }) => origin?.isTwice)]);
   const edited = byRank(copy.edited.map((path) => ({ path, mode: 0, mtime: 0, size: 0 })));
-  const describe = ({ path, mode, mtime, size, work }: Omit<TreeFile, "parts">): TreeFile => ({ path, mode, mtime, size, work, parts: [] });
+  const describe = ({ path, mode, mtime, size, work }: Omit<TreeFile, "parts">): TreeFile => ({
+    path,
+    mode,
+    mtime,
+    size,
+    work,
+    parts: [],
+  });
   const indexes: (TreeIndex | undefined)[] = [];
   const sources = new Map<TreeFile, SourceFile>();
-  for (const rank of new Set([files, links, folders, shadowed, edited].flatMap((group) => [...group.keys()]))) {
+  for (const rank of new Set(
+    [files, links, folders, shadowed, edited].flatMap((group) => [...group.keys()]),
+  )) {
     const [shown = [], hidden = []] = [files.get(rank), shadowed.get(rank)];
     const indexCopy = hidden.find(({ path }) => path === INDEX_COPY_PATH);
     const index: TreeIndex = indexCopy
@@ -143,7 +156,10 @@ export async function listOutputCopy(
           skipped: [],
           unnamed: 0,
         };
-    for (const [listed = [], found] of [[index.files, shown], [index.shadowed?.files, hidden]] as const) {
+    for (const [listed = [], found] of [
+      [index.files, shown],
+      [index.shadowed?.files, hidden],
+    ] as const) {
       const byPath = new Map(listed.map((file) => [file.path, file]));
       for (const { rank: _, ...source } of found) {
         const file = byPath.get(source.path);
@@ -155,8 +171,14 @@ export async function listOutputCopy(
   return { indexes: Array.from(indexes), sources };
 }
 
-const groupByRank = <Entry extends WithOrigin<{ readonly path: string }>>(entries: readonly Entry[], workers: number) =>
-  Map.groupBy(entries.map((entry) => toWorkerEntry(entry, workers)), ({ rank }) => rank);
+const groupByRank = <Entry extends WithOrigin<{ readonly path: string }>>(
+  entries: readonly Entry[],
+  workers: number,
+) =>
+  Map.groupBy(
+    entries.map((entry) => toWorkerEntry(entry, workers)),
+    ({ rank }) => rank,
+  );
 
 /** Reverses `layoutOf`: returns an entry with its worker's rank and the path that it had on that worker. */
 function toWorkerEntry<Entry extends WithOrigin<{ readonly path: string }>>(entry: Entry, workers: number) {

@@ -104,7 +104,10 @@ export function contentChunksOf(index: TreeIndex, read: ChunkReader, at?: TreePa
   });
 }
 
-export const filesOf = ({ files = [], shadowed }: Entries): TreeFile[] => [...files, ...(shadowed?.files ?? [])];
+export const filesOf = ({ files = [], shadowed }: Entries): TreeFile[] => [
+  ...files,
+  ...(shadowed?.files ?? []),
+];
 
 /** Builds a new tree from the entries that `change` returns, without reading any file contents. */
 export async function mapTreeEntries(

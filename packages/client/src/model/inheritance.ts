@@ -16,7 +16,11 @@ export interface Inheritance {
 }
 
 /** Returns the plan's line about the run that a task follows. */
-export function describeInheritance({ inheritance }: { readonly inheritance?: Inheritance | undefined }): string | undefined {
+export function describeInheritance({
+  inheritance,
+}: {
+  readonly inheritance?: Inheritance | undefined;
+}): string | undefined {
   if (inheritance === undefined) return undefined;
   const { label, isPending, files, bytes } = inheritance;
   if (isPending) return `${label}; waits unbilled until it has succeeded`;

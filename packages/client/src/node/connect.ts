@@ -82,6 +82,8 @@ export interface TaskOptions extends RunOptions {
   readonly file?: TaskFile | undefined;
   /** Overrides the task file's choice of providers: see `mergeProviderChoices`. */
   readonly choice?: ProviderChoice | undefined;
+  /** @internal The command line for the run's record. */
+  readonly again?: string | undefined;
 }
 
 /**
@@ -268,9 +270,12 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
     return this.close();
   }
 
-  #submissionOf(path: string, { to, file, choice, signal }: TaskOptions): Submission {
+  #submissionOf(
+    path: string,
+    { to, file, choice, signal, again = file?.inferred?.again }: TaskOptions,
+  ): Submission {
     return {
-      origin: { ...originOf(path), ...(file?.inferred?.again && { again: file.inferred.again }) },
+      origin: { ...originOf(path), ...(again && { again }) },
       to: to && resolve(to),
       load: async (runs, salt) => {
         const { market, key } = runs;

@@ -37,6 +37,7 @@ import { chunkCache } from "./chunk-cache.ts";
 import { dockerLogin } from "./docker-login.ts";
 import { readEnvFiles } from "./env-files.ts";
 import { readInputs, summariseInputs } from "./inputs.ts";
+import { outsideProjectWarnings } from "./outside/warnings.ts";
 import { indexHostsOf } from "./package-index.ts";
 import { chooseProject, existingVolumes, type KnownProjects } from "./project-name.ts";
 import { checkOutputTarget } from "./results.ts";
@@ -149,18 +150,22 @@ export async function loadTask(from: {
       project: project?.name,
       memoOf: memoFolder === undefined ? undefined : (own) => chunkCache(memoFolder, own),
     });
+    const known = [
+      ...(task.warnings ?? []),
+      ...warnings,
+      ...(inputs.warnings ?? []),
+      ...(project?.warnings ?? []),
+      ...(await findMistakes(read, inputs, (script) => existsSync(resolve(folder, script)), task.spec.env)),
+      ...(read.inferred
+        ? await excludedPathWarnings(String(read.command), inputs, localPathFormatter(read, folder))
+        : []),
+    ];
+    const outside =
+      from.env &&
+      (await outsideProjectWarnings({ file: read, folder, inputs, spec: task.spec, env: from.env, known }));
     return {
       ...(from.runs ? await locateVolumes(task, { ...from.runs, key, signal }) : task),
-      warnings: [
-        ...(task.warnings ?? []),
-        ...warnings,
-        ...(inputs.warnings ?? []),
-        ...(project?.warnings ?? []),
-        ...(await findMistakes(read, inputs, (script) => existsSync(resolve(folder, script)), task.spec.env)),
-        ...(read.inferred
-          ? await excludedPathWarnings(String(read.command), inputs, localPathFormatter(read, folder))
-          : []),
-      ],
+      warnings: [...known, ...(outside ?? [])],
       inputFacts: summariseInputs(inputs),
       ...("resultFolders" in inputs && { resultFolders: inputs.resultFolders }),
       signInputs,

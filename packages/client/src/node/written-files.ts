@@ -11,7 +11,8 @@ const MAX_STATE_BYTES = 4 * 2 ** 20;
 
 /** Lists the files in a result folder by their paths in the pod. Of a very large result, it looks only for `wanted`. */
 export async function listWrittenFiles(folder: string, wanted: readonly string[]): Promise<WrittenFile[]> {
-  const { size = 0 } = (await lstat(join(folder, METADATA_FOLDER, "state.json")).catch(() => undefined)) ?? {};
+  const { size = 0 } =
+    (await lstat(join(folder, METADATA_FOLDER, "state.json")).catch(() => undefined)) ?? {};
   if (size > MAX_STATE_BYTES) return (await Promise.all(wanted.map((path) => probe(folder, path)))).flat();
   const state = await readState(folder).catch(() => undefined); // a damaged folder gives no advice
   return Object.entries(state?.entries ?? {}).flatMap(([whole, entry]) => {
@@ -19,7 +20,10 @@ export async function listWrittenFiles(folder: string, wanted: readonly string[]
     const { rank = 0, work, isTwice } = entry.origin ?? {};
     const path = whole.slice(OUTPUT_PREFIX.length + workerFolder(rank).length);
     const mtime = entry.kind === "file" ? entry.mtime : 0;
-    return [...(work || isTwice ? [{ path, mtime }] : []), ...(work ? [] : [{ path: `/output/${path}`, mtime }])];
+    return [
+      ...(work || isTwice ? [{ path, mtime }] : []),
+      ...(work ? [] : [{ path: `/output/${path}`, mtime }]),
+    ];
   });
 }
 

@@ -5,8 +5,7 @@
  * Otherwise it proposes a new run, lets the user confirm it, and stores a record for a supervisor to order. A lock on the
  * task's name keeps two processes from doing this at once, unless the user has asked for both runs.
  */
-import { withPredecessors } from "./after/at-admission.ts";
-import { withEarlierFileWarnings } from "./after/earlier-files.ts";
+
 import { DekuperError, taskIdOf } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
@@ -16,6 +15,8 @@ import type { PreparedTask } from "../task/task.ts";
 import { maskTrialValues } from "../task/trials.ts";
 import { addressOf } from "../transport/signer.ts";
 import type { Account } from "./account.ts";
+import { withPredecessors } from "./after/at-admission.ts";
+import { withEarlierFileWarnings } from "./after/earlier-files.ts";
 import { consentToProposal, type InitialConsent, savedFileWarnings } from "./consent/at-admission.ts";
 import { type AdmissionDecision, decideAdmission, type LoadedSubmission } from "./decision.ts";
 import { cleanUpEndedRuns, listRelevantRuns, reopenLostRun, settleOrphanedOrders } from "./earlier-run.ts";
@@ -85,7 +86,11 @@ export async function admit(
   given: readonly Submission[],
   options: RunOptions,
 ): Promise<RunHandle[]> {
-  const submissions = withPredecessors(account, given.map((submission) => withTrustOption(submission, options)), options);
+  const submissions = withPredecessors(
+    account,
+    given.map((submission) => withTrustOption(submission, options)),
+    options,
+  );
   const readRecords = () =>
     account.recent(
       (heads) =>
@@ -278,14 +283,12 @@ async function proposeNew(
     ? await prepareResume(account, runs, entry, options)
     : { access: account.access(), task };
   const waits = mayWait(submission, start.task, options);
- const advised = await withEarlierFileWarnings(account, start.task, submission.origin);
+  const advised = await withEarlierFileWarnings(account, start.task, submission.origin);
   await reportActivity(options, "asking providers");
   const proposing = (own: PreparedTask) =>
     proposeOrder(account, start.access, own, { stopped, trials, waits, signal: options.signal });
   const [proposal, unused] = await Promise.all([
-    options.managed
-      ? proposeManaged(account.access(), advised, options, proposing)
-      : proposing(advised),
+    options.managed ? proposeManaged(account.access(), advised, options, proposing) : proposing(advised),
     options.resume || submission.trial
       ? undefined
       : findResumableRun(account, runs, task.spec.name, submission),
@@ -295,8 +298,11 @@ async function proposeNew(
   return { ...start, task: proposal.task, proposal: { ...proposal, problem, resume: start.resume, unused } };
 }
 
-const mayWait = ({ trial }: Pick<Submission, "trial">, { inheritance }: PreparedTask, { wait, managed }: RunOptions): boolean =>
-  wait === true || managed === true || trial !== undefined || inheritance?.isPending === true;
+const mayWait = (
+  { trial }: Pick<Submission, "trial">,
+  { inheritance }: PreparedTask,
+  { wait, managed }: RunOptions,
+): boolean => wait === true || managed === true || trial !== undefined || inheritance?.isPending === true;
 
 async function requireFolder(
   account: Account,

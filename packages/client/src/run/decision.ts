@@ -1,7 +1,8 @@
 /** Decides whether each submitted task follows an existing run, replaces one, or starts a new one. */
-import { awaitedRuns } from "./after/predecessor.ts";
+
 import type { PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
+import { awaitedRuns } from "./after/predecessor.ts";
 import { unfinishedRun } from "./earlier-run.ts";
 import { compareWork, type IfRunningChoice, type Namesake, namesakesOf, RunExists } from "./namesakes.ts";
 import type { RunOverview } from "./overview.ts";
@@ -36,9 +37,10 @@ export async function decideAdmission(
     const { trial } = submission;
     const namesakes: Namesake[] = [];
     // A run of the same name that the task follows is no rival.
- const awaited = awaitedRuns(runs, task.spec).filter(({ name }) => name === task.spec.name);
+    const awaited = awaitedRuns(runs, task.spec).filter(({ name }) => name === task.spec.name);
     for (const { run } of given === "both" && !trial ? [] : namesakesOf(runs, task.spec.name))
-if (!awaited.includes(run)) namesakes.push({ run, work: await compareWork(account, run.record, task, signal) });
+      if (!awaited.includes(run))
+        namesakes.push({ run, work: await compareWork(account, run.record, task, signal) });
     const [first, ...rest] = namesakes;
     const same = namesakes.find(({ work }) => work === "same");
     if (trial && same) found.push({ follows: same.run, isSame: true });

@@ -111,9 +111,9 @@ export interface DeliveryOptions {
 
 /** A file of a result. `path` is relative to the working folder, or begins with `/output/`. */
 export interface WrittenFile {
- readonly path: string;
- /** Unix time, milliseconds. */
- readonly mtime: number;
+  readonly path: string;
+  /** Unix time, milliseconds. */
+  readonly mtime: number;
 }
 
 /** Local storage for the inputs, outputs, checkpoints and logs of runs. */

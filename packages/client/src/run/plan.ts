@@ -5,7 +5,7 @@
  * continue where a crashed one left off. Stop requests come first. Nothing is ordered while the outcome of an earlier
  * order is unknown.
  */
-import { isAwaitingRun } from "./waiting.ts";
+
 import { KEPT_SECONDS } from "@dekuper/protocol";
 import { backoff } from "../base/polling.ts";
 import { searchBackoff } from "../lease/order/capacity-watch.ts";
@@ -27,6 +27,7 @@ import {
   stopRequestOf,
   unassignedSitesOf,
 } from "./record.ts";
+import { isAwaitingRun } from "./waiting.ts";
 
 /** An action for the supervisor to take. Each step is safe to repeat, and saves its effect in the record. */
 export type Step =
@@ -197,7 +198,9 @@ export function planRetry(
 ): RetryState {
   const tries = (record.retries[key]?.tries ?? 0) + 1;
   const wait =
-    (step.kind === "hire" && !isAwaitingRun(error)) || ("site" in step && !("request" in step)) ? searchBackoff : defaultBackoff;
+    (step.kind === "hire" && !isAwaitingRun(error)) || ("site" in step && !("request" in step))
+      ? searchBackoff
+      : defaultBackoff;
   return { tries, error, ...(shouldRetry(record, step, error, now) && { againAt: now + wait(tries) }) };
 }
 

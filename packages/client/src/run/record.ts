@@ -73,10 +73,8 @@ export interface Origin {
   readonly project?: string | undefined;
   /** The root of the repository, whose tasks share kept machines too. */
   readonly root?: string | undefined;
-  /** The command line that repeats a run started without a task file, including its flags. */
+  /** The command line that repeats the run in `startedIn`, with its flags but without the values of `--env`. */
   readonly again?: string | undefined;
-  /** @internal The flags that changed the task, by their names in the command's options. Secret variables have no value. */
-  readonly flags?: Readonly<Record<string, unknown>> | undefined;
   /** The user's working directory when the run was submitted. */
   readonly startedIn?: string | undefined;
   /** The id of the draft in the web app. */

@@ -1,5 +1,5 @@
 /** Finds what a new run can start from: one of its project's kept machines, or the saved work of an earlier run. */
-import { withEarlierFileWarnings } from "./after/earlier-files.ts";
+
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
 import { poll } from "../base/polling.ts";
@@ -14,6 +14,7 @@ import { addressOf } from "../transport/signer.ts";
 import { askStatus } from "../transport/status.ts";
 import { trustOf } from "../transport/trust-gate.ts";
 import type { Account, AccountSigner } from "./account.ts";
+import { withEarlierFileWarnings } from "./after/earlier-files.ts";
 import { findPreviousWork } from "./failed-resume.ts";
 import { findRunByNameOrId } from "./find-run.ts";
 import { requireResumable } from "./managed/resume.ts";
@@ -87,7 +88,7 @@ export async function proposeWarmMachine(
       continue;
     }
     try {
-const advised = await withEarlierFileWarnings(account, task, submission.origin, kept.taskId);
+      const advised = await withEarlierFileWarnings(account, task, submission.origin, kept.taskId);
       const proposal = await proposeRerun(account, access, advised, run, trust);
       return { access, task: proposal.task, proposal };
     } catch (error) {

@@ -439,7 +439,11 @@ export class Supervisor {
           : isSearch
             ? "looking for another provider"
             : "trying again";
-      this.#emit({ kind: "activity", doing: activity, detail: isAwaitingRun(error) ? "unbilled" : describeWait(error, account.now()) });
+      this.#emit({
+        kind: "activity",
+        doing: activity,
+        detail: isAwaitingRun(error) ? "unbilled" : describeWait(error, account.now()),
+      });
     }
     const { condition } = record.retries[key] ?? {};
     if (isSearch && error.code === "INSUFFICIENT_FUNDS") {

@@ -4,7 +4,6 @@
  * are compared by content.
  */
 
-import { isInherited } from "@dekuper/protocol/internal";
 import {
   type Digest,
   encodeSpec,
@@ -13,6 +12,7 @@ import {
   type TaskSpec,
   workersOfSite,
 } from "@dekuper/protocol";
+import { isInherited } from "@dekuper/protocol/internal";
 import { bytesToHex, zeroHash } from "viem";
 import type { Run } from "../model/run.ts";
 import { type Sizing, specAsWritten } from "../model/sizing.ts";
@@ -63,7 +63,7 @@ function hasEqualSpec(left: Work, right: Work): boolean {
         // Each release has its own installer.
         ...(spec.setup !== undefined && { setup: withoutInstaller(spec.setup) }),
         ...(inherits && { inherits: { run: inherits.run } }),
- runInputs: runInputs.filter((input) => !isInherited(input)),
+        runInputs: runInputs.filter((input) => !isInherited(input)),
         env: withoutMaskingVariables(spec.env),
         salt: zeroHash,
         inputBytes: 0,

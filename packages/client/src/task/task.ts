@@ -4,7 +4,6 @@
  * optional features that the task uses, so that only nodes which support them accept it.
  */
 
-import type { Inheritance } from "../model/inheritance.ts";
 import {
   DekuperError,
   encodeSpec,
@@ -42,6 +41,7 @@ import { bytesToHex, type Hex } from "viem";
 import type { TokenInfo } from "../chain/account.ts";
 import type { CheckpointBucket } from "../data/bucket-checkpoints.ts";
 import type { Project } from "../data/volumes/project.ts";
+import type { Inheritance } from "../model/inheritance.ts";
 import type { InputSummary } from "../model/input-facts.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import { type OfferedSize, readWorkerSize, type Sizing, specAsWritten, withSize } from "../model/sizing.ts";

@@ -11,7 +11,11 @@ const IMMUTABLE_POD_SETTINGS: Readonly<Record<string, (spec: TaskSpec) => unknow
   checkpoints: ({ checkpoints = "", bucketHost = "" }) => [checkpoints, bucketHost],
   volumes: ({ mounts = [], volumes = [] }) => [mounts, volumes],
   // Whether there are inputs matters, because without them commands start in the image's own working directory.
-  inputs: ({ remoteInputs = [], runInputs = [], inputBytes }) => [remoteInputs, runInputs.filter((input) => !isInherited(input)), inputBytes > 0],
+  inputs: ({ remoteInputs = [], runInputs = [], inputBytes }) => [
+    remoteInputs,
+    runInputs.filter((input) => !isInherited(input)),
+    inputBytes > 0,
+  ],
 };
 
 /** Returns the task file field that prevents `next` from reusing the warm pods of `kept`, or undefined if it can reuse them. */

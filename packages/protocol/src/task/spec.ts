@@ -147,7 +147,15 @@ const specFieldsSchema = passthroughObject({
   /** The folder of a bucket that gets the checkpoints, as `s3://bucket/folder`. */
   checkpoints: z.string().max(1024).optional(),
   /** Outputs of earlier runs that are placed in /input. */
-  runInputs: z.array(runInputSchema).min(1).max(MAX_RUN_INPUTS + MAX_INHERITED_TREES).refine((inputs) => inputs.filter((input) => !isInherited(input)).length <= MAX_RUN_INPUTS, `expected at most ${MAX_RUN_INPUTS} run:// inputs`).optional(),
+  runInputs: z
+    .array(runInputSchema)
+    .min(1)
+    .max(MAX_RUN_INPUTS + MAX_INHERITED_TREES)
+    .refine(
+      (inputs) => inputs.filter((input) => !isInherited(input)).length <= MAX_RUN_INPUTS,
+      `expected at most ${MAX_RUN_INPUTS} run:// inputs`,
+    )
+    .optional(),
   /** The run with whose files this one starts. `ancestors` has the ids of the whole chain, oldest first. Only clients read this. */
   inherits: passthroughObject({ run: hex32, ancestors: z.array(z.string().max(80)).optional() }).optional(),
   /** The order that this one follows, as after a lost provider or a failed move. Both have the same salt, and so the same key. */

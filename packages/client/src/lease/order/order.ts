@@ -23,6 +23,7 @@ import { type LeaseRestoreData, restoreDataForLease } from "../../data/restore.t
 import { volumeBytesOf } from "../../data/volumes/project.ts";
 import type { OrderedLease, Run, RunStore } from "../../model/run.ts";
 import { workerLayoutsOf } from "../../model/spread.ts";
+import { invalidFieldError } from "../../model/task-problems.ts";
 import { isSameSpec, isSameWork, type Work } from "../../task/same-work.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { inputDigestsOf } from "../upload/changed-inputs.ts";
@@ -45,6 +46,8 @@ const UNSENT_ERROR_CODES: ReadonlySet<ErrorCode> = new Set([
  * is sent: see `findRun`.
  */
 export async function startRun(options: StartOptions): Promise<Run> {
+  if (options.task.after !== undefined && options.task.inheritance === undefined)
+    throw invalidFieldError("after", options.task.after, "none here; launch such a task with `Dekuper.run`");
   const run = await orderLeases(options, async (task, leases) => {
     const [{ taskId }] = leases;
     const { order, spec } = task;

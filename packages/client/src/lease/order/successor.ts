@@ -142,7 +142,10 @@ export async function planSuccessor(
   // Inherited files have other trees once they come from the user's copy.
   const { inherits, runInputs } = task.spec;
   return {
-    spec: withCompatibleTorch({ ...spread, ...(inherits && runInputs && { runInputs }), duration, after: predecessorOf(run, old) }, run.leases),
+    spec: withCompatibleTorch(
+      { ...spread, ...(inherits && runInputs && { runInputs }), duration, after: predecessorOf(run, old) },
+      run.leases,
+    ),
     limits: {
       budget,
       rateCap: remainingLimit(mostRate, totalRateOf(going)),

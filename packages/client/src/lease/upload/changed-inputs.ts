@@ -47,20 +47,28 @@ export async function changedInputs(
 }
 
 /** Returns a function that tells whether one file counts among the `changedInputs`. */
-export function inputComparer(inputs: FolderTree, earlier: Pick<KnownRun, "spec" | "inputs">, orderedAt: number): (file: SourceFile) => Promise<boolean> {
+export function inputComparer(
+  inputs: FolderTree,
+  earlier: Pick<KnownRun, "spec" | "inputs">,
+  orderedAt: number,
+): (file: SourceFile) => Promise<boolean> {
   const hadNone = earlier.spec !== undefined && earlier.inputs === undefined;
   const { digests = [], isComplete = hadNone } = earlier.inputs?.files ?? {};
   const known = new Map(digests);
   return async (file) => {
     const digest = known.get(file.path);
-    return digest === undefined ? isComplete || file.mtime > orderedAt : digest !== truncateDigest(await inputs.digestOf(file));
+    return digest === undefined
+      ? isComplete || file.mtime > orderedAt
+      : digest !== truncateDigest(await inputs.digestOf(file));
   };
 }
 
 /** Returns the paths of the inputs that nodes fetch, and that an earlier task had in another version or not at all. */
 export function changedRemoteInputs(spec: TaskSpec, earlier: TaskSpec | undefined): string[] {
   const before = earlier && remoteInputVersions(earlier);
-  return [...remoteInputVersions(spec)].flatMap(([to, from]) => (before && before.get(to) !== from ? to : []));
+  return [...remoteInputVersions(spec)].flatMap(([to, from]) =>
+    before && before.get(to) !== from ? to : [],
+  );
 }
 
 /** Returns the versions of the inputs that nodes fetch, by their path below /input. */

@@ -1,4 +1,3 @@
-import { listWrittenFiles } from "../written-files.ts";
 import { readFile, rm } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
@@ -23,6 +22,7 @@ import { copyResult } from "../results.ts";
 import { outputOnDisk } from "../saved-output.ts";
 import { pinRemoteInputs } from "../sources/table.ts";
 import { loadTask, readTaskFile } from "../task-file.ts";
+import { listWrittenFiles } from "../written-files.ts";
 import { checkpointsFolder, removeCopy } from "./copy-folders.ts";
 import { importControllerCopies } from "./held-copies.ts";
 
@@ -99,7 +99,8 @@ export function createDiskFiles(state: string, store: RecordStore, env: Env): Ho
         ? undefined
         : readOutputCopy(folder);
     },
-    writtenFiles: async ({ folder }, wanted) => (folder === undefined ? [] : listWrittenFiles(folder, wanted)),
+    writtenFiles: async ({ folder }, wanted) =>
+      folder === undefined ? [] : listWrittenFiles(folder, wanted),
     checkpoints: (record) => (site) => checkpointsOf(record, site),
     dropCheckpoints: async (record, which) => {
       if (which === "all") return removeCopy(checkpointsFolder(state, record));

@@ -10,7 +10,11 @@ import { type Chain, openChain, planInheritance } from "./inherit.ts";
 import { loadRun, pickPredecessor } from "./predecessor.ts";
 
 /** Returns submissions whose tasks are pinned to the run that `after` names. The trials of a sweep all follow the same one. */
-export function withPredecessors(account: Account, submissions: readonly Submission[], options: RunOptions): Submission[] {
+export function withPredecessors(
+  account: Account,
+  submissions: readonly Submission[],
+  options: RunOptions,
+): Submission[] {
   const { signal = new AbortController().signal } = options;
   const chains = new Map<string, Chain>();
   return submissions.map((submission) => ({
@@ -28,30 +32,43 @@ export function withPredecessors(account: Account, submissions: readonly Submiss
       let chain = chains.get(pinned ?? after);
       if (chain === undefined) {
         await reportActivity(options, `looking for the files of ${after}`);
-        const last = pinned ? await loadRun(account, pinned) : pickPredecessor(account, await account.list(), after, loaded, origin);
+        const last = pinned
+          ? await loadRun(account, pinned)
+          : pickPredecessor(account, await account.list(), after, loaded, origin);
         chain = await openChain(account, last, signal);
         chains.set(pinned ?? after, chain);
       }
       const { task, warnings, kept } = await planInheritance(access.key, { ...loaded, after }, chain);
       const names = new Set([...kept.keys()].map(({ path }) => baseNameOf(path)));
-const mayBeInherited = (path: string) => chain.isPending || names.has(baseNameOf(path));
-const own = loaded.warnings?.filter(({ path }) => path === undefined || !mayBeInherited(path));
+      const mayBeInherited = (path: string) => chain.isPending || names.has(baseNameOf(path));
+      const own = loaded.warnings?.filter(({ path }) => path === undefined || !mayBeInherited(path));
       return { ...task, warnings: [...(own ?? []), ...warnings] };
     },
   }));
 }
 
 /** Until the saved work is found and `salt` is known, this assumes that it is the newest run's. */
-async function findResumedTask(account: Account, { spec }: PreparedTask, origin: Origin, salt: Hex | undefined): Promise<StoredTask | undefined> {
+async function findResumedTask(
+  account: Account,
+  { spec }: PreparedTask,
+  origin: Origin,
+  salt: Hex | undefined,
+): Promise<StoredTask | undefined> {
   const ordered = (await account.records()).filter(({ run }) => run !== undefined);
-  return ordered.find((record) => (salt ? record.run?.spec.salt === salt : record.name === spec.name && belongsToProject(record, origin)))?.task;
+  return ordered.find((record) =>
+    salt ? record.run?.spec.salt === salt : record.name === spec.name && belongsToProject(record, origin),
+  )?.task;
 }
 
 function requireUsable(after: unknown, { managed }: RunOptions): void {
   if (typeof after !== "string" || after === "")
     throw new DekuperError("USAGE", `after: got ${JSON.stringify(after)}, expected the name or id of a run.`);
   if (managed)
-    throw new DekuperError("USAGE", "A managed run cannot start after another, because its controller cannot reach that run's files.", {
-      hint: "Leave out --managed, or copy the files from the result folder into the project.",
-    });
+    throw new DekuperError(
+      "USAGE",
+      "A managed run cannot start after another, because its controller cannot reach that run's files.",
+      {
+        hint: "Leave out --managed, or copy the files from the result folder into the project.",
+      },
+    );
 }

@@ -8,7 +8,13 @@ import type { Hex } from "viem";
 import { parentsOf } from "../../base/paths.ts";
 import { formatPathList } from "../../lease/resume/resume-task.ts";
 import { type TaskWarning, taskWarning } from "../../model/task-problems.ts";
-import { type NamedPath, pathsInCode, pathsInCommand, resolveInPod, startFolderOf } from "../../task/command/named-paths.ts";
+import {
+  type NamedPath,
+  pathsInCode,
+  pathsInCommand,
+  resolveInPod,
+  startFolderOf,
+} from "../../task/command/named-paths.ts";
 import { readCommandSources } from "../../task/command/sources.ts";
 import { describeCommand } from "../../task/preview.ts";
 import type { PreparedTask } from "../../task/task.ts";
@@ -31,11 +37,16 @@ async function listEarlierRuns(account: Account, origin: Origin): Promise<Earlie
   const records = await account.recent((heads) => {
     const own = heads.filter((head) => head.folder !== undefined && sharesRepository(head, origin));
     // Many tries of one step must not hide the step before it.
-    const successes = Map.groupBy(own.filter(({ hasSucceeded }) => hasSucceeded), ({ name }) => name);
+    const successes = Map.groupBy(
+      own.filter(({ hasSucceeded }) => hasSucceeded),
+      ({ name }) => name,
+    );
     const newest = [...successes.values()].flatMap(([first]) => first ?? []);
     return [...new Set([own, newest].flatMap((some) => some.slice(0, MAX_SEARCHED_RUNS)))];
   });
-  const own = records.filter((record) => sharesRepository(record, origin)).sort((one, other) => other.createdAt - one.createdAt);
+  const own = records
+    .filter((record) => sharesRepository(record, origin))
+    .sort((one, other) => other.createdAt - one.createdAt);
   return own.flatMap((record) => {
     const { run, name, round = 1 } = record;
     if (run === undefined) return [];
@@ -79,33 +90,43 @@ export async function withEarlierFileWarnings<Task extends PreparedTask>(
   machine?: Hex,
 ): Promise<Task> {
   const { files } = account.host;
-  const runs = files.writtenFiles && !task.inheritance?.isPending ? await listEarlierRuns(account, origin) : [];
+  const runs =
+    files.writtenFiles && !task.inheritance?.isPending ? await listEarlierRuns(account, origin) : [];
   if (runs.length === 0) return task;
   const text = task.commandText ?? scriptOf(task);
   const typed = pathsInCommand(text).filter(({ path }) => path !== "");
   const sources = await readCommandSources({ text, words: [] }, task.inputs?.folder);
-  const coded = sources.flatMap((source) => pathsInCode(source, startFolderOf(text))).filter(({ isOutput }) => !isOutput);
+  const coded = sources
+    .flatMap((source) => pathsInCode(source, startFolderOf(text)))
+    .filter(({ isOutput }) => !isOutput);
   const local = new Map(task.inputs?.files.map(({ path, mtime }) => [path, mtime]));
-  const fetched = [...(task.spec.remoteInputs ?? []), ...(task.spec.runInputs ?? [])].map(({ to }) => `${to}/`);
+  const fetched = [...(task.spec.remoteInputs ?? []), ...(task.spec.runInputs ?? [])].map(
+    ({ to }) => `${to}/`,
+  );
   const settled = new Set<string>();
   const warnings: TaskWarning[] = [];
   for (const earlier of runs) {
     const { record } = earlier;
     // Another try of a step writes the same files, and does not read them.
-    if (record.run?.spec.command.join("\0") === task.spec.command.join("\0") && !isInheritedBy(task, record)) continue;
+    if (record.run?.spec.command.join("\0") === task.spec.command.join("\0") && !isInheritedBy(task, record))
+      continue;
     const isSameStep = (record.trial?.sweep ?? record.name) === task.spec.name;
     const nameOf = matcherOf(
       typed.filter(({ isOutput, path }) => !(isOutput && (isSameStep || path === "/output"))),
       isSameStep || !canBeFollowed(record) ? [] : coded,
     );
-    const written = await files.writtenFiles?.(record, [...typed, ...coded].map(({ path }) => path));
+    const written = await files.writtenFiles?.(
+      record,
+      [...typed, ...coded].map(({ path }) => path),
+    );
     const named = (written ?? []).filter(({ path }) => !settled.has(nameOf(path) ?? "") && nameOf(path));
     if (canBeFollowed(record)) for (const { path } of named) settled.add(nameOf(path) as string);
     if (isInheritedBy(task, record) || record.run?.spec.salt === task.spec.salt) continue;
     const isProvided = ({ path, mtime }: WrittenFile): boolean =>
       local.has(path)
         ? (local.get(path) ?? 0) >= mtime
-        : fetched.some((to) => `${path}/`.startsWith(to)) || (record.run?.taskId === machine && !path.startsWith("/"));
+        : fetched.some((to) => `${path}/`.startsWith(to)) ||
+          (record.run?.taskId === machine && !path.startsWith("/"));
     const newer = named.filter((file) => !isProvided(file)).map(({ path }) => path);
     if (newer.length === 0) continue;
     const older = newer.filter((path) => local.has(path));
@@ -116,7 +137,10 @@ export async function withEarlierFileWarnings<Task extends PreparedTask>(
 }
 
 /** Returns a function that finds the name by which a task refers to a file. Code often joins a file's name to a folder. */
-function matcherOf(typed: readonly NamedPath[], coded: readonly NamedPath[]): (path: string) => string | undefined {
+function matcherOf(
+  typed: readonly NamedPath[],
+  coded: readonly NamedPath[],
+): (path: string) => string | undefined {
   const whole = new Set([...typed, ...coded].map(({ path }) => path.replace(/\/[^/]*[*?].*/s, "")));
   const names = new Set(coded.map((one) => one.typed));
   return (path) =>
@@ -124,7 +148,12 @@ function matcherOf(typed: readonly NamedPath[], coded: readonly NamedPath[]): (p
     (names.has(path.slice(path.lastIndexOf("/") + 1)) ? path : undefined);
 }
 
-function earlierVersionWarning({ record, name }: EarlierRun, paths: readonly string[], isLocal: boolean, { inheritance }: PreparedTask): TaskWarning {
+function earlierVersionWarning(
+  { record, name }: EarlierRun,
+  paths: readonly string[],
+  isLocal: boolean,
+  { inheritance }: PreparedTask,
+): TaskWarning {
   const list = formatPathList(paths, 3);
   const run = name === record.name ? `Run ${name}` : `Run ${name} of ${record.name}`;
   const fact = inheritance

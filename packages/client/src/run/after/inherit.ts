@@ -20,7 +20,14 @@ import type { RunOverview } from "../overview.ts";
 import { hasSecrets } from "../secrets.ts";
 import { Claims, type MergedLayers, mergeLayers, podPathOf } from "./merge.ts";
 import { omissionsOf, warningAbout, widerChoiceWarnings } from "./omissions.ts";
-import { type Ancestor, ancestryOf, describeRun, hasSucceeded, stableIdOf, submittedAt } from "./predecessor.ts";
+import {
+  type Ancestor,
+  ancestryOf,
+  describeRun,
+  hasSucceeded,
+  stableIdOf,
+  submittedAt,
+} from "./predecessor.ts";
 import { openResult, type ResultTrees } from "./result-trees.ts";
 
 type OpenedAncestor = Ancestor & { readonly result?: ResultTrees | undefined };
@@ -74,17 +81,30 @@ export async function planInheritance<Task extends PreparedTask>(
     missing[id] = count;
     const why = `Its provider does not have the result, and your copy was ${lost ? "changed" : "removed"}.`;
     warnings.push(
-      ...warningAbout("not-inherited", lost?.map(podPathOf) ?? ["all files"], (list) => `Not inherited from ${run.name}: ${list}. ${why}`),
+      ...warningAbout(
+        "not-inherited",
+        lost?.map(podPathOf) ?? ["all files"],
+        (list) => `Not inherited from ${run.name}: ${list}. ${why}`,
+      ),
     );
   }
   warnings.push(
-    ...warningAbout("edit-wins", merged.replaced, (list) => `Your newer edits replace the inherited ${list}.`),
+    ...warningAbout(
+      "edit-wins",
+      merged.replaced,
+      (list) => `Your newer edits replace the inherited ${list}.`,
+    ),
     ...warningAbout(
       "inherited-wins",
       layers.flatMap(({ olderInputs }) => olderInputs),
       (list) => `The earlier run's work replaces your older ${list}. To use yours, \`touch\` it.`,
     ),
-    ...warningAbout("not-inherited", merged.contested, (list) => `Several workers wrote ${list}. The versions of workers that this run lacks are not inherited.`),
+    ...warningAbout(
+      "not-inherited",
+      merged.contested,
+      (list) =>
+        `Several workers wrote ${list}. The versions of workers that this run lacks are not inherited.`,
+    ),
   );
   const files = [...kept].flatMap(([entry, rank]) => ("size" in entry ? { size: entry.size, rank } : []));
   const sizeOf = (some: typeof files) => some.reduce((sum, { size }) => sum + size, 0);
@@ -93,7 +113,11 @@ export async function planInheritance<Task extends PreparedTask>(
   const bytes = Math.max(1, sizeOf(shared));
   const guardsSecrets = ancestors.some(({ run: { record } }) => {
     const known = record?.task ?? record?.run;
-    return known === undefined || hasSecrets(known) || known.spec.runInputs?.some(({ to }) => to !== INHERITED_FOLDER);
+    return (
+      known === undefined ||
+      hasSecrets(known) ||
+      known.spec.runInputs?.some(({ to }) => to !== INHERITED_FOLDER)
+    );
   });
   const spec = {
     ...task.spec,
@@ -101,8 +125,19 @@ export async function planInheritance<Task extends PreparedTask>(
     inputBytes: task.spec.inputBytes - (task.inheritance?.bytes ?? 0) + bytes,
     inherits: { run: stableIdOf(last), ancestors: ancestors.map(({ run }) => run.id) },
   };
-  const inheritance = { label: describeRun(last), isPending, files: shared.length, bytes, missing, guardsSecrets };
-  return { task: { ...task, ...(await encryptSpecForOrder(key, spec, task.prepaid)), inheritance }, warnings, kept };
+  const inheritance = {
+    label: describeRun(last),
+    isPending,
+    files: shared.length,
+    bytes,
+    missing,
+    guardsSecrets,
+  };
+  return {
+    task: { ...task, ...(await encryptSpecForOrder(key, spec, task.prepaid)), inheritance },
+    warnings,
+    kept,
+  };
 }
 
 /** Finds the inputs that differ from a run's own and collide with its result. As in a resume, only those newer than the run win. */
@@ -133,12 +168,21 @@ export async function attachTrees<Task extends PreparedTask>(
   const parts: (readonly TreePart[])[] = [task.borrowed ?? []];
   for (const { result } of ancestors)
     for (const { key: own, tree } of (await result?.seal(kept, taskKeyOf(key, task.spec.salt))) ?? []) {
-      inherited.push({ tree: tree.root, to: INHERITED_FOLDER, seed: bytesToHex(own.reveal()), salt: own.salt });
+      inherited.push({
+        tree: tree.root,
+        to: INHERITED_FOLDER,
+        seed: bytesToHex(own.reveal()),
+        salt: own.salt,
+      });
       parts.push(tree.parts);
     }
   if (inherited.length === 0) return task;
   if (inherited.length > MAX_INHERITED_TREES)
-    throw invalidFieldError("after", `files from ${inherited.length} workers`, `at most ${MAX_INHERITED_TREES} in the whole chain`);
+    throw invalidFieldError(
+      "after",
+      `files from ${inherited.length} workers`,
+      `at most ${MAX_INHERITED_TREES} in the whole chain`,
+    );
   const spec = { ...task.spec, runInputs: [...(task.spec.runInputs ?? []), ...inherited] };
   const borrowed = [...new Map(parts.flat().map((part) => [part.name, part])).values()];
   return { ...task, ...(await encryptSpecForOrder(key, spec, task.prepaid)), borrowed };
@@ -151,7 +195,10 @@ function filesGoneError(run: RunOverview): DekuperError {
     `The files of ${describeRun(run)} are not available: its provider does not answer or has deleted them, and this machine has no complete copy.`,
     {
       details: { field: "after", after: run.id },
-      hint: folder === undefined ? "Try again later, or repeat that run." : `Put its result back into ${folder}, or repeat that run.`,
+      hint:
+        folder === undefined
+          ? "Try again later, or repeat that run."
+          : `Put its result back into ${folder}, or repeat that run.`,
       retryable: true,
     },
   );

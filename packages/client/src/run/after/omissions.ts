@@ -9,11 +9,19 @@ import type { PreparedTask } from "../../task/task.ts";
 import type { Ancestor } from "./predecessor.ts";
 
 /** Returns a warning about these paths, unless there are none. */
-export const warningAbout = (kind: string, paths: readonly string[], word: (list: string) => string): TaskWarning[] =>
+export const warningAbout = (
+  kind: string,
+  paths: readonly string[],
+  word: (list: string) => string,
+): TaskWarning[] =>
   paths.length === 0 ? [] : [{ kind, message: word(formatPathList([...new Set(paths)])) }];
 
 /** Lists what a run has written outside its result. `indexes` is empty while it is still going. */
-export function omissionsOf({ run, spec }: Ancestor, indexes: readonly (TreeIndex | undefined)[], own: TaskSpec): TaskWarning[] {
+export function omissionsOf(
+  { run, spec }: Ancestor,
+  indexes: readonly (TreeIndex | undefined)[],
+  own: TaskSpec,
+): TaskWarning[] {
   const present = indexes.filter((index) => index !== undefined);
   const skipped = present.flatMap(({ skipped, podOnly, shadowed }) => {
     const restored = [podOnly?.links, podOnly?.aliases, shadowed?.links, shadowed?.files];

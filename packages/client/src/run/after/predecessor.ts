@@ -55,7 +55,8 @@ export function pickPredecessor(
 }
 
 /** Unix time, milliseconds. */
-export const submittedAt = ({ record, orderedAt }: RunOverview): number => record?.createdAt ?? orderedAt * 1000;
+export const submittedAt = ({ record, orderedAt }: RunOverview): number =>
+  record?.createdAt ?? orderedAt * 1000;
 
 export async function loadRun(account: Account, id: Hex): Promise<RunOverview> {
   const record = await account.host.store.load(id);
@@ -65,7 +66,11 @@ export async function loadRun(account: Account, id: Hex): Promise<RunOverview> {
 }
 
 /** Returns false while a run is still going. Throws `WRONG_STATE` if it has ended without success. */
-export async function hasSucceeded(account: Account, run: RunOverview, signal: AbortSignal): Promise<boolean> {
+export async function hasSucceeded(
+  account: Account,
+  run: RunOverview,
+  signal: AbortSignal,
+): Promise<boolean> {
   const { end, supervisor, isActive, record, leases } = run;
   if (end?.kind === "succeeded") return true;
   if (supervisor !== undefined && end?.outcome === undefined) return false;
@@ -89,7 +94,11 @@ export async function hasSucceeded(account: Account, run: RunOverview, signal: A
 }
 
 /** Returns a run and all that it has inherited from, oldest first. */
-export async function ancestryOf(account: Account, last: RunOverview, signal: AbortSignal): Promise<Ancestor[]> {
+export async function ancestryOf(
+  account: Account,
+  last: RunOverview,
+  signal: AbortSignal,
+): Promise<Ancestor[]> {
   const own = { run: last, spec: await specOf(account, last, signal) };
   const { inherits } = own.spec ?? {};
   if (inherits === undefined) return [own];
@@ -98,7 +107,10 @@ export async function ancestryOf(account: Account, last: RunOverview, signal: Ab
   // The id of a record means nothing on another machine.
   const runs = await account.list();
   const earlier = (inherits.ancestors ?? []).map(async (id) => {
-    const run = runs.find((one) => one.id === id) ?? { ...(await loadRun(account, id.slice(0, 66) as Hex)), id };
+    const run = runs.find((one) => one.id === id) ?? {
+      ...(await loadRun(account, id.slice(0, 66) as Hex)),
+      id,
+    };
     return { run, spec: await specOf(account, run, signal) };
   });
   return [...(await Promise.all(earlier)), own];
@@ -112,7 +124,9 @@ async function specOf(
   const known = (record?.run ?? record?.task)?.spec;
   if (known !== undefined || lease === undefined) return known;
   // The plan says so if the spec is unknown.
-  return fetchSpec({ ...account.access(consumer), lease, order, signal }).catch(() => void signal.throwIfAborted());
+  return fetchSpec({ ...account.access(consumer), lease, order, signal }).catch(
+    () => void signal.throwIfAborted(),
+  );
 }
 
 /** Returns the unfinished runs that a task waits for, directly or not. */

@@ -22,11 +22,18 @@ export interface ResultTrees {
   /** The files that were edited or deleted in the user's copy. */
   readonly lost: readonly TreeFile[];
   /** Builds a tree of each worker's `kept` entries. Files from the user's copy are encrypted with `ownKey`. */
-  seal(kept: MergedLayers["kept"], ownKey: TaskKey): Promise<{ readonly key: TaskKey; readonly tree: SavedTree }[]>;
+  seal(
+    kept: MergedLayers["kept"],
+    ownKey: TaskKey,
+  ): Promise<{ readonly key: TaskKey; readonly tree: SavedTree }[]>;
 }
 
 /** Reads only lists of files. Returns undefined if the result is nowhere to be found. */
-export async function openResult(account: Account, run: RunOverview, signal: AbortSignal): Promise<ResultTrees | undefined> {
+export async function openResult(
+  account: Account,
+  run: RunOverview,
+  signal: AbortSignal,
+): Promise<ResultTrees | undefined> {
   const remote = await openAtProviders(account, run, signal).catch((error: unknown) => {
     signal.throwIfAborted();
     if (!isDekuperError(error)) throw error;
@@ -40,7 +47,11 @@ const keeping =
   <Entry extends SavedEntry>(entry: Entry): Entry | undefined =>
     kept.has(entry) ? { ...entry, rank: kept.get(entry) } : undefined;
 
-async function openAtProviders(account: Account, run: RunOverview, signal: AbortSignal): Promise<ResultTrees | undefined> {
+async function openAtProviders(
+  account: Account,
+  run: RunOverview,
+  signal: AbortSignal,
+): Promise<ResultTrees | undefined> {
   if (run.isSuperseded) return undefined;
   const { key, trees, round = 1 } = await openResultTrees(account.access(run.consumer), run, signal);
   // A kept machine has only the result of its last run.
@@ -55,7 +66,11 @@ async function openAtProviders(account: Account, run: RunOverview, signal: Abort
   };
 }
 
-async function openOwnCopy({ host }: Account, { record }: RunOverview, signal: AbortSignal): Promise<ResultTrees | undefined> {
+async function openOwnCopy(
+  { host }: Account,
+  { record }: RunOverview,
+  signal: AbortSignal,
+): Promise<ResultTrees | undefined> {
   const copy = record?.isDelivered ? await host.files.outputCopy(record) : undefined;
   const { salt = copy?.salt, workers = 1 } = record?.run?.spec ?? {};
   if (copy === undefined || copy.salt !== salt) return undefined;
@@ -65,7 +80,9 @@ async function openOwnCopy({ host }: Account, { record }: RunOverview, signal: A
     // Number the files, because the working folder and /output may have the same path.
     const files = wanted.map((file, at) => ({ ...(sources.get(file) as SourceFile), path: `${at}` }));
     const { root, parts, ends } = await new FolderTree(key, { files }, copy.sealer?.(key)).sealed(signal);
-    const built = await openTree(key, root, (name) => (ends.find((part) => part.name === name) as TreePart).seal());
+    const built = await openTree(key, root, (name) =>
+      (ends.find((part) => part.name === name) as TreePart).seal(),
+    );
     const contents = new Map<SavedEntry | undefined, object>(
       built.index.files.map(({ path, parts, size }) => [wanted[Number(path)], { parts, size }]),
     );

@@ -157,11 +157,18 @@ export async function traceStartingFiles(
     ...runInputIdsOf(task).map((id) => traced(context, `the result of run ${id.slice(0, 10)}`, [id])),
     ...(task.resultFolders ?? []).map(({ path, salt }) => traceResultFolder(context, path, salt)),
   ]);
-  return [...files, ...(await traceInherited(context, task)), ...(await traceVolumes(context, task.project?.named ?? []))];
+  return [
+    ...files,
+    ...(await traceInherited(context, task)),
+    ...(await traceVolumes(context, task.project?.named ?? [])),
+  ];
 }
 
 /** Traces the files that a task inherits. A run that still waits has none yet, so its successor traces them again at its launch. */
-export async function traceInherited(context: TraceContext, { spec, inheritance }: PreparedTask): Promise<LoadedFiles[]> {
+export async function traceInherited(
+  context: TraceContext,
+  { spec, inheritance }: PreparedTask,
+): Promise<LoadedFiles[]> {
   const id = spec.inherits?.run;
   if (id === undefined) return [];
   const source = `the files of ${inheritance?.label}`;

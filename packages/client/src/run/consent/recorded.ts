@@ -9,7 +9,9 @@ import type { RunRecord, StoredTask } from "../record.ts";
 export const exposedBy = (task: TaskSecrets & Pick<StoredTask, "inheritance" | "choice">): string[] => [
   ...credentialsOf(task),
   ...(hasBucketAccess(task) ? ["presigned URLs for your bucket"] : []),
-  ...(task.inheritance && (task.inheritance.guardsSecrets || task.choice?.trust) ? [`the encryption key of ${task.inheritance.label}`] : []),
+  ...(task.inheritance && (task.inheritance.guardsSecrets || task.choice?.trust)
+    ? [`the encryption key of ${task.inheritance.label}`]
+    : []),
 ];
 
 export const holderIn = ({ task, run }: RunRecord, node: Address): Holder => ({

@@ -1,6 +1,5 @@
 /** Finds a run's current conditions: those of its duties, and those of the steps that its supervisor keeps retrying. */
 
-import { isAwaitingRun } from "../waiting.ts";
 import {
   type Condition,
   conditionOf,
@@ -10,6 +9,7 @@ import {
 } from "../../model/conditions.ts";
 import { leaseKey } from "../../model/run.ts";
 import { isOpenRequest, type RetryState, type RunRecord, runOf, stopRequestOf } from "../record.ts";
+import { isAwaitingRun } from "../waiting.ts";
 
 const REQUEST_DUTIES = { stop: "stop", extend: "extension", move: "move" } as const;
 

@@ -5,9 +5,9 @@
  * whichever process made it.
  */
 
-import { isAwaitingRun } from "../waiting.ts";
 import { leaseKey } from "../../model/run.ts";
 import type { RunLogEntry, RunRecord, RunRequest } from "../record.ts";
+import { isAwaitingRun } from "../waiting.ts";
 
 export const MAX_LOG_ENTRIES = 120;
 /** A full log keeps its first entries, which show how the run began. */

@@ -8,12 +8,17 @@ import { AWAITS_RUN } from "../waiting.ts";
 import { emitMessage, type StepContext } from "./context.ts";
 
 /** Lists the files of the run that this one follows, if any. Throws a retryable error while that run is still going. */
-export async function requirePredecessor({ account, record, signal }: StepContext): Promise<Chain | undefined> {
+export async function requirePredecessor({
+  account,
+  record,
+  signal,
+}: StepContext): Promise<Chain | undefined> {
   const id = record.task?.spec.inherits?.run;
   if (id === undefined) return undefined;
   // A wait may last for weeks, so leave the chain alone while a supervisor keeps the record up to date.
   const known = await account.host.store.load(id);
-  const isWatched = known && !known.end && !known.controller && (await account.host.locks.supervisorOf(known));
+  const isWatched =
+    known && !known.end && !known.controller && (await account.host.locks.supervisorOf(known));
   const chain = isWatched ? undefined : await openChain(account, await loadRun(account, id), signal);
   if (chain !== undefined && !chain.isPending) return chain;
   throw new DekuperError("WRONG_STATE", `${record.task?.inheritance?.label} has not ended yet.`, {
@@ -40,7 +45,10 @@ export async function inheritFiles<Task extends PreparedTask>(
   for (const { message } of warnings) emitMessage(context, message, true);
   // The earlier run may have got its provider, or another one, since this run was admitted.
   const holders = (await traceInherited(context, task)).map((files) => files.holders);
-  const { inheritance, spec: { inputBytes } } = task;
+  const {
+    inheritance,
+    spec: { inputBytes },
+  } = task;
   const record = await context.update((now) => ({
     ...now,
     heldBy: mergeHolders(now.heldBy ?? [], ...holders),

@@ -1,4 +1,3 @@
-import { inheritFiles, requirePredecessor } from "./inherit.ts";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { endedBecause } from "@dekuper/protocol/internal";
 import { readMinedOrders } from "../../chain/runs.ts";
@@ -24,6 +23,7 @@ import { findSavedWorkById } from "../saved-work.ts";
 import { revealSharedSecrets } from "../secrets.ts";
 import { restoreTask } from "../stored-task.ts";
 import { orderOptionsFor, type StepContext, type SubmittedTask, withoutPendingOrder } from "./context.ts";
+import { inheritFiles, requirePredecessor } from "./inherit.ts";
 
 /** Sends a run's first order, or starts it on a kept machine. `isHeir` is true if another process showed the user the price. */
 export async function launch(

@@ -1,4 +1,3 @@
-import { inheritFiles, requirePredecessor } from "./inherit.ts";
 import { DekuperError, isDekuperError, KEPT_SECONDS, ranksOfSite } from "@dekuper/protocol";
 import { readMinedOrders } from "../../chain/runs.ts";
 import { allowedSecondsOf } from "../../chain/time-limit.ts";
@@ -17,6 +16,7 @@ import { budgetOf, type MoveRequest, type RunRecord, requireStage, withRequest }
 import { copiesOf } from "../saved-work.ts";
 import { restoreTask } from "../stored-task.ts";
 import { emitMessage, orderOptionsFor, type StepContext } from "./context.ts";
+import { inheritFiles, requirePredecessor } from "./inherit.ts";
 import { withSavedWork } from "./launch.ts";
 
 /** The search for another provider lasts for the run's remaining time, but at least this long. */

@@ -47,6 +47,8 @@ const LOGINS: readonly Login[] = [
   },
 ];
 
+export const LOGIN_VARIABLES: readonly string[] = LOGINS.map(({ variable }) => variable);
+
 /** Files that may hold a login. They are uploaded only if the user names them. */
 const LOGIN_FILE = /(^|\/)(\.env|\.netrc|token)$/;
 

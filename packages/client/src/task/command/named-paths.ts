@@ -13,7 +13,8 @@ export interface NamedPath {
 }
 
 const MAX_PATH_LENGTH = 1024;
-const WRITING_CODE = /\b(?:save\w*|makedirs|mkdir|to_\w+|tofile|write\w*|dump)\(|, *(?:mode=)?["'][wax]b?["']/;
+const WRITING_CODE =
+  /\b(?:save\w*|makedirs|mkdir|to_\w+|tofile|write\w*|dump)\(|, *(?:mode=)?["'][wax]b?["']/;
 
 /** Resolves a path that a command names in `folder`. */
 export function resolveInPod(typed: string, folder = ""): string {
@@ -43,7 +44,8 @@ export function pathsInCommand(script: string, start = ""): NamedPath[] {
         found.push(...pathsInCommand(word.text, folder));
         continue;
       }
-      const [, option = /^-[^=]*$|>$/.test(before) ? before : "", value = ""] = /^([^=/\s]*=|\d?[<>]+)?(.*)$/s.exec(word.text) ?? [];
+      const [, option = /^-[^=]*$|>$/.test(before) ? before : "", value = ""] =
+        /^([^=/\s]*=|\d?[<>]+)?(.*)$/s.exec(word.text) ?? [];
       if (value.length > MAX_PATH_LENGTH || /^-|\0|:\/\//.test(value)) continue;
       const isOutput = option.endsWith(">") || OUTPUT_OPTION.test(option.replace(/=$/, ""));
       for (const typed of new Set([value, ...value.split(/[,:[\]"']/)]))
@@ -59,14 +61,16 @@ export function pathsInCode(source: string, folder = ""): NamedPath[] {
     .split("\n")
     .filter((line) => line.length <= MAX_PATH_LENGTH && !/^\s*#/.test(line))
     .flatMap((line) =>
-      [...line.matchAll(/["']([\p{L}\p{N}_@+~$./-]+)(?=["'{*])|(?:^[\w -]+: +|[ =])((?:~|\.\.|\$HOME)?\/[\w./-]+)(?=\s|$)/gu)].flatMap(
-        ({ 1: quoted, 2: bare, index }) => {
-          const typed = quoted ?? bare ?? "";
-          if (!/\/\.?[\p{L}\p{N}_]|\w\.[a-z]\w*$/u.test(typed)) return [];
-          const key = line.slice(0, line.indexOf(typed, index)).replace(/\W+$/, "");
-          const isOutput = WRITING_CODE.test(line) || (OUTPUT_OPTION.test(key) && !key.includes("join("));
-          return { typed, path: resolveInPod(typed, folder), isOutput };
-        },
-      ),
+      [
+        ...line.matchAll(
+          /["']([\p{L}\p{N}_@+~$./-]+)(?=["'{*])|(?:^[\w -]+: +|[ =])((?:~|\.\.|\$HOME)?\/[\w./-]+)(?=\s|$)/gu,
+        ),
+      ].flatMap(({ 1: quoted, 2: bare, index }) => {
+        const typed = quoted ?? bare ?? "";
+        if (!/\/\.?[\p{L}\p{N}_]|\w\.[a-z]\w*$/u.test(typed)) return [];
+        const key = line.slice(0, line.indexOf(typed, index)).replace(/\W+$/, "");
+        const isOutput = WRITING_CODE.test(line) || (OUTPUT_OPTION.test(key) && !key.includes("join("));
+        return { typed, path: resolveInPod(typed, folder), isOutput };
+      }),
     );
 }

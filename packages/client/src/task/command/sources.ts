@@ -1,7 +1,7 @@
 import type { SourceFolder } from "@dekuper/protocol";
 import { projectFromFileList } from "../inputs/project-files.ts";
 import { readReferencedScripts } from "./missing-network.ts";
-import { findReachableSources, SOURCE_EXTENSION } from "./script-search.ts";
+import { findReachableSources, type ProjectSource, SOURCE_EXTENSION } from "./script-search.ts";
 import type { TaskCommand } from "./task-command.ts";
 
 const DEKUPER_TORCH_IMPORT =
@@ -9,14 +9,22 @@ const DEKUPER_TORCH_IMPORT =
 
 /** Returns the source code of the scripts that a command names, and of everything they import or start. */
 export async function readCommandSources(
-  { text }: TaskCommand,
+  command: TaskCommand,
   inputs: SourceFolder | undefined,
 ): Promise<string[]> {
+  return (await findCommandSources(command, inputs)).map(({ text }) => text);
+}
+
+/** Like `readCommandSources`, with the paths. */
+export async function findCommandSources(
+  { text }: TaskCommand,
+  inputs: SourceFolder | undefined,
+): Promise<ProjectSource[]> {
   const scripts = inputs?.files.filter(({ path }) => SOURCE_EXTENSION.test(path)) ?? [];
   const files = projectFromFileList(scripts, async (file, most) => file.read(0, Math.min(file.size, most)));
   // Also match by file name, because the command may refer to an input through an alias path.
   const named = (await readReferencedScripts(text, { files: scripts })).map(({ path }) => path);
-  return (await findReachableSources(files, text, "", named)).map(({ text }) => text);
+  return findReachableSources(files, text, "", named);
 }
 
 export const importsDekuperTorch = (source: string): boolean => DEKUPER_TORCH_IMPORT.test(source);

@@ -43,7 +43,12 @@ export async function findMistakes(
       ),
     ),
     ...(isMistyped
-      ? [aboutPath(first, { kind: "path-missing", message: `command: ${first} is not among the files. Is it mistyped?` })]
+      ? [
+          aboutPath(first, {
+            kind: "path-missing",
+            message: `command: ${first} is not among the files. Is it mistyped?`,
+          }),
+        ]
       : []),
     ...missingPipInstallWarnings(setup),
     ...(await missingLoginWarnings(command, setup, env, inputs)),

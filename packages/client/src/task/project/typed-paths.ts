@@ -18,7 +18,8 @@ export const OUTPUT_OPTION =
 /** Matches the names of options whose value may look like an input path but is not one. */
 const NON_INPUT_OPTION = /cache|report|logger|log[-_]with|track|name$|project/i;
 /** Absolute paths that also exist in every pod. */
-const POD_PATH = /^\/(?:$|(?:dev|proc|sys|usr|bin|etc|input|workspace|output|checkpoint|dekuper)(?:\/|$))/;
+export const POD_PATH =
+  /^\/(?:$|(?:dev|proc|sys|usr|bin|etc|input|workspace|output|checkpoint|dekuper)(?:\/|$))/;
 /** Matches the `bin/` prefix of a program in a local Python environment. The pod has the program at a different path. */
 const VENV_BIN_PREFIX = /^(?!\w+=).*(?:env|conda|forge|mamba).*\/bin\/(?=[^/]+$)/;
 /**
@@ -87,7 +88,9 @@ export async function resolveCommandPaths(
         SCRIPT_OR_CONFIG_PATH.test(value) &&
         (await files.read(path, 0)) === undefined
       )
-        warnings.push(aboutPath(path, { kind: "path-missing", message: `There is no ${value} here. Is it mistyped?` }));
+        warnings.push(
+          aboutPath(path, { kind: "path-missing", message: `There is no ${value} here. Is it mistyped?` }),
+        );
       if (isInput && path !== "" && !isKeyPath(path, false)) named.push({ path, isIgnored });
     } else if (files.locate === undefined || POD_PATH.test(value)) continue;
     else if (isOutput && /^(?!~\/|\/tmp\/)[/~.]/.test(value))

@@ -136,7 +136,11 @@ export async function openResultTrees(
   { market, links, key }: Pick<EarlierRuns, "market" | "links" | "key">,
   run: EarlierRun,
   signal: AbortSignal,
-): Promise<{ readonly key: TaskKey | undefined; readonly trees: SavedTrees; readonly round: number | undefined }> {
+): Promise<{
+  readonly key: TaskKey | undefined;
+  readonly trees: SavedTrees;
+  readonly round: number | undefined;
+}> {
   const results = await signedResults(market, links, run, signal);
   if (results.length < run.leases.length)
     throw new DekuperError(
