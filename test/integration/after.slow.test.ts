@@ -13,11 +13,9 @@ import type { User } from "../kit/user.ts";
 const network = await TestMarket.open({ mode: "light", providers: 3, unendorsed: [2] });
 after(() => network[Symbol.asyncDispose]());
 
-const [FIRST, SECOND, STRANGER] = [0, 1, 2].map((index) => network.provider(index).address) as string[] as [
-  string,
-  string,
-  string,
-];
+const [FIRST, SECOND, STRANGER] = [0, 1, 2].map(
+  (index) => network.provider(index).operator.address,
+) as string[] as [string, string, string];
 
 /** Returns all that a command prints, on one line. */
 async function said(user: User, args: readonly string[], exitCode = 0): Promise<string> {

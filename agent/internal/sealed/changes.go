@@ -94,7 +94,7 @@ func (f *Folder) newListing(options Wish) *listing {
 		foreignFolders:  map[string]bool{},
 		changedFolders:  map[string]bool{".": true},
 	}
-	if began := f.commandBegan.Load(); began != nil && options.Ended {
+	if began := f.commandBegan.Load(); began != nil {
 		l.setupEnded = *began
 	}
 	if options.WithLeftovers {

@@ -40,7 +40,7 @@ type restoredEntry struct {
 	// kind is the type in st_mode.
 	kind uint32
 	// isStaged is true if Unstage moves the entry. isPristine is true for an input.
-	isStaged, isPristine bool
+	isStaged, isPristine, isBySetup bool
 }
 
 func (e *restoredEntry) versionOf(current stamp) uint64 {
@@ -147,6 +147,7 @@ func advanceCtime(found *diskEntry, latest int64, mayWait bool) (err error) {
 func (p *provenance) recordRestored(entry *restoredEntry, found *diskEntry) {
 	version := found.stamp()
 	key := version.hash()
+	p.recordBySetup(version, entry.isBySetup)
 	delete(p.savedAttributes, key)
 	if entry.listedAs != nil {
 		p.savedAttributes[key] = *entry.listedAs
@@ -224,6 +225,7 @@ func (u *union) restoredEntries(isStaged bool) []*restoredEntry {
 		if u.hardLinks[name] == nil {
 			entry := add(name, unix.S_IFREG, file.attributes())
 			entry.entry, entry.version = file.entryHash(file.names), entry.versionOf(file.listed)
+			entry.isBySetup = file.BySetup
 			if furtherNames[file] != nil {
 				entry.furtherNames = new(furtherNames[file])
 			}

@@ -56,7 +56,7 @@ type listing struct {
 	isVolume bool
 
 	inheritedOutput places
-	// setupEnded is zero unless the command has run and ended.
+	// setupEnded is zero until the command has started.
 	setupEnded time.Time
 
 	start startLayout
@@ -152,9 +152,11 @@ func (l *listing) visit(from source, name string, entry fs.DirEntry) error {
 		}
 	}
 	isLeftover := !isNew && !l.seen[at] && l.leftovers.has(name, info)
+	isBySetup := isWork && isChanged && (!changedAt(info).After(l.setupEnded) || l.provenance.isBySetup(info))
 	if l.opens && (isNew || entry.IsDir()) && unlock(root, name, info) {
 		if unlocked, err := root.Lstat(name); err == nil {
 			l.provenance.recordUnlocked(name, info, unlocked, isNew)
+			l.provenance.recordBySetup(stampOf(unlocked), isBySetup)
 			info = unlocked
 		}
 	}
@@ -187,7 +189,7 @@ func (l *listing) visit(from source, name string, entry fs.DirEntry) error {
 		file := fileOf(root, at, info)
 		file.setAttributes(l.attributesOf(info))
 		file.isMovedInput = !isChanged && !isLeftover && l.area == nil
-		file.BySetup = isWork && isChanged && !changedAt(info).After(l.setupEnded)
+		file.BySetup = isBySetup
 		l.Files = append(l.Files, file)
 	}
 	if isWork && since.IsZero() { // Staged entries will replace those of the working folder.

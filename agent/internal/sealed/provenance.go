@@ -50,6 +50,8 @@ type provenance struct {
 	savedAttributes map[uint64]attributes
 	// pristine is the set of inputs that the agent has reset. They count as unchanged despite their ctime.
 	pristine map[uint64]bool
+	// bySetup is the set of versions that a setup script wrote, although their ctime is later.
+	bySetup sync.Map
 	// restored covers the last restore, and sent covers the last two snapshots.
 	restored matches
 	sent     [2]matches
@@ -105,6 +107,17 @@ func (p *provenance) isPristine(name string, info fs.FileInfo) bool {
 	p.lock.RLock()
 	defer p.lock.RUnlock()
 	return len(p.pristine) > 0 && p.pristine[hashOf(name, stampOf(info))]
+}
+
+func (p *provenance) recordBySetup(version stamp, isBySetup bool) {
+	if isBySetup {
+		p.bySetup.Store(version.hash(), nil)
+	}
+}
+
+func (p *provenance) isBySetup(info fs.FileInfo) bool {
+	_, found := p.bySetup.Load(stampOf(info).hash())
+	return found
 }
 
 // isAsRestored reports whether the last restore left this version of an entry.

@@ -17,7 +17,7 @@ const SHELL_WORD = /(?:'[^']*'|\\.|[^\s'\\])+/gs;
 /** The quoting that `formatRunCommand` writes, including its references to secrets. */
 const QUOTED_PART = /'([^']*)'|\\(.)|"\$\{(\w+):\?\}"/gs;
 
-/** Finds the record of the run that `--resume` means, if it ran this task file or command. `line` is the command line without flags. */
+/** Finds the record of the run that `--resume` means. `line` is the command line without flags. */
 export async function findResumedRecord(
   context: CommandContext,
   { path, file }: ResolvedTask,
@@ -28,9 +28,10 @@ export async function findResumedRecord(
   }: { readonly resume: true | string; readonly name: string | undefined; readonly line: string },
 ): Promise<RunRecord | undefined> {
   const origin = originOf(path);
-  const own = (await (await context.dekuper()).account.records()).filter(
-    (record) => record.run && record.origin.file === origin.file && belongsToProject(record, origin),
+  const ordered = (await (await context.dekuper()).account.records()).filter(
+    (record) => record.run && belongsToProject(record, origin),
   );
+  const own = ordered.filter((record) => record.origin.file === origin.file);
   if (resume !== true) {
     const [, digits = "-", round] = /^(0x[0-9a-f]+)(?:-(\d+))?$/.exec(resume.toLowerCase()) ?? [];
     const hasId = (record: RunRecord) =>
@@ -43,7 +44,7 @@ export async function findResumedRecord(
   const usual = (file ?? (await readTaskFile(path, { duration: "1h" }).catch(() => undefined)))?.name;
   const argumentsIn = (text: string) => splitLine(text).rest.join(" ");
   return (
-    own.find((record) => record.name === usual) ??
+    ordered.find((record) => record.name === usual) ??
     own.find(
       ({ trial, origin: { again } }) =>
         !trial && again !== undefined && argumentsIn(again) === argumentsIn(line),

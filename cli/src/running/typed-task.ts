@@ -33,7 +33,6 @@ export interface TaskCommandLineFlags
     TaskFlags,
     ManagedFlags,
     ResumeFlags {
-  readonly wait?: boolean | undefined;
   readonly stopOnExit?: boolean | undefined;
   readonly metric?: string | undefined;
   readonly save?: string | undefined;
@@ -124,7 +123,6 @@ export function formatRunCommand(
     ...providerFlagsToArgs(flags),
     ...managedFlagsToArgs(flags),
     ...(flags.metric === undefined ? [] : ["--metric", shellQuote(flags.metric)]),
-    ...(flags.wait ? ["--wait"] : []),
     ...(flags.stopOnExit ? ["--stop-on-exit"] : []),
   ];
   const rest = words.length > 0 || flags.afterDashes === 0 ? ["--", ...words] : [];

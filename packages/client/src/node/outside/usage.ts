@@ -3,7 +3,7 @@
 import type { SourceFolder } from "@dekuper/protocol";
 import { baseNameOf, folderOf } from "../../base/paths.ts";
 import { argumentsOf, parseShell } from "../../base/shell-syntax.ts";
-import { MAX_SOURCE_BYTES, type ProjectSource } from "../../task/command/script-search.ts";
+import { isShellSource, MAX_SOURCE_BYTES, type ProjectSource } from "../../task/command/script-search.ts";
 import { findCommandSources } from "../../task/command/sources.ts";
 import { isStdlibModule } from "../../task/project/packages/import-names.ts";
 
@@ -44,7 +44,8 @@ const OTHER_NAMES: readonly (readonly [RegExp, ...string[]])[] = [
   [/^yolo$/, "ultralytics"],
 ];
 
-export const isShell = ({ path }: ProjectSource): boolean => path === COMMAND || path.endsWith(".sh");
+export const isShell = ({ path }: ProjectSource): boolean =>
+  isShellSource({ path }) && !SETTINGS_EXTENSION.test(path);
 
 export async function readUsage(command: string, inputs: SourceFolder): Promise<Usage> {
   const code = [

@@ -1,0 +1,125 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { parseTaskFile } from "@dekuper/protocol";
+import { scratchFolder } from "../../../protocol/test/scratch.ts";
+import { readInputs } from "../../src/node/inputs.ts";
+import { outsideProjectWarnings } from "../../src/node/outside/warnings.ts";
+
+type Texts = Record<string, string>;
+
+/** `files` lie in a home folder, whose `study` is the project. `~` in the shell's variables stands for that folder. */
+async function warningsFor(
+  command: string,
+  files: Texts,
+  shell: Texts = {},
+  fields: { env?: Texts; setup?: string } = {},
+): Promise<string> {
+  const home = scratchFolder({ "study/train.py": "", ...files });
+  const folder = join(home, "study");
+  const file = parseTaskFile(
+    JSON.stringify({
+      name: "t",
+      template: "pytorch",
+      command,
+      inputs: ["."],
+      resources: { duration: "1h" },
+      ...fields,
+    }),
+    "task.yaml",
+  );
+  const env = Object.fromEntries(
+    Object.entries({ ...shell, HOME: "~" }).map(([name, value]) => [name, value.replaceAll("~", home)]),
+  );
+  const inputs = await readInputs(file, folder, join(folder, "task.yaml"));
+  const found = await outsideProjectWarnings({
+    file,
+    folder,
+    inputs,
+    spec: { env: fields.env ?? {} },
+    env,
+    known: [],
+  });
+  return found.map(({ message }) => message).join("\n");
+}
+
+test("Accelerate's saved settings are named, until the task installs them or has its own", async () => {
+  const at = [{ "hf/accelerate/default_config.yaml": "mixed_precision: bf16" }, { HF_HOME: "~/hf" }] as const;
+  const setup = "install -D /input/default_config.yaml ~/.cache/huggingface/accelerate/default_config.yaml";
+  const warning = await warningsFor("accelerate launch train.py --config a.yaml", ...at);
+  assert.ok(warning.includes(`\`--input ~/hf/accelerate/default_config.yaml --setup '${setup}'\``), warning);
+  assert.equal(await warningsFor("accelerate launch train.py", ...at, { setup }), "");
+  assert.equal(await warningsFor("accelerate launch --config_file own.yaml train.py", ...at), "");
+  assert.equal(await warningsFor("python train.py", ...at), "");
+});
+
+for (const path of [".anytool/anytool.json", ".anytoolrc", ".config/AnyTool/settings.json", "anytool.conf"])
+  test(`the settings of an imported module are found in ~/${path}`, async () => {
+    const files = {
+      "study/train.py": "import os, anytool.io",
+      [path]: "backend: jax",
+      "anytool/config.yaml": "a: 1",
+    };
+    assert.match(
+      await warningsFor("python train.py", files),
+      new RegExp(`^Your settings for anytool in ~/${path} [^\n]*\`\\.$`),
+    );
+  });
+
+test("logins are marked, and no value is shown", async () => {
+  const files = { "study/train.py": "import boto3", ".aws/credentials": "aws_secret_access_key = hunter22" };
+  const warnings = await warningsFor("python train.py", files, { AWS_SESSION_TOKEN: "hunter23" });
+  assert.match(
+    warnings,
+    /credentials.*may hold a login.*\n.*`--env AWS_SESSION_TOKEN`. The provider can read/,
+  );
+  assert.doesNotMatch(warnings, /hunter/);
+});
+
+test("variables are named if they are set here, and the code, its settings or its tools read them", async () => {
+  const files = {
+    "study/run.sh": `LR=\${LR:-1}; OWN=2; python train.py $OWN c.yaml`,
+    "study/c.yaml": `root: \${oc.env:DATA}`,
+    "study/train.py":
+      "import keras, os\nos.getenv('SEED'), os.environ['GIVEN'], os.getenv('UNSET'), os.environ['RANK']\n# os.getenv('OTHER')",
+    "sets/text/a": "a",
+  };
+  const shell = {
+    LR: "3",
+    OWN: "1",
+    SEED: "7",
+    GIVEN: "1",
+    RANK: "0",
+    OTHER: "1",
+    KERAS_BACKEND: "jax",
+    KERAS_HOME: "~/sets",
+    DATA: "~/sets/text",
+  };
+  assert.match(
+    await warningsFor("sh run.sh", files, shell, { env: { GIVEN: "1" } }),
+    /^DATA, KERAS_BACKEND, LR, SEED are .*`--input ~\/sets\/text --env DATA=\/input\/text --env KERAS_BACKEND --env LR --env SEED`\.$/,
+  );
+});
+
+test("PYTHONPATH is translated for the folders that hold an imported module", async () => {
+  const files = {
+    "study/train.py": "import inner, outer",
+    "study/src/inner.py": "",
+    "libs/outer/__init__.py": "",
+    "unused/x.py": "",
+  };
+  assert.match(
+    await warningsFor("python train.py", files, { PYTHONPATH: "~/unused:src:~/libs" }),
+    /`--input ~\/libs --env PYTHONPATH=\/input\/src:\/input\/libs`/,
+  );
+  assert.equal(await warningsFor("python train.py", files, { PYTHONPATH: "~/unused" }), "");
+});
+
+test("existing paths outside the project are named in shell text and in code, unless they are written", async () => {
+  const code = "open('~/b.csv')\nopen('~/c.csv', 'w')\nopen('~/none.csv')\nopen('/etc/passwd')";
+  const files = { "study/train.py": code, "a.csv": "a", "b.csv": "b", "c.csv": "c" };
+  assert.match(
+    await warningsFor("sh -c 'python train.py data=[../a.csv,x]' >../c.csv", files),
+    /^The command names ..\/a.csv.*`--input ~\/a.csv`, and name it \/input\/a.csv.\ntrain.py names ~\/b.csv.*$/,
+  );
+});
