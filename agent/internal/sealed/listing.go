@@ -152,7 +152,7 @@ func (l *listing) visit(from source, name string, entry fs.DirEntry) error {
 		}
 	}
 	isLeftover := !isNew && !l.seen[at] && l.leftovers.has(name, info)
-	isBySetup := isWork && isChanged && (!changedAt(info).After(l.setupEnded) || l.provenance.isBySetup(info))
+	isBySetup := isWork && isChanged && l.provenance.isBySetup(info, l.setupEnded)
 	if l.opens && (isNew || entry.IsDir()) && unlock(root, name, info) {
 		if unlocked, err := root.Lstat(name); err == nil {
 			l.provenance.recordUnlocked(name, info, unlocked, isNew)

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"slices"
 	"sync"
+	"time"
 )
 
 var hashSeed = maphash.MakeSeed()
@@ -115,9 +116,9 @@ func (p *provenance) recordBySetup(version stamp, isBySetup bool) {
 	}
 }
 
-func (p *provenance) isBySetup(info fs.FileInfo) bool {
+func (p *provenance) isBySetup(info fs.FileInfo, setupEnded time.Time) bool {
 	_, found := p.bySetup.Load(stampOf(info).hash())
-	return found
+	return found || !changedAt(info).After(setupEnded) && !p.isAsRestored(stampOf(info))
 }
 
 // isAsRestored reports whether the last restore left this version of an entry.
