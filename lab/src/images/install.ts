@@ -11,7 +11,7 @@ import { bundleCommand } from "../../../devnet/market/src/command-image.ts";
 import { contentPath } from "./image-folder.ts";
 
 /** torch comes first, because its build asks the most of the machine. */
-const LAB_IMAGES: readonly ImageName[] = ["torch", "busybox", "agent", "dekuper"];
+export const LAB_IMAGES: readonly ImageName[] = ["torch", "busybox", "agent", "dekuper"];
 
 export interface InstallImagesOptions extends CacheOptions {
   /** Default: all that a lab needs. */

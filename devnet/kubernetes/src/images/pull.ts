@@ -6,18 +6,9 @@ import { globSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { KubernetesError } from "../errors.ts";
 import type { ClusterLayout } from "../layout.ts";
-import { type ClusterImage, readJson } from "../settings.ts";
+import { type ClusterImage, type ImageRegistry, readJson } from "../settings.ts";
 import { type Ctr, ctrOf, discardLayers, PINNED_LABEL, pinImage } from "./ctr.ts";
 import { digestOf } from "./oci-archive.ts";
-
-export interface ImageRegistry {
-  /** The https origin that serves the images, whatever host their references name. */
-  readonly url: string;
-  /** Its self-signed certificate, as PEM. */
-  readonly certificate: string;
-  /** References by digest, all with one host. */
-  readonly images: Readonly<Record<string, string>>;
-}
 
 /** Writes containerd's configuration for the registry into a `certs.d` folder, and returns the new subfolder. */
 export function writeRegistryHosts(hostsDir: string, { url, certificate, images }: ImageRegistry): string {
