@@ -81,7 +81,7 @@ it("a lab whose founder's machine is a workstation", { timeout: 3_600_000 }, asy
     await run.until(/^begun$/m);
     await gpu1.cutPower();
     assert.match(await member.run("dekuper logs long"), /begun.*chain is down/);
-    await member.run(`dekuper exec long -- sh -c 'touch ${GO}'`);
+    await member.run(`dekuper shell long -- sh -c 'touch ${GO}'`);
     await run.until(/^saved$/m);
     await until(
       "the checkpoint",

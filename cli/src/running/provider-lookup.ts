@@ -33,7 +33,9 @@ const PINNED_NAMES_FORMAT: RecordFormat<{
 };
 
 export interface ProviderLookup {
-  readonly market: Pick<Market, "network" | "node" | "allNodes" | "registeredNodes">;
+  readonly market: Pick<Market, "network" | "node" | "allNodes" | "registeredNodes"> & {
+    readonly endorsements: Pick<Market["endorsements"], "ofNodes">;
+  };
   /** The file with this market's pinned names. */
   readonly pinsFile: string;
   /** Throws unless the user agrees. Unset if nobody can be asked. */
@@ -86,7 +88,7 @@ async function resolveName(lookup: ProviderLookup, name: string, flag: string): 
   const node = onlyMatch(matches, flag, `called ${JSON.stringify(name)}`);
   if (pinned === undefined && acceptsUnpinned) return node;
   const isOpenMarket = !market.network.local && market.network.providers === undefined;
-  if (pinned !== undefined || isOpenMarket) {
+  if (pinned !== undefined || (isOpenMarket && !(await isLabNode(market, node)))) {
     const caution =
       pinned === undefined ? "Anybody can take any name." : `That name used to belong to ${pinned}.`;
     const claim = `${flag}: ${node} calls itself ${JSON.stringify(name)}. ${caution}`;
@@ -111,4 +113,11 @@ function onlyMatch(matches: readonly Address[], flag: string, description: strin
   throw new DekuperError("USAGE", lines.join("\n"), {
     hint: "One may be posing as the other. Ask your provider for its full address.",
   });
+}
+
+async function isLabNode(
+  { network: { lab }, endorsements }: ProviderLookup["market"],
+  node: Address,
+): Promise<boolean> {
+  return lab !== undefined && (await endorsements.ofNodes([node], [lab.founder]))[0]?.status === "active";
 }

@@ -19,6 +19,9 @@ function aMarket(network: Partial<Network> = {}) {
     node: async (address: Address) => nodeAt(address),
     allNodes: async () => [...names.keys()].filter((node) => !offline.has(node)).map(nodeAt),
     registeredNodes: async () => [...names.keys()],
+    endorsements: {
+      ofNodes: async ([node]: readonly Address[]) => (node === LAB ? [{ status: "active" } as never] : []),
+    },
   };
   const pinsFile = join(scratchFolder(), "names.json");
   const resolve = (text: string, more: Partial<ProviderLookup> = {}) =>
@@ -80,4 +83,11 @@ describe("a provider's name", () => {
     await assert.rejects(resolve("Lab", { acceptsUnpinned: true }), /used to belong to/);
     assert.equal(await resolve("Lab", confirming(IMPOSTOR)), IMPOSTOR);
   });
+});
+
+it("a name in a lab needs no confirmation if the founder endorses its node", async () => {
+  const { names, resolve } = aMarket({ lab: { url: "", certificate: "", founder: "0x" } });
+  names.set(IMPOSTOR, "Other");
+  assert.equal(await resolve("lab"), LAB);
+  await assert.rejects(resolve("other"), /Anybody can take any name/);
 });

@@ -25,15 +25,7 @@ export interface CliTaskSettings {
  */
 export function cliTaskSettings(given: NetworkWithOwnRpcs, stateFolder: string): CliTaskSettings {
   const { publicRpcUrls = given.rpcUrls, ...network } = given;
-  if (network.lab !== undefined)
-    throw new DekuperError(
-      "CONFIG_INVALID",
-      "A lab has no managed runs, because a controller is a task, and tasks cannot reach the lab's network.",
-      {
-        details: { key: "lab" },
-        hint: "Launch an ordinary run from a machine that stays on, such as a workstation.",
-      },
-    );
+  refuseControllerInLab(network);
   if (!Object.hasOwn(network.images, CLI_IMAGE))
     throw new DekuperError("CONFIG_INVALID", `The market ${network.name} names no image with the command.`, {
       details: { key: `images.${CLI_IMAGE}` },
@@ -57,6 +49,18 @@ export function cliTaskSettings(given: NetworkWithOwnRpcs, stateFolder: string):
     network: isLocal ? ["*", LOCAL_MARKET.host] : ["*"],
     prelude: prelude.join("\n"),
   };
+}
+
+export function refuseControllerInLab(network: Network): void {
+  if (network.lab !== undefined)
+    throw new DekuperError(
+      "CONFIG_INVALID",
+      "A lab has no managed runs, because a controller is a task, and tasks cannot reach the lab's network.",
+      {
+        details: { key: "lab" },
+        hint: "Launch an ordinary run from a machine that stays on, such as a workstation.",
+      },
+    );
 }
 
 const LOOPBACK = /^(https?:\/\/)(?:127\.0\.0\.1|localhost)(?=[:/]|$)/;

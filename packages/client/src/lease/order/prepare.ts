@@ -240,9 +240,9 @@ async function waitUntilReady(
       else if (!upload.isDone || answer.lacksData === true) upload.begin(); // a node accepts data only for orders that it knows
       // While the node downloads inputs, it may take as long as it makes progress.
       if (answer.doing !== said && request.envelope.remoteInputs !== undefined) began = reachedAt;
-      // So may a local market, which installs torch for its first GPU task. A stranger could hold up a launch that way. Only new lines
+      // So may a local market or a lab, which installs torch for its first GPU task. A stranger could hold up a launch that way. Only new lines
       // count, because a pod that keeps failing alternates between the same ones.
-      if (from.market?.network?.local && !lines.has(answer.doing)) {
+      if ((from.market?.network?.local || from.market?.network?.lab) && !lines.has(answer.doing)) {
         lines.add(answer.doing);
         began = reachedAt;
       }

@@ -1,4 +1,5 @@
 /** Checks that a task can run as a managed run, chooses its controller, and adds the controller to the price. */
+
 import {
   costOf,
   DekuperError,
@@ -23,6 +24,7 @@ import { type Commitments, unfundedCostOf } from "../../chain/balance.ts";
 import { type FoundOffers, findOffers } from "../../lease/order/find.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import { mergeProviderChoices } from "../../model/provider-choice.ts";
+import { refuseControllerInLab } from "../../task/hiring-task.ts";
 import { needsHubLinks, SEND_TOKEN_HINT } from "../../task/sources/hub-token.ts";
 import { type PreparedTask, prepareTask } from "../../task/task.ts";
 import { addressOf, type Signer } from "../../transport/signer.ts";
@@ -222,6 +224,7 @@ export async function proposeManaged<Proposal extends BaseProposal>(
   propose: (task: PreparedTask) => Promise<Proposal>,
 ): Promise<Proposal & { readonly controller?: ControllerProposal }> {
   const { network } = signer.market;
+  refuseControllerInLab(network);
   const { controller: named, signal } = options;
   const diskMiB = parseControllerDisk(options.controllerDisk);
   const only = trustedNodes(network, task, named, trustOf(signer).user().nodes);

@@ -37,11 +37,11 @@ describe("a node that says something else each time, and never gets ready", () =
     });
 });
 
-it("a local market may prepare for as long as it reports something new, and each line is passed on", async ({
+it("a local market or a lab may prepare for as long as it reports something new, and each line is passed on", async ({
   mock,
 }) => {
   mock.timers.enable({ apis: ["Date"], now: 0 });
-  const shownOf = async (lines: readonly string[]): Promise<string[]> => {
+  const shownOf = async (lines: readonly string[], network: object = { local: true }): Promise<string[]> => {
     const [left, shown] = [[...lines], [] as string[]];
     const ask = async () => {
       mock.timers.tick(150_000);
@@ -49,13 +49,14 @@ it("a local market may prepare for as long as it reports something new, and each
     };
     const onProgress = ({ doing }: { doing?: string }) => doing && shown.push(doing);
     await prepare({ ask, put: async () => undefined }, true, {
-      market: { network: { local: true } },
+      market: { network },
       onProgress,
     });
     return shown;
   };
   const lines = Array.from({ length: 9 }, (_, step) => `installing torch: ${step}0 %`);
   deepEqual(await shownOf(lines), lines);
+  deepEqual(await shownOf(lines, { local: false, lab: {} }), lines);
   await rejects(shownOf(lines.map((_, step) => (step % 2 ? "failed" : "retrying"))), /not ready in time/);
 });
 
