@@ -74,6 +74,7 @@ export const marketSuites: readonly Suite[] = [
       "gated-inputs": { needs: ownHub },
       guides: { needs: [...isolatedLightPods, "light-torch"] },
       manual: { needs: isolatedLightPods },
+      next: { needs: [...isolatedLightPods, "light-torch"] },
       "trust-changes": { needs: isolatedLightPods },
       start: { tier: "ci", needs: [...lightPods, "light-torch", "chromium"] },
       tools: { tier: "ci", needs: [] },

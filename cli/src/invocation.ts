@@ -28,5 +28,5 @@ function detectCommandPrefix({
 
 /** Quotes text as one shell argument, unless it is safe without quotes. */
 export function shellQuote(text: string): string {
-  return /^[\w@%+=:,./~-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+  return /^(?![~=])[\w@%+=:,./~-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

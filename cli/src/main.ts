@@ -92,26 +92,26 @@ export async function runCommandLine(argv: readonly string[], runtime: Runtime):
       out.note("Interrupted.");
       return exitCodes.interrupted;
     }
-    const error = thrown instanceof CommanderError ? usageError(thrown) : toDekuperError(thrown);
+    const error =
+      thrown instanceof CommanderError ? await usageError(thrown, runtime) : toDekuperError(thrown);
     printError(out, error, runtime.env.DEKUPER_DEBUG === "1");
     return exitCodeOf(error);
   }
 }
 
-function usageError(error: CommanderError): DekuperError {
+async function usageError(error: CommanderError, runtime: Runtime): Promise<DekuperError> {
+  const { usageHintFor } = await import("./corrected-line.ts");
   const text = error.message
     .replace(/^error: /, "")
-    .replace(/\n/g, " ")
-    .replace(/\.$/, "");
+    .replace("required argument 'file'", (missing) =>
+      /^(run|plan)$/.test(runtime.args?.[0] ?? "") ? "command, script or task file" : missing,
+    )
+    .replace(/\.?\n\((.*)\)$/, ". $1")
+    .replace(/[^.?]$/, "$&.");
   return new DekuperError(
     "USAGE",
-    isGroupAlone(error) ? "A command is missing." : `${text[0]?.toUpperCase()}${text.slice(1)}.`,
-    {
-      hint:
-        error.code === "commander.unknownOption"
-          ? "`dekuper <command> --help` lists the options. Put -- before those of your own program."
-          : "`dekuper --help` lists the commands, `dekuper <command> --help` explains one.",
-    },
+    isGroupAlone(error) ? "A command is missing." : `${text[0]?.toUpperCase()}${text.slice(1)}`,
+    { hint: usageHintFor(buildProgram(runtime), runtime.args ?? [], error.message, runtime.env) },
   );
 }
 

@@ -85,7 +85,7 @@ describe("dekuper", () => {
       const file = await market.task("small", "true");
       const { stdout, code } = await market.run(["plan", file, "--verbose"]);
       assert.equal(code, 0);
-      assert.match(stdout, /^Test GPUs {2}Berlin, DE {2}0\.05 dUSD {2}at once$/m);
+      assert.match(stdout, /^Test GPUs {2}Berlin, DE {2}0\.05 dUSD {2}now$/m);
       assert.match(stdout, /^cost +0\.0092 dUSD at most/m);
       assert.match(stdout, /^balance +15\.00 dUSD, enough for 12d 12h$/m);
       assert.match(stdout, /^next: dekuper run .*small\.yaml$/m);
@@ -117,7 +117,7 @@ describe("dekuper", () => {
       assert.ok((await plan("--verbose")).stdout.includes(command));
       const { json, stderr } = await plan("--json");
       assert.equal(json<{ setup: string }>().setup, setup);
-      assert.match(stderr, /^Setup: Installs requirements.*^Secrets: .* HF_TOKEN$/ms);
+      assert.match(stderr, /^setup +Installs requirements.*^secrets .* HF_TOKEN$/ms);
     });
 
     it("says in words why a provider cannot take a task", async () => {
@@ -147,8 +147,8 @@ describe("dekuper", () => {
     it("shows the price of all workers", async () => {
       const gang = await market.task("gang", "true", { workers: 4 });
       const { stdout } = await market.run(["plan", gang, "--verbose"]);
-      assert.match(stdout, /^gang: 4 workers with 1 vCPU, 64Mi each, 1m at most$/m);
-      assert.match(stdout, /^Test GPUs {2}Berlin, DE +0\.20 dUSD {2}at once$/m);
+      assert.match(stdout, /^gang: 4 workers with no GPU, 1 vCPU, 64Mi each, 1m at most$/m);
+      assert.match(stdout, /^Test GPUs {2}Berlin, DE +0\.20 dUSD {2}now$/m);
     });
 
     it("names the line of a mistake", async () => {
@@ -230,7 +230,7 @@ describe("dekuper", () => {
       await using beside = market.start(["run", file]);
       await beside.until(/^waiting$/m);
       await market.write("go-on", "");
-      await beside.until(/^outcome +The command succeeded\.$/m);
+      await beside.until(/^outcome +The command succeeded\./m);
       await until("the result is there", async () => (await outputOf("late")) === "late\n");
       await until("the process has ended", async () => {
         const { follower } = await json<{ follower: number | null }>("show", "background");
@@ -238,7 +238,7 @@ describe("dekuper", () => {
       });
       // That the run has no follower says nothing of the log.
       await until("the log has the outcome", async () => /^outcome .*\n/m.test(await readFile(log, "utf8")));
-      assert.match(await readFile(log, "utf8"), /^outcome +The command succeeded\.$/m);
+      assert.match(await readFile(log, "utf8"), /^outcome +The command succeeded\./m);
     });
 
     it("keeps most of a long output out of the background supervisor's log", async () => {
@@ -250,7 +250,7 @@ describe("dekuper", () => {
       );
       const text = await readFile(log, "utf8");
       assert.ok(
-        /^2\n3$.*^This file omits the rest/ms.test(text) && text.length < 3 * 2 ** 20,
+        /^2\n3$.*^note: This file omits the rest/ms.test(text) && text.length < 3 * 2 ** 20,
         `${text.length}`,
       );
       assert.ok((await readFile(join(to, "log"), "utf8")).endsWith("\n900000\n"));
@@ -260,9 +260,18 @@ describe("dekuper", () => {
       const file = await market.task("bad", "exit 3");
       const { code, stdout } = await market.run(["run", file, "--to", join(market.stateDir, "bad")]);
       assert.equal(code, 3);
-      assert.match(stdout, /^outcome +The command failed with exit code 3\.$/m);
-      assert.match(stdout, /^next: dekuper run .*bad\.yaml$/m);
-      assert.match((await market.run(["list"])).stdout, /^bad +0x\w{8} +failed /m);
+      assert.match(
+        stdout,
+        /^\noutcome +The command failed with exit code 3\. It took \d+s and cost 0\.\d+ dUSD\.\nfolder +bad .*\n\nnext:/,
+      );
+      assert.match(stdout, /^ +dekuper run .*bad\.yaml --keep 15m\n +dekuper shell bad\n$/m);
+      assert.match((await market.run(["list"])).stdout, /^bad +0x\w{8} +failed +\d+s .* \d+[sm]$/m);
+    });
+
+    it("prints only the command's output with --quiet", async () => {
+      const file = await market.task("hushed", "false\necho only this; exit 4");
+      const { code, stdout, stderr } = await market.run(["run", file, "--quiet"]);
+      assert.deepEqual([code, stdout, stderr], [4, "only this\n", ""]);
     });
 
     it("asks once on a terminal of 80 columns, goes on without it after Ctrl-C, and finds the run again", async () => {
@@ -292,7 +301,7 @@ describe("dekuper", () => {
         assert.ok((line.split("\r").at(-1) ?? "").length <= 80, JSON.stringify(line));
 
       await using again = market.start(["run", file, "--to", join(folder, "long")]);
-      await again.until(/^Following run 0x\w+ beside another process/m);
+      await again.until(/^note: Following run 0x\w+ beside another process/m);
       await market.write("long.go", "");
       assert.equal(await again.code, 0);
       assert.equal(await orders(), before + 1);
@@ -358,7 +367,7 @@ describe("dekuper", () => {
       const { code, stderr } = await market.run(["acount"]);
       assert.equal(code, 2);
       assert.match(stderr, /Unknown command 'acount'.*account/);
-      assert.match((await errorOf("plan")).message, /argument 'file'/);
+      assert.match((await errorOf("plan")).message, /Missing command, script or task file/);
       assert.match((await errorOf("list", "--nope")).message, /option '--nope'/);
       assert.equal((await errorOf("node")).message, "A command is missing.");
     });

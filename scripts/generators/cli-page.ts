@@ -17,7 +17,7 @@ ${commands.map(({ name }) => `[${name.replace("dekuper ", "")}](#${anchorOf(name
 
 ## Options of every command
 
-${optionTable(program.options.filter(({ long }) => long !== "--version"))}
+${optionTable(program.options.filter(({ long, hidden }) => long !== "--version" && !hidden))}
 
 ${commands.map(section).join("\n\n")}
 `;
@@ -55,7 +55,11 @@ function section({ name, command }: Leaf, at: number, all: readonly Leaf[]): str
   const args = command.registeredArguments.map((arg) =>
     arg.required ? `<${arg.name()}>` : `[${arg.name()}]`,
   );
-  const usage = [name, ...(options.length > 0 ? ["[options]"] : []), ...args].join(" ");
+  const forms = command.usage().split(/\n +/);
+  const usage =
+    forms.length > 1
+      ? `${name} ${forms.join("\n")}`
+      : [name, ...(options.length > 0 ? ["[options]"] : []), ...args].join(" ");
   return [
     `## ${name}`,
     sentence(command.description()),

@@ -35,7 +35,7 @@ describe("a resume", { concurrency: true }, () => {
     assert.deepEqual(nextArgumentsIn(await user.run("show", "numbered")), second.next);
     const third = await failing(user, ...second.next);
     assert.match(third.text, /^found step-1$/m);
-    assert.deepEqual(third.next, ["run", file]);
+    assert.deepEqual(third.next, ["run", file, "--wait"]);
   });
 
   it("that fails on an overwritten file of the working folder leads to the snapshot with the save before", async () => {

@@ -3,29 +3,30 @@
 import type { RunHandle } from "@dekuper/client";
 import {
   endMessage,
-  endRuleOf,
   formatProviderNames,
-  type RunRecord,
+  rotationWarningsOf,
   totalWorkersOf,
 } from "@dekuper/client/internal";
 import { DekuperError, KEPT_FETCHED_SECONDS, KEPT_SECONDS } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
-import { shellQuote } from "../invocation.ts";
-import { formatCost, formatTime } from "../output/format.ts";
-import { printFields } from "../output/table.ts";
+import { formatCost, formatSeconds, formatTime } from "../output/format.ts";
+import { type Field, printFields } from "../output/table.ts";
 import type { CommandResult } from "../run.ts";
 import { detach, ensureStandbyProcess } from "../running/background.ts";
 import { displayPath, shortRunId, unambiguousRunName } from "../running/find-run.ts";
 import type { Reporter } from "../running/reporter.ts";
-import { addResumeFlag } from "../running/resume-words.ts";
-import { describeWarmMachine } from "../running/run-view.ts";
-import { adviceFor, printNextSteps } from "./advice.ts";
-import { wayOutOfFailedResume } from "./failed-resume.ts";
-import { printResult, resultExitCode, resultJson } from "./result.ts";
-
-/** Returns the command line that repeats a recorded run. Release 0.1.0 did not store the task file's path. */
-export const rerunCommandOf = ({ origin: { file, again } }: RunRecord): string =>
-  again ?? `dekuper run ${file === undefined ? "FILE" : shellQuote(displayPath(file))}`;
+import { describeWarmMachine, runSecondsOf } from "../running/run-view.ts";
+import { explainEnd } from "./explain-end.ts";
+import {
+  describeFolder,
+  describeOutcome,
+  printFiles,
+  printGaps,
+  printResultWarnings,
+  resultExitCode,
+  resultFields,
+  resultJson,
+} from "./result.ts";
 
 /** Hands a run over to a background process. `told` holds extra keys for the JSON output. */
 export async function detachAndReport(
@@ -46,6 +47,7 @@ export async function detachAndReport(
   return {
     json: { name, taskId, id, phase, ...at, pid: pid ?? null, folder, log: logFile ?? null, ...told },
     print: (out) => {
+      if (out.isQuiet) return;
       const doing =
         leases.length === 0 && run.isActive ? "waits for a provider" : run.isActive ? "runs" : "ends";
       out.paragraph(
@@ -63,7 +65,7 @@ export async function followToEnd(
   context: CommandContext,
   handle: RunHandle,
   reporter: Reporter,
-  { again: typedAgain, told }: { readonly again?: string; readonly told?: object | undefined } = {},
+  { again, told }: { readonly again?: string; readonly told?: object | undefined } = {},
 ): Promise<CommandResult> {
   reporter.onHired = async () => {
     const { name, run, foreign, pending } = await handle.record();
@@ -80,19 +82,24 @@ export async function followToEnd(
   const record = run.record ?? (await handle.record());
   const node = leases[0]?.node;
   const name = await unambiguousRunName(session, run);
-  const again = typedAgain ?? rerunCommandOf(record);
-  const resume = canResume ? addResumeFlag(again) : undefined;
-  const diagnosis = await session.dekuper.read(run).advice(end.kind, { isLocalOnly: true });
-  const advice = adviceFor(context.out.caller, diagnosis, record, token);
-  const wayOut = advice || !delivery ? undefined : await wayOutOfFailedResume(context, run, again);
-  const first = advice === undefined ? "" : `${advice.cause} First ${advice.change}. `;
+  const { error, advice, steps } = await explainEnd(
+    context,
+    { ...run, record },
+    { kind: end.kind, canResume, again },
+  );
+  const rotations = await rotationWarningsOf(session.dekuper.account, run);
+  context.progress.clear();
+  if (delivery === undefined || context.out.json) for (const warning of rotations) context.out.warn(warning);
   if (delivery === undefined)
     throw new DekuperError(
       "WRONG_STATE",
       end.kind === "disk-full" ? endMessage({ left: { reason: "task-disk-full" } }) : end.words,
       {
         details: { taskId, node, folder: record.folder },
-        hint: `${first}\`dekuper show ${name}\` says what was paid; ${resume === undefined ? "`dekuper run` starts anew" : `\`${resume}\` resumes from what was saved`}.`,
+        hint: [
+          `${advice ? `${advice.cause} ` : ""}\`dekuper show ${name}\` says what was paid.${steps.length > 0 ? " Next:" : ""}`,
+          ...steps.map((step) => (typeof step === "string" ? step : step.text)),
+        ].join("\n"),
       },
     );
   if (warmUntil !== undefined) await ensureStandbyProcess(context, handle);
@@ -118,42 +125,43 @@ export async function followToEnd(
       ...told,
       ended: end.ended ?? null,
       canResume,
-      advice: advice ?? wayOut?.advice ?? null,
+      advice: advice ?? null,
       ...resultJson(delivery, market.network),
     },
     exitCode,
     print: (out) => {
+      if (out.isQuiet) return;
       const isWarm = warmUntil !== undefined;
-      const { isFailure, label } = endRuleOf(end.kind);
-      out.line();
-      if (isFailure && out.isInteractive) context.progress.fail(label);
-      printResult(out, delivery, shortRunId(run), end.words);
-      out.line();
-      const reuse = `run://${name} is an input for other runs until ${formatTime(keptUntil)}`;
-      printFields(out, [
+      const took = formatSeconds(Math.max(1, runSecondsOf(run, Date.now() / 1000)));
+      const reuse = `--after ${name} starts another run with these files\nrun://${name} is an input for other runs until ${formatTime(keptUntil)}`;
+      const details: Field[] = [
+        ...resultFields(out, delivery, shortRunId(run)),
         ["paid", isWarm ? undefined : `${formatCost(cost, token)}${payees}`],
-        ["cause", (advice ?? wayOut?.advice)?.cause],
         [
           "resume",
-          wayOut
-            ? undefined
-            : resume && `--resume continues from what it has saved${isWarm ? ", on a new machine" : ""}`,
+          canResume
+            ? `--resume continues from what it has saved${isWarm ? ", on a new machine" : ""}`
+            : undefined,
         ],
         ["reuse", delivery.files.length > 0 && !isWarm ? reuse : undefined],
+      ];
+      out.line();
+      printFields(out, [
+        [
+          "outcome",
+          `${describeOutcome(out, delivery, end.words)} It took ${took} and cost ${formatCost(cost, token)}.`,
+        ],
+        ["error", error],
+        ["cause", advice?.cause],
+        ["folder", describeFolder(out, delivery)],
+        ...(out.isVerbose ? details : [["copy", delivery.copiedTo] as const]),
         ["kept", isWarm ? describeWarmMachine(run, warmUntil, token) : undefined],
       ]);
-      if (isWarm) {
-        // After an error, the usual next step is a fix and another try on the same machine.
-        const runs = end.kind === "failed" ? new Set([again, wayOut?.command ?? resume]) : [resume, again];
-        const [likely, ...other] = [...runs].filter((command) => command !== undefined);
-        return printNextSteps(out, advice, likely, ...other, `dekuper shell ${name}`, `dekuper stop ${name}`);
-      }
-      printNextSteps(
-        out,
-        advice,
-        wayOut?.command ?? resume ?? (exitCode !== 0 && own ? again : undefined),
-        `dekuper show ${name}`,
-      );
+      for (const warning of rotations) out.warningParagraph(warning);
+      printResultWarnings(out, delivery, reporter.workers);
+      if (out.isVerbose) printFiles(out, delivery);
+      else printGaps(out, delivery, shortRunId(run));
+      out.next(...steps, ...(isWarm ? [`dekuper shell ${name}`, `dekuper stop ${name}`] : []));
     },
   };
 }

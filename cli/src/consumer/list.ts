@@ -1,8 +1,8 @@
-import { formatCost, formatSeconds, formatTime } from "../output/format.ts";
+import { formatCost, formatSeconds } from "../output/format.ts";
 import { printTable } from "../output/table.ts";
 import type { Handler } from "../run.ts";
 import { shortRunId, withAllowancePrefix } from "../running/find-run.ts";
-import { formatRunState, runJson } from "../running/run-view.ts";
+import { formatRunState, runJson, runSecondsOf } from "../running/run-view.ts";
 
 /** `dekuper list`: lists the account's runs, newest first. */
 export const list: Handler = async (context) => {
@@ -36,16 +36,16 @@ export const list: Handler = async (context) => {
           { title: "TIME", right: true },
           ...(hasLimits ? [{ title: "LEFT", right: true, spare: 1 }] : []),
           { title: "COST", right: true },
-          { title: "STARTED", spare: 2 },
+          { title: "AGE", right: true, spare: 2 },
         ],
         runs.map((run) => [
           withAllowancePrefix(run),
           shortRunId(run),
           formatRunState(out, run),
-          formatSeconds(Math.max(0, (run.isActive ? now : (run.endedAt ?? now)) - run.startedAt)),
+          formatSeconds(runSecondsOf(run, now)),
           ...(hasLimits ? [leftOf(run)] : []),
           formatCost(run.cost, token),
-          formatTime(run.startedAt),
+          formatSeconds(now - run.startedAt).replace(/ .*/, ""),
         ]),
       );
       const unattended = runs.filter(

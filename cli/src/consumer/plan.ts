@@ -67,8 +67,8 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
       const command = wanted.again;
       if (problem === undefined) return out.next(resume ? addResumeFlag(command, resume, flags) : command);
       out.line();
-      out.paragraph(problem.message, "yellow");
-      out.paragraph(problem.hint);
+      out.paragraph(`${out.paint(["red", "bold"], "error:")} ${problem.message}`);
+      out.paragraph(`${out.paint("cyan", "hint:")}  ${problem.hint}`);
     },
   };
 };

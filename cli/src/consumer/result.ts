@@ -2,6 +2,7 @@ import { join } from "node:path";
 import type { Delivery } from "@dekuper/client";
 import {
   type DownloadSummary,
+  describeIncidents,
   describeSkippedFile,
   endKindOf,
   endMessage,
@@ -11,7 +12,7 @@ import {
 import { DekuperError, type Network, resultTypedData } from "@dekuper/protocol";
 import { renderForCaller } from "../output/callers-words.ts";
 import { formatBytes, plural } from "../output/format.ts";
-import { printFields } from "../output/table.ts";
+import { type Field, printFields } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import { displayWidth, padEnd } from "../output/width.ts";
 import { displayPath } from "../running/find-run.ts";
@@ -32,6 +33,7 @@ export function resultJson(result: Delivery, { deployment }: Network) {
     ...(result.receiptProblem && { receiptProblem: result.receiptProblem }),
     ...(copiedTo && { copiedTo }),
     ...(result.isLogWithheld && { logWithheld: true }),
+    ...(result.incidents && { incidents: result.incidents }),
     ...(result.ended && { ended: result.ended }),
     ...(result.earlier && { earlierSave: { step: result.earlier.step ?? null } }),
     ...(result.snapshot && {
@@ -75,14 +77,33 @@ export function printSkipped(out: Terminal, { skipped }: Pick<DownloadSummary, "
   for (const one of skipped) out.warningParagraph(`Left out ${one.path}: ${describeSkippedFile(one)}.`);
 }
 
-/** Prints a run's result. `words` describes how the run ended, for when the local record knows more than the provider. */
-export function printResult(out: Terminal, result: Delivery, id: string, words?: string): void {
-  const { statement, results, outputPath, logPath, copiedTo, files, missing } = result;
+/** Prints a run's result in full. */
+export function printResult(out: Terminal, result: Delivery, id: string): void {
+  printFields(out, [["outcome", describeOutcome(out, result)], ...resultFields(out, result, id)]);
+  printResultWarnings(out, result);
+  printFiles(out, result);
+}
+
+/** `words` describes how the run ended, for when the local record knows more than the provider. */
+export function describeOutcome(out: Terminal, { statement, ended }: Delivery, words?: string): string {
+  const facts = { result: { statement }, ended };
+  const text = renderForCaller(out.caller, (endKindOf(facts) !== "disk-full" && words) || endMessage(facts));
+  return out.paint(statement.outcome === "Success" ? "green" : "red", text);
+}
+
+export function describeFolder(out: Terminal, { outputPath, files, privateFiles }: Delivery): string {
+  const contents = [
+    files.length > 0 && `${plural(files.length, "file")} in output/`,
+    privateFiles && `${plural(privateFiles.count, "file")} in private/`,
+  ].filter(Boolean);
+  return `${out.bold(displayPath(join(outputPath, "..")))} (${contents.join(", ") || "no output files"})`;
+}
+
+/** Returns the rows that say where each part of a result is, and how it was checked. */
+export function resultFields(out: Terminal, result: Delivery, id: string): Field[] {
+  const { results, outputPath, logPath, copiedTo, files, missing } = result;
   const count = files.length + (result.privateFiles?.count ?? 0);
-  const facts = { result: { statement }, ended: result.ended };
-  const ended = renderForCaller(out.caller, (endKindOf(facts) !== "disk-full" && words) || endMessage(facts));
-  printFields(out, [
-    ["outcome", statement.outcome === "Success" ? out.paint("green", ended) : out.paint("red", ended)],
+  return [
     ["output", out.bold(displayPath(outputPath))],
     ["snapshot", snapshotPathOf(result)],
     ["log", displayPath(logPath)],
@@ -98,7 +119,27 @@ export function printResult(out: Terminal, result: Delivery, id: string, words?:
       "checked",
       `${count === 0 ? "" : `${plural(count, "file")} and `}the log, as the ${results.length === 1 ? "provider" : "providers"} signed ${count === 0 ? "it" : "them"}`,
     ],
-  ]);
+  ];
+}
+
+/** Prints what the short ending must not hide of `resultFields` and `printFiles`: all that the folder lacks. */
+export function printGaps(out: Terminal, result: Delivery, id: string): void {
+  const { missing, receiptPath, receiptProblem, earlier, isEarlierPassed } = result;
+  if (missing.length > 0)
+    out.warningParagraph(`The result of ${plural(missing.length, "provider")} is missing.`);
+  if (receiptProblem)
+    out.warningParagraph(
+      `${receiptPath ? "The receipt is incomplete" : "There is no receipt"}: ${receiptProblem}`,
+    );
+  if (earlier && !isEarlierPassed)
+    out.noteParagraph(`\`dekuper fetch ${id} --earlier\` gets the checkpoint from before the restart.`);
+  printLeftOut(out, result);
+}
+
+export function printResultWarnings(out: Terminal, result: Delivery, workers?: number): void {
+  const isKept = result.keepsUntil !== undefined;
+  for (const text of describeIncidents(result.incidents ?? [], { workers, isKept }))
+    out.warningParagraph(text);
   if (result.unconfirmed !== undefined && result.keepsUntil === undefined)
     out.warningParagraph("The provider has signed this result, but has not recorded it on the chain.");
   if (result.snapshot?.isCut || result.snapshot?.hasOutput) {
@@ -110,7 +151,6 @@ export function printResult(out: Terminal, result: Delivery, id: string, words?:
   }
   if (result.isLogWithheld)
     out.noteParagraph("The copy is public, so the log was excluded. To copy it too: output.publicLog.");
-  printFiles(out, result);
 }
 
 function describeReceipt({ receiptPath, receiptProblem }: Delivery): string | undefined {
@@ -143,12 +183,16 @@ export function printFiles(out: Terminal, { files, skipped, privateFiles }: Down
       `From the pod's home and temporary folders, next to the output: private/${largest}${more} (${formatBytes(bytes)}).`,
     );
   }
+  printLeftOut(out, { skipped });
+}
+
+function printLeftOut(out: Terminal, { skipped }: Pick<DownloadSummary, "skipped">): void {
   printSkipped(out, { skipped });
   const problem = incompleteResultError({ skipped });
   if (problem === undefined) return;
   out.line();
-  out.paragraph(problem.message, "red");
-  out.paragraph(problem.hint);
+  out.paragraph(`${out.paint(["red", "bold"], "error:")} ${problem.message}`);
+  out.paragraph(`${out.paint("cyan", "hint:")}  ${problem.hint}`);
 }
 
 /** Returns the error for files that did not fit into `output.maxSize`, if there are any. */

@@ -1,10 +1,11 @@
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
-import type { RunDetails, RunOverview } from "@dekuper/client";
+import type { RunOverview } from "@dekuper/client";
 import {
   describeAwaited,
   describeCondition,
   describeEnd,
+  describeIncidents,
   describePace,
   describeShortfall,
   describeStatementLine,
@@ -37,12 +38,9 @@ import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
 import { displayPath, findRun, shortRunId, unambiguousRunName } from "../running/find-run.ts";
 import { describeController } from "../running/managed.ts";
-import { addResumeFlag } from "../running/resume-words.ts";
 import { describeWarmMachine, formatRunState, printConditions, runJson } from "../running/run-view.ts";
-import { type Session, sessionForConsumer } from "../session.ts";
-import { adviceFor, printNextSteps } from "./advice.ts";
-import { wayOutOfFailedResume } from "./failed-resume.ts";
-import { rerunCommandOf } from "./follow.ts";
+import { sessionForConsumer } from "../session.ts";
+import { explainEnd } from "./explain-end.ts";
 import { historyOf, type TimelineEntry } from "./history.ts";
 import { paymentsOf } from "./payments.ts";
 import { describeEarlierSave } from "./result.ts";
@@ -70,7 +68,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
     Promise.all(run.leases.map(async ({ node }) => (await market.node(node)).offer?.name ?? null)),
     paymentsOf(context, run, options.payments === true),
   ]);
-  const { status, sites: statuses, endKind: kind, warmUntil } = details;
+  const { status, sites: statuses, endKind: kind, warmUntil, canResume } = details;
   const pace = paceOf({ run: details, statuses, now: Date.now() / 1000 });
   const { fields: paceFields = [], warning: overrun } = pace ? describePace(pace, token) : {};
   const warnings = [...details.warnings, ...(overrun ? [{ kind: "overrun", message: overrun }] : [])];
@@ -99,22 +97,13 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
   const folder = record?.folder;
   const result = status?.result;
   const ended = run.end?.ended ?? status?.ended;
-  const [name, resume, shortfall] = await Promise.all([
+  const [name, { error, advice, steps }, shortfall] = await Promise.all([
     unambiguousRunName(session, run),
-    resumeCommandOf(session, details),
+    explainEnd(context, details, { kind, canResume }),
     run.state === "running"
       ? readCommitments(market, run.consumer).then((account) => shortfallOfRunning(account, run.leases))
       : undefined,
   ]);
-  const advice = adviceFor(
-    context.out.caller,
-    await reader.advice(kind, { isLocalOnly: true }),
-    record,
-    token,
-  );
-  const wayOut = advice
-    ? undefined
-    : record && (await wayOutOfFailedResume(context, run, rerunCommandOf(record)));
   const earlier = statuses.find((one) => one?.earlier)?.earlier;
   const needed = statuses.find(
     (one, site) => one?.earlier && !isEarlierSaveSuperseded(record?.run ?? run, site, one),
@@ -143,8 +132,9 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
       pace: pace ?? null,
       ended: ended ?? null,
       shortfall: shortfall ?? null,
-      canResume: resume !== undefined,
-      advice: advice ?? wayOut?.advice ?? null,
+      canResume,
+      advice: advice ?? null,
+      ...(run.end?.incidents && { incidents: run.end.incidents }),
       project: record?.origin.project ?? null,
     },
     print: (out) => {
@@ -156,7 +146,8 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
         ["id", run.id],
         ["allowance", run.allowance],
         ["state", `${formatRunState(out, details, kind)}${describeStateDetail(run, status, ended)}`],
-        ["cause", (advice ?? wayOut?.advice)?.cause],
+        ["error", error],
+        ["cause", advice?.cause],
         ...run.leases.map(({ node }, site) => {
           const name = `${names[site] ?? "unnamed"} (${shortAddress(node)})`;
           return [
@@ -208,6 +199,8 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
           folder && existsSync(folder) ? displayPath(folder) : undefined,
         ],
       ]);
+      const shape = { workers: status?.workers.length, isKept: warmUntil !== undefined };
+      for (const text of describeIncidents(run.end?.incidents ?? [], shape)) out.warningParagraph(text);
       printConditions(out, run);
       const printed = run.conditions.map(describeCondition);
       for (const { message } of warnings.filter((warning) => !printed.includes(warning.message))) {
@@ -227,13 +220,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
       const more = warmUntil
         ? [`dekuper shell ${name}`, `dekuper stop ${name}`]
         : suggestedCommandsFor(run, name);
-      printNextSteps(
-        out,
-        advice,
-        wayOut?.command ?? resume ?? (advice && record && rerunCommandOf(record)),
-        ...extendCommandFor(out, pace, name),
-        ...more,
-      );
+      out.next(...steps, ...extendCommandFor(out, pace, name), ...more);
     },
   };
 };
@@ -365,17 +352,6 @@ const isUnattended = ({ isActive, phase, supervisor, record }: RunOverview): boo
   supervisor === undefined &&
   record !== undefined &&
   record.foreign === undefined;
-
-/** Returns the command that resumes an unfinished run, if the run has saved anything. */
-async function resumeCommandOf(session: Session, run: RunDetails): Promise<string | undefined> {
-  const { record } = run;
-  if (record === undefined || !run.canResume) return undefined;
-  const records = await session.dekuper.account.records();
-  const newest = records.find(
-    ({ name, origin, run }) => run && name === record.name && origin.project === record.origin.project,
-  );
-  return addResumeFlag(rerunCommandOf(record), newest?.id === record.id || shortRunId(run));
-}
 
 /** Suggests the extension that lets a run finish. In a terminal, `extend` asks before it raises the budget. */
 function extendCommandFor(out: Terminal, pace: Pace | undefined, name: string): string[] {

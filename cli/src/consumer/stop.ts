@@ -1,5 +1,5 @@
 import type { RunHandle, RunOverview } from "@dekuper/client";
-import { type RunRecord, stopRequestOf, stopRun } from "@dekuper/client/internal";
+import { type RunRecord, rotationWarningsOf, stopRequestOf, stopRun } from "@dekuper/client/internal";
 import { originOf } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { endedBecause } from "@dekuper/protocol/internal";
@@ -16,6 +16,9 @@ import {
   unambiguousRunName,
 } from "../running/find-run.ts";
 import { type Session, sessionForConsumer } from "../session.ts";
+import { type Explanation, explainEnd } from "./explain-end.ts";
+
+const STATUS_TIMEOUT_MS = 2_000;
 
 interface Flags {
   readonly now?: boolean;
@@ -51,9 +54,12 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
     (run) =>
       listed.find(({ id, record }) => id === run.id || (record && record.id === run.record?.id)) ?? run,
   );
+  context.progress.clear();
+  const rotations = await Promise.all(after.map((run) => rotationWarningsOf(session.dekuper.account, run)));
+  for (const warning of new Set(rotations.flat())) context.out.warn(warning);
   const isOne = !all && texts.length <= 1 && first !== undefined && first.sweep !== texts[0];
   if (isOne || (texts.length === 0 && !all))
-    return reportStoppedRun(session, after[0] as RunOverview, listed, isOver(first as RunOverview));
+    return reportStoppedRun(context, after[0] as RunOverview, listed, isOver(first as RunOverview));
   return {
     json: { stopped: after.map(stoppedRunJson) },
     print: (out) => {
@@ -100,26 +106,36 @@ const stoppedRunJson = ({ taskId, id, name, state, phase, paid, cost }: RunOverv
 });
 
 async function reportStoppedRun(
-  session: Session,
+  context: CommandContext,
   run: RunOverview,
   listed: readonly RunOverview[],
   wasOver: boolean,
 ): Promise<CommandResult> {
+  const session = await context.session();
+  const { steps } = context.out.json ? { steps: [] } : await resumeStepsOf(context, run);
   const others = listed.filter(({ id, name, isActive }) => isActive && name === run.name && id !== run.id);
   const handle = await unambiguousRunName(session, run);
   return {
     json: stoppedRunJson(run),
     print: (out) => {
       out.paragraph(describeStoppedRun(session, run, wasOver));
-      if (others.length > 0) out.line("Still running under this name:");
+      if (others.length > 0) out.warningParagraph("Still running under this name:");
       for (const other of others) out.paragraph(describeActiveRun(session, other));
       out.next(
+        ...steps,
         run.state === "left" || run.record?.isDelivered
           ? `dekuper show ${handle}`
           : `dekuper fetch ${handle}`,
       );
     },
   };
+}
+
+/** Offers to resume if the run has saved anything. The stop has succeeded, so a silent provider must not delay its report. */
+async function resumeStepsOf(context: CommandContext, run: RunOverview): Promise<Explanation> {
+  const reader = (await context.dekuper()).read(run, AbortSignal.timeout(STATUS_TIMEOUT_MS));
+  const { endKind: kind, canResume } = await reader.details();
+  return canResume && kind !== "failed" ? explainEnd(context, run, { kind, canResume }) : { steps: [] };
 }
 
 /**

@@ -34,6 +34,10 @@ export interface Caller {
   readonly flags: readonly string[];
   /** False if the task has no file to edit. */
   readonly hasFile: boolean;
+  /** The settings that the user gave for this run, as they were typed. */
+  readonly typed?: { readonly [Name in Setting]?: unknown };
+  /** True if the task was inferred, so that every setting that was not typed is a default. */
+  readonly isInferred?: boolean;
 }
 
 export const callerOf = (env: NodeJS.Dict<string>, options: object): Caller => ({
@@ -58,15 +62,6 @@ export function describeSetting(
   if (!isPython) return values.map((value) => `${flag} ${shellQuote(value)}`).join(" ") || flag;
   const texts = values.map((value) => (/^\d+$/.test(value) ? value : JSON.stringify(value)));
   return `${argument}=${texts.length > 1 ? `[${texts.join(", ")}]` : texts.join("")}`;
-}
-
-/** Inserts a setting's flag into a `dekuper run` command line, before the arguments of the user's script or command. */
-export function withSetting(command: string, setting: Setting, value: string): string {
-  const words: string[] = command.match(/(?:'[^']*'|\\.|[^\s'\\])+/g) ?? [];
-  const end = words.includes("--") ? words.indexOf("--") : words.length;
-  const at = "isList" in SETTINGS[setting] ? -1 : words.slice(0, end).indexOf(SETTINGS[setting].flag);
-  const given = describeSetting({ isPython: false }, setting, value);
-  return (at < 0 ? words.toSpliced(end, 0, given) : words.toSpliced(at, 2, given)).join(" ");
 }
 
 const PYTHON_OPTIONS: Readonly<Record<OptionName, string>> = {
@@ -95,6 +90,8 @@ export function renderForCaller(caller: Caller, message: Message): string {
         const isLast = mention === message.findLast((part) => part !== "") && mention.values.length > 0;
         return `\`${describeSetting(caller, mention.name, ...mention.values)}\`${isLast ? "." : ""}`;
       }
+      case "value":
+        return String(caller.typed?.[mention.name] ?? mention.text);
       case "option":
         return caller.isPython ? PYTHON_OPTIONS[mention.name] : mention.text;
       case "task-file":

@@ -80,8 +80,12 @@ export function printError(out: Terminal, error: DekuperError, debug: boolean): 
     const { isTTY, columns } = out.streams.stderr;
     const room = isTTY ? Math.max(MIN_WRAP_WIDTH, columns - INDENT.length) : Number.POSITIVE_INFINITY;
     const say = (label: string, text: string) => {
-      const lines = text.split("\n").flatMap((line) => wrapLine(line, room));
-      for (const [index, line] of lines.entries()) out.note(`${index === 0 ? label : INDENT}${line}`);
+      // A command stays on one line, so that it can be pasted.
+      const lines = text
+        .split("\n")
+        .flatMap((line) => (line.startsWith("dekuper ") ? out.typed(line) : wrapLine(out.typed(line), room)));
+      for (const [index, line] of lines.entries())
+        out.streams.stderr.write(`${index === 0 ? label : INDENT}${line}\n`);
     };
     say(`${out.paintNote(["red", "bold"], "error:")} `, error.message);
     const values = Object.entries(error.details).filter(
@@ -91,8 +95,8 @@ export function printError(out: Terminal, error: DekuperError, debug: boolean): 
     for (const [key, value] of values) {
       out.note(`       ${out.paintNote("gray", padEnd(key, width))}  ${value}`);
     }
-    say(`${out.paintNote("cyan", "hint:")}  `, out.typed(error.hint));
-    out.note(out.paintNote("gray", `       ${error.code}`));
+    say(`${out.paintNote("cyan", "hint:")}  `, error.hint);
+    if (error.code !== "USAGE") out.note(out.paintNote("gray", `       ${error.code}`));
   }
   if (debug) out.streams.stderr.write(`${error.stack}\n${describeCause(error.cause)}`);
 }

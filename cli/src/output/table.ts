@@ -1,6 +1,8 @@
 import type { Terminal } from "./terminal.ts";
 import { displayWidth, padEnd, padStart, wrapLine, wrapText } from "./width.ts";
 
+export type Field = readonly [name: string, value: string | undefined];
+
 export interface Column {
   readonly title: string;
   /** True to right-align the column, as for numbers. */
@@ -74,13 +76,22 @@ function selectVisibleColumns(
  * Prints `name  value` lines with aligned values, broken between words where the terminal is too narrow. Undefined values are
  * left out.
  */
-export function printFields(out: Terminal, fields: readonly (readonly [string, string | undefined])[]): void {
+export function printFields(out: Terminal, fields: readonly Field[]): void {
+  for (const line of formatFields(fields, out.columns, (name) => out.dim(name))) out.line(line);
+}
+
+/** Returns the lines that `printFields` prints, for a stream that is `columns` wide. */
+export function formatFields(
+  fields: readonly Field[],
+  columns: number | undefined,
+  paintName: (name: string) => string,
+): string[] {
   const shown = fields.filter((field): field is [string, string] => field[1] !== undefined);
   const width = Math.max(...shown.map(([name]) => displayWidth(name)));
-  const room = Math.max(MIN_WRAP_WIDTH, (out.columns ?? Number.POSITIVE_INFINITY) - width - 2);
-  for (const [name, value] of shown) {
-    const [first = "", ...rest] = wrapText(value, room);
-    out.line(`${out.dim(padEnd(name, width))}  ${first}`);
-    for (const line of rest) out.line(" ".repeat(width + 2) + line);
-  }
+  const room = Math.max(MIN_WRAP_WIDTH, (columns ?? Number.POSITIVE_INFINITY) - width - 2);
+  return shown.flatMap(([name, value]) =>
+    wrapText(value, room).map(
+      (line, at) => `${at === 0 ? paintName(padEnd(name, width)) : " ".repeat(width)}  ${line}`,
+    ),
+  );
 }

@@ -1,10 +1,14 @@
 import { styleText } from "node:util";
 import { toJson } from "@dekuper/protocol";
+import { withOptions } from "../command-line.ts";
 import type { Invocation } from "../invocation.ts";
 import { type Caller, callerOf } from "./callers-words.ts";
 import { wrapText } from "./width.ts";
 
 type Style = Parameters<typeof styleText>[0];
+
+/** A command, or an instruction. */
+export type NextStep = string | { readonly text: string };
 
 const WARNING_STYLE: Style = ["yellow", "bold"];
 const NOTE_STYLE: Style = "cyan";
@@ -114,22 +118,21 @@ export class Terminal {
     return this.paint("bold", text);
   }
 
-  /** Suggests the `dekuper` commands to run next, in a form that the user can paste. */
-  next(...commands: readonly string[]): void {
-    if (commands.length > 0) this.nextAfter("", ...commands);
+  /** Suggests the commands to run next, in a form that the user can paste, and what to do between them. */
+  next(...steps: readonly NextStep[]): void {
+    const lines = steps.flatMap((step) =>
+      typeof step === "string"
+        ? this.typed(step.includes("dekuper ") ? withOptions(step, this.invocation.options) : step)
+        : wrapText(this.typed(step.text), this.columns && this.columns - "next: ".length),
+    );
+    if (lines.length > 0) this.line();
+    for (const [index, line] of lines.entries())
+      this.line(`${this.dim(index === 0 ? "next:" : "     ")} ${line}`);
   }
 
   /** Suggests commands like `next`, preceded by a manual step that the user must take first. */
-  nextAfter(step: string, ...commands: readonly string[]): void {
-    const steps =
-      step === "" ? [] : wrapText(this.typed(step), this.columns && this.columns - "next: ".length);
-    this.line();
-    for (const [index, line] of steps.entries())
-      this.line(`${this.dim(index === 0 ? "next:" : "     ")} ${line}`);
-    for (const [index, command] of commands.entries()) {
-      const typed = this.typed(command.replace(/ --(?= |$)|$/, (end) => this.invocation.options + end));
-      this.line(`${this.dim(index + steps.length === 0 ? "next:" : "     ")} ${typed}`);
-    }
+  nextAfter(text: string, ...commands: readonly string[]): void {
+    this.next({ text }, ...commands);
   }
 
   /** Rewrites the `dekuper` commands in a text to match how the user starts the CLI, such as `npx dekuper`. */

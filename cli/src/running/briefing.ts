@@ -7,10 +7,11 @@ import {
   warningsOf,
 } from "@dekuper/client/internal";
 import { type Caller, renderForCaller } from "../output/callers-words.ts";
+import { formatFields } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import { controllerJson } from "./managed.ts";
 import { balanceShortfallOf, chosenOffersOf } from "./offers.ts";
-import { proposalWarnings, taskFields } from "./print-plan.ts";
+import { proposalMessages, taskFields } from "./print-plan.ts";
 import { planTitleOf, shortPlanFields } from "./short-plan.ts";
 
 /** Returns the command, setup and warnings that the user should see before a launch. See docs/reference/json.md for the fields. */
@@ -37,12 +38,13 @@ export function planSummaryJson(
 
 /** Prints the plan on stderr, even with `--json`. It omits the provider and the price, which the launch message gives next. */
 export function printPlanSummary(out: Terminal, found: Proposal): void {
+  if (out.isQuiet) return;
+  const { stderr } = out.streams;
+  const columns = stderr.isTTY ? stderr.columns : undefined;
   out.tell(`${found.task.spec.name}: ${planTitleOf(found)}`);
-  for (const [label, text] of out.isVerbose ? taskFields(found) : shortPlanFields(found, [])) {
-    if (text === undefined) continue;
-    const isBlock = /^(command|setup)$/.test(label) && text.includes("\n");
-    const title = label.replace(/^./, (first) => first.toUpperCase());
-    out.tell(`${title && `${title}:`}${isBlock ? `\n${text.replace(/^/gm, "  ")}` : ` ${text}`}`);
-  }
-  for (const text of proposalWarnings(out, found)) out.warn(text);
+  const fields = out.isVerbose ? taskFields(found) : shortPlanFields(found, [], { columns });
+  for (const line of formatFields(fields, columns, (name) => out.paintNote("gray", name))) out.tell(line);
+  const { warnings, notes } = proposalMessages(out, found);
+  for (const warning of warnings) out.warn(warning);
+  for (const note of notes) out.remark(note);
 }

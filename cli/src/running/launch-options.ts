@@ -4,7 +4,7 @@ import type { CommandContext } from "../context.ts";
 import { isManaged, type ManagedFlags } from "./managed.ts";
 import { withNetworkAccess } from "./network-access.ts";
 import { type ProviderFlags, resolveNodeFlags } from "./provider-flags.ts";
-import { type ResolvedTask, type TaskFlags, withTaskFlags } from "./task-flags.ts";
+import { type ResolvedTask, type TaskFlags, taskFlagsOf, withTaskFlags } from "./task-flags.ts";
 
 /** Converts the command-line flags to the SDK's task options. `overrides` replace flags, and a plan sets `isLaunch` to false. */
 export async function taskOptionsOf(
@@ -17,6 +17,8 @@ export async function taskOptionsOf(
     ...overrides,
   };
   const file = await withTaskFlags({ env: context.env, options }, task.path, task.file);
+  const typed = taskFlagsOf({ env: context.env, options });
+  context.out.caller = { ...context.out.caller, typed, isInferred: task.inference !== undefined };
   const { only, never, controller } = task.nodes ?? (await resolveNodeFlags(context));
   return {
     again: task.recorded,

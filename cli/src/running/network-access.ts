@@ -24,8 +24,9 @@ const ANSWER_FORMAT: RecordFormat<{ readonly project: string; readonly isOpen: b
   fields: { project: "string", isOpen: "boolean" },
 };
 
-const QUESTION = `A run can reach only the hosts that Dekuper finds in your code. Allowing all public hosts avoids failed downloads, but lets the code send data anywhere, and rules out providers that restrict hosts.
-Allow all public hosts for this project from now on?`;
+const questionAbout = (hosts: readonly string[] = []): string =>
+  `Hosts that this project seems to need: ${hosts.join(", ") || "none"}. Others are blocked.
+Allow all public hosts from now on? The code could send data anywhere.`;
 
 /**
  * Returns the task with the network that the user has chosen for its project, or with a warning if it may need more hosts than
@@ -52,13 +53,13 @@ export async function withNetworkAccess(
   let isOpen = tryReadRecord(ANSWER_FORMAT, path)?.isOpen;
   if (askNetwork || (isOpen === undefined && isAttended && isLaunch && !isOpenAlready)) {
     context.progress.clear();
-    isOpen = await askYesOrNo(out, QUESTION, context.signal);
+    isOpen = await askYesOrNo(out, questionAbout(file.network), context.signal);
     writeRecord(ANSWER_FORMAT, path, { project, isOpen });
   }
   if (isOpenAlready) return file;
   if (isOpen && isAttended) {
     context.progress.clear();
-    out.note("This project may reach all public hosts. --ask-network changes that.");
+    out.remark("This project may reach all public hosts. --ask-network changes that.");
     return { ...file, network: [ALL_HOSTS] };
   }
 

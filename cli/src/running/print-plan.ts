@@ -17,10 +17,12 @@ import {
   warningsOf,
 } from "@dekuper/client/internal";
 import { handOverSeconds } from "@dekuper/protocol";
-import { renderForCaller } from "../output/callers-words.ts";
+import type { Message } from "@dekuper/protocol/internal";
+import { type Caller, describeSetting, renderForCaller } from "../output/callers-words.ts";
 import {
   formatBytes,
   formatCost,
+  formatMiB,
   formatMoney,
   formatSeconds,
   plural,
@@ -90,17 +92,54 @@ function balanceWarning(found: Proposal): string | undefined {
   return `Your balance ends before the ${trials} trials do. Add ${formatCost(shortfall.missing, token)} so that all reach their time limit.`;
 }
 
-/** Returns all warnings about a proposal. */
-export function proposalWarnings({ caller }: Terminal, found: Proposal): string[] {
+/** The kinds of task warning that tell of no danger. */
+const NOTE_KINDS: readonly string[] = [
+  "raised-price",
+  "last-arguments",
+  "package-uploaded",
+  "slurm-note",
+  "edit-wins",
+  "inherited-wins",
+  "wider-choice",
+];
+
+/** Advises a GPU if that costs less. The price holds only if the amounts that would change are defaults. */
+function cheaperGpuNote(caller: Caller, { cheaperGpu, task, token }: Proposal): string | undefined {
+  const { gpu, cpu, memory, storage } = caller.typed ?? {};
+  if (cheaperGpu === undefined || !caller.isInferred || gpu !== undefined) return undefined;
+  const { size, ratePerHour } = cheaperGpu;
+  const stays = (kind: keyof typeof size, typed: unknown): boolean =>
+    typed === undefined || size[kind] === task.spec.resources[kind];
+  if (!(stays("vCpus", cpu) && stays("memoryMiB", memory) && stays("storageMiB", storage))) return undefined;
+  return `\`${describeSetting(caller, "gpu", "1")}\` costs less: ${formatCost(ratePerHour, token)} an hour, with ${plural(size.vCpus, "vCPU")} and ${formatMiB(size.memoryMiB)}.`;
+}
+
+/** Returns what may go wrong with a proposal, and what else is worth knowing. */
+export function proposalMessages(
+  { caller }: Terminal,
+  found: Proposal,
+): Record<"warnings" | "notes", string[]> {
   const { task } = found;
-  return [
-    task.missingNetwork && networkMessage(task.missingNetwork),
-    ...warningsOf(task, chosenOffersOf(found)?.chosen ?? []).map(({ message, parts }) => parts ?? message),
-    unreachableProviderWarning(task),
-    describeResumableWork(found),
-    balanceWarning(found),
-    ...(found.controller?.warnings ?? []),
-  ].flatMap((words) => (words === undefined ? [] : renderForCaller(caller, words)));
+  const cheaperGpu = cheaperGpuNote(caller, found);
+  const ofTask = warningsOf(task, chosenOffersOf(found)?.chosen ?? []).filter(
+    ({ kind }) => kind !== "raised-price" || cheaperGpu === undefined,
+  );
+  const select = (isNote: boolean): Message[] =>
+    ofTask
+      .filter(({ kind }) => NOTE_KINDS.includes(kind) === isNote)
+      .map(({ message, parts }) => parts ?? message);
+  const render = (messages: readonly (Message | undefined)[]): string[] =>
+    messages.flatMap((message) => (message === undefined ? [] : renderForCaller(caller, message)));
+  return {
+    warnings: render([
+      task.missingNetwork && networkMessage(task.missingNetwork),
+      ...select(false),
+      unreachableProviderWarning(task),
+      balanceWarning(found),
+      ...(found.controller?.warnings ?? []),
+    ]),
+    notes: render([cheaperGpu, ...select(true), describeResumableWork(found)]),
+  };
 }
 
 /** Prints what will run, where and for how much, and all warnings. With --verbose: also all offers, and why others decline. */
@@ -115,9 +154,10 @@ export function printPlan(out: Terminal, found: Proposal, next = ""): void {
       shortPlanFields(found, providerAndCostFields(out, found), { columns: out.columns, next }),
     );
   if (out.isVerbose || found.offers.length === 0) printDeclined(out, found);
-  const warnings = proposalWarnings(out, found);
-  if (warnings.length > 0) out.line();
+  const { warnings, notes } = proposalMessages(out, found);
+  if (warnings.length + notes.length > 0) out.line();
   for (const warning of warnings) out.warningParagraph(warning);
+  for (const note of notes) out.noteParagraph(note);
 }
 
 /** Returns the full description of a task, as `--verbose` shows it. */
@@ -157,13 +197,13 @@ function providerAndCostFields(out: Terminal, found: Proposal): PlanField[] {
     (warm || found.isWaiting ? found.price : undefined) ?? estimateCostAtRate(hired, found);
   const size = task.spec.minWorkers === undefined ? "" : ` with ${plural(workers, "worker")}`;
   const start = describeStartTime(found, { hasImage: chosen.every(({ hasImage }) => hasImage) });
-  const others = offers.length > hires ? `; --verbose has ${offers.length - hires} more` : "";
+  const others = offers.length > hires ? ` (${plural(offers.length - hires, "other offer")})` : "";
   return [
     [
       "provider",
       warm
         ? `needs no new order: it uses the machine that ${providers} keeps for you`
-        : `${providers}${size}, starts ${start}${others}`,
+        : `${providers}${size}, available ${start}${others}`,
     ],
     ...interruptionFields(chosen),
     skippedProvidersField(found),
@@ -187,7 +227,7 @@ function describeStartTime(
   { hasImage }: { readonly hasImage: boolean },
 ): string {
   if (isWaiting) return "when it is free";
-  if (hasImage) return "at once";
+  if (hasImage) return "now";
   return task.spec.login ? "once it has the image, on paid time" : "after it has the image";
 }
 
@@ -225,7 +265,7 @@ function printOffers(out: Terminal, found: Proposal): void {
         title: hired.chosen[0]?.workers === 1 || found.hires > 1 ? "PER HOUR" : "ALL WORKERS, PER HOUR",
         right: true,
       },
-      { title: "STARTS", spare: 1 },
+      { title: "AVAILABLE", spare: 1 },
     ],
     offers
       .slice(0, MAX_SHOWN_OFFERS)

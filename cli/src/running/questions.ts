@@ -95,14 +95,14 @@ async function confirmLaunch(
   const { problem, price, warm, stopped, trials, isWaiting, token, controller } = proposal;
   const hired = chosenOffersOf(proposal);
   // Do not ask if the run fits into a kept machine's existing lease, because the user has already agreed to that cost.
-  const isAsked = out.isInteractive && warm?.seconds !== 0;
+  const isAsked = out.isInteractive && warm?.seconds !== 0 && !(out.isQuiet && context.options.yes);
   context.progress.clear();
-  if (!out.json && (problem !== undefined || isAsked)) {
+  if (!out.json && (isAsked || (problem !== undefined && !out.isQuiet))) {
     printPlan(out, proposal);
     out.line();
   } else printPlanSummary(out, proposal);
   if (problem !== undefined || price === undefined || hired === undefined) throw problem;
-  for (const line of lines) out.tell(line);
+  if (isAsked || !out.isQuiet) for (const line of lines) out.tell(line);
   const [rate, most] = [price.ratePerHour, price.atMost].map((amount) => formatCost(amount, token));
   const whom = hired.workers === 1 ? hired.providers : `${hired.providers} with ${hired.workers} workers`;
   const naming = (subject: string): string =>
@@ -130,7 +130,7 @@ async function confirmLaunch(
               `Launching on ${terms}.`,
             ];
   if (isAsked && context.options.yes !== true) await context.confirm(question);
-  else if (note !== undefined && !out.json) out.tell(note);
+  else if (note !== undefined) out.note(note);
 }
 
 /** Asks whether to follow an active run of the same name, replace it, or pay for both. `preset` is the default answer. */

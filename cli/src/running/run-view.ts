@@ -51,6 +51,14 @@ export function formatRunState(
   return out.paint(isFailure ? "red" : kind === "succeeded" ? "green" : "yellow", label);
 }
 
+/** Returns how long a run has run at the Unix time `now`. Its lease is longer if it was kept, or billed for the minimum. */
+export function runSecondsOf(
+  { end, isActive, startedAt, endedAt }: Pick<RunOverview, "end" | "isActive" | "startedAt" | "endedAt">,
+  now: number,
+): number {
+  return end?.seconds ?? Math.max(0, Math.min(end?.at ?? now, isActive ? now : (endedAt ?? now)) - startedAt);
+}
+
 /** Prints what keeps failing for a run, with its cause and remedy. Pass `name` if the output is about several runs. */
 export function printConditions(
   out: Terminal,

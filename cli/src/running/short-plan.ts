@@ -36,7 +36,7 @@ const ROUTINELY_EXCLUDED_PATHS =
 /** Returns the summary after the task's name in the plan's title, such as `1x H100 80GB, 8 vCPUs, 64Gi, 1h at most`. */
 export function planTitleOf(found: Proposal): string {
   const { spec } = found.task;
-  const needs = formatResources(spec.resources, found.gpu);
+  const needs = `${spec.resources.gpus === 0 ? "no GPU, " : ""}${formatResources(spec.resources, found.gpu)}`;
   const count = spec.minWorkers === undefined ? spec.workers : `${spec.minWorkers} to ${spec.workers}`;
   const workers =
     found.hires > 1

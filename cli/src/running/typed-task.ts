@@ -33,6 +33,7 @@ export interface TaskCommandLineFlags
     TaskFlags,
     ManagedFlags,
     ResumeFlags {
+  readonly wait?: boolean | undefined;
   readonly stopOnExit?: boolean | undefined;
   readonly metric?: string | undefined;
   readonly save?: string | undefined;
@@ -123,6 +124,7 @@ export function formatRunCommand(
     ...providerFlagsToArgs(flags),
     ...managedFlagsToArgs(flags),
     ...(flags.metric === undefined ? [] : ["--metric", shellQuote(flags.metric)]),
+    ...(flags.wait ? ["--wait"] : []),
     ...(flags.stopOnExit ? ["--stop-on-exit"] : []),
   ];
   const rest = words.length > 0 || flags.afterDashes === 0 ? ["--", ...words] : [];

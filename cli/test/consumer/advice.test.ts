@@ -1,62 +1,92 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { diagnose, networkMessage } from "@dekuper/client/internal";
+import { diagnose, findPackageRemedy, lastErrorIn, networkMessage } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
-import { inTaskFile, msg, option, plainText, setting, subject } from "@dekuper/protocol/internal";
-import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import { adviceFor, printNextSteps } from "../../src/consumer/advice.ts";
 import {
-  callerOf,
-  renderErrorForCaller,
-  renderForCaller,
-  withSetting,
-} from "../../src/output/callers-words.ts";
+  inTaskFile,
+  msg,
+  option,
+  plainText,
+  refusalMessage,
+  setting,
+  subject,
+} from "@dekuper/protocol/internal";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
+import { renderAdvice } from "../../src/consumer/advice.ts";
+import type { Failure } from "../../src/consumer/remedies/failure.ts";
+import { findRemedy } from "../../src/consumer/remedies/remedy.ts";
+import { callerOf, renderErrorForCaller, renderForCaller } from "../../src/output/callers-words.ts";
 
 const COMMAND = callerOf({}, {});
 const NO_FILE = { ...COMMAND, hasFile: false };
 const PYTHON = callerOf({ DEKUPER_CALLER: "python" }, {});
 
-/** Returns the cause and the change, with paths from the project's folder. */
-async function advice(
-  kind: string,
-  log = "",
-  { caller = COMMAND, file = "task.yaml", spec = {}, details = {} } = {},
-) {
-  const root = scratchFolder({
-    log,
-    "task.yaml": "",
-    "data/train/a.csv": "",
-    "conf.yaml": "",
-    ".env": "",
-    "own.py": "",
-  });
-  const run = {
-    spec: { resources: { gpus: 0, memoryMiB: 1024, storageMiB: 1536 }, duration: 2700, ...spec },
-    budget: 2_500_000n,
-  };
-  const origin = { file: join(root, file), project: root, root, startedIn: root };
-  const record = {
-    origin,
-    run,
-    task: { leftOut: ["data", ".env", "own.py"] },
-    retries: { replace: { error: { details } } },
+const FILES = [
+  "data/train/a.csv",
+  "conf.yaml",
+  ".env",
+  "own.py",
+  "src/kit/__init__.py",
+  "wandb/run.log",
+  "go.sh",
+  "../corpus.txt",
+];
+const root = join(
+  scratchFolder(Object.fromEntries(FILES.map((path) => [join("project", path), ""]))),
+  "project",
+);
+
+type Changes = Partial<Omit<Failure, "spec">> & { readonly spec?: object; readonly details?: object };
+
+/** Returns the cause and the change. */
+async function advice(kind: string, log = "", { spec: own, details = {}, ...changes }: Changes = {}) {
+  const spec = {
+    resources: { gpus: 0, memoryMiB: 1024, storageMiB: 1536 },
+    duration: 2700,
+    env: {},
+    ...own,
   } as never;
-  const token = { symbol: "dUSD", decimals: 6 };
-  const before = process.cwd();
-  process.chdir(root);
-  const found = adviceFor(caller, diagnose({ kind, spec: run.spec, log, record } as never), record, token);
-  process.chdir(before);
-  return found && `${found.cause} ${found.change}`;
+  const record = {
+    origin: { project: root, root, startedIn: root },
+    run: { spec, budget: 2_500_000n },
+    task: { leftOut: ["data", ".env", "own.py", "wandb"] },
+    retries: { replace: { error: { details } } },
+    end: { incidents: changes.incidents },
+  } as never;
+  const failure: Failure = {
+    ...{
+      record,
+      spec,
+      again: "dekuper run",
+      folder: root,
+      file: undefined,
+      isPython: false,
+      shell: {},
+      incidents: [],
+    },
+    token: { symbol: "dUSD", decimals: 6 },
+    advice: diagnose({ kind, spec, log, record } as never),
+    error: kind === "failed" ? lastErrorIn(log) : undefined,
+    machines: async () => [],
+    findPackage: (lack) => findPackageRemedy(lack),
+    findWriter: async (path) => (path === "out/model.pt" ? { name: "train", path } : undefined),
+    ...changes,
+  };
+  const remedy = await findRemedy(failure);
+  return remedy && `${remedy.cause} ${renderAdvice(remedy, failure).change}`;
 }
 
 describe("the advice after a failure", () => {
   it("names the limit and a value to try, as a field, a flag or an argument", async () => {
     const cause = "It needs more than 1Gi of memory.";
-    assert.equal(await advice("out-of-memory"), `${cause} set \`resources.memory\` to 2Gi in task.yaml`);
-    for (const how of [{ file: "none.yaml" }, { caller: callerOf({}, { memory: "1Gi" }) }])
+    assert.equal(
+      await advice("out-of-memory", "", { file: "task.yaml" }),
+      `${cause} set \`resources.memory\` to 2Gi in task.yaml`,
+    );
+    for (const how of [{}, { file: "task.yaml", again: "dekuper run task.yaml --memory 1Gi" }])
       assert.equal(await advice("out-of-memory", "", how), `${cause} give \`--memory 2Gi\``);
-    const python = { caller: PYTHON };
+    const python = { isPython: true };
     assert.equal(await advice("out-of-memory", "", python), `${cause} give \`memory="2Gi"\``);
     assert.match((await advice("disk-full", "", python)) ?? "", /1536Mi of disk.* `storage="3Gi"`$/);
     assert.match((await advice("time-limit", "", python)) ?? "", /45m\. give `duration="1h30m"`$/);
@@ -80,22 +110,10 @@ describe("the advice after a failure", () => {
     }))
       for (const log of logs) {
         assert.ok((await advice("failed", log))?.endsWith(`\`--env ${variable}\``), log);
-        assert.match((await advice("failed", log, { caller: PYTHON })) ?? "", /`env=\{"/);
+        assert.match((await advice("failed", log, { isPython: true })) ?? "", /`env=\{"/);
         assert.equal(await advice("failed", log, { spec: { env: { [variable]: "1" } } }), undefined);
         assert.equal(await advice("failed", `${log}\nTypeError: later`), undefined);
       }
-  });
-
-  it("adds a login's flag to the next command, before the user's arguments", () => {
-    const login = { kind: "login", service: "Hugging Face", variable: "HF_TOKEN" } as const;
-    const found = adviceFor(COMMAND, login, { origin: {}, run: { spec: {} } } as never, {} as never);
-    const printed: string[] = [];
-    for (const again of ["dekuper run 'a -- b.yaml'", "dekuper run -- python a.py -- b"])
-      printNextSteps({ next: (line: string) => printed.push(line) } as never, found, again);
-    assert.deepEqual(printed, [
-      "dekuper run 'a -- b.yaml' --env HF_TOKEN",
-      "dekuper run --env HF_TOKEN -- python a.py -- b",
-    ]);
   });
 
   it("finds in the log what the command has lacked", async () => {
@@ -106,23 +124,37 @@ describe("the advice after a failure", () => {
     for (const [log, expected] of [
       [
         "ModuleNotFoundError: No module named 'cv2'",
-        /^Python lacks cv2\. add opencv-python-headless to requirements\.txt$/,
+        /^Python lacks cv2\. give `--with opencv-python-headless`$/,
       ],
       ["ModuleNotFoundError: No module named 'own'", /own\.py was excluded.* `--input own\.py`$/],
       [refused + proxy, /may not reach cdn\.example\.org\. give `--allow-host cdn\.example\.org`$/],
       [refused + proxy + setup, /--allow-host cdn\.example\.org/],
-      [`error: no such version\n${setup}`, /^The setup has failed.*--save FILE/],
+      [`error: no such version\n${setup}`, /^The setup has failed.*correct requirements\.txt$/],
       [
         "FileNotFoundError: [Errno 2] No such file or directory: 'data/train/a.csv'",
         /^data was excluded.* `--input data`$/,
       ],
       ["FileNotFoundError: Couldn't find any class folder in /input/data/train.", /`--input data`$/],
       ["cat: conf.yaml: No such file or directory", /did not find conf\.yaml, which you have/],
+      ["ModuleNotFoundError: No module named 'kit'", /`--env PYTHONPATH=src`$/],
+      ["ModuleNotFoundError: No module named 'wandb'", /`--with wandb`$/],
+      ["ModuleNotFoundError: No module named 'labkit'", /check that the public package labkit/],
+      ["FileNotFoundError: [Errno 2] No such file or directory: 'out/model.pt'", /`--after train`$/],
+      [
+        "FileNotFoundError: [Errno 2] No such file or directory: '../corpus.txt'",
+        /read corpus\.txt instead.*`--input \.\.\/corpus\.txt`$/,
+      ],
+      ["RuntimeError: Parent directory runs/a does not exist.", /`mkdir -p runs\/a`$/],
+      ["go.sh: line 2: ffmpeg: command not found", /`--apt ffmpeg`$/],
+      ["sh: 1: ./go.sh: Permission denied", /`chmod \+x \.\/go\.sh`$/],
+      ["go.sh: line 2: SEED: unbound variable", /export SEED, and give `--env SEED`$/],
+      [`  File "<frozen os>", line 679, in __getitem__\nKeyError: 'SEED'`, /`--env SEED`$/],
+      [`  File "<frozen os>", line 679, in __getitem__\nKeyError: 'LOCAL_RANK'`, /torchrun/],
       ["sh: can't open .env", /holds keys.* variables$/],
       ["torch.OutOfMemoryError: CUDA out of memory.", /batch size.*`--gpu`$/],
       ["AssertionError: Torch not compiled with CUDA enabled", /needs a GPU.*`--gpu 1`$/],
     ] as const)
-      assert.match((await advice("failed", log, { spec, file: "none.yaml" })) ?? "", expected);
+      assert.match((await advice("failed", log, { spec })) ?? "", expected);
   });
 
   it("blames nothing that the command has survived, or that this machine lacks too", async () => {
@@ -130,19 +162,39 @@ describe("the advice after a failure", () => {
       "No module named 'wandb', so nothing is logged\nZeroDivisionError: division by zero",
       "dekuper: network: stats.example.org is not in the task's network\nloss is nan",
       "FileNotFoundError: [Errno 2] No such file or directory: 'typo.csv'",
+      "KeyError: 'SEED'",
+      "go.sh: line 2: trian: command not found",
+      "No module named 'wandb'\nTraceback (most recent call last):\n  File\nValueError: bad shape",
       "step 403\nRuntimeError: shapes differ",
     ])
       assert.equal(await advice("failed", log), undefined, log);
     assert.equal(await advice("succeeded", "No module named 'a'"), undefined);
   });
 
-  it("changes the command line, but not the arguments of its program", () => {
-    const command = "dekuper run --memory 1Gi --allow-host a.org -- python3 a.py --memory 'a -- b'";
-    assert.equal(withSetting(command, "memory", "2Gi"), command.replace("1Gi", "2Gi"));
-    assert.equal(withSetting(command, "network", "*"), command.replace("a.org", "a.org --allow-host '*'"));
+  it("never offers what the run already had", async () => {
     assert.equal(
-      withSetting("dekuper run 'a -- b.yaml'", "duration", "2h"),
-      "dekuper run 'a -- b.yaml' --duration 2h",
+      await advice("failed", "No module named 'timm'", { again: "dekuper run --with timm -- a" }),
+      undefined,
+    );
+  });
+
+  it("asks for more memory if the kernel killed any process, but not for more than the market has", async () => {
+    const killed = (memoryMiB: number) =>
+      advice("failed", "RuntimeError: DataLoader worker exited unexpectedly", {
+        spec: { resources: { memoryMiB } },
+        incidents: [{ kind: "memory-kill", rank: 0, count: 1 }],
+        machines: async () => [{ memoryMiB: 12_000 }] as never,
+      });
+    assert.match((await killed(64)) ?? "", /`--memory 1Gi`$/);
+    assert.match((await killed(8_192)) ?? "", /`--memory 11Gi`$/);
+    assert.match((await killed(11_264)) ?? "", /use less memory$/);
+  });
+
+  it("does not offer a simulated GPU to code that needs a real one", async () => {
+    const machines = async () => [{ gpus: 8, isSimulated: true }] as never;
+    assert.match(
+      (await advice("failed", "RuntimeError: No CUDA GPUs are available", { machines })) ?? "",
+      /use the CPU$/,
     );
   });
 });
@@ -170,6 +222,12 @@ describe("a message that names a field", () => {
       renderForCaller(NO_FILE, msg`Write ${inTaskFile("`project: a`")}.`),
       "Write `project: a`. `--save FILE` writes a task file.",
     );
+  });
+
+  it("gives a size that no machine has in the unit that the user typed", () => {
+    const message = refusalMessage({ reason: "memory", needs: "65536 MiB", has: "11900 MiB" });
+    assert.equal(plainText(message), "needs 64Gi of memory, its largest machine has 11.6Gi");
+    assert.match(renderForCaller({ ...COMMAND, typed: { memory: "64G" } }, message), /^needs 64G of/);
   });
 
   it("leaves a user's text alone, even if it looks like a setting", () => {

@@ -33,7 +33,7 @@ describe("before the hire", () => {
     assert.match(stdout, /^output +up to 3\.0 GiB \(output\.maxSize\)$/m);
     assert.match(
       (await market.run(["run", "job.sh"])).stderr,
-      /^Command: sh job\.sh --lr 3$.*^Launching on /ms,
+      /^command +sh job\.sh --lr 3$.*^Launching on /ms,
     );
   });
 
@@ -43,7 +43,7 @@ describe("before the hire", () => {
     for (const args of [["plan"], ["run"], ["run", "--sweep", "lr=1"]]) {
       const { stderr, json } = await market.run([...args, file, "--json"]);
       assert.equal(
-        stderr.match(/^Command:\n {2}false\n {2}echo finished\nImage: .*\nTrust: .*\n.*set -e/gm)?.length,
+        stderr.match(/^command +false\n +echo finished\nimage .*\ntrust .*\nwarning: .*set -e/gm)?.length,
         1,
         stderr,
       );
@@ -74,7 +74,7 @@ describe("before the hire", () => {
     const file = await market.task("trial", "true", lasting("15h"));
     assert.equal((await market.run(["plan", file, "--json"])).json<Told>().shortfall, null);
     const { stderr } = await market.run(["run", file, "--sweep", "lr=1,2"]);
-    assert.match(stderr, /^Your balance ends before the 2 trials do\. Add 0\.5\d dUSD/m);
+    assert.match(stderr, /^warning: Your balance ends before the 2 trials do\. Add 0\.5\d dUSD/m);
   });
 
   it("prices a whole sweep in a dry run, and says that its values are only variables", async () => {
@@ -105,7 +105,7 @@ describe("before the hire", () => {
     const { stdout, stderr } = await market.run(["run", file]);
     assert.match(stderr, /your lost\.py is not uploaded/);
     assert.match(stdout, /^cause +Python lacks timm\./m);
-    assert.match(stdout, /^next: add `pip install timm` to `setup` in .*, then\n +dekuper run /m);
+    assert.match(stdout, /^next: dekuper run \S+ --with timm$/m);
     const shown = await market.run(["show", "lost", "--json"]);
     assert.equal(shown.json<{ advice: { cause: string } }>().advice.cause, "Python lacks timm.");
   });
@@ -172,11 +172,15 @@ describe("beside another run, and after one that did not finish", () => {
   });
 
   it("offers --resume in `run` and `show`, and goes on only in the same project", async () => {
-    const script = "[ -e /output/step ] && exec echo continued; echo 1 > /output/step; exit 3";
+    const script =
+      "[ -e /output/step ] && exec echo continued; echo 1 | tee /output/step > $CHECKPOINT_DIR/step; exit 3";
     const file = await market.task("steps", script);
     const first = await market.run(["run", "steps.yaml"]);
-    assert.match(first.stdout, /^next: dekuper run steps\.yaml --resume$/m);
-    assert.match((await market.run(["show", "steps"])).stdout, /^next: dekuper run steps\.yaml --resume$/m);
+    assert.match(first.stdout, /^ +dekuper run steps\.yaml --resume --keep 15m$/m);
+    assert.match(
+      (await market.run(["show", "steps"])).stdout,
+      /^ +dekuper run steps\.yaml --resume --keep 15m$/m,
+    );
 
     await mkdir("elsewhere");
     const foreign = await market.task("steps", script, {}, "elsewhere/steps.yaml");
@@ -184,11 +188,11 @@ describe("beside another run, and after one that did not finish", () => {
 
     assert.match(
       (await market.run(["plan", file])).stdout,
-      /^This starts from the beginning\. With --resume/m,
+      /^note: This starts from the beginning\. With --resume/m,
     );
     const second = await market.run(["run", file, "--resume"]);
     assert.equal(second.code, 0, second.stderr);
-    assert.match(second.stderr, /^Resume: from .* run 0x/m);
+    assert.match(second.stderr, /^resume +from .* run 0x/m);
     assert.match(second.stdout, /^continued$/m);
     assert.doesNotMatch(second.stdout, /--resume/);
   });

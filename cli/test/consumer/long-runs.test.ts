@@ -43,6 +43,10 @@ describe("dekuper extend", () => {
     assert.equal(await extended("capped"), 7_200);
     assert.equal((await answering("y\n")).code, 0);
     assert.match((await market.run(["show", "capped"])).stdout, /^time limit +\S.*\nextended +by 6h$/m);
+    assert.match(
+      (await market.run(["stop", "capped"])).stdout,
+      /dekuper run \S+ --resume --duration 7h --budget 0\.36$/m,
+    );
   });
 
   it("of one run, until it is stopped", async (t) => {

@@ -125,8 +125,8 @@ describe("the choice of providers", () => {
       nodes.trusted,
     ];
     const { log } = (await market.run([...args, "--detach", "--json"])).json<{ log: string }>();
-    const paid = async () => /^paid .+/m.exec(await readFile(log, "utf8"))?.[0];
-    await until(async () => (await paid()) !== undefined);
-    assert.match((await paid()) ?? "", /to Broken and Test GPUs$/);
+    await until(async () => /^outcome /m.test(await readFile(log, "utf8")));
+    assert.equal((await market.run(["show", "lost", "--json"])).json().provider, "Test GPUs");
+    assert.match(await readFile(log, "utf8"), /^outcome +The command succeeded/m);
   });
 });

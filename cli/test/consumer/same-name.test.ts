@@ -127,7 +127,7 @@ describe("dekuper run without a terminal, while a run of its name is running", (
     assert.equal((await errorOf("run", file)).code, "RUN_EXISTS");
     for (const notes of globSync(`**/{notes,records}/${first}.json`)) await rm(notes); // that release wrote neither
     await using again = market.start(["run", file]);
-    await again.until(/^Reattaching to run/m);
+    await again.until(/^note: Reattaching to run/m);
     assert.deepEqual(await running(), [first]);
   });
 
@@ -141,14 +141,14 @@ describe("dekuper run without a terminal, while a run of its name is running", (
     const resumed = await leave([file, "--resume"]);
     for (const flags of [[], ["--resume"]]) {
       await using command = market.start(["run", file, ...flags]);
-      await command.until(/^Reattaching to run/m);
+      await command.until(/^note: Reattaching to run/m);
     }
     assert.deepEqual(await running(), [resumed]);
 
     await market.write("again.sh", "cat kept");
     const { stdout, stderr } = await market.run(["run", file, "--replace", "--resume"]);
     assert.match(stdout, /^kept$/m, stderr);
-    assert.match(stderr, /^Changed: again\.sh/m);
+    assert.match(stderr, /^changed +again\.sh/m);
   });
 
   it("refuses a sweep whose trial has changed before it hires any, and replaces only that trial", async () => {
@@ -188,7 +188,7 @@ describe("dekuper run on a terminal, while a run of its name is running", () => 
     assert.deepEqual(await running(), [first]);
 
     const replaced = await type(file, [QUESTION, "r\r"]);
-    assert.match(replaced.seen, /^command +echo second$.*^Stopped run 0x.*^second$/ms);
+    assert.match(replaced.seen, /^command +echo second$.*^note: Stopped run 0x.*^second$/ms);
     assert.deepEqual(await running(), []);
   });
 
@@ -217,7 +217,10 @@ describe("a run's name", () => {
     }
     assert.equal((await errorOf("run", file, "--replace")).code, "RUN_EXISTS");
     assert.deepEqual(await running(), [second, first]);
-    assert.match((await market.run(["stop", second])).stdout, /^Still running under this name:\n0x/m);
+    assert.match(
+      (await market.run(["stop", second])).stdout,
+      /^warning: Still running under this name:\n0x/m,
+    );
     assert.equal((await market.run(["stop", "twin", "--json"])).json().taskId, first);
   });
 

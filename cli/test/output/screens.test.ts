@@ -10,6 +10,7 @@ import { formatUsageTable } from "../../src/consumer/stats.ts";
 import { printActiveRuns } from "../../src/consumer/status.ts";
 import { describeSweep } from "../../src/consumer/sweep-words.ts";
 import { createProgress } from "../../src/output/progress.ts";
+import { printPlan } from "../../src/running/print-plan.ts";
 import { launchPrompts } from "../../src/running/questions.ts";
 import { Reporter } from "../../src/running/reporter.ts";
 import { onScreen, overlongLines } from "../screen.ts";
@@ -44,6 +45,29 @@ describe("on a terminal of 80 columns", () => {
         else if (!change.warm)
           assert.match(seen(), /^cost +2\.57 dUSD at most, .*\(1h \+ 10m to save results\)$/m);
       }
+  });
+
+  it("a plan without a GPU says so, and offers a cheaper one unless the user chose the size", () => {
+    const planWith = (typed: object): string => {
+      const { out, seen } = onScreen();
+      out.caller = { ...out.caller, isInferred: true, typed };
+      const offer = { node: address(1), provider: "provider1", workers: 1, ratePerHour, hasImage: true };
+      printPlan(out, {
+        ...{ token, hires: 1, trials: 1, ways: [], declined: [], stopped: [], offers: [offer, offer, offer] },
+        task: {
+          spec: aSpec({ resources: { ...aSpec().resources, gpus: 0 } }),
+          order: { duration: 60, prepaid: 60 },
+        },
+        account: { free: 10n ** 9n, leases: [] },
+        cheaperGpu: { ratePerHour: 1_000_000n, size: { vCpus: 4, memoryMiB: 3_072, storageMiB: 4_096 } },
+      } as unknown as Proposal);
+      return seen();
+    };
+    assert.match(
+      planWith({}),
+      /^\S+: no GPU, .*available now \(2 other offers\).*\nnote: `--gpu 1` costs less: 1\.00/s,
+    );
+    for (const typed of [{ memory: "8Gi" }, { gpu: "0" }]) assert.doesNotMatch(planWith(typed), /--gpu/);
   });
 
   it("`gpus` lists the matching offers, cheapest first", () => {
@@ -122,7 +146,7 @@ describe("on a terminal of 80 columns", () => {
       [{ id: "0x12", name: "a", cost: 0n, phase: "replacing", leases: [], conditions }] as never,
       token,
     );
-    assert.match(seen(), /^a: Failing for 2h\. The lease cannot .*^Send some\.$/ms);
+    assert.match(seen(), /^warning: a: Failing for 2h\. The lease cannot .*^Send some\.$/ms);
     assert.deepEqual(overlongLines(seen()), []);
   });
 
@@ -159,5 +183,5 @@ it("`status` says that nothing runs without a market, but not if it cannot read 
     runs: [],
   });
   assert.match((await status()).stdout, /^Nothing runs\.\n\nnext: .* up\n$/);
-  assert.match((await status("--network", "gone")).stdout, /^Could not check/);
+  assert.match((await status("--network", "gone")).stdout, /^warning: Could not check/);
 });

@@ -39,7 +39,7 @@ describe("a run between two providers", () => {
       await until(() => existsSync("moved/output/first"));
       await market.write("go", "");
       const seen = await first.until(/^.*^second$/ms);
-      assert.match(seen, /is lost\..*^Your balance ends before the run does/ms);
+      assert.match(seen, /is lost\..*^warning: Your balance ends before the run does/ms);
     }
     assert.equal(await codeOf(await market.task("moved", "echo changed", more)), "RUN_EXISTS");
     assert.match((await market.run(["show", "moved"])).stdout, /^balance +Your balance ends before/m);

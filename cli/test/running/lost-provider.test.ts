@@ -18,12 +18,12 @@ describe("dekuper run, when a provider is lost", () => {
   it("goes on at another one, and brings the result into the same folder", async () => {
     const file = await market.task("x", "echo 42 > /output/answer", { budget: 1 });
     const to = join(market.stateDir, "result");
-    const { code, stderr, stdout } = await market.run(["run", file, "--to", to]);
+    const { code, stderr, stdout } = await market.run(["run", file, "--to", to, "--verbose"]);
     assert.equal(code, 0, stderr);
     assert.match(stderr, /^Launching on Cheap GPUs for 0\.01 dUSD an hour/m);
     assert.match(
       stderr,
-      /^Cheap GPUs is lost\. The run continues from the beginning at another provider\.$/m,
+      /^note: Cheap GPUs is lost\. The run continues from the beginning at another provider\.$/m,
     );
     assert.match(stdout, /^paid +0\.\d+ dUSD to Cheap GPUs and Test GPUs$/m);
     assert.equal(await readFile(join(to, "output", "answer"), "utf8"), "42\n");

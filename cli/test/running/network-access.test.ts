@@ -28,6 +28,7 @@ function aProject(state = scratchFolder()) {
       outcome: `${seen().includes("[y/N]") ? "asked" : "silent"} ${file?.network?.includes("*") ? "open" : "closed"}`,
       warning: file?.inferred?.warnings.find(({ kind }) => kind === "network-closed")?.message ?? "",
       text: task.text,
+      screen: seen(),
     };
   };
   return { root, state, launch };
@@ -40,6 +41,7 @@ describe("access to all public hosts", () => {
     assert.equal((await launch("trl sft", { isLaunch: false })).outcome, "silent closed");
     const first = await launch("src/a.py", { answer: "y" });
     assert.equal(first.outcome, "asked open");
+    assert.match(first.screen, /^Hosts that this project seems to need: .*Allow all/s);
     assert.doesNotMatch(first.text ?? "*", /\*/);
     assert.partialDeepStrictEqual(await launch("trl sft", { folder: "src" }), {
       outcome: "silent open",

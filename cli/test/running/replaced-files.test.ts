@@ -38,7 +38,7 @@ describe("the files of a lost provider", () => {
   it("return at a provider that restores them, although an older one is cheaper", async () => {
     const { code, stderr } = await runAndLose("restored", { budget: 1 });
     assert.equal(code, 0, stderr);
-    assert.match(stderr, /^Test GPUs restores the saved files/m);
+    assert.match(stderr, /^note: Test GPUs restores the saved files/m);
     assert.doesNotMatch(stderr, /from the (beginning|last checkpoint)/);
     assert.equal(await read("restored/output/step"), "first\nsecond\n");
   });
@@ -56,7 +56,7 @@ describe("the files of a lost provider", () => {
   it("stay safe at home if only a provider of release 0.1.0 is cheap enough", async () => {
     const { code, stderr } = await runAndLose("old", { rate: "0.02 dUSD" });
     assert.equal(code, 0, stderr);
-    assert.match(stderr, /^Old GPUs cannot restore .* from the beginning/m);
+    assert.match(stderr, /^\w+: Old GPUs cannot restore .* from the beginning/m);
     assert.deepEqual(
       [await read("old/output/step"), await read("old/earlier-1/output/step")],
       ["second\n", "first\n"],

@@ -19,7 +19,7 @@ describe("a run at two providers", () => {
   it("is planned with one price, and with what the way between them means", async () => {
     const { code, stdout } = await market.run(["plan", file]);
     assert.equal(code, 0, stdout);
-    assert.match(stdout, /^pair: 4 workers at 2 providers with 1 vCPU, 64Mi each/m);
+    assert.match(stdout, /^pair: 4 workers at 2 providers with no GPU, 1 vCPU, 64Mi each/m);
     assert.match(
       stdout,
       /^links +100 Mbit\/s and 50 ms between them; for example, a sync of 1 GB takes 1m 20s$/m,
@@ -31,13 +31,16 @@ describe("a run at two providers", () => {
 
   it("has one log, one result and one bill", async () => {
     const to = join(market.stateDir, "pair");
-    const { code, stdout, stderr } = await market.run(["run", file, "--to", to]);
+    const { code, stdout, stderr } = await market.run(["run", file, "--to", to, "--verbose"]);
     assert.equal(code, 0, stderr);
     assert.match(stderr, /^Launching on Test GPUs and Halle 4 with 4 workers for 0\.22 dUSD an hour/m);
     for (const rank of [0, 1, 2, 3])
       assert.match(stdout, new RegExp(`^worker-${rank} \\| I am ${rank} of 4$`, "m"));
     assert.match(stdout, /^paid +0\.\d+ dUSD to Test GPUs and Halle 4$/m);
-    assert.match(stdout, /^reuse +run:\/\/pair is an input for other runs until 20\d\d-\d\d-\d\d .*Z$/m);
+    assert.match(
+      stdout,
+      /^reuse +--after pair .*\n +run:\/\/pair is an input for other runs until 20\d\d-\d\d-\d\d .*Z$/m,
+    );
     assert.equal(await readFile(join(to, "output", "rank"), "utf8"), "0\n");
     assert.equal(await readFile(join(to, "output", "worker-3", "rank"), "utf8"), "3\n");
 

@@ -135,8 +135,9 @@ describe("the trust policy", () => {
     await until(() =>
       got.some((news) => /"failing".*blocked by you\. Rotate WANDB_API_KEY/.test(JSON.stringify(news))),
     );
-    await said(0, "stop", "job");
+    assert.match(await said(0, "stop", "job"), /warning: .*Rotate WANDB_API_KEY/);
     await run.code;
+    assert.match(await said(0, "show", "job"), /warning: .*Rotate WANDB_API_KEY/);
     assert.equal((await market.listed("job")).state, "completed");
   });
 });

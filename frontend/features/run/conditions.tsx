@@ -3,6 +3,7 @@ import {
   describeCondition,
   describeConditionAge,
   exposureWarningsOf,
+  rotationWarningsOf,
   withCurrentTrust,
 } from "@dekuper/client/internal";
 import { skipToken } from "@tanstack/react-query";
@@ -30,6 +31,20 @@ function useConditions(run: RunOverview): Conditions {
   ];
 }
 
+/** Names the secrets to rotate because of providers that the run has left. */
+function useRotationWarnings(run: RunOverview): string[] {
+  const account = useSupervision()?.dekuper.account;
+  const read = account ? () => rotationWarningsOf(account, run) : skipToken;
+  const key = [
+    "secrets to rotate",
+    run.id,
+    run.isActive,
+    run.leases.map(({ node }) => node),
+    useUserTrust().user,
+  ];
+  return usePolledQuery(key, read, 60_000, 60_000).data ?? [];
+}
+
 /** Shows what is failing in a run, and which untrusted nodes have its secrets. */
 export function RunConditions({ run, now }: { run: RunOverview; now: number }) {
   return (
@@ -39,7 +54,7 @@ export function RunConditions({ run, now }: { run: RunOverview; now: number }) {
           <ConditionText run={run} condition={condition} now={now} />
         </Notice>
       ))}
-      {exposureWarningsOf(run.record).map((warning) => (
+      {[...exposureWarningsOf(run.record), ...useRotationWarnings(run)].map((warning) => (
         <Notice key={warning} tone="warning">
           {warning}
         </Notice>

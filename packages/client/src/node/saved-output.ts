@@ -5,6 +5,7 @@ import { readdir, readFile, stat } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { text } from "node:stream/consumers";
 import { isCurveFile } from "@dekuper/protocol";
+import { logPath } from "../data/sink.ts";
 import { findMetrics, type Metrics, type SavedOutput } from "../run/read/metrics.ts";
 
 /** Event files above this size are assumed to contain images, and are skipped. */
@@ -20,8 +21,10 @@ export function outputOnDisk(outputPath: string): SavedOutput {
         .map(({ parentPath, name }) => relative(outputPath, join(parentPath, name)));
     },
     read: (path) => readUnlessHuge(join(outputPath, path)).catch(() => new Uint8Array()),
-    log: (lastBytes) =>
-      lastBytes === undefined ? wholeLog(result) : tail(join(result, "log"), lastBytes).catch(() => ""),
+    log: (lastBytes, rank = 0) =>
+      lastBytes === undefined
+        ? wholeLog(result)
+        : tail(join(result, logPath(rank)), lastBytes).catch(() => ""),
   };
 }
 

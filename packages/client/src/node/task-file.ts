@@ -25,6 +25,7 @@ import type { TokenInfo } from "../chain/account.ts";
 import { locateVolumes } from "../data/volumes/project.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import { copyTargetOf } from "../task/client-settings.ts";
+import { missingGpuWarnings } from "../task/command/missing-gpu.ts";
 import { variablesOf } from "../task/env/task-variables.ts";
 import { cudaInConfig, cudaOfImage } from "../task/image-cuda.ts";
 import { requireAvailableImage } from "../task/light-market.ts";
@@ -155,6 +156,7 @@ export async function loadTask(from: {
       ...warnings,
       ...(inputs.warnings ?? []),
       ...(project?.warnings ?? []),
+      ...(await missingGpuWarnings(read, inputs)),
       ...(await findMistakes(read, inputs, (script) => existsSync(resolve(folder, script)), task.spec.env)),
       ...(read.inferred
         ? await excludedPathWarnings(String(read.command), inputs, localPathFormatter(read, folder))

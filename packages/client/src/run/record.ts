@@ -192,6 +192,8 @@ export interface RunEnd {
   readonly words: string;
   /** The Unix time at which the client learned that the run had ended. */
   readonly at: number;
+  /** @internal How long the setup and the command ran, if one provider saw all of it. The chain knows only the billed time. */
+  readonly seconds?: number | undefined;
   /** Set if a provider has signed a result. */
   readonly outcome?: Outcome | undefined;
   readonly ended?: EndReason | undefined;

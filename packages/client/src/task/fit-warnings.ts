@@ -17,6 +17,14 @@ const formatResourceSettings = (size: Partial<WorkerSize>, kinds: readonly (keyo
     return setting(SIZE_FIELDS[kind], `\`${SIZE_FIELDS[kind]}: ${amount}\``, [amount]);
   });
 
+/** Describes amounts in plain words, because they may be defaults that the user never wrote. */
+const describeSize = (size: WorkerSize, kinds: readonly (keyof WorkerSize)[]): string =>
+  listFormat.format(
+    kinds.map((kind) =>
+      kind === "vCpus" ? `${size.vCpus} vCPUs` : `${formatMiB(size[kind])} of ${SIZE_FIELDS[kind]}`,
+    ),
+  );
+
 /** Warns if a task fits a provider's machines poorly: it pays for extra GPUs, gets few resources, or needs a newer driver. */
 export function fitWarnings(
   { spec, sizing }: { readonly spec: TaskSpec; readonly sizing?: Sizing | undefined },
@@ -31,7 +39,11 @@ export function fitWarnings(
     warnings.push(
       taskWarning(
         "raised-price",
-        msg`With ${formatResourceSettings(size, dear)} you pay for ${Number(excess.gpus.toFixed(2))} GPUs at ${provider}, ${gpus === 0 ? msg`which has no machine without them. Up to ${formatResourceSettings(excess.within, dear)} pays for one.` : msg`not ${gpus}. Up to ${formatResourceSettings(excess.within, dear)} costs the list price.`}`,
+        msg`A worker with ${describeSize(size, dear)} ${
+          gpus === 0
+            ? msg`gets no GPU, but blocks and pays for ${Number(excess.gpus.toFixed(2))} at ${provider}. Up to ${formatResourceSettings(excess.within, dear)} pays for one.`
+            : msg`pays for ${Number(excess.gpus.toFixed(2))} GPUs at ${provider}, not ${gpus}. Up to ${formatResourceSettings(excess.within, dear)} costs the list price.`
+        }`,
       ),
     );
   const open = SIZE_KINDS.filter((kind) => sizing?.open[kind] !== undefined);

@@ -37,6 +37,8 @@ export type OptionName =
 export type Mention = { readonly text: string } & (
   | { readonly kind: "subject"; readonly field?: string }
   | { readonly kind: "setting"; readonly name: SettingName; readonly values: readonly string[] }
+  /** The current value of a setting, which a client may show as the user typed it. */
+  | { readonly kind: "value"; readonly name: SettingName }
   | { readonly kind: "option"; readonly name: OptionName }
   | { readonly kind: "task-file" }
 );

@@ -1,5 +1,5 @@
 import { type Message, msg, plainText, setting } from "../base/message.ts";
-import { formatAmount } from "../base/units.ts";
+import { formatAmount, formatMiB } from "../base/units.ts";
 import { TOKEN_DECIMALS } from "../chain/money.ts";
 import type { Refusal } from "./run-status.ts";
 
@@ -21,8 +21,8 @@ const refusalMessages = (needs: string, has: string, symbol: string) =>
     interconnect: `needs the interconnect ${needs}, the node has ${has}`,
     "whole-machine": `needs ${needs} GPUs with RDMA, which the node sells only with all ${has} of a machine`,
     vcpus: `needs ${needs} vCPUs, its largest machine has ${has}`,
-    memory: `needs ${needs} of memory, its largest machine has ${has}`,
-    storage: `needs ${needs} of storage, its largest machine has ${has}`,
+    memory: tooLargeMessage("memory", needs, has),
+    storage: tooLargeMessage("storage", needs, has),
     workers: `has room for ${has} of your ${needs} workers`,
     network: `needs to reach ${needs} on the Internet, the node allows ${has}`,
     "host-set": `${needs} is neither a host's name nor one of the sets ${has}`,
@@ -128,4 +128,14 @@ export function refusalMessage({ reason, needs = "?", has }: Refusal, symbol = "
   const messages = refusalMessages(needs, has ?? "?", symbol);
   if (Object.hasOwn(messages, reason)) return messages[reason as RefusalReason];
   return [reason.replaceAll("-", " "), has].filter(Boolean).join(": ");
+}
+
+/** Nodes send sizes as `65536 MiB`, but users write `64Gi`. What a machine has is rounded down, so that asking for it works. */
+function tooLargeMessage(name: "memory" | "storage", needs: string, has: string): Message {
+  const size = /^(\d{1,12}) MiB$/;
+  const text = needs.replace(size, (_, mib) => formatMiB(Number(mib)));
+  const largest = has.replace(size, (_, mib) =>
+    mib < 1024 ? `${mib}Mi` : `${Math.floor((mib * 10) / 1024) / 10}Gi`,
+  );
+  return msg`needs ${{ kind: "value", name, text }} of ${name}, its largest machine has ${largest}`;
 }

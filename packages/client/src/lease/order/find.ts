@@ -42,6 +42,7 @@ import {
   prioritizeCandidates,
 } from "./asking.ts";
 import type { PendingOffer } from "./capacity-watch.ts";
+import { type CheaperGpu, cheaperGpuThan } from "./cheaper-gpu.ts";
 import { eligibleNodes, type NodeSource } from "./chosen-nodes.ts";
 import { isLastResort, negotiateSize, type SizeRange, sizeRangeAt, smallestSpec } from "./fit.ts";
 import { affordableOffers, type PriceLimits, priceRefusal, totalRateOf } from "./limits.ts";
@@ -78,9 +79,11 @@ export interface FoundOffers {
   readonly declined: readonly DeclinedOffer[];
   /** The cheapest node outside the trust policy, if it advertises a lower price than these offers. */
   readonly stranger?: StrangerPrice | undefined;
+  /** @internal Set if the task has no GPU, and would cost less with one. */
+  readonly cheaperGpu?: CheaperGpu | undefined;
 }
 
-interface AskedOffers extends Pick<FoundOffers, "offers" | "declined"> {
+interface AskedOffers extends Pick<FoundOffers, "offers" | "declined" | "cheaperGpu"> {
   readonly pending: readonly PendingOffer[];
   readonly strangers: readonly MarketNode[];
 }
@@ -136,6 +139,8 @@ export async function findOffers(from: FindOffersOptions): Promise<FoundOffers> 
       shape.each,
     );
     if (stranger !== undefined) found = { ...found, stranger };
+    if (asked.cheaperGpu !== undefined && found.hires === 1)
+      found = { ...found, cheaperGpu: asked.cheaperGpu };
     if (found.offers.length > 0) break;
   }
   from.onSearched?.(found.offers.length > 0 ? [] : pending);
@@ -346,7 +351,9 @@ async function askForOffers(
     const request = lastRequests.get(node);
     return isForNow && request !== undefined ? { node, request, ...(choice && { choice }) } : [];
   });
-  return { offers, declined, pending, strangers: chosen.strangers };
+  const advertised = [...answers].flatMap(([{ offer }, answer]) => (isOffer(answer) && offer) || []);
+  const cheaperGpu = cheaperGpuThan(offers[0], resources, advertised);
+  return { offers, declined, pending, strangers: chosen.strangers, cheaperGpu };
 }
 
 /** The query of an input's URL may be a signature. A price does not depend on it, so only the chosen node gets it. */

@@ -71,6 +71,18 @@ export function noProviderError(
         ? INTERRUPTIBLE_HINT
         : msg`${hint} ${INTERRUPTIBLE_HINT}`;
   const retryable = busy !== undefined;
+  // Only a node that is trusted and fits the task gets as far as its price.
+  const dear = busy ? undefined : declined.find(({ exceedsLimit }) => exceedsLimit);
+  if (dear !== undefined)
+    return new DekuperError(
+      "NO_NODE_FITS",
+      `The task's ${dear.limit ?? "budget"} is too low: ${dear.provider} ${dear.words}.`,
+      {
+        details,
+        hint: msg`Lower the task's requirements${change}.${others < declined.length ? msg` ${INTERRUPTIBLE_HINT}` : ""}`,
+        retryable,
+      },
+    );
   const remedies = trustRemediesFor(declined);
   if (remedies === undefined)
     return new DekuperError("NO_NODE_FITS", message, { details, hint: hints, retryable });

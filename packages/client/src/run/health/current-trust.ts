@@ -4,6 +4,7 @@ import type { ProviderChoice } from "../../model/provider-choice.ts";
 import { leaseKey, type NodeLeaseRef } from "../../model/run.ts";
 import { trustOf } from "../../transport/trust-gate.ts";
 import type { Account } from "../account.ts";
+import { exposedBy } from "../consent/recorded.ts";
 import type { RunOverview } from "../overview.ts";
 
 /** Lets the runs of one list share their reads. */
@@ -41,4 +42,23 @@ export async function withCurrentTrust(account: Account, run: RunOverview): Prom
     ...run,
     conditions: [...conditions, ...ofLeases.flat(), ...ofController.map((one) => ({ ...one, remedy }))],
   };
+}
+
+/**
+ * Names the secrets to rotate for each node that a run has left, and that is revoked or blocked. A condition ends with its lease,
+ * but the node still knows the secrets. An endorsement that has merely expired is no reason.
+ */
+export async function rotationWarningsOf(account: Account, run: RunOverview): Promise<string[]> {
+  const launched = run.record?.run;
+  if (launched === undefined || exposedBy(launched).length === 0) return [];
+  const nodes = new Set([...(launched.former ?? []), ...launched.leases].map(({ node }) => node));
+  for (const { node, state } of run.leases) if (run.isActive && state === "running") nodes.delete(node);
+  const warnings = [...nodes].map(async (node) => {
+    const concern = await trustOf(account.signers[0])
+      .concern(node, recordedChoiceOf(run), ENDORSEMENT_MAX_AGE_MS)
+      .catch(() => undefined); // a result must be shown even if the policy cannot be read
+    const isAccused = concern?.reason === "blocked" || concern?.lapse === "revoked" || concern?.revokedBy;
+    return concern && isAccused ? lostTrustOf(launched, node, concern).error.message : [];
+  });
+  return (await Promise.all(warnings)).flat();
 }

@@ -1,6 +1,6 @@
 /** Works out why a run failed and what to change. The answer is data: the command turns it into a flag, and the app into a button. */
 
-import type { TaskSpec } from "@dekuper/protocol";
+import { MAX_RUN_SECONDS, type TaskSpec } from "@dekuper/protocol";
 import { type EndKind, endRuleOf } from "../../model/ends.ts";
 import type { RunRecord } from "../record.ts";
 import { type Shortage, shortageInLog } from "./log-causes.ts";
@@ -24,22 +24,33 @@ export interface Failure {
   readonly spec: Pick<TaskSpec, "resources" | "network" | "duration"> & Partial<Pick<TaskSpec, "env">>;
   /** The end of the log. */
   readonly log: string;
-  readonly record?: Pick<RunRecord, "run" | "retries"> | undefined;
+  readonly record?: Pick<RunRecord, "run" | "retries" | "end"> | undefined;
+  /** The time that extensions added to `spec.duration`. */
+  readonly extendedSeconds?: number | undefined;
 }
 
+/** Twice a tiny limit is still tiny, and would cost the user another failure. In MiB and seconds. */
+const LEAST_SUGGESTED = { memory: 1024, storage: 2048, duration: 600 } as const;
+
 /** Returns undefined if the run did not fail, or if nothing shows why. */
-export function diagnose({ kind, spec, log, record }: Failure): Advice | undefined {
+export function diagnose({ kind, spec, log, record, extendedSeconds = 0 }: Failure): Advice | undefined {
   const doubled = (kind: "memory" | "storage" | "duration", had: number): Advice => ({
     kind,
     had,
-    suggested: 2 * had,
+    suggested: Math.min(
+      Math.max(2 * had, LEAST_SUGGESTED[kind]),
+      kind === "duration" ? MAX_RUN_SECONDS : Infinity,
+    ),
   });
   if (kind === undefined || !endRuleOf(kind).isFailure) return undefined;
   if (kind === "out-of-memory") return doubled("memory", spec.resources.memoryMiB);
   if (kind === "disk-full") return doubled("storage", spec.resources.storageMiB);
-  if (kind === "time-limit") return doubled("duration", spec.duration);
+  if (kind === "time-limit") return doubled("duration", spec.duration + extendedSeconds);
   if (kind === "out-of-money") return { kind: "balance" };
-  if (kind === "failed") return shortageInLog(log, spec);
+  if (kind === "failed")
+    return record?.end?.incidents?.some((incident) => incident.kind === "memory-kill")
+      ? doubled("memory", spec.resources.memoryMiB)
+      : shortageInLog(log, spec);
   const budget = record?.run?.budget;
   const isOverBudget = Object.values(record?.retries ?? {}).some(
     ({ error }) => error.details.limit === "budget",

@@ -2,6 +2,7 @@ import { closedTo, type TaskSpec } from "@dekuper/protocol";
 import { missingLoginIn } from "../../task/command/missing-logins.ts";
 import { allowlistEntryFor } from "../../task/command/network-signs.ts";
 import { distributionOf } from "../../task/project/packages/import-names.ts";
+import { lastErrorIn, SETUP_FAILED } from "./last-error.ts";
 
 /** What a failed command was missing, according to its log. */
 export type Shortage =
@@ -16,33 +17,34 @@ export type Shortage =
   | { readonly kind: "login"; readonly service: string; readonly variable: string }
   | { readonly kind: "setup" };
 
-const SETUP_FAILED = "setup failed, so the command did not start";
 const CONNECTION_ERROR =
   /name resolution|not resolve host|Name or service not known|bad address|Network is unreachable|tunnel (connection )?failed|ProxyError|dns error|(?<!^dekuper: .*)is not in the task's network|couldn't connect to|tunnel error|\b403\b/i;
 const BLOCKED_HOST_PATTERN = /^.{0,40}dekuper: network: ([\w.-]+) is not in the task's network/gm;
 const HOST_PATTERN = /(?:https?:\/\/|host='|resolve host: |bad address ')((?:[a-z0-9-]+\.)+[a-z]{2,})/g;
-const MISSING_FILE_ERROR = /No such file|FileNotFoundError|does not exist|not found|can(no|')t (open|find)/i;
+const MISSING_FILE_ERROR =
+  /No such file|FileNotFoundError|does not exist|non-?existent|not found|can(no|')t (open|find)/i;
 /** Hugging Face also says this of a private repository. The status code that tells them apart is on an earlier line. */
 const HUB_NOT_FOUND = /Repository Not Found for url/;
 /** An unrelated error ends the backward search, because the command survived everything before it. */
 const OTHER_ERROR =
   /^(\S+ )?(\[\w+\]: )?(Name|Type|Key|Index|Attribute|Syntax|ZeroDivision|Assertion)Error\b/;
-const MAX_LINES = 200;
-const MAX_LINE_LENGTH = 1_000;
+const NO_GPU_ERROR =
+  /Torch not compiled with CUDA|Found no NVIDIA driver|No CUDA GPUs are|deserialize object on a CUDA device|No supported gpu backend|no GPUs found|nvidia-smi(: (command )?not found|'$)|libcuda\.so\S* cannot open/;
+/** Python's own wording. A script that carries on without a module says more. */
+const MISSING_MODULE_ERROR = /No module named '?([A-Za-z]\w{0,40})(?:'?["')]*$|'\.)/;
 
 /** Searches the end of a failed run's log for the cause. The last error counts. */
 export function shortageInLog(
   log: string,
   { network = [], env = {} }: Pick<TaskSpec, "network"> & Partial<Pick<TaskSpec, "env">>,
 ): Shortage | undefined {
-  const lines = log.split("\n").slice(-MAX_LINES);
+  const lines = lastErrorIn(log)?.lines ?? [];
   const isClosed = (host: string): boolean => closedTo([host], network) !== undefined;
   const setup = log.includes(SETUP_FAILED) ? ({ kind: "setup" } as const) : undefined;
-  for (const line of lines.toReversed().map((whole) => whole.slice(0, MAX_LINE_LENGTH))) {
+  for (const line of lines.toReversed()) {
     if (/CUDA (error: )?out of memory/.test(line)) return { kind: "gpu-memory" };
-    if (/Torch not compiled with CUDA|Found no NVIDIA driver|No CUDA GPUs are/.test(line))
-      return { kind: "gpu" };
-    const [, module] = /No module named '?([A-Za-z]\w{0,40})(?![\w.])/.exec(line) ?? [];
+    if (NO_GPU_ERROR.test(line)) return { kind: "gpu" };
+    const [, module] = MISSING_MODULE_ERROR.exec(line) ?? [];
     if (module !== undefined)
       return setup ?? { kind: "module", module, package: distributionOf(module) ?? module };
     const login = missingLoginIn(line, env);

@@ -10,8 +10,8 @@ export interface SavedOutput {
   paths(): Promise<readonly string[]>;
   /** Returns no bytes if the file is missing, or too large to hold curves. */
   read(path: string): Promise<Uint8Array>;
-  /** Reads the first worker's log from a delivered result: all of it, or only its last bytes. */
-  log?(lastBytes?: number): Promise<string>;
+  /** Reads the first worker's log from a delivered result: all of it, or only its last bytes, or those of `rank`. */
+  log?(lastBytes?: number, rank?: number): Promise<string>;
 }
 
 /** For jobs that write their metrics only once, as a single JSON object. */

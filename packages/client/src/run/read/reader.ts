@@ -32,6 +32,7 @@ import type { RunEnd, RunRecord } from "../record.ts";
 import { shortIdOf } from "../submission.ts";
 import { type Advice, diagnose } from "./advice.ts";
 import { type RunDetails, readDetails } from "./details.ts";
+import { hasOwnError, type LastError, lastErrorIn } from "./last-error.ts";
 import { readLogs } from "./logs.ts";
 import { findMetrics, type Metrics, outputInMemory, type SavedOutput } from "./metrics.ts";
 
@@ -150,8 +151,14 @@ export class RunReader {
       kind,
       spec,
       record,
-      log: kind === "failed" ? await this.#firstLog(options, LOG_TAIL_BYTES) : "",
+      log: kind === "failed" ? await this.#failureLog(options) : "",
+      extendedSeconds: this.run.extendedSeconds,
     });
+  }
+
+  /** Returns the error with which a failed command ended. */
+  async lastError(options: SourceOptions = {}): Promise<LastError | undefined> {
+    return lastErrorIn(await this.#failureLog(options));
   }
 
   /** Yields the status and logs of a run that has already ended, for which a supervisor emits no events. */
@@ -225,6 +232,18 @@ export class RunReader {
     const status = await this.status();
     if (status !== undefined) await this.preview(status, sink);
     return outputInMemory(sink.files);
+  }
+
+  /** Reads the end of the log of the worker that failed first, as far as the delivered logs show that. */
+  async #failureLog(options: SourceOptions): Promise<string> {
+    const first = await this.#firstLog(options, LOG_TAIL_BYTES);
+    const launched = this.run.record?.run;
+    if (launched === undefined || hasOwnError(first)) return first;
+    for (let rank = 1; rank < totalWorkersOf(launched); rank++) {
+      const log = (await this.#savedOutput().log?.(LOG_TAIL_BYTES, rank)) ?? "";
+      if (hasOwnError(log)) return log;
+    }
+    return first;
   }
 
   /** Reads the first worker's log from the delivered result, or else from the providers. */

@@ -48,8 +48,12 @@ export async function recordRunEnd(context: StepContext): Promise<void> {
       hasMoved: Boolean(record.run?.former?.length),
     };
     const briefRestart = attempts && briefRestartOf({ attempts, at }, history);
+    const signed = history.hasMoved ? undefined : over?.status?.result?.statement;
     const end = {
       ...endOf(record, over, at),
+      ...(signed?.startedAt && {
+        seconds: signed.endedAt - Math.min(signed.startedAt, attempts?.[0]?.from ?? signed.startedAt),
+      }),
       ...(reached && { reached }),
       ...(briefRestart && { briefRestart }),
       ...(isAwaited && { askUntil: at + RESULT_WAIT_SECONDS }),

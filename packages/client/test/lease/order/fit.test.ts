@@ -22,6 +22,7 @@ import {
   type TaskSpec,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
+import { noProviderError } from "../../../src/lease/order/no-provider.ts";
 import { DEFAULT_CPU_TASK_SIZE } from "../../../src/model/default-resources.ts";
 import { sizedSpec, withStorageFor } from "../../../src/model/sizing.ts";
 import { cudaInConfig, cudaOfImage } from "../../../src/task/image-cuda.ts";
@@ -229,7 +230,7 @@ describe("a setting that raises the price", () => {
   it("is named with a value that costs the list price", async () => {
     const { warnings, offers } = await search("gpu: 1\ncpu: 1\nmemory: 8Gi", { machines });
     const message =
-      "With `memory: 8Gi` you pay for 2.67 GPUs at p0, not 1. Up to `memory: 3Gi` costs the list price.";
+      "A worker with 8Gi of memory pays for 2.67 GPUs at p0, not 1. Up to `memory: 3Gi` costs the list price.";
     deepEqual([warnings, offers[0]?.ratePerHour], [[{ kind: "raised-price", message }], 5_383_333n]);
     const cheap = await search("gpu: 1\ncpu: 1\nmemory: 3Gi", { machines });
     deepEqual([cheap.warnings, cheap.offers[0]?.ratePerHour], [[], 2_050_000n]);
@@ -283,4 +284,29 @@ describe("the CUDA version of an image", async () => {
     const next = { ...task, sizing: task.sizing && { ...task.sizing, before: DEFAULT_CPU_TASK_SIZE } };
     equal((await search(next, old)).declined[0]?.words, "needs CUDA 13.0, the node names 12.8");
   });
+});
+
+describe("a task without a GPU", () => {
+  const defaults = "cpu: 2\nmemory: 8Gi\nstorage: 10Gi";
+
+  it("learns the real price of one GPU, if that is lower", async () => {
+    const provider = { machines: [machine(8, 40, 24, 250)] };
+    const [{ cheaperGpu }, { offers }] = [await search(defaults, provider), await search("gpu: 1", provider)];
+    ok(cheaperGpu);
+    equal(cheaperGpu.ratePerHour, offers[0]?.ratePerHour);
+    equal((await search(defaults, { machines: [LARGE] })).cheaperGpu, undefined);
+  });
+});
+
+it("blames a budget that is too low, even if the market also has strangers", async () => {
+  const { declined } = await search("gpu: 1\nbudget: 1", { machines: [LARGE] });
+  const stranger = {
+    node: address(9),
+    provider: "",
+    words: "",
+    isForNow: false,
+    distrust: "stranger",
+  } as const;
+  const { message, hint } = noProviderError({ budget: 1n }, [stranger, ...declined]);
+  match(`${message} ${hint}`, /^The task's budget is too low: p0 may cost .* raise `budget`\.$/);
 });

@@ -1,0 +1,40 @@
+/** Edits the options of a suggested `dekuper` command. The words of the user's own program, after `--`, are never touched. */
+import { shellQuote } from "./invocation.ts";
+
+function split(command: string): { readonly own: string[]; readonly rest: string[] } {
+  const own: string[] = command.match(/(?:'[^']*'|\\.|\S)+/g) ?? [];
+  return { own, rest: own.includes("--") ? own.splice(own.indexOf("--")) : [] };
+}
+
+/** Adds options, which must be quoted already. */
+export function withOptions(command: string, options: string): string {
+  const { own, rest } = split(command);
+  return options === "" ? command : [...own, options.trim(), ...rest].join(" ");
+}
+
+export function hasFlag(command: string, flag: string, value?: string): boolean {
+  const { own } = split(command);
+  return own.some((word, at) => word === flag && (value === undefined || own[at + 1] === shellQuote(value)));
+}
+
+/** Replaces each value of a flag, in its quoted form. */
+export function mapFlag(command: string, flag: string, change: (quoted: string) => string): string {
+  const { own, rest } = split(command);
+  const words = own.map((word, at) => (own[at - 1] === flag ? change(word) : word));
+  return [...words, ...rest].join(" ");
+}
+
+/** Sets a flag. Its earlier value is replaced, unless the flag `isList`. */
+export function withFlag(command: string, flag: string, value: string, isList = false): string {
+  return isList || !hasFlag(command, flag)
+    ? withOptions(command, `${flag} ${shellQuote(value)}`)
+    : mapFlag(command, flag, () => shellQuote(value));
+}
+
+/** Formats seconds as a flag's value, such as `1d2h30m`, without rounding. */
+export function durationArgument(seconds: number): string {
+  const counts = { d: seconds / 86_400, h: (seconds / 3600) % 24, m: (seconds / 60) % 60, s: seconds % 60 };
+  return Object.entries(counts)
+    .flatMap(([unit, count]) => (count < 1 ? [] : `${Math.floor(count)}${unit}`))
+    .join("");
+}
