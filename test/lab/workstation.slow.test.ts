@@ -22,7 +22,7 @@ import { Lan } from "./lan.ts";
 
 await enterNewNetwork(async () => {
   await useStandInDriver();
-  await bundleCommand();
+  await bundleCommand(undefined);
   await Promise.all([
     prepareCluster({ cacheDir: defaultCacheDir(), images: ["busybox", "torch", "dekuper"] }),
     ensureGeth(),
@@ -165,7 +165,17 @@ it("a workstation", { timeout: 1_800_000 }, async (t) => {
       [["keystore.json", "owner-key", "password"], []],
     );
     assert.equal((await clusterStatus(files.cluster)).phase, "none");
-    assert.doesNotMatch(await machine.run("ip link; ip netns; ss -ltn"), /dkp|LISTEN/);
+    assert.doesNotMatch(await machine.run("ip link; ip netns; ss -ltun"), /dkp|:400\d|:9464/);
+  });
+
+  await step("can be the founder's own machine, which sells CPUs if it has no card", async () => {
+    const { invitation: own } = await founder.json("market invite --node");
+    const said = await founder
+      .start(`DEKUPER_REAL_GPUS=none dekuper node join ${own} --yes`, { hasTerminal: true })
+      .said();
+    assert.match(said, new RegExp(`sells CPUs only .*takes orders at ${founder.address}`));
+    await founder.run("dekuper node leave --yes");
+    assert.deepEqual(readdirSync(founder.unitDir), ["dekuper-market-lab.service"]);
   });
 
   await step("joins again as the same node on its owner's cluster, which a leave spares", async () => {

@@ -66,6 +66,8 @@ function renderConfig(
     owner,
     provider: "workstation",
     rates: DEFAULT_RATES,
+    // Members open the app on localhost, from where plain WebSockets work. So no UDP port for WebRTC is needed.
+    listen: announceAddressesOf("0.0.0.0"),
     maxIdleGpuMemory: DESKTOP_GPU_MEMORY,
     diskReserve: `${Math.ceil(reserve.diskBytes / 2 ** 30)}Gi`,
     // `withPrograms` fills these in, below their descriptions.

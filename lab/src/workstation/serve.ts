@@ -32,14 +32,13 @@ export const serve: Handler = async ({ env, out, signal }) => {
   const isEmbedded = record.kubeconfig === undefined;
   const onProgress = (line: string): void => out.tell(line);
   try {
-    for (;;) {
-      const workstation = { files, record, network: networkOf(loadConfig(files.config)) };
-      if (isEmbedded && workingCluster(files) === undefined)
-        await awaitHardware(workstation, onProgress, signal);
-      updatePrograms(files, await openCluster(workstation, { onProgress, signal }));
-      onProgress(`Restarting, because ${await runDaemon(workstation, signal)}.`);
-      await stopCluster(files.cluster);
-    }
+    const workstation = { files, record, network: networkOf(loadConfig(files.config)) };
+    if (isEmbedded && workingCluster(files) === undefined)
+      await awaitHardware(workstation, onProgress, signal);
+    updatePrograms(files, await openCluster(workstation, { onProgress, signal }));
+    onProgress(`Restarting, because ${await runDaemon(workstation, signal)}.`);
+    await stopCluster(files.cluster);
+    signal.throwIfAborted();
   } catch (error) {
     if (!signal.aborted) throw error;
     if (isEmbedded) await stopCluster(files.cluster);
@@ -47,6 +46,9 @@ export const serve: Handler = async ({ env, out, signal }) => {
   } finally {
     lock.release();
   }
+  // The next cluster is built from the clone as it is now, so the daemon must be loaded again too.
+  const self = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
+  return (process as Required<typeof process>).execve(process.execPath, self, process.env);
 };
 
 async function awaitHardware(

@@ -69,7 +69,7 @@ export class WorkerMachine {
     const ctr = ctrOf(binDir, this.planned.layout.containerdSocket);
     const current = new Set(images.map(({ reference }) => reference));
     for (const reference of current) await pinImage(ctr, reference);
-    for (const reference of former.difference(current)) await ctr(["images", "remove", reference]);
+    for (const reference of former) if (!current.has(reference)) await ctr(["images", "remove", reference]);
     recordImages(this.planned.layout.containerdDir, images);
   }
 
