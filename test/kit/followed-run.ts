@@ -43,7 +43,16 @@ export class FollowedRun implements AsyncDisposable {
   }
 
   follow(...flags: string[]): void {
-    this.command = this.user.start("run", "task.yaml", "--to", "got", "--yes", "--wait", ...flags);
+    this.command = this.user.start(
+      "run",
+      "task.yaml",
+      "--to",
+      "got",
+      "--yes",
+      "--wait",
+      "--verbose",
+      ...flags,
+    );
     let rest = "";
     this.command.child.stdout?.on("data", (piece: string) => {
       const texts = (rest + piece).split("\n");

@@ -69,7 +69,7 @@ describe("dekuper market show", () => {
     assert.match(await record(), /no lease ended in the last .*--all reads the rest/s);
     assert.match(await record("--all"), /1 completed/);
     limits.logBlocks = 0;
-    assert.match(await record(), /track record +unknown\n\nThis RPC has no history/);
+    assert.match(await record(), /track record +unknown\n\nwarning: This RPC has no history/);
     assert.equal(JSON.parse(await record("--json")).record, null);
   });
 });

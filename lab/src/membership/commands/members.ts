@@ -40,13 +40,12 @@ export const members: Handler = async (context) => {
         out.paragraph(`\`dekuper market invite --list\` shows ${plural(open, "open invitation")}.`);
       for (const { name, status, gas } of [...usage.members, ...usage.nodes])
         if (status === "active" && gas.used >= gas.cap)
-          out.paragraph(
+          out.warningParagraph(
             `${name} has reached the cap on gas. \`dekuper market issue 0 ${name} --coin AMOUNT\` sends more.`,
-            "yellow",
           );
       if (isShort) {
         const { message, hint } = founderShortError(lab, supply);
-        out.paragraph(`Refills have stopped. ${message} ${hint}`, "yellow");
+        out.warningParagraph(`Refills have stopped. ${message} ${hint}`);
       } else if (!lab.isEmbedded)
         out.paragraph(`${formatCoin(supply.coin, network)} remain for gas at ${address}.`);
     },
