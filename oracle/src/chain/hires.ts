@@ -25,7 +25,11 @@ export class NewLeaseWatcher {
   /** Returns the leases that started since the last call. Skips older blocks that do not fit into one query. */
   async look(): Promise<readonly LeaseRef[]> {
     const { head } = this.reader;
-    if (head === undefined || head.number < (this.next ?? 0)) return [];
+    if (head === undefined) return [];
+    if (head.number < (this.next ?? 0)) {
+      this.next = head.number + 1; // The chain may have been rewound.
+      return [];
+    }
     for (;;) {
       const oldest = head.number + 1 - Math.min(MAX_BLOCKS_PER_QUERY, this.range.blocks);
       const first = Math.max(this.next ?? 0, oldest, this.deployment.deploymentBlock);

@@ -39,6 +39,8 @@ export interface TransactionQueueOptions {
   readonly journal: TransactionJournal;
   readonly clock: Pick<Clock, "now">;
   readonly settings: TransactionSettings;
+  /** True for a lab's chain. Elsewhere, a lower nonce means only that an RPC is behind. */
+  readonly isRewindable?: boolean;
   readonly budget?: GasBudget | undefined;
   readonly onEvent?: (event: string, fields: Record<string, unknown>) => void;
   /** Called with the event logs of each mined transaction. The call may repeat after a crash or a chain reorganization. */
@@ -71,6 +73,7 @@ export class TransactionQueue {
   /** Time at which this process last sent each transaction, in Unix milliseconds. */
   private readonly sentHere = new Map<number, number>();
   private tail: Promise<unknown> = Promise.resolve();
+  private polledBlock = Number.POSITIVE_INFINITY;
   private frozen: DekuperError | undefined;
 
   constructor(options: TransactionQueueOptions) {
@@ -129,10 +132,17 @@ export class TransactionQueue {
     const { head } = reader;
     if (head === undefined || reader.answers.length === 0) return;
     await this.recheckAll(head.number - FINALITY_DEPTH_BLOCKS);
-    const pending = journal.pending();
-    if (pending.length === 0) return;
+    // A lab's chain can return to a backup, also while this daemon is down. That undoes even final transactions, and every
+    // new one would wait for their nonces for ever.
+    const mayBeRewound = this.options.isRewindable === true && head.number < this.polledBlock;
+    if (!mayBeRewound) this.polledBlock = head.number;
+    if (this.pending === 0 && !mayBeRewound) return;
     const nonce = await reader.read((client) => client.getTransactionCount({ address: account.address }));
-    for (const transaction of pending) await this.exclusively(() => this.advance(transaction, nonce));
+    const lost = this.options.isRewindable ? journal.reopenFinal(nonce) : 0;
+    if (lost > 0) this.options.onEvent?.("chain-rewound", { transactions: lost });
+    this.polledBlock = head.number;
+    for (const transaction of journal.pending())
+      await this.exclusively(() => this.advance(transaction, nonce));
   }
 
   private exclusively<T>(work: () => Promise<T>): Promise<T> {

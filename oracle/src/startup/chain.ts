@@ -37,6 +37,7 @@ export async function connectChain(base: DaemonContext): Promise<ChainServices> 
     account: state.account,
     reader,
     journal: state.transactions,
+    isRewindable: network.lab !== undefined,
     clock,
     settings: {
       maxFeePerGas,

@@ -19,7 +19,10 @@ export const claim = (task: number): ContractCall => ({
 });
 
 /** A queue on a chain made by hand, with what a test needs to move both. */
-export async function startQueue(t: TestContext, change: Partial<TransactionSettings> = {}) {
+export async function startQueue(
+  t: TestContext,
+  { isRewindable = false, ...change }: Partial<TransactionSettings> & { isRewindable?: boolean } = {},
+) {
   const { db, dir } = openDatabase(t);
   const chain = new FakeChain(10);
   const { reader, rpcs, clock } = await readerOf(t, [chain]);
@@ -37,6 +40,7 @@ export async function startQueue(t: TestContext, change: Partial<TransactionSett
       journal,
       clock,
       settings: { maxFeePerGas: 100n, replaceAfterMs: 30_000, ...change },
+      isRewindable,
       onEvent: (event) => events.push(event),
       onStep: (step) => {
         steps.push(`${step} (${rpc.count("eth_sendRawTransaction")} sent)`);

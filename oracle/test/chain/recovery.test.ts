@@ -103,3 +103,21 @@ describe("a reorg", () => {
     });
   }
 });
+
+describe("a lab's chain that returns to a backup", () => {
+  for (const when of ["looks on", "is down", "is cut off"] as const)
+    it(`while the daemon ${when} gets the final transactions again, so that new ones can follow`, async (t) => {
+      const { submit, sent, mine, look, chain, queue, restart } = await startQueue(t, { isRewindable: true });
+      const mined = submit(claim(1));
+      await sent(1);
+      await mine();
+      for (let block = 0; block < FINALITY_DEPTH_BLOCKS; block++) chain.mine();
+      await look();
+      chain.drop(FINALITY_DEPTH_BLOCKS + 1);
+      if (when !== "looks on")
+        for (let block = 0; block < 2 * FINALITY_DEPTH_BLOCKS; block++) chain.mine("fork");
+      if (when === "is cut off") await queue.send(claim(2));
+      await look(when === "is down" ? restart().queue : queue);
+      assert.ok(chain.mempool.has((await mined).hash));
+    });
+});

@@ -90,7 +90,14 @@ export class TransactionJournal {
 
   /** Marks a transaction as pending again after a reorg removed it. */
   reopen(id: number): void {
-    this.db.run("UPDATE transactions SET state = 'pending', block = NULL WHERE id = ?", id);
+    this.db.run("UPDATE transactions SET state = 'pending', block = NULL, is_settled = 0 WHERE id = ?", id);
+  }
+
+  /** Marks the final transactions from `nonce` on as pending again, and returns how many there were. */
+  reopenFinal(nonce: number): number {
+    const lost = this.select("nonce >= ? AND (is_settled = 1 OR state = 'replaced')", nonce);
+    if (lost.length > 0) this.db.transaction(() => lost.map(({ id }) => this.reopen(id)));
+    return lost.length;
   }
 
   pending(): JournalledTransaction[] {
