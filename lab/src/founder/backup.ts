@@ -36,9 +36,8 @@ export const backup: Handler = async (context, [typed = ""]) => {
     json: { name: lab.name, file, bytes, createdAt, block: head?.number ?? null },
     print: (out) => {
       out.paragraph(`Saved ${lab.name} in ${typed} (${formatBytes(bytes)}).`);
-      out.paragraph(
+      out.warningParagraph(
         "The file holds the founder's keys, unencrypted: whoever reads it controls the lab. Keep it private, and on another machine.",
-        "yellow",
       );
     },
   };

@@ -5,16 +5,7 @@ import type { CommandContext } from "../../../cli/src/context.ts";
 import type { CacheOptions } from "../../../devnet/kubernetes/src/build/make-once.ts";
 import { ensureGeth } from "../../../devnet/market/src/geth.ts";
 import { installApp } from "../app/files.ts";
-import { installImages } from "../images/install.ts";
-
-const LAB_IMAGES: readonly ImageName[] = ["torch", "busybox", "agent", "dekuper"];
-
-export function requireLinux(): void {
-  if (process.platform === "linux") return;
-  throw new DekuperError("USAGE", "A lab's server needs Linux.", {
-    hint: "Run this on one of the workstations.",
-  });
-}
+import { installImages, LAB_IMAGES } from "../images/install.ts";
 
 /** Parses `--images`. */
 export function readImageNames(text: string | undefined): readonly ImageName[] {

@@ -10,10 +10,10 @@ import { printFields } from "../../../cli/src/output/table.ts";
 import type { Handler } from "../../../cli/src/run.ts";
 import { createInvitation } from "../membership/invitations.ts";
 import { checkRpcUrl, hostOf, isLoopback, mayHoldSecret, originOf, portOf } from "./address.ts";
-import { buildApp, buildGeth, buildImages, readImageNames, requireLinux } from "./builds.ts";
+import { buildApp, buildGeth, buildImages, readImageNames } from "./builds.ts";
 import { foundLab, type LabRequest, markPublished, requireSameLab } from "./found.ts";
 import { type Lab, labsFolder, lockLabs, pathIn, readSettings } from "./lab-folder.ts";
-import { requireFreePort, serviceOf, startService, whyUnreachable } from "./lab-service.ts";
+import { checkMachine, requireFreePort, serviceOf, startService, whyUnreachable } from "./lab-service.ts";
 import { requireFreeName, useAsOwnMarket } from "./own-market.ts";
 
 interface CreateOptions {
@@ -35,7 +35,7 @@ export const create: Handler<CreateOptions> = async (context, [typedName = ""], 
   const imageNames = readImageNames(options.images);
   const { name, url } = request;
   const folder = join(labsFolder(env), name);
-  requireLinux();
+  checkMachine(context);
   using _lock = await lockLabs(env);
   const before = readSettings(folder);
   const isNew = !before?.isPublished;
@@ -82,9 +82,8 @@ export const create: Handler<CreateOptions> = async (context, [typedName = ""], 
         ["log", service.logHint],
       ]);
       out.line();
-      out.paragraph(
+      out.warningParagraph(
         isEmbedded ? EMBEDDED_CHAIN_NOTICE : `Everybody's gas comes from ${founder}. Keep it funded.`,
-        "yellow",
       );
       out.line();
       out.paragraph(
@@ -117,7 +116,10 @@ function readRequest(
   const url = originOf(host, port);
   if (rpcUrl === undefined) return { name, url };
   checkRpcUrl(rpcUrl, url);
-  return { name, url, rpcUrl, ownRpcUrls: ownRpcUrls(env) };
+  const proxyEnv = Object.fromEntries(
+    Object.entries(env).filter(([variable]) => /^(https?|no)_proxy$/i.test(variable)),
+  );
+  return { name, url, rpcUrl, ownRpcUrls: ownRpcUrls(env), proxyEnv };
 }
 
 /** Finds what can be found before the builds, which take minutes. */

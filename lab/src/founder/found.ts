@@ -20,7 +20,7 @@ import {
   writeSettings,
 } from "./lab-folder.ts";
 
-export type LabRequest = Pick<LabSettings, "name" | "url" | "rpcUrl" | "ownRpcUrls">;
+export type LabRequest = Pick<LabSettings, "name" | "url" | "rpcUrl" | "ownRpcUrls" | "proxyEnv">;
 
 export interface FoundingSteps {
   /** Returns the path of geth. */
@@ -55,7 +55,7 @@ export async function foundLab(folder: string, request: LabRequest, steps: Found
   const tls = pathIn(folder, "tls");
   if (before?.url !== url) rmSync(tls, { force: true });
   const ownRpcUrls = request.ownRpcUrls ?? (before?.rpcUrl === rpcUrl ? before?.ownRpcUrls : undefined);
-  const settings = { ...before, name, url, rpcUrl, ownRpcUrls };
+  const settings = { ...before, name, url, rpcUrl, ownRpcUrls, proxyEnv: request.proxyEnv };
   writeSettings(folder, settings);
   const key = await ensureKey(folder, settings);
   const founder = key.account.address;

@@ -37,6 +37,8 @@ export interface LabSettings {
   readonly rpcUrl?: string | undefined;
   /** The founder's own RPCs of that chain, which may hold secrets. */
   readonly ownRpcUrls?: readonly string[] | undefined;
+  /** The proxy on the way to those RPCs. Its URL may have a password, and every account can read a unit. */
+  readonly proxyEnv?: NodeJS.ProcessEnv | undefined;
   readonly deployment?: Deployment | undefined;
   readonly chain?: Network["chain"];
   /** Set once the server has answered at `url`. Others may rely on the settings from then on. */
@@ -51,6 +53,7 @@ const SETTINGS_FORMAT: RecordFormat<LabSettings> = {
     url: "string",
     rpcUrl: "string?",
     ownRpcUrls: "array?",
+    proxyEnv: "object?",
     deployment: "object?",
     chain: "object?",
     isPublished: "boolean?",
@@ -161,5 +164,5 @@ export const missingFileError = (path: string): DekuperError =>
 
 const noLab = (message: string): DekuperError =>
   new DekuperError("NOT_FOUND", message, {
-    hint: "Run this as the founder, on the founder's machine. `dekuper market create NAME --host HOST` founds a lab.",
+    hint: "Run this on the founder's machine, with sudo if root founded the lab. `dekuper market create NAME --host HOST` founds a lab.",
   });

@@ -1,22 +1,41 @@
 /** The unit that runs a lab's server. */
 import { createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import { defaultCacheDir } from "@dekuper/kubernetes";
 import { DekuperError } from "@dekuper/protocol";
 import { pinnedFetch } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../../../cli/src/context.ts";
 import { serverOf } from "../membership/invitations.ts";
 import { dekuperCommand, inheritedEnv, Service } from "../service/service.ts";
+import { checkWriters } from "../workstation/machine.ts";
+import { rootPath } from "../workstation/unit.ts";
 import { isLoopback, portOf } from "./address.ts";
-import { type Lab, pathIn } from "./lab-folder.ts";
+import { type Lab, labsFolder, pathIn } from "./lab-folder.ts";
 import { listen } from "./server.ts";
 
 const PROBE_TIMEOUT_MS = 20_000;
 const POLL_MS = 250;
 
+const isRoot = (): boolean => process.getuid?.() === 0;
 const unitName = (name: string): string => `dekuper-market-${name}`;
 
 export function serviceOf({ name, folder }: Pick<Lab, "name" | "folder">, env: NodeJS.ProcessEnv): Service {
   return new Service(unitName(name), { env, folder: pathIn(folder, "service") });
+}
+
+/** Throws unless this machine can run the unit, and no other account could become root through it. */
+export function checkMachine({ env, out }: CommandContext): void {
+  if (process.platform !== "linux")
+    throw new DekuperError("USAGE", "A lab's server needs Linux.", {
+      hint: "Run this on one of the workstations.",
+    });
+  const yours = isRoot()
+    ? checkWriters([...dekuperCommand(), defaultCacheDir(env), labsFolder(env)], env)
+    : [];
+  if (yours.length > 0)
+    out.warn(
+      `Root will rely on ${yours.join(" and ")} at each boot, so any program of your account could become root.`,
+    );
 }
 
 export async function requireFreePort(url: string): Promise<void> {
@@ -38,7 +57,7 @@ export async function startService(
     name: unitName(lab.name),
     description: `Dekuper market ${lab.name}`,
     command: dekuperCommand("market", "serve", lab.folder),
-    env: inheritedEnv(env),
+    env: { ...inheritedEnv(env), ...(isRoot() && { PATH: rootPath(env) }) },
     // The server restarts a geth that ran out of memory.
     settings: { UMask: "0077", NoNewPrivileges: "yes", OOMPolicy: "continue" },
   });

@@ -15,16 +15,16 @@ import { revokeOpenInvitations } from "../membership/invitations.ts";
 import { carryOverRemovals, rosterFile } from "../membership/roster.ts";
 import { hostOf } from "./address.ts";
 import { type BackupFacts, BLOCKS_FILE, stagingFolder, unpack, unusableBackup } from "./archive.ts";
-import { buildGeth, requireLinux } from "./builds.ts";
+import { buildGeth } from "./builds.ts";
 import { type Lab, labsFolder, lockLabs, lockServer, openLab, pathIn, readFounderKey } from "./lab-folder.ts";
-import { requireFreePort, serviceOf, startService, whyUnreachable } from "./lab-service.ts";
+import { checkMachine, requireFreePort, serviceOf, startService, whyUnreachable } from "./lab-service.ts";
 import { requireFreeName, useAsOwnMarket } from "./own-market.ts";
 
 /** `dekuper market restore FILE` */
 export const restore: Handler = async (context, [typed = ""]) => {
   const { env, progress, signal } = context;
   const file = resolve(typed);
-  requireLinux();
+  checkMachine(context);
   using _lock = await lockLabs(env);
   using staging = stagingFolder(env);
   progress.step("checking the backup");
@@ -67,7 +67,7 @@ export const restore: Handler = async (context, [typed = ""]) => {
         out.paragraph(`Revoked ${plural(revoked, "invitation")} that may have been used since the backup.`);
       if (removed?.length) out.paragraph(`Removing ${removed.join(", ")} again.`);
       if (removed === null && isEmbedded)
-        out.paragraph("Whoever you removed after the backup is back. Remove them again.", "yellow");
+        out.warningParagraph("Whoever you removed after the backup is back. Remove them again.");
       out.next("dekuper market members");
     },
   };

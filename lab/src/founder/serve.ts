@@ -1,6 +1,7 @@
 import { once } from "node:events";
+import { useProxy } from "@dekuper/protocol/node";
 import type { Handler } from "../../../cli/src/run.ts";
-import { findLab } from "./lab-folder.ts";
+import { findLab, readSettings } from "./lab-folder.ts";
 import { labRoutes } from "./routes.ts";
 import { startServer } from "./server.ts";
 
@@ -9,6 +10,7 @@ export const serve: Handler = async (context, [named]) => {
   const { out, signal } = context;
   const lab = await findLab(context, named);
   const { name, url } = lab;
+  useProxy({ ...readSettings(lab.folder)?.proxyEnv, ...context.env });
   const log = (line: string) => out.tell(`${new Date().toISOString()} ${line}`);
   await using _server = await startServer(lab, {
     routes: (_, cleanup) => labRoutes(lab, cleanup, log),
