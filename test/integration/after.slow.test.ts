@@ -63,13 +63,22 @@ describe("a run after another", { concurrency: 2 }, () => {
       "sample.sh": "echo sampled $(cat out/ckpt.pt data/text/meta.bin)",
     });
     await user.shell("git init -q").output();
-    const small = ["--cpu", "1", "--memory", "64Mi", "--storage", "64Mi", "--wait"];
-    await user.run("run", ...small, "data/text/prepare.sh");
+    const small = ["--cpu", "1", "--memory", "64Mi", "--storage", "64Mi"];
+    await user.run("run", "--wait", ...small, "data/text/prepare.sh");
     assert.match(
       await said(user, ["plan", ...small, "train.sh"]),
       /wrote data\/text\/train.bin, which this run does not get.*--after prepare/,
     );
-    const trained = await said(user, ["run", ...small, "--after", "prepare", "--to", "trained", "train.sh"]);
+    const trained = await said(user, [
+      "run",
+      "--wait",
+      ...small,
+      "--after",
+      "prepare",
+      "--to",
+      "trained",
+      "train.sh",
+    ]);
     assert.match(trained, /prepare \(0x\w+\), with 2 files/);
     assert.deepEqual(resultOf(user, "trained"), ["ckpt.pt"]);
     await user.shell("mkdir out; echo stale >out/ckpt.pt; touch -d 2020-01-01 out/ckpt.pt").output();
@@ -78,7 +87,7 @@ describe("a run after another", { concurrency: 2 }, () => {
       await said(user, ["plan", ...small, ...sample]),
       /newer out\/ckpt.pt, but this run gets your local version.*--after train/,
     );
-    const sampled = await said(user, ["run", ...small, "--after", "train", ...sample]);
+    const sampled = await said(user, ["run", "--wait", ...small, "--after", "train", ...sample]);
     assert.match(sampled, /sampled model of TO BE letters/);
     assert.match(sampled, /replaces your older out\/ckpt.pt/);
     assert.doesNotMatch(sampled, /does not get|gets only/);
@@ -145,7 +154,8 @@ describe("a run after another", { concurrency: 2 }, () => {
       await step(user, "warm", "echo got $(cat data /output/data)", { after: "data" }),
       /got first first/,
     );
-    assert.match((await jsonHere<{ id: string }>(user, "show", "warm")).id, /-2$/);
+    const orders = await jsonHere<{ taskId: string }[]>(user, "list");
+    assert.equal(new Set(orders.map(({ taskId }) => taskId)).size, 1);
     await step(user, "trial", "echo $X $(cat data) >seen", { after: "data" }, "--sweep", "X=1,2");
     assert.equal(user.read("trial/trial-2/output/seen"), "2 first\n");
     const fit = "echo fit $LR $(cat data; ls /output) >>steps; rm -f /output/data; touch junk";

@@ -11,7 +11,14 @@ const recordOf = (flags: TaskCommandLineFlags, env: Record<string, string> = {})
   }) as RunRecord;
 
 test("a resume keeps each typed setting that is not typed again, and no consent", () => {
-  const kept = { cpu: "3", excludeOutput: ["it's *.tmp", "data/"], after: "prepare", slurm: true };
+  const kept = {
+    cpu: "3",
+    excludeOutput: ["it's *.tmp", "data/"],
+    after: "prepare",
+    slurm: true,
+    with: ["einops>=0.8"],
+    setup: ["make -C ext"],
+  };
   assert.deepEqual(
     flagsToKeep(recordOf({ ...kept, memory: "1Gi", trust: "anyone" }), { memory: "2Gi" }, {}),
     kept,
