@@ -1,9 +1,10 @@
 /** The flags that add to a task's setup: `--with`, `--extra`, `--apt` and `--setup`. */
 
+import { spawnSync } from "node:child_process";
 import { dirname, resolve } from "node:path";
 import { type SetupAdditions, withSetupAdditions } from "@dekuper/client/internal";
 import { projectFiles } from "@dekuper/client/node";
-import { isRemote, type TaskFile } from "@dekuper/protocol";
+import { DekuperError, isRemote, type TaskFile } from "@dekuper/protocol";
 import { shellQuote } from "../invocation.ts";
 import { containsPath, relativePosixPath } from "./edited-task.ts";
 
@@ -16,6 +17,14 @@ export const packageFlagsToArgs = (flags: SetupAdditions): string[] =>
 export const requestedPackagesOf = (flags: SetupAdditions): SetupAdditions | undefined =>
   flags.with?.length || flags.extra?.length ? { with: flags.with, extra: flags.extra } : undefined;
 
+/** Lets bash parse a line without running it. On a machine without bash, the pod reports the mistake. */
+function requireShellSyntax(line: string): void {
+  if (
+    spawnSync("bash", ["-n", "-O", "extglob"], { input: line, env: { PATH: process.env.PATH } }).status === 2
+  )
+    throw new DekuperError("USAGE", `--setup: got ${JSON.stringify(line)}, which is not valid shell syntax.`);
+}
+
 /** Applies the flags to a task whose file is at `path`. */
 export async function applyPackageFlags(
   file: TaskFile,
@@ -23,6 +32,7 @@ export async function applyPackageFlags(
   path: string,
 ): Promise<TaskFile> {
   if (packageFlagsToArgs(flags).length === 0) return file;
+  flags.setup?.forEach(requireShellSyntax);
   const own = dirname(resolve(path));
   const whole = file.inputs?.find(
     ({ from, to }) => to === "" && !isRemote(from) && containsPath(resolve(own, from), own),

@@ -1,7 +1,8 @@
 /** Reads what the user's own Python environment has installed. It runs nothing of the project, not even its `.venv`. */
 
 import { execFile } from "node:child_process";
-import { glob, readdir, readFile } from "node:fs/promises";
+import { globSync } from "node:fs";
+import { readdir, readFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import type { InstalledPackage, ProjectFiles } from "../task/inputs/project-files.ts";
@@ -18,7 +19,7 @@ const textOf = (...path: string[]): Promise<string> => readFile(join(...path), "
 /** Returns the package folders of the active virtual environment, or else of the project's, or else of the Python on the PATH. */
 async function siteFoldersOf(root: string, env: NodeJS.ProcessEnv): Promise<string[]> {
   for (const cwd of [env.VIRTUAL_ENV || [], join(root, ".venv")].flat()) {
-    const found = await Array.fromAsync(glob("{lib/python*,Lib}/site-packages", { cwd }));
+    const found = globSync("{lib/python*,Lib}/site-packages", { cwd });
     if (found.length > 0) return found.map((folder) => join(cwd, folder));
   }
   const asked = promisify(execFile)("python3", ["-I", "-c", SITE_FOLDERS_SCRIPT], {

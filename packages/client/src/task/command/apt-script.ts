@@ -28,10 +28,11 @@ echo "Installing$missing with apt..." >&2
 log=$(mktemp)
 (seconds=0; while sleep 1; do [ $((seconds += 1)) -lt 60 ] || { seconds=0; echo "Still installing: $(tail -n 1 "$log" | cut -c -60)" >&2; }; done) &
 export DEBIAN_FRONTEND=noninteractive
-{ apt-get update; apt-get install -y --no-install-recommends -o Dpkg::Use-Pty=0 -o Dpkg::Options::=--force-unsafe-io "$@"; } </dev/null >"$log" 2>&1
+{ apt-get update || cp "$log" "$log.update"; apt-get install -y --no-install-recommends -o Dpkg::Use-Pty=0 -o Dpkg::Options::=--force-unsafe-io "$@"; } </dev/null >"$log" 2>&1
 code=$?
 kill $! && sleep 1
 apt-get clean
+[ ! -e "$log.update" ] || log=$log.update
 [ $code = 0 ] || tail -n 30 "$log" >&2
 exit $code
 `;

@@ -63,8 +63,8 @@ export function withInstaller(
 }
 
 function unpackingLines(setup: string, image: string, variables: readonly string[]): string[] {
-  const { index = 0, 1: start = "" } = CALL.exec(setup) ?? {};
-  const earlier = setup.slice(0, index + start.length).replace(/^# Installs .*/, "");
+  const [, start = ""] = CALL.exec(setup) ?? [];
+  const earlier = setup.slice(0, setup.search(CALL) + start.length).replace(/^# Installs .*/, "");
   const words = [...new Set(earlier.match(/[\w./-]+/g))].filter(
     (word) => /[./]\w/.test(word) && word.length < 80,
   );
