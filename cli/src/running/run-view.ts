@@ -56,7 +56,8 @@ export function runSecondsOf(
   { end, isActive, startedAt, endedAt }: Pick<RunOverview, "end" | "isActive" | "startedAt" | "endedAt">,
   now: number,
 ): number {
-  return end?.seconds ?? Math.max(0, Math.min(end?.at ?? now, isActive ? now : (endedAt ?? now)) - startedAt);
+  if (end?.seconds !== undefined) return Math.max(1, end.seconds);
+  return Math.max(0, Math.min(end?.at ?? now, isActive ? now : (endedAt ?? now)) - startedAt);
 }
 
 /** Prints what keeps failing for a run, with its cause and remedy. Pass `name` if the output is about several runs. */

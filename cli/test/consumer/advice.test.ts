@@ -120,7 +120,7 @@ describe("the advice after a failure", () => {
     const refused = "dekuper: network: cdn.example.org is not in the task's network\n";
     const proxy = "urllib.error.URLError: <urlopen error Tunnel connection failed: 403 Forbidden>\n";
     const setup = "dekuper: setup failed, so the command did not start: exit status 1\n";
-    const spec = { network: ["huggingface"], setup: "# Installs requirements.txt\nuv pip install" };
+    const spec = { network: ["huggingface"], setup: "set -e\n# Installs requirements.txt\nuv pip install" };
     for (const [log, expected] of [
       [
         "ModuleNotFoundError: No module named 'cv2'",
@@ -137,6 +137,7 @@ describe("the advice after a failure", () => {
       ["FileNotFoundError: Couldn't find any class folder in /input/data/train.", /`--input data`$/],
       ["cat: conf.yaml: No such file or directory", /did not find conf\.yaml, which you have/],
       ["ModuleNotFoundError: No module named 'kit'", /`--env PYTHONPATH=src`$/],
+      ["ModuleNotFoundError: No module named 'nmupy'", /misspelling of numpy\. correct the import$/],
       ["ModuleNotFoundError: No module named 'wandb'", /`--with wandb`$/],
       ["ModuleNotFoundError: No module named 'labkit'", /check that the public package labkit/],
       ["FileNotFoundError: [Errno 2] No such file or directory: 'out/model.pt'", /`--after train`$/],

@@ -128,7 +128,10 @@ export function projectModuleRemedy(module: string, failure: Failure): Remedy | 
   if (file !== undefined && !file.endsWith(".task.yaml"))
     return { cause: `${lacks} You have it in ${path}.`, setting: { name: "inputs", value: path } };
   const value = `PYTHONPATH=${[...new Set([dirname(path), ...(spec.env.PYTHONPATH?.split(":") ?? [])])].join(":")}`;
-  return { cause: `${lacks} It is in ${path}, where Python does not look.`, setting: { name: "env", value } };
+  return {
+    cause: `${lacks} Your project has ${path}, but not where Python looks.`,
+    setting: { name: "env", value },
+  };
 }
 
 /** A folder such as `wandb` or `datasets` may have the name of a module and hold only data, or that module's whole project. */

@@ -2,7 +2,10 @@
  * Finds what cures a failure. A wrong remedy costs the user another paid run, so each is checked against this machine and the
  * market, and one that the run already had is never offered again.
  */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import type { Advice } from "@dekuper/client";
+import { isWellKnownPackage } from "@dekuper/client/internal";
 import { RESERVED_ENV } from "@dekuper/protocol";
 import { formatUnits } from "viem";
 import { durationArgument, hasFlag } from "../../command-line.ts";
@@ -11,6 +14,9 @@ import { formatAmount, formatMiB, formatSeconds } from "../../output/format.ts";
 import { REMEDY_SETTINGS, type Remedy } from "../advice.ts";
 import type { Failure } from "./failure.ts";
 import { fileRemedy, permissionRemedy, projectModuleRemedy } from "./files.ts";
+
+/** Shorter names of modules are often one letter apart. */
+const MIN_MISSPELLED_LENGTH = 5;
 
 export async function findRemedy(failure: Failure): Promise<Remedy | undefined> {
   const remedy = (await diagnosedRemedy(failure)) ?? (await remedyFromError(failure));
@@ -118,11 +124,11 @@ async function setupRemedy(failure: Failure): Promise<Remedy> {
   )
     return {
       cause: "The setup could not reach a host, so the command did not start.",
-      step: "check the address, upload that package, or choose another provider",
+      step: "look up the host in the log, and correct it or choose another provider",
     };
   const [listed] =
     /\b(requirements\S*\.txt|pyproject\.toml|environment\.ya?ml|setup\.py)\b/.exec(
-      spec.setup?.split("\n")[0] ?? "",
+      spec.setup?.match(/^# Installs .*/m)?.[0] ?? "",
     ) ?? [];
   const flags = ["--with", "--extra", "--apt", "--setup"].filter((flag) => hasFlag(again, flag));
   const places = [listed ?? (file && `\`setup\` in ${file}`) ?? [], flags].flat();
@@ -136,8 +142,31 @@ async function moduleRemedy(module: string, failure: Failure): Promise<Remedy | 
       step: "end the command's PYTHONPATH with `:$PYTHONPATH`",
     };
   return (
-    projectModuleRemedy(module, failure) ?? packageRemedy({ module }, `Python lacks ${module}.`, failure)
+    projectModuleRemedy(module, failure) ??
+    misspellingRemedy(module, failure) ??
+    packageRemedy({ module }, `Python lacks ${module}.`, failure)
   );
+}
+
+/** Notices swapped, doubled and dropped letters. On a public index, such a name is missing or a typosquatter's. */
+function misspellingRemedy(module: string, { folder }: Failure): Remedy | undefined {
+  if (module.length < MIN_MISSPELLED_LENGTH || isWellKnownPackage(module)) return undefined;
+  const meant = [...module, ""]
+    .flatMap((letter, at) => {
+      const [before, after] = [module.slice(0, at), module.slice(at + 1)];
+      return [
+        before + after.slice(0, 1) + letter + after.slice(1),
+        after[0] === letter ? before + after : module,
+        ...[..."abcdefghijklmnopqrstuvwxyz"].map((dropped) => before + dropped + letter + after),
+      ];
+    })
+    .find((name) => name !== module && (isWellKnownPackage(name) || existsSync(join(folder, `${name}.py`))));
+  return meant === undefined
+    ? undefined
+    : {
+        cause: `Python lacks ${module}, which looks like a misspelling of ${meant}.`,
+        step: "correct the import",
+      };
 }
 
 async function packageRemedy(

@@ -61,7 +61,7 @@ function startOfFailure(lines: readonly string[]): number {
   return 0;
 }
 
-/** Returns undefined if the command printed nothing but its steps. */
+/** Returns undefined if the command printed nothing, or only its steps. */
 export function lastErrorIn(log: string): LastError | undefined {
   const all = linesOf(log);
   const isSetup = log.includes(SETUP_FAILED);
@@ -76,6 +76,8 @@ export function lastErrorIn(log: string): LastError | undefined {
     own[0]?.includes("Traceback (") ? own.findIndex((line, at) => at > 0 && /^[\w.]+(:|$)/.test(line)) : -1,
     own.findLastIndex((line, at) => isRecent(at) && FAILURE.test(line) && !/warn/i.test(line)),
   ].find((at) => at >= 0);
+  const report = lines.findLast((line) => LAUNCHER_REPORT.test(line) && !line.startsWith(" "));
+  if (found === undefined && report !== undefined) return { message: report, isRecognized: true, lines };
   const [first, ...rest] = own.slice(found ?? -1);
   if (first === undefined) return undefined;
   const continued = first.includes("╰─▶")
