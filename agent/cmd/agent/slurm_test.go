@@ -78,6 +78,17 @@ func TestAStopLetsEveryTaskSaveEvenBehindAShell(t *testing.T) {
 	equal(t, "incidents", first.incidents(), "null")
 }
 
+func TestAScriptDoesNotGoOnAfterAnEvictedTaskHasSaved(t *testing.T) {
+	first, second := startJob(t, `srun -n1 -r1 sh -c 'exec 2>/dev/null; trap "sleep 1; exit 0" TERM
+		echo ready >../output/ready; while :; do sleep 0.05; done' 2>../output/notice; echo finished`)
+	second.waitForFile("ready")
+	second.stop()
+	first.waitForFile("notice")
+	first.stop()
+	equal(t, "log", first.log(), "")
+	equal(t, "reason", first.end().Reason, "stopped")
+}
+
 func TestSrunWithoutTheRunsTokenIsRefused(t *testing.T) {
 	first, second := startJob(t, `echo ready >../output/ready; sleep 600`)
 	first.waitForFile("ready")

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -20,6 +21,9 @@ import (
 // killWait is Slurm's default time from SIGTERM to SIGKILL.
 const killWait = 30 * time.Second
 
+// nodeLossWait is how long the daemon gets to stop the script after another worker has gone.
+const nodeLossWait = 2 * time.Minute
+
 // remoteTask is srun's end of a running task.
 type remoteTask struct {
 	*connection
@@ -27,6 +31,8 @@ type remoteTask struct {
 	stdout, stderr *lineWriter
 	// tookInput signals that the task has read a piece of stdin, and closes when the task ends.
 	tookInput chan struct{}
+	// lostNode is set before the task's end is reported.
+	lostNode bool
 }
 
 // srun runs a command as the tasks of one step, and returns their highest exit code.
@@ -79,6 +85,16 @@ func srun(root paths.Root, words []string) (int, error) {
 	}
 	go broadcastInput(tasks)
 	exitCode, wasCancelled := await(tasks, signals, given.has("kill-on-bad-exit") && given["kill-on-bad-exit"] != "0")
+	if !wasCancelled && slices.ContainsFunc(tasks, func(task *remoteTask) bool { return task.lostNode }) {
+		// A task that saves on SIGTERM may exit with 0, but the script must not take its work for finished.
+		fmt.Fprintln(os.Stderr, "srun: A node of this step is stopping or lost.")
+		select {
+		case <-signals:
+			return exitTerminated, nil
+		case <-time.After(nodeLossWait):
+			return 1, errors.New("node failure")
+		}
+	}
 	if exitCode != 0 && exitCode != exitTerminated && !wasCancelled {
 		report(root, incidents.Failed, "srun")
 	}
@@ -159,6 +175,7 @@ func (t *remoteTask) follow() int {
 			t.stdout.write(event.Data)
 		}
 	}
+	t.lostNode = err != nil || event.IsStopping
 	t.stdout.flush()
 	t.stderr.flush()
 	if err != nil {

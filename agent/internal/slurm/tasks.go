@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"strings"
 	"syscall"
+	"time"
 
 	"dekuper.io/agent/internal/container"
 )
@@ -23,6 +24,9 @@ type launch struct {
 	// Root is the root folder of srun's pod, which is not / if pods are plain processes.
 	Root string
 }
+
+// signalLag lets the node handle a stop's SIGTERM, on which a task may have exited first.
+const signalLag = 100 * time.Millisecond
 
 // taskWrapper looks the program up in the task's own PATH, and also runs a script that has no #! line.
 const taskWrapper = `export SLURM_TASK_PID=$$; exec "$@"`
@@ -106,9 +110,10 @@ func (n *node) runTask(c *connection, task launch) error {
 		<-stdout.Ended
 		<-stderr.Ended
 	}
+	time.Sleep(signalLag)
 	stdout.Settle()
 	stderr.Settle()
-	c.send(message{HasExited: true, ExitCode: exitCode})
+	c.send(message{HasExited: true, ExitCode: exitCode, IsStopping: n.stopping.Err() != nil})
 	<-srunGone // Closing with unread input would reset the connection, and lose the last messages.
 	return nil
 }

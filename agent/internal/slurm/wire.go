@@ -48,6 +48,8 @@ type message struct {
 	Signal     syscall.Signal
 	HasExited  bool
 	ExitCode   int
+	// IsStopping says that the task has ended because its worker is being stopped or evicted.
+	IsStopping bool
 }
 
 type connection struct {
