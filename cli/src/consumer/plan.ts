@@ -10,7 +10,7 @@ import { offersJson } from "../running/offers.ts";
 import { printPlan } from "../running/print-plan.ts";
 import { Reporter } from "../running/reporter.ts";
 import { addResumeFlag } from "../running/resume-words.ts";
-import { sweepWithArray } from "../running/slurm-script.ts";
+import { sweepWithArray, withSlurmFlag } from "../running/slurm-script.ts";
 import { taskFlagsOf } from "../running/task-flags.ts";
 import { type TaskCommandLineFlags, taskFromCommandLine } from "../running/typed-task.ts";
 import { describeSweep } from "./sweep-words.ts";
@@ -64,7 +64,7 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
       const others = namesakes.filter(({ id }) => id !== warm?.run.id);
       if (others.length > 0) out.warningParagraph("\nStill running under this name:");
       for (const run of others) out.paragraph(describeActiveRun(session, run));
-      const command = wanted.again;
+      const command = withSlurmFlag(wanted.again, args, task.warnings);
       if (problem === undefined) return out.next(resume ? addResumeFlag(command, resume, flags) : command);
       out.line();
       out.paragraph(`${out.paint(["red", "bold"], "error:")} ${problem.message}`);

@@ -1,6 +1,12 @@
 /** Decides whether a command line runs a Slurm batch script, and turns the script's job array into a sweep. */
 
-import { ARRAY_INDEX_VARIABLE, type JobArray, SLURM_EXTENSION, sweepOfArray } from "@dekuper/client/internal";
+import {
+  ARRAY_INDEX_VARIABLE,
+  type JobArray,
+  SLURM_EXTENSION,
+  sweepOfArray,
+  type TaskWarning,
+} from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import type { ResumeFlags } from "../resume-flag.ts";
 import type { TaskFlags } from "./task-flags.ts";
@@ -17,6 +23,18 @@ export function slurmCommandOf(words: readonly string[], hasFlag = false): reado
 }
 
 const STARTS_SCRIPT = /^(\S*\/)?((ba|z)?sh|sbatch|python3?)( |$)/;
+
+/** Adds `--slurm` to a suggested command if it starts a shell script that turned out to be written for Slurm. */
+export function withSlurmFlag(
+  line: string,
+  words: readonly string[],
+  warnings: readonly TaskWarning[] = [],
+): string {
+  const script = words[STARTS_SCRIPT.test(words[0] ?? "") ? 1 : 0] ?? "";
+  const isMeant =
+    /^\S+\.(sh|sbatch|slurm)$/.test(script) && warnings.some(({ kind }) => kind === "slurm-script");
+  return isMeant ? line.replace(/^dekuper run/, "$& --slurm") : line;
+}
 
 interface ArrayFlags extends TaskFlags, ResumeFlags {
   readonly sweep?: readonly string[] | undefined;

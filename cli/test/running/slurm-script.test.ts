@@ -6,7 +6,7 @@ import { slurmHint } from "../../../packages/client/src/task/slurm/detection.ts"
 import { SRUN_OPTIONS } from "../../../packages/client/src/task/slurm/options.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { findTask, type ScriptOptions } from "../../src/running/find-task.ts";
-import { sweepWithArray } from "../../src/running/slurm-script.ts";
+import { sweepWithArray, withSlurmFlag } from "../../src/running/slurm-script.ts";
 
 const project = (files: Record<string, string>) =>
   scratchFolder({ "pyproject.toml": "", "train.py": "", ...files });
@@ -144,6 +144,12 @@ describe("a Slurm script", () => {
         assert.equal(file?.resources.gpu !== undefined, slurm);
         assert.equal((await slurmHint(String(file?.command), inputs as never)) === undefined, slurm);
       }
+    const suggested = (...words: string[]) =>
+      withSlurmFlag("dekuper run", words, [{ kind: "slurm-script", message: "" }]);
+    assert.deepEqual(
+      [suggested("bash", "job.sh"), suggested("task.yaml")],
+      ["dekuper run --slurm", "dekuper run"],
+    );
     await assert.rejects(findTask(["task.yaml"], { slurm: true }, folder), /needs a batch script/);
     await assert.rejects(findTask(["no.sbatch"], {}, folder), /There is no script no.sbatch/);
   });

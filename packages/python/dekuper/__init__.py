@@ -164,6 +164,7 @@ def plan(
     controller: Words = (),
     controller_disk: str | None = None,
     share_bucket_login: bool = False,
+    slurm: bool = False,
 ) -> Json:
     """Returns the price of a task file, script or command, and the providers that would accept it.
 
