@@ -4,7 +4,7 @@ import type { Report } from "./report.ts";
 export interface Size {
   /** Runs of `dekuper run`. */
   readonly runs?: number | undefined;
-  /** Rounds of a training's speed, turns of the link, syncs of `train-across`, or saves of a checkpoint. */
+  /** Rounds of a training's speed, turns of the link, syncs of `train-across`, saves of a checkpoint, or hours of a lab's chain. */
   readonly rounds?: number | undefined;
 }
 
@@ -25,6 +25,7 @@ const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   gas: async () => (await import("./gas.ts")).measureGas(),
   "chain/commands": async ({ runs }) => (await import("./chain.ts")).measureChain(runs),
   "chain/waiting": async () => (await import("./waiting.ts")).measureWaiting(),
+  "lab/chain": async ({ rounds }) => (await import("./lab-chain.ts")).measureLabChain(rounds),
   scale: async () => (await import("./scale.ts")).measureScale(),
   "training/reserved": async ({ rounds }) => (await import("./training/speed.ts")).measureReserved(rounds),
   "training/shared": async ({ rounds }) => (await import("./training/speed.ts")).measureShared(rounds),

@@ -71,3 +71,8 @@ test("data/browser downloads a result with the apps of both releases", { skip: u
   const { browserDownload } = await bench("data/browser", "--runs", "1");
   assertMeasured(browserDownload, ["cpuMsPerMb", "releasedCpuMsPerMb", "ratio"]);
 });
+
+test("lab/chain weighs two idle hours of a lab's chain, and restores them", async () => {
+  const { day } = await bench("lab/chain", "--rounds", "2");
+  assertMeasured(day, ["diskMb", "backupMb", "restoreSeconds"]);
+});
