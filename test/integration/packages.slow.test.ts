@@ -238,7 +238,7 @@ describe("a generated setup", { concurrency: 2 }, () => {
         const sent = filesIn(folder);
         const { file } = await inferTask({ files: projectFiles(folder), command: [command] });
         // The command runs in the environment that the second setup has taken from the cache.
-        const script = `(\n${file.setup})\n${edit}\nrm "$installer/installed.json"\n${file.setup}${file.command}`;
+        const script = `(\n${file.setup})\n${edit}\nrm "$installer/env/installed.json"\n${file.setup}${file.command}`;
         const said = await runInImage(image, folder, id, withInstaller(script, "torch"));
         assert.match(said, /^Restored the installed packages/m);
         assert.equal(/^Rebuilding /m.test(said), edit !== "", said);

@@ -29,7 +29,7 @@ MAX_ENVIRONMENT_BYTES = 12 * 2**30
 MAX_UNUSED_DOWNLOAD_BYTES = 2**28
 MANIFEST_VERSION = 2
 # Describes the environment that is in place, which the next run on a kept machine finds.
-INSTALLED_MANIFEST = INSTALLER_DIR / "installed.json"
+INSTALLED_MANIFEST = ENVIRONMENT_DIR / "installed.json"
 
 
 def cache_files_newest_first(pattern: str) -> list[Path]:
@@ -89,7 +89,7 @@ def remove_installed() -> None:
 def restore(manifest: dict, with_downloads: bool) -> bool:
     path = manifest.pop("path")
     if path == INSTALLED_MANIFEST:
-        return ENVIRONMENT_DIR.exists()
+        return True
     remove_installed()
     is_extracted = extract(path.with_suffix(".tar"), ENVIRONMENT_DIR, *([DOWNLOADS_DIR] if with_downloads else []))
     mark_installed(manifest, is_extracted)
