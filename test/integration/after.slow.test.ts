@@ -81,8 +81,16 @@ describe("a run after another", { concurrency: 2 }, () => {
     ]);
     assert.match(trained, /prepare \(0x\w+\), with 2 files/);
     assert.deepEqual(resultOf(user, "trained"), ["ckpt.pt"]);
+    assert.match(
+      await said(
+        user,
+        ["plan", "sample.sh", "--after", "train", "--managed", "--budget", "9", "--controller", FIRST],
+        2,
+      ),
+      /managed run cannot start after/,
+    );
     await user.shell("mkdir out; echo stale >out/ckpt.pt; touch -d 2020-01-01 out/ckpt.pt").output();
-    const sample = ["--", "sh", "sample.sh", "--out_dir=out", "out/ckpt.pt"];
+    const sample = ["sample.sh", "--", "--out_dir=out", "out/ckpt.pt"];
     assert.match(
       await said(user, ["plan", ...small, ...sample]),
       /newer out\/ckpt.pt, but this run gets your local version.*--after train/,
@@ -149,6 +157,7 @@ describe("a run after another", { concurrency: 2 }, () => {
 
   it("works on a kept machine, in a sweep, and in a bare resume, which keeps the typed settings", async () => {
     const { user } = await network.consumer();
+    user.write({ code: "" });
     await step(user, "data", "echo first | tee data >/output/data", { keep: "5m" });
     assert.match(
       await step(user, "warm", "echo got $(cat data /output/data)", { after: "data" }),
