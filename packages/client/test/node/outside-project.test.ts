@@ -92,6 +92,7 @@ test("variables are named if they are set here, and the code, its settings or it
     RANK: "0",
     OTHER: "1",
     KERAS_BACKEND: "jax",
+    KERAS_DOWNLOAD_TIMEOUT: "9",
     KERAS_HOME: "~/sets",
     DATA: "~/sets/text",
   };
@@ -122,4 +123,10 @@ test("existing paths outside the project are named in shell text and in code, un
     await warningsFor("sh -c 'python train.py data=[../a.csv,x]' >../c.csv", files),
     /^The command names ..\/a.csv.*`--input ~\/a.csv`, and name it \/input\/a.csv.\ntrain.py names ~\/b.csv.*$/,
   );
+});
+
+test("a script of the same name in another folder does not count", async () => {
+  const files = { "study/a/prepare.py": "", "study/b/prepare.py": "import keras" };
+  assert.equal(await warningsFor("python a/prepare.py", files, { KERAS_BACKEND: "jax" }), "");
+  assert.match(await warningsFor("python b/prepare.py", files, { KERAS_BACKEND: "jax" }), /KERAS_BACKEND/);
 });

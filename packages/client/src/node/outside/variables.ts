@@ -14,6 +14,8 @@ import { isShell, type Usage } from "./usage.ts";
 const MACHINE_VARIABLE =
   /^(_|PATH|HOME|(OLD)?PWD|USER(NAME)?|LOGNAME|HOST(NAME)?|SHELL|SHLVL|TERM|DISPLAY|LANG|COLUMNS|LINES|(NO|FORCE)_COLOR|TE?MP(DIR)?|PYTHONPATH|VIRTUAL_ENV|(LC|LD|DYLD|XDG|SSH|SSL|CONDA|SLURM|NVIDIA)_.*|CUDA_(VISIBLE_DEVICES|DEVICE_ORDER|HOME|PATH|ROOT)|(CUDA|CUBLAS|PYTORCH)_.*VERSION|(LOCAL_)?(RANK|WORLD_SIZE)|.*_(PROXY|proxy|CA_BUNDLE))$/;
 const PYTHON_VARIABLE = /^PYTHON(HASHSEED|OPTIMIZE|WARNINGS|UTF8)$/;
+/** A tool's settings for this machine's connection or terminal. */
+const CONNECTION_SETTING = /_(TIMEOUT|RETRIES|XET|TRANSFER|TELEMETRY|PROGRESS|VERBOSITY)(_|$)/;
 /** A folder that a tool fills by itself. */
 const TOOL_FOLDER = /_(HOME|CACHE|DIR)$/;
 
@@ -38,7 +40,11 @@ export async function describeVariables(
       name.startsWith(`${one.toUpperCase().replaceAll("-", "_")}_`),
     );
     const isOfPython = PYTHON_VARIABLE.test(name) && usage.sources.some(({ path }) => path.endsWith(".py"));
-    if (!(isRead(name) || tool || isOfPython) || isSetByTask(machine, usage, name)) continue;
+    if (
+      !(isRead(name) || (tool && !CONNECTION_SETTING.test(name)) || isOfPython) ||
+      isSetByTask(machine, usage, name)
+    )
+      continue;
     const path = /^(~|\.\.)?\/./.test(value) ? resolveHere(machine, value) : undefined;
     if (
       path &&

@@ -105,6 +105,8 @@ export async function withEarlierFileWarnings<Task extends PreparedTask>(
   );
   const settled = new Set<string>();
   const warnings: TaskWarning[] = [];
+  /** The task, and the runs on offer, which bring their own ancestors' files. */
+  const heirs: Pick<PreparedTask, "spec">[] = [task];
   for (const earlier of runs) {
     const { record } = earlier;
     // Another try of a step writes the same files, and does not read them.
@@ -121,7 +123,8 @@ export async function withEarlierFileWarnings<Task extends PreparedTask>(
     );
     const named = (written ?? []).filter(({ path }) => !settled.has(nameOf(path) ?? "") && nameOf(path));
     if (canBeFollowed(record)) for (const { path } of named) settled.add(nameOf(path) as string);
-    if (isInheritedBy(task, record) || record.run?.spec.salt === task.spec.salt) continue;
+    if (heirs.some((heir) => isInheritedBy(heir, record)) || record.run?.spec.salt === task.spec.salt)
+      continue;
     const isProvided = ({ path, mtime }: WrittenFile): boolean =>
       local.has(path)
         ? (local.get(path) ?? 0) >= mtime
@@ -131,6 +134,7 @@ export async function withEarlierFileWarnings<Task extends PreparedTask>(
     if (newer.length === 0) continue;
     const older = newer.filter((path) => local.has(path));
     warnings.push(earlierVersionWarning(earlier, older.length > 0 ? older : newer, older.length > 0, task));
+    if (record.run && canBeFollowed(record)) heirs.push(record.run);
     if (warnings.length === MAX_WARNINGS) break;
   }
   return warnings.length === 0 ? task : { ...task, warnings: [...(task.warnings ?? []), ...warnings] };

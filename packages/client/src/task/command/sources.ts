@@ -1,4 +1,5 @@
 import type { SourceFolder } from "@dekuper/protocol";
+import { baseNameOf } from "../../base/paths.ts";
 import { projectFromFileList } from "../inputs/project-files.ts";
 import { readReferencedScripts } from "./missing-network.ts";
 import { findReachableSources, type ProjectSource, SOURCE_EXTENSION } from "./script-search.ts";
@@ -24,7 +25,15 @@ export async function findCommandSources(
   const files = projectFromFileList(scripts, async (file, most) => file.read(0, Math.min(file.size, most)));
   // Also match by file name, because the command may refer to an input through an alias path.
   const named = (await readReferencedScripts(text, { files: scripts })).map(({ path }) => path);
-  return findReachableSources(files, text, "", named);
+  // A repository may have many a `prepare.py`, and a whole path says which one runs.
+  const words = new Set(text.split(/[\s"';&|]+/));
+  const exact = new Set(named.filter((path) => path.includes("/") && words.has(path)).map(baseNameOf));
+  return findReachableSources(
+    files,
+    text,
+    "",
+    named.filter((path) => words.has(path) || !exact.has(baseNameOf(path))),
+  );
 }
 
 export const importsDekuperTorch = (source: string): boolean => DEKUPER_TORCH_IMPORT.test(source);
