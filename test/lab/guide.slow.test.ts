@@ -24,7 +24,7 @@ import { root } from "../lib/run-suite.ts";
 import { Lan, type Machine } from "./lan.ts";
 
 await enterNewNetwork(async () => {
-  await bundleCommand();
+  await bundleCommand(undefined);
   const cluster = prepareCluster({ cacheDir: defaultCacheDir(), images: ["busybox", "torch", "dekuper"] });
   await Promise.all([cluster, ensureGeth(), buildDapp(noProgress)]);
 });
