@@ -8,15 +8,15 @@ import type { Hex } from "viem";
 import { parentsOf } from "../../base/paths.ts";
 import { formatPathList } from "../../lease/resume/resume-task.ts";
 import { type TaskWarning, taskWarning } from "../../model/task-problems.ts";
+import { readCommandSources } from "../../task/command/sources.ts";
+import { describeCommand } from "../../task/preview.ts";
 import {
   type NamedPath,
   pathsInCode,
   pathsInCommand,
   resolveInPod,
   startFolderOf,
-} from "../../task/command/named-paths.ts";
-import { readCommandSources } from "../../task/command/sources.ts";
-import { describeCommand } from "../../task/preview.ts";
+} from "../../task/project/named-paths.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { Account } from "../account.ts";
 import type { WrittenFile } from "../host.ts";

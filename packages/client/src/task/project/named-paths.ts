@@ -2,7 +2,7 @@
 
 import { joinPaths, normalizePath } from "../../base/paths.ts";
 import { argumentsOf, parseShell } from "../../base/shell-syntax.ts";
-import { OUTPUT_OPTION } from "../project/typed-paths.ts";
+import { OUTPUT_OPTION } from "./typed-paths.ts";
 
 export interface NamedPath {
   readonly typed: string;
