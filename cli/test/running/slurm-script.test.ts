@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { slurmHint } from "../../../packages/client/src/task/slurm/detection.ts";
+import { slurmHint } from "../../../packages/client/src/task/command/slurm-detection.ts";
 import { SRUN_OPTIONS } from "../../../packages/client/src/task/slurm/options.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { findTask, type ScriptOptions } from "../../src/running/find-task.ts";

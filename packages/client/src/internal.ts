@@ -206,6 +206,7 @@ export { withoutInstaller, withRebuild } from "./task/command/installer.ts";
 export { interpreterPrefixFor } from "./task/command/interpreter.ts";
 export { describeMissingNetwork, networkMessage } from "./task/command/missing-network.ts";
 export { SCRIPT_EXTENSION } from "./task/command/script-search.ts";
+export { SLURM_EXTENSION } from "./task/command/slurm-detection.ts";
 export { credentialsOf, secretLabelsOf } from "./task/env/credentials.ts";
 export {
   holdsWrittenSecret,
@@ -232,11 +233,10 @@ export {
 export { type SetupAdditions, withSetupAdditions } from "./task/project/packages/additions.ts";
 export { isWellKnownPackage } from "./task/project/packages/import-names.ts";
 export { findPackageRemedy, type PackageRemedy } from "./task/project/packages/remedies.ts";
+export { inferSlurmTask } from "./task/project/slurm-task.ts";
 export { gitIgnoredInputWarnings, resolveCommandPaths } from "./task/project/typed-paths.ts";
 export { goalOf, rankTrials } from "./task/ranking.ts";
-export { SLURM_EXTENSION } from "./task/slurm/detection.ts";
 export { ARRAY_INDEX_VARIABLE, type JobArray, sweepOfArray } from "./task/slurm/directives.ts";
-export { inferSlurmTask } from "./task/slurm/slurm-task.ts";
 export { usesHubLinks } from "./task/sources/hub-token.ts";
 export { runInputsOf } from "./task/sources/run-inputs.ts";
 export type { PreparedTask } from "./task/task.ts";

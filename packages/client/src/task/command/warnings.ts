@@ -1,9 +1,9 @@
 import type { SourceFolder, TaskSpec } from "@dekuper/protocol";
 import { argumentsOf, parseShell, type SimpleCommand } from "../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
-import { slurmHint } from "../slurm/detection.ts";
 import { shebangOf } from "./interpreter.ts";
 import { readReferencedScripts } from "./missing-network.ts";
+import { slurmHint } from "./slurm-detection.ts";
 import { importsDekuperTorch, readCommandSources } from "./sources.ts";
 import type { TaskCommand } from "./task-command.ts";
 

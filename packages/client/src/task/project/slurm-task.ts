@@ -11,9 +11,8 @@ import { shellQuoted } from "../../base/shell-syntax.ts";
 import { MIN_TRAINING_SIZE } from "../../model/default-resources.ts";
 import { interpreterPrefixFor, shebangOf } from "../command/interpreter.ts";
 import { findReachableSources, isShellSource } from "../command/script-search.ts";
-import { type InferredTask, inferTask, type TaskRequest } from "../project/infer-task.ts";
-import { allocationOf } from "./allocation.ts";
-import { SBATCH_COMMAND } from "./detection.ts";
+import { SBATCH_COMMAND } from "../command/slurm-detection.ts";
+import { allocationOf } from "../slurm/allocation.ts";
 import {
   directiveError,
   invalidValueError,
@@ -22,8 +21,9 @@ import {
   parseMinutes,
   parseSize,
   readDirectives,
-} from "./directives.ts";
-import { directiveWarnings, scriptWarnings, slurmWarnings } from "./warnings.ts";
+} from "../slurm/directives.ts";
+import { directiveWarnings, scriptWarnings, slurmWarnings } from "../slurm/warnings.ts";
+import { type InferredTask, inferTask, type TaskRequest } from "./infer-task.ts";
 
 /** `command` is the script, relative to `folder`, with its arguments. */
 export interface SlurmRequest extends TaskRequest {

@@ -1,6 +1,6 @@
 import type { SourceFolder } from "@dekuper/protocol";
 import type { TaskWarning } from "../../model/task-problems.ts";
-import { readReferencedScripts } from "../command/missing-network.ts";
+import { readReferencedScripts } from "./missing-network.ts";
 
 export const SLURM_EXTENSION = /\.(sbatch|slurm)$/;
 /** The pod's command that runs a batch script: see agent/internal/slurm. */
