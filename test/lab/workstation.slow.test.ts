@@ -165,7 +165,7 @@ it("a workstation", { timeout: 1_800_000 }, async (t) => {
       [["keystore.json", "owner-key", "password"], []],
     );
     assert.equal((await clusterStatus(files.cluster)).phase, "none");
-    assert.doesNotMatch(await machine.run("ip link; ip netns; ss -ltun"), /dkp|:400\d|:9464/);
+    assert.doesNotMatch(await machine.run("ip link; ip netns; ss -ltun"), /dkp|:(400\d|9464)\b/);
   });
 
   await step("can be the founder's own machine, which sells CPUs if it has no card", async () => {

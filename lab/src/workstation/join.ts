@@ -59,7 +59,9 @@ export const join: Handler<JoinOptions> = async (context, [text = ""], options) 
   const { node, drain, reachability, gpuWarnings = [] } = await untilSelling(context, plan);
   const { provider: name, owner } = loadConfig(files.config, record.env);
   const address = reachability?.announce[0]?.split("/")[2];
-  for (const { words, hint } of gpuWarnings) context.out.warn(`${words}. ${hint}`);
+  // Without a card, the daemon warns that a GPU price has no use. The plan has said why.
+  if (record.expects.gpus || record.kubeconfig !== undefined)
+    for (const { words, hint } of gpuWarnings) context.out.warn(`${words}. ${hint}`);
   return {
     json: {
       node,
