@@ -22,6 +22,7 @@ test("without a name, all benches run", () => {
       "app",
       "gas",
       "chain",
+      "lab",
       "scale",
       "training",
       "data",
