@@ -179,7 +179,7 @@ def plan(
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
-    return answer(["plan", *flags, "--", os.fspath(file), *args], variables)
+    return answer(["plan", *flags, "--", os.fspath(file), *args], _encode_task_env(env))
 
 
 def run(
@@ -372,7 +372,7 @@ def _submit(
 ) -> Json:
     choice = [f"--{if_running}"] if if_running else []
     variables = _encode_task_env(env, is_single)
-    submitted: Json = answer(["run", "--detach", *choice, *flags, "--", os.fspath(file), *args], _encode_task_env(env))
+    submitted: Json = answer(["run", "--detach", *choice, *flags, "--", os.fspath(file), *args], variables)
     if "expiring" in submitted:
         _warn([submitted["expiring"]])
     return submitted
