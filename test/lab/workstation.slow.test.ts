@@ -4,7 +4,6 @@ import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from
 import { join } from "node:path";
 import { it } from "node:test";
 import { clusterLayout, clusterStatus, defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
-import { loadConfig, networkOf, readDrain, readHoldings } from "@dekuper/node";
 import { shellQuote } from "../../cli/src/invocation.ts";
 import { workstationFiles } from "../../cli/src/node/workstation.ts";
 import { lockHolder } from "../../devnet/kubernetes/src/machine/file-lock.ts";
@@ -13,6 +12,7 @@ import { ensureGeth } from "../../devnet/market/src/geth.ts";
 import { parseUnit } from "../../lab/src/service/unit.ts";
 import { registryOf } from "../../lab/src/workstation/cluster.ts";
 import { serviceLockOf, serviceOf } from "../../lab/src/workstation/unit.ts";
+import { loadConfig, networkOf, readDrain, readHoldings } from "../../oracle/src/index.ts";
 import { useStandInDriver } from "../gpu/driver/stand-in.ts";
 import { enterNewNetwork } from "../kit/own-network.ts";
 import type { Program } from "../kit/program.ts";

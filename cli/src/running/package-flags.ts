@@ -19,9 +19,8 @@ export const requestedPackagesOf = (flags: SetupAdditions): SetupAdditions | und
 
 /** Lets bash parse a line without running it. On a machine without bash, the pod reports the mistake. */
 function requireShellSyntax(line: string): void {
-  if (
-    spawnSync("bash", ["-n", "-O", "extglob"], { input: line, env: { PATH: process.env.PATH } }).status === 2
-  )
+  const env = { ...process.env, BASH_ENV: undefined };
+  if (spawnSync("bash", ["-n", "-O", "extglob"], { input: line, env }).status === 2)
     throw new DekuperError("USAGE", `--setup: got ${JSON.stringify(line)}, which is not valid shell syntax.`);
 }
 
