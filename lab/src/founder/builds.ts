@@ -5,6 +5,7 @@ import type { CommandContext } from "../../../cli/src/context.ts";
 import type { CacheOptions } from "../../../devnet/kubernetes/src/build/make-once.ts";
 import { ensureGeth } from "../../../devnet/market/src/geth.ts";
 import { installApp } from "../app/files.ts";
+import { installBuildTools } from "../images/build-tools.ts";
 import { installImages, LAB_IMAGES } from "../images/install.ts";
 
 /** Parses `--images`. */
@@ -23,11 +24,13 @@ export function buildGeth(context: CommandContext): Promise<string> {
   return ensureGeth(begin(context, "building geth"));
 }
 
-export function buildImages(
+export async function buildImages(
   context: CommandContext,
   folder: string,
   names: readonly ImageName[],
 ): Promise<Network["images"]> {
+  context.progress.clear();
+  if (names.length > 0) await installBuildTools();
   return installImages(folder, { ...begin(context, "building the images"), names });
 }
 
