@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
@@ -16,7 +17,7 @@ async function job(directives: string, flags: ScriptOptions = {}, body = "srun p
   const { file = assert.fail(), array, inference } = await findTask(["job.sbatch"], flags, folder);
   const options = / --job-name=\S+ ?(.*) "\$/.exec(String(file.command))?.[1];
   const said = file.inferred?.warnings.map(({ message }) => message).join("\n") ?? "";
-  return { ...file, ...file.resources, ...inference, array, options, said };
+  return { ...file, ...file.resources, ...inference, array, options, said, folder };
 }
 
 describe("a Slurm script", () => {
@@ -112,6 +113,24 @@ describe("a Slurm script", () => {
       "--partition,--output,--signal,--after,--licenses,nvme,--chdir,`module`,bin/activate,pip install,scontrol requeue,END_TIME, sbatch,srun --container-image,mpirun,/scratch/me/data.,share no disk";
     for (const name of names.split(",")) assert.ok(said.includes(name), `${name} in ${said}`);
     assert.match((await job("-N2", {}, "python train.py")).said, /only 1 of its 2 workers/);
+  });
+
+  it("gets past the activation of its cluster's environments, and says so", async () => {
+    const body = `set -eu; source ~/.bashrc; . "$(conda info --base)/etc/profile.d/conda.sh"
+      eval "$(conda shell.bash hook)"; conda activate exp; source activate exp
+      echo A=own >sub/activate; source sub/activate; echo $A; conda run x`;
+    const { command, folder, said, network } = await job("-t 5", {}, body);
+    assert.match(said, /^A pod .* skips .*conda activate exp.*$/);
+    assert.equal(network, undefined);
+    const { stdout, stderr, status } = spawnSync("sh", ["-c", String(command).replace(/^\S+ \S+/, "")], {
+      cwd: folder,
+      env: { HOME: folder, PATH: "/usr/bin:/bin" },
+      encoding: "utf8",
+    });
+    assert.deepEqual([stdout, status], ["own\n", 127], stderr);
+    assert.match(stderr, /Skipped conda activate exp/);
+    const mixed = await job("-t 5", {}, "source options.sh; source env/bin/activate");
+    assert.match(mixed.said, /add `\|\| true` to: source env/);
   });
 
   it("gets no warning for the usual lines", async () => {

@@ -12,6 +12,7 @@ import { MIN_TRAINING_SIZE } from "../../model/default-resources.ts";
 import { interpreterPrefixFor, shebangOf } from "../command/interpreter.ts";
 import { findReachableSources, isShellSource } from "../command/script-search.ts";
 import { SBATCH_COMMAND } from "../command/slurm-detection.ts";
+import { skippedActivations } from "../slurm/activations.ts";
 import { allocationOf } from "../slurm/allocation.ts";
 import {
   directiveError,
@@ -73,6 +74,11 @@ export async function inferSlurmTask(request: SlurmRequest): Promise<SlurmTask> 
   }).flatMap(([name, value]) => (value === undefined ? [] : shellQuoted(`--${name}=${value}`)));
   const submitFolder =
     start === undefined ? [] : [`SLURM_SUBMIT_DIR=${shellQuoted(joinPaths("/input", folder))}`];
+  const shell = sources.filter(isShellSource).map(({ text }) => text);
+  const interpreter = interpreterOf(script, path);
+  const skipped = skippedActivations(
+    /^(ba)?sh$/.test(shebangOf(script)?.name ?? "bash") && shell[0] === script ? shell : [],
+  );
   const inferred = await inferTask({
     ...request,
     ...(start !== undefined && {
@@ -81,10 +87,9 @@ export async function inferSlurmTask(request: SlurmRequest): Promise<SlurmTask> 
     }),
     gpu,
     name: slugify(values.get("job-name") ?? "") || baseNameOf(path).replace(/\.\w+$/, ""),
-    launcher: [...submitFolder, SBATCH_COMMAND, ...options, interpreterOf(script, path)].join(" "),
+    launcher: [...submitFolder, SBATCH_COMMAND, ...options, ...skipped.prefix, interpreter].join(" "),
   });
 
-  const shell = sources.filter(isShellSource).map(({ text }) => text);
   const warnings = [
     ...inferred.warnings,
     ...slurmWarnings(
@@ -98,7 +103,7 @@ export async function inferSlurmTask(request: SlurmRequest): Promise<SlurmTask> 
         `#SBATCH --chdir is ignored, because ${chdir} is not in the project.`,
     ),
     ...directiveWarnings(directives, allocation),
-    ...scriptWarnings(shell.join("\n"), allocation),
+    ...scriptWarnings(shell.join("\n"), allocation, skipped),
   ];
   const env = [
     ...exportedVariables(values.get("export") ?? ""),

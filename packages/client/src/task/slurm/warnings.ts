@@ -2,6 +2,7 @@
 
 import { argumentsOf, parseShell } from "../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
+import type { SkippedActivations } from "./activations.ts";
 import { type Allocation, isGpuResource } from "./allocation.ts";
 import type { Directives } from "./directives.ts";
 import { APPLIED_SBATCH_OPTIONS, parseOptions, SRUN_OPTIONS } from "./options.ts";
@@ -85,8 +86,20 @@ const KNOWN_VARIABLE =
   /^(ARRAY_\w+|JOB_?ID|JOB_(NAME|NODELIST|NUM_NODES|CPUS_PER_NODE|GPUS|ACCOUNT|PARTITION|QOS|START_TIME)|NODELIST|NNODES|NTASKS|NPROCS|N?TASKS_PER_NODE|(PROC|LOCAL|NODE|STEP_?)ID|GTIDS|[CG]PUS_ON_NODE|CPUS_PER_(TASK|GPU)|GPUS(_PER_(NODE|TASK))?|GPU_BIND|MEM_PER_\w+|SUBMIT_(DIR|HOST)|CLUSTER_NAME|RESTART_COUNT|TMPDIR|TASK_PID|STEP_(NUM_\w+|NODELIST|TASKS_PER_NODE|GPUS)|LAUNCH_NODE_IPADDR|SRUN_COMM_HOST)$/;
 
 /** `script` has the text of the batch script, and of the shell scripts that it starts. */
-export function scriptWarnings(script: string, { nodes }: Pick<Allocation, "nodes">): TaskWarning[] {
-  const { commands } = parseShell(script);
+export function scriptWarnings(
+  script: string,
+  { nodes }: Pick<Allocation, "nodes">,
+  skipped: SkippedActivations,
+): TaskWarning[] {
+  const skippedLines = skipped.lines.map((words) => words.join(" "));
+  const commands = parseShell(script).commands.filter(
+    (command) =>
+      !skippedLines.includes(
+        argumentsOf(command)
+          .map(({ text }) => text)
+          .join(" "),
+      ),
+  );
   const lines = commands.map((command) => argumentsOf(command).map(({ text }) => text));
   const steps = lines
     .filter((words) => words[0] === "srun" || (WRAPPERS.test(words[0] ?? "") && words.includes("srun")))
@@ -145,6 +158,11 @@ export function scriptWarnings(script: string, { nodes }: Pick<Allocation, "node
         `The script has no srun, so it uses only 1 of its ${nodes} workers.`,
     ),
     ...slurmNotes(
+      naming(
+        skippedLines,
+        (list) =>
+          `A pod has your project's packages, and skips environments that it lacks: ${list}. Add missing packages with --with.`,
+      ),
       programs.some((program) => /^(module|ml)$/.test(program)) &&
         "`module` does nothing in a pod. Add missing software with --with, --apt or --image.",
     ),
