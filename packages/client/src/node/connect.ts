@@ -21,6 +21,7 @@ import { mergeProviderChoices, type ProviderChoice } from "../model/provider-cho
 import type { VolumeName } from "../model/volume-keys.ts";
 import { Dekuper } from "../run/dekuper.ts";
 import { describeTakeover } from "../run/managed/control.ts";
+import type { IfRunningChoice } from "../run/namesakes.ts";
 import type { Proposal } from "../run/proposal.ts";
 import type { Origin, RunRecord } from "../run/record.ts";
 import type { RunHandle } from "../run/run-handle.ts";
@@ -39,6 +40,7 @@ import { logFolder } from "./log-folder.ts";
 import { chooseProject, type KnownProjects } from "./project-name.ts";
 import { realFolder, rootOf } from "./repository.ts";
 import { runsFolder, stateFolder } from "./state-folder.ts";
+import { inSweepFolder } from "./sweep-folder.ts";
 import { loadTask, readTaskFile } from "./task-file.ts";
 import { readUserTrust } from "./trust-file.ts";
 
@@ -232,18 +234,28 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
     const { keep, ...file } = options.file ?? (await readTaskFile(path));
     if (keep !== undefined)
       await reportMessage(options, "`keep` is for a single run: no trial keeps its machine.", true);
-    const folder = options.to ?? `${file.name}-sweep`;
-    const submissions = combinations.map((values, at) => {
-      const own = taskOfTrial(file, at + 1, values);
-      const trial = {
-        sweep: file.name,
-        number: at + 1,
-        values,
-        ...(options.maxParallel && { maxParallel: options.maxParallel }),
-      };
-      return { ...this.#submissionOf(path, { ...options, file: own, to: join(folder, own.name) }), trial };
-    });
-    return this.submit(submissions, options);
+    const submissionsIn = (folder: string) =>
+      combinations.map((values, at) => {
+        const own = taskOfTrial(file, at + 1, values);
+        const trial = {
+          sweep: file.name,
+          number: at + 1,
+          values,
+          ...(options.maxParallel && { maxParallel: options.maxParallel }),
+        };
+        return { ...this.#submissionOf(path, { ...options, file: own, to: join(folder, own.name) }), trial };
+      });
+    if (options.to !== undefined) return this.submit(submissionsIn(options.to), options);
+    const { ifRunning: ask } = options;
+    // A second folder must not repeat the question.
+    let answer: IfRunningChoice | undefined;
+    const ifRunning: typeof ask =
+      typeof ask === "function" ? async (...args) => (answer ??= await ask(...args)) : ask;
+    return inSweepFolder(
+      file.name,
+      (folder) => this.submit(submissionsIn(folder), { ...options, ifRunning }),
+      (message) => reportMessage(options, message, true),
+    );
   }
 
   /** @internal Returns the project in which a task from `folder` would look for `volumes`, given the volumes that exist. */
