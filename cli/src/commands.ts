@@ -355,7 +355,10 @@ const localMarketOptions = [
   ["--kubeconfig <file...>", "use these clusters instead of new ones, one provider each"],
   ["--agent-image <reference>", "with --kubeconfig: the pod agent by digest"],
   ["--image <reference>", "with --kubeconfig: the sample task's image by digest"],
-  ["--private-host <host...>", "let tasks reach these hosts with private addresses, such as a package cache"],
+  [
+    "--private-host <host...>",
+    "let tasks reach these hosts with private addresses, such as a package cache; HOST means port 443, and --apt needs HOST:80",
+  ],
 ] as const;
 
 export const localMarketCommands: readonly CommandDefinition[] = [

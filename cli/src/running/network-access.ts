@@ -25,7 +25,7 @@ const ANSWER_FORMAT: RecordFormat<{ readonly project: string; readonly isOpen: b
 };
 
 const questionAbout = (hosts: readonly string[] = []): string =>
-  `Hosts that this project seems to need: ${hosts.join(", ") || "none"}. Others are blocked.
+  `${hosts.length === 0 ? "This project seems to need no Internet access, so its runs get none." : `Hosts that this project seems to need: ${hosts.join(", ")}. Others are blocked.`}
 Allow all public hosts from now on? The code could send data anywhere.`;
 
 /**

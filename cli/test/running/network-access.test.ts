@@ -41,7 +41,7 @@ describe("access to all public hosts", () => {
     assert.equal((await launch("trl sft", { isLaunch: false })).outcome, "silent closed");
     const first = await launch("src/a.py", { answer: "y" });
     assert.equal(first.outcome, "asked open");
-    assert.match(first.screen, /^Hosts that this project seems to need: .*Allow all/s);
+    assert.match(first.screen, /^This project seems to need no Internet.*Allow all/s);
     assert.doesNotMatch(first.text ?? "*", /\*/);
     assert.partialDeepStrictEqual(await launch("trl sft", { folder: "src" }), {
       outcome: "silent open",

@@ -185,7 +185,7 @@ function lockName(account: Account, name: string, options: RunOptions): Promise<
         return void reportActivity(options, `waiting for ${holder}, which has the name ${name} open`);
       throw new DekuperError("RUN_EXISTS", `Another ${holder} is about to order a run called ${name}.`, {
         details: { run: name, pid },
-        hint: msg`It waits for your answer. Let it finish or end it; ${option("new")} pays for both.`,
+        hint: msg`It waits for your answer. Let it finish or end it; ${option("new")} pays for both, and ${option("name")} gives this run another name.`,
       });
     },
   });

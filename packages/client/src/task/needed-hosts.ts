@@ -81,7 +81,7 @@ export function unreachableWarning(
   const message =
     `Tasks at ${list.format(lacking.map(({ provider }) => provider))} cannot reach ${list.format(hosts)}, which ${have} no public address there. ` +
     `Send what you need as inputs, such as wheels, or ask the provider to name ${them} in \`internet.privateHosts\` ` +
-    "(a local market: `dekuper up --private-host`).";
+    "(a local market: `dekuper up --private-host`). Plain HTTP, which apt uses, needs HOST:80.";
   return [{ kind: "unreachable-host", message }];
 }
 

@@ -25,6 +25,7 @@ export type SettingName =
   | "inputs";
 
 export type OptionName =
+  | "name"
   | "wait"
   | "to"
   | "resume"
