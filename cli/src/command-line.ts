@@ -1,4 +1,4 @@
-/** Edits the options of a suggested `dekuper` command. The words of the user's own program, after `--`, are never touched. */
+/** Edits the options of a suggested `dekuper` command. The words of the user's own program, after `--`, are kept apart. */
 import { shellQuote } from "./invocation.ts";
 
 function split(command: string): { readonly own: string[]; readonly rest: string[] } {
@@ -30,6 +30,16 @@ export function withFlag(command: string, flag: string, value: string, isList = 
     ? withOptions(command, `${flag} ${shellQuote(value)}`)
     : mapFlag(command, flag, () => shellQuote(value));
 }
+
+/** Returns the quoted words of a plain command, and none if `dekuper run` names a script or a task file. */
+export function plainCommandOf(command: string): string[] {
+  const { own, rest } = split(command);
+  return (own[2] ?? "--").startsWith("--") && !own.includes("--slurm") ? rest.slice(1) : [];
+}
+
+/** Replaces a plain command with shell code. */
+export const withScript = (command: string, script: string): string =>
+  [...split(command).own, "--", shellQuote(script)].join(" ");
 
 /** Formats seconds as a flag's value, such as `1d2h30m`, without rounding. */
 export function durationArgument(seconds: number): string {

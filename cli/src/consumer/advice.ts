@@ -27,6 +27,10 @@ export interface Remedy {
   /** A command to run on this machine first. */
   readonly command?: string | undefined;
   readonly setting?: NewSetting | undefined;
+  /** Further settings that go with `setting`. */
+  readonly more?: readonly NewSetting[] | undefined;
+  /** Shell code to run instead of the words after `--`. */
+  readonly script?: string | undefined;
 }
 
 /** How a run is repeated. */
@@ -52,11 +56,17 @@ export interface RenderedAdvice {
 
 const isField = (name: string): name is Setting => !Object.hasOwn(FLAG_SETTINGS, name);
 
-export function renderAdvice({ cause, step, command, setting }: Remedy, rerun: Rerun): RenderedAdvice {
+export function renderAdvice(
+  { cause, step, command, setting, more = [], script }: Remedy,
+  rerun: Rerun,
+): RenderedAdvice {
   const changes = [
     step,
     command && `run \`${command}\``,
-    setting && (describeFileEdit(setting, rerun) ?? `give \`${describeArgument(setting, rerun)}\``),
+    script && `use the command \`${script}\``,
+    ...(setting ? [setting, ...more] : []).map(
+      (one) => describeFileEdit(one, rerun) ?? `give \`${describeArgument(one, rerun)}\``,
+    ),
   ];
   return {
     cause,

@@ -3,7 +3,7 @@ import type { EndKind } from "@dekuper/client";
 import type { TokenInfo } from "@dekuper/client/internal";
 import { costOf, leaseSeconds, MAX_RUN_SECONDS, parseSeconds, type TaskSpec } from "@dekuper/protocol";
 import { formatUnits } from "viem";
-import { durationArgument, withFlag } from "../command-line.ts";
+import { durationArgument, withFlag, withScript } from "../command-line.ts";
 import type { NextStep } from "../output/terminal.ts";
 import { describeFileEdit, REMEDY_SETTINGS, type Remedy, type Rerun } from "./advice.ts";
 
@@ -29,9 +29,9 @@ export interface EndedRun extends Rerun {
 
 export function nextStepsOf(run: EndedRun, remedy: Remedy | undefined): NextStep[] {
   const { kind, name, spec, machine } = run;
-  const { step, command, setting } = remedy ?? {};
+  const { step, command, setting, more = [], script } = remedy ?? {};
   if (kind === "succeeded" && remedy === undefined) return machine === "kept" ? [run.again] : [];
-  const isUncured = (setting ?? command) === undefined && REPEATING_ENDS.includes(kind);
+  const isUncured = (setting ?? command ?? script) === undefined && REPEATING_ENDS.includes(kind);
   const isDebugged = isUncured && kind === "failed" && machine === "keepable";
 
   let line = run.resume ?? run.again;
@@ -42,14 +42,15 @@ export function nextStepsOf(run: EndedRun, remedy: Remedy | undefined): NextStep
   const keep = spec.keep ?? (isDebugged ? DEBUG_KEEP_SECONDS : undefined);
   if (duration !== spec.duration) line = withFlag(line, "--duration", durationArgument(duration));
   if (isDebugged && keep !== undefined) line = withFlag(line, "--keep", durationArgument(keep));
-  if (setting !== undefined) {
-    const known = REMEDY_SETTINGS[setting.name];
-    line = withFlag(line, known.flag, setting.value, "isList" in known);
+  if (script !== undefined) line = withScript(line, script);
+  for (const one of setting ? [setting, ...more] : []) {
+    const known = REMEDY_SETTINGS[one.name];
+    line = withFlag(line, known.flag, one.value, "isList" in known);
   }
   const budget = setting?.name === "budget" ? undefined : raisedBudgetFor({ ...spec, duration, keep }, run);
   if (budget !== undefined) line = withFlag(line, "--budget", budget);
 
-  const edit = setting && describeFileEdit(setting, run);
+  const edit = setting && more.length === 0 && describeFileEdit(setting, run);
   const unknown = isDebugged
     ? "to debug it, keep the machine after the failure and open a shell there"
     : "fix the cause, then";

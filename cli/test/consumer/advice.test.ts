@@ -151,6 +151,11 @@ describe("the advice after a failure", () => {
       ["go.sh: line 2: SEED: unbound variable", /export SEED, and give `--env SEED`$/],
       [`  File "<frozen os>", line 679, in __getitem__\nKeyError: 'SEED'`, /`--env SEED`$/],
       [`  File "<frozen os>", line 679, in __getitem__\nKeyError: 'LOCAL_RANK'`, /torchrun/],
+      ["AttributeError: `np.Inf` was removed in the NumPy 2.0 release.", /`--with 'numpy<2\.0'`$/],
+      [
+        `dekuper: network: a.org leads to 10.0.0.1. Name it in \`internet.privateHosts\`.\nE: Failed to fetch http://a.org/b\n${setup}`,
+        /--private-host a\.org:80`/,
+      ],
       ["sh: can't open .env", /holds keys.* variables$/],
       ["torch.OutOfMemoryError: CUDA out of memory.", /batch size.*`--gpu`$/],
       ["AssertionError: Torch not compiled with CUDA enabled", /needs a GPU.*`--gpu 1`$/],
@@ -170,6 +175,32 @@ describe("the advice after a failure", () => {
     ])
       assert.equal(await advice("failed", log), undefined, log);
     assert.equal(await advice("succeeded", "No module named 'a'"), undefined);
+  });
+
+  it("falls back on the plan's fixes, and prefers its folder to one file", async () => {
+    const warning = (name: "env" | "inputs", value: string, step?: string) => ({
+      kind: "",
+      message: "",
+      fix: { missing: value, step, settings: [{ name, value }] },
+    });
+    const warnings = [warning("env", "SEED"), warning("inputs", "data")];
+    assert.match(
+      `${await advice("failed", "TypeError: x", { warnings })}`,
+      /^Likely.*--env SEED.*--input data`$/,
+    );
+    assert.match(`${await advice("failed", "No module named 'timm'", { warnings })}`, /^Python lacks timm/);
+    assert.match(
+      `${await advice("failed", "cat: ../corpus.txt: No such file", { warnings: [warning("inputs", "..", "rename it")] })}`,
+      /outside the project\. rename it, and give `--input \.\.`$/,
+    );
+  });
+
+  it("pipes an answer into a plain command that asks a question", async () => {
+    const asked = async (words: string) =>
+      `${await advice("failed", "EOFError: EOF when reading a line", { again: `dekuper run ${words}` })}`;
+    assert.match(await asked("--gpu 1 -- python a.py"), /`echo y \| python a\.py`$/);
+    for (const words of ["a.py -- fit x", "task.yaml", "-- 'echo y | python a.py'"])
+      assert.match(await asked(words), /in the code/);
   });
 
   it("never offers what the run already had", async () => {

@@ -96,6 +96,22 @@ describe("before the hire", () => {
     assert.match(stdout, /All trials have the same loss/);
   });
 
+  it("repeats the plan's remedy after a failure of unknown cause", async () => {
+    await market.write("seeded.sh", 'test -n "$EXP_SEED"');
+    const { stdout } = await market.run(["run", "seeded.sh"], { EXP_SEED: "1" });
+    assert.match(stdout, /Likely.*dekuper run seeded\.sh --env EXP_SEED$/ms);
+  });
+
+  it("gives a mended sweep a fresh folder, and continues it there", async () => {
+    const sweep = () => market.run(["run", "mend.sh", "--sweep", "lr=1"]);
+    await market.write("mend.sh", "exit 3");
+    await sweep();
+    await market.write("mend.sh", "echo mended");
+    assert.match((await sweep()).stderr, /mend-sweep-2/);
+    assert.match(await readFile("mend-sweep-2/mend-1/log", "utf8"), /mended/);
+    assert.doesNotMatch((await sweep()).stderr, /mend-sweep-3|dUSD|error/);
+  });
+
   it("warns of a script that is not uploaded, and says afterwards how to get a missing module", async () => {
     await market.write("lost.py", "");
     const file = await market.task(

@@ -5,24 +5,26 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Advice } from "@dekuper/client";
-import { isWellKnownPackage } from "@dekuper/client/internal";
+import { distributionOf, isWellKnownPackage } from "@dekuper/client/internal";
 import { RESERVED_ENV } from "@dekuper/protocol";
 import { formatUnits } from "viem";
-import { durationArgument, hasFlag } from "../../command-line.ts";
+import { durationArgument, hasFlag, plainCommandOf } from "../../command-line.ts";
 import { describeSetting } from "../../output/callers-words.ts";
 import { formatAmount, formatMiB, formatSeconds } from "../../output/format.ts";
 import { REMEDY_SETTINGS, type Remedy } from "../advice.ts";
 import type { Failure } from "./failure.ts";
 import { fileRemedy, permissionRemedy, projectModuleRemedy } from "./files.ts";
+import { foreseenRemedy, widenedToPlan } from "./foreseen.ts";
 
 /** Shorter names of modules are often one letter apart. */
 const MIN_MISSPELLED_LENGTH = 5;
 
 export async function findRemedy(failure: Failure): Promise<Remedy | undefined> {
-  const remedy = (await diagnosedRemedy(failure)) ?? (await remedyFromError(failure));
+  const found = (await diagnosedRemedy(failure)) ?? (await remedyFromError(failure));
+  const remedy = found && widenedToPlan(found, failure);
   const { setting } = remedy ?? {};
   const wasTried = setting && hasFlag(failure.again, REMEDY_SETTINGS[setting.name].flag, setting.value);
-  return wasTried ? undefined : remedy;
+  return wasTried ? undefined : (remedy ?? foreseenRemedy(failure));
 }
 
 async function diagnosedRemedy(failure: Failure): Promise<Remedy | undefined> {
@@ -110,6 +112,21 @@ const CONNECTION_FAILURE =
 /** The pod agent's note on a host that the task may use, but that the provider cannot reach. */
 const UNREACHABLE_NOTE = /^dekuper: network: (?!.* is not in the task's network)/;
 
+const PRIVATE_HOST_NOTE = /^dekuper: network: (\w[\w.-]*) leads to .*`internet\.privateHosts`/m;
+
+/** The note has no port, but the program's own error has the URL. */
+function privateHostRemedy({ error }: Failure): Remedy | undefined {
+  const log = error?.lines.join("\n") ?? "";
+  const host = PRIVATE_HOST_NOTE.exec(log)?.[1];
+  if (host === undefined) return undefined;
+  const [, scheme, , port = scheme === "http" ? ":80" : ""] =
+    [...log.matchAll(/\b(https?):\/\/([\w.-]+)(:\d+)?/g)].findLast((url) => url[2] === host) ?? [];
+  return {
+    cause: `The setup could not reach ${host}, which has a private address at this provider.`,
+    step: `ask the provider to add ${host}${port} to \`internet.privateHosts\` (restart a local market with \`--private-host ${host}${port}\`)`,
+  };
+}
+
 async function setupRemedy(failure: Failure): Promise<Remedy> {
   const { again, file, spec, error } = failure;
   const cause = "The setup has failed, so the command did not start.";
@@ -122,10 +139,12 @@ async function setupRemedy(failure: Failure): Promise<Remedy> {
     CONNECTION_FAILURE.test(error?.message ?? "") ||
     error?.lines.some((line) => UNREACHABLE_NOTE.test(line))
   )
-    return {
-      cause: "The setup could not reach a host, so the command did not start.",
-      step: "look up the host in the log, and correct it or choose another provider",
-    };
+    return (
+      privateHostRemedy(failure) ?? {
+        cause: "The setup could not reach a host, so the command did not start.",
+        step: "look up the host in the log, and correct it or choose another provider",
+      }
+    );
   const [listed] =
     /\b(requirements\S*\.txt|pyproject\.toml|environment\.ya?ml|setup\.py)\b/.exec(
       spec.setup?.match(/^# Installs .*/m)?.[0] ?? "",
@@ -229,20 +248,42 @@ function variableRemedy(failure: Failure): Remedy | undefined {
     : passVariable(name, cause, failure);
 }
 
+function answerRemedy({ again, isPython }: Failure): Remedy {
+  const cause = "The command asks a question, and a run has no keyboard.";
+  const command = plainCommandOf(again).join(" ");
+  // Inside a pipeline, a bare script would lose its interpreter, and a secret's variable its value.
+  const isPipeable = !isPython && /^[\w-]+(\.\d+)? [^$]+$/.test(command);
+  return isPipeable
+    ? { cause, step: "replace y with your answer", script: `echo y | ${command}` }
+    : { cause, step: "replace `input()` in the code with your answer" };
+}
+
+function olderReleaseRemedy(message: string): Remedy | undefined {
+  const [, title = "", version] =
+    /\b(?:was|were|been) removed (?:in|from) (?:the )?([\w-]+) (?:v|version )?(\d+(?:\.\d+)*)/.exec(
+      message,
+    ) ?? [];
+  const name = title.toLowerCase();
+  if (!isWellKnownPackage(name)) return undefined;
+  return {
+    cause: `The code uses something that ${title} ${version} removed. Update the code, or try an older release, which may need an older Python.`,
+    setting: { name: "with", value: `${distributionOf(name) ?? name}<${version}` },
+  };
+}
+
 /** Looks for the causes that the SDK's diagnosis does not know. */
 async function remedyFromError(failure: Failure): Promise<Remedy | undefined> {
   const { error, advice } = failure;
   const found = variableRemedy(failure) ?? permissionRemedy(failure) ?? (await programRemedy(failure));
   if (found !== undefined || error === undefined || advice?.kind === "module") return found;
-  if (/^EOFError: EOF when reading a line/.test(error.message))
-    return {
-      cause: "The command asks a question, and a run has no keyboard.",
-      step: "pass the answer as an argument",
-    };
+  if (/^EOFError: EOF when reading a line/.test(error.message)) return answerRemedy(failure);
   if (
     /^AssertionError/.test(error.message) &&
     error.lines.some((line) => /^ +assert torch\.cuda\.is_available\(\)/.test(line))
   )
     return gpuRemedy(failure);
-  return packageRemedy({ error: error.lines.join("\n") }, "A package is missing.", failure);
+  return (
+    olderReleaseRemedy(error.message) ??
+    packageRemedy({ error: error.lines.join("\n") }, "A package is missing.", failure)
+  );
 }

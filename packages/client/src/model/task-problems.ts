@@ -11,7 +11,20 @@ export interface TaskWarning {
   readonly parts?: Message | undefined;
   /** @internal The file that the warning expects to be missing. */
   readonly path?: string | undefined;
+  /** @internal The change that `message` suggests, unless it could give away a secret or a login. */
+  readonly fix?: WarningFix | undefined;
 }
+
+export interface WarningFix {
+  /** The variables or paths that the pod will lack. */
+  readonly missing: string;
+  /** What the user must do by hand. */
+  readonly step?: string | undefined;
+  readonly settings: readonly { readonly name: "env" | "inputs"; readonly value: string }[];
+}
+
+export const withFix = (warning: TaskWarning, fix: WarningFix | undefined): TaskWarning =>
+  Object.defineProperty(warning, "fix", { value: fix });
 
 /** `parts` is not enumerable, so that programs which print or compare warnings see only `kind` and `message`. */
 export const taskWarning = (kind: string, parts: Message): TaskWarning =>

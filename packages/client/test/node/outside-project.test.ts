@@ -9,12 +9,12 @@ import { outsideProjectWarnings } from "../../src/node/outside/warnings.ts";
 type Texts = Record<string, string>;
 
 /** `files` lie in a home folder, whose `study` is the project. `~` in the shell's variables stands for that folder. */
-async function warningsFor(
+async function findWarnings(
   command: string,
   files: Texts,
   shell: Texts = {},
   fields: { env?: Texts; setup?: string } = {},
-): Promise<string> {
+) {
   const home = scratchFolder({ "study/train.py": "", ...files });
   const folder = join(home, "study");
   const file = parseTaskFile(
@@ -32,7 +32,7 @@ async function warningsFor(
     Object.entries({ ...shell, HOME: "~" }).map(([name, value]) => [name, value.replaceAll("~", home)]),
   );
   const inputs = await readInputs(file, folder, join(folder, "task.yaml"));
-  const found = await outsideProjectWarnings({
+  return outsideProjectWarnings({
     file,
     folder,
     inputs,
@@ -40,8 +40,25 @@ async function warningsFor(
     env,
     known: [],
   });
-  return found.map(({ message }) => message).join("\n");
 }
+
+const warningsFor = async (...args: Parameters<typeof findWarnings>): Promise<string> =>
+  (await findWarnings(...args)).map(({ message }) => message).join("\n");
+
+test("a warning carries its fix, except for a secret or a login", async () => {
+  const code =
+    'import os\nos.getenv("SEED"), os.getenv("API_TOKEN"), os.getenv("CONF")\nopen("~/.netrc")\nopen("~/corpus")';
+  const found = await findWarnings(
+    "python train.py",
+    { "study/train.py": code, ".netrc": "", ".kube/config": "", corpus: "" },
+    { SEED: "1", API_TOKEN: "abc", CONF: "~/.kube/config" },
+  );
+  assert.match(found.map(({ message }) => message).join(), /netrc.*CONF.*API_TOKEN/);
+  assert.deepEqual(
+    found.flatMap(({ fix }) => fix?.missing ?? []),
+    ["~/corpus", "SEED"],
+  );
+});
 
 test("Accelerate's saved settings are named, until the task installs them or has its own", async () => {
   const at = [{ "hf/accelerate/default_config.yaml": "mixed_precision: bf16" }, { HF_HOME: "~/hf" }] as const;

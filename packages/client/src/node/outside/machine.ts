@@ -1,6 +1,8 @@
 import { basename, relative, resolve } from "node:path";
 import type { SourceFolder, TaskSpec } from "@dekuper/protocol";
 import { shellQuoted } from "../../base/shell-syntax.ts";
+import { type TaskWarning, type WarningFix, withFix } from "../../model/task-problems.ts";
+import { isKeyPath } from "../../task/inputs/key-files.ts";
 import type { Env } from "../bucket/address.ts";
 import { isWithin } from "../inputs/disk.ts";
 
@@ -15,6 +17,13 @@ export interface Machine {
   readonly spec: Pick<TaskSpec, "env" | "mounts" | "remoteInputs">;
   readonly setup: string;
 }
+
+export const outsideWarning = (message: string, fix?: WarningFix): TaskWarning =>
+  withFix({ kind: "outside-project", message }, fix);
+
+/** Tools keep their logins in hidden files and folders. */
+export const mayHoldLogin = ({ home }: Machine, path: string): boolean =>
+  isKeyPath(path, false) || path.includes("/.") || isWithin(home, path);
 
 export const resolveHere = ({ home, start }: Machine, path: string): string =>
   resolve(

@@ -4,9 +4,10 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { isVariableName, RESERVED_ENV } from "@dekuper/protocol";
 import { shellQuoted } from "../../base/shell-syntax.ts";
+import type { TaskWarning, WarningFix } from "../../model/task-problems.ts";
 import { hasSecretName, isSecret } from "../../task/env/is-secret.ts";
 import { isWithin } from "../inputs/disk.ts";
-import { type Machine, resolveHere, routeToPod } from "./machine.ts";
+import { type Machine, mayHoldLogin, outsideWarning, resolveHere, routeToPod } from "./machine.ts";
 import { settingsAt } from "./settings.ts";
 import { isShell, type Usage } from "./usage.ts";
 
@@ -24,9 +25,10 @@ export async function describeVariables(
   machine: Machine,
   usage: Usage,
   covered: readonly string[],
-): Promise<string[]> {
+): Promise<TaskWarning[]> {
   const isRead = readerOf(usage);
   const flags = { plain: new Map<string, string>(), secret: new Map<string, string>() };
+  const harmless = new Map<string, WarningFix["settings"]>();
   for (const [name, value] of Object.entries(machine.env).sort()) {
     if (
       !value ||
@@ -59,17 +61,26 @@ export async function describeVariables(
       ? [...route.flags, `--env ${shellQuoted(`${name}=${route.inPod}`)}`].join(" ")
       : `--env ${name}`;
     flags[hasSecretName(name) || isSecret(name, value) ? "secret" : "plain"].set(name, passing);
+    if (flags.secret.has(name) || (path && (tool || mayHoldLogin(machine, path)))) continue;
+    harmless.set(name, [
+      ...(path && route && route.flags.length > 0 ? [{ name: "inputs", value: path } as const] : []),
+      { name: "env", value: route ? `${name}=${route.inPod}` : name },
+    ]);
   }
-  const describe = (found: ReadonlyMap<string, string>, more = "") => {
+  const fix = { missing: [...harmless.keys()].join(", "), settings: [...harmless.values()].flat() };
+  const describe = (found: ReadonlyMap<string, string>, more: string, offered?: WarningFix) => {
     const [verb, pronoun] = found.size === 1 ? ["is", "it"] : ["are", "them"];
     return found.size === 0
       ? []
-      : `${[...found.keys()].join(", ")} ${verb} set here but not in the pod, and the code or its tools may read ${pronoun}. To pass ${pronoun}, add \`${[...found.values()].join(" ")}\`.${more}`;
+      : outsideWarning(
+          `${[...found.keys()].join(", ")} ${verb} set here but not in the pod, and the code or its tools may read ${pronoun}. To pass ${pronoun}, add \`${[...found.values()].join(" ")}\`.${more}`,
+          offered,
+        );
   };
   return [
-    describe(flags.plain),
+    describe(flags.plain, "", harmless.size > 0 ? fix : undefined),
     describe(flags.secret, " The provider can read such secrets."),
-    describePythonPath(machine, usage),
+    describePythonPath(machine, usage).map((message) => outsideWarning(message)),
   ].flat();
 }
 

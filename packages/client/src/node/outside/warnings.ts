@@ -16,7 +16,7 @@ import { pathsInCode, pathsInCommand, startFolderOf } from "../../task/project/n
 import { POD_PATH } from "../../task/project/typed-paths.ts";
 import type { Env } from "../bucket/address.ts";
 import { isWithin } from "../inputs/disk.ts";
-import { type Machine, resolveHere, routeToPod } from "./machine.ts";
+import { type Machine, mayHoldLogin, outsideWarning, resolveHere, routeToPod } from "./machine.ts";
 import { describeSavedSettings } from "./settings.ts";
 import { COMMAND, isShell, readUsage, type Usage } from "./usage.ts";
 import { describeVariables } from "./variables.ts";
@@ -53,15 +53,14 @@ export async function outsideProjectWarnings(from: {
   const has = (wanted: string) => known.some(({ kind }) => kind === wanted);
   // Hugging Face inputs are fetched without giving the token away.
   const covered = has("login-missing") ? LOGIN_VARIABLES : spec.remoteInputs ? ["HF_TOKEN"] : [];
-  const messages = [
+  return [
     ...describePaths(machine, usage.sources.slice(has("path-outside") ? 1 : 0), start),
-    ...(await describeSavedSettings(machine, usage)),
+    ...(await describeSavedSettings(machine, usage)).map((message) => outsideWarning(message)),
     ...(await describeVariables(machine, usage, covered)),
   ];
-  return messages.map((message) => ({ kind: "outside-project", message }));
 }
 
-function describePaths(machine: Machine, sources: Usage["sources"], start: string): string[] {
+function describePaths(machine: Machine, sources: Usage["sources"], start: string): TaskWarning[] {
   const { root, home, spec, setup } = machine;
   const named = sources.flatMap((source) =>
     (isShell(source)
@@ -76,7 +75,7 @@ function describePaths(machine: Machine, sources: Usage["sources"], start: strin
       })),
   );
   const seen = new Set(named.flatMap(({ isOutput, local }) => (isOutput ? local : [])));
-  const messages: string[] = [];
+  const warnings: TaskWarning[] = [];
   for (const { typed, source, local } of named) {
     const isInPod =
       MACHINE_PATH.test(local) ||
@@ -88,15 +87,23 @@ function describePaths(machine: Machine, sources: Usage["sources"], start: strin
     const { inPod, flags } = routeToPod(machine, local);
     const remedy = flags.length > 0 ? `Add \`${flags.join(" ")}\`, and name` : "Name";
     const consent = isKeyPath(local, false) ? " It holds a login, which the provider could then read." : "";
-    messages.push(
-      `${source} names ${typed}, which exists here but not in the pod. ${remedy} it ${inPod}.${consent}`,
+    const fix = {
+      missing: typed,
+      step: `make ${source} use ${inPod} instead of ${typed}`,
+      settings: flags.length > 0 ? [{ name: "inputs", value: local } as const] : [],
+    };
+    warnings.push(
+      outsideWarning(
+        `${source} names ${typed}, which exists here but not in the pod. ${remedy} it ${inPod}.${consent}`,
+        mayHoldLogin(machine, local) ? undefined : fix,
+      ),
     );
   }
-  const more = messages.length - MAX_PATH_WARNINGS;
+  const more = warnings.length - MAX_PATH_WARNINGS;
   return more > 1
     ? [
-        ...messages.slice(0, MAX_PATH_WARNINGS),
-        `The code names ${more} more paths that only this machine has.`,
+        ...warnings.slice(0, MAX_PATH_WARNINGS),
+        outsideWarning(`The code names ${more} more paths that only this machine has.`),
       ]
-    : messages;
+    : warnings;
 }

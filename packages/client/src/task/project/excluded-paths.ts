@@ -1,7 +1,7 @@
 import type { SourceFolder } from "@dekuper/protocol";
 import { baseNameOf, folderAndAncestors, folderOf, normalizePath } from "../../base/paths.ts";
 import { shellQuoted } from "../../base/shell-syntax.ts";
-import { aboutPath, type TaskWarning } from "../../model/task-problems.ts";
+import { aboutPath, type TaskWarning, withFix } from "../../model/task-problems.ts";
 import { MAX_SOURCE_BYTES } from "../command/script-search.ts";
 import { readCommandSources } from "../command/sources.ts";
 import { isKeyPath } from "../inputs/key-files.ts";
@@ -65,12 +65,14 @@ export async function excludedPathWarnings(
   const [first] = found;
   if (first === undefined) return [];
   const isOneFolder = found.length > 1 && found.every((path) => folderOf(path) === folderOf(first));
-  const input = shellQuoted(typed((isOneFolder && folderOf(first)) || first));
+  const value = typed((isOneFolder && folderOf(first)) || first);
+  const input = shellQuoted(value);
   const paths =
     found.length === 1
       ? `${typed(first)}, which is`
       : `${typed(first)} and ${found.length - 1} more, which are`;
   const remedy = inTerminal ? `--input ${input}` : `${input} by itself`;
   const message = `The code names ${paths} not uploaded. If the run reads that, add ${remedy}.`;
-  return [aboutPath(first, { kind: "excluded-path-named", message })];
+  const warning = aboutPath(first, { kind: "excluded-path-named", message });
+  return [withFix(warning, { missing: value, settings: [{ name: "inputs", value }] })];
 }
