@@ -5,14 +5,13 @@ import { createReadStream, mkdirSync, rmSync } from "node:fs";
 import { open, readdir, rename, rm } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { promisify } from "node:util";
-import type { RecordFormat } from "@dekuper/client/internal";
+import { LAB_BACKUP_MANIFEST, type RecordFormat } from "@dekuper/client/internal";
 import { readRecord, writeRecord } from "@dekuper/client/node/internal";
 import { DekuperError } from "@dekuper/protocol";
 import type { Head } from "../chain/geth.ts";
 import { labsFolder } from "./lab-folder.ts";
 
 export const BLOCKS_FILE = "blocks.rlp.gz";
-const MANIFEST_FILE = "backup.json";
 
 export interface BackupFacts {
   /** Unix seconds. */
@@ -43,14 +42,16 @@ export async function pack(
   facts: BackupFacts,
   signal: AbortSignal,
 ): Promise<void> {
-  writeRecord(MANIFEST_FORMAT, join(folder, MANIFEST_FILE), {
+  writeRecord(MANIFEST_FORMAT, join(folder, LAB_BACKUP_MANIFEST), {
     ...facts,
     sha256: await digestsIn(folder, signal),
   });
+  // Uploads recognize a backup by its first entry, and leave it out.
+  const entries = [...new Set([LAB_BACKUP_MANIFEST, ...(await readdir(folder))])].map((name) => `./${name}`);
   const draft = `${file}.${process.pid}.draft`;
   try {
     await using written = await open(draft, "wx", 0o600);
-    await tar(["--create", "--file", draft, "--directory", folder, "."], signal);
+    await tar(["--create", "--file", draft, "--directory", folder, ...entries], signal);
     await written.sync();
     await rename(draft, file);
   } catch (cause) {
@@ -70,9 +71,9 @@ export async function unpack(file: string, folder: string, signal: AbortSignal):
   ).catch(({ message }: Error) => {
     throw unusableBackup(file, message);
   });
-  const manifest = readRecord(MANIFEST_FORMAT, join(folder, MANIFEST_FILE));
+  const manifest = readRecord(MANIFEST_FORMAT, join(folder, LAB_BACKUP_MANIFEST));
   if (manifest === undefined) throw unusableBackup(file, "it is not a whole backup of a lab");
-  await rm(join(folder, MANIFEST_FILE));
+  await rm(join(folder, LAB_BACKUP_MANIFEST));
   const { sha256, ...facts } = manifest;
   const found = await digestsIn(folder, signal);
   const wrong = Object.keys({ ...sha256, ...found }).find(

@@ -216,7 +216,7 @@ export {
   withoutMaskingVariables,
 } from "./task/env/inline-secrets.ts";
 export { hasSecretName, isSecret, tokensIn } from "./task/env/is-secret.ts";
-export { isKeyPath } from "./task/inputs/key-files.ts";
+export { isKeyPath, LAB_BACKUP_MANIFEST } from "./task/inputs/key-files.ts";
 export { layOutPicked, pickedProject } from "./task/inputs/picked.ts";
 export type { PickedEntry, PickedSelection } from "./task/inputs/picked-folder.ts";
 export { createExclusionMatcher, folderOfFiles, selectFiles } from "./task/inputs/picked-folder.ts";

@@ -32,7 +32,7 @@ export interface ProjectFileSystem {
   peek(folder: string, limit: number): Promise<FolderListing>;
   /** Returns an entry's metadata without following symlinks. */
   stat(path: string): Promise<FileInfo>;
-  /** Reads a small file, or returns undefined if there is none. A known `size` saves a system call. */
+  /** Reads a small file, or the first `size` bytes of any. Returns undefined if there is none. */
   read(path: string, size?: number): Promise<Uint8Array | undefined>;
   /** Prepares a file for upload under the path `as`. `isInCommand` is true if the task's command names it. */
   open(path: string, as: string, info: FileInfo, isInCommand: boolean): Promise<SourceFile>;

@@ -29,6 +29,14 @@ const PEM_NAME = /\.(pem|key|priv|private|rsa|p8|pk8|asc|crt|cer)$/i;
 const POSSIBLE_KEY_FILE_NAME = /\.(json|txt|bak|old)$|^\.?[^.]+$|^id_/i;
 const PRIVATE_KEY = /^-----BEGIN [A-Z0-9 ]*PRIVATE KEY( BLOCK)?-----/m;
 
+/** The first entry of a lab's backup. A tar archive begins with the name of its first entry. */
+export const LAB_BACKUP_MANIFEST = "dekuper-lab-backup.json";
+export const BACKUP_SIGNATURE = `./${LAB_BACKUP_MANIFEST}\0`;
+const TAR_RECORD_BYTES = 10_240;
+
+/** Returns true if a file has the size of a tar archive, so that few files are checked for `BACKUP_SIGNATURE`. */
+export const mayBeBackup = (size: number): boolean => size > 0 && size % TAR_RECORD_BYTES === 0;
+
 /** Returns true if a path is a well-known location of credentials, or is inside one. */
 export function isKeyPath(path: string, isFolder: boolean): boolean {
   const names = path.toLowerCase().split(/[\\/]/);

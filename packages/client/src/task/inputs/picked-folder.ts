@@ -204,8 +204,10 @@ function pickedFileSystem(root: PickedFolder): ProjectFileSystem & { blob(path: 
         isSymbolicLink: () => false,
       };
     },
-    read: async (path) =>
-      (await isFile(path)) ? new Uint8Array(await (await blob(path)).arrayBuffer()) : undefined,
+    read: async (path, size) =>
+      (await isFile(path))
+        ? new Uint8Array(await (await blob(path)).slice(0, size).arrayBuffer())
+        : undefined,
     open: async (path, as) => blobFile(as, await blob(path)),
   };
 }

@@ -12,7 +12,7 @@ import { baseNameOf, below } from "../../base/paths.ts";
 import { METADATA_FOLDER } from "../../data/sink.ts";
 import { type FileInfo, folderContains, type ProjectFileSystem, relativePosixPath } from "./file-system.ts";
 import type { FolderRules } from "./ignore-rules.ts";
-import { holdsKey, isKeyPath, mayHoldKey } from "./key-files.ts";
+import { BACKUP_SIGNATURE, holdsKey, isKeyPath, mayBeBackup, mayHoldKey } from "./key-files.ts";
 import type { InputEntry } from "./layout.ts";
 import { isLfsPointer, mayBeLfsPointer } from "./lfs.ts";
 
@@ -231,13 +231,17 @@ class InputWalker {
     const base = kind === "pattern" ? this.context.project : root;
     const path = isKeyPath(base, true) ? relative(base, absolute) : absolute;
     if (isKeyPath(path, info.isDirectory())) return true;
+    if (info.isFile() && mayBeBackup(info.size)) {
+      const start = await this.readText(absolute, { size: BACKUP_SIGNATURE.length });
+      if (start === BACKUP_SIGNATURE) return true;
+    }
     const names = [linkName ?? [], basename(absolute)].flat().filter((name) => mayHoldKey(name, info.size));
     if (!info.isFile() || names.length === 0) return false;
     const text = await this.readText(absolute, info);
     return names.some((name) => holdsKey(name, text));
   }
 
-  private async readText(absolute: string, { size }: FileInfo): Promise<string> {
+  private async readText(absolute: string, { size }: Pick<FileInfo, "size">): Promise<string> {
     const bytes = await this.fs
       .read(absolute, size)
       .catch((cause: unknown) => Promise.reject(unreadableError(absolute, cause)));

@@ -1,0 +1,21 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { newHome, Project, pathsOf } from "../../../packages/client/test/project-folder.ts";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
+import { pack, unpack } from "../../src/founder/archive.ts";
+
+describe("a lab's backup", () => {
+  newHome();
+
+  it("is not uploaded with a project, whatever its name, and can be restored", async ({ signal }) => {
+    const project = new Project({ "data.tar": "x".repeat(10_240) });
+    const file = join(project.folder, "monday.bin");
+    const lab = scratchFolder({ "a-key": "secret", "images/layer": "x".repeat(100_000) });
+    await pack(lab, file, { createdAt: 1 }, signal);
+    const found = await project.read(["."]);
+    assert.deepEqual(pathsOf(found), ["data.tar"]);
+    assert.ok(found.leftOut.includes("monday.bin"));
+    assert.equal((await unpack(file, scratchFolder(), signal)).createdAt, 1);
+  });
+});
