@@ -46,9 +46,13 @@ export function describeDrain(at: number | undefined, canMove = false): string {
   if (at === undefined) return "The provider has called off its maintenance. The run continues.";
   const time = new Date(at * 1000).toISOString().slice(0, 16).replace("T", " ");
   if (canMove)
-    return `The provider drains its machines at ${time} UTC. The run moves before then if another provider is free, and at once if it has a checkpoint. Otherwise it saves its work and stops.`;
+    return `The provider drains its machines at ${time} UTC. The run moves before then if another provider is free, and at once if it has a checkpoint. Otherwise it saves its work and waits.`;
   return `The provider drains its machines at ${time} UTC. If the run has not ended by then, it saves its work and stops.`;
 }
+
+/** Announces that a drain has ended a lease of a run that can move. */
+export const DRAINED_MESSAGE =
+  "The provider has drained its machines. The run saves its work and stops paying, and resumes when this provider or another is free.";
 
 /** Announces a preemption while the commands are saving. */
 export const describePreemption = (canMove: boolean): string =>

@@ -10,7 +10,7 @@ import { KEPT_SECONDS } from "@dekuper/protocol";
 import { backoff } from "../base/polling.ts";
 import { searchBackoff } from "../lease/order/capacity-watch.ts";
 import { type ObservedSite, planSites, type SiteChange } from "../lease/watch/plan-sites.ts";
-import { isPreemption } from "../model/ends.ts";
+import { isTakenBack } from "../model/ends.ts";
 import { leaseAt, leaseKey } from "../model/run.ts";
 import type { StoredError } from "../model/stored-error.ts";
 import { hasRemoteController } from "./managed/control.ts";
@@ -221,9 +221,9 @@ function shouldRetry(
       );
     case "replace":
     case "move": {
-      // A preempted run has its extra days only to wait for room, not for money or for a provider that it can afford.
+      // A drained or preempted run has its extra days only to wait for room, not for money or for a provider that it can afford.
       const { kind, until = 0 } = unassignedSitesOf(record)[step.site] ?? {};
-      const isOvertime = isPreemption(kind) && now > until - KEPT_SECONDS;
+      const isOvertime = isTakenBack(kind) && now > until - KEPT_SECONDS;
       if (isOvertime && (code === "INSUFFICIENT_FUNDS" || details.isForNow === false)) return false;
       return retryable || isMarkets || code === "INSUFFICIENT_FUNDS";
     }

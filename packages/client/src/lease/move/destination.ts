@@ -2,7 +2,7 @@ import { costOf, DekuperError, isDekuperError, type RunStatus, taskIdOf } from "
 import type { Address } from "viem";
 import { withRestoreFeatures } from "../../data/restore.ts";
 import { openTrees } from "../../data/saved-tree.ts";
-import { kindOfReason } from "../../model/ends.ts";
+import { isTakenBack, kindOfReason } from "../../model/ends.ts";
 import { taskKeyOf } from "../../model/keys.ts";
 import { withStorageFor } from "../../model/sizing.ts";
 import { encryptSpecForOrder, fitToProviders, type PreparedTask } from "../../task/task.ts";
@@ -28,9 +28,9 @@ export async function prepareDestination(
   freeFunds: (prepayment: bigint) => Promise<void>,
 ): Promise<PrepareNodeOptions & { readonly task: PreparedTask }> {
   const { market, links, key, otherKeys, run, to, outcomes, onProgress, onSearched, signal } = options;
-  // A provider that has preempted the run is a candidate again once it has room. After a failed move, it is the last resort.
+  // A provider that has taken its machines back is a candidate once it sells again. After a failed move, it is the last resort.
   const end = result === undefined ? undefined : kindOfReason(ended);
-  const mayStay = end === "preempted" || end === "moved";
+  const mayStay = isTakenBack(end) || end === "moved";
   const without = mayStay ? partners : [...partners, currentLeaseOf(options).node];
   if (to !== undefined && without.includes(to))
     throw new DekuperError("USAGE", "The run is at that provider already.");
@@ -85,5 +85,6 @@ export async function prepareDestination(
       declined.unshift({ node, provider, words: failureReasonOf(error).replace(/\.$/, ""), isForNow: true });
     }
   }
-  throw noSuccessorError(run, declined, "The run stays where it is.");
+  const outcome = mayStay ? "The run can continue when a provider is free." : "The run stays where it is.";
+  throw noSuccessorError(run, declined, outcome);
 }

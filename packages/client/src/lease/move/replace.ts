@@ -31,8 +31,8 @@ export interface ReplaceOptions extends SuccessorOptions {
   readonly checkpoints?: Checkpoints | undefined;
   /** The sink into which `watchRun` copied the output. Without it, the new provider begins without the run's files. */
   readonly output?: Pick<ResultSink, "copy"> | undefined;
-  /** @internal True if the old provider preempted the run, and so has not failed. */
-  readonly wasPreempted?: boolean | undefined;
+  /** @internal True if the old provider drained or preempted the run, and so has not failed. */
+  readonly wasTakenBack?: boolean | undefined;
 }
 
 /**
@@ -56,7 +56,7 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   const { spec, limits, without, members, isBlameless } = await planSuccessor(options, saved?.checkpointAt);
   // The old provider can be a candidate too. It may have lost only one machine, and still have capacity for fewer workers. And
   // if it delivered a result, it was merely partitioned from the other providers.
-  const mayStay = spec.minWorkers !== undefined || isBlameless || options.wasPreempted;
+  const mayStay = spec.minWorkers !== undefined || isBlameless || options.wasTakenBack;
   const restore = await chooseRestoreData(task, saved);
   const hasFiles = restore !== undefined && ranksOfSite(spec, site).some((rank) => restore.outputs[rank]);
   /** `refusal` is the error from a first attempt, in which no provider accepted the run with its files. */

@@ -10,6 +10,7 @@ import { Alarm } from "../../base/clock.ts";
 import { restoresFiles } from "../../data/restore.ts";
 import type { Duty, DutyType } from "../../model/conditions.ts";
 import {
+  DRAINED_MESSAGE,
   describeDrain,
   describeEnd,
   describePreemption,
@@ -277,7 +278,9 @@ export class LeaseWatch {
     const isRestarted = status.attempt > Math.max(1, last?.attempt ?? 1);
     if (last !== undefined && isRestarted)
       await this.#notify("restarted", describeRestart(lease, last, status));
-    if (status.drainAt !== last?.drainAt && status.phase !== "over")
+    if (options.canMove && kindOfReason(status.ended) === "drained") {
+      if (last?.ended === undefined) await this.#notify("draining", DRAINED_MESSAGE);
+    } else if (status.drainAt !== last?.drainAt && status.phase !== "over")
       await this.#notify("draining", describeDrain(status.drainAt, options.canMove));
     if (kindOfReason(status.ended) === "preempted" && last?.ended === undefined)
       await this.#notify("preempted", describePreemption(options.canMove));

@@ -7,7 +7,7 @@ import { isLocalDiskFull } from "../../data/sink.ts";
 import { conflictWarningsAfterRun } from "../../data/volumes/warnings.ts";
 import type { RunEvent } from "../../lease/watch/watch-options.ts";
 import { describeEnd, describeStop } from "../../model/end-messages.ts";
-import { END_RULES, endKindOf, endRuleOf, isPreemption, kindOfReason } from "../../model/ends.ts";
+import { END_RULES, endKindOf, endRuleOf, isTakenBack, kindOfReason } from "../../model/ends.ts";
 import { type KnownRun, leaseKey } from "../../model/run.ts";
 import { briefRestartOf, savedProgressOf } from "../../model/steps.ts";
 import type { Delivery } from "../host.ts";
@@ -97,7 +97,7 @@ function endOf(record: RunRecord, over: RunOverEvent | undefined, at: number): R
   const lease = run.leases[site];
   const { error } = (lease && record.retries[`replace ${leaseKey(lease)}`]) ?? {};
   const kind = (isCut && unassigned?.kind) || endKindOf(status);
-  const cause = kind === "drained" || isPreemption(kind) ? `${describeStop(status?.ended)} ` : "";
+  const cause = isTakenBack(kind) ? `${describeStop(status?.ended)} ` : "";
   return {
     kind,
     words: (isCut && error && cause + error.message) || (over?.words ?? describeEnd(status)),

@@ -6,7 +6,7 @@ import { moveRun } from "../../lease/move/move.ts";
 import { replaceRun } from "../../lease/move/replace.ts";
 import { recordedInputs } from "../../lease/order/order.ts";
 import { formatPathList } from "../../lease/resume/resume-task.ts";
-import { type EndKind, isPreemption } from "../../model/ends.ts";
+import { type EndKind, isTakenBack } from "../../model/ends.ts";
 import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import { leaseAt, leaseKey, type OrderedLease, type Run } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
@@ -42,8 +42,8 @@ export async function unassignSites(
     const endedAt = Math.min(now, order?.leases[lease.index]?.endedAt ?? now);
     const startedAt = run.rerun?.taskId === lease.taskId ? run.rerun.at : (order?.orderedAt ?? now);
     const left = (order ? allowedSecondsOf(run, lease, order) : lease.duration) - (endedAt - startedAt);
-    // An owner's job may take days, so a preempted run also waits for as long as its provider keeps the snapshot.
-    const extra = isPreemption(kind) ? KEPT_SECONDS : 0;
+    // An owner's job may take days, so the run also waits for as long as its provider keeps the snapshot.
+    const extra = isTakenBack(kind) ? KEPT_SECONDS : 0;
     const until = (isNews ? now : endedAt) + Math.max(MIN_SEARCH_SECONDS, left) + extra;
     return [leaseKey(lease), { kind, until }] as const;
   });
@@ -106,7 +106,7 @@ export async function replaceLostProvider(
   const isOwn = (rank = 0) => run.leases.length === 1 || ranksOfSite(run.spec, site).includes(rank);
   const hasFiles =
     files.some(({ origin }) => isOwn(origin?.rank)) || task.restore?.outputs.some(Boolean) === true;
-  const wasPreempted = isPreemption(record.vacancies[leaseKey(leaseAt(run, site))]?.kind);
+  const wasTakenBack = isTakenBack(record.vacancies[leaseKey(leaseAt(run, site))]?.kind);
   if (isFirstTry) {
     const hasCheckpoint = hasOwnCheckpoint || task.restore?.checkpoints.flat().some(Boolean);
     // Whether the files can be restored depends on the next provider.
@@ -117,7 +117,7 @@ export async function replaceLostProvider(
         : " from the beginning";
     emitMessage(
       context,
-      wasPreempted
+      wasTakenBack
         ? `The run continues${from} when a provider is free.`
         : `${run.leases[site]?.provider} is lost. The run continues${from} at another provider.`,
     );
@@ -125,7 +125,7 @@ export async function replaceLostProvider(
       emitMessage(context, `Left out, because they were changed on this machine: ${formatPathList(edited)}.`);
   }
   const options = orderOptionsFor(context, "replace", task, () => requireNoNewerRun(context));
-  const replaced = await replaceRun({ ...options, run, site, checkpoints, output, wasPreempted });
+  const replaced = await replaceRun({ ...options, run, site, checkpoints, output, wasTakenBack });
   await context.update((now) => ({ ...now, pending: undefined }));
   const lease = leaseAt(replaced, site);
   if (hasFiles) emitMessage(context, describeRestoredFiles(lease));

@@ -143,6 +143,18 @@ async function outlivePreemption(stage: Stage): Promise<void> {
 }
 outlivePreemption.task = { interruptible: true, budget: "5" };
 
+async function returnAfterDrain(stage: Stage): Promise<void> {
+  await stage.submit();
+  await stage.wait(30);
+  for (const provider of stage.providers) provider.drainAt = 0;
+  await stage.wait(1_800);
+  stage.providers[0].drainAt = undefined;
+  await stage.wait(120);
+  requireContinued(stage, stage.providers[0]);
+  for (const provider of stage.providers) provider.drainAt = undefined;
+}
+returnAfterDrain.task = {};
+
 async function losePodAfterBlock(stage: Stage): Promise<void> {
   stage.setMarket("busy");
   const controller = await stage.submit();
@@ -171,4 +183,5 @@ export const SCRIPTS: readonly Script[] = [
   takeOverResumedRun,
   outlivePreemption,
   losePodAfterBlock,
+  returnAfterDrain,
 ];
