@@ -3,7 +3,7 @@ import {
   ADVISED_ORDERS,
   addFundsHint,
   chainName,
-  chainNameAndId,
+  chainOfMarket,
   explorerUrl,
   formatCoinNeeded,
   sendCoinWords,
@@ -52,7 +52,7 @@ export const show: Handler = async (context, [text = ""]) => {
       const amount = (value: bigint) => formatAmount(value, token);
       printFields(out, [
         ["account", out.bold(address)],
-        ["network", `${network.name} on ${chainNameAndId(network)}`],
+        ["network", `${network.name} on ${chainOfMarket(network)}`],
         ["balance", `${out.bold(amount(account.free))} free, ${amount(account.prepaid)} prepaid for runs`],
         [
           "lasts",
@@ -71,7 +71,7 @@ export const show: Handler = async (context, [text = ""]) => {
       const hasMoney = account.free + account.tokens > 0n;
       if (network.lab !== undefined && (isShort || !hasMoney)) {
         out.line();
-        if (!hasMoney) out.paragraph(addFundsHint(network, "AMOUNT"));
+        if (!hasMoney) out.paragraph(addFundsHint(network, "AMOUNT", account.coin === 0n));
         if (isShort) out.paragraph(sendCoinWords(advised, address, network));
         return;
       }

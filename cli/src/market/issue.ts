@@ -4,9 +4,12 @@ import { lacksCoin } from "@dekuper/protocol/internal";
 import { type Address, parseEther } from "viem";
 import { readAddress } from "../arguments.ts";
 import type { CommandContext } from "../context.ts";
+import { shellQuote } from "../invocation.ts";
 import { labHandlerLoader } from "../lab.ts";
 import { formatAmount, formatCoin } from "../output/format.ts";
 import type { CommandResult, Handler } from "../run.ts";
+
+const NUMBER = /^\d+(\.\d{1,18})?$/;
 
 export interface IssueOptions {
   readonly coin: string;
@@ -27,11 +30,15 @@ interface Gift extends IssueOptions {
 /** `dekuper market issue AMOUNT NAME|ADDRESS`: issues credits straight into an account's balance. Requires the founder's key. */
 export const issue: Handler<IssueOptions> = async (context, args, options) => {
   const [amount = "", subject = ""] = args;
-  if (!/^\d+(\.\d{1,18})?$/.test(options.coin))
+  if (!NUMBER.test(options.coin))
     throw new DekuperError(
       "USAGE",
       `--coin: got ${JSON.stringify(options.coin)}, expected an amount such as 0.01.`,
     );
+  if (NUMBER.test(subject) && /^([a-z]|0x)/i.test(amount))
+    throw new DekuperError("USAGE", "The amount comes first.", {
+      hint: `Run \`dekuper market issue ${subject} ${shellQuote(amount)}\`.`,
+    });
   if (await usesLabKey(context, subject))
     return (await labHandlerLoader("membership/commands/issue", "issue")())(context, args, options as never);
   const to = readAddress(subject, "address");

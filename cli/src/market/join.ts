@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { createMarket, type Market, type MarketFacts } from "@dekuper/client/internal";
 import { DekuperError, LOCAL_CHAIN_IDS, type Network, ownRpcUrls } from "@dekuper/protocol";
-import { chainNameAndId, decodeText, explorerUrl } from "@dekuper/protocol/internal";
+import { chainOfMarket, decodeText, explorerUrl } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../context.ts";
 import { stateFolder } from "../folders.ts";
 import { openSpendingKey } from "../keys.ts";
@@ -190,7 +190,7 @@ export function printMarket(out: Terminal, network: Network, facts: MarketFacts)
   const { providers, endorsers = [], deployment } = network;
   const unlisted = endorsers.length > 0 ? "endorsed nodes, and those that you trust" : "anybody";
   printFields(out, [
-    ["market", `${out.bold(network.name)} on ${chainNameAndId(network)}`],
+    ["market", `${out.bold(network.name)} on ${chainOfMarket(network)}`],
     ["pays in", `${token.symbol}, the token ${token.address}`],
     ["issued by", issuer],
     ["fee", feeBps === 0 ? "none" : `${feeBps / 100} %, to ${feeRecipient}`],

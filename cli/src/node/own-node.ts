@@ -12,7 +12,7 @@ import type { Address } from "viem";
 import { parseDocument } from "yaml";
 import type { CommandContext } from "../context.ts";
 import { shellQuote } from "../invocation.ts";
-import { isWorkstationConfig, RESTART_WORKSTATION } from "./workstation.ts";
+import { isWorkstationConfig, joinedWithoutGpus, RESTART_WORKSTATION } from "./workstation.ts";
 
 export const DEFAULT_CONFIG_PATH = "dekuper-node/node.yaml";
 /** The settings that locate the node's state, key, daemon and RPCs. An error in one of them cannot be ignored. */
@@ -69,7 +69,12 @@ export async function loadOwnNode(context: CommandContext, path: string): Promis
     status: async () => {
       const status = (await tryFetchJson(statusUrlOf(config))) as Partial<NodeStatus> | undefined;
       // Check the address, because another node may be listening on this port. A 0.1.0 daemon omits `problems`.
-      return status?.node === address ? ({ problems: [], ...status } as NodeStatus) : undefined;
+      if (status?.node !== address) return undefined;
+      const gpuWarnings =
+        isWorkstation && joinedWithoutGpus(context.env)
+          ? status.gpuWarnings?.filter(({ words }) => !words.startsWith("GPUs have a price"))
+          : undefined;
+      return { problems: [], ...status, ...(gpuWarnings && { gpuWarnings }) } as NodeStatus;
     },
     market: async () => {
       if (context.options.network !== undefined) return context.readMarket();

@@ -1,7 +1,7 @@
 /** Lets the `dekuper node` commands find the node that `dekuper node join` set up on this machine, without any flag. */
 import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, tryParseJson } from "@dekuper/protocol";
 import type { CommandDefinition, Handler } from "../run.ts";
 
 export const WORKSTATION_UNIT = "dekuper-node";
@@ -32,6 +32,16 @@ export function workstationFiles(env: NodeJS.ProcessEnv): WorkstationFiles {
 export function isWorkstationConfig(path: string, env: NodeJS.ProcessEnv): boolean {
   const { config, record } = workstationFiles(env);
   return resolve(path) === config && existsSync(record);
+}
+
+/** Tells whether the workstation had no card when it joined. It keeps a GPU price for one that is added later. */
+export function joinedWithoutGpus(env: NodeJS.ProcessEnv): boolean {
+  const { record } = workstationFiles(env);
+  if (!isReadable(record)) return false;
+  const found = tryParseJson(readFileSync(record, "utf8")) as
+    | { kubeconfig?: string; expects?: { gpus?: boolean } }
+    | undefined;
+  return found?.expects?.gpus === false && found.kubeconfig === undefined;
 }
 
 export const needsSudo = (command: string): DekuperError =>

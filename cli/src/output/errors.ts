@@ -88,7 +88,9 @@ export function printError(out: Terminal, error: DekuperError, debug: boolean): 
         out.streams.stderr.write(`${index === 0 ? label : INDENT}${line}\n`);
     };
     say(`${out.paintNote(["red", "bold"], "error:")} `, error.message);
-    const values = Object.entries(error.details).filter(
+    // The message says in words what an invitation's `reason` tells programs.
+    const details = error.code === "INVITATION_INVALID" ? {} : error.details;
+    const values = Object.entries(details).filter(
       ([, value]) => shouldPrintDetail(value) && !error.message.includes(String(value)),
     );
     const width = Math.max(0, ...values.map(([key]) => key.length));

@@ -151,6 +151,16 @@ async function askForRegistry(context: CommandContext, { files, network }: JoinP
   if (context.isAttended) await askText(context.out, "Press Enter when it is there.", context.signal);
 }
 
+/** Every node lacks its endorsement for a moment after it has registered. */
+export function describeSelfTest(
+  problem: { readonly reason: string; readonly words: string } | undefined,
+  warnings: NodeStatus["gpuWarnings"],
+): string | undefined {
+  return problem?.reason === "not-endorsed"
+    ? "waiting for the lab to admit the node"
+    : (problem ?? warnings?.[0])?.words;
+}
+
 /** Waits until the daemon has tested its cluster, registered, and been endorsed. */
 async function untilSelling(
   { env, progress, signal }: CommandContext,
@@ -163,7 +173,11 @@ async function untilSelling(
     const status = (await tryFetchJson(statusUrlOf(config))) as NodeStatus | undefined;
     const problems = status?.problems.filter(({ reason }) => reason !== "draining") ?? [];
     const problem = problems.find(({ reason }) => FINAL_PROBLEMS.includes(reason)) ?? problems[0];
-    progress.step("running the self-test", (problem ?? status?.gpuWarnings?.[0])?.words, { mayBeLong: true });
+    progress.step(
+      "running the self-test",
+      describeSelfTest(problem, record.expects.gpus ? status?.gpuWarnings : []),
+      { mayBeLong: true },
+    );
     const reason = problem?.reason ?? (status === undefined ? last.reason : "none");
     if (reason !== last.reason) last = { reason, since: performance.now() };
     const waitedMs = performance.now() - last.since;

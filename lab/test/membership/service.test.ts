@@ -80,6 +80,7 @@ test("a lab on an existing chain", async (t) => {
       ["invite --list --node", /cannot be combined/],
       ["invite --revoke ada", /market remove ada/],
       ["issue 1 bob", /has not joined/],
+      ["issue ada 50", /market issue 50 ada/],
       ["remove eve", /no member or node called "eve"/],
     ] as const)
       await fails(founder, `market ${command}`, words);
@@ -205,6 +206,15 @@ test("a lab on an existing chain", async (t) => {
     assert.match(await outputHere(founder, "market", "members"), /Refills have stopped.* Send [\d.]+ ETH to/);
     await chain.control.setBalance({ address: chain.deployer.address, value: parseEther("1") });
     assert.equal(await freeOf(await joinAs(user, invitation)), 1_000_000n);
+  });
+
+  await t.test("tells the founder how to become a member, who can still manage the lab", async () => {
+    assert.match(await outputHere(founder, "account"), /invite yourself.*market invite --name/);
+    await fails(founder, `market join ${await invite("--node")}`, /not for a member\.\nhint/);
+    const own = await joinAs(founder, await invite("--name", "me", "--credits", "1"));
+    await outputHere(founder, "market", "issue", "1", "me");
+    const { free, coin } = await market.funds(own);
+    assert.deepEqual([await statusOf(own), free, coin > 0n], ["active", 2_000_000n, true]);
   });
 
   await t.test("lists everybody within 80 columns", async () => {

@@ -15,14 +15,18 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { loadConfig, readDrain } from "@dekuper/node";
 import type { Network } from "@dekuper/protocol";
+import type { CommandContext } from "../../../cli/src/context.ts";
+import { loadOwnNode } from "../../../cli/src/node/own-node.ts";
 import { workstationFiles } from "../../../cli/src/node/workstation.ts";
 import { freePort } from "../../../devnet/market/src/processes.ts";
+import { checkGpuPrice } from "../../../oracle/src/monitoring/doctor/cluster-facts.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { outputHere, runHere } from "../../../test/kit/in-process.ts";
 import { unless } from "../../../test/lib/needs.ts";
 import { dekuperCommand } from "../../src/service/service.ts";
 import { gainOfRestart, registryOf } from "../../src/workstation/cluster.ts";
 import { previewConfig, updatePrograms, writeConfig } from "../../src/workstation/config.ts";
+import { describeSelfTest } from "../../src/workstation/join.ts";
 import {
   checkCapacity,
   checkFolder,
@@ -180,8 +184,22 @@ describe("the command on a workstation", () => {
     assert.match((await runHere(["node", "start"], here)).stderr, /systemctl restart dekuper-node/);
     assert.match(
       (await runHere(["node", "drain", "--config", "other.yaml"], here)).stderr,
-      /other\.yaml cannot be read/,
+      /other\.yaml cannot be read: there is no such file.*\n.*workstation/,
     );
+  });
+
+  it("warns of missing GPUs only if the machine had some", async (t) => {
+    const { files, env } = await aWorkstation();
+    const node = await loadOwnNode({ env } as unknown as CommandContext, files.config);
+    const gpuWarnings = [{ words: checkGpuPrice(false, node.config.rates)?.detail }, { words: "too hot" }];
+    t.mock.method(globalThis, "fetch", async () => Response.json({ node: node.address, gpuWarnings }));
+    assert.deepEqual((await node.status())?.gpuWarnings, gpuWarnings);
+    writeRecord(files, { ...RECORD, expects: { gpus: false, internet: true } });
+    assert.deepEqual((await node.status())?.gpuWarnings, [{ words: "too hot" }]);
+  });
+
+  it("shows a pending endorsement as a wait", () => {
+    assert.match(describeSelfTest({ reason: "not-endorsed", words: "refused" }, []) ?? "", /^waiting/);
   });
 
   it("tells another account to use sudo", { skip: unless("root") }, async (t) => {

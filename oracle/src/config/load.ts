@@ -26,6 +26,11 @@ export function loadConfig(path: string, env: NodeJS.ProcessEnv = process.env, t
       customTags: (usual) => [ADDRESS_YAML_TAG, ...usual],
     });
   } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code === "ENOENT")
+      throw new DekuperError("CONFIG_INVALID", `${path} cannot be read: there is no such file.`, {
+        cause,
+        hint: "Run this on the node's own machine, such as a lab's workstation. Or name the node's YAML file with --config, or make one with `dekuper node init`.",
+      });
     throw new DekuperError(
       "CONFIG_INVALID",
       `${path} cannot be read: ${(cause as Error).message.split("\n")[0]}.`,

@@ -24,6 +24,7 @@ export {
   addFundsHint,
   chainName,
   chainNameAndId,
+  chainOfMarket,
   coinSymbol,
   explorerUrl,
   formatCoin,

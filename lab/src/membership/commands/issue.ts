@@ -20,6 +20,10 @@ export const issue: Handler<IssueOptions> = async (context, [amount = "", subjec
     throw new DekuperError("NOT_ALLOWED", `${entry.name} is no longer in the lab.`, {
       hint: `Invite the ${entry.kind} again, or give its address: ${to}.`,
     });
+  if (entry === undefined && Number(amount) > 0)
+    context.out.warn(
+      `${to} is not a member. To run, even the founder joins by invitation: \`dekuper market invite --name NAME\`.`,
+    );
   return giveCredits(context, {
     market,
     founder: lab.key.account.address,

@@ -1,4 +1,12 @@
-import { costOf, DekuperError, FEATURES, formatAmount, lowestRateOf, type Network } from "@dekuper/protocol";
+import {
+  costOf,
+  DekuperError,
+  FEATURES,
+  formatAmount,
+  formatCost,
+  lowestRateOf,
+  type Network,
+} from "@dekuper/protocol";
 import { addFundsHint } from "@dekuper/protocol/internal";
 import { formatUnits } from "viem";
 import type { TokenInfo } from "../chain/account.ts";
@@ -113,13 +121,14 @@ export async function proposeOrder(
   const proposal = { ...found, ...money, task: sized, stopped, trials, isWaiting };
   if (found.offers.length === 0) return { ...proposal, problem: noProviderError(task, found.declined) };
   const prepaid = costOf(totalRateOf(found.offers.slice(0, found.hires)), task.order.prepaid);
+  const atMost = costOf(ratePerHour, task.order.duration);
   return {
     ...proposal,
-    price: { ratePerHour, atMost: costOf(ratePerHour, task.order.duration) },
+    price: { ratePerHour, atMost },
     gpu: gpusOfOffers(candidates),
     problem:
       prepaid > money.account.free
-        ? insufficientFundsError(prepaid, money, access.market.network)
+        ? insufficientFundsError(prepaid, atMost, money, access.market.network)
         : undefined,
   };
 }
@@ -244,17 +253,22 @@ async function busyOffers(
   return { freed: freed.map(({ found }) => found), others: others.map(({ found }) => found) };
 }
 
-function insufficientFundsError(
+export function insufficientFundsError(
   needs: bigint,
+  atMost: bigint,
   { account: { free }, token }: Pick<Proposal, "account" | "token">,
   network: Network,
 ): DekuperError {
+  // A member should have to ask the founder only once.
+  const amount = network.lab
+    ? formatCost((atMost > needs ? atMost : needs) - free, token).replaceAll(/,| .*/g, "")
+    : formatUnits(needs - free, token.decimals);
   return new DekuperError(
     "INSUFFICIENT_FUNDS",
     `The run needs ${formatAmount(needs, token)} in advance; your balance is ${formatAmount(free, token)}.`,
     {
       details: { needs, free },
-      hint: addFundsHint(network, formatUnits(needs - free, token.decimals)),
+      hint: addFundsHint(network, amount, free === 0n),
     },
   );
 }

@@ -22,6 +22,12 @@ export function chainNameAndId(network: NamedChain): string {
   return network.chain === undefined ? id : `${network.chain.name} (${id})`;
 }
 
+/** Names a market's chain without repeating the market's name, which a lab's own chain shares. */
+export const chainOfMarket = (network: NamedChain & Pick<Network, "name">): string =>
+  network.lab && network.chain?.name === network.name
+    ? `chain ${network.deployment.chainId}`
+    : chainNameAndId(network);
+
 /**
  * Returns the native coin's symbol. It defaults to ETH only on development chains, because on others ETH may be an
  * ordinary token.
@@ -65,10 +71,12 @@ export function sendCoinWords(wei: bigint, to: Address, network: NamedChain): st
 }
 
 /** Says how to add `amount`, a number of tokens, to a balance. A lab's members have no tokens to deposit. */
-export function addFundsHint({ lab }: Pick<Network, "lab">, amount: string): string {
-  return lab === undefined
-    ? `\`dekuper account deposit ${amount}\` adds what is missing.`
-    : `Ask the lab's founder for credits: \`dekuper market issue ${amount} NAME\` adds them.`;
+export function addFundsHint({ lab }: Pick<Network, "lab">, amount: string, mayBeNew = false): string {
+  if (lab === undefined) return `\`dekuper account deposit ${amount}\` adds what is missing.`;
+  const hint = `Ask the lab's founder for credits: \`dekuper market issue ${amount} NAME\` adds them.`;
+  return mayBeNew
+    ? `${hint} If you are the founder, invite yourself and join: \`dekuper market invite --name NAME --credits 100\`.`
+    : hint;
 }
 
 /** An account's native coin balance and the amount that it needs, both in wei. */

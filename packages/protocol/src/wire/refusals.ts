@@ -3,6 +3,8 @@ import { formatAmount, formatMiB } from "../base/units.ts";
 import { TOKEN_DECIMALS } from "../chain/money.ts";
 import type { Refusal } from "./run-status.ts";
 
+const gpuCount = (count: string): string => (count === "1" ? "1 GPU" : `${count} GPUs`);
+
 /** Nodes send amounts in base units. */
 const inTokens = (amount: string, symbol: string): string =>
   /^\d+$/.test(amount) ? formatAmount(BigInt(amount), { symbol, decimals: TOKEN_DECIMALS }).trim() : amount;
@@ -16,10 +18,10 @@ const refusalMessages = (needs: string, has: string, symbol: string) =>
     // The node cannot meet the task's requirements
     isolation: `needs ${needs} isolation, the node has ${has}`,
     "gpu-model": `needs ${needs} GPUs, the node has ${has}`,
-    gpus: `needs ${needs} GPUs, its largest machine has ${has}`,
+    gpus: `needs ${gpuCount(needs)}, its largest machine has ${has}`,
     cuda: `needs CUDA ${needs}, the node names ${has}`,
     interconnect: `needs the interconnect ${needs}, the node has ${has}`,
-    "whole-machine": `needs ${needs} GPUs with RDMA, which the node sells only with all ${has} of a machine`,
+    "whole-machine": `needs ${gpuCount(needs)} with RDMA, which the node sells only with all ${has} of a machine`,
     vcpus: `needs ${needs} vCPUs, its largest machine has ${has}`,
     memory: tooLargeMessage("memory", needs, has),
     storage: tooLargeMessage("storage", needs, has),

@@ -101,6 +101,7 @@ describe("what fits on a node", () => {
       refusalWords(misfit({ gpus: 8 }) ?? { reason: "" }),
       "needs 8 GPUs, its largest machine has 4",
     );
+    assert.match(refusalWords({ reason: "gpus", needs: "1", has: "0" }), /^needs 1 GPU,/);
   });
 });
 

@@ -8,6 +8,7 @@ import type { PreparedTask } from "../../task/task.ts";
 /** The reason given for skipping a node that the network file does not list. */
 export const UNLISTED_NODE_REASON = "is not among this market's providers";
 
+const NO_PROVIDER_MESSAGE = "There is no provider on the market now.";
 const OLD_NODE_HINT = msg`Only a newer provider can get private hf:// inputs without your token. ${SEND_TOKEN_HINT}`;
 const INTERRUPTIBLE_HINT = msg`If the task can resume from a checkpoint, accept preemption with ${option("interruptible", "`--interruptible`")}.`;
 
@@ -41,11 +42,17 @@ export function noProviderError(
       { details },
     );
   const isRestricted = (choice?.only ?? choice?.among ?? choice?.never ?? choice?.region) !== undefined;
+  if (declined.length === 0 && !isRestricted)
+    return new DekuperError("NO_NODE_FITS", NO_PROVIDER_MESSAGE, {
+      details,
+      hint: "Try again when one has joined. In a lab, the founder invites a workstation with `dekuper market invite --node`.",
+      retryable: false,
+    });
   const message =
     isRestricted && declined.length > 0
       ? "No provider that you allow can run this task."
       : declined.length === 0
-        ? "There is no provider on the market now."
+        ? NO_PROVIDER_MESSAGE
         : declined.length === 1
           ? "The only provider on the market cannot run this task."
           : `None of the ${declined.length} providers can run this task.`;
@@ -55,7 +62,7 @@ export function noProviderError(
       : msg` or ${setting("duration")}, or raise ${setting("budget")}${rateCap === undefined ? "" : " or `rate`"}`;
   const hint =
     busy !== undefined
-      ? msg`${option("wait", "`dekuper run --wait FILE`")} starts it as soon as a provider is free.`
+      ? msg`${option("wait", "`--wait`")} starts it as soon as a provider is free.`
       : choice?.only !== undefined && declined.some(({ words }) => words === UNLISTED_NODE_REASON)
         ? "If the founder has added it since, run `dekuper market join` with the newest network file."
         : isRestricted
