@@ -52,7 +52,7 @@ it("what a command saves at home comes back in a private folder, and a resume fi
   const file = user.task("home", script, { setup: "echo tool > ~/installed" });
   assert.match(
     await user.start("run", file, "--yes", "--wait", "--to", "first").output(3),
-    /private\/home\/\.cache\/chat\/model/,
+    /^folder +first .*files? in private\//m,
   );
   await user.start("run", file, "--yes", "--wait", "--resume", "--to", "second").output(3);
   assert.deepEqual(

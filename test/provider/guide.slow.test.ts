@@ -289,7 +289,7 @@ describe("a provider who installs and operates a node by the manual", { timeout:
     await plan.ended;
     assert.match(plan.stdout() + plan.stderr(), /drained for maintenance/);
     await inPod("drain --by now");
-    // The only provider is drained, so the search for another would last as long as the run had left.
+    // The only provider is drained, so the search for another would last for days.
     await long.until(/looking for another provider/);
     const { leases } = await until("the lease's end", async () => {
       const shown = dekuper("show", "long", "--json");
