@@ -188,7 +188,7 @@ describe("dekuper run on a terminal, while a run of its name is running", () => 
     assert.deepEqual(await running(), [first]);
 
     const replaced = await type(file, [QUESTION, "r\r"]);
-    assert.match(replaced.seen, /^command +echo second$.*^note: Stopped run 0x.*^second$/ms);
+    assert.match(replaced.seen, /^command +echo second$.*^warning: Stopped run 0x.*^second$/ms);
     assert.deepEqual(await running(), []);
   });
 
