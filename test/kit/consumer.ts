@@ -150,8 +150,14 @@ export class Consumer implements AsyncDisposable {
   /** Waits for the first event that `holds`. Fails if the run ends before. */
   async until(run: Run, holds: (event: RunEvent) => boolean): Promise<RunEvent> {
     const { market, links, key } = this.session;
-    const signal = AbortSignal.timeout(600_000);
-    for await (const event of watchRun({ market, links, key, run, signal })) {
+    // A run that still writes its log is only slow, as on a busy machine. Its duration bounds the wait.
+    const stalled = new AbortController();
+    using timer = setTimeout(
+      () => stalled.abort(new Error("the run has been silent for ten minutes")),
+      600_000,
+    );
+    for await (const event of watchRun({ market, links, key, run, signal: stalled.signal })) {
+      if (event.kind === "log") timer.refresh();
       if (holds(event)) return event;
       if (event.kind === "over") throw new Error(`the run is over: ${event.words}`);
     }
