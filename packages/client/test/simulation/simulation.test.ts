@@ -43,7 +43,12 @@ describe("the supervisor in a simulation", () => {
 
   for (const [fault, { breaks }] of Object.entries(OLD_FAULTS))
     it(`breaks "${breaks}" when ${fault}`, async () => {
-      const report = await play({ first: 1, last: BATCH, fault });
+      let report = await play({ first: 1, last: BATCH, fault });
+      // A fault may break another promise in an earlier history, which must be sound without it.
+      while (report.violation && report.violation.invariant !== breaks && report.seed < BATCH) {
+        requireKept(await play({ first: report.seed, last: report.seed }));
+        report = await play({ first: report.seed + 1, last: BATCH, fault });
+      }
       assert.equal(report.violation?.invariant, breaks);
       assert.throws(() => requireKept(report), new RegExp(`SEEDS=${report.seed} `));
     });
