@@ -44,7 +44,7 @@ module.exports = {
     },
     { name: "no-unresolvable", severity: "error", from: {}, to: { couldNotResolve: true } },
     ...layers(`${client}/src`, "base model chain transport data task lease account run node".split(" ")),
-    ...layers(`${client}/src/task`, "env sources inputs command project".split(" ")),
+    ...layers(`${client}/src/task`, "env sources inputs command project dataset recipes".split(" ")),
     ...layers(`${client}/src/lease`, "upload order resume watch move".split(" ")),
     ...layers(
       "oracle/src",

@@ -17,6 +17,7 @@ import { type GeneratedFile, pathOf } from "./generators/generated-file.ts";
 import { installerSource } from "./generators/installer-source.ts";
 import { localBytecode } from "./generators/local-bytecode.ts";
 import { oracleConfigPage } from "./generators/oracle-config-page.ts";
+import { recipeSources } from "./generators/recipe-sources.ts";
 import { taskFilePage } from "./generators/task-file-page.ts";
 import { taskSchema } from "./generators/task-schema.ts";
 import { whatATaskFindsPage } from "./generators/what-a-task-finds-page.ts";
@@ -25,6 +26,7 @@ const ofContracts = [...abis, currentRevision, localBytecode];
 const files: readonly GeneratedFile[] = [
   ...ofContracts,
   installerSource,
+  recipeSources,
   errorsPage,
   cliPage,
   chartRights,

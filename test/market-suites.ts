@@ -102,6 +102,11 @@ export const marketSuites: readonly Suite[] = [
       volumes: { needs: isolatedLightPods },
     },
   ),
+  eachFile({
+    group: "integration",
+    files: ["test/recipes/*.test.ts"],
+    needs: [...isolatedLightPods, "light-torch"],
+  }),
   eachFile({ group: "cases", files: ["test/cases/*.test.ts"], needs: [...realPods, "python-venv"] }),
   eachFile(
     { group: "releases", files: ["test/releases/*.slow.test.ts"], needs: [...realPods, "releases"] },

@@ -3,6 +3,7 @@
  * handler lazily, so a command line loads only the code that it runs.
  */
 
+import { tuneCommand } from "./consumer/tune/command.ts";
 import { localMarketHandlerLoader } from "./local-market.ts";
 import { csvOption, dateRangeOptions } from "./report-options.ts";
 import { resumeOptions } from "./resume-flag.ts";
@@ -19,6 +20,26 @@ const TASK_FORMS = [
 ] as const;
 const quietOption = ["-q, --quiet", "print only the command's output"] as const;
 
+const runOptions = [
+  ...taskOptions,
+  ["--dry-run", "show the price and launch nothing, like `dekuper plan`"],
+  resultFolderOption,
+  ["-d, --detach", "leave the run to a background supervisor, once it has a provider or waits for one"],
+  quietOption,
+  ["--stop-on-exit", "stop the run on Ctrl-C or SIGTERM, as when CI cancels its job"],
+  ...resumeOptions,
+  ["--replace", "stop a running run of this name first; its output is saved"],
+  ["--new", "start another run even if one with this name is still running"],
+  ["--wait", "if all providers are busy, wait until one is free"],
+  "Sweeps:",
+  [
+    "--sweep <name=values>",
+    "run once for each value: lr=1e-3,1e-4 sets a variable, optimizer.lr=... an argument",
+    REPEATABLE_OPTION,
+  ],
+  ["--metric <name>", "with --sweep: metric that ranks the runs: loss, or NAME:max, NAME:min"],
+] as const;
+
 export const launchCommands: readonly CommandDefinition[] = [
   {
     usage: "run <file> [arguments...]",
@@ -30,28 +51,11 @@ export const launchCommands: readonly CommandDefinition[] = [
       "dekuper run train.py --gpu 1 --name baseline -- --lr 0.1",
       "dekuper run task.yaml --resume --detach",
     ],
-    options: [
-      ...taskOptions,
-      ["--dry-run", "show the price and launch nothing, like `dekuper plan`"],
-      resultFolderOption,
-      ["-d, --detach", "leave the run to a background supervisor, once it has a provider or waits for one"],
-      quietOption,
-      ["--stop-on-exit", "stop the run on Ctrl-C or SIGTERM, as when CI cancels its job"],
-      ...resumeOptions,
-      ["--replace", "stop a running run of this name first; its output is saved"],
-      ["--new", "start another run even if one with this name is still running"],
-      ["--wait", "if all providers are busy, wait until one is free"],
-      "Sweeps:",
-      [
-        "--sweep <name=values>",
-        "run once for each value: lr=1e-3,1e-4 sets a variable, optimizer.lr=... an argument",
-        REPEATABLE_OPTION,
-      ],
-      ["--metric <name>", "with --sweep: metric that ranks the runs: loss, or NAME:max, NAME:min"],
-    ],
+    options: runOptions,
     more: "Dekuper uploads your repository, installs its packages, and runs a command in the folder where you are. For a script such as train.py, it also chooses the launcher, and writes train.task.yaml. Flags never change a task file that you have edited. Ctrl-C and a closed terminal hand the run to a background supervisor. If a run of this name is still running, the command asks on a terminal whether to follow it, replace it, or pay for both. Without a terminal it follows an unchanged run, and refuses a changed one unless you give --replace or --new.",
     load: async () => (await import("./consumer/run.ts")).run,
   },
+  tuneCommand(runOptions),
   {
     usage: "plan <file> [arguments...]",
     forms: TASK_FORMS,

@@ -27,6 +27,7 @@ import {
   resultFields,
   resultJson,
 } from "./result.ts";
+import { tunedModelOf } from "./tune/result.ts";
 
 /** Hands a run over to a background process. `told` holds extra keys for the JSON output. */
 export async function detachAndReport(
@@ -109,6 +110,7 @@ export async function followToEnd(
     delivery.statement.endedAt + KEPT_SECONDS,
   );
   const own = record.run;
+  const model = own?.spec.env.RECIPE ? await tunedModelOf(delivery) : undefined;
   const payees = own ? ` to ${formatProviderNames({ leases: [...(own.former ?? []), ...own.leases] })}` : "";
   return {
     json: {
@@ -127,6 +129,7 @@ export async function followToEnd(
       canResume,
       advice: advice ?? null,
       ...resultJson(delivery, market.network),
+      ...(model && { model: model.json }),
     },
     exitCode,
     print: (out) => {
@@ -161,6 +164,7 @@ export async function followToEnd(
       printResultWarnings(out, delivery, reporter.workers);
       if (out.isVerbose) printFiles(out, delivery);
       else printGaps(out, delivery, shortRunId(run));
+      model?.print(out);
       out.next(...steps, ...(isWarm ? [`dekuper shell ${name}`, `dekuper stop ${name}`] : []));
     },
   };

@@ -24,7 +24,7 @@ export interface RunFlags extends TaskCommandLineFlags, NameConflictFlags, Resum
   readonly detach?: boolean;
   readonly stopOnExit?: boolean;
   readonly metric?: string;
-  readonly keep?: string;
+  readonly keep?: string | undefined;
 }
 
 /** `dekuper run FILE`: launches a task, follows its log and downloads the result. */

@@ -56,7 +56,7 @@ export const addResumeFlag = (
   { earlier, previous }: ResumeFlags = {},
 ): string =>
   command.replace(
-    /^dekuper run( (?!--)('[^']*'|\\.|[^\s'\\])+)?/,
+    /^dekuper (?:run|tune)( (?!--)('[^']*'|\\.|[^\s'\\])+)?/,
     (start) =>
       `${start} --resume${from === true ? "" : ` ${from}`}${earlier ? " --earlier" : ""}${previous ? " --previous" : ""}`,
   );

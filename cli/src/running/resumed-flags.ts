@@ -15,7 +15,7 @@ import { type ResolvedTask, type TaskFlags, taskFlagsToArgs } from "./task-flags
 
 const SHELL_WORD = /(?:'[^']*'|\\.|[^\s'\\])+/gs;
 /** The quoting that `formatRunCommand` writes, including its references to secrets. */
-const QUOTED_PART = /'([^']*)'|\\(.)|"\$\{(\w+):\?\}"/gs;
+export const QUOTED_PART = /'([^']*)'|\\(.)|"\$\{(\w+):\?\}"/gs;
 
 /** Finds the record of the run that `--resume` means. `line` is the command line without flags. */
 export async function findResumedRecord(
@@ -52,7 +52,7 @@ export async function findResumedRecord(
   );
 }
 
-function splitLine(line: string): { readonly options: string[]; readonly rest: string[] } {
+export function splitLine(line: string): { readonly options: string[]; readonly rest: string[] } {
   const words: string[] = line.match(SHELL_WORD) ?? [];
   const end = words.includes("--") ? words.indexOf("--") : words.length;
   return { options: words.slice(0, end), rest: words.slice(end + 1) };

@@ -37,6 +37,8 @@ export interface TaskCommandLineFlags
   readonly stopOnExit?: boolean | undefined;
   readonly metric?: string | undefined;
   readonly save?: string | undefined;
+  /** A task that another command has built, in place of the arguments. */
+  readonly prepared?: ResolvedTask & { readonly again: string };
 }
 
 /** Resolves the arguments to a task, and writes it to a file with `--save`. `again` is the `dekuper run` command that runs it. */
@@ -45,6 +47,7 @@ export async function taskFromCommandLine(
   args: readonly string[],
   given: TaskCommandLineFlags,
 ): Promise<ResolvedTask & { readonly again: string }> {
+  if (given.prepared !== undefined) return given.prepared;
   const typed = await withResumedFlags(context, args, given);
   const { network } = await context.findNetwork();
   const task = await findTask(args, { ...typed, images: Object.keys(network.images), shell: context.env });
@@ -78,7 +81,7 @@ export async function taskFromCommandLine(
 }
 
 /** Values of `--env` may be secrets, so only the names go into task files and run records. */
-const variableNamesOf = ({ env }: TaskFlags): string[] | undefined =>
+export const variableNamesOf = ({ env }: TaskFlags): string[] | undefined =>
   env?.map((flag) => flag.replace(/=.*/s, ""));
 
 /** With `--resume`, adds the resumed run's settings to the flags and to the context's options, and says so. */

@@ -207,6 +207,15 @@ export { interpreterPrefixFor } from "./task/command/interpreter.ts";
 export { describeMissingNetwork, networkMessage } from "./task/command/missing-network.ts";
 export { SCRIPT_EXTENSION } from "./task/command/script-search.ts";
 export { SLURM_EXTENSION } from "./task/command/slurm-detection.ts";
+export {
+  type CheckedData,
+  checkData,
+  type DataOptions,
+  type DataSource,
+  describeBadRows,
+  objectionTo,
+} from "./task/dataset/check.ts";
+export { counted, excerpt, quotedList } from "./task/dataset/problems.ts";
 export { credentialsOf, secretLabelsOf } from "./task/env/credentials.ts";
 export {
   holdsWrittenSecret,
@@ -236,6 +245,26 @@ export { findPackageRemedy, type PackageRemedy } from "./task/project/packages/r
 export { inferSlurmTask } from "./task/project/slurm-task.ts";
 export { gitIgnoredInputWarnings, resolveCommandPaths } from "./task/project/typed-paths.ts";
 export { goalOf, rankTrials } from "./task/ranking.ts";
+export { lookUpModel } from "./task/recipes/base-model.ts";
+export { changesSince, type RecipeTask, recipeTaskOf, renderRecipeTask } from "./task/recipes/recipe-task.ts";
+export {
+  PARAMETER_NAMES,
+  type ParameterName,
+  parametersOf,
+  RECIPE_PARAMETERS,
+  RECIPES,
+  recipeFor,
+} from "./task/recipes/recipes.ts";
+export {
+  parseRecipeReport,
+  parseRecipeSamples,
+  RECIPE_RESULT,
+  type RecipeReport,
+  type RecipeSample,
+  VERDICTS,
+} from "./task/recipes/report.ts";
+export { defaultModelOf, sizeRecipe } from "./task/recipes/sizing.ts";
+export { usageOf } from "./task/recipes/usage.ts";
 export { ARRAY_INDEX_VARIABLE, type JobArray, sweepOfArray } from "./task/slurm/directives.ts";
 export { usesHubLinks } from "./task/sources/hub-token.ts";
 export { runInputsOf } from "./task/sources/run-inputs.ts";

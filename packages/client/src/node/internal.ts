@@ -8,6 +8,7 @@ export { folderSink } from "./folder-sink.ts";
 export { type ForwardState, forwardPort } from "./forward.ts";
 export { resultName } from "./host/files.ts";
 export { backgroundSupervisorsIn, withFileLock } from "./host/locks.ts";
+export { readHubLoginForInputs } from "./hub-login.ts";
 export type { LocalCopy } from "./local-copies.ts";
 export { logFolder } from "./log-folder.ts";
 export { isSharedFolder, projectRootOf } from "./project-root.ts";

@@ -44,6 +44,7 @@ export const catalogue = {
     "An input file does not exist",
     "Correct the path; it is relative to the task file.",
   ),
+  DATA_INVALID: errorEntry("A recipe cannot train on this data", "Correct the data, and check it again."),
   INPUT_CHANGED: errorEntry(
     "An input file changed during its upload",
     "Run the command again when nothing writes to the file.",

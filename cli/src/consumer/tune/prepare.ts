@@ -1,0 +1,104 @@
+/** Checks the data, chooses the model and the machine, says what it has found, and writes the recipe's files. */
+import { writeFile } from "node:fs/promises";
+import { join, parse, resolve } from "node:path";
+import {
+  type CheckedData,
+  counted,
+  defaultModelOf,
+  describeBadRows,
+  lookUpModel,
+  objectionTo,
+  parametersOf,
+  type RecipeTask,
+  recipeFor,
+  recipeTaskOf,
+  sizeRecipe,
+} from "@dekuper/client/internal";
+import { readHubLoginForInputs } from "@dekuper/client/node/internal";
+import { isDekuperError } from "@dekuper/protocol";
+import { slugify } from "@dekuper/protocol/internal";
+import type { CommandContext } from "../../context.ts";
+import { type Field, formatFields } from "../../output/table.ts";
+import type { Terminal } from "../../output/terminal.ts";
+import { gpuListingsOf } from "../gpus.ts";
+import { checkDataAt } from "./data-on-disk.ts";
+import type { TuneFlags } from "./flags.ts";
+import { dataFields } from "./preview.ts";
+
+const MAX_NAME_LENGTH = 30;
+
+export const runNameFor = (path: string): string =>
+  slugify(slugify(parse(resolve(path)).name).slice(0, MAX_NAME_LENGTH)) || "tune";
+
+function noteFields(out: Terminal, fields: readonly Field[]): void {
+  const { isTTY, columns } = out.streams.stderr;
+  const aligned = fields.map(([name, value]): Field => [name.padEnd("settings".length), value]);
+  out.note(
+    formatFields(aligned, isTTY ? columns : undefined, (name) => out.paintNote("gray", name)).join("\n"),
+  );
+}
+
+/** Throws `DATA_INVALID`, after showing how the data was read. */
+export async function requireGoodData(
+  context: CommandContext,
+  path: string,
+  flags: TuneFlags,
+  folder?: string,
+): Promise<CheckedData> {
+  const { out } = context;
+  const data = await checkDataAt(context, path, flags, folder);
+  const objection = objectionTo(data, flags.skipBadRows);
+  if (!flags.check || objection) noteFields(out, dataFields(data));
+  for (const warning of data.warnings) out.warn(warning);
+  if (objection) throw objection;
+  if (data.rows.bad > 0) out.warn(`Skipping ${counted(data.rows.bad, "row")}:\n${describeBadRows(data)}`);
+  return data;
+}
+
+export async function prepareRecipe(
+  context: CommandContext,
+  path: string,
+  flags: TuneFlags,
+  folder: string,
+): Promise<Pick<RecipeTask, "task"> & { readonly data: CheckedData }> {
+  const { out, env, signal } = context;
+  const data = await requireGoodData(context, path, flags, folder);
+  const recipe = recipeFor(data.kind);
+  const parameters = parametersOf(recipe, flags);
+  const market = await context.readMarket().catch((error: unknown) => {
+    // The code can be had without a market.
+    if (flags.eject === undefined || !isDekuperError(error, "NETWORK_UNKNOWN")) throw error;
+    return undefined;
+  });
+  const request = {
+    recipe,
+    parameters,
+    gpu: flags.gpu,
+    offered: market && gpuListingsOf(await market.allNodes()),
+  };
+  const model = await lookUpModel(recipe, flags.model ?? defaultModelOf(request), {
+    login: await readHubLoginForInputs(env),
+    signal,
+  });
+  const { resources, warnings } = sizeRecipe(request, model.weights, data);
+
+  const size = new Intl.NumberFormat("en", { notation: "compact" }).format(model.weights);
+  const isSmall = flags.model === undefined && model.id === recipe.models.small;
+  const settings = Object.entries(parameters).map(
+    ([name, value]) => `--${name.replace(/[A-Z]/, "-$&").toLowerCase()}=${value}`,
+  );
+  noteFields(out, [
+    ["recipe", `${recipe.name}: ${recipe.about}`],
+    [
+      "model",
+      `${model.id} (${size} parameters)${isSmall ? "\nA small default, because the run has no real GPU for a larger one." : ""}`,
+    ],
+    ["settings", settings.join(" ")],
+  ]);
+  for (const warning of [...model.warnings, ...warnings]) out.warn(warning);
+  out.note("");
+
+  const { task, files } = await recipeTaskOf({ name: runNameFor(path), data, model, parameters, resources });
+  for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text);
+  return { task, data };
+}

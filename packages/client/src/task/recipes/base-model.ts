@@ -1,0 +1,106 @@
+/** Looks a model up on Hugging Face, so that one which a recipe cannot train is refused before payment. */
+import { DekuperError } from "@dekuper/protocol";
+import { HUGGING_FACE_URL } from "@dekuper/protocol/internal";
+import { quoted } from "../dataset/problems.ts";
+import { describeHubRefusal, type HubLogin } from "../sources/hub-files.ts";
+import type { Recipe } from "./recipes.ts";
+
+const MODEL_NAME = /^(?:hf:\/\/|https:\/\/huggingface\.co\/)?(\w[\w.-]*(?:\/\w[\w.-]*)?)\/?(?:@([\w./-]+))?$/;
+const REQUEST_TIMEOUT_MS = 20_000;
+
+export interface BaseModel {
+  readonly id: string;
+  readonly commit: string;
+  /** The number of its parameters. */
+  readonly weights: number;
+  readonly warnings: readonly string[];
+}
+
+interface ModelInfo {
+  readonly sha?: string;
+  readonly pipeline_tag?: string;
+  readonly config?: {
+    readonly architectures?: string[];
+    readonly auto_map?: object;
+    readonly quantization_config?: object;
+  };
+  readonly safetensors?: { readonly total?: number };
+  readonly siblings?: readonly { readonly rfilename: string }[];
+}
+
+interface LookupOptions {
+  readonly login?: HubLogin | undefined;
+  readonly signal?: AbortSignal | undefined;
+  readonly request?: typeof fetch | undefined;
+}
+
+function unfitness(
+  { name }: Recipe,
+  { config, siblings = [], safetensors, pipeline_tag: tag }: ModelInfo,
+): string | undefined {
+  const has = (pattern: RegExp): boolean => siblings.some(({ rfilename }) => pattern.test(rfilename));
+  if (!has(/^config\.json$/) || !has(/^model[^/]*\.safetensors$/) || !safetensors?.total)
+    return "is not a whole Transformers model with safetensors weights";
+  if (config?.quantization_config) return "is quantized";
+  if (name === "image-classifier")
+    return has(/^preprocessor_config\.json$/) && !/speech|audio|text|detection/.test(tag ?? "")
+      ? undefined
+      : "has no image processor for classification";
+  if (!has(/^(tokenizer\.json|vocab\.(txt|json))$/)) return "has no tokenizer for text";
+  const isCausal = /CausalLM|LMHeadModel/.test(String(config?.architectures)) || tag === "image-text-to-text";
+  return name === "chat" && !isCausal ? "is not a causal language model" : undefined;
+}
+
+async function fetchInfo(
+  id: string,
+  revision: string,
+  { login, signal, request = fetch }: LookupOptions,
+): Promise<ModelInfo> {
+  const url = `${login?.endpoint ?? HUGGING_FACE_URL}/api/models/${id}/revision/${encodeURIComponent(revision)}`;
+  const until = AbortSignal.any([AbortSignal.timeout(REQUEST_TIMEOUT_MS), ...(signal ? [signal] : [])]);
+  const refuse = (why: string, hint: string, retryable = false): Error =>
+    new DekuperError("INPUT_MISSING", `The model ${id}: ${why}.`, {
+      hint,
+      retryable,
+      details: { field: "model" },
+    });
+  // The cause is left out, because it may quote the token.
+  const unreachable = (): never => {
+    signal?.throwIfAborted();
+    throw refuse("Hugging Face is busy or does not answer", "Check your connection, and try again.", true);
+  };
+  const ask = (headers = {}): Promise<Response> =>
+    request(url, { headers, signal: until }).catch(unreachable);
+  // The Hub refuses an expired token even for a public model.
+  let answer = await ask();
+  if (!answer.ok && login?.token) answer = await ask({ authorization: `Bearer ${login.token}` });
+  if (answer.status === 429 || answer.status >= 500) unreachable();
+  if (!answer.ok)
+    throw refuse(describeHubRefusal(answer), "Choose another with --model, or log in with `hf auth login`.");
+  const info = (await answer.json().catch(unreachable)) as ModelInfo;
+  return /^[0-9a-f]{40}$/.test(info.sha ?? "") ? info : unreachable();
+}
+
+/** `name` is `ORG/NAME`, with an optional `@REVISION`. Throws `USAGE` or `INPUT_MISSING`. */
+export async function lookUpModel(
+  recipe: Recipe,
+  name: string,
+  options: LookupOptions = {},
+): Promise<BaseModel> {
+  const refuse = (message: string): Error =>
+    new DekuperError("USAGE", message, {
+      hint: `Choose a model such as ${recipe.models.usual}.`,
+      details: { field: "model" },
+    });
+  const [, id, revision = "main"] = MODEL_NAME.exec(name.trim()) ?? [];
+  if (id === undefined) throw refuse(`${quoted(name)} is not the name of a model on Hugging Face.`);
+  const info = await fetchInfo(id, revision, options);
+  const why = unfitness(recipe, info);
+  if (why !== undefined) throw refuse(`The recipe ${recipe.name} cannot train ${id}, which ${why}.`);
+  const warnings = info.config?.auto_map
+    ? [
+        `${id} brings its own code, which recipes never run. The run fails unless Transformers knows this architecture.`,
+      ]
+    : [];
+  return { id, commit: info.sha ?? "", weights: Number(info.safetensors?.total), warnings };
+}

@@ -1,0 +1,126 @@
+/** The recipes that turn a data set into a model, and their parameters. Their scripts are in packages/python/recipes. */
+import { DekuperError } from "@dekuper/protocol";
+import { quoted } from "../dataset/problems.ts";
+import type { DataKind } from "../dataset/roles.ts";
+
+export type RecipeName = "chat" | "text-classifier" | "image-classifier";
+export type ParameterName = "epochs" | "learningRate" | "batchSize" | "maxLength" | "loraRank";
+export type ParameterValues = { readonly [Name in ParameterName]?: number };
+
+export interface RecipeParameter {
+  readonly title: string;
+  readonly about: string;
+  /** The variable from which the script reads it. */
+  readonly variable: string;
+  readonly type: "integer" | "number";
+  readonly range: readonly [min: number, max: number];
+}
+
+export const RECIPE_PARAMETERS: Readonly<Record<ParameterName, RecipeParameter>> = {
+  epochs: {
+    title: "number of epochs",
+    about: "passes over the training rows",
+    variable: "EPOCHS",
+    type: "integer",
+    range: [1, 1_000],
+  },
+  learningRate: {
+    title: "learning rate",
+    about: "peak learning rate",
+    variable: "LEARNING_RATE",
+    type: "number",
+    range: [1e-12, 1],
+  },
+  batchSize: {
+    title: "batch size",
+    about: "rows in each step, on all GPUs together",
+    variable: "BATCH_SIZE",
+    type: "integer",
+    range: [1, 65_536],
+  },
+  maxLength: {
+    title: "maximum length",
+    about: "tokens beyond which a row is truncated",
+    variable: "MAX_LENGTH",
+    type: "integer",
+    range: [8, 131_072],
+  },
+  loraRank: {
+    title: "LoRA rank",
+    about: "rank of the LoRA adapter",
+    variable: "LORA_RANK",
+    type: "integer",
+    range: [1, 512],
+  },
+};
+export const PARAMETER_NAMES = Object.keys(RECIPE_PARAMETERS) as readonly ParameterName[];
+
+export interface Recipe {
+  readonly name: RecipeName;
+  readonly about: string;
+  readonly kinds: readonly DataKind[];
+  /** The default models. `small` is for CPUs, and for GPUs that are simulated or too small for `usual`. */
+  readonly models: { readonly usual: string; readonly usualWeights: number; readonly small: string };
+  /** The parameters that the recipe has. */
+  readonly defaults: ParameterValues;
+}
+
+export const RECIPES: Readonly<Record<RecipeName, Recipe>> = {
+  chat: {
+    name: "chat",
+    about: "a LoRA adapter for a language model",
+    kinds: ["chat", "text"],
+    models: {
+      usual: "Qwen/Qwen3-4B-Instruct-2507",
+      usualWeights: 4.03e9,
+      small: "HuggingFaceTB/SmolLM2-135M-Instruct",
+    },
+    defaults: { epochs: 3, learningRate: 2e-4, batchSize: 8, maxLength: 2048, loraRank: 16 },
+  },
+  "text-classifier": {
+    name: "text-classifier",
+    about: "a model that labels texts",
+    kinds: ["labelled-text"],
+    models: {
+      usual: "answerdotai/ModernBERT-base",
+      usualWeights: 150e6,
+      small: "sentence-transformers/all-MiniLM-L6-v2",
+    },
+    defaults: { epochs: 3, learningRate: 5e-5, batchSize: 16, maxLength: 512 },
+  },
+  "image-classifier": {
+    name: "image-classifier",
+    about: "a model that labels images",
+    kinds: ["labelled-images"],
+    models: { usual: "facebook/dinov2-base", usualWeights: 87e6, small: "microsoft/resnet-18" },
+    defaults: { epochs: 5, learningRate: 1e-5, batchSize: 16 },
+  },
+};
+
+export const recipeFor = (kind: DataKind): Recipe =>
+  Object.values(RECIPES).find(({ kinds }) => kinds.includes(kind)) as Recipe;
+
+/** Checks typed values, and fills in the recipe's defaults. Throws `USAGE`, with the parameter in `details.field`. */
+export function parametersOf(
+  recipe: Recipe,
+  typed: { readonly [Name in ParameterName]?: string | number | undefined },
+): ParameterValues {
+  const values = { ...recipe.defaults };
+  for (const field of PARAMETER_NAMES) {
+    if (typed[field] === undefined) continue;
+    const {
+      title,
+      type,
+      range: [min, max],
+    } = RECIPE_PARAMETERS[field];
+    const refuse = (message: string): Error => new DekuperError("USAGE", message, { details: { field } });
+    if (!(field in values)) throw refuse(`The recipe ${recipe.name} has no ${title}.`);
+    const value = Number(typed[field]);
+    if (!(value >= min && value <= max) || (type === "integer" && !Number.isInteger(value)))
+      throw refuse(
+        `The ${title} must be a ${type === "integer" ? "whole " : ""}number from ${min} to ${max}, not ${quoted(String(typed[field]))}.`,
+      );
+    values[field] = value;
+  }
+  return values;
+}

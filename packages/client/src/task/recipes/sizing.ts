@@ -1,0 +1,99 @@
+/** Chooses a recipe's default model, machine and time limit. The figures are estimates from the model's size, with a margin. */
+import { type GpuKind, isGpuWanted, parseGpu, type TaskFile } from "@dekuper/protocol";
+import type { CheckedData } from "../dataset/check.ts";
+import type { ParameterValues, Recipe } from "./recipes.ts";
+
+/** What a modest GPU and a core achieve, in operations per second. */
+const SPEED = { gpu: 10e12, cpu: 10e9 } as const;
+const CHARACTERS_PER_TOKEN = 3;
+const PATCHES_PER_IMAGE = 256;
+const SETUP_HOURS = 0.5;
+/** Providers accept no longer runs unless they say so. */
+const MAX_HOURS = 48;
+
+export interface SizingRequest {
+  readonly recipe: Recipe;
+  readonly parameters: ParameterValues;
+  /** The user's wish, such as `2`, `H100` or `0`. */
+  readonly gpu?: string | undefined;
+  /** The market's GPUs, or undefined if the market is not known. */
+  readonly offered?: readonly GpuKind[] | undefined;
+}
+
+/** Each GPU holds a whole copy of the model. */
+function gpuGigabytes(
+  { recipe, parameters: { maxLength = 0, loraRank = 0 } }: SizingRequest,
+  weights: number,
+): number {
+  const billions = weights / 1e9;
+  if (recipe.name !== "chat")
+    // Weights, gradients and Adam's moments, and the activations of 16 rows.
+    return Math.ceil(1 + 18 * billions + 18 * Math.sqrt(billions) * Math.max(0.5, maxLength / 512));
+  // Frozen 16-bit weights and the adapter. Logits dominate the rest, and the smallest models have small vocabularies.
+  const activations = Math.min(7, 2 + 20 * billions) + 0.2 * billions;
+  return Math.ceil(1 + (2.1 + loraRank / 128) * billions + activations * Math.max(1, maxLength / 2048));
+}
+
+function gpusOf({ gpu, offered }: SizingRequest): {
+  count: number;
+  model: string;
+  isReal: boolean;
+  fits(gigabytes: number): boolean;
+} {
+  const { count, model } = parseGpu(gpu ?? (offered?.length === 0 ? 0 : 1));
+  const wanted = offered?.filter((kind) => isGpuWanted(model, kind)) ?? [];
+  const real = wanted.filter(({ isSimulated }) => !isSimulated);
+  return {
+    count,
+    model,
+    isReal: count > 0 && (wanted.length === 0 || real.length > 0),
+    fits: (gigabytes) =>
+      real.length === 0 ||
+      real.some(({ gpuMemoryMiB }) => isGpuWanted(`${gigabytes}GB+`, { gpuModel: "", gpuMemoryMiB })),
+  };
+}
+
+export function defaultModelOf(request: SizingRequest): string {
+  const { usual, usualWeights, small } = request.recipe.models;
+  const { isReal, fits } = gpusOf(request);
+  return isReal && fits(gpuGigabytes(request, usualWeights)) ? usual : small;
+}
+
+/** A GPU that the user has named is never replaced. A bare count gets the memory that the model needs. */
+export function sizeRecipe(
+  request: SizingRequest,
+  weights: number,
+  { kind, rows, size }: Pick<CheckedData, "kind" | "rows" | "size">,
+): { readonly resources: TaskFile["resources"]; readonly warnings: readonly string[] } {
+  const { count, model, isReal, fits } = gpusOf(request);
+  const { epochs = 1, maxLength = 0 } = request.parameters;
+  const gigabytes = gpuGigabytes(request, weights);
+  const processes = Math.max(1, count);
+  const tokens =
+    kind === "labelled-images"
+      ? rows.training * PATCHES_PER_IMAGE
+      : Math.min(size / CHARACTERS_PER_TOKEN, rows.training * maxLength);
+  const seconds = (8 * weights * tokens * epochs) / (SPEED[isReal ? "gpu" : "cpu"] * processes);
+  const hours = Math.ceil(SETUP_HOURS + seconds / 3600);
+  const trainedBytes = (request.recipe.name === "chat" ? 6 : 20) * weights;
+  const gibibytes = (bytes: number): number => Math.ceil(bytes / 2 ** 30);
+  return {
+    resources: {
+      ...(count > 0 ? { gpu: model ? (request.gpu as string) : `${count}x ${gigabytes}GB+` } : { cpu: 2 }),
+      // A real GPU comes with its share of the machine's memory and disk.
+      ...(!isReal && {
+        memory: `${processes * (1 + gibibytes(trainedBytes + 2 ** 29))}Gi`,
+        storage: `${2 + gibibytes(3 * size + 2 * trainedBytes)}Gi`,
+      }),
+      duration: `${Math.min(hours, MAX_HOURS)}h`,
+    },
+    warnings: [
+      isReal && !fits(gigabytes)
+        ? `Each GPU needs about ${gigabytes} GB, more than ${model ? `a ${model}` : "any on this market"} is known to have. A smaller model or maximum length needs less.`
+        : [],
+      hours > MAX_HOURS
+        ? `Training may take up to ${hours} hours${isReal ? "" : " without a real GPU"}. At its time limit, the run saves its work and can be resumed.`
+        : [],
+    ].flat(),
+  };
+}

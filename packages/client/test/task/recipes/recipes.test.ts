@@ -1,0 +1,110 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { parseTaskFile } from "@dekuper/protocol";
+import { isSecret } from "../../../src/task/env/is-secret.ts";
+import { lookUpModel } from "../../../src/task/recipes/base-model.ts";
+import { recipeTaskOf, renderRecipeTask } from "../../../src/task/recipes/recipe-task.ts";
+import { parametersOf, RECIPES, recipeFor } from "../../../src/task/recipes/recipes.ts";
+import { defaultModelOf, type SizingRequest, sizeRecipe } from "../../../src/task/recipes/sizing.ts";
+
+const { chat } = RECIPES;
+const COMMIT = "12fd25f77366fa6b3b4b768ec3050bf629380bac";
+
+describe("sizing", () => {
+  const [H100, T4] = [
+    { gpuModel: "H100", gpuMemoryMiB: 81_559 },
+    { gpuModel: "T4", gpuMemoryMiB: 15_360 },
+  ];
+  const request = (more: Partial<SizingRequest>): SizingRequest => ({
+    recipe: chat,
+    parameters: chat.defaults,
+    offered: [H100, T4],
+    ...more,
+  });
+  const size = (weights: number, more = {}, rows = 500) =>
+    sizeRecipe(request(more), weights, {
+      kind: "chat",
+      rows: { training: rows, heldOut: 50, bad: 0 },
+      size: rows * 1_000,
+    });
+
+  it("asks for the GPU memory that the model needs, also with a count", () => {
+    assert.deepEqual(size(135e6), { resources: { gpu: "1x 7GB+", duration: "1h" }, warnings: [] });
+    assert.equal(size(8e9, { gpu: "4" }).resources.gpu, "4x 28GB+");
+  });
+
+  it("keeps a named GPU, and warns if it is too small", () => {
+    const { resources, warnings } = size(8e9, { gpu: "T4" });
+    assert.equal(resources.gpu, "T4");
+    assert.match(String(warnings), /about 28 GB, more than a T4/);
+  });
+
+  it("warns if the data outlasts the time limit", () =>
+    assert.match(String(size(8e9, {}, 1e6).warnings), /can be resumed/));
+
+  it("defaults to a small model unless a real GPU has room for the usual one", () => {
+    assert.equal(defaultModelOf(request({})), chat.models.usual);
+    for (const more of [
+      { offered: [{ ...H100, isSimulated: true }] },
+      { offered: [] },
+      { gpu: "0" },
+      { gpu: "T4" },
+    ])
+      assert.equal(defaultModelOf(request(more)), chat.models.small);
+  });
+});
+
+it("parameters are checked against their types and the recipe", () => {
+  assert.deepEqual(parametersOf(chat, { learningRate: "1e-3" }), { ...chat.defaults, learningRate: 0.001 });
+  for (const epochs of ["1.5", "0", "", "two"])
+    assert.throws(() => parametersOf(chat, { epochs }), /whole number from 1/);
+  assert.throws(() => parametersOf(RECIPES["image-classifier"], { loraRank: 4 }), /has no LoRA rank/);
+});
+
+describe("a model", () => {
+  const info = {
+    sha: COMMIT,
+    config: { architectures: ["LlamaForCausalLM"] },
+    safetensors: { total: 5 },
+    siblings: ["config.json", "model.safetensors", "tokenizer.json"].map((rfilename) => ({ rfilename })),
+  };
+  const hub = (more = {}, status = 200) => ({
+    request: async () => Response.json({ ...info, ...more }, { status }),
+  });
+
+  it("is pinned to its commit", async () =>
+    assert.deepEqual(await lookUpModel(chat, "hf://org/m@v1", hub()), {
+      id: "org/m",
+      commit: COMMIT,
+      weights: 5,
+      warnings: [],
+    }));
+
+  it("is refused if the recipe cannot train it", async () => {
+    await assert.rejects(
+      lookUpModel(chat, "org/m", hub({ config: { architectures: ["BertModel"] } })),
+      /not a causal/,
+    );
+    await assert.rejects(lookUpModel(chat, "org/m", hub({ siblings: [] })), /safetensors/);
+    await assert.rejects(lookUpModel(RECIPES["image-classifier"], "org/m", hub()), /no image processor/);
+    await assert.rejects(lookUpModel(chat, "org/m", hub({}, 401)), /does not exist/);
+    await assert.rejects(lookUpModel(chat, "../m", hub()), /not the name of a model/);
+  });
+});
+
+for (const kind of ["chat", "labelled-text", "labelled-images"] as const)
+  it(`the folder for ${kind} has a valid task file, whose variables the scripts read`, async () => {
+    const { task, files } = await recipeTaskOf({
+      name: "a",
+      data: { kind, digest: "9f86d081884c" },
+      model: { id: "org/m", commit: COMMIT },
+      parameters: recipeFor(kind).defaults,
+      resources: { duration: "1h" },
+    });
+    const { env, inputs } = parseTaskFile(renderRecipeTask(task), "task.yaml");
+    assert.deepEqual([env, inputs], [task.env, task.inputs]);
+    for (const [name, value] of Object.entries(task.env)) {
+      assert.ok(!isSecret(name, value), name);
+      assert.ok(/^(RECIPE|HF_|TORCH_)/.test(name) || Object.values(files).join().includes(`"${name}"`), name);
+    }
+  });

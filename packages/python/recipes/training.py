@@ -1,0 +1,188 @@
+"""Reads the checked rows, and runs Trainer on all GPUs with checkpoints that survive a stop or a move."""
+
+import hashlib
+import json
+import math
+import os
+import signal
+import sys
+import time
+from array import array
+from collections.abc import Callable
+from itertools import accumulate
+from pathlib import Path
+from typing import Any
+
+import torch
+import transformers
+from accelerate import PartialState
+from accelerate.utils import gather_object
+from transformers import PrinterCallback, Trainer, TrainerCallback, TrainingArguments
+
+MODEL = os.environ["MODEL"]
+REVISION = os.environ["MODEL_REVISION"]
+LEARNING_RATE = float(os.environ["LEARNING_RATE"])
+DATASET = json.loads(Path("data/dataset.json").read_bytes())
+SAVE_EVERY_SECONDS = 300
+
+HAS_GPU = torch.cuda.is_available()
+PROCESS = PartialState(cpu=not HAS_GPU)
+if HAS_GPU:
+    DTYPE = torch.bfloat16 if torch.cuda.is_bf16_supported(including_emulation=False) else torch.float16
+else:
+    DTYPE = torch.float32
+
+transformers.set_seed(0)
+transformers.logging.set_verbosity_error()
+transformers.logging.disable_progress_bar()
+
+
+class Rows:
+    """The rows of a JSONL file. Only their offsets are kept in memory."""
+
+    def __init__(self, path: str) -> None:
+        self.path = path
+        self.digest = hashlib.sha256()
+        with open(path, "rb") as file:
+            self.offsets = array("q", accumulate(map(self._measure, file), initial=0))
+
+    def _measure(self, line: bytes) -> int:
+        self.digest.update(line)
+        return len(line)
+
+    def __len__(self) -> int:
+        return len(self.offsets) - 1
+
+    def __getitem__(self, index: int) -> dict:
+        with open(self.path, "rb") as file:
+            file.seek(self.offsets[index])
+            return json.loads(file.readline())
+
+    def map(self, function: Callable[[list[dict]], list], batch_size: int, limit: int = sys.maxsize) -> list:
+        """Divides the first `limit` rows among the processes, and returns one result for each row, in order."""
+        count = min(len(self), limit)
+        start, end = (count * (PROCESS.process_index + side) // PROCESS.num_processes for side in (0, 1))
+        results = []
+        with torch.no_grad():
+            for first in range(start, end, batch_size):
+                results += function([self[index] for index in range(first, min(first + batch_size, end))])
+        return gather_object(results)
+
+
+TRAIN = Rows("data/train.jsonl")
+TEST = Rows("data/test.jsonl")
+
+# A checkpoint fits only the data and the settings that made it, although the number of epochs may grow.
+_settings = [os.environ.get(name) for name in ("BATCH_SIZE", "MAX_LENGTH", "LORA_RANK", "DATA_VERSION")]
+_identity = repr([MODEL, REVISION, LEARNING_RATE, _settings, TRAIN.digest.digest(), TEST.digest.digest()])
+SAVES = Path(os.environ.get("CHECKPOINT_DIR", "checkpoints"), hashlib.sha256(_identity.encode()).hexdigest()[:12])
+# Trainer writes trainer_state.json last, so a checkpoint that contains it is complete.
+_steps = [int(state.parent.name.split("-")[1]) for state in SAVES.glob("checkpoint-*/trainer_state.json")]
+# On a kept machine only the first worker has the previous run's checkpoint, and all must start alike.
+_step = min(gather_object([max(_steps, default=0)]))
+CHECKPOINT = str(SAVES / f"checkpoint-{_step}") if _step else None
+
+
+def once(name: str, compute: Callable[[], Any]) -> Any:
+    """Computes a value before the first step, and saves it with the checkpoints."""
+    path = SAVES / f"{name}.json"
+    if CHECKPOINT:
+        return json.loads(path.read_text())
+    value = compute()
+    if PROCESS.is_main_process:
+        SAVES.mkdir(parents=True, exist_ok=True)
+        path.write_text(json.dumps(value))
+    return value
+
+
+def max_length_of(model: Any, tokenizer: Any) -> int:
+    positions = getattr(model.config, "max_position_embeddings", 0)
+    return min(limit for limit in (int(os.environ["MAX_LENGTH"]), tokenizer.model_max_length, positions) if limit > 0)
+
+
+def measure_lengths(count_tokens: Callable[[list[dict]], list[int]], limit: int) -> dict:
+    lengths = TRAIN.map(count_tokens, 256) + TEST.map(count_tokens, 256)
+    truncated = sum(length > limit for length in lengths)
+    PROCESS.print(f"{truncated} of {len(lengths)} rows are longer than {limit} tokens, and are truncated.")
+    return {"truncated": truncated, "longest": min(max(lengths), limit)}
+
+
+def commit() -> None:
+    """Makes the files of all workers, as they are now, the state from which a restart continues."""
+    PROCESS.wait_for_everyone()
+    if PROCESS.is_main_process and "DEKUPER_TASK_ID" in os.environ:
+        import dekuper
+
+        dekuper.commit()
+    PROCESS.wait_for_everyone()
+
+
+class Checkpoints(TrainerCallback):
+    """Saves after the first and the last step, at intervals, and on SIGTERM."""
+
+    due = 0.0
+    has_signal = False
+    is_stopping = False
+
+    def on_signal(self, *_: Any) -> None:
+        self.has_signal = True
+
+    def on_train_begin(self, *_: Any, **__: Any) -> None:
+        signal.signal(signal.SIGTERM, self.on_signal)
+        commit()
+
+    def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        # All processes must decide alike, whatever their own clocks and signals say.
+        votes = gather_object([(self.has_signal, time.monotonic() >= self.due)])
+        self.is_stopping, is_due = map(any, zip(*votes))
+        control.should_save = self.is_stopping or is_due or state.global_step >= state.max_steps
+
+    def on_save(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        commit()
+        PROCESS.print(f"Saved checkpoint-{state.global_step}.")
+        self.due = time.monotonic() + SAVE_EVERY_SECONDS
+        if self.is_stopping:
+            sys.exit(128 + signal.SIGTERM)
+
+    def on_train_end(self, *_: Any, **__: Any) -> None:
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
+
+
+class Progress(TrainerCallback):
+    def on_log(self, args: Any, state: Any, control: Any, logs: dict, **_: Any) -> None:
+        if "loss" in logs:
+            PROCESS.print(f"step {state.global_step}/{state.max_steps} loss {logs['loss']:.4f}")
+
+
+def train(model: Any, collate: Callable, rows_at_once: int, optimizer: Any = None, **settings: Any) -> dict:
+    """Trains on TRAIN, and returns facts for the report. `rows_at_once` is how many rows fit into one GPU."""
+    share = math.ceil(int(os.environ["BATCH_SIZE"]) / PROCESS.num_processes)
+    micro_batch = max(size for size in range(1, rows_at_once + 1) if share % size == 0)
+    args = TrainingArguments(
+        output_dir=str(SAVES),
+        num_train_epochs=int(os.environ["EPOCHS"]),
+        learning_rate=LEARNING_RATE,
+        warmup_steps=0.05,
+        per_device_train_batch_size=micro_batch,
+        gradient_accumulation_steps=share // micro_batch,
+        use_cpu=not HAS_GPU,
+        bf16=DTYPE == torch.bfloat16,
+        fp16=DTYPE == torch.float16,
+        save_strategy="no",
+        save_total_limit=1,
+        logging_steps=5,
+        logging_first_step=True,
+        logging_nan_inf_filter=False,
+        log_level_replica="error",
+        disable_tqdm=True,
+        remove_unused_columns=False,
+        **settings,
+    )
+    trainer = Trainer(model, args, collate, TRAIN, callbacks=[Checkpoints(), Progress()], optimizers=(optimizer, None))
+    # A classifier ignores the row count that Trainer passes, which would then scale its loss wrongly.
+    trainer.model_accepts_loss_kwargs &= not DATASET["labels"]
+    trainer.remove_callback(PrinterCallback)
+    start = f"Resuming from {Path(CHECKPOINT).name}" if CHECKPOINT else f"Starting from {MODEL}"
+    PROCESS.print(f"{start}, with {len(TRAIN)} rows on {args.world_size}x {'GPU' if HAS_GPU else 'CPU'}.")
+    trainer.train(resume_from_checkpoint=CHECKPOINT)
+    return {"steps": trainer.state.global_step, "epochs": round(trainer.state.epoch), "processes": args.world_size}
