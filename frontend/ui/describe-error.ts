@@ -10,7 +10,7 @@ export function isRejectedByUser(error: unknown): boolean {
 
 /** Some of the SDK's hints speak to the command line or to operators; these say what to do on this page. */
 const PAGE_HINTS: Partial<Record<ErrorCode, string>> = {
-  RPC_UNAVAILABLE: "Nothing is lost. This page goes on by itself as soon as the chain answers.",
+  RPC_UNAVAILABLE: "Nothing is lost. This page reconnects as soon as the chain responds.",
   NETWORK_MISMATCH: "This site's network file and its RPC do not match. Do not sign anything here.",
   CONTRACT_MISSING: "This site's network file is outdated or wrong. Do not sign anything here.",
   CHAIN_CHANGED:
@@ -19,6 +19,7 @@ const PAGE_HINTS: Partial<Record<ErrorCode, string>> = {
   USAGE: "Correct that, and try again.",
   NO_NODE_FITS: "Lower the requirements, raise the price limit, or wait.",
   INSUFFICIENT_FUNDS: "Add money to your balance.",
+  INSUFFICIENT_GAS: "Send gas to that address, and try again.",
   NOT_ALLOWED: "Sign in with the wallet that paid for the run.",
   NOT_FOUND: "Check the address of this page. Your own runs are under My runs.",
   READ_DENIED: "Sign in with the wallet that paid for the run.",
@@ -38,6 +39,13 @@ function trustHintOf(error: DekuperError): string | undefined {
   return details.reason === "unreadable-policy" || details.reason === "secrets-refused" ? hint : undefined;
 }
 
+/** Removes the sentences that advise a command-line flag, which the app's users cannot pass. */
+export const withoutFlags = (advice: string): string =>
+  advice
+    .split(/(?<=\.) /)
+    .filter((sentence) => !/(^|[\s`(])--[a-z]/.test(sentence))
+    .join(" ");
+
 /** Turns any thrown value into sentence, hint and code. */
 export function describeError(thrown: unknown) {
   const error = chainError(thrown, "do this");
@@ -46,7 +54,7 @@ export function describeError(thrown: unknown) {
   return {
     message,
     isAboutTrust: trustHint !== undefined,
-    hint: trustHint ?? PAGE_HINTS[code] ?? hint,
+    hint: trustHint ?? PAGE_HINTS[code] ?? withoutFlags(hint),
     code,
   };
 }

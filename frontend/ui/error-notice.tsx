@@ -1,11 +1,21 @@
+import type { ReactNode } from "react";
 import { Button, LinkButton } from "./button.tsx";
 import { describeError, isRejectedByUser } from "./describe-error.ts";
 import { InlineCode } from "./inline-code.tsx";
 import styles from "./notice.module.css";
 import { Notice } from "./notice.tsx";
 
-/** An error as sentence, hint and code. A refusal by the trust policy is no fault, so it has a button in place of the code. */
-export function ErrorNotice({ error, onRetry }: { error: unknown; onRetry?: (() => void) | undefined }) {
+/** Shows an error and what to do about it. Its code is only in the markup, for tests and bug reports. */
+export function ErrorNotice({
+  error,
+  onRetry,
+  actions,
+}: {
+  error: unknown;
+  onRetry?: (() => void) | undefined;
+  /** Buttons that resolve the error. They replace the hint, unless that warns about trust. */
+  actions?: ReactNode;
+}) {
   if (isRejectedByUser(error)) {
     return (
       <Notice tone="warning" alert>
@@ -16,12 +26,17 @@ export function ErrorNotice({ error, onRetry }: { error: unknown; onRetry?: (() 
   const { message, hint, code, isAboutTrust } = describeError(error);
   return (
     <Notice tone="bad" alert>
-      <p className={styles.title}>{message}</p>
-      <p>
-        <InlineCode text={hint} /> {!isAboutTrust && <code className={styles.code}>{code}</code>}
+      <p className={styles.title} data-code={code}>
+        <InlineCode text={message} />
       </p>
-      {(onRetry !== undefined || isAboutTrust) && (
+      {hint !== "" && (!actions || isAboutTrust) && (
+        <p>
+          <InlineCode text={hint} />
+        </p>
+      )}
+      {(actions || onRetry || isAboutTrust) && (
         <div className={`row ${styles.actions}`}>
+          {actions}
           {onRetry && (
             <Button size="small" onClick={onRetry}>
               Try again
