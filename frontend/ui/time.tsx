@@ -1,14 +1,11 @@
-const FORMATS = {
-  second: new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" }),
-  minute: new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" }),
-};
+import { formatTime, type TimePrecision } from "./format-time.ts";
 
 /** Shows a Unix time in the browser's time zone. */
-export function Time({ at, precision = "second" }: { at: number; precision?: keyof typeof FORMATS }) {
+export function Time({ at, precision }: { at: number; precision?: TimePrecision }) {
   const date = new Date(at * 1000);
   return (
     <time dateTime={date.toISOString()} title={date.toUTCString()}>
-      {FORMATS[precision].format(date)}
+      {formatTime(at, precision)}
     </time>
   );
 }

@@ -184,7 +184,7 @@ function Status({ status, expiresAt, changedAt }: Endorsement) {
       {STATUS_LABELS[status]}
       {status !== "changed-hands" && status !== "retired" && (
         <small>
-          <Time at={status === "revoked" ? changedAt : expiresAt} precision="minute" />
+          <Time at={status === "revoked" ? changedAt : expiresAt} />
         </small>
       )}
     </>

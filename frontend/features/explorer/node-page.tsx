@@ -145,7 +145,7 @@ function Registration({ owner, seenAt, offer }: MarketNode) {
         <Facts
           facts={[
             ["Owner", <ExplorerLink key="owner" kind="account" id={owner} />],
-            ["Last seen on chain", <Time key="seen" at={seenAt} precision="minute" />],
+            ["Last seen on chain", <Time key="seen" at={seenAt} />],
             ["Isolation", offer ? isolationNames[offer.isolation] : unknown],
             [
               "Tasks may reach",

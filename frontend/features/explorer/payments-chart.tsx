@@ -1,13 +1,8 @@
 import { type Coverage, describePeriod, type Payment } from "@dekuper/client/internal";
 import { formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 import { BarChart } from "../../ui/bar-chart.tsx";
+import { formatTime } from "../../ui/format-time.ts";
 import { DAY_SECONDS, paymentBarsOf } from "./payment-bars.ts";
-
-function labelFormatOf(interval: number): Intl.DateTimeFormatOptions {
-  const day = { month: "short", day: "numeric" } as const;
-  if (interval === DAY_SECONDS) return { ...day, timeZone: "UTC" };
-  return interval < 60 ? { timeStyle: "medium" } : { ...day, hour: "numeric", minute: "2-digit" };
-}
 
 /** Charts payments over the period that was read, and names that period. */
 export function PaymentsChart(props: {
@@ -18,7 +13,7 @@ export function PaymentsChart(props: {
   const { payments, coverage, token } = props;
   const { interval, bars } = paymentBarsOf(payments, coverage);
   const total = bars.reduce((sum, { amount }) => sum + amount, 0n);
-  const labels = new Intl.DateTimeFormat(undefined, labelFormatOf(interval));
+  const precision = interval === DAY_SECONDS ? "utc-day" : interval < 60 ? "second" : "minute";
   const each = interval === DAY_SECONDS ? "day (UTC)" : formatSeconds(interval);
   return (
     <BarChart
@@ -28,7 +23,7 @@ export function PaymentsChart(props: {
       }}
       bars={bars.map(({ start, amount }) => ({
         key: start,
-        label: labels.format(start * 1000),
+        label: formatTime(start, precision),
         size: Number(amount),
         text: formatCost(amount, token),
       }))}

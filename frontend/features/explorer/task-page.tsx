@@ -5,7 +5,8 @@ import {
   taskCostOf,
   timelineOf,
 } from "@dekuper/client/internal";
-import { formatAmount, formatSeconds, type Token } from "@dekuper/protocol";
+import { formatSeconds, type Token } from "@dekuper/protocol";
+import { formatExactAmount } from "@dekuper/protocol/internal";
 import Link from "next/link";
 import { useRouter } from "next/router";
 import { type Hex, isHash } from "viem";
@@ -68,10 +69,10 @@ function TaskDetails({ task, feeBps, token }: { task: PublicTask; feeBps: number
         <Figures
           long
           facts={[
-            [task.state === "running" ? "Cost so far" : "Cost", formatAmount(taskCostOf(task), token)],
+            [task.state === "running" ? "Cost so far" : "Cost", formatExactAmount(taskCostOf(task), token)],
             ["Billed time", formatSeconds(Math.max(...bills.map(({ seconds }) => seconds)))],
-            ["Hourly rate", formatAmount(task.ratePerHour, token)],
-            ["Ordered for up to", formatSeconds(task.order.duration + extended)],
+            ["Hourly rate", formatExactAmount(task.ratePerHour, token)],
+            ["Maximum billed time", formatSeconds(task.order.duration + extended)],
           ]}
         />
       </Card>

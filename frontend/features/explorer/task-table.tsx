@@ -4,7 +4,8 @@ import {
   type TaskStateLabel,
   taskCostOf,
 } from "@dekuper/client/internal";
-import { formatCost, type Token } from "@dekuper/protocol";
+import type { Token } from "@dekuper/protocol";
+import { formatExactAmount } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { Badge } from "../../ui/badge.tsx";
 import type { Tone } from "../../ui/notice.tsx";
@@ -46,9 +47,9 @@ export function TaskTable({ ids, token }: { ids: readonly Hex[]; token: Token })
     {
       title: "Ordered",
       isOptional: true,
-      cell: ({ orderedAt }) => <Time at={orderedAt} precision="minute" />,
+      cell: ({ orderedAt }) => <Time at={orderedAt} />,
     },
-    { title: "Cost", isNumeric: true, cell: (task) => formatCost(taskCostOf(task), token) },
+    { title: "Cost", isNumeric: true, cell: (task) => formatExactAmount(taskCostOf(task), token) },
   ];
   return (
     <>

@@ -50,7 +50,7 @@ function Step({ task, step, token }: { task: PublicTask; step: TaskStep; token: 
         {step.kind === "checkpoint" ? <HexText value={step.digest} label="checkpoint's digest" /> : detail}
       </p>
       <p className={styles.when}>
-        <Time at={step.time} />
+        <Time at={step.time} precision="second" />
         {step.transaction && (
           <span>
             tx <TransactionLink hash={step.transaction} />

@@ -81,7 +81,7 @@ export function GpuList() {
 }
 
 function ModelRow(props: GpuModel & { peers: PresenceState; token: Token }) {
-  const { model, memoryGb, wish, nodes, inOneMachine, runFrom, peers, token } = props;
+  const { model, memoryGb, wish, nodes, inOneMachine, from, peers, token } = props;
   const [isOpen, setOpen] = useState(false);
   const name = model || "No GPU";
   const form = (more = {}) => ({ pathname: "/submit", query: { gpu: wish || "none", ...more } });
@@ -99,7 +99,7 @@ function ModelRow(props: GpuModel & { peers: PresenceState; token: Token }) {
           <Availability {...props} />
         </span>
         <span className={styles.price}>
-          from <strong>{formatCost(runFrom, token)}</strong> {model ? "an hour" : "a vCPU hour"}
+          from <strong>{formatCost(from, token)}</strong> {model ? "an hour" : "a vCPU hour"}
           {props.isInterruptible && ", interruptible"}
         </span>
         <LinkButton href={form()} variant="primary" aria-label={`Use ${markSimulated(name, props)}`}>

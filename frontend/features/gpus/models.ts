@@ -1,4 +1,4 @@
-import type { MarketNode } from "@dekuper/client/internal";
+import { listPriceOf, type MarketNode } from "@dekuper/client/internal";
 import type { NodeOffer, Presence } from "@dekuper/protocol";
 import { advertisedGpuGb, markSimulated } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
@@ -24,12 +24,10 @@ export interface GpuModel {
   readonly isFreeExact: boolean;
   readonly inOneMachine: number;
   /**
-   * The lowest hourly price of one GPU (or one vCPU, without GPUs), in token base units. Offline nodes count only if none
+   * The lowest hourly list price (see `listPriceOf`), in token base units. Offline nodes count only if none
    * is online.
    */
   readonly from: bigint;
-  /** The lowest hourly price of a minimal run, which pays for one vCPU as well as its GPU. */
-  readonly runFrom: bigint;
   /** True if these prices are from interruptible nodes. They count only if no other node does, because runs must opt in. */
   readonly isInterruptible: boolean;
 }
@@ -67,13 +65,9 @@ export function gpuModelsOf(
       Math.min(presence.get(node)?.heartbeat.freeGpus ?? 0, countGpus(own.map(({ machine }) => machine)));
     const priced = heard.length > 0 ? heard : same;
     const reliable = priced.filter(({ offer }) => offer.interruptible === undefined);
-    const lowest = (vCpus: bigint): bigint =>
-      (reliable.length > 0 ? reliable : priced)
-        .map(
-          ({ machine, offer: { rates } }) =>
-            vCpus * rates.vCpuHour + (model === "" ? 0n : (machine.gpuHour ?? rates.gpuHour)),
-        )
-        .reduce((least, rate) => (rate < least ? rate : least));
+    const lowest = (reliable.length > 0 ? reliable : priced)
+      .map(({ machine, offer }) => listPriceOf(machine, offer).ratePerHour)
+      .reduce((least, rate) => (rate < least ? rate : least));
     return {
       model,
       memoryGb,
@@ -88,8 +82,7 @@ export function gpuModelsOf(
         offer.machines.every(({ gpus, gpuModel }) => gpus === 0 || gpuModel === model),
       ),
       inOneMachine: Math.max(...same.map(({ machine }) => machine.gpus)),
-      from: lowest(model === "" ? 1n : 0n),
-      runFrom: lowest(1n),
+      from: lowest,
       isInterruptible: reliable.length === 0,
     };
   });

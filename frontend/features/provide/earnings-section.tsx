@@ -7,6 +7,7 @@ import { stringToBytes } from "viem";
 import { BarChart } from "../../ui/bar-chart.tsx";
 import { Button } from "../../ui/button.tsx";
 import { SelectField } from "../../ui/field.tsx";
+import { formatTime } from "../../ui/format-time.ts";
 import { Notice } from "../../ui/notice.tsx";
 import { Card, Cards, Empty, Skeleton } from "../../ui/page.tsx";
 import { saveAs } from "../../ui/save-as.ts";
@@ -14,8 +15,6 @@ import { useNetwork } from "../network/network-provider.tsx";
 import { daysOf, reportPeriodsAt } from "./periods.ts";
 import styles from "./provide.module.css";
 import { nameOf } from "./use-owned-nodes.ts";
-
-const dayNames = new Intl.DateTimeFormat(undefined, { month: "short", day: "numeric", timeZone: "UTC" });
 
 /** Charts and exports the daemons' own records of their sales, which need no scan of the chain's logs. */
 export function EarningsSection({
@@ -61,7 +60,7 @@ export function EarningsSection({
       <div className="row spread">
         <h2>Earnings and use</h2>
         <Button size="small" disabled={isLoading || lines.length === 0} onClick={save}>
-          Export CSV
+          Download CSV
         </Button>
       </div>
       <div className="row">
@@ -119,13 +118,13 @@ function DailyCharts({
   if (lines.length === 0)
     return (
       <Empty title="No payments in this period">
-        <code>dekuper node why</code> shows which requests a node took, and why not the others.
+        <code>dekuper node why</code> shows which requests a node accepted, and why it declined the others.
       </Empty>
     );
   const byDay = Map.groupBy(lines, ({ day }) => day);
   const sums = days.map((day) => ({
     key: day,
-    label: dayNames.format(new Date(day)),
+    label: formatTime(Date.parse(day) / 1000, "utc-day"),
     ...sumEarnings(byDay.get(day) ?? []),
   }));
   const total = sumEarnings(lines);

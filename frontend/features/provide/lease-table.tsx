@@ -34,7 +34,7 @@ export function LeaseTable({ leases, token }: { leases: readonly Lease[]; token:
       isOptional: true,
       cell: ({ consumer }) => <ExplorerLink kind="account" id={consumer} />,
     },
-    { title: "Since", isOptional: true, cell: ({ orderedAt }) => <Time at={orderedAt} precision="minute" /> },
+    { title: "Since", isOptional: true, cell: ({ orderedAt }) => <Time at={orderedAt} /> },
     { title: "Per hour", isNumeric: true, cell: ({ ratePerHour }) => formatCost(ratePerHour, token) },
   ];
   return (

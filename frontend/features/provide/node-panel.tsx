@@ -82,7 +82,7 @@ export function NodePanel(props: {
               notesOn(status, node)
             ) : (
               <>
-                Last announced on <Time at={node.seenAt} precision="minute" />.
+                Last announced on <Time at={node.seenAt} />.
               </>
             )}
           </p>
@@ -125,7 +125,7 @@ function HealthNotices({ status: { problems, warnings, drain, leases } }: { stat
               "Current leases run to their end."
             ) : (
               <>
-                Current leases save and end on <Time at={drain.by} precision="minute" />.
+                Current leases save and end on <Time at={drain.by} />.
               </>
             )}
           </p>

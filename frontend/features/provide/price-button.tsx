@@ -1,11 +1,11 @@
 import type { MarketNode, OwnerConsole } from "@dekuper/client/internal";
 import { formatCost, isGpuWanted, type Token } from "@dekuper/protocol";
-import type { NodePrices, OwnerStatus } from "@dekuper/protocol/internal";
+import { formatExactAmount, type NodePrices, type OwnerStatus } from "@dekuper/protocol/internal";
 import { type FormEvent, useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { TextField } from "../../ui/field.tsx";
-import { formatExactAmount, tryParseAmount } from "../account/amount.ts";
+import { tryParseAmount } from "../account/amount.ts";
 import type { GpuModel } from "../gpus/models.ts";
 import { ConsoleError } from "./finding.tsx";
 import { parsePriceDraft, priceDraftOf } from "./prices.ts";

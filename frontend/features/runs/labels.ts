@@ -1,6 +1,7 @@
 import type { RunOverview } from "@dekuper/client";
 import { describeTrial } from "@dekuper/client/internal";
 import type { RunNote } from "@dekuper/protocol/internal";
+import { formatTime } from "../../ui/format-time.ts";
 
 type RunToLabel = Pick<RunOverview, "id" | "name" | "startedAt"> & {
   readonly note?: RunNote | null | undefined;
@@ -8,13 +9,6 @@ type RunToLabel = Pick<RunOverview, "id" | "name" | "startedAt"> & {
 
 /** Maximum number of settings in a label, and maximum length of each setting. */
 const [SETTINGS, LENGTH] = [3, 40];
-
-export const START_TIME_FORMAT = new Intl.DateTimeFormat(undefined, {
-  month: "short",
-  day: "numeric",
-  hour: "numeric",
-  minute: "2-digit",
-});
 
 /** Returns a run's environment variables and command arguments, keeping each flag together with its value. */
 function settingsOf({ note }: RunToLabel): string[] {
@@ -32,7 +26,7 @@ const LABEL_DISAMBIGUATORS: readonly ((run: RunToLabel, others: readonly RunToLa
       .map((setting) => setting.slice(0, LENGTH))
       .join(" ");
   },
-  ({ startedAt }) => START_TIME_FORMAT.format(startedAt * 1000),
+  ({ startedAt }) => formatTime(startedAt),
   ({ id }) => id.slice(0, 10) + id.slice(66),
 ];
 

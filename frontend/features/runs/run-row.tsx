@@ -8,6 +8,7 @@ import { Badge } from "../../ui/badge.tsx";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { formatTime } from "../../ui/format-time.ts";
 import { formatMetricValue } from "../charts/curve.ts";
 import { StopButton } from "../run/stop-button.tsx";
 import { useRerun, withFailureNote } from "../run/use-again.ts";
@@ -18,7 +19,6 @@ import { mainMetricName } from "../watch/figures.ts";
 import { endHeadline, runHeadline } from "../watch/run-headline.ts";
 import { idOf } from "../watch/run-states.ts";
 import type { RunDetailsLoader } from "./entry-reader.ts";
-import { START_TIME_FORMAT } from "./labels.ts";
 import { lastMetricValue, type Sweep } from "./listing.ts";
 import styles from "./runs.module.css";
 
@@ -71,7 +71,7 @@ export const RunRow = memo(function RunRow({ run, entry, token, now, reader, ...
   const [failing] = isLive ? run.conditions : [];
   const about = [
     run.allowance,
-    note?.trial ? describeTrial(note.trial.values) : START_TIME_FORMAT.format(run.startedAt * 1000),
+    note?.trial ? describeTrial(note.trial.values) : formatTime(run.startedAt),
     note?.resumes && "resumed",
   ];
   return (

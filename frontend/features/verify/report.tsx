@@ -10,20 +10,18 @@ import {
   type VerifiedResult,
   verdictOf,
 } from "@dekuper/client/internal";
-import { formatCost } from "@dekuper/protocol";
+import { formatExactAmount } from "@dekuper/protocol/internal";
 import Link from "next/link";
 import type { Hex } from "viem";
 import { HexText } from "../../ui/address.tsx";
 import { Facts } from "../../ui/facts.tsx";
+import { formatTime } from "../../ui/format-time.ts";
 import { Notice } from "../../ui/notice.tsx";
 import { Card } from "../../ui/page.tsx";
 import { shortHex } from "../../ui/short-hex.ts";
 import { usePaymentToken } from "../market/market-queries.ts";
 
 const MAX_OPEN_FINDINGS = 25;
-
-const formatTime = (seconds: number): string =>
-  new Date(seconds * 1000).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" });
 
 const leaseKey = ({ taskId, index }: BilledLease): string => `${taskId}/${index}`;
 
@@ -86,7 +84,7 @@ function SignedResult({ result, share }: { result: VerifiedResult; share: string
           ["Result", CHAIN_RECORD_MESSAGES[record]],
           [
             "Billed",
-            `from ${formatTime(orderedAt)}${endedAt === undefined ? "" : ` to ${formatTime(endedAt)}`}`,
+            `from ${formatTime(orderedAt, "second")}${endedAt === undefined ? "" : ` to ${formatTime(endedAt, "second")}`}`,
           ],
           [
             record === "pending" ? "Paid so far" : "Paid",
@@ -114,5 +112,5 @@ function Provider({ lease }: { lease: BilledLease }) {
 
 function Cost({ amount }: { amount: bigint }) {
   const token = usePaymentToken();
-  return token ? formatCost(amount, token) : "…";
+  return token ? formatExactAmount(amount, token) : "…";
 }

@@ -34,7 +34,7 @@ it("loses no stop if the page closes before the provider has heard of it", async
   const next = await profile.newPage();
   await next.goto(address);
   assert.equal(await endOfRun(next), "Stopped");
-  await next.getByText("The run was stopped by you in the app.").waitFor();
+  await next.getByText("The run was stopped in the app.").waitFor();
   await next.getByText(/ in all, at/).waitFor();
 });
 

@@ -149,7 +149,7 @@ it("one user's runs in a browser, from the first visit to a new key", async (t) 
     await page.getByRole("log").getByText("written").waitFor();
     await page.getByRole("heading", { name: /^Running for/ }).waitFor();
     assert.equal(await stopRun(page), "Stopped");
-    await page.getByText("The run was stopped by you in the app.").waitFor();
+    await page.getByText("The run was stopped in the app.").waitFor();
     await openTab(page, "Files");
     await page.getByRole("button", { name: "Download half.txt" }).waitFor();
   });

@@ -135,7 +135,7 @@ it("the provider's console", async (t) => {
     await until("the CSV adds up to the owner's balance", async () => {
       const [download] = await Promise.all([
         page.waitForEvent("download"),
-        button(page, "Export CSV").click(),
+        button(page.getByRole("region", { name: "Earnings and use" }), "Download CSV").click(),
       ]);
       const [header, ...rows] = (await readFile(await download.path(), "utf8")).trim().split("\r\n");
       assert.equal(header, "day,node,name,model,gpu_seconds,earned,fee,token");

@@ -132,6 +132,7 @@ export { describeIncidents, type Incident } from "./model/incidents.ts";
 export { describeInheritance } from "./model/inheritance.ts";
 export type { InputSummary } from "./model/input-facts.ts";
 export { newSpendingKey, type SpendingKey, spendingKeyOf, taskKeyOf } from "./model/keys.ts";
+export { listPriceOf } from "./model/list-price.ts";
 export type { FoundOffer, ProviderTrackRecord } from "./model/offer.ts";
 export { checkedTrustOption, mergeProviderChoices, type ProviderChoice } from "./model/provider-choice.ts";
 export { decodeRecord, encodeRecord, isUnreadableRecord, type RecordFormat } from "./model/record-format.ts";

@@ -47,7 +47,7 @@ describe("words that people read", () => {
     const record = { wishes: [{ kind: "stop", why: { reason: "requested", by: "app" } }] } as never;
     assert.match(
       runHeadline({ state: "stopped", phase: "stopping", record }, {}, 100).text ?? "",
-      /^The run was stopped by you in the app/,
+      /^The run was stopped in the app/,
     );
   });
 

@@ -10,11 +10,11 @@ import {
 import { END_RULES, type EndReport, endKindOf, getOwnEntry, kindOfReason } from "./ends.ts";
 import { leaseHistoryAt, type Run } from "./run.ts";
 
-/** Phrases that say who stopped a run, keyed by `EndReason.by`. */
+/** Phrases that say who stopped a run, keyed by `EndReason.by`. None says "you", because an allowance's giver can stop its runs too. */
 const STOPPED_BY_PHRASES: Readonly<Record<KnownStopper, string>> = {
   command: "from the command line",
-  app: "by you in the app",
-  program: "by your program",
+  app: "in the app",
+  program: "by a program",
   follower: "by the client that followed it",
   node: "by its provider",
 };

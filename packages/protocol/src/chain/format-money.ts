@@ -19,10 +19,19 @@ export function formatCost(amount: bigint, token: Token): string {
   return formatMoney(((amount + unit - 1n) / unit) * unit, token);
 }
 
+/** Formats an amount in base units without rounding, as `0.641056 USDC` or `2.20 USDC`. Receipts and bills use it. */
+export function formatExactAmount(amount: bigint, token: Token): string {
+  return `${formatDigits(amount, token)} ${token.symbol}`;
+}
+
 /** As `formatMoney`, without the symbol. */
 export function formatNumber(amount: bigint, token: Token): string {
   const unit = roundingStepOf(amount, token);
-  const [whole = "0", fraction = ""] = formatUnits((amount / unit) * unit, token.decimals).split(".");
+  return formatDigits((amount / unit) * unit, token);
+}
+
+function formatDigits(amount: bigint, token: Token): string {
+  const [whole = "0", fraction = ""] = formatUnits(amount, token.decimals).split(".");
   const grouped = whole.replaceAll(/\B(?=(\d{3})+$)/g, ",");
   return `${grouped}.${fraction.padEnd(DISPLAY_DECIMALS, "0")}`;
 }

@@ -13,7 +13,7 @@ describe("the end of a run in words", () => {
   it("names who stopped it only if that is known", () => {
     equal(wordsOf("Stopped"), "The run was stopped.");
     equal(wordsOf("Stopped", { reason: "requested", by: "command" }), "Stopped.");
-    equal(wordsOf("Stopped", { reason: "requested", by: "app" }), "The run was stopped by you in the app.");
+    equal(wordsOf("Stopped", { reason: "requested", by: "app" }), "The run was stopped in the app.");
     match(wordsOf("Stopped", { reason: "idle", by: "follower" }), /by the client that followed it: .*`idle`/);
   });
 
