@@ -94,7 +94,7 @@ func TestSrunWithoutTheRunsTokenIsRefused(t *testing.T) {
 	first.waitForFile("ready")
 	token, err := os.ReadFile(second.root.PeerToken())
 	must(t, err)
-	conn, err := net.Dial("tcp", second.address+":29396")
+	conn, err := net.Dial("tcp", second.address+":29395")
 	must(t, err)
 	defer conn.Close()
 	conn.Write(make([]byte, len(token)))

@@ -15,7 +15,7 @@ import (
 )
 
 // port is where dekuper-sbatch listens. A connection begins with the run's peer token, and carries one request.
-const port = "29396"
+const port = "29395"
 
 const connectTimeout = 30 * time.Second
 
