@@ -16,8 +16,10 @@ import {
 import { EXAMPLES, isExampleText } from "./examples.ts";
 import type { PickedItem } from "./picked.ts";
 import { selectAddedFiles, selectUploadFiles, topLevelEntriesOf } from "./picked.ts";
+import { withRecipeData } from "./recipe.ts";
 import { withFileInEditor, withoutEntryPoint, withoutSource, withSource } from "./sources.ts";
 
+const CODE_EXAMPLES = Object.values(EXAMPLES).filter(({ recipe }) => recipe === undefined);
 const ENV_FILE_PATTERN = /^[^/]*\.env(\.\w+)?$/;
 /** A folder that contains one of these entries is always treated as the project root. */
 const PROJECT_MARKER_PATTERN =
@@ -32,6 +34,7 @@ export async function withPickedFiles(
   picked: readonly PickedItem[],
   now = Date.now(),
 ): Promise<Draft> {
+  if (before.recipe) return withRecipeData(before, picked, now);
   let draft = before;
   let isNewProject = false;
   for (const one of picked) {
@@ -99,7 +102,7 @@ function clearForNewProject(draft: Draft, topLevel: readonly PickedEntry[]): Dra
 /** Tells whether added scripts should replace the draft's command. */
 function shouldReplaceCommand(draft: Draft, isNewProject: boolean): boolean {
   if (interactiveKindOfDraft(draft) !== undefined) return false;
-  const isExample = Object.values(EXAMPLES).some((example) => commandOf(example) === commandOf(draft));
+  const isExample = CODE_EXAMPLES.some((example) => commandOf(example) === commandOf(draft));
   if (isNewProject) return isExample || draft.start !== undefined || commandOf(draft) === "";
   if (draft.start !== undefined) return draft.start === "" && commandOf(draft) === "";
   return (
@@ -172,7 +175,7 @@ function withoutExampleFiles(draft: Draft): Draft {
   const isExamples = (path: string): boolean =>
     isExampleText(draft.texts[path] ?? "") && !sourceOf(draft, path);
   const next = Object.keys(draft.texts).filter(isExamples).reduce(withoutFile, draft);
-  const ofExamples = Object.values(EXAMPLES).flatMap((example) =>
+  const ofExamples = CODE_EXAMPLES.flatMap((example) =>
     listFieldOf(example, "inputs").map((one) => JSON.stringify(one)),
   );
   const isOwn = (input: unknown): boolean =>
@@ -183,7 +186,7 @@ function withoutExampleFiles(draft: Draft): Draft {
 /** Removes the example's files, and marks its unchanged fields as inferred, so that the user's files determine them. */
 function withoutExample(draft: Draft): Draft {
   const isExamples = (path: string): boolean =>
-    Object.values(EXAMPLES).some(
+    CODE_EXAMPLES.some(
       (example) => JSON.stringify(fieldOf(example, path)) === JSON.stringify(fieldOf(draft, path)),
     );
   if (draft.inferred?.fields.name !== undefined) return draft;

@@ -39,6 +39,18 @@ export interface InferredSettings {
   readonly warnings: readonly TaskWarning[];
 }
 
+/** The state of a draft whose task a recipe generates from the user's data. */
+export interface RecipeState {
+  /** The name of the added file or folder, and when it was added, in Unix milliseconds. */
+  readonly data?: { readonly name: string; readonly addedAt: number } | undefined;
+  /** What the user has chosen in the data panel, as JSON. */
+  readonly choices?: object | undefined;
+  /** The task file as it was last generated. Any difference from the draft's is the user's. */
+  readonly generated?: string | undefined;
+  /** True while the draft's task and files are those of `data` and `choices`. */
+  readonly isChecked?: boolean | undefined;
+}
+
 /** A run that has not been ordered yet: a task file and the files that go with it. */
 export interface Draft {
   readonly yaml: string;
@@ -52,6 +64,7 @@ export interface Draft {
   /** A hash of the task file named by `start`, as it was last read from disk. */
   readonly taskDigest?: string | undefined;
   readonly inferred?: InferredSettings | undefined;
+  readonly recipe?: RecipeState | undefined;
   /** The paths in `texts` that the user has edited on the page. Changes on disk do not overwrite them. */
   readonly editedHere?: readonly string[] | undefined;
   /** Values for the variables that the task file lists by name only. The CLI would read these from its environment. */
@@ -75,6 +88,9 @@ export interface Draft {
   /** True once the user has changed the draft. */
   readonly isEdited?: boolean | undefined;
 }
+
+/** An update to a draft that may need to read files, and can therefore be asynchronous. */
+export type DraftUpdate = (draft: Draft) => Draft | Promise<Draft>;
 
 export const TASK_FILE = "task.yaml";
 

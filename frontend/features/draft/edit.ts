@@ -38,6 +38,20 @@ export function fieldOf(draft: Draft, path: string): unknown {
   return (isNode(value) ? value.toJSON() : value) ?? undefined;
 }
 
+/** Returns the paths of all fields that the task file sets. */
+export function fieldPathsOf(draft: Draft): string[] {
+  const document = documentOf(draft);
+  const keysOf = (node: unknown): string[] => (isMap(node) ? node.items.map(({ key }) => String(key)) : []);
+  return keysOf(document?.contents).flatMap((key) =>
+    key === "resources" || key === "output"
+      ? keysOf(document?.get(key)).map((inner) => `${key}.${inner}`)
+      : key,
+  );
+}
+
+export const isJsonEqual = (one: unknown, other: unknown): boolean =>
+  JSON.stringify(one) === JSON.stringify(other);
+
 export const listFieldOf = (draft: Draft, path: string): unknown[] => [fieldOf(draft, path) ?? []].flat();
 
 export const commandOf = (draft: Draft): string => listFieldOf(draft, "command").join(" ").trim();

@@ -19,19 +19,46 @@ import {
   gpuOf,
   interactiveKindOfDraft,
   isFormEditable,
+  isJsonEqual,
   listFieldOf,
   withFields,
 } from "./edit.ts";
+import { describeUncheckedData } from "./recipe.ts";
+import { UNUSED_FILE, unusedFileWarningsOf } from "./unused-files.ts";
 
 type Fields = Record<string, unknown>;
 
-const isJsonEqual = (one: unknown, other: unknown): boolean => JSON.stringify(one) === JSON.stringify(other);
+const UNCHECKED_DATA = "unchecked-data";
 
 /**
  * Infers the command, packages, allowed hosts and resources from a draft's files, preserving the user's changes. Returns
  * the same object if nothing changes. `images` lists the names of the market's images.
  */
 export async function withInferredSettings(draft: Draft, images?: readonly string[]): Promise<Draft> {
+  const next = draft.recipe
+    ? { ...draft, inferred: undefined }
+    : await withInferredTask(withoutFileWarnings(draft), images);
+  const added = await fileWarningsOf(next);
+  const { fields = {}, warnings = [] } = next.inferred ?? {};
+  const inferred = added.length > 0 ? { fields, warnings: [...added, ...warnings] } : next.inferred;
+  return next.yaml === draft.yaml && isJsonEqual(inferred, draft.inferred) ? draft : { ...next, inferred };
+}
+
+/** Warns of added files that the task, as it stands, would not read. */
+async function fileWarningsOf(draft: Draft): Promise<TaskWarning[]> {
+  if (draft.recipe === undefined) return unusedFileWarningsOf(draft);
+  const message = draft.recipe.data && describeUncheckedData(draft);
+  return message ? [{ kind: UNCHECKED_DATA, message }] : [];
+}
+
+function withoutFileWarnings(draft: Draft): Draft {
+  const { fields = {}, warnings: all = [] } = draft.inferred ?? {};
+  const warnings = all.filter(({ kind }) => kind !== UNUSED_FILE);
+  if (warnings.length === all.length) return draft;
+  return { ...draft, inferred: Object.keys(fields).length > 0 ? { fields, warnings } : undefined };
+}
+
+async function withInferredTask(draft: Draft, images: readonly string[] | undefined): Promise<Draft> {
   const { start = "", sources = [], inferred } = draft;
   if (!isFormEditable(draft) || isTaskFile(start) || sources.some(({ isUnread }) => isUnread)) return draft;
   const before = inferred?.fields ?? {};
@@ -76,8 +103,7 @@ export async function withInferredSettings(draft: Draft, images?: readonly strin
       : draft;
   const updated = Object.keys(changes).length > 0 ? withFields(sized, changes) : sized;
   const warnings = [...(followsSetup ? task.warnings : []), ...closedNetworkWarnings(updated, unseenProgram)];
-  const next = { ...updated, inferred: { fields, warnings } };
-  return next.yaml === draft.yaml && isJsonEqual(next.inferred, inferred) ? draft : next;
+  return { ...updated, inferred: { fields, warnings } };
 }
 
 /** Warns if the command starts a program whose downloads cannot be predicted, unless all hosts are allowed. */

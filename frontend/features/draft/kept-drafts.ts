@@ -9,18 +9,17 @@ import { browserStore } from "../storage/browser-store.ts";
 import { deleteStoredRecord, readStoredRecord, storeRecord } from "../storage/kept-record.ts";
 import { readText, storageKeysStartingWith, storeText } from "../storage/kept-text.ts";
 import { type Draft, type DraftSource, newDraft, sourceOf } from "./draft.ts";
-import { EXAMPLES, type ExampleName } from "./examples.ts";
+import { isStart, STARTS } from "./examples.ts";
 import { withPreselectionKnown } from "./preselection.ts";
+import { withoutCheckedData } from "./recipe.ts";
 import { readLegacyDrafts } from "./released-drafts.ts";
 import { withoutSecrets, withSecretsExtracted } from "./secrets.ts";
 
 /**
- * The name under which a draft is saved. Each example has its own draft. Shared links and earlier runs open as `Opened`,
+ * The name under which a draft is saved. Each way to start has its own draft. Shared links and earlier runs open as `Opened`,
  * and an edited `Opened` draft first moves to `Previous`. A second tab's copy gets a number, as in `Script 2`.
  */
 export type DraftName = string;
-
-export const isExample = (name: DraftName): name is ExampleName => Object.hasOwn(EXAMPLES, name);
 
 const CURRENT_DRAFT_KEY = "dekuper.draft.3";
 const storageKeyOf = (name: DraftName): string => `${CURRENT_DRAFT_KEY}.${name}`;
@@ -35,6 +34,7 @@ const DRAFT_TEXT_FORMAT: RecordFormat<Omit<Draft, "files" | "secrets">> = {
     start: "string?",
     taskDigest: "string?",
     inferred: "object?",
+    recipe: "object?",
     editedHere: "array?",
     sweep: "string?",
     duration: "string?",
@@ -92,25 +92,33 @@ function markOpen(name: DraftName): void {
   tabDraftName(name);
 }
 
+/** The names of the drafts of release 0.1.0, which are known once a draft has been opened. */
+let legacyNames: readonly DraftName[] = [];
+/** Marks such a draft as deleted, because its own record is only ever read. */
+const deletionKeyOf = (name: DraftName): string => `${storageKeyOf(name)}.deleted`;
+
 export function draftNames(): DraftName[] {
   const stored = storageKeysStartingWith(storageKeyOf("")).map((slot) => slot.slice(storageKeyOf("").length));
   const others = [...stored, ...draftCache.keys()].filter(
     (name) => !name.includes(".") && readText(storageKeyOf(name)),
   );
-  return [...new Set([...Object.keys(EXAMPLES), ...others.sort()])];
+  const legacy = legacyNames.filter((name) => !readText(deletionKeyOf(name)));
+  return [...new Set([...Object.keys(STARTS), ...[...others, ...legacy].sort()])];
 }
 
 /** Loads a draft and decrypts its secrets with `key`. Without a name, it opens the most recently used draft. */
 export async function openDraft(wanted?: DraftName, key?: SpendingKey): Promise<readonly [DraftName, Draft]> {
   const released = await readLegacyDrafts();
-  const last = [tabDraftName(), readText(CURRENT_DRAFT_KEY)].find(
+  legacyNames = Object.keys(released.drafts);
+  const last = [tabDraftName(), readText(CURRENT_DRAFT_KEY), released.current].find(
     (one) => one !== undefined && draftNames().includes(one),
   );
-  const name = wanted ?? last ?? released.current ?? "Script";
-  const example = isExample(name) ? name : "Script";
-  const legacy = released.drafts[example];
+  const name = wanted ?? last ?? "Script";
+  const legacy = released.drafts[name];
   const draft =
-    (await readStoredDraft(name, key)) ?? (legacy && withPreselectionKnown(legacy)) ?? EXAMPLES[example];
+    (await readStoredDraft(name, key)) ??
+    (legacy && withPreselectionKnown(legacy)) ??
+    STARTS[isStart(name) ? name : "Script"].draft;
   if (draft.isEdited && name === tabDraftName() && !isUsedByAnotherTab(name)) lockDraft(name);
   if (wanted !== undefined) markOpen(name);
   return [name, draft];
@@ -164,7 +172,8 @@ const indexedDbItemsOf = (draft: Draft): unknown[] => [
 /** Saves a draft without its secrets, and marks it as open. Returns its name, which is new if another tab uses `wanted`. */
 export function saveDraft(wanted: DraftName, draft: Draft): DraftName {
   const name = isUsedByAnotherTab(wanted) ? nextUnusedName(wanted) : wanted;
-  const open = withoutSecrets(draft);
+  // A reload can cancel the write of the files, so a recipe's data is checked again instead.
+  const open = withoutSecrets(withoutCheckedData(draft));
   const { files: _, secrets: __, sources, ...text } = open;
   const [before, stored] = [draftCache.get(name)?.stored, indexedDbItemsOf(open)];
   storeRecord(DRAFT_TEXT_FORMAT, storageKeyOf(name), {
@@ -197,6 +206,7 @@ export async function deleteDraft(name: DraftName): Promise<void> {
   if (isUsedByAnotherTab(name)) return;
   deleteStoredRecord(DRAFT_TEXT_FORMAT, storageKeyOf(name));
   storeText(secretsStorageKeyOf(name), undefined);
+  if (legacyNames.includes(name)) storeText(deletionKeyOf(name), "true");
   draftCache.delete(name);
   await Promise.all([
     draftFileStore.delete(`files of ${name}`),

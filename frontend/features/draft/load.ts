@@ -11,6 +11,7 @@ import { checksummed } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { allFilesOf, type Draft, firstPathSegment, sourceOf, TASK_FILE, taskFileOf } from "./draft.ts";
 import { fieldOf, interactiveKindOfDraft, lacksScript, parseEnvField, withFields } from "./edit.ts";
+import { describeUncheckedData } from "./recipe.ts";
 import { MIN_SECRET_LENGTH, SECRET_PLACEHOLDER, secretNamesOf, withSecretsExtracted } from "./secrets.ts";
 
 interface LoadOptions extends Pick<RunOptions, "trust" | "signal"> {
@@ -70,8 +71,10 @@ export async function loadDraft(
 export const isStaleFileError = (error: unknown): boolean =>
   error instanceof DOMException && ["NotReadableError", "NotFoundError"].includes(error.name);
 
-/** Throws `INPUT_MISSING` if an added file or folder cannot be read, or if no script has been chosen. */
+/** Throws `INPUT_MISSING` if data is unchecked, an added file cannot be read, or no script has been chosen. */
 function requireFiles(draft: Draft): void {
+  const unchecked = describeUncheckedData(draft);
+  if (unchecked !== undefined) throw new DekuperError("INPUT_MISSING", unchecked);
   const unread = draft.sources?.find(({ isUnread }) => isUnread);
   if (unread !== undefined)
     throw new DekuperError("INPUT_MISSING", `This page cannot read ${unread.name} now.`, {

@@ -4,7 +4,6 @@ import { browserStore } from "../storage/browser-store.ts";
 import { readStoredRecord } from "../storage/kept-record.ts";
 import { type Draft, newDraft } from "./draft.ts";
 import { formatGpuField } from "./edit.ts";
-import type { ExampleName } from "./examples.ts";
 import { withSecretsExtracted } from "./secrets.ts";
 
 /** A draft saved by Dekuper 0.1.0, with the raw form values for each template. It is never modified, so it needs no backup. */
@@ -19,7 +18,7 @@ const LEGACY_DRAFT_FORMAT: RecordFormat<Omit<LegacyDraft, "files">> = {
   version: 1,
   fields: { template: "string", forms: "object" },
 };
-const EXAMPLE_BY_TEMPLATE: Readonly<Record<string, ExampleName>> = {
+const NAME_BY_TEMPLATE: Readonly<Record<string, string>> = {
   batch: "Shell",
   pytorch: "Script",
   container: "Image",
@@ -28,8 +27,8 @@ const legacyDraftStore = browserStore<LegacyDraft>("drafts");
 
 /** Converts the unsubmitted drafts that Dekuper 0.1.0 saved, and returns them with the name of the draft that was open. */
 export async function readLegacyDrafts(): Promise<{
-  current?: ExampleName | undefined;
-  drafts: Partial<Record<ExampleName, Draft>>;
+  current?: string | undefined;
+  drafts: Partial<Record<string, Draft>>;
 }> {
   const old = {
     template: "",
@@ -37,10 +36,10 @@ export async function readLegacyDrafts(): Promise<{
     ...(await legacyDraftStore.get("next")),
     ...readStoredRecord(LEGACY_DRAFT_FORMAT, "dekuper.draft.2"),
   };
-  const drafts = Object.entries(EXAMPLE_BY_TEMPLATE).flatMap(([template, name]) =>
+  const drafts = Object.entries(NAME_BY_TEMPLATE).flatMap(([template, name]) =>
     template in old.forms ? [[name, convertLegacyDraft({ ...old, template })]] : [],
   );
-  return { current: EXAMPLE_BY_TEMPLATE[old.template], drafts: Object.fromEntries(drafts) };
+  return { current: NAME_BY_TEMPLATE[old.template], drafts: Object.fromEntries(drafts) };
 }
 
 /** Returns the draft from which Dekuper 0.1.0 ordered a run. */

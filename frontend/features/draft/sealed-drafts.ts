@@ -30,6 +30,7 @@ export async function storeEncryptedDraft(key: SpendingKey, draft: Draft): Promi
     duration,
     resume,
     managed: draft.managed,
+    recipe: draft.recipe,
     isPreselected: draft.isPreselected ?? false,
     start,
     taskDigest,

@@ -5,13 +5,19 @@ import type { ReactNode } from "react";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
 import { withoutFile } from "../draft/add-files.ts";
-import { allFilesOf, type Draft, type DraftSource, firstPathSegment, sourceOf } from "../draft/draft.ts";
+import {
+  allFilesOf,
+  type Draft,
+  type DraftSource,
+  type DraftUpdate,
+  firstPathSegment,
+  sourceOf,
+} from "../draft/draft.ts";
 import { excludedPathsOf } from "../draft/load.ts";
 import type { PickedItem } from "../draft/picked.ts";
 import { FilePicker } from "../draft/picker.tsx";
 import { editedPathsOf, rereadSources, withoutEdit, withoutSource } from "../draft/sources.ts";
 import styles from "./files-editor.module.css";
-import type { DraftUpdate } from "./use-draft.ts";
 
 const MAX_SHOWN_ROWS = 100;
 

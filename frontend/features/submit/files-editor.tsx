@@ -6,14 +6,14 @@ import { Choices } from "../../ui/choices.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { SelectField } from "../../ui/field.tsx";
 import { entryPointsOf, withEntryPoint, withoutFile, withPickedFiles } from "../draft/add-files.ts";
-import { sourceOf, TASK_FILE } from "../draft/draft.ts";
+import { type DraftUpdate, sourceOf, TASK_FILE } from "../draft/draft.ts";
 import { readDroppedItems } from "../draft/dropped.ts";
 import { interactiveKindOfDraft, lacksScript } from "../draft/edit.ts";
 import type { PickedItem } from "../draft/picked.ts";
 import { FilePicker } from "../draft/picker.tsx";
 import { AddedFiles } from "./added-files.tsx";
 import styles from "./files-editor.module.css";
-import type { DraftEditorProps, DraftUpdate } from "./use-draft.ts";
+import type { DraftEditorProps } from "./use-draft.ts";
 
 const CodeEditor = dynamic(async () => (await import("../../ui/code-editor.tsx")).CodeEditor);
 /** Maximum number of scripts in the drop-down. The user can still run any other script by typing the command. */

@@ -8,14 +8,13 @@ import { type Machine, parseGpu } from "@dekuper/protocol";
 import Router from "next/router";
 import { useEffect, useEffectEvent, useRef, useState } from "react";
 import { useSettled } from "../../ui/use-settled.ts";
-import type { Draft } from "../draft/draft.ts";
+import type { Draft, DraftUpdate } from "../draft/draft.ts";
 import { gpuOf, isFormEditable, undefinedIfInvalid, withGpu } from "../draft/edit.ts";
-import { EXAMPLES } from "../draft/examples.ts";
+import { EXAMPLES, isStart, STARTS } from "../draft/examples.ts";
 import { withInferredSettings } from "../draft/inferred.ts";
 import {
   type DraftName,
   deleteDraft,
-  isExample,
   openDraft,
   saveDraft,
   saveImportedDraft,
@@ -36,9 +35,6 @@ export interface DraftEditorProps {
   /** Validation messages, keyed by field path. */
   readonly problems: Readonly<Record<string, string>>;
 }
-
-/** An update to a draft that may need to read files, and can therefore be asynchronous. */
-export type DraftUpdate = (draft: Draft) => Draft | Promise<Draft>;
 
 interface OpenDraftState {
   readonly name: DraftName;
@@ -62,13 +58,15 @@ export function useMachines(): readonly Machine[] | undefined {
   return data?.flatMap(({ offer }) => offer?.machines ?? []) ?? (error ? [] : undefined);
 }
 
-/** Returns the open draft and its actions, or undefined while loading. The URL may supply a draft, or a GPU and a provider. */
+/** Returns the open draft and its actions, or undefined while loading. The URL may supply a draft, or a start, a GPU and a provider. */
 export function useDraft() {
   const { key } = useKey();
   const images = Object.keys(useNetwork().images);
   const [open, setOpen] = useState<OpenDraftState>();
   const latest = useRef<OpenDraftState>(undefined);
   const openings = useRef(0);
+  /** Sets the GPU and the provider that the URL named. They follow the user through the choices, until the first edit. */
+  const fromUrl = useRef<(draft: Draft) => Draft>(undefined);
   const show = (next: OpenDraftState): void => {
     latest.current = next;
     setOpen(next);
@@ -105,19 +103,24 @@ export function useDraft() {
   };
 
   const follow = useEffectEvent(async (left: AbortSignal) => {
-    const { gpu, only } = Object.fromEntries(new URLSearchParams(location.search));
+    const { gpu, only, start } = Object.fromEntries(new URLSearchParams(location.search));
     const linked = parseDraftLink(location.hash);
     const wish = gpu === undefined ? undefined : undefinedIfInvalid(() => parseGpu(gpu));
     const asked = async (): Promise<readonly [DraftName, Draft]> => {
       if (linked) return [await saveImportedDraft(linked), linked];
-      const last = await openDraft(undefined, key);
+      const last = await openDraft(
+        Object.keys(STARTS).find((name) => name.toLowerCase() === start),
+        key,
+      );
       if (wish === undefined) return last;
       const [name, before] = isFormEditable(last[1]) ? last : await openDraft("Script", key);
-      const draft = withEditsTracked(before, withPreselected(withGpu(before, wish), only));
+      fromUrl.current = (draft) =>
+        isFormEditable(draft) ? withPreselected(withGpu(draft, wish), only) : draft;
+      const draft = withEditsTracked(before, fromUrl.current(before));
       return [saveDraft(name, draft), draft];
     };
     await begin(asked());
-    if ((linked || wish) && !left.aborted) await clearUrlParams();
+    if ((linked || wish || start) && !left.aborted) await clearUrlParams();
   });
   const refresh = useEffectEvent((change: DraftUpdate) => void apply(change).catch(() => undefined)); // clicking Run reports the error
   useEffect(() => {
@@ -133,27 +136,40 @@ export function useDraft() {
 
   if (open === undefined) return undefined;
   const { name, draft } = open;
-  const choose = (other: DraftName): Promise<void> =>
+  /** Carries the GPU model that the user has picked over to a new draft. */
+  const withPickedMachine = (next: Draft): Draft => {
+    const generated = draft.recipe?.generated;
+    const wish = gpuOf(draft);
+    const isPicked =
+      wish.model !== "" && !(generated && gpuOf({ ...draft, yaml: generated }).model === wish.model);
+    return isPicked ? withGpu(next, wish) : next;
+  };
+  /** Opens another draft, after applying `change` to it. */
+  const choose = (other: DraftName, change?: DraftUpdate): Promise<void> =>
     begin(
-      openDraft(other, key).then(([name, next]) => {
-        // When switching to an unmodified example, carry over the GPUs that the user has chosen.
-        if (gpuOf(draft).model === "" || !Object.values(EXAMPLES).includes(next)) return [name, next];
-        const fitted = withGpu(next, gpuOf(draft));
-        return [saveDraft(name, fitted), fitted];
+      openDraft(other, key).then(async ([name, stored]) => {
+        const fitted = Object.values(EXAMPLES).includes(stored) ? withPickedMachine(stored) : stored;
+        const wished = (isStart(name) && fromUrl.current?.(fitted)) || fitted;
+        const next = (await change?.(wished)) ?? wished;
+        return [next === stored ? name : saveDraft(name, next), next];
       }),
     );
   return {
     ...open,
-    onChange: (next: Draft): void =>
-      keep(withEditsTracked(draft, next.isPreselected ? asPreselected(next) : next)),
+    onChange: (next: Draft): void => {
+      fromUrl.current = undefined;
+      keep(withEditsTracked(draft, next.isPreselected ? asPreselected(next) : next));
+    },
     changeFiles: (change: DraftUpdate): Promise<unknown> => apply(change, true),
     /** Rereads the files and returns the updated draft, or undefined if another draft was opened in the meantime. */
     readFiles: (): Promise<Draft | undefined> => apply(rereadSources),
     choose,
+    /** Opens a new draft, and leaves the current one as it is. */
+    openCopy: (copy: Draft): Promise<void> => begin(saveImportedDraft(copy).then((name) => [name, copy])),
     discard: async (): Promise<void> => {
       await deleteDraft(name);
-      if (!isExample(name)) return choose("Script");
-      const example = gpuOf(draft).model === "" ? EXAMPLES[name] : withGpu(EXAMPLES[name], gpuOf(draft));
+      if (!isStart(name)) return choose("Script");
+      const example = withPickedMachine(STARTS[name].draft);
       return begin(Promise.resolve([saveDraft(name, example), example]));
     },
   };
