@@ -247,6 +247,7 @@ export { inferSlurmTask } from "./task/project/slurm-task.ts";
 export { gitIgnoredInputWarnings, resolveCommandPaths } from "./task/project/typed-paths.ts";
 export { goalOf, rankTrials } from "./task/ranking.ts";
 export { lookUpModel } from "./task/recipes/base-model.ts";
+export { planRecipe, type RecipePlan } from "./task/recipes/plan.ts";
 export { changesSince, type RecipeTask, recipeTaskOf, renderRecipeTask } from "./task/recipes/recipe-task.ts";
 export {
   PARAMETER_NAMES,

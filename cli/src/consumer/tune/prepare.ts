@@ -4,15 +4,11 @@ import { join, parse, resolve } from "node:path";
 import {
   type CheckedData,
   counted,
-  defaultModelOf,
   describeBadRows,
-  lookUpModel,
   objectionTo,
-  parametersOf,
+  planRecipe,
   type RecipeTask,
-  recipeFor,
   recipeTaskOf,
-  sizeRecipe,
 } from "@dekuper/client/internal";
 import { readHubLoginForInputs } from "@dekuper/client/node/internal";
 import { isDekuperError } from "@dekuper/protocol";
@@ -63,27 +59,18 @@ export async function prepareRecipe(
 ): Promise<Pick<RecipeTask, "task"> & { readonly data: CheckedData }> {
   const { out, env, signal } = context;
   const data = await requireGoodData(context, path, flags, folder);
-  const recipe = recipeFor(data.kind);
-  const parameters = parametersOf(recipe, flags);
   const market = await context.readMarket().catch((error: unknown) => {
     // The code can be had without a market.
     if (flags.eject === undefined || !isDekuperError(error, "NETWORK_UNKNOWN")) throw error;
     return undefined;
   });
-  const request = {
-    recipe,
-    parameters,
-    gpu: flags.gpu,
-    offered: market && gpuListingsOf(await market.allNodes()),
-  };
-  const model = await lookUpModel(recipe, flags.model ?? defaultModelOf(request), {
-    login: await readHubLoginForInputs(env),
-    signal,
-  });
-  const { resources, warnings } = sizeRecipe(request, model.weights, data);
+  const offered = market && gpuListingsOf(await market.allNodes());
+  const { recipe, model, parameters, resources, warnings, isSmallDefault } = await planRecipe(
+    { data, typed: flags, model: flags.model, gpu: flags.gpu, offered },
+    { login: await readHubLoginForInputs(env), signal },
+  );
 
   const size = new Intl.NumberFormat("en", { notation: "compact" }).format(model.weights);
-  const isSmall = flags.model === undefined && model.id === recipe.models.small;
   const settings = Object.entries(parameters).map(
     ([name, value]) => `--${name.replace(/[A-Z]/, "-$&").toLowerCase()}=${value}`,
   );
@@ -91,11 +78,11 @@ export async function prepareRecipe(
     ["recipe", `${recipe.name}: ${recipe.about}`],
     [
       "model",
-      `${model.id} (${size} parameters)${isSmall ? "\nA small default, because the run has no real GPU for a larger one." : ""}`,
+      `${model.id} (${size} parameters)${isSmallDefault ? "\nA small default, because the run has no real GPU for a larger one." : ""}`,
     ],
     ["settings", settings.join(" ")],
   ]);
-  for (const warning of [...model.warnings, ...warnings]) out.warn(warning);
+  for (const warning of warnings) out.warn(warning);
   out.note("");
 
   const { task, files } = await recipeTaskOf({ name: runNameFor(path), data, model, parameters, resources });

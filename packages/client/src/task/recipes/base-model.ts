@@ -28,7 +28,7 @@ interface ModelInfo {
   readonly siblings?: readonly { readonly rfilename: string }[];
 }
 
-interface LookupOptions {
+export interface LookupOptions {
   readonly login?: HubLogin | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly request?: typeof fetch | undefined;

@@ -6,6 +6,7 @@ import type { DataKind } from "../dataset/roles.ts";
 export type RecipeName = "chat" | "text-classifier" | "image-classifier";
 export type ParameterName = "epochs" | "learningRate" | "batchSize" | "maxLength" | "loraRank";
 export type ParameterValues = { readonly [Name in ParameterName]?: number };
+export type TypedParameters = { readonly [Name in ParameterName]?: string | number | undefined };
 
 export interface RecipeParameter {
   readonly title: string;
@@ -63,6 +64,10 @@ export interface Recipe {
   readonly models: { readonly usual: string; readonly usualWeights: number; readonly small: string };
   /** The parameters that the recipe has. */
   readonly defaults: ParameterValues;
+  /** The small model hardly learns at the usual one's rate. */
+  readonly smallModelDefaults: ParameterValues;
+  /** What keeps a run without a real GPU short. */
+  readonly cpuDefaults?: ParameterValues;
 }
 
 export const RECIPES: Readonly<Record<RecipeName, Recipe>> = {
@@ -76,6 +81,8 @@ export const RECIPES: Readonly<Record<RecipeName, Recipe>> = {
       small: "HuggingFaceTB/SmolLM2-135M-Instruct",
     },
     defaults: { epochs: 3, learningRate: 2e-4, batchSize: 8, maxLength: 2048, loraRank: 16 },
+    smallModelDefaults: { learningRate: 1e-3 },
+    cpuDefaults: { epochs: 1 },
   },
   "text-classifier": {
     name: "text-classifier",
@@ -87,6 +94,7 @@ export const RECIPES: Readonly<Record<RecipeName, Recipe>> = {
       small: "sentence-transformers/all-MiniLM-L6-v2",
     },
     defaults: { epochs: 3, learningRate: 5e-5, batchSize: 16, maxLength: 512 },
+    smallModelDefaults: { learningRate: 2e-4 },
   },
   "image-classifier": {
     name: "image-classifier",
@@ -94,6 +102,7 @@ export const RECIPES: Readonly<Record<RecipeName, Recipe>> = {
     kinds: ["labelled-images"],
     models: { usual: "facebook/dinov2-base", usualWeights: 87e6, small: "microsoft/resnet-18" },
     defaults: { epochs: 5, learningRate: 1e-5, batchSize: 16 },
+    smallModelDefaults: { learningRate: 1e-4 },
   },
 };
 
@@ -101,10 +110,7 @@ export const recipeFor = (kind: DataKind): Recipe =>
   Object.values(RECIPES).find(({ kinds }) => kinds.includes(kind)) as Recipe;
 
 /** Checks typed values, and fills in the recipe's defaults. Throws `USAGE`, with the parameter in `details.field`. */
-export function parametersOf(
-  recipe: Recipe,
-  typed: { readonly [Name in ParameterName]?: string | number | undefined },
-): ParameterValues {
+export function parametersOf(recipe: Recipe, typed: TypedParameters): ParameterValues {
   const values = { ...recipe.defaults };
   for (const field of PARAMETER_NAMES) {
     if (typed[field] === undefined) continue;

@@ -34,7 +34,7 @@ function gpuGigabytes(
   return Math.ceil(1 + (2.1 + loraRank / 128) * billions + activations * Math.max(1, maxLength / 2048));
 }
 
-function gpusOf({ gpu, offered }: SizingRequest): {
+export function gpusOf({ gpu, offered }: SizingRequest): {
   count: number;
   model: string;
   isReal: boolean;
