@@ -25,6 +25,7 @@ import {
   resultJson,
   skippedJson,
 } from "./result.ts";
+import { tunedModelOf } from "./tune/result.ts";
 
 /** `dekuper fetch [RUN]`: downloads a run's result, or one of its checkpoints or snapshots. */
 export const fetch: Handler<{
@@ -60,11 +61,17 @@ export const fetch: Handler<{
   });
   try {
     const result = (await handle.fetch(to)) as Delivery;
+    const model = await tunedModelOf(result);
     return {
-      json: { ...runIdentityJson(run), ...resultJson(result, session.market.network) },
+      json: {
+        ...runIdentityJson(run),
+        ...resultJson(result, session.market.network),
+        ...(model && { model: model.json }),
+      },
       exitCode: incompleteResultError(result) === undefined ? 0 : 1,
       print: (out) => {
         printResult(out, result, shortRunId(run));
+        model?.print(out);
         out.next(`dekuper show ${runNameOrId(run)}`);
       },
     };

@@ -110,7 +110,7 @@ export async function followToEnd(
     delivery.statement.endedAt + KEPT_SECONDS,
   );
   const own = record.run;
-  const model = own?.spec.env.RECIPE ? await tunedModelOf(delivery) : undefined;
+  const model = await tunedModelOf(delivery);
   const payees = own ? ` to ${formatProviderNames({ leases: [...(own.former ?? []), ...own.leases] })}` : "";
   return {
     json: {
