@@ -2,11 +2,12 @@
 
 from concurrent.futures import ThreadPoolExecutor
 from io import BytesIO
+from pathlib import Path
 
 import torch
 from classifier import fit, load
 from PIL import Image, ImageOps
-from training import MODEL, REVISION
+from training import MODEL, PROCESS, REVISION, TEST, TRAIN, Rows, once
 from transformers import AutoImageProcessor, AutoModelForImageClassification, BatchFeature
 
 model = load(AutoModelForImageClassification)
@@ -15,19 +16,50 @@ processor = AutoImageProcessor.from_pretrained(MODEL, revision=REVISION)
 threads = ThreadPoolExecutor(torch.get_num_threads())
 
 
-def pixels_of(row: dict) -> torch.Tensor:
+def image_of(row: dict) -> Image.Image:
     with open("data/images.bin", "rb") as file:
         file.seek(row["offset"])
-        content = BytesIO(file.read(row["size"]))
+        image = ImageOps.exif_transpose(Image.open(BytesIO(file.read(row["size"]))))
+    # A plain conversion would turn a 16-bit scan white, and a drawing on a transparent ground black.
+    if image.mode.startswith(("I", "F")):
+        image = image.convert("F")
+        low, high = image.getextrema()
+        image = image.point(lambda value: (value - low) * (255 / (high - low or 1)))
+    elif image.has_transparency_data:
+        image = Image.alpha_composite(Image.new("RGBA", image.size, "white"), image.convert("RGBA"))
+    return image.convert("RGB")
+
+
+def is_damaged(row: dict) -> bool:
     try:
-        image = ImageOps.exif_transpose(Image.open(content)).convert("RGB")
-    except (OSError, SyntaxError) as error:
-        raise ValueError(f"The image {row['image']!r} is damaged: {error}") from None
-    return processor(image, return_tensors="pt").pixel_values
+        image_of(row)
+    except (OSError, SyntaxError, ValueError, EOFError):
+        return True
+    return False
+
+
+def skip_damaged() -> None:
+    """The check before the upload finds incomplete files, but only decoding finds damage inside a complete one."""
+
+    def find(rows: Rows) -> list[int]:
+        verdicts = rows.map(lambda batch: list(threads.map(is_damaged, batch)), 256)
+        return [index for index, verdict in enumerate(verdicts) if verdict]
+
+    names = []
+    for rows, indexes in zip((TRAIN, TEST), once("damaged", lambda: [find(TRAIN), find(TEST)])):
+        names += [rows[index]["image"] for index in indexes]
+        rows.skip(set(indexes))
+    if names and PROCESS.is_main_process:
+        (Path.home() / "damaged.txt").write_text("\n".join(names) + "\n", encoding="utf-8")
+        print(f"Skipping {len(names)} of the images, which cannot be decoded. See private/home/damaged.txt.")
+    if not (TRAIN and TEST):
+        raise SystemExit("Too few of the images can be decoded.")
 
 
 def encode(rows: list[dict]) -> BatchFeature:
-    return BatchFeature({"pixel_values": torch.cat(list(threads.map(pixels_of, rows)))})
+    pixels = threads.map(lambda row: processor(image_of(row), return_tensors="pt").pixel_values, rows)
+    return BatchFeature({"pixel_values": torch.cat(list(pixels))})
 
 
+skip_damaged()
 fit("image-classification", model, processor, encode, shown="image")

@@ -85,8 +85,10 @@ def finish(task: str, parts: list, scores: dict, samples: list[dict], truncated:
             stage: {name: round(value, 4) if math.isfinite(value) else None for name, value in values.items()}
             for stage, values in scores.items()
         }
-        rows = {"trained": len(TRAIN), "heldOut": len(TEST), "truncated": truncated, "skipped": DATASET["skipped"]}
-        report = {"version": 1, "kind": DATASET["kind"], "scores": scores, "rows": rows, **facts}
+        damaged = TRAIN.skipped + TEST.skipped
+        skipped = DATASET["skipped"] + damaged
+        rows = {"trained": len(TRAIN), "heldOut": len(TEST), "truncated": truncated, "skipped": skipped}
+        report = {"version": 1, "kind": DATASET["kind"], "scores": scores, "rows": rows, "damaged": damaged, **facts}
         (OUTPUT / "report.json").write_text(json.dumps(report, indent=2))
         (OUTPUT / "model/README.md").write_text(model_card(report, task))
         samples = [{name: text[:2000] for name, text in sample.items()} for sample in samples]

@@ -42,6 +42,7 @@ class Rows:
 
     def __init__(self, path: str) -> None:
         self.path = path
+        self.skipped = 0
         self.digest = hashlib.sha256()
         with open(path, "rb") as file:
             self.offsets = array("q", accumulate(map(self._measure, file), initial=0))
@@ -57,6 +58,10 @@ class Rows:
         with open(self.path, "rb") as file:
             file.seek(self.offsets[index])
             return json.loads(file.readline())
+
+    def skip(self, indexes: set[int]) -> None:
+        self.offsets = array("q", (offset for index, offset in enumerate(self.offsets) if index not in indexes))
+        self.skipped += len(indexes)
 
     def map(self, function: Callable[[list[dict]], list], batch_size: int, limit: int = sys.maxsize) -> list:
         """Divides the first `limit` rows among the processes, and returns one result for each row, in order."""

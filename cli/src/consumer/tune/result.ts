@@ -1,4 +1,4 @@
-/** What `tune`, `run` and `attach` add to their ending if the task was a recipe. */
+/** What `tune`, `run`, `attach` and `fetch` add to their ending if the result has a recipe's report. */
 import { lstat, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Delivery } from "@dekuper/client";
@@ -11,7 +11,7 @@ import {
   usageOf,
   VERDICTS,
 } from "@dekuper/client/internal";
-import { formatCount } from "../../output/format.ts";
+import { formatCount, plural } from "../../output/format.ts";
 import { printFields, printTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
 import { displayWidth } from "../../output/width.ts";
@@ -37,7 +37,7 @@ export async function tunedModelOf({
   const report = parseRecipeReport(await readSmallFile(pathOf("report")));
   if (report === undefined) return undefined;
   const samples = parseRecipeSamples(await readSmallFile(pathOf("samples")));
-  const { kind, verdict, rows } = report;
+  const { kind, verdict, rows, damaged } = report;
   const folder = displayPath(pathOf("model"));
   return {
     json: {
@@ -67,6 +67,12 @@ export async function tunedModelOf({
           Object.entries(counts)
             .map(([what, count]) => `${formatCount(count)} ${what}`)
             .join(", "),
+        ],
+        [
+          "damaged",
+          damaged
+            ? `${out.paint("yellow", `${plural(damaged, "image")} could not be decoded.`)} See ${displayPath(pathOf("damaged"))}.`
+            : undefined,
         ],
         ["model", `${folder}, with a model card`],
         [

@@ -1,5 +1,6 @@
-/** Reads a folder with one folder of images for each label. It checks each file's header and end, but decodes no pixels. */
+/** Reads a folder with one folder of images for each label. */
 import { imageSize } from "image-size";
+import { isCutShort, isReadableFormat } from "./image-formats.ts";
 import { type BadRow, counted, dataError, quotedList } from "./problems.ts";
 
 export interface DataFolder {
@@ -16,34 +17,15 @@ export interface LabelledImage {
 const IMAGE_NAME = /\.(jpe?g|jfif|png|webp|gif|bmp|tiff?|hei[cf]|avif|svg)$/i;
 const SYSTEM_FILE = /(^|\/)(\.|__MACOSX\/|Thumbs\.db$|desktop\.ini$)/i;
 const SPLIT_FOLDER = /^(train(ing)?|test(ing)?|val(id(ation)?)?)\/.*\//i;
-const READABLE_TYPES = ["jpg", "png", "webp", "gif", "bmp", "tiff"];
 const MAX_IMAGE_MIB = 128;
 /** Pillow takes a larger image for a decompression bomb. */
 const MAX_PIXELS = 178_000_000;
 const LAYOUT_HINT = "Choose the folder that has one folder for each label, as in photos/cats/1.jpg.";
 
-function lastIndexOf(bytes: Uint8Array, marker: readonly number[]): number {
-  return bytes.findLastIndex(
-    (byte, at) => byte === marker[0] && marker.every((one, by) => bytes[at + by] === one),
-  );
-}
-
-function isCutShort(bytes: Uint8Array, type: string): boolean {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  if (type === "png") return lastIndexOf(bytes, [...new TextEncoder().encode("IEND")]) < 0;
-  if (type === "webp") return view.getUint32(4, true) + 8 > bytes.length;
-  if (type !== "jpg") return false;
-  // The end marker must follow the start of the scan, because a thumbnail before it has its own.
-  let scan = 2;
-  while (bytes[scan] === 0xff && bytes[scan + 1] !== 0xda)
-    scan += bytes[scan + 1] === 0xff ? 1 : 2 + view.getUint16(scan + 2);
-  return lastIndexOf(bytes, [0xff, 0xd9]) < scan;
-}
-
 function problemOf(bytes: Uint8Array): string | undefined {
   try {
     const { type = "", width, height } = imageSize(bytes);
-    if (!READABLE_TYPES.includes(type))
+    if (!isReadableFormat(type))
       return `${type.toUpperCase()} is not supported, so convert it to JPEG or PNG`;
     if (!(width * height > 0) || width * height > MAX_PIXELS) return `it has ${width} x ${height} pixels`;
     return isCutShort(bytes, type) ? "the file is cut short" : undefined;

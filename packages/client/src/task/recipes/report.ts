@@ -8,6 +8,7 @@ export const RECIPE_RESULT = {
   report: "output/report.json",
   samples: "private/home/samples.json",
   samplesPage: "private/home/samples.html",
+  damaged: "private/home/damaged.txt",
 } as const;
 
 export const VERDICTS = {
@@ -31,6 +32,8 @@ export interface RecipeReport {
     readonly after: number | null;
   }[];
   readonly rows: Readonly<Record<(typeof ROW_COUNTS)[number], number>>;
+  /** How many of the skipped rows are images that passed the check, but could not be decoded. */
+  readonly damaged?: number;
 }
 
 export type RecipeSample = Readonly<Record<(typeof SAMPLE_FIELDS)[number], string>>;
@@ -38,7 +41,7 @@ export type RecipeSample = Readonly<Record<(typeof SAMPLE_FIELDS)[number], strin
 /** Returns undefined for anything but a report of this version, as an edited recipe may write. */
 export function parseRecipeReport(text: string): RecipeReport | undefined {
   try {
-    const { version, kind, verdict, scores, rows } = JSON.parse(text);
+    const { version, kind, verdict, scores, rows, damaged } = JSON.parse(text);
     const isValid =
       version === 1 &&
       Object.keys(VERDICTS).includes(verdict) &&
@@ -49,6 +52,7 @@ export function parseRecipeReport(text: string): RecipeReport | undefined {
       kind,
       verdict,
       rows: { trained, heldOut, truncated, skipped },
+      ...(Number.isSafeInteger(damaged) && damaged > 0 && { damaged }),
       scores: METRICS.filter((metric) => metric in scores.after).map((metric) => {
         const at = (stage: string): number | null =>
           Number.isFinite(scores[stage]?.[metric]) ? scores[stage][metric] : null;
