@@ -1,9 +1,20 @@
 package main
 
 import (
+	"os"
 	"path/filepath"
 	"testing"
+
+	"dekuper.io/agent/internal/task"
 )
+
+func TestStateTellsSetupFromCommand(t *testing.T) {
+	p := startPod(t)
+	p.startAfterSetup(1, "until [ -e installed ]; do sleep 0.05; done", "sleep 600")
+	p.waitFor(func(state task.State) bool { return state.IsInSetup })
+	must(t, os.WriteFile(filepath.Join(string(p.root), "installed"), nil, 0o644))
+	equal(t, "phase", p.waitFor(func(state task.State) bool { return !state.IsInSetup }).Phase, task.Running)
+}
 
 func TestSetupExportsApplyToEveryAttempt(t *testing.T) {
 	const exporting = `mkdir "it's"; printf '#!/bin/sh\necho "$A|${GONE-gone}|$ROUND|${PWD##*/}"' >"it's/show"; chmod +x "it's/show"

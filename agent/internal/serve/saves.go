@@ -66,6 +66,7 @@ func (s *server) beginAttempt(order task.Order) error {
 		private[area.Name] = area.Dir
 	}
 	isInSetup := order.Env[userland.SetupScript] != ""
+	s.SetInSetup(isInSetup)
 	if !isInSetup {
 		if err := s.onCommandStart(order.Attempt); err != nil {
 			return err
@@ -150,6 +151,7 @@ func (s *server) answerProgram(request string) error {
 			s.saves.isInSetup = false
 			watcher.ForgetSetupWrites()
 			s.BeginCommand()
+			s.SetInSetup(false)
 		}
 	case commit.Saved:
 		watcher.ConfirmSave(false)

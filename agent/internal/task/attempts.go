@@ -73,6 +73,7 @@ type Attempts struct {
 	ShellErrors *incidents.ShellErrors
 
 	hasSaved, isCommitting atomic.Bool
+	isInSetup              atomic.Bool
 	commandBeganAt         atomic.Int64 // Unix nanoseconds.
 
 	// Turn is held while files are opened or a command starts, because only one of these may happen at a time.
@@ -117,6 +118,7 @@ func (a *Attempts) Now() (State, Order) {
 	state.LogBytes, state.Features = a.log.size(), features
 	state.Sent, state.Received = a.Traffic.Sent.Load(), a.Traffic.Received.Load()
 	state.HasSaved, state.IsCommitting = a.hasSaved.Load(), a.isCommitting.Load()
+	state.IsInSetup = state.Phase == Running && a.isInSetup.Load()
 	return state, a.order
 }
 
@@ -125,6 +127,9 @@ func (a *Attempts) SetSaved(value bool) { a.set(&a.hasSaved, value) }
 
 // SetCommitting changes State.IsCommitting.
 func (a *Attempts) SetCommitting(value bool) { a.set(&a.isCommitting, value) }
+
+// SetInSetup changes State.IsInSetup.
+func (a *Attempts) SetInSetup(value bool) { a.set(&a.isInSetup, value) }
 
 func (a *Attempts) set(flag *atomic.Bool, value bool) {
 	if flag.Swap(value) != value {

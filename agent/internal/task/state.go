@@ -31,6 +31,8 @@ type State struct {
 	// HasSaved: the command may have begun a save since the last snapshot. IsCommitting: a program waits for a snapshot.
 	HasSaved     bool `json:"hasSaved,omitempty"`
 	IsCommitting bool `json:"isCommitting,omitempty"`
+	// IsInSetup is true while the task's setup script runs.
+	IsInSetup bool `json:"isInSetup,omitempty"`
 	// GPUProblem says why the container is not ready although it runs.
 	GPUProblem string `json:"gpuProblem,omitempty"`
 	// IsGPUInUse is true if that problem is only another program on one of the GPUs.

@@ -2,7 +2,7 @@ import type { Phase, RunOverview } from "@dekuper/client";
 import { describeStop, endKindOf, endRuleOf, isPreempted, stopRequestOf } from "@dekuper/client/internal";
 import { formatSeconds } from "@dekuper/protocol";
 import type { Tone } from "../../ui/notice.tsx";
-import type { EndSummary, RunView } from "./run-view.ts";
+import { type EndSummary, isInstalling, type RunView } from "./run-view.ts";
 
 export interface RunHeadline {
   readonly title: string;
@@ -61,14 +61,15 @@ export function runHeadline(
     run.supervisor?.isController ? text : `${text} Keep this site open.`;
   if (phase === "waiting") return live("Waiting", "info");
   if (phase === "hiring") return live("Launching", "info", doing);
-  if (phase === "moving") return live("Moving", "info", keepOpen(doing ?? "It goes to another provider."));
+  if (phase === "moving")
+    return live("Moving", "info", keepOpen(doing ?? "The run is moving to another provider."));
   if (phase === "replacing" && isPreempted(run.record))
     return live("Preempted", "warning", keepOpen(doing ?? "It resumes when a provider is free."));
   if (phase === "replacing")
     return live(
       "Replacing a lost provider",
       "warning",
-      keepOpen(doing ?? "The lost one is not paid any more."),
+      keepOpen(doing ?? "You no longer pay the lost provider."),
     );
   if (silentSince !== undefined)
     return {
@@ -80,6 +81,8 @@ export function runHeadline(
   const attempt = status === undefined || status.attempt < 2 ? undefined : `Attempt ${status.attempt}`;
   if (phase === "delivering" || status?.phase === "ending" || status?.phase === "over")
     return live("Saving the result", "info");
+  if (isInstalling(view))
+    return live("Installing packages", "info", "The command starts next. This time is billed.");
   if (status?.phase === "running" && status.startedAt !== undefined)
     return {
       ...live(`Running for ${formatSeconds(Math.max(1, now - status.startedAt))}`, "good", attempt),

@@ -89,6 +89,9 @@ export const EMPTY_RUN_VIEW: RunView = { log: new LogBuffer(), files: [], figure
 export const failedRank = (status: RunStatus | undefined): number =>
   Math.max(0, status?.workers.indexOf("failed") ?? 0);
 
+export const isInstalling = ({ status, sites = [status] }: Partial<RunView>): boolean =>
+  sites.some((site) => site?.phase === "running" && site.isInSetup);
+
 /** The props that the sections of a run's page share. */
 export interface RunSectionProps {
   readonly run: RunOverview;

@@ -7,7 +7,7 @@ import { counted } from "../../ui/count.ts";
 import { SearchField } from "../../ui/field.tsx";
 import { saveAs } from "../../ui/save-as.ts";
 import { type LogLine, withoutColours } from "../watch/log-book.ts";
-import type { RunView } from "../watch/run-view.ts";
+import { isInstalling, type RunView } from "../watch/run-view.ts";
 import styles from "./log.module.css";
 import { WorkerSelect } from "./worker-select.tsx";
 
@@ -57,7 +57,9 @@ export function Log({ found, ...props }: LogProps & { found?: number | undefined
             ? "There is no log."
             : props.view.status === undefined
               ? "Waiting for the provider's answer."
-              : "No output yet."}
+              : isInstalling(props.view)
+                ? "Installing packages."
+                : "No output yet."}
         </p>
       ) : (
         <VList

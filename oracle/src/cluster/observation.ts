@@ -94,6 +94,8 @@ export interface LeaseObservation extends LeaseRef {
   readonly news?: "save" | "commit";
   /** Seconds by which the time limit of all running commands was extended. */
   readonly extendedSeconds?: number;
+  /** True while a worker runs the task's setup script. */
+  readonly isInSetup?: boolean;
   /** The features that both the daemon and these pods' possibly older agents support. Unset until an agent has reported. */
   readonly features?: readonly string[];
   /** Bytes that the workers have exchanged with the Internet. */

@@ -116,6 +116,7 @@ export class RunService
         ...(run?.workers ?? workerStatesOf(this.deps.seen(lease), envelope.workers, record.isInterruptible)),
       ],
       ...(startedAt === undefined ? {} : { startedAt }),
+      ...(run === undefined && this.deps.seen(lease)?.isInSetup && { isInSetup: true }),
       ...(lastLogAt === undefined ? {} : { lastLogAt }),
       ...(fundedUntil === undefined ? {} : { fundedUntil }),
       ...(extendedSeconds === undefined ? {} : { extendedSeconds }),

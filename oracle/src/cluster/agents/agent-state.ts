@@ -45,6 +45,8 @@ export const agentStateSchema = z.object({
   hasSaved: z.boolean().optional(),
   /** True while a program of the task is waiting for its files to be committed in a snapshot. */
   isCommitting: z.boolean().optional(),
+  /** True while the task's setup script runs. Agents up to 0.4.0 do not report it. */
+  isInSetup: z.boolean().optional(),
   /** Seconds by which the attempt's time limit was extended. */
   extendedSeconds: timeSchema.optional(),
   /** Bytes to and from the Internet. */

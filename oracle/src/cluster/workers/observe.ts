@@ -91,6 +91,7 @@ export function observationOf(
     gpusInUseOn: gpusInUseOn.length > 0 ? [...new Set(gpusInUseOn)] : undefined,
     hardware: first?.gpus && { gpus: first.gpus, architecture: first.architecture },
     news: stage === "running" ? earlySnapshotReason(crew) : undefined,
+    isInSetup: crew.some(({ state }) => state?.isInSetup) || undefined,
     extendedSeconds: extendedSecondsOf(crew),
     features: commonFeaturesOf(states),
     traffic: trafficOf(workers.map(({ state }) => state)),

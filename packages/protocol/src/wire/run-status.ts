@@ -195,6 +195,8 @@ export const runStatusSchema = z.object({
   copiedBytes: nonNegativeIntSchema.optional(),
   /** True while the node's disk is too full to copy files from the pods. The files remain in the pods. */
   isDiskFull: z.boolean().optional(),
+  /** True while a worker runs the task's `setup`. Daemons up to 0.4.0 do not report it. */
+  isInSetup: z.boolean().optional(),
   /** True if this attempt's steps advance although the first worker has not used its GPUs. Unset if that is unknown. */
   isGpuUnused: z.boolean().optional(),
   /** The first few running workers whose GPUs have a lowered power limit or are too hot, by their rank in the lease. */
