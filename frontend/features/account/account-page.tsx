@@ -24,7 +24,7 @@ export function AccountPage() {
   const [open, setOpen] = useState(false);
   return (
     <WalletProvider>
-      <PageHeader title="Balance" lead="It pays for your runs: by the second, at least 1 minute." />
+      <PageHeader title="Balance" lead="Runs are billed by the second, with a minimum of one minute." />
       {key === undefined ? (
         <div className="stack">
           <Empty

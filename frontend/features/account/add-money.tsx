@@ -11,6 +11,7 @@ import { useRotationStep } from "../key/use-rotation-step.ts";
 import { useFunds } from "../market/market-queries.ts";
 import { useAction } from "../market/use-action.ts";
 import { useNetwork } from "../network/network-provider.tsx";
+import { BURNER_ID } from "../wallet/burner-connector.ts";
 import { useWallet } from "../wallet/use-wallet.ts";
 import { WalletConnection } from "../wallet/wallet-connection.tsx";
 import styles from "./account.module.css";
@@ -19,6 +20,7 @@ import { Arrival } from "./arrival.tsx";
 import { useGasTopUp } from "./balance-figures.tsx";
 import { KeyBackupReminder } from "./key-file.tsx";
 import { KeyRotation } from "./key-rotation.tsx";
+import { PlayMoneyButton, useOffersPlayMoney } from "./play-money.tsx";
 import { TransferInstructions } from "./transfer.tsx";
 import { useKeyExposureCheck } from "./use-origin-check.ts";
 
@@ -33,7 +35,9 @@ export interface DepositRequest {
   readonly isExact?: boolean | undefined;
   /** True if the key needs only gas, and no tokens. */
   readonly isGasOnly?: boolean | undefined;
-  /** Called once the connected wallet has paid. */
+  /** The least gas that the key must hold afterwards, in wei. */
+  readonly minGas?: bigint | undefined;
+  /** Called once a wallet has paid, or play money has arrived. */
   readonly onAdded?: (() => void) | undefined;
 }
 
@@ -51,10 +55,15 @@ export function AddMoney(props: Props) {
   if (step !== undefined) return <KeyRotation step={step} current={props.spendingKey} />;
   if (lab !== undefined)
     return <p>Ask your lab's founder for more credits. Gas is refilled automatically.</p>;
-  return isSafe ? <DepositForm {...props} /> : <KeyBackupReminder />;
+  return (
+    <div className={styles.form}>
+      <PlayMoneyButton size="large" {...props} />
+      {isSafe ? <DepositForm {...props} /> : <KeyBackupReminder />}
+    </div>
+  );
 }
 
-function DepositForm({ spendingKey, token, missing = 0n, isExact, isGasOnly, onAdded }: Props) {
+function DepositForm({ spendingKey, token, missing = 0n, isExact, isGasOnly, minGas, onAdded }: Props) {
   const to = spendingKey.account.address;
   const network = useNetwork();
   const wallet = useWallet();
@@ -65,7 +74,8 @@ function DepositForm({ spendingKey, token, missing = 0n, isExact, isGasOnly, onA
       : suggestedDeposit(missing, token),
   );
   const amount = isGasOnly ? 0n : tryParseAmount(text, token);
-  const coin = useGasTopUp();
+  const coin = useGasTopUp(minGas);
+  const offersPlayMoney = useOffersPlayMoney();
   const adding = useAction(async (paid: { amount: bigint; coin: bigint }) => {
     await (await wallet.market()).deposit(paid.amount, { to, coin: paid.coin, mints: network.local });
   }, onAdded);
@@ -86,7 +96,8 @@ function DepositForm({ spendingKey, token, missing = 0n, isExact, isGasOnly, onA
   const sums = [amount && formatExactAmount(amount, token), coin && formatCoinNeeded(coin, network)].filter(
     Boolean,
   );
-  const transfer = coin !== undefined && (
+  // No phone or exchange can reach a local chain.
+  const transfer = !offersPlayMoney && coin !== undefined && (
     <TransferInstructions to={to} amount={mistake ? undefined : amount} coin={coin} token={token} />
   );
   return (
@@ -100,8 +111,8 @@ function DepositForm({ spendingKey, token, missing = 0n, isExact, isGasOnly, onA
           error={text === "" ? undefined : mistake}
           hint={
             network.local
-              ? "This is a local network, so its money is worthless."
-              : "Runs are paid from it by the second. You can withdraw what they leave."
+              ? "This is a local market, so its money is worthless."
+              : "Runs are paid from it by the second. You can withdraw the rest at any time."
           }
           onChange={(event) => setText(event.target.value)}
         />
@@ -115,13 +126,18 @@ function DepositForm({ spendingKey, token, missing = 0n, isExact, isGasOnly, onA
           {Boolean(coin) && (
             <p className="muted">
               Your wallet {!isGasOnly && "also "}sends {sums.at(-1)}, for the gas of your runs. You can
-              withdraw what they leave.
+              withdraw unused gas.
+            </p>
+          )}
+          {!isGasOnly && wallet.connector?.id !== BURNER_ID && (
+            <p className="muted">
+              Your wallet may ask more than once: first to approve exactly this amount, and then to pay it.
             </p>
           )}
           <div className={styles.buttons}>
             <Button
               type="submit"
-              variant="primary"
+              variant={offersPlayMoney ? "secondary" : "primary"}
               className={styles.wraps}
               busy={adding.isPending}
               disabled={!canPay}
@@ -134,10 +150,12 @@ function DepositForm({ spendingKey, token, missing = 0n, isExact, isGasOnly, onA
           </div>
           {adding.error !== null && <ErrorNotice error={adding.error} />}
           <WalletConnection />
-          <details className={styles.folded}>
-            <summary>Or send it from an exchange or a phone</summary>
-            {transfer}
-          </details>
+          {transfer && (
+            <details className={styles.folded}>
+              <summary>Or send it from an exchange or a phone</summary>
+              {transfer}
+            </details>
+          )}
         </>
       ) : (
         <>

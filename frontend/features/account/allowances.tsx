@@ -45,7 +45,7 @@ export function Allowances({ token }: { token: Token }) {
       title="Allowances"
       aside={
         <span className="row">
-          {shown.length > 0 && <span className="muted">{formatCost(left, token)} left in all</span>}
+          {shown.length > 0 && <span className="muted">{formatCost(left, token)} left in total</span>}
           <Button size="small" disabled={!canGive || data === undefined} onClick={() => setGiving({})}>
             Give an allowance
           </Button>
@@ -93,7 +93,7 @@ function describeState(allowance: Allowance, token: Token): string {
   const { running, ratePerHour } = activeOrdersOf(allowance);
   const runs =
     running === 0
-      ? "Nothing runs."
+      ? "No active runs."
       : `${counted(running, "run")} at ${formatCost(ratePerHour, token)} an hour.`;
   if (allowance.isClosed) return `Closed. ${runs}`;
   return allowance.isOfFormerKey

@@ -43,7 +43,7 @@ export function Arrival({ token, linksToGas = false }: { token: Token; linksToGa
     return (
       <Notice tone="warning">
         <div className="row spread" role="status">
-          {sum} have arrived. They wait for {coinSymbol(market.network)} for gas, to reach your balance.
+          {sum} have arrived. Moving them to your balance needs {coinSymbol(market.network)} for gas.
           {linksToGas && (
             <LinkButton size="small" href="/account">
               Add gas

@@ -21,11 +21,11 @@ function useTargetGasBalance(): bigint | undefined {
   }).data;
 }
 
-/** Returns how much gas to send with a deposit, in wei. It is zero while the key has over half of a full top-up. */
-export function useGasTopUp(): bigint | undefined {
+/** Returns how much gas to send with a deposit, in wei. It is zero while the key has `minGas`, plus half of a full top-up. */
+export function useGasTopUp(minGas = 0n): bigint | undefined {
   const [gas, coin] = [useTargetGasBalance(), useFunds().data?.coin];
   if (gas === undefined || coin === undefined) return undefined;
-  return coin * 2n > gas ? 0n : roundCoinUp(gas - coin);
+  return (coin - minGas) * 2n > gas ? 0n : roundCoinUp(minGas + gas - coin);
 }
 
 /**
@@ -54,9 +54,9 @@ export function BalanceSummary() {
     <Figures
       long
       facts={[
-        ["Free", <Money key="free" amount={account?.free} token={token} />],
-        ["Paid ahead for runs", <Money key="prepaid" amount={account?.prepaid} token={token} />],
-        ["Lasts, at what runs now", lasts === undefined ? "Not in use" : formatSeconds(lasts)],
+        ["Available", <Money key="free" amount={account?.free} token={token} />],
+        ["Prepaid for runs", <Money key="prepaid" amount={account?.prepaid} token={token} />],
+        ["Time left at current spending", lasts === undefined ? "No spending" : formatSeconds(lasts)],
         ["Gas for about", orders === undefined ? "…" : orders > 999 ? "999+ runs" : counted(orders, "run")],
       ]}
     />

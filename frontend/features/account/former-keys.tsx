@@ -60,7 +60,10 @@ export function ReplaceKey({ current, onDone }: { current: SpendingKey; onDone: 
         If somebody may have your key, make a new one, and move your balance to it. The old key keeps what
         running tasks need, and still stops and fetches its runs.
       </p>
-      <WalletConnection onWallet={replace} />
+      <WalletConnection
+        lead="Your wallet asks for several signatures: one to find each key that you have used, and then for the new key."
+        onWallet={replace}
+      />
       {light === undefined && <Button onClick={() => replacing.mutate()}>Replace without a wallet</Button>}
       {replacing.error !== null && <ErrorNotice error={replacing.error} />}
     </div>
@@ -96,8 +99,8 @@ export function FormerKey({ former }: { former: SpendingKey }) {
       )}
       {nodes.map((node) => (
         <span key={node.address} role="status">
-          It still owns the node <HexText value={node.address} label="node address" />, and gets its pay. Hand
-          the node over with <code>dekuper node successor</code>.
+          It still owns the node <HexText value={node.address} label="node address" />, and receives its
+          earnings. Hand the node over with <code>dekuper node successor</code>.
         </span>
       ))}
       {moving.error !== null && <ErrorNotice error={moving.error} />}

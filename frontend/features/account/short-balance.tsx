@@ -4,12 +4,14 @@ import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { useRotationStep } from "../key/use-rotation-step.ts";
+import { PlayMoneyButton, useOffersPlayMoney } from "./play-money.tsx";
 import { SignInDialog } from "./sign-in-dialog.tsx";
 
 /** Warns that the balance will run out before the run's time limit, and offers to deposit the difference. */
 export function LowBalanceNotice({ shortfall, token }: { shortfall: Shortfall; token: Token }) {
   const [open, setOpen] = useState(false);
   const step = useRotationStep();
+  const offersPlayMoney = useOffersPlayMoney();
   const { lastsSeconds, missing, othersPerHour } = shortfall;
   return (
     <Notice tone="warning">
@@ -18,9 +20,13 @@ export function LowBalanceNotice({ shortfall, token }: { shortfall: Shortfall; t
           Your balance ends this run in {formatSeconds(lastsSeconds)}.
           {othersPerHour > 0n && ` Your other runs cost ${formatCost(othersPerHour, token)} an hour.`}
         </p>
-        <Button size="small" onClick={() => setOpen(true)}>
-          {step ? "Replace your key" : `Add ${formatCost(missing, token)}`}
-        </Button>
+        {offersPlayMoney ? (
+          <PlayMoneyButton size="small" variant="secondary" missing={missing} />
+        ) : (
+          <Button size="small" onClick={() => setOpen(true)}>
+            {step ? "Replace your key" : `Add ${formatCost(missing, token)}`}
+          </Button>
+        )}
       </div>
       <SignInDialog
         open={open}

@@ -6,6 +6,7 @@ import { Notice } from "../../ui/notice.tsx";
 import { useRotationStep } from "../key/use-rotation-step.ts";
 import { useMarket } from "../market/market-provider.tsx";
 import { useFunds } from "../market/market-queries.ts";
+import { PlayMoneyButton, useOffersPlayMoney } from "./play-money.tsx";
 import { SignInDialog } from "./sign-in-dialog.tsx";
 
 /** Returns whether the key has enough gas to order a run and stop it, or undefined while loading. */
@@ -25,21 +26,29 @@ export function useHasGas(): boolean | undefined {
 /** Warns if the key has too little gas for an order, and offers to add some. */
 export function LowGasNotice() {
   const step = useRotationStep();
-  return useHasGas() === false && step === undefined && <AddGas />;
-}
-
-function AddGas() {
   const { network } = useMarket();
-  const [open, setOpen] = useState(false);
+  if (useHasGas() !== false || step !== undefined) return null;
   return (
     <Notice tone="warning">
       <div className="row spread">
-        <p>Your key has too little {coinSymbol(network)} for gas, to order and stop a run.</p>
-        <Button size="small" onClick={() => setOpen(true)}>
-          Add gas
-        </Button>
+        <p>Your key has too little {coinSymbol(network)} for gas, so it cannot order and stop a run.</p>
+        <AddGasButton />
       </div>
-      <SignInDialog open={open} isGasOnly onClose={() => setOpen(false)} />
     </Notice>
+  );
+}
+
+/** The remedy for a shortage of gas. `atLeast` is what the key must hold, in wei. */
+export function AddGasButton({ atLeast }: { atLeast?: bigint | undefined }) {
+  const [open, setOpen] = useState(false);
+  const close = (): void => setOpen(false);
+  if (useOffersPlayMoney()) return <PlayMoneyButton size="small" variant="secondary" minGas={atLeast} />;
+  return (
+    <>
+      <Button size="small" onClick={() => setOpen(true)}>
+        Add gas
+      </Button>
+      <SignInDialog open={open} isGasOnly minGas={atLeast} onAdded={close} onClose={close} />
+    </>
   );
 }

@@ -1,4 +1,3 @@
-import type { SignInResult } from "@dekuper/client/internal";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Notice } from "../../ui/notice.tsx";
@@ -10,26 +9,30 @@ import { useNetwork } from "../network/network-provider.tsx";
 import { WalletProvider } from "../wallet/wallets.tsx";
 import { AddMoney, type DepositRequest } from "./add-money.tsx";
 import { downloadKeyFile, KeyFilePicker, useSignInWithRandomKey } from "./key-file.tsx";
-import { RestoreKey } from "./open-key.tsx";
+import { type RestoredKey, RestoreKey } from "./open-key.tsx";
+import { PlayMoneyButton, useOffersPlayMoney } from "./play-money.tsx";
 import { SignedOutKeys } from "./signed-out-keys.tsx";
 
 /** The steps before the first run: sign in, then add money. */
 export function SignInSteps(need: DepositRequest) {
   const { key, isSafe } = useKey();
-  const [isNewAccount, setNewAccount] = useState(false);
+  const [unrecoverable, setUnrecoverable] = useState<RestoredKey>();
   const token = usePaymentToken();
   return (
     <WalletProvider>
       {key === undefined ? (
-        <SignIn onUnrecoverable={() => setNewAccount(true)} />
+        <SignIn need={need} onUnrecoverable={setUnrecoverable} />
       ) : token === undefined ? (
         <Skeleton height="6rem" />
       ) : (
         <div className="stack">
-          {isNewAccount && !isSafe && (
+          {unrecoverable && !isSafe && (
             <p>
-              Your wallet cannot be relied on to restore a key, so this is a new account with a key file. If
-              you have an account already, sign out and open its file.
+              {unrecoverable.isCheckDeclined
+                ? "You declined the second signature"
+                : "Your wallet cannot be relied on to restore a key"}
+              , so this is a new account with a key file. If you have an account already, sign out and open
+              its file.
             </p>
           )}
           <AddMoney key={key.account.address} spendingKey={key} token={token} {...need} />
@@ -39,17 +42,25 @@ export function SignInSteps(need: DepositRequest) {
   );
 }
 
-function SignIn({ onUnrecoverable }: { onUnrecoverable: () => void }) {
+function SignIn({
+  need,
+  onUnrecoverable,
+}: {
+  need: DepositRequest;
+  onUnrecoverable: (opened: RestoredKey) => void;
+}) {
   const { setKey, setSecrecy, signedOut } = useKey();
   const { light, lab } = useNetwork();
+  const offersPlayMoney = useOffersPlayMoney();
   const start = useSignInWithRandomKey();
-  const [choice, setChoice] = useState<{ opened: SignInResult; secrecy: Secrecy }>();
-  const open = ({ key, isRecoverable, former }: SignInResult, secrecy: Secrecy): void => {
+  const [choice, setChoice] = useState<{ opened: RestoredKey; secrecy: Secrecy }>();
+  const open = (opened: RestoredKey, secrecy: Secrecy): void => {
+    const { key, isRecoverable, former } = opened;
     setSecrecy([...former, key], secrecy);
     setKey(key, isRecoverable, former);
     if (isRecoverable) return;
     downloadKeyFile(key);
-    onUnrecoverable();
+    onUnrecoverable(opened);
   };
   if (lab !== undefined)
     return (
@@ -86,15 +97,20 @@ function SignIn({ onUnrecoverable }: { onUnrecoverable: () => void }) {
     );
   return (
     <div className="stack">
+      <PlayMoneyButton size="large" {...need} />
       <p className="muted">
-        Your account is a key that this browser keeps. It pays for your runs, and can spend only the money
-        that you add.
+        {offersPlayMoney
+          ? "On this local market, that is all you need to start a run. The other ways to sign in are below."
+          : "Your account is a key that this browser stores. It pays for your runs, and can spend only the money that you add."}
       </p>
       <SignedOutKeys />
       {!light && (
         <>
-          {" "}
-          <Button size="large" variant={signedOut.length === 0 ? "primary" : "secondary"} onClick={start}>
+          <Button
+            size="large"
+            variant={signedOut.length === 0 && !offersPlayMoney ? "primary" : "secondary"}
+            onClick={start}
+          >
             Start without a wallet
           </Button>
           <p className="muted">This makes a new key, and saves it as a file.</p>

@@ -34,7 +34,7 @@ export function Spending({ token }: { token: Token }) {
         title="Spending by run"
         aside={
           <span className="row">
-            <span className="muted">{formatCost(totalCostOf(named), token)} in all</span>
+            <span className="muted">{formatCost(totalCostOf(named), token)} in total</span>
             <Button size="small" onClick={save}>
               Save as CSV
             </Button>

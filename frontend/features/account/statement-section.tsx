@@ -45,7 +45,7 @@ export function StatementSection({
               isReading
                 ? `Reading the chain's logs: ${percent} %`
                 : since === undefined
-                  ? "Each day takes this market's RPC many requests. This browser keeps what it has read."
+                  ? "Long periods load slowly on this market. This browser caches what it has loaded."
                   : `Shown since ${new Date(since * 1000).toLocaleString()}`
             }
             onChange={(event) => setDay(event.target.value)}

@@ -93,7 +93,7 @@ function StatementRow({
         {formatAmount(line.change, token)}
       </span>
       <time dateTime={time.toISOString()}>{time.toLocaleString()}</time>
-      <span className={styles.after}>{formatMoney(line.balance, token)} left, with what is paid ahead</span>
+      <span className={styles.after}>{formatMoney(line.balance, token)} left, including prepaid time</span>
     </li>
   );
 }

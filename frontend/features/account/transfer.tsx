@@ -72,7 +72,7 @@ export function TransferInstructions({ to, amount, coin, token }: Props) {
           <strong className={styles.done}>Your balance is now {formatMoney(funds.free, token)}.</strong>
         ) : (
           !isGas &&
-          `${coin > 0n ? `The ${coinSymbol(network)} is for gas. ` : ""}While this site is open, what arrives goes into your balance by itself.`
+          `${coin > 0n ? `The ${coinSymbol(network)} is for gas. ` : ""}While this site is open, incoming tokens are deposited automatically.`
         )}
       </p>
     </div>

@@ -69,8 +69,8 @@ export function Withdraw({ funds, token }: { funds: Funds; token: Token }) {
               disabled={!isIdle}
               onChange={({ target }) => setTicked(target.checked)}
             />{" "}
-            With the unused gas, {formatCoin(coin, network)}
-            {!isIdle && ", once nothing runs"}
+            Include the unused gas, {formatCoin(coin, network)}
+            {!isIdle && ", after your runs have ended"}
           </label>
         )}
         <div className={styles.buttons}>

@@ -2,6 +2,7 @@ import {
   isKeyInUse,
   type Market,
   type MarketWallet,
+  type SignInContext,
   type SignInResult,
   type SpendingKey,
   signIn,
@@ -9,18 +10,18 @@ import {
 import { bytesToHex } from "viem";
 import { isNewestStoredKey, readLegacyAccount } from "./kept-key.ts";
 
-export interface WalletKeyOptions {
+export interface WalletKeyOptions extends Pick<SignInContext, "requestSignature"> {
   /** Selects the derivation that Dekuper 0.1.0 used. */
-  readonly isReleased: boolean;
+  readonly isReleased?: boolean;
   /** Asks for the next key's signature even if a key appears to be in use. */
-  readonly isThorough: boolean;
+  readonly isThorough?: boolean;
 }
 
 /** Derives the spending key from a wallet's signatures. */
 export async function deriveKeyFromWallet(
   market: Market,
   wallet: MarketWallet,
-  { isReleased, isThorough }: WalletKeyOptions,
+  { isReleased, isThorough, requestSignature }: WalletKeyOptions = {},
 ): Promise<SignInResult> {
   const earlier = readLegacyAccount(market.network.deployment, wallet.account.address);
   const hasMoney = earlier !== undefined && (await market.funds(earlier)).free > 0n;
@@ -29,5 +30,8 @@ export async function deriveKeyFromWallet(
     !isThorough &&
     isNewestStoredKey(market.network.deployment, bytesToHex(key.reveal())) &&
     isKeyInUse(market, key);
-  return signIn({ market, wallet, origin: location.origin, isNewest }, { isLegacy: isReleased || hasMoney });
+  return signIn(
+    { market, wallet, origin: location.origin, isNewest, requestSignature },
+    { isLegacy: isReleased || hasMoney },
+  );
 }

@@ -4,7 +4,14 @@ export { ALLOWANCE_NAME, type Allowance, activeOrdersOf, isManagedName } from ".
 export { readKeyFile, writeKeyFile } from "./account/key-file.ts";
 export { type MovedBalance, moveBalance, sendAllCoin } from "./account/move-balance.ts";
 export { isKeyInUse, markReplaced } from "./account/replaced-key.ts";
-export { isAccountUsed, rotateKey, type SignInResult, signIn } from "./account/sign-in.ts";
+export {
+  isAccountUsed,
+  rotateKey,
+  type SignaturePurpose,
+  type SignInContext,
+  type SignInResult,
+  signIn,
+} from "./account/sign-in.ts";
 export { isKeyOfEmptySignature } from "./account/signature-key.ts";
 export { describeStatementLine, statementCsv } from "./account/statement-text.ts";
 export { systemClock } from "./base/clock.ts";

@@ -6,7 +6,7 @@
  */
 
 import { DekuperError, type Deployment } from "@dekuper/protocol";
-import { type Address, hashMessage } from "viem";
+import { type Address, type Hex, hashMessage } from "viem";
 import { createSiweMessage } from "viem/siwe";
 import type { Market } from "../chain/market.ts";
 import type { MarketWallet } from "../chain/network-client.ts";
@@ -22,6 +22,16 @@ export interface SignInContext {
   readonly origin: string;
   /** @internal Recognizes the newest key, which spares the user the signature for the next one. */
   readonly isNewest?: ((key: SpendingKey) => Promise<boolean>) | undefined;
+  /** @internal Wraps each request for a signature, so that a page can explain it first. */
+  readonly requestSignature?:
+    | ((purpose: SignaturePurpose, sign: () => Promise<Hex>) => Promise<Hex>)
+    | undefined;
+}
+
+/** The key that a signature is for, and whether the wallet has just signed the same message. */
+export interface SignaturePurpose {
+  readonly number: number;
+  readonly isRepeat: boolean;
 }
 
 /** The keys that a wallet has on one website. */
@@ -130,7 +140,7 @@ async function findWalletKeys(
 ): Promise<WalletKeys> {
   const used: SignatureKey[] = [];
   for (;;) {
-    const { key, isExposed } = await deriveNumberedKey(place, used.length + 1);
+    const { key, isExposed } = await deriveNumberedKey(place, { number: used.length + 1, isRepeat: false });
     const { address } = key.account;
     if (!(await isAccountUsed(place, address))) return isExposed ? { used } : { used, next: key };
     // A signature that is the same for every message does not identify the wallet either.
@@ -156,17 +166,17 @@ async function checkRecoverable(
   key: SpendingKey,
   number: number,
 ): Promise<Omit<SignInResult, "former">> {
-  const again = await deriveNumberedKey(place, number).catch(() => undefined);
+  const again = await deriveNumberedKey(place, { number, isRepeat: true }).catch(() => undefined);
   return { key, isRecoverable: again?.key.account.address === key.account.address };
 }
 
 async function deriveNumberedKey(
-  { market, wallet, origin }: SignInContext,
-  number: number,
+  { market, wallet, origin, requestSignature = (_, sign) => sign() }: SignInContext,
+  purpose: SignaturePurpose,
 ): Promise<SignatureKey> {
-  const message = signInMessage(market.network.deployment, wallet.account.address, origin, number);
+  const message = signInMessage(market.network.deployment, wallet.account.address, origin, purpose.number);
   return deriveSignatureKey(
-    await wallet.signMessage({ message }),
+    await requestSignature(purpose, () => wallet.signMessage({ message })),
     hashMessage(message),
     wallet.account.address,
   );
