@@ -77,6 +77,13 @@ export { costSoFarOf, type RunSummary } from "./chain/runs.ts";
 export { senderOf, sendTransfer } from "./chain/send.ts";
 export type { PaymentLine, Period, Statement, StatementLine } from "./chain/statement.ts";
 export { TrustSource } from "./chain/trust-source.ts";
+export {
+  checkWalletRequest,
+  describeWalletOutcome,
+  type WalletOutcome,
+  type WalletRequest,
+  type WalletTracker,
+} from "./chain/wallet-request.ts";
 export type { CheckpointStore, StoredCheckpoint } from "./data/checkpoint.ts";
 export type { DownloadSummary } from "./data/download.ts";
 export { type FetchedRun, fetchRun } from "./data/fetch-result.ts";

@@ -1,10 +1,10 @@
 import { gasLimitOf, isDekuperError } from "@dekuper/protocol";
-import type { Address } from "viem";
+import type { Address, Hex } from "viem";
 import { readCommitments, unfundedCostOf } from "../chain/balance.ts";
 import { chainError } from "../chain/errors.ts";
 import type { Market } from "../chain/market.ts";
 import { chainOf } from "../chain/network-client.ts";
-import { requireWallet, senderOf, waitUntilMined } from "../chain/send.ts";
+import { requireWallet, senderOf, sendThroughWallet, waitUntilMined } from "../chain/send.ts";
 
 /** The result of moving a balance to another account. `amount` and `kept` are in token base units, `coin` is in wei. */
 export interface MovedBalance {
@@ -49,7 +49,9 @@ export async function sendAllCoin(market: Market, to: Address): Promise<bigint> 
   for (let fee = 2n * gas * price + 1n; 2n * fee < coin; fee *= 2n) {
     try {
       const request = { to, value: coin - fee, gas, chain: chainOf(network) };
-      await waitUntilMined(senderOf(market), what, await wallet.sendTransaction(request)).catch(failed);
+      const submit = (): Promise<Hex> => wallet.sendTransaction(request);
+      if (wallet.account.type === "local") await waitUntilMined(senderOf(market), what, await submit());
+      else await sendThroughWallet(senderOf(market), { what, to }, submit);
       return coin - fee;
     } catch (cause) {
       if (!isDekuperError(chainError(cause, what, network), "INSUFFICIENT_GAS")) return failed(cause);

@@ -1,7 +1,8 @@
 import { DekuperError, demoDollarAbi, formatAmount, paymentEscrowAbi } from "@dekuper/protocol";
-import { type Address, BaseError, encodeFunctionData, type Hex } from "viem";
-import { getCapabilities, sendCalls, waitForCallsStatus } from "viem/actions";
+import { type Address, BaseError, encodeFunctionData } from "viem";
+import { getCapabilities, sendCalls } from "viem/actions";
 import { readFunds, type TokenInfo } from "./account.ts";
+import { type ConfirmableCall, effectOf } from "./effects.ts";
 import { failedTo } from "./errors.ts";
 import { chainOf, type MarketWallet } from "./network-client.ts";
 import { signPermit } from "./permit.ts";
@@ -11,8 +12,8 @@ import {
   type Sender,
   type SentTransaction,
   send,
+  sendThroughWallet,
   transactionError,
-  waitUntilMined,
 } from "./send.ts";
 
 export interface DepositOptions {
@@ -24,8 +25,11 @@ export interface DepositOptions {
   readonly mints?: boolean | undefined;
 }
 
-/** EIP-5792 error codes that mean a batch was not sent: the user declined the wallet upgrade, or the wallet cannot batch. */
-const BATCH_REFUSED_CODES: readonly unknown[] = [5750, 5760];
+/**
+ * Error codes that mean a batch was not sent: the user declined the wallet upgrade, the wallet cannot batch, or it does not
+ * understand this version of EIP-5792.
+ */
+const BATCH_REFUSED_CODES: readonly unknown[] = [5750, 5760, 4200, -32601, -32602];
 
 /**
  * Deposits tokens from the wallet into an account's balance, with as few wallet prompts as possible: one if the wallet can
@@ -63,7 +67,7 @@ export async function deposit(
   const approval = { ...dollars, functionName: "approve", args: [escrow.address, amount] } as const;
   const mint = { ...dollars, functionName: "mint", args: [owner, amount - funds.tokens] } as const;
   if ((isShort || allowance < amount) && (await canBatch(sender, wallet))) {
-    const sent = await sendBatch(sender, wallet, [...(isShort ? [mint] : []), approval, call]);
+    const sent = await sendBatch(sender, wallet, [...(isShort ? [mint] : []), approval], call);
     if (sent !== undefined) return sent;
   }
   let last = isShort ? await send(sender, "mint demo tokens", mint) : undefined;
@@ -92,34 +96,32 @@ async function canBatch({ network }: Sender, wallet: MarketWallet): Promise<bool
   const { chainId } = network.deployment;
   const capabilities = await getCapabilities(wallet, { chainId }).catch(() => undefined);
   const { status } = capabilities?.atomic ?? {};
-  return status === "supported" || status === "ready";
+  // Safe's provider uses the name from an earlier draft of EIP-5792.
+  return status === "supported" || status === "ready" || capabilities?.atomicBatch?.supported === true;
 }
 
 /** Sends the calls as one atomic batch. Returns undefined if the wallet turns out not to support that. */
 async function sendBatch(
   sender: Sender,
   wallet: MarketWallet,
-  calls: readonly { readonly address: Address; readonly value?: bigint }[],
+  preparations: readonly ConfirmableCall[],
+  payment: ConfirmableCall & { readonly value: bigint },
 ): Promise<SentTransaction | undefined> {
+  const { account } = wallet;
+  const calls = [...preparations, payment].map((call) => ({
+    to: call.address,
+    data: encodeFunctionData(call as never),
+    value: call === payment ? payment.value : 0n,
+  }));
+  const batch = { account, chain: chainOf(sender.network), forceAtomic: true, calls };
+  const action = { what: "deposit", to: payment.address, effect: effectOf(payment, account.address) };
   try {
-    const { id } = await sendCalls(wallet, {
-      account: wallet.account,
-      chain: chainOf(sender.network),
-      forceAtomic: true,
-      calls: calls.map((call) => ({
-        to: call.address,
-        data: encodeFunctionData(call as never),
-        value: call.value ?? 0n,
-      })),
-    });
-    const { receipts } = await waitForCallsStatus(wallet, { id, throwOnFailure: true, timeout: 120_000 });
-    const hash: Hex | undefined = receipts?.at(-1)?.transactionHash;
-    if (hash === undefined) throw new DekuperError("INTERNAL", "The wallet returned no transaction.");
-    return await waitUntilMined(sender, "deposit", hash);
-  } catch (cause) {
-    const isNoBatch = (error: unknown) =>
-      BATCH_REFUSED_CODES.includes((error as { code?: unknown } | null)?.code);
+    return await sendThroughWallet(sender, action, async () => (await sendCalls(wallet, batch)).id);
+  } catch (error) {
+    const { cause } = error as Error;
+    const isNoBatch = (one: unknown) =>
+      BATCH_REFUSED_CODES.includes((one as { code?: unknown } | null)?.code);
     if (cause instanceof BaseError && cause.walk(isNoBatch) !== null) return undefined;
-    throw await transactionError(sender, "deposit", cause, { value: calls.at(-1)?.value });
+    throw await transactionError(sender, "deposit", error, payment);
   }
 }

@@ -157,13 +157,29 @@ export function chainError(cause: unknown, what: string, network?: Network): Dek
   }
   if (is(WaitForTransactionReceiptTimeoutError)) {
     const message = `The transaction to ${what} was not mined in time.`;
-    return new DekuperError("TRANSACTION_STUCK", message, { cause });
+    const hint = "It may still be mined. Look at your balance before you try again.";
+    return new DekuperError("TRANSACTION_STUCK", message, { cause, hint });
   }
   const fault = rpcFaultOf(cause);
   if (fault !== undefined && fault !== "reverted") return rpcFailure(cause, network);
   return new DekuperError("TRANSACTION_REVERTED", `The chain refuses to ${what}: ${rpcWordsOf(cause)}.`, {
     cause,
   });
+}
+
+/** Like `chainError`, for an error that a wallet has returned. It never blames the market's RPC, which was not asked. */
+export function walletError(cause: unknown, what: string, network: Network): DekuperError {
+  const error = chainError(cause, what, network);
+  const isUnexplained = error.code === "TRANSACTION_REVERTED" && error.details.error === undefined;
+  if (error.code !== "RPC_UNAVAILABLE" && !isUnexplained) return error;
+  return new DekuperError(
+    "TRANSACTION_REVERTED",
+    `The wallet answered the request to ${what} with: ${rpcWordsOf(cause)}.`,
+    {
+      cause,
+      hint: "Check in the wallet that it sent nothing, and then try again.",
+    },
+  );
 }
 
 /** Returns a `catch` handler that converts the error with `chainError` and rethrows it. */

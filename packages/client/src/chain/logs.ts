@@ -1,5 +1,5 @@
 import { LogRange, type Network } from "@dekuper/protocol";
-import { type Hex, type PublicClient, type RpcLog, toHex } from "viem";
+import { type Address, type Hex, type PublicClient, type RpcLog, toHex } from "viem";
 import { isRpcRefusal, rpcFailure } from "./errors.ts";
 
 /** A topic filter for `eth_getLogs`. Undefined matches anything, and a list matches any of its items. */
@@ -31,9 +31,9 @@ export async function getLogs(
   { client, network }: ChainAccess,
   filters: readonly TopicFilter[],
   [from, to]: BlockRange,
+  address: Address[] = [network.deployment.taskRegistry, network.deployment.paymentEscrow],
 ): Promise<RpcLog[]> {
-  const { taskRegistry, paymentEscrow } = network.deployment;
-  const within = { address: [taskRegistry, paymentEscrow], fromBlock: toHex(from), toBlock: toHex(to) };
+  const within = { address, fromBlock: toHex(from), toBlock: toHex(to) };
   const pages = await Promise.all(
     filters.map((filter) => {
       const topics = filter.map((topic) => (typeof topic === "object" ? [...topic] : (topic ?? null)));
@@ -48,13 +48,14 @@ export async function* scanLogs(
   access: ChainAccess,
   filters: readonly TopicFilter[],
   [first, last]: BlockRange,
+  contracts?: Address[],
 ): AsyncGenerator<{ readonly to: number; readonly logs: readonly RpcLog[] }, void, void> {
   const range = rangeLimits.get(access.client) ?? new LogRange();
   rangeLimits.set(access.client, range);
   for (let from = first; from <= last; ) {
     const blocks = Math.min(range.blocks, last - from + 1);
     const to = from + blocks - 1;
-    const logs = await getLogs(access, filters, [from, to]).catch((cause) => {
+    const logs = await getLogs(access, filters, [from, to], contracts).catch((cause) => {
       if (blocks === 1 || !isRpcRefusal(cause)) throw rpcFailure(cause, access.network);
       range.refused(blocks);
     });

@@ -45,6 +45,7 @@ import { requireWallet, type SentTransaction, send } from "./send.ts";
 import { StateHistory } from "./state-history.ts";
 import type { Period, Statement } from "./statement.ts";
 import { nameSuccessor, type TransferableRole, takeOver } from "./successors.ts";
+import type { WalletTracker } from "./wallet-request.ts";
 
 /** A client for one deployed market: reads its state, and sends one account's transactions. Every error is a `DekuperError`. */
 export interface Market {
@@ -127,14 +128,16 @@ export interface MarketOptions {
   readonly logStore?: LogStore | undefined;
   /** Options for the log scans that are needed to read runs from a deployment of release 0.1.0. */
   readonly scan?: ScanOptions | undefined;
+  /** @internal Follows the requests to an external wallet. By default, they are given two minutes. */
+  readonly walletTracker?: WalletTracker | undefined;
 }
 
 /** Creates a client for a deployed market. Without a wallet, it is read-only. */
 export function createMarket(options: MarketOptions): Market {
-  const { network, wallet, logStore, scan = {} } = options;
+  const { network, wallet, walletTracker, logStore, scan = {} } = options;
   const { deployment } = network;
   const client = options.publicClient ?? publicClientOf(network);
-  const sender = { client, network, wallet };
+  const sender = { client, network, wallet, walletTracker };
   const directory = new NodeReader(client, network, logStore);
   const token = memoizeRead(() => readToken(client, network));
   const revision = memoizeRead(() =>

@@ -1,9 +1,11 @@
 import { DekuperError } from "@dekuper/protocol";
 import {
+  type Address,
   type Hex,
   isAddressEqual,
   keccak256,
   type PublicClient,
+  type Transaction,
   type TransactionReceipt,
   TransactionReceiptNotFoundError,
 } from "viem";
@@ -24,7 +26,7 @@ export const MINE_TIMEOUT_MS = 120_000;
 export const REPLACE_AFTER_MS = 20_000;
 /** Number of polls between checks whether another transaction has used the nonce. */
 const POLLS_PER_NONCE_CHECK = 4;
-const NONCE_SEARCH_BLOCKS = 64n;
+export const NONCE_SEARCH_BLOCKS = 64n;
 /** Raises a fee by an eighth. RPCs only accept a replacement transaction that pays at least 10% more. */
 const bumpFee = (fee: bigint): bigint => fee + fee / 8n + 1n;
 
@@ -53,8 +55,10 @@ export async function waitForReceipt(
     const receipt = receipts.find((one) => one !== undefined);
     if (receipt !== undefined) return receipt;
     const taker =
-      polls % POLLS_PER_NONCE_CHECK === 0 ? await findTransactionByNonce(clients, sent.nonce) : undefined;
-    if (taker !== undefined && !hashes.includes(taker)) return undefined;
+      polls % POLLS_PER_NONCE_CHECK === 0
+        ? await findTransactionByNonce(client, wallet.account.address, sent.nonce)
+        : undefined;
+    if (taker !== undefined && !hashes.includes(taker.hash)) return undefined;
     const waitedMs = Date.now() - began;
     if (waitedMs > MINE_TIMEOUT_MS)
       throw new DekuperError("TRANSACTION_STUCK", `The transaction to ${what} was not mined in time.`, {
@@ -80,17 +84,20 @@ export async function findReceipt(client: PublicClient, hash: Hex): Promise<Tran
 }
 
 /**
- * Searches recent blocks for the key's transaction with this nonce. An RPC's receipts may lag, so a missing one proves
+ * Searches recent blocks for an account's transaction with this nonce. An RPC's receipts may lag, so a missing one proves
  * nothing.
  */
-async function findTransactionByNonce({ client, wallet }: Clients, nonce: number): Promise<Hex | undefined> {
-  const { address } = wallet.account;
+export async function findTransactionByNonce(
+  client: PublicClient,
+  address: Address,
+  nonce: number,
+): Promise<Transaction | undefined> {
   if ((await client.getTransactionCount({ address })) <= nonce) return undefined;
   const head = await client.getBlockNumber({ cacheTime: 0 });
   for (let blockNumber = head; blockNumber > 0n && blockNumber > head - NONCE_SEARCH_BLOCKS; blockNumber--) {
     const block = await client.getBlock({ blockNumber, includeTransactions: true }).catch(() => undefined);
     const found = block?.transactions.find((one) => one.nonce === nonce && isAddressEqual(one.from, address));
-    if (found !== undefined) return found.hash;
+    if (found !== undefined) return found;
   }
   return undefined;
 }

@@ -7,9 +7,10 @@ import {
   maxUint256,
   parseAbi,
   parseSignature,
+  size,
   type TypedDataDomain,
 } from "viem";
-import { chainError, failedTo } from "./errors.ts";
+import { chainError, failedTo, walletError } from "./errors.ts";
 import { requireWallet, type Sender } from "./send.ts";
 
 /** A signed ERC-2612 permit. `deadline` is Unix time. */
@@ -38,6 +39,7 @@ const types = {
 export async function signPermit(sender: Sender, value: bigint): Promise<Permit | undefined> {
   const wallet = requireWallet(sender, "deposit");
   const { client, network } = sender;
+  const what = "sign the deposit's permit";
   const owner = wallet.account.address;
   const token = { address: network.deployment.token, abi: demoDollarAbi } as const;
   try {
@@ -51,9 +53,13 @@ export async function signPermit(sender: Sender, value: bigint): Promise<Permit 
     if (domain === undefined || nonce === undefined || code !== undefined) return undefined;
     const deadline = head.timestamp + PERMIT_TTL_SECONDS;
     const message = { owner, spender: network.deployment.paymentEscrow, value, nonce, deadline };
-    return permitOf(await wallet.signTypedData({ domain, types, primaryType: "Permit", message }), deadline);
+    const signature = await wallet
+      .signTypedData({ domain, types, primaryType: "Permit", message })
+      .catch((cause) => Promise.reject(walletError(cause, what, network)));
+    // A contract wallet has no code before its first transaction, but its signature is no key's.
+    return size(signature) === 65 ? permitOf(signature, deadline) : undefined;
   } catch (cause) {
-    throw chainError(cause, "sign the deposit's permit", network);
+    throw chainError(cause, what, network);
   }
 }
 

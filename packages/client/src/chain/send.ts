@@ -2,7 +2,7 @@
  * Sends contract transactions. Each call is simulated first, so that one that would revert costs no gas and gives a
  * readable error. Several processes may share a local key, so a transaction that loses its nonce to another is sent again.
  * After it is mined, sending also waits for the RPC to catch up with its block, so that the caller's next read sees the
- * effect.
+ * effect. An external wallet chooses its own nonce and fees, and `wallet-request.ts` follows what it does.
  */
 
 import { DekuperError, gasLimitOf, type Network } from "@dekuper/protocol";
@@ -22,9 +22,18 @@ import {
 } from "viem";
 import { estimateMaxPriorityFeePerGas, getBlock, getTransactionCount } from "viem/actions";
 import { pause } from "../base/clock.ts";
-import { chainError } from "./errors.ts";
+import { backoff, poll } from "../base/polling.ts";
+import { type ConfirmableFunction, effectOf } from "./effects.ts";
+import { chainError, walletError } from "./errors.ts";
 import { chainOf, type MarketWallet } from "./network-client.ts";
 import { type Clients, MINE_TIMEOUT_MS, type PreparedTransaction, waitForReceipt } from "./pending.ts";
+import {
+  checkWalletRequest,
+  describeWalletOutcome,
+  type WalletOutcome,
+  type WalletRequest,
+  type WalletTracker,
+} from "./wallet-request.ts";
 
 /** A mined transaction. */
 export interface SentTransaction {
@@ -38,6 +47,7 @@ const MAX_TRIES = 10;
 const RETRY_DELAY_MS = 100;
 /** How long to wait for an RPC to catch up with the block of a receipt that it returned, in milliseconds. */
 const MAX_RPC_LAG_MS = 15_000;
+const MAX_WALLET_POLL_MS = 2_000;
 
 const GAS_JITTER_RANGE = 4_096;
 let extraGas = Math.floor(Math.random() * GAS_JITTER_RANGE);
@@ -50,6 +60,7 @@ export interface Sender {
   readonly client: PublicClient;
   readonly network: Network;
   readonly wallet: MarketWallet | undefined;
+  readonly walletTracker?: WalletTracker | undefined;
 }
 
 /** Returns a market's clients. */
@@ -62,7 +73,7 @@ type WriteFunctionName<abi extends Abi> = ContractFunctionName<abi, "nonpayable"
 interface Call<abi extends Abi, name extends WriteFunctionName<abi>> {
   address: Address;
   abi: abi;
-  functionName: name;
+  functionName: name & ConfirmableFunction;
   args: ContractFunctionArgs<abi, "nonpayable" | "payable", name>;
   /** Coin to send with the call, in wei. */
   value?: bigint;
@@ -109,9 +120,10 @@ export function prepareSend<const abi extends Abi, name extends WriteFunctionNam
         account,
         chain: chainOf(network),
       };
-      // A browser's wallet chooses nonce and fees, and replaces its own transactions.
-      if (account.type !== "local")
-        return await waitUntilMined(sender, what, await wallet.sendTransaction(request));
+      if (account.type !== "local") {
+        const action = { what, to: call.address, effect: effectOf(call, account.address) };
+        return await sendThroughWallet(sender, action, () => wallet.sendTransaction(request));
+      }
       return await confirmReceipt(
         sender,
         what,
@@ -120,6 +132,49 @@ export function prepareSend<const abi extends Abi, name extends WriteFunctionNam
     } catch (cause) {
       throw await transactionError(sender, what, cause, { estimated, value: call.value });
     }
+  };
+}
+
+/** Has an external wallet send a request, and waits for its effect on the chain. `submit` returns the wallet's id for it. */
+export async function sendThroughWallet(
+  sender: Sender,
+  action: Pick<WalletRequest, "what" | "to" | "effect">,
+  submit: () => Promise<string>,
+): Promise<SentTransaction> {
+  const { client, network, walletTracker = timeLimitedTracker(sender) } = sender;
+  const { what } = action;
+  const from = requireWallet(sender, what).account.address;
+  const nextBlock = Number(await client.getBlockNumber({ cacheTime: 0 })) + 1;
+  const outcome = await walletTracker({ ...action, from, nextBlock }, () =>
+    submit().catch((cause) => Promise.reject(walletError(cause, what, network))),
+  );
+  if (outcome.state === "done") return confirmReceipt(sender, what, outcome.receipt);
+  const message = describeWalletOutcome(what, outcome.state);
+  if (outcome.state === "pending")
+    throw new DekuperError("TRANSACTION_STUCK", message, {
+      details: { id: outcome.request.id },
+      hint: "The wallet can still execute it, for example after other owners have signed. Check there before you send it again.",
+      retryable: false,
+    });
+  const { transactionHash: hash, blockNumber: block, gasUsed } = outcome.receipt ?? {};
+  throw new DekuperError("TRANSACTION_REVERTED", message, {
+    details: { hash, block, gasUsed },
+    hint: "You can send it again.",
+    retryable: outcome.state === "failed",
+  });
+}
+
+function timeLimitedTracker(sender: Sender): WalletTracker {
+  return async (unsent, submit) => {
+    let request: WalletRequest = { ...unsent, id: await submit() };
+    const check = async (): Promise<WalletOutcome | undefined> => {
+      const outcome = await checkWalletRequest(sender, request);
+      if (outcome.state !== "pending") return outcome;
+      ({ request } = outcome);
+      return undefined;
+    };
+    const everyMs = backoff(sender.client.pollingInterval, MAX_WALLET_POLL_MS);
+    return (await poll(check, { everyMs, forMs: MINE_TIMEOUT_MS })) ?? { state: "pending", request };
   };
 }
 
@@ -157,7 +212,8 @@ export async function transactionError(
   const error = chainError(cause, what, network);
   const isLack = error.code === "INSUFFICIENT_GAS";
   // Sending more coin than the key holds already fails in gas estimation, with a message that differs between RPCs.
-  if (!isLack && (estimated !== undefined || value === 0n)) return error;
+  if (error.code === "TRANSACTION_STUCK" || (!isLack && (estimated !== undefined || value === 0n)))
+    return error;
   const account = requireWallet(sender, what).account.address;
   const [has = 0n, prices] = await Promise.all([
     client.getBalance({ address: account }),
@@ -217,7 +273,7 @@ function isNonceTaken(error: unknown): boolean {
   return error.walk(isIt) !== null;
 }
 
-/** Waits until a transaction is mined, and throws if it reverted. */
+/** Waits until a local key's transaction is mined, and throws if it reverted. */
 export async function waitUntilMined(sender: Sender, what: string, hash: Hex): Promise<SentTransaction> {
   return confirmReceipt(
     sender,
