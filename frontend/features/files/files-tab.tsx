@@ -131,7 +131,7 @@ export function FilesTab({ run, view }: RunSectionProps) {
         <Empty title={leftOut?.privateFiles ? "No other files" : isSettled ? "No files" : "No files yet"}>
           {isDeleted
             ? "A provider keeps them for 7 days at most."
-            : "What the script writes beside itself, or to /output, appears here."}
+            : "What the script writes to its working folder or to /output appears here."}
         </Empty>
       ) : (
         <div className={styles.panes}>

@@ -34,7 +34,7 @@ export function Preview({ path, size, source }: ListedFile & { source: FileSourc
   // biome-ignore lint/performance/noImgElement: no server has this picture
   if (data.picture) return <img className={styles.picture} src={data.picture} alt={`Content of ${path}`} />;
   if (data.text === undefined)
-    return <p className="muted">It is large, or no text. Download it to look inside.</p>;
+    return <p className="muted">This file is too large to preview, or is not text.</p>;
   const figures = parseMetricsJson(path, data.text);
   return figures ? <Facts facts={figures} /> : <pre className={styles.text}>{data.text}</pre>;
 }

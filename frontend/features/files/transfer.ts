@@ -119,7 +119,7 @@ export async function downloadArchive(
 }
 
 const filesUnavailableError = (): DekuperError =>
-  new DekuperError("BLOB_NOT_FOUND", "The provider does not give these files.", {
+  new DekuperError("BLOB_NOT_FOUND", "The provider did not return these files.", {
     hint: "Try again when it answers.",
   });
 const noop = async (): Promise<void> => undefined;
@@ -177,6 +177,37 @@ export function streamFile<Result>(
     writing.then(() => (isFound ? writer.close() : Promise.reject(filesUnavailableError()))),
     consume(readable),
   );
+}
+
+/** Reads small text files, by their paths in a result. The first that exceeds `maxBytes` fails the whole read. */
+export async function readTexts(
+  source: FileSource,
+  paths: readonly string[],
+  maxBytes: number,
+): Promise<Map<string, string>> {
+  const texts = new Map<string, string>();
+  await source({
+    ...NOOP_SINK,
+    takesPrivate: paths.some((path) => archiveOf(path) === "private"),
+    has: async ({ path }) => !paths.includes(path),
+    file: async ({ path }) => {
+      const decoder = new TextDecoder();
+      let [text, size] = ["", 0];
+      return {
+        write: async (bytes) => {
+          size += bytes.length;
+          if (size > maxBytes)
+            throw new DekuperError("RESULT_INVALID", `${path} is too large to show.`, {
+              hint: "Download it instead.",
+            });
+          text += decoder.decode(bytes, { stream: true });
+        },
+        close: async () => void texts.set(path, text + decoder.decode()),
+        abort: noop,
+      };
+    },
+  });
+  return texts;
 }
 
 /** Streams files as a ZIP archive, including folders and symlinks. Without a `kind`, it takes all of them. */

@@ -1,20 +1,30 @@
 import type { RunOverview } from "@dekuper/client";
 import {
-  describeCondition,
   describeConditionAge,
   exposureWarningsOf,
   rotationWarningsOf,
   withCurrentTrust,
 } from "@dekuper/client/internal";
 import { skipToken } from "@tanstack/react-query";
-import { LinkButton } from "../../ui/button.tsx";
+import { useState } from "react";
+import { Button, LinkButton } from "../../ui/button.tsx";
 import { InlineCode } from "../../ui/inline-code.tsx";
 import { Notice } from "../../ui/notice.tsx";
+import { SignInDialog } from "../account/sign-in-dialog.tsx";
 import { usePolledQuery } from "../market/market-queries.ts";
 import { useAccess, useSupervision } from "../supervisor/supervision-provider.tsx";
 import { useUserTrust } from "../trust/use-trust.ts";
+import type { RunSectionProps } from "../watch/run-view.ts";
+import { actionFor, withoutCommands } from "./advice.ts";
+import { StopButton } from "./stop-button.tsx";
 
 type Conditions = RunOverview["conditions"];
+
+interface Props extends Omit<RunSectionProps, "spec"> {
+  readonly now: number;
+  readonly onMove: () => void;
+}
+type ConditionProps = Props & { readonly condition: Conditions[number] };
 
 /** Adds the providers that have lost trust to a run's recorded conditions. A kept machine has no supervisor to record them. */
 function useConditions(run: RunOverview): Conditions {
@@ -46,12 +56,13 @@ function useRotationWarnings(run: RunOverview): string[] {
 }
 
 /** Shows what is failing in a run, and which untrusted nodes have its secrets. */
-export function RunConditions({ run, now }: { run: RunOverview; now: number }) {
+export function RunConditions(props: Props) {
+  const { run } = props;
   return (
     <>
       {useConditions(run).map((condition) => (
         <Notice key={`${condition.type} ${condition.lease}`} tone="bad">
-          <ConditionText run={run} condition={condition} now={now} />
+          <ConditionText {...props} condition={condition} />
         </Notice>
       ))}
       {[...exposureWarningsOf(run.record), ...useRotationWarnings(run)].map((warning) => (
@@ -63,7 +74,7 @@ export function RunConditions({ run, now }: { run: RunOverview; now: number }) {
   );
 }
 
-function ConditionText(props: { run: RunOverview; condition: Conditions[number]; now: number }) {
+function ConditionText(props: ConditionProps) {
   const { run, condition, now } = props;
   const { trust, message } = condition;
   if (trust !== undefined)
@@ -75,26 +86,69 @@ function ConditionText(props: { run: RunOverview; condition: Conditions[number];
             {run.isActive &&
               (trust.node === run.controller?.node
                 ? "It holds the run's budget until you stop the run."
-                : "You still pay it until you move or stop the run.")}
+                : "Billing continues until you move or stop the run.")}
           </p>
-          <LinkButton size="small" href={`/nodes/${trust.node}`}>
-            See the node
-          </LinkButton>
+          <div className="row">
+            {trust.node !== run.controller?.node && <RemedyButton {...props} />}
+            <LinkButton size="small" href={`/nodes/${trust.node}`}>
+              See the node
+            </LinkButton>
+          </div>
         </div>
       </>
     );
-  const isHeldBack = ["NODE_UNTRUSTED", "ENDORSEMENTS_UNREADABLE"].includes(condition.code);
+  const advice = actionFor(condition) === "trust" ? "" : withoutCommands(condition.remedy);
   return (
     <div className="row spread">
       <p>
-        <strong>{describeConditionAge(condition, now)}.</strong>{" "}
-        <InlineCode text={isHeldBack ? message : describeCondition(condition)} />
+        <strong>{describeConditionAge(condition, now)}.</strong> <InlineCode text={`${message} ${advice}`} />
       </p>
-      {isHeldBack && (
+      <RemedyButton {...props} />
+    </div>
+  );
+}
+
+function RemedyButton({ run, view, condition, onMove }: ConditionProps) {
+  const [isAdding, setAdding] = useState(false);
+  const action = actionFor(condition);
+  switch (action) {
+    case "trust":
+      return (
         <LinkButton size="small" href="/trust">
           Review whom you trust
         </LinkButton>
-      )}
-    </div>
-  );
+      );
+    case "move":
+      return (
+        run.phase === "running" &&
+        run.record?.run && (
+          <Button size="small" onClick={onMove}>
+            Change provider
+          </Button>
+        )
+      );
+    case "stop":
+      return run.isActive && <StopButton run={run} view={view} size="small" label="End the billing" />;
+    case "files":
+      return (
+        <LinkButton size="small" href={`/runs/${run.id}?tab=files`} shallow>
+          Open the files
+        </LinkButton>
+      );
+    case "gas":
+    case "money":
+      // A controller pays from its own account, which the advice names.
+      return (
+        !run.supervisor?.isController && (
+          <>
+            <Button size="small" onClick={() => setAdding(true)}>
+              Add {action}
+            </Button>
+            <SignInDialog open={isAdding} isGasOnly={action === "gas"} onClose={() => setAdding(false)} />
+          </>
+        )
+      );
+    default:
+      return null;
+  }
 }

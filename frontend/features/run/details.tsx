@@ -5,12 +5,15 @@ import { HexText } from "../../ui/address.tsx";
 import { Snippet } from "../../ui/copy.tsx";
 import { counted } from "../../ui/count.ts";
 import { Facts } from "../../ui/facts.tsx";
+import { formatTime } from "../../ui/format-time.ts";
 import { Card, Cards } from "../../ui/page.tsx";
+import { Time } from "../../ui/time.tsx";
 import { ExplorerLink } from "../explorer/links.tsx";
 import { isolationNames } from "../gpus/isolation-names.ts";
 import { formatMbOrGb } from "../gpus/models.ts";
 import { useRunNote } from "../supervisor/use-lineage.ts";
 import type { RunSectionProps, RunView } from "../watch/run-view.ts";
+import { Goodput } from "./goodput.tsx";
 import styles from "./run.module.css";
 import { describeMachine } from "./use-spec.ts";
 
@@ -59,7 +62,7 @@ export function Details({ run, view }: RunSectionProps) {
                 "Internet",
                 `${note.network?.join(", ") ?? "Nothing"}${traffic ? ` (${formatBytes(traffic.sent + traffic.received)} used)` : ""}`,
               ],
-              ["Isolation, at least", isolationNames[note.resources.isolation]],
+              ["Minimum isolation", isolationNames[note.resources.isolation]],
             ]}
           />
           {note.env.length > 0 && <EnvVariables {...note} />}
@@ -85,9 +88,9 @@ export function Details({ run, view }: RunSectionProps) {
                 </div>
               )),
             ],
-            ["Ordered", new Date(run.orderedAt * 1000).toLocaleString()],
-            ["Longest paid time", formatSeconds(run.order.duration + run.extendedSeconds)],
-            ["Paid ahead", formatSeconds(run.order.prepaid)],
+            ["Ordered", formatTime(run.orderedAt)],
+            ["Maximum billed time", formatSeconds(run.order.duration + run.extendedSeconds)],
+            ["Prepaid time", formatSeconds(run.order.prepaid)],
             ...hexes("Image's digest", [result?.statement.image]),
             ...hexes("Files and logs", [result?.statement.delivery]),
             ...hexes(
@@ -96,6 +99,7 @@ export function Details({ run, view }: RunSectionProps) {
             ),
           ]}
         />
+        <Goodput run={run} view={view} />
       </Card>
     </Cards>
   );
@@ -118,17 +122,12 @@ export function RunEventList({ moments }: Pick<RunView, "moments">) {
   if (moments.length === 0) return null;
   return (
     <ol className={styles.moments} aria-label="What happened">
-      {moments.slice(-MAX_SHOWN_EVENTS).map(({ time, words }) => {
-        const date = new Date(time * 1000);
-        return (
-          <li key={`${time} ${words}`}>
-            <time dateTime={date.toISOString()}>
-              {date.toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" })}
-            </time>
-            {words}
-          </li>
-        );
-      })}
+      {moments.slice(-MAX_SHOWN_EVENTS).map(({ time, words }) => (
+        <li key={`${time} ${words}`}>
+          <Time at={time} precision="second" />
+          {words}
+        </li>
+      ))}
     </ol>
   );
 }

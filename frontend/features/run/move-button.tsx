@@ -26,9 +26,18 @@ import { useSecretConsent } from "../trust/use-secret-consent.tsx";
 const MOVE_RETRY_TIMEOUT_MS = 60_000;
 
 /** A button and dialog that move a run to another provider. Only the browser that ordered the run, or its controller, can. */
-export function MoveButton({ run, token }: { run: RunOverview; token: Token }) {
+export function MoveButton({
+  run,
+  token,
+  isOpen,
+  setOpen,
+}: {
+  run: RunOverview;
+  token: Token;
+  isOpen: boolean;
+  setOpen: (isOpen: boolean) => void;
+}) {
   const supervision = useSupervision();
-  const [isOpen, setOpen] = useState(false);
   const [site, setSite] = useState(0);
   const [to, setTo] = useState<Address>();
   const { asked, ask, dismiss } = useQuestion<Price>();
@@ -100,8 +109,8 @@ export function MoveButton({ run, token }: { run: RunOverview; token: Token }) {
         ) : (
           <div className="stack">
             <p>
-              The command saves its work, and starts again from it at the new provider. Shells and their jobs
-              end.{" "}
+              The command restarts at the new provider with the files that it has saved. Without checkpoints,
+              training starts over. Shells and their jobs end.{" "}
               {isManaged ? "The controller pays from the run's budget." : "Keep this site open until then."}
             </p>
             {leases.length > 1 && (

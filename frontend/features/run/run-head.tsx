@@ -6,10 +6,17 @@ import {
   UNUSED_GPU_WARNING,
 } from "@dekuper/client/internal";
 import { costOf, formatCost, formatSeconds, type Token } from "@dekuper/protocol";
-import { describeSnapshot, overdueWarning, USAGE_GAP_SECONDS } from "@dekuper/protocol/internal";
-import { useState } from "react";
+import {
+  describeSnapshot,
+  formatExactAmount,
+  overdueWarning,
+  USAGE_GAP_SECONDS,
+} from "@dekuper/protocol/internal";
+import Link from "next/link";
+import { Fragment, useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { formatTime } from "../../ui/format-time.ts";
 import { InlineCode } from "../../ui/inline-code.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { Card } from "../../ui/page.tsx";
@@ -26,6 +33,7 @@ import { useRunViewStore } from "../supervisor/use-watch.ts";
 import { runHeadline } from "../watch/run-headline.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import { idleSeconds } from "../watch/usage.ts";
+import { withoutCommands } from "./advice.ts";
 import { RerunActions } from "./again.tsx";
 import { RunConditions } from "./conditions.tsx";
 import { ExtendButton } from "./extend-button.tsx";
@@ -45,6 +53,7 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
   const now = useNow();
   const isMine = watch !== undefined;
   const words = runHeadline(run, view, now, isMine);
+  const [isMoveOpen, setMoveOpen] = useState(false);
   const isPaid = run.state === "running";
   // Its condition says more than the notice of an unconfirmed stop.
   const isStopFailing = run.conditions.some(({ type }) => type === "stop");
@@ -62,7 +71,9 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
             {(words.isLive || keptUntil) && run.phase !== "stopping" && (
               <ExtendButton run={run} token={token} />
             )}
-            {words.isLive && run.phase !== "stopping" && <MoveButton run={run} token={token} />}
+            {words.isLive && run.phase !== "stopping" && (
+              <MoveButton run={run} token={token} isOpen={isMoveOpen} setOpen={setMoveOpen} />
+            )}
             {(words.isLive || keptUntil) && <StopButton run={run} view={view} />}
           </div>
         )}
@@ -75,12 +86,7 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
               {words.title}
             </h2>
             <p className="muted" role="status">
-              <InlineCode
-                text={
-                  words.text ??
-                  `Ordered ${new Date(run.startedAt * 1000).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" })}`
-                }
-              />
+              <InlineCode text={words.text ?? `Ordered ${formatTime(run.startedAt)}`} />
             </p>
           </div>
           <p className="muted">
@@ -93,19 +99,24 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
               `. GPU ${Math.round(percent)} %, ${formatMbOrGb(usedMiB ?? 0)} of ${formatMbOrGb(gpu.memoryMiB)}`}
           </p>
           <p className="muted">
-            <strong>{formatCost(run.cost, token)}</strong> {run.isActive ? "so far" : "in all"}, at{" "}
-            {formatCost(run.ratePerHour, token)} an hour{run.controller && " plus its controller"}
+            <strong>{(run.isActive ? formatCost : formatExactAmount)(run.cost, token)}</strong>{" "}
+            {run.isActive ? "so far" : "in total"}, at {formatCost(run.ratePerHour, token)} an hour
+            {run.controller && " plus its controller"}. <BillLinks run={run} />
           </p>
         </div>
         <RunPace {...shown} token={token} now={now} />
-        <RunConditions run={run} now={now} />
+        <RunConditions run={run} view={view} now={now} onMove={() => setMoveOpen(true)} />
         {isMine && words.isLive && isPaid && <ActiveRunNotices {...shown} token={token} now={now} />}
         {keptUntil && (
           <Notice tone="warning">
-            The machine is kept for {formatSeconds(keptUntil - now)}. You still pay.
+            The machine is kept for {formatSeconds(keptUntil - now)}. Billing continues.
           </Notice>
         )}
-        {view.notice !== undefined && !isNoticeShown && <Notice tone="warning">{view.notice}</Notice>}
+        {view.notice !== undefined && !isNoticeShown && (
+          <Notice tone="warning">
+            <InlineCode text={withoutCommands(view.notice) || view.notice} />
+          </Notice>
+        )}
         {view.error !== undefined && <ErrorNotice error={view.error} onRetry={() => watch?.follow()} />}
         {isMine && !words.isLive && <ResultDownload {...shown} isMain={!words.hasFailed} now={now} />}
         {isMine && <SignatureCheck {...shown} />}
@@ -113,6 +124,18 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
       </Card>
     </>
   );
+}
+
+/** A run that has changed providers has a bill for each order. */
+function BillLinks({ run: { tasks } }: Pick<RunSectionProps, "run">) {
+  return tasks.map(({ taskId }, at) => (
+    <Fragment key={taskId}>
+      {at > 0 && ", "}
+      <Link href={`/tasks/${taskId}`} prefetch={false}>
+        {tasks.length === 1 ? "See the bill" : `Bill ${at + 1}`}
+      </Link>
+    </Fragment>
+  ));
 }
 
 /** Shows when an active run will end, and warns about a low balance, an overdue snapshot or idle or throttled GPUs. */
@@ -125,10 +148,10 @@ function ActiveRunNotices({ run, view, token, now }: RunSectionProps & { token: 
   const snapshot = describeSnapshot(view.sites ?? [], now);
   const overdue = view.sites?.map((site) => site && overdueWarning(site, now)).find(Boolean);
   const whoReplaces = run.supervisor?.isController
-    ? "The run's controller replaces a lost provider, if another one fits."
+    ? "If the provider fails, the run's controller moves it to another."
     : view.canReplace
-      ? "Only an open one replaces a lost provider."
-      : "It cannot replace this run's provider.";
+      ? "If the provider fails, the run moves to another only while this site is open."
+      : "If the provider fails, this browser cannot move the run.";
   const sentences = [
     commitments &&
       !shortfall &&

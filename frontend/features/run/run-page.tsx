@@ -21,7 +21,6 @@ import { Log, LogTab } from "../workers/log.tsx";
 import { describeWorkerCounts } from "../workers/worker-words.ts";
 import { Workers } from "../workers/workers.tsx";
 import { Details, RunEventList } from "./details.tsx";
-import { Goodput } from "./goodput.tsx";
 import styles from "./run.module.css";
 import { RunHeader } from "./run-head.tsx";
 import { RunMap } from "./run-map.tsx";
@@ -29,6 +28,7 @@ import { tabsOf } from "./run-tabs.ts";
 import { useSpec } from "./use-spec.ts";
 
 const ShellTab = dynamic(async () => (await import("../workers/shell-tab.tsx")).ShellTab);
+const TunedModel = dynamic(async () => (await import("../recipe/tuned-model.tsx")).TunedModel);
 const NotebookTab = dynamic(async () => (await import("../notebook/notebook-tab.tsx")).NotebookTab);
 
 /** Returns whether a provider is finishing or has finished the run, in which case its connections are expected to be down. */
@@ -53,7 +53,7 @@ function RunLoader({ id }: { id: string }) {
       <PageHeader title="Run" />
       {run === null ? (
         <Empty title="There is no such run" action={<Link href="/runs">My runs</Link>}>
-          The address of this page names none of your runs.
+          This address does not match any of your runs.
         </Empty>
       ) : error === null ? (
         <Skeleton height="12rem" />
@@ -88,7 +88,7 @@ function RunPageContent({ run, token }: { run: RunOverview; token: Token }) {
       <div className="stack">
         <RunHeader {...shown} token={token} />
         {key ? (
-          <Empty title="Log and files are private">Another key has ordered this run.</Empty>
+          <Empty title="Log and files are private">This run belongs to another account.</Empty>
         ) : (
           <SignInPrompt title="Log and files are private" />
         )}
@@ -112,11 +112,11 @@ function RunPageContent({ run, token }: { run: RunOverview; token: Token }) {
       </nav>
       {tab === "Overview" && (
         <>
+          {view.isSettled && <TunedModel {...shown} />}
           <div className={styles.overview}>
             <MainChart {...shown} />
             <Log key={rank} view={view} rank={rank} />
           </div>
-          <Goodput run={run} view={view} />
           <RunEventList moments={view.moments} />
           {run.state === "running" && run.leases.length > 1 && !view.sites?.some(hasEnded) && (
             <RunMap leases={run.leases} sites={view.sites ?? []} />

@@ -15,7 +15,8 @@ export function StopButton({
   run,
   view,
   size = "medium",
-}: Omit<RunSectionProps, "spec"> & { size?: "small" | "medium" }) {
+  label,
+}: Omit<RunSectionProps, "spec"> & { size?: "small" | "medium"; label?: string }) {
   const supervision = useSupervision();
   const [isAsking, setAsking] = useState(false);
   const [sent, setSent] = useState<{ now: boolean }>();
@@ -47,14 +48,14 @@ export function StopButton({
         busy={sent?.now === true}
         onClick={() => (isUrgent ? stop(true) : setAsking(true))}
       >
-        {isUrgent && run.state === "running" ? "Stop paying now" : "Stop"}
+        {label ?? (isUrgent && run.state === "running" ? "Stop paying now" : "Stop")}
       </Button>
       <Dialog open={isAsking} title={`Stop ${run.name}?`} onClose={() => setAsking(false)}>
         <div className="stack">
           <p>You keep what it has written, and can resume it. You pay until the provider has saved that.</p>
           {notebook === "unsaved" && (
             <Notice tone="warning" alert>
-              JupyterLab could not save your changes, so the run has not been stopped. You still pay.
+              JupyterLab could not save your changes, so the run has not been stopped. Billing continues.
             </Notice>
           )}
           <Button variant="danger" busy={notebook === "saving"} onClick={() => void saveAndStop()}>

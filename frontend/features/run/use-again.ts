@@ -60,7 +60,7 @@ export function useRerun(run: RunOverview, spec: TaskSpec | undefined) {
       if (draft === undefined)
         throw new DekuperError(
           "INPUT_MISSING",
-          "This browser did not order the run, and its provider does not give the task.",
+          "This browser did not order the run, and its provider did not return its settings.",
           { hint: "Add its task.yaml under New run." },
         );
       await saveImportedDraft(change?.(draft) ?? draft);

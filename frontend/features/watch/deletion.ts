@@ -1,4 +1,5 @@
 import { KEPT_FETCHED_SECONDS, KEPT_SECONDS, type RunStatus } from "@dekuper/protocol";
+import { formatTime } from "../../ui/format-time.ts";
 
 type SiteStatuses = readonly (Pick<RunStatus, "deletesAt" | "result"> | undefined)[];
 
@@ -22,7 +23,7 @@ export function describeDeletion(sites: SiteStatuses, now: number, hasCopy = fal
   const at = earliestDeletionTime(sites, KEPT_SECONDS);
   if (!Number.isFinite(at)) return undefined;
   if (at <= now) return `The provider has deleted the files${hasCopy ? ", but this browser has them" : ""}.`;
-  const date = new Date(at * 1000).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" });
+  const date = formatTime(at);
   const isLatest = sites.some((site) => site?.result && site.deletesAt === undefined);
   const mayBeSooner = isLatest || (at > now + KEPT_FETCHED_SECONDS && sites.some((site) => site?.result));
   return `The provider deletes the files on ${date}${mayBeSooner ? ", or one day after they are all downloaded" : ""}.`;

@@ -73,7 +73,7 @@ export function runHeadline(
     );
   if (silentSince !== undefined)
     return {
-      ...live(`No answer for ${formatSeconds(now - silentSince)}`, "warning", "You still pay."),
+      ...live(`No answer for ${formatSeconds(now - silentSince)}`, "warning", "Billing continues."),
       shortTitle: "No answer",
     };
   if (phase === "stopping" || status?.ended?.reason === "requested")

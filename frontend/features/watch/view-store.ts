@@ -218,7 +218,7 @@ export class RunViewStore {
         if (event.notice === "unreachable" || event.notice === "reachable") return;
         // Restarts, the GPUs' state and a low balance are shown elsewhere on the page, so they need no warning here.
         if (event.notice === "money-short")
-          for (const listener of this.#tab.newsListeners) listener(`${this.run.name}: The balance is short`);
+          for (const listener of this.#tab.newsListeners) listener(`${this.run.name}: Low balance`);
         else if (!["restarted", "gpu-unused", "gpu-throttled"].includes(event.notice)) this.warn(event.words);
         return;
       case "replaced": {
@@ -236,7 +236,7 @@ export class RunViewStore {
           { attempt: 1, workers: [] },
           event.isMoved
             ? describeMove(event.run, event.site)
-            : `A provider was lost. ${provider} goes on from ${from}.`,
+            : `A provider was lost. ${provider} resumes from ${from}.`,
         );
       }
       case "over":

@@ -35,7 +35,7 @@ it("loses no stop if the page closes before the provider has heard of it", async
   await next.goto(address);
   assert.equal(await endOfRun(next), "Stopped");
   await next.getByText("The run was stopped in the app.").waitFor();
-  await next.getByText(/ in all, at/).waitFor();
+  await next.getByText(/ in total, at/).waitFor();
 });
 
 it("goes on with an order that was left ten minutes ago only after a click on its price", async () => {

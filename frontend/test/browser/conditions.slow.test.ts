@@ -27,6 +27,7 @@ it("shows the work at risk, and a stop that lacks gas until the gas has come", a
   const failure = page.getByText(/billing continues: too little gas/).first();
   await failure.waitFor();
   assert.match(await failure.innerText(), new RegExp(`Send .*${address}`));
+  await button(page, "Add gas").waitFor();
   await looksRight(page, "failing-stop");
 
   await page.locator('a[href="/runs"]').first().click();

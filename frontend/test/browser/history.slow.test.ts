@@ -245,6 +245,7 @@ describe("a run that the browser has ordered", () => {
     // On a busy machine, the run may take longer than the minimum.
     const [{ orderedAt = 0, endedAt = 0 } = {}] = await market.deployer.market.runs(key.account.address);
     const rest = endedAt - orderedAt === 60 ? /left of the minimum minute/ : /ending/;
+    await openTab(page, "Details");
     await page.getByRole("region", { name: "Goodput" }).getByText(rest).waitFor();
   });
 

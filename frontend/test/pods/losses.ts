@@ -37,6 +37,7 @@ export function describeLosses({ fixture, providers, url, visitor }: AppMarket):
       .first()
       .waitFor();
     await page.getByRole("heading", { name: "Done" }).waitFor();
+    await openTab(page, "Details");
     const goodput = page.getByRole("region", { name: "Goodput" });
     await goodput.getByText(/\d+ % of the paid time made new steps/).waitFor();
     await goodput.getByText(/ moving/).waitFor();
@@ -64,7 +65,7 @@ export function describeLosses({ fixture, providers, url, visitor }: AppMarket):
 
       const state = stopper.page.getByRole("heading", { name: /^No answer for/ });
       assert.equal(await state.getAttribute("data-tone"), "warning");
-      await stopper.page.getByText("You still pay.").waitFor();
+      await stopper.page.getByText("Billing continues.").waitFor();
       const sent = () => stopper.market.publicClient.getTransactionCount({ address: stopper.address });
       const before = await sent();
       await button(stopper.page, "Stop paying now").click();
@@ -77,7 +78,7 @@ export function describeLosses({ fixture, providers, url, visitor }: AppMarket):
 
       await stayer.page.getByRole("log").getByText("found forty-two, 13").waitFor();
       for (const tab of [stayer.page, second]) await tab.getByRole("heading", { name: "Done" }).waitFor();
-      await stayer.page.getByText("Oslo goes on from the saved files.").first().waitFor();
+      await stayer.page.getByText("Oslo resumes from the saved files.").first().waitFor();
       assert.equal((await stayer.runs()).length, 2);
       await openPage(second, url, "My runs");
       assert.match(await second.getByRole("article").innerText(), /Done.*Oslo/s);

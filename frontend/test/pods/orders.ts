@@ -39,7 +39,7 @@ export function describeOrders({ chain, network, url, visitor }: AppMarket): voi
       await page.getByText("1 × L40S at Oslo").waitFor();
       assert.equal(await endOfRun(page), "Done");
       await page.getByText("at step 1,000").waitFor();
-      await page.getByText(/ in all, at/).waitFor();
+      await page.getByText(/ in total, at/).waitFor();
       const first = page.url();
       await button(page, "Run again").click();
       await button(page, PAY).click();

@@ -150,13 +150,13 @@ printf ' at 7' > $CHECKPOINT_DIR/step; printf "$(cat data/*)" > saved.txt; sleep
       assert.equal(readFileSync(await download(page, "Download saved.txt"), "utf8"), "forty-two");
       assert.match(readFileSync(await download(page, "Download the checkpoint"), "latin1"), /step.* at 7/s);
       await stopRun(page);
-      await page.getByText(/ in all, at/).waitFor();
+      await page.getByText(/ in total, at/).waitFor();
       await button(page, "Resume").click();
       await page.getByText("It resumes from 2 saved files").waitFor();
       await runDraft(page);
       await page.getByRole("log").getByText("found forty-two at 7").waitFor();
       await until("the title", async () => (await page.title()).startsWith("mine: Done"));
-      await page.getByText(/ in all, at/).waitFor();
+      await page.getByText(/ in total, at/).waitFor();
       const byPrefix = page.url().slice(0, -56);
       await openTab(page, "Files");
       const earlier = readFileSync(await download(page, "Download the earlier save"), "latin1");

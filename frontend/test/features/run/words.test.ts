@@ -74,7 +74,7 @@ describe("words that people read", () => {
     assert.equal(runHeadline(running, {}, 1_000).tone, "info");
     assert.equal(runHeadline(running, {}, 1_000).title, "Connecting");
     const { title, text, tone } = runHeadline(running, { status, silentSince: 880 }, 1_000);
-    assert.deepEqual([title, text, tone], ["No answer for 2m", "You still pay.", "warning"]);
+    assert.deepEqual([title, text, tone], ["No answer for 2m", "Billing continues.", "warning"]);
   });
 
   it("tells compared runs of one name apart by their settings, their start, or their id", () => {

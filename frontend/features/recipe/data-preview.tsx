@@ -1,0 +1,90 @@
+import { type CheckedData, excerpt } from "@dekuper/client/internal";
+import { useEffect, useState } from "react";
+import { counted } from "../../ui/count.ts";
+import type { CheckedRows } from "./check-files.ts";
+import styles from "./recipe.module.css";
+import { TextTable } from "./text-table.tsx";
+
+const LISTED_LABELS = 12;
+const CELL_LENGTH = 160;
+const TITLES = {
+  chat: ["Prompt", "Answer"],
+  text: ["Text"],
+  "labelled-text": ["Text", "Label"],
+  "labelled-images": ["Image", "Label"],
+} as const;
+
+/** The first rows as the recipe will read them, with the counts of rows and labels. */
+export function DataPreview({ data, files }: CheckedRows) {
+  const { kind, rows, labels, preview, warnings } = data;
+  const images = files.find(({ path }) => path === "data/images.bin")?.blob;
+  if (preview.length === 0) return null;
+  return (
+    <div className={styles.part}>
+      <TextTable
+        label="First rows"
+        titles={TITLES[kind]}
+        hasLabels={labels.length > 0}
+        rows={preview.map((row) => cellsOf(row, images))}
+      />
+      <p role="status">
+        {counted(rows.training, images ? "image" : "row")} to train on, and{" "}
+        {rows.heldOut.toLocaleString("en")} held out to score the model.
+      </p>
+      {labels.length > 0 && (
+        <ul className={`row ${styles.labels}`} aria-label="Labels">
+          {labels.slice(0, LISTED_LABELS).map(({ label, rows }) => (
+            <li key={label}>
+              <bdi>{excerpt(label)}</bdi> <span className="muted">{rows.toLocaleString("en")}</span>
+            </li>
+          ))}
+          {labels.length > LISTED_LABELS && (
+            <li>and {counted(labels.length - LISTED_LABELS, "more label")}</li>
+          )}
+        </ul>
+      )}
+      {warnings.map((warning) => (
+        <p key={warning} className="muted">
+          {warning}
+        </p>
+      ))}
+    </div>
+  );
+}
+
+function cellsOf(row: CheckedData["preview"][number], images: Blob | undefined) {
+  if ("image" in row) return [<Thumbnail key={row.image} {...row} images={images} />, excerpt(row.label)];
+  const texts =
+    "messages" in row
+      ? row.messages.slice(-2).map(({ content }) => content)
+      : [row.text, "label" in row ? row.label : ""];
+  return texts.map((text) => excerpt(text.slice(0, 10 * CELL_LENGTH), CELL_LENGTH));
+}
+
+function Thumbnail({
+  image,
+  offset,
+  size,
+  images,
+}: {
+  image: string;
+  offset: number;
+  size: number;
+  images: Blob | undefined;
+}) {
+  const [url, setUrl] = useState<string>();
+  useEffect(() => {
+    if (images === undefined) return;
+    // Browsers detect the real format. A raster type keeps the URL from ever opening as a page.
+    const created = URL.createObjectURL(images.slice(offset, offset + size, "image/png"));
+    setUrl(created);
+    return () => URL.revokeObjectURL(created);
+  }, [images, offset, size]);
+  return (
+    <>
+      {/* biome-ignore lint/performance/noImgElement: no server has this picture */}
+      <img className={styles.thumbnail} src={url} alt="" />
+      {excerpt(image, CELL_LENGTH)}
+    </>
+  );
+}

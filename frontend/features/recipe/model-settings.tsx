@@ -1,0 +1,93 @@
+import { PARAMETER_NAMES, type ParameterName, RECIPE_PARAMETERS, recipeFor } from "@dekuper/client/internal";
+import { isDekuperError } from "@dekuper/protocol";
+import { useState } from "react";
+import { Button } from "../../ui/button.tsx";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { TextField } from "../../ui/field.tsx";
+import { Notice } from "../../ui/notice.tsx";
+import type { RecipePanelProps } from "../draft/recipe.ts";
+import type { CheckedRows } from "./check-files.ts";
+import type { ChoiceProps } from "./choices.ts";
+import styles from "./recipe.module.css";
+import { useRecipeTask } from "./use-recipe-task.ts";
+
+const capitalized = (text: string): string => text.replace(/^./, (first) => first.toUpperCase());
+
+/** The base model and the recipe's parameters. An empty field shows its default. */
+export function ModelSettings({
+  rows,
+  choices,
+  choose,
+  ...panel
+}: RecipePanelProps & ChoiceProps & { rows: CheckedRows }) {
+  const { plan, conflicts, error, retry } = useRecipeTask(panel, rows);
+  const recipe = recipeFor(rows.data.kind);
+  const names = PARAMETER_NAMES.filter((name) => name in recipe.defaults);
+  // The draft changes asynchronously, which would move the caret.
+  const [typed, setTyped] = useState(choices);
+  const [startsOpen] = useState(names.some((name) => choices[name]));
+  const set = (name: ParameterName | "model", text: string): void => {
+    setTyped({ ...typed, [name]: text });
+    choose((now) => ({ ...now, [name]: text }));
+  };
+  const wrongField = isDekuperError(error) && !error.retryable ? error.details.field : undefined;
+  const control = (name: ParameterName | "model") => ({
+    value: typed[name] ?? "",
+    error: wrongField === name ? error?.message : undefined,
+    onChange: ({ target }: { target: { value: string } }) => set(name, target.value),
+  });
+  const size = plan?.model.weights.toLocaleString("en", { notation: "compact" });
+  const why = plan?.isSmallDefault
+    ? " The default is small, because this run has no real GPU for a larger one."
+    : "";
+  return (
+    <div className={styles.part}>
+      <TextField
+        label="Base model"
+        placeholder={plan?.model.id ?? recipe.models.usual}
+        hint={plan ? `From Hugging Face, with ${size} parameters.${why}` : "A model's name on Hugging Face."}
+        {...control("model")}
+      />
+      {wrongField === "model" && typed.model && (
+        <div>
+          <Button size="small" onClick={() => set("model", "")}>
+            Use the default model
+          </Button>
+        </div>
+      )}
+      {error && wrongField === undefined && <ErrorNotice error={error} onRetry={retry} />}
+      {plan?.warnings.map((warning) => (
+        <Notice key={warning} tone="warning">
+          {warning}
+        </Notice>
+      ))}
+      <details open={startsOpen}>
+        <summary>Training settings</summary>
+        <div className={styles.fields}>
+          {names.map((name) => (
+            <TextField
+              key={name}
+              label={capitalized(RECIPE_PARAMETERS[name].title)}
+              hint={capitalized(RECIPE_PARAMETERS[name].about)}
+              inputMode={RECIPE_PARAMETERS[name].type === "integer" ? "numeric" : "text"}
+              placeholder={plan?.parameters[name]?.toString()}
+              {...control(name)}
+            />
+          ))}
+        </div>
+      </details>
+      {conflicts.length > 0 && (
+        <Notice tone="bad" alert>
+          <div className="row spread">
+            <p>
+              The run cannot be resumed after a change of its {new Intl.ListFormat("en").format(conflicts)}.
+            </p>
+            <Button size="small" onClick={() => void panel.change((now) => ({ ...now, resume: undefined }))}>
+              Start from the base model
+            </Button>
+          </div>
+        </Notice>
+      )}
+    </div>
+  );
+}

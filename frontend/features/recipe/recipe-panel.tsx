@@ -1,0 +1,154 @@
+/** The "Your data" panel of New run. Nothing leaves the browser here, except the base model's name, which goes to Hugging Face. */
+import type { PickedFile } from "@dekuper/client";
+import { objectionTo } from "@dekuper/client/internal";
+import { formatBytes } from "@dekuper/protocol";
+import { useMutation } from "@tanstack/react-query";
+import { type ReactNode, useState } from "react";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { Notice } from "../../ui/notice.tsx";
+import { Card } from "../../ui/page.tsx";
+import { withPickedFiles } from "../draft/add-files.ts";
+import { readDroppedItems } from "../draft/dropped.ts";
+import type { PickedItem } from "../draft/picked.ts";
+import { FilePicker } from "../draft/picker.tsx";
+import { originalFilesOf, type RecipePanelProps, withRecipeChoices } from "../draft/recipe.ts";
+import { type ChoiceProps, choicesOf, goalOf } from "./choices.ts";
+import { ColumnRoles } from "./column-roles.tsx";
+import { DataPreview } from "./data-preview.tsx";
+import { EncodingField, Objections, ProblemNotice } from "./data-problems.tsx";
+import { ModelSettings } from "./model-settings.tsx";
+import styles from "./recipe.module.css";
+import { useDataCheck } from "./use-data-check.ts";
+
+const FORMATS = {
+  "Labelled text": "A CSV, TSV or JSONL file with a text and a label in each row trains a classifier.",
+  "Chats or plain text": "Conversations, prompts with answers, or lines of text tune a language model.",
+  "Labelled images": "A folder with a subfolder for each label trains an image classifier.",
+};
+
+export function RecipePanel({ draft, change }: RecipePanelProps) {
+  const [isOver, setOver] = useState(false);
+  const {
+    mutate: add,
+    isPending,
+    error,
+  } = useMutation({
+    mutationFn: (picked: Promise<PickedItem[]>) => change(async (now) => withPickedFiles(now, await picked)),
+    networkMode: "always",
+  });
+  const { data, isChecked } = draft.recipe ?? {};
+  const originals = originalFilesOf(draft);
+  const pickers = (
+    <div className="row">
+      <FilePicker label="Choose a file" isFolder={false} usesHandles={false} onPick={add} />
+      <FilePicker label="Choose a folder" isFolder usesHandles={false} onPick={add} />
+    </div>
+  );
+  return (
+    <section
+      aria-label="Data"
+      className={styles.target}
+      data-over={isOver}
+      onDragOver={(event) => {
+        event.preventDefault();
+        setOver(true);
+      }}
+      onDragLeave={() => setOver(false)}
+      onDrop={(event) => {
+        event.preventDefault();
+        setOver(false);
+        add(readDroppedItems(event.dataTransfer, { usesHandles: false }));
+      }}
+    >
+      <Card className={styles.sections}>
+        {error && <ErrorNotice error={error} />}
+        {isPending && <progress className={styles.progress} aria-label="Listing the files" />}
+        {data && originals.length === 0 && (
+          <Notice tone={isChecked ? "info" : "warning"}>
+            {isChecked
+              ? `This run reuses the checked rows of ${data.name}. To change the settings, add the data again.`
+              : `${data.name} is empty, or this browser no longer has its copy. Add the data again.`}
+          </Notice>
+        )}
+        {originals.length > 0 ? (
+          <AddedData
+            key={data?.addedAt}
+            draft={draft}
+            change={change}
+            originals={originals}
+            pickers={pickers}
+          />
+        ) : (
+          <DropZone pickers={pickers} />
+        )}
+      </Card>
+    </section>
+  );
+}
+
+function DropZone({ pickers }: { pickers: ReactNode }) {
+  return (
+    <>
+      <div className={styles.dropZone}>
+        <h2>Drop your data here</h2>
+        <p className="muted">It is checked in this browser, before anything is uploaded or paid.</p>
+        {pickers}
+      </div>
+      <dl className={styles.formats}>
+        {Object.entries(FORMATS).map(([title, about]) => (
+          <div key={title}>
+            <dt>{title}</dt>
+            <dd className="muted">{about}</dd>
+          </div>
+        ))}
+      </dl>
+    </>
+  );
+}
+
+function AddedData({
+  originals,
+  pickers,
+  ...panel
+}: RecipePanelProps & { originals: readonly PickedFile[]; pickers: ReactNode }) {
+  const { draft, change } = panel;
+  const { outcome, percent, retry } = useDataCheck(draft, originals);
+  const choices = choicesOf(draft);
+  const choosing: ChoiceProps = {
+    choices,
+    choose: (update) => void change((now) => withRecipeChoices(now, update(choicesOf(now)))),
+  };
+  // The roles stay on screen, and keep the focus, while the data is checked again.
+  const [names, setNames] = useState<readonly string[]>([]);
+  if (outcome && outcome.columnNames.length > 0 && outcome.columnNames !== names)
+    setNames(outcome.columnNames);
+  // Two goals share a kind of data, so the check may have found the columns of the other one.
+  const rows =
+    outcome?.rows && (!choices.goal || choices.goal === goalOf(outcome.rows.data)) ? outcome.rows : undefined;
+  const size = formatBytes(originals.reduce((sum, { blob }) => sum + blob.size, 0));
+  return (
+    <>
+      <div className="row spread">
+        <div className={styles.heading}>
+          <h2>{draft.recipe?.data?.name}</h2>
+          <p className="muted">{rows ? `${size}, ${rows.data.format}` : size}</p>
+        </div>
+        {pickers}
+      </div>
+      {(choices.encoding || outcome?.problem?.fault === "encoding") && <EncodingField {...choosing} />}
+      {names.length > 0 && <ColumnRoles names={names} data={rows?.data} {...choosing} />}
+      {outcome === undefined && (
+        <label className="muted">
+          Checking the data: {percent}%
+          <progress className={styles.progress} value={percent} max={100} />
+        </label>
+      )}
+      {outcome?.problem && <ProblemNotice {...outcome.problem} onRetry={retry} />}
+      {rows && <Objections data={rows.data} {...choosing} />}
+      {rows && <DataPreview {...rows} />}
+      {rows && !objectionTo(rows.data, choices.skipsBadRows) && (
+        <ModelSettings key={goalOf(rows.data)} rows={rows} {...panel} {...choosing} />
+      )}
+    </>
+  );
+}
