@@ -1,6 +1,6 @@
 import type { SpendingKey } from "@dekuper/client/internal";
 import { formatCost, formatMoney, type Token } from "@dekuper/protocol";
-import { formatCoinNeeded } from "@dekuper/protocol/internal";
+import { formatCoinNeeded, formatExactAmount } from "@dekuper/protocol/internal";
 import { type FormEvent, useState } from "react";
 import { formatUnits } from "viem";
 import { Button } from "../../ui/button.tsx";
@@ -14,8 +14,9 @@ import { useNetwork } from "../network/network-provider.tsx";
 import { BURNER_ID } from "../wallet/burner-connector.ts";
 import { useWallet } from "../wallet/use-wallet.ts";
 import { WalletConnection } from "../wallet/wallet-connection.tsx";
+import { useWalletRequests } from "../wallet/wallet-requests.tsx";
 import styles from "./account.module.css";
-import { describeAmountProblem, formatExactAmount, tryParseAmount } from "./amount.ts";
+import { describeAmountProblem, tryParseAmount } from "./amount.ts";
 import { Arrival } from "./arrival.tsx";
 import { useGasTopUp } from "./balance-figures.tsx";
 import { KeyBackupReminder } from "./key-file.tsx";
@@ -79,6 +80,8 @@ function DepositForm({ spendingKey, token, missing = 0n, isExact, isGasOnly, min
   const adding = useAction(async (paid: { amount: bigint; coin: bigint }) => {
     await (await wallet.market()).deposit(paid.amount, { to, coin: paid.coin, mints: network.local });
   }, onAdded);
+  // A deposit can take several requests, and none of them may begin while an earlier one is open.
+  const isWaiting = useWalletRequests().some(({ state }) => state === "pending");
   const isConnected = wallet.address !== undefined;
   const mistake = isGasOnly ? undefined : describeAmountProblem(amount, undefined, token);
   // On a local network, the app mints missing tokens.
@@ -91,7 +94,7 @@ function DepositForm({ spendingKey, token, missing = 0n, isExact, isGasOnly, min
     amount <= (limit ?? amount);
   const submit = (event: FormEvent) => {
     event.preventDefault();
-    if (isConnected && canPay) adding.mutate({ amount, coin });
+    if (isConnected && canPay && !isWaiting) adding.mutate({ amount, coin });
   };
   const sums = [amount && formatExactAmount(amount, token), coin && formatCoinNeeded(coin, network)].filter(
     Boolean,
@@ -140,7 +143,7 @@ function DepositForm({ spendingKey, token, missing = 0n, isExact, isGasOnly, min
               variant={offersPlayMoney ? "secondary" : "primary"}
               className={styles.wraps}
               busy={adding.isPending}
-              disabled={!canPay}
+              disabled={!canPay || isWaiting}
             >
               Add {canPay ? sums.join(" and ") : "money"}
             </Button>

@@ -1,4 +1,4 @@
-import { formatAmount, formatMoney, parseAmount, type Token } from "@dekuper/protocol";
+import { formatMoney, parseAmount, type Token } from "@dekuper/protocol";
 
 /** Parses an amount that the user typed into token base units. Returns undefined if the text is invalid. */
 export function tryParseAmount(text: string, token: Token): bigint | undefined {
@@ -9,12 +9,6 @@ export function tryParseAmount(text: string, token: Token): bigint | undefined {
   }
 }
 
-/** Formats the amount of a transfer without rounding. An amount in whole cents uses the usual money format. */
-export function formatExactAmount(amount: bigint, token: Token): string {
-  const isInCents = amount % 10n ** BigInt(token.decimals - 2) === 0n;
-  return isInCents ? formatMoney(amount, token) : formatAmount(amount, token);
-}
-
 /** Returns a validation message if the amount cannot be transferred. `limit` is what is available, in token base units. */
 export function describeAmountProblem(
   amount: bigint | undefined,
@@ -23,5 +17,5 @@ export function describeAmountProblem(
 ): string | undefined {
   if (amount === undefined || amount === 0n) return `Enter an amount such as 40 ${token.symbol}.`;
   if (limit === undefined || amount <= limit) return undefined;
-  return `There are only ${formatMoney(limit, token)}.`;
+  return `Only ${formatMoney(limit, token)} is available.`;
 }

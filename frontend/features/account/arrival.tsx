@@ -1,5 +1,5 @@
 import { isDekuperError, type Token } from "@dekuper/protocol";
-import { coinSymbol } from "@dekuper/protocol/internal";
+import { coinSymbol, formatExactAmount } from "@dekuper/protocol/internal";
 import { skipToken, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useRouter } from "next/router";
 import type { Address } from "viem";
@@ -10,7 +10,6 @@ import { useMarket } from "../market/market-provider.tsx";
 import { useFunds, usePaymentToken } from "../market/market-queries.ts";
 import { refreshAccountQueries, useAction } from "../market/use-action.ts";
 import styles from "./account.module.css";
-import { formatExactAmount } from "./amount.ts";
 import { depositIncomingTokens } from "./deposit-arrived.ts";
 
 /** Delay before retrying a failed deposit, in milliseconds. */
@@ -43,7 +42,7 @@ export function Arrival({ token, linksToGas = false }: { token: Token; linksToGa
     return (
       <Notice tone="warning">
         <div className="row spread" role="status">
-          {sum} have arrived. Moving them to your balance needs {coinSymbol(market.network)} for gas.
+          {sum} have arrived. Depositing them needs {coinSymbol(market.network)} for gas.
           {linksToGas && (
             <LinkButton size="small" href="/account">
               Add gas

@@ -55,8 +55,8 @@ export function BalanceSummary() {
       long
       facts={[
         ["Available", <Money key="free" amount={account?.free} token={token} />],
-        ["Prepaid for runs", <Money key="prepaid" amount={account?.prepaid} token={token} />],
-        ["Time left at current spending", lasts === undefined ? "No spending" : formatSeconds(lasts)],
+        ["Reserved for runs", <Money key="prepaid" amount={account?.prepaid} token={token} />],
+        ...(lasts === undefined ? [] : [["Time left", formatSeconds(lasts)] as const]),
         ["Gas for about", orders === undefined ? "…" : orders > 999 ? "999+ runs" : counted(orders, "run")],
       ]}
     />

@@ -31,7 +31,7 @@ export function CloseAllowance({ allowance, token }: { allowance: Allowance; tok
           ` Billing has ended, but a refund failed. ${closed.refundProblem} Collect tries again.`}
         {closed.locked > 0n &&
           !closed.refundProblem &&
-          ` ${formatCost(closed.locked, token)} stay locked for providers. In a day, Collect fetches what they have not claimed.`}
+          ` ${formatCost(closed.locked, token)} stay locked for providers. In a day, use Collect to recover what they have not claimed.`}
       </p>
     );
   const { running } = activeOrdersOf(allowance);

@@ -48,7 +48,7 @@ export function KeyCard({ newest }: { newest: SpendingKey }) {
         </div>
         {running > 0 && (
           <p className="muted">
-            Signing out does not stop runs: you would still pay for {counted(running, "run")}.
+            Signing out does not stop your runs. You keep paying for {counted(running, "run")}.
           </p>
         )}
         {leaving.error !== null && <ErrorNotice error={leaving.error} />}

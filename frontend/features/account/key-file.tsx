@@ -37,7 +37,7 @@ export function useSignInWithRandomKey(): () => void {
 /** Creates the error for a backup that contains the key `found` instead of `wanted`. */
 export function wrongKeyError(found: SpendingKey, wanted: SpendingKey): DekuperError {
   const [is, isNot] = [found, wanted].map(({ account }) => shortHex(account.address));
-  return new DekuperError("KEYSTORE_INVALID", `That gives the key of ${is}, not of ${isNot}.`, {
+  return new DekuperError("KEYSTORE_INVALID", `That is the key of ${is}, not of ${isNot}.`, {
     hint: `The app saves this key as ${fileNameOf(wanted)}.`,
   });
 }
@@ -89,7 +89,7 @@ export function KeyBackupReminder() {
       </Notice>
       <KeyFilePicker label="Open the saved file, to show that you have it" onKey={confirm} />
       <div className="row">
-        <span className="muted">No such file?</span>
+        <span className="muted">Lost the file?</span>
         <SaveKeyButton spendingKey={spendingKey} />
       </div>
     </div>

@@ -1,5 +1,6 @@
 import { type RunSpending, spendingCsv, spendingOf } from "@dekuper/client/internal";
-import { formatCost, type Token } from "@dekuper/protocol";
+import type { Token } from "@dekuper/protocol";
+import { formatExactAmount } from "@dekuper/protocol/internal";
 import { stringToBytes } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
@@ -34,9 +35,9 @@ export function Spending({ token }: { token: Token }) {
         title="Spending by run"
         aside={
           <span className="row">
-            <span className="muted">{formatCost(totalCostOf(named), token)} in total</span>
+            <span className="muted">{formatExactAmount(totalCostOf(named), token)} in total</span>
             <Button size="small" onClick={save}>
-              Save as CSV
+              Download CSV
             </Button>
           </span>
         }
@@ -59,6 +60,6 @@ function spendingRowsOf(all: readonly SpendingGroup[], token: Token): Fact[] {
   if (others.length > 0) groups.push(["All others", others]);
   return groups.map(([name, some]) => [
     some.length > 1 ? `${name} (${counted(some.length, "run")})` : name,
-    formatCost(totalCostOf(some), token),
+    formatExactAmount(totalCostOf(some), token),
   ]);
 }

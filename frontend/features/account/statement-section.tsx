@@ -3,6 +3,7 @@ import { type FormEvent, useState } from "react";
 import type { Address } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { TextField } from "../../ui/field.tsx";
+import { formatTime } from "../../ui/format-time.ts";
 import { Section } from "../../ui/page.tsx";
 import { useStatement } from "../market/market-queries.ts";
 import styles from "./account.module.css";
@@ -46,7 +47,7 @@ export function StatementSection({
                 ? `Reading the chain's logs: ${percent} %`
                 : since === undefined
                   ? "Long periods load slowly on this market. This browser caches what it has loaded."
-                  : `Shown since ${new Date(since * 1000).toLocaleString()}`
+                  : `Shown since ${formatTime(since)}`
             }
             onChange={(event) => setDay(event.target.value)}
           />

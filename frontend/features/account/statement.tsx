@@ -4,13 +4,15 @@ import {
   type StatementLine,
   statementCsv,
 } from "@dekuper/client/internal";
-import { formatAmount, formatMoney, type Token, toJson } from "@dekuper/protocol";
+import { type Token, toJson } from "@dekuper/protocol";
+import { formatExactAmount } from "@dekuper/protocol/internal";
 import Link from "next/link";
 import { type Address, type Hex, stringToBytes } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Empty, Skeleton } from "../../ui/page.tsx";
 import { saveAs } from "../../ui/save-as.ts";
+import { Time } from "../../ui/time.tsx";
 import type { useStatement } from "../market/market-queries.ts";
 import { useNodeNames } from "../market/use-provider-names.ts";
 import { useRuns } from "../supervisor/run-queries.ts";
@@ -77,7 +79,6 @@ function StatementRow({
   token: Token;
 }) {
   const transfer = useAllowanceTransferText(account, line, allowances, token);
-  const time = new Date(line.time * 1000);
   return (
     <li>
       <span>
@@ -90,10 +91,10 @@ function StatementRow({
       </span>
       <span className={styles.amount} data-gain={line.change > 0n}>
         {line.change > 0n && "+"}
-        {formatAmount(line.change, token)}
+        {formatExactAmount(line.change, token)}
       </span>
-      <time dateTime={time.toISOString()}>{time.toLocaleString()}</time>
-      <span className={styles.after}>{formatMoney(line.balance, token)} left, including prepaid time</span>
+      <Time at={line.time} />
+      <span className={styles.after}>{formatExactAmount(line.balance, token)} left, including reserved</span>
     </li>
   );
 }

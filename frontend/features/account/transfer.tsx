@@ -1,5 +1,5 @@
 import { formatMoney, type Token } from "@dekuper/protocol";
-import { coinSymbol, formatCoinNeeded } from "@dekuper/protocol/internal";
+import { coinSymbol, formatCoinNeeded, formatExactAmount } from "@dekuper/protocol/internal";
 import dynamic from "next/dynamic";
 import { useState } from "react";
 import type { Address } from "viem";
@@ -10,7 +10,6 @@ import { useFunds } from "../market/market-queries.ts";
 import { useNetwork } from "../network/network-provider.tsx";
 import { ContractLink, describeMarketChain } from "../network/network-words.tsx";
 import styles from "./account.module.css";
-import { formatExactAmount } from "./amount.ts";
 
 const QrCode = dynamic(async () => (await import("../../ui/qr-code.tsx")).QrCode);
 

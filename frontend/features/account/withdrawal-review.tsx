@@ -1,6 +1,6 @@
 import { type Funds, sendAllCoin, unfundedCostOf } from "@dekuper/client/internal";
 import { formatCost, type Token } from "@dekuper/protocol";
-import { formatCoin } from "@dekuper/protocol/internal";
+import { formatCoin, formatExactAmount } from "@dekuper/protocol/internal";
 import { skipToken, useQuery } from "@tanstack/react-query";
 import type { Address } from "viem";
 import { Button } from "../../ui/button.tsx";
@@ -14,7 +14,6 @@ import { useAction } from "../market/use-action.ts";
 import { describeMarketChain } from "../network/network-words.tsx";
 import { useWallet } from "../wallet/use-wallet.ts";
 import styles from "./account.module.css";
-import { formatExactAmount } from "./amount.ts";
 
 export interface Withdrawal {
   /** The amount to withdraw, in token base units. */

@@ -1,4 +1,5 @@
 import { createMarket, type Market, type MarketWallet } from "@dekuper/client/internal";
+import { useEffect, useRef } from "react";
 import type { Address } from "viem";
 import { type Connector, useConfig, useConnection } from "wagmi";
 import {
@@ -10,6 +11,7 @@ import {
   switchChain,
 } from "wagmi/actions";
 import { useMarket } from "../market/market-provider.tsx";
+import { storingTracker } from "./stored-requests.ts";
 
 interface WalletControls {
   /** The connected wallet's address, or undefined if no wallet is connected. */
@@ -17,7 +19,7 @@ interface WalletControls {
   readonly connector: Connector | undefined;
   /** Returns a wallet client for the market's chain, first asking the wallet to connect or switch chains if needed. */
   open(connector?: Connector): Promise<MarketWallet>;
-  /** Returns a market client that signs with the connected wallet, so the user confirms each transaction. */
+  /** Returns a market client that signs with the connected wallet. Show `WalletRequests` while it waits. */
   market(): Promise<Market>;
   disconnect(): Promise<void>;
 }
@@ -28,6 +30,13 @@ export function useWallet(): WalletControls {
   const { address, connector } = useConnection();
   const { network, publicClient } = useMarket();
   const { chainId } = network.deployment;
+  const isMounted = useRef(false);
+  useEffect(() => {
+    isMounted.current = true;
+    return () => {
+      isMounted.current = false;
+    };
+  }, []);
   const disconnectAll = async (): Promise<void> => {
     for (const one of getConnections(config)) await disconnect(config, { connector: one.connector });
   };
@@ -44,6 +53,13 @@ export function useWallet(): WalletControls {
     connector,
     open,
     disconnect: disconnectAll,
-    market: async () => createMarket({ network, publicClient, wallet: await open() }),
+    market: async () => {
+      const wallet = await open();
+      const walletTracker = storingTracker(
+        { client: publicClient, network, wallet },
+        () => isMounted.current,
+      );
+      return createMarket({ network, publicClient, wallet, walletTracker });
+    },
   };
 }

@@ -8,10 +8,11 @@ import { useNetwork } from "../network/network-provider.tsx";
 import { BURNER_ID } from "./burner-connector.ts";
 import { useWallet } from "./use-wallet.ts";
 import styles from "./wallet.module.css";
+import { WalletRequests } from "./wallet-requests.tsx";
 
 const walletNameOf = ({ id, name }: Connector): string => (id === "injected" ? "Browser wallet" : name);
 
-/** Shows the connected wallet, or a button for each wallet that can be connected. */
+/** Shows the connected wallet with its open requests, or a button for each wallet that can be connected. */
 export function WalletConnection(props: {
   /** Introductory text, shown above the wallet buttons if there are any. */
   lead?: string;
@@ -31,6 +32,7 @@ export function WalletConnection(props: {
   const error = choosing.error ?? leaving.error;
   return (
     <div className={styles.list}>
+      {onWallet === undefined && <WalletRequests />}
       {offered.length > 0 && lead && <p className="muted">{lead}</p>}
       {offered.map((connector) => (
         <Button

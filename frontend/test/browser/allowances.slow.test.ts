@@ -48,19 +48,22 @@ it("the Balance page sums by allowance and run, gives and closes allowances, and
   await section("Spending by allowance").getByText("ci", { exact: true }).waitFor();
   await section("Spending by run").getByText("ci/train").waitFor();
   await looksRight(page, "allowances", { isThorough: true });
-  const saved = async (name: string): Promise<string> => {
+  const saved = async (name: string, within = page.locator("body")): Promise<string> => {
     const download = page.waitForEvent("download");
-    await button(page, name).click();
+    await button(within, name).click();
     return readFile(await (await download).path(), "utf8");
   };
-  assert.match(await saved("Save as CSV"), /^allowance,run,.*\r\na-name.*,train,.*\r\nci,train,/);
+  assert.match(
+    await saved("Download CSV", section("Spending by run")),
+    /^allowance,run,.*\r\na-name.*,train,.*\r\nci,train,/,
+  );
 
   const dialog = page.getByRole("dialog");
   await button(page, "Give an allowance").click();
   await field(page, "Name").fill("Anna B");
   await field(page, "Amount to give").fill("5000");
   await dialog.getByText(/^Use up to 32 lowercase/).waitFor();
-  await dialog.getByText(/^There are only/).waitFor();
+  await dialog.getByText(/^Only .* is available/).waitFor();
   await field(page, "Name").fill("anna");
   await field(page, "Amount to give").fill("5");
   await button(dialog, "Give").dblclick();

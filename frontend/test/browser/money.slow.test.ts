@@ -36,7 +36,10 @@ let url: string;
 before(async () => {
   market = stack.adopt(await startLocalMarket(), (open) => open.stop());
   stack.adopt(await startSimulatedNode(market), (node) => node.stop());
-  ({ url } = stack.adopt(await serveDapp({ ...market.network, chain: CHAIN }), (served) => served.stop()));
+  ({ url } = stack.adopt(
+    await serveDapp({ ...market.network, chain: CHAIN, burnerKey: undefined }),
+    (served) => served.stop(),
+  ));
   browser = stack.adopt(await launchBrowser(), (open) => open.close());
 });
 after(() => stack.disposeAsync());
@@ -110,7 +113,7 @@ describe("a key", () => {
     await button(dialog, "Start without a wallet").click();
     const backup = dialog.getByLabel("Open the saved file");
     await backup.setInputFiles(fileOf(newSpendingKey()));
-    await dialog.getByText(/^That gives the key of 0x.*, not of 0x/).waitFor();
+    await dialog.getByText(/^That is the key of 0x.*, not of 0x/).waitFor();
     await looksRight(page, "confirm-backup");
     await page.reload();
     await button(page, "Save key as a file").first().click();
@@ -149,7 +152,7 @@ describe("a key", () => {
     await button(page, "Erase").click();
     const backup = page.getByRole("dialog").getByLabel("Or open a key file");
     await backup.setInputFiles(fileOf(newSpendingKey()));
-    await page.getByText(/^That gives the key of/).waitFor();
+    await page.getByText(/^That is the key of/).waitFor();
     await looksRight(page, "erase-key");
     assert.ok((await storedText(page)).includes(secretOf(key)));
     await backup.setInputFiles(fileOf(key));
@@ -212,7 +215,7 @@ describe("paying", () => {
     await looksRight(page, "transfer");
 
     await mint(market.network, address, 12);
-    await dialog.getByText("12.00 dUSD have arrived. They wait for CAM for gas").waitFor();
+    await dialog.getByText("12.00 dUSD have arrived. Depositing them needs CAM for gas").waitFor();
     await looksRight(page, "transfer-gas");
     const request = await scan(dialog, "");
     const [, wei = ""] =
@@ -312,7 +315,7 @@ it("a withdrawal refuses the market's contracts and a mistyped address, is revie
     await page.getByText(words).waitFor();
     assert.ok(await button(page, "Review withdrawal").isDisabled());
   }
-  await page.getByLabel("With the unused gas, 1 CAM").check();
+  await page.getByLabel("Include the unused gas, 1 CAM").check();
   await field(page, "To").fill(` ${to} `);
   await field(page, "To").press("Enter");
   await page.getByRole("dialog").getByText(to).waitFor();
@@ -341,7 +344,7 @@ it("a run is stopped by an open tab for a closed one, and is extended or repeate
 
   const balance = await secondTab(page);
   await balance.goto(`${url}/account`);
-  await balance.getByText("you would go on paying for 1 run").waitFor();
+  await balance.getByText("You keep paying for 1 run").waitFor();
   await balance.close();
 
   const leaving = await secondTab(page);
