@@ -20,6 +20,7 @@ export interface GpuMarket {
   visit(): Promise<Page>;
   /** Adds a node with this GPU model, whose owner may preempt runs with two minutes of notice. */
   addLender(gpuModel: string): Promise<void>;
+  addBusyNode(gpuModel: string): Promise<void>;
   stop(): Promise<void>;
 }
 
@@ -50,6 +51,15 @@ export async function startGpuMarket(names: readonly string[], more: object = {}
         interruptible: { noticeSeconds: 120 },
       };
       nodes.push(await startSimulatedNode(market, offer));
+    },
+    addBusyNode: async (gpuModel) => {
+      nodes.push(
+        await startSimulatedNode(
+          market,
+          { name: "Busy", machines: [{ ...MACHINE, gpuModel }] },
+          { slots: 0 },
+        ),
+      );
     },
     stop: async () => {
       await browser.close();

@@ -26,14 +26,16 @@ export async function openPage(page: Page, url: string, name: string): Promise<v
 export const openTab = (page: Page, name: string): Promise<void> =>
   openPage(page, new URL(page.url()).origin, name);
 
-/** Unfolds all fields of the form. */
+/** Unfolds the form's controls for a managed run and a sweep. */
 export async function unfold(page: Page): Promise<void> {
-  await page.getByText("Variables, secrets and sweep").waitFor();
-  await page.evaluate('for (const group of document.querySelectorAll("main details")) group.open = true');
+  await page
+    .locator("details", { hasText: "More ways to run" })
+    .evaluate((group) => group.setAttribute("open", ""));
 }
 
 /** Drops a folder of this machine on the form, as the file manager does. The page gets a handle for it. */
 export async function dropFolder(page: Page, folder: string, onText = "or drop them here"): Promise<void> {
+  await page.getByText(onText).scrollIntoViewIfNeeded();
   const { x = 0, y = 0 } = (await page.getByText(onText).boundingBox()) ?? {};
   const session = await page.context().newCDPSession(page);
   const data = { items: [], files: [folder], dragOperationsMask: 1 };
@@ -72,14 +74,18 @@ export async function openDraft(
   await page.waitForURL(`${url}/submit`);
 }
 
-/** Orders the open draft, and waits for its run's page. Throws what the page says instead. `wallet` signs in and adds money. */
+/** Clicks Run. `wallet` signs in and adds money. */
+export async function clickRun(page: Page, wallet?: string): Promise<void> {
+  await button(page, RUN).click();
+  if (wallet === undefined) return;
+  await page.getByRole("dialog").getByRole("button", { name: wallet }).click();
+  await button(page.getByRole("dialog"), /^Add 20/).click();
+}
+
+/** Orders the open draft, and waits for its run's page. Throws what the page says instead. */
 export async function runDraft(page: Page, wallet?: string): Promise<void> {
   const order = async () => {
-    await button(page, RUN).click();
-    if (wallet !== undefined) {
-      await page.getByRole("dialog").getByRole("button", { name: wallet }).click();
-      await button(page.getByRole("dialog"), /^Add 20/).click();
-    }
+    await clickRun(page, wallet);
     await page.waitForURL(RUN_PAGE);
   };
   await order().catch(async (cause: unknown) => {

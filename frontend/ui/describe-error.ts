@@ -1,5 +1,6 @@
 import { chainError } from "@dekuper/client/internal";
 import { DekuperError, type ErrorCode, isDekuperError } from "@dekuper/protocol";
+import { type Message, plainText } from "@dekuper/protocol/internal";
 import { BaseError, UserRejectedRequestError } from "viem";
 
 /** Tells whether the user declined in the wallet, which is not an error. */
@@ -42,19 +43,29 @@ function trustHintOf(error: DekuperError): string | undefined {
 /** Removes the sentences that advise a command-line flag, which the app's users cannot pass. */
 export const withoutFlags = (advice: string): string =>
   advice
-    .split(/(?<=\.) /)
+    .split(/(?<=\.)\s/)
     .filter((sentence) => !/(^|[\s`(])--[a-z]/.test(sentence))
     .join(" ");
+
+/** Words a message of the SDK for people who have no command line. */
+export const wordForApp = (message: Message): string =>
+  plainText(message, (mention) => {
+    if (mention.kind === "command-line") return mention.instead;
+    if (mention.kind === "secrets") return `the secret ${mention.names.join(" and ")}`;
+    if (mention.kind === "subject" && mention.field) return `${mention.field}: `;
+    if (mention.kind !== "setting") return mention.text;
+    return `\`${[mention.name, mention.values.join(", ")].filter(Boolean).join(": ")}\``;
+  });
 
 /** Turns any thrown value into sentence, hint and code. */
 export function describeError(thrown: unknown) {
   const error = chainError(thrown, "do this");
-  const { message, hint, code } = error;
+  const { parts, code } = error;
   const trustHint = trustHintOf(error);
   return {
-    message,
+    message: wordForApp(parts.message),
     isAboutTrust: trustHint !== undefined,
-    hint: trustHint ?? PAGE_HINTS[code] ?? withoutFlags(hint),
+    hint: trustHint ?? PAGE_HINTS[code] ?? withoutFlags(wordForApp(parts.hint)),
     code,
   };
 }

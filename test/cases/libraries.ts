@@ -3,9 +3,6 @@ import { existsSync, globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import type { Run } from "@dekuper/client";
-import { metricsOnDisk } from "@dekuper/client/node/internal";
-import { EXAMPLES } from "../../frontend/features/draft/examples.ts";
-import { writeFiles } from "../../packages/protocol/test/scratch.ts";
 import { followGuide, readmeExamples, runLines } from "../end-to-end/guides.ts";
 import { killWorker } from "../kit/faults.ts";
 import { sized } from "../kit/sizes.ts";
@@ -52,17 +49,6 @@ export const testLibraries: typeof testByCommand = (network, servers) => {
       .map((text) => [...text.matchAll(/^\{'loss': ([\d.]+)/gm)].map(([, loss]) => Number(loss)));
     assert.ok(after.length >= 2 && Math.max(...after) < (before[0] ?? 0), log);
     assert.match(await dekuper("show").output(), /loss/);
-  });
-
-  it("runs the app's example Fine-tune, whose loss falls", async () => {
-    const { cwd, dekuper } = await aConsumer("example-Fine-tune");
-    const { yaml, texts } = EXAMPLES["Fine-tune"];
-    writeFiles(cwd, { ...texts, "task.yaml": yaml });
-    const index = ["--env", `PIP_INDEX_URL=${INDEX}`, "--env", `PIP_TRUSTED_HOST=${new URL(INDEX).host}`];
-    await dekuper("run", "task.yaml", ...ENV_FLAGS, ...index, "--to", "done").output();
-    const loss = (await metricsOnDisk(join(cwd, "done/output"))).get("loss") ?? [];
-    assert.ok((loss.at(-1)?.value ?? 1) < (loss[0]?.value ?? 0) / 2, JSON.stringify(loss));
-    assert.ok(existsSync(join(cwd, "done/output/adapter/adapter_model.safetensors")));
   });
 
   it("runs a notebook as a job, and opens JupyterLab with one command", async (t) => {

@@ -96,6 +96,8 @@ export function renderForCaller(caller: Caller, message: Message): string {
       case "option":
         return caller.isPython ? PYTHON_OPTIONS[mention.name] : mention.text;
       case "task-file":
+      case "secrets":
+      case "command-line":
         return mention.text;
     }
   });

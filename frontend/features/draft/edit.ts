@@ -19,7 +19,7 @@ function documentOf({ yaml }: Draft): TaskDocument {
   return cachedDocument.document;
 }
 
-/** Calls `read`, and returns undefined if it throws a `DekuperError`. The plan panel reports such input errors. */
+/** Calls `read`, and returns undefined if it throws a `DekuperError`. The form reports such input errors. */
 export function undefinedIfInvalid<Value>(read: () => Value): Value | undefined {
   try {
     return read();

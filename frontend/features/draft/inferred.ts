@@ -80,7 +80,7 @@ async function withInferredTask(draft: Draft, images: readonly string[] | undefi
   }).catch((error: unknown) => {
     if (!isDekuperError(error)) throw error;
   });
-  if (task === undefined) return draft; // a field is half typed, which the plan panel reports
+  if (task === undefined) return draft; // a field is half typed, which the form reports
 
   const { file, unseenProgram } = task;
   const followsSetup = isJsonEqual(fieldOf(draft, "setup"), before.setup);
@@ -102,7 +102,9 @@ async function withInferredTask(draft: Draft, images: readonly string[] | undefi
       ? withInferredResources(draft, file)
       : draft;
   const updated = Object.keys(changes).length > 0 ? withFields(sized, changes) : sized;
-  const warnings = [...(followsSetup ? task.warnings : []), ...closedNetworkWarnings(updated, unseenProgram)];
+  // The form words a warning from its parts, which are not enumerable and would be lost in storage.
+  const found = task.warnings.map((warning) => ({ ...warning, parts: warning.parts, path: warning.path }));
+  const warnings = [...(followsSetup ? found : []), ...closedNetworkWarnings(updated, unseenProgram)];
   return { ...updated, inferred: { fields, warnings } };
 }
 

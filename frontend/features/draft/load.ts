@@ -33,6 +33,7 @@ export async function loadDraft(
   const empty = file.envFile === undefined ? names.find((name) => !Object.hasOwn(env, name)) : undefined;
   if (empty !== undefined)
     throw new DekuperError("ENV_MISSING", `The secret ${empty} has no value.`, {
+      details: { secret: empty },
       hint: "Enter it under Secrets. A link holds none.",
     });
   const [cut] =

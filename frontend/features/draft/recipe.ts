@@ -38,6 +38,20 @@ export function withoutCheckedData(draft: Draft): Draft {
   };
 }
 
+/** Drops the originals if one has changed on disk, which would fail the storing of all files. A run needs only the checked rows. */
+export async function withoutStaleOriginals(draft: Draft): Promise<Draft> {
+  if (draft.recipe === undefined) return draft;
+  const reads = await Promise.allSettled(
+    originalFilesOf(draft).map(({ blob }) => blob.slice(0, 1).arrayBuffer()),
+  );
+  return reads.every(({ status }) => status === "fulfilled")
+    ? draft
+    : { ...draft, files: checkedFilesOf(draft) };
+}
+
+const checkedFilesOf = ({ files }: Draft): PickedFile[] =>
+  files.filter(({ path }) => path.startsWith(`${CHECKED_FOLDER}/`));
+
 /** Replaces a recipe's data. */
 export async function withRecipeData(
   draft: Draft,
@@ -118,7 +132,7 @@ export function describeUncheckedData({ recipe }: Draft): string | undefined {
 /** Turns a checked recipe into an ordinary draft, whose scripts the user can edit. */
 export const withRecipeEjected = (draft: Draft): Draft => ({
   ...draft,
-  files: draft.files.filter(({ path }) => path.startsWith(`${CHECKED_FOLDER}/`)),
+  files: checkedFilesOf(draft),
   start: TASK_FILE,
   recipe: undefined,
   isEdited: false,

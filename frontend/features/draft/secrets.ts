@@ -41,6 +41,12 @@ export const secretNamesOfDraft = (draft: Draft, file: TaskFile | undefined): st
     isFormEditable(draft) ? { env: fieldOf(draft, "env"), notify: fieldOf(draft, "notify") } : (file ?? {}),
   );
 
+/** Lists variables in the task file by name only, so that the form asks for their values. */
+export const withSecretNames = (draft: Draft, names: readonly string[]): Draft =>
+  withFields(draft, {
+    env: Object.fromEntries([...parseEnvField(fieldOf(draft, "env")), ...names.map((name) => [name, null])]),
+  });
+
 /** Moves secrets written inline under `env` and `notify` into `secrets`. The resulting task is unchanged. */
 export function withSecretsExtracted(draft: Draft): Draft {
   const variables = parseEnvField(fieldOf(draft, "env"));

@@ -59,10 +59,13 @@ export async function unusedFileWarningsOf(draft: Draft): Promise<TaskWarning[]>
 
 function settingsTextOf(draft: Draft): string {
   if (!isFormEditable(draft)) return draft.yaml;
+  const command = commandOf(draft) || "python3 train.py"; // the default of the pytorch template
+  // The sample script ignores its arguments and variables.
+  const isSample = /^\S+ train\.py[^\n;&|]*$/.test(command) && isExampleText(draft.texts["train.py"] ?? "");
   return [
-    commandOf(draft) || "train.py", // the default of the pytorch template
+    isSample ? "train.py" : command,
     ...["setup", "onRestart", "envFile"].flatMap((path) => listFieldOf(draft, path)),
-    ...parseEnvField(fieldOf(draft, "env")).map(([, value]) => `"${value}"`),
+    ...parseEnvField(isSample ? [] : fieldOf(draft, "env")).map(([, value]) => `"${value}"`),
     // A generated setup names the package files in a comment.
     /^# Installs (.*)/m.exec(String(fieldOf(draft, "setup")))?.[1],
     draft.sweep,

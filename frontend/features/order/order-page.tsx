@@ -100,7 +100,7 @@ function Progress({ run, price }: { run: RunOverview; price: string | undefined 
             ? run.record?.controller?.toldAt === undefined
               ? "Keep this page open until the controller has started."
               : "You may close this page."
-            : "Keep a page of this site open until it runs. A reload does no harm."}
+            : "Keep a page of this site open until it runs. Reloading is safe."}
         </p>
         <div className="row">
           {isAbandonedOrder(run) && (

@@ -3,6 +3,7 @@ import { type IfRunningChoice, trialsOf } from "@dekuper/client/internal";
 import type { Hex } from "viem";
 import { type Draft, sweepsOf, taskFileOf } from "../draft/draft.ts";
 import { loadDraft } from "../draft/load.ts";
+import { withoutStaleOriginals } from "../draft/recipe.ts";
 import { readEncryptedDraft, storeEncryptedDraft } from "../draft/sealed-drafts.ts";
 
 type Submission = Parameters<Dekuper["propose"]>[0];
@@ -48,7 +49,7 @@ export const runOptionsOf = ({ resume, managed }: Draft): RunOptions => ({
 export async function placeOrder(dekuper: Dekuper, draft: Draft, questions: OrderPrompts): Promise<string> {
   const { confirm, confirmSecrets, choose, trust, onEvent, signal } = questions;
   const { key } = dekuper.account.access();
-  const sealed = await storeEncryptedDraft(key, draft);
+  const sealed = await storeEncryptedDraft(key, await withoutStaleOriginals(draft));
   // Submit from the stored copy, so that every provider gets the same files even if they change on disk.
   const submissions = submissionsOf((await readEncryptedDraft([key], sealed)) ?? draft, {
     sealed,

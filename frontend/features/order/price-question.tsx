@@ -13,6 +13,7 @@ import { InlineCode } from "../../ui/inline-code.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { shortHex } from "../../ui/short-hex.ts";
 import { LowGasNotice, useHasGas } from "../account/short-gas.tsx";
+import { UNUSED_FILE } from "../draft/unused-files.ts";
 
 /** The price that the user is asked to confirm. Amounts are in token base units. */
 export interface Price {
@@ -34,16 +35,20 @@ export function trustFacts(offers: readonly FoundOffer[]): Fact[] {
 function controllerFacts(controller: NonNullable<Proposal["controller"]>, token: Token): Fact[] {
   const { allowance, provider, node, ratePerHour, atMost, roomBytes, coinText, overtimeSeconds } = controller;
   const overtime: Fact[] =
-    overtimeSeconds > 0 ? [["Its wait after preemptions", formatSeconds(overtimeSeconds)]] : [];
+    overtimeSeconds > 0 ? [["Controller wait after preemptions", formatSeconds(overtimeSeconds)]] : [];
   return [
     ["Budget", formatCost(allowance, token)],
     ["Controller", `${provider} (${shortHex(node)})`],
-    ["Its price", `${formatCost(ratePerHour, token)} an hour, ${formatCost(atMost, token)} at most`],
+    ["Controller price", `${formatCost(ratePerHour, token)} an hour, ${formatCost(atMost, token)} at most`],
     ...overtime,
-    ["Its disk, for two checkpoints", formatBytes(roomBytes)],
-    ["Its gas, returned if unused", coinText],
+    ["Controller disk, for two checkpoints", formatBytes(roomBytes)],
+    ["Controller gas, returned if unused", coinText],
   ];
 }
+
+/** Returns the warnings about added files that the run may ignore. The user must see them before paying. */
+export const unusedFilesOf = ({ task }: Proposal): string[] =>
+  (task.warnings ?? []).flatMap(({ kind, message }) => (kind === UNUSED_FILE ? message : []));
 
 export function priceOfOrder(
   proposal: Proposal,
@@ -51,9 +56,7 @@ export function priceOfOrder(
 ): Price {
   const { task, token, offers, hires, trials, isWaiting, warm, stopped, account, controller } = proposal;
   const [runs, each] = [BigInt(trials), trials > 1 ? ` for each of ${trials} runs` : ""];
-  const provider = isWaiting
-    ? "The first that is free"
-    : formatProviderNames({ leases: offers.slice(0, hires) });
+  const provider = isWaiting ? "First available" : formatProviderNames({ leases: offers.slice(0, hires) });
   return {
     facts: [
       ["Provider", warm ? `${provider}, on the kept machine` : provider],
@@ -63,6 +66,7 @@ export function priceOfOrder(
       ...(controller ? controllerFacts(controller, token) : []),
     ],
     warnings: [
+      ...unusedFilesOf(proposal),
       warm &&
         `The price counts all runs of the machine. Its provider deletes the result of ${warm.run.name}.`,
       stopped.length > 0 && `This stops ${stopped.map(({ name }) => name).join(", ")} first.`,

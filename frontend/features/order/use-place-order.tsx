@@ -16,7 +16,7 @@ import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { useSecretConsent } from "../trust/use-secret-consent.tsx";
 import { describeProgress } from "../watch/order-progress.ts";
 import { placeOrder } from "./place-order.ts";
-import { PriceConfirmation, priceOfOrder } from "./price-question.tsx";
+import { PriceConfirmation, priceOfOrder, unusedFilesOf } from "./price-question.tsx";
 
 export interface OrderIntent extends Pick<RunOptions, "trust"> {
   readonly draft: Draft;
@@ -51,7 +51,11 @@ export function usePlaceOrder(onPlaced?: () => void) {
       const confirm = async (proposal: Proposal): Promise<void> => {
         const rate = (proposal.price?.ratePerHour ?? 0n) * BigInt(proposal.trials);
         const isAnswered =
-          shownRate !== undefined && rate <= shownRate && !proposal.warm && !proposal.controller;
+          shownRate !== undefined &&
+          rate <= shownRate &&
+          !proposal.warm &&
+          !proposal.controller &&
+          unusedFilesOf(proposal).length === 0;
         if (!proposal.problem && !isAnswered) await price.ask(proposal);
         if (proposal.controller) setLaunchStep("Launching the controller.");
       };

@@ -4,6 +4,7 @@ import { formatBytes } from "@dekuper/protocol";
 import type { ReactNode } from "react";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
+import { formatTime } from "../../ui/format-time.ts";
 import { withoutFile } from "../draft/add-files.ts";
 import {
   allFilesOf,
@@ -83,7 +84,7 @@ export function AddedFiles({ draft, change, onPick }: Props) {
           <li key={`edited ${path}`}>
             <p className="muted">You have changed {path} here, so runs do not take it from your disk.</p>
             <Button size="small" onClick={() => change((now) => rereadSources(withoutEdit(now, path), true))}>
-              Take it from the disk
+              Reload from disk
             </Button>
           </li>
         ))}
@@ -107,14 +108,9 @@ export function AddedFiles({ draft, change, onPick }: Props) {
 }
 
 function describeSourceState({ handle, isUnread, addedAt }: DraftSource): string {
-  if (handle) return isUnread ? "This page may not read it, or it has moved" : "Read anew for each run";
+  if (handle) return isUnread ? "This page may not read it, or it has moved" : "Read from disk for each run";
   if (isUnread) return "It has changed, or its copy is gone";
-  const added = new Date(addedAt);
-  const day =
-    added.toDateString() === new Date().toDateString()
-      ? ""
-      : ` on ${added.toLocaleDateString("en", { dateStyle: "medium" })}`;
-  return `Copied${day} at ${added.toLocaleTimeString("en", { timeStyle: "short", hourCycle: "h23" })}. Later changes need Add again`;
+  return `Copied on ${formatTime(addedAt / 1000)}. Add it again after a change`;
 }
 
 function Row(props: {

@@ -1,6 +1,7 @@
 import { useMutation } from "@tanstack/react-query";
 import dynamic from "next/dynamic";
-import { type DragEvent, useState } from "react";
+import Link from "next/link";
+import type { DragEvent, ReactNode } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Choices } from "../../ui/choices.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
@@ -9,6 +10,7 @@ import { entryPointsOf, withEntryPoint, withoutFile, withPickedFiles } from "../
 import { type DraftUpdate, sourceOf, TASK_FILE } from "../draft/draft.ts";
 import { readDroppedItems } from "../draft/dropped.ts";
 import { interactiveKindOfDraft, lacksScript } from "../draft/edit.ts";
+import { summarizeSettings } from "../draft/fields.ts";
 import type { PickedItem } from "../draft/picked.ts";
 import { FilePicker } from "../draft/picker.tsx";
 import { AddedFiles } from "./added-files.tsx";
@@ -19,15 +21,19 @@ const CodeEditor = dynamic(async () => (await import("../../ui/code-editor.tsx")
 /** Maximum number of scripts in the drop-down. The user can still run any other script by typing the command. */
 const MAX_ENTRY_POINTS = 500;
 
-/** Lets the user add files and folders, choose the script to run, and edit that script and task.yaml. */
-export function FilesEditor({
-  draft,
-  onChange,
-  changeFiles,
-}: DraftEditorProps & { changeFiles(change: DraftUpdate): Promise<unknown> }) {
-  const texts: Record<string, string> = { ...draft.texts, [TASK_FILE]: draft.yaml };
+interface Props extends DraftEditorProps {
+  readonly changeFiles: (change: DraftUpdate) => Promise<unknown>;
+  /** The path of the tab that the user has opened, or an empty string. */
+  readonly chosen: string;
+  readonly choose: (path: string) => void;
+  /** Shown beside the tabs. */
+  readonly children: ReactNode;
+}
+
+/** Lets the user add files, choose the script to run, and edit that script and task.yaml. A recipe has only task.yaml. */
+export function FilesEditor({ draft, onChange, changeFiles, chosen, choose, children }: Props) {
+  const texts: Record<string, string> = { ...(!draft.recipe && draft.texts), [TASK_FILE]: draft.yaml };
   const paths = Object.keys(texts);
-  const [chosen, choose] = useState("");
   const path = [chosen, draft.start ?? ""].find((one) => paths.includes(one)) ?? (paths[0] as string);
   const {
     mutate: change,
@@ -43,17 +49,29 @@ export function FilesEditor({
     if (event.type === "drop") onPick(readDroppedItems(event.dataTransfer));
   };
   const starts = interactiveKindOfDraft(draft) ? [] : entryPointsOf(draft).slice(0, MAX_ENTRY_POINTS);
-  // A shell has no script, and its task file's command only keeps the machine idle.
-  const isFolded = chosen === "" && path === TASK_FILE && interactiveKindOfDraft(draft) === "shell";
+  // Recipes, shells and notebooks have no script to edit here.
+  const isFolded = chosen === "" && Boolean(draft.recipe ?? interactiveKindOfDraft(draft));
+  const settings = isFolded || path !== TASK_FILE ? summarizeSettings(draft) : [];
   return (
     <>
-      <section className={styles.files} aria-label="Files" onDragOverCapture={drop} onDropCapture={drop}>
-        <div className={`row muted ${styles.bar}`}>
-          <FilePicker label="Add a folder" isFolder onPick={onPick} />
-          <FilePicker label="Add files" isFolder={false} onPick={onPick} />
-          <span role="status">{isPending ? "Reading" : "or drop them here"}</span>
-        </div>
-        <AddedFiles draft={draft} change={change} onPick={onPick} />
+      <section
+        className={styles.files}
+        aria-label="Files"
+        data-editor
+        tabIndex={-1}
+        onDragOverCapture={drop}
+        onDropCapture={drop}
+      >
+        {!draft.recipe && (
+          <>
+            <div className={`row muted ${styles.bar}`}>
+              <FilePicker label="Add a folder" isFolder onPick={onPick} />
+              <FilePicker label="Add files" isFolder={false} onPick={onPick} />
+              <span role="status">{isPending ? "Reading" : "or drop them here"}</span>
+            </div>
+            <AddedFiles draft={draft} change={change} onPick={onPick} />
+          </>
+        )}
         {starts.length > 0 && (
           <div className={styles.start} data-asking={lacksScript(draft)}>
             <SelectField
@@ -62,7 +80,7 @@ export function FilesEditor({
               onChange={({ target: { value } }) => change((now) => withEntryPoint(now, value))}
             >
               {!draft.start && (
-                <option value="">{lacksScript(draft) ? "Choose one" : "That of the command"}</option>
+                <option value="">{lacksScript(draft) ? "Choose one" : "The one in the command"}</option>
               )}
               {starts.map((start) => (
                 <option key={start} value={start}>
@@ -72,15 +90,26 @@ export function FilesEditor({
             </SelectField>
           </div>
         )}
-        <div className={`row spread ${styles.bar} ${styles.tabs}`}>
+        <div className={`row ${styles.bar} ${styles.tabs}`}>
           <Choices
             label="Open file"
             options={Object.fromEntries(paths.map((one) => [one, one]))}
             value={isFolded ? "" : path}
             onChange={choose}
           />
+          <span className={`muted ${styles.about}`}>
+            {path === TASK_FILE && !isFolded ? (
+              <Link href="/docs/reference/task-file" target="_blank" prefetch={false}>
+                All fields
+              </Link>
+            ) : (
+              "has all other settings"
+            )}
+          </span>
           {!isFolded && <span className={`muted ${styles.keys}`}>Esc, then Tab leaves the editor</span>}
-          {path !== TASK_FILE &&
+          {children}
+          {!isFolded &&
+            path !== TASK_FILE &&
             (sourceOf(draft, path) === undefined ||
               (path !== draft.start && draft.editedHere?.includes(path))) && (
               <Button
@@ -107,6 +136,13 @@ export function FilesEditor({
               }
             />
           </div>
+        )}
+        {settings.length > 0 && (
+          <ul className={styles.settings} aria-label="Settings in task.yaml">
+            {settings.map((setting) => (
+              <li key={setting}>{setting}</li>
+            ))}
+          </ul>
         )}
       </section>
       {error !== null && <ErrorNotice error={error} />}

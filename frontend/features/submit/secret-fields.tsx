@@ -2,8 +2,8 @@ import { isVariableName, type TaskFile } from "@dekuper/protocol";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { TextField } from "../../ui/field.tsx";
-import { fieldOf, isFormEditable, parseEnvField, withFields } from "../draft/edit.ts";
-import { secretNamesOfDraft } from "../draft/secrets.ts";
+import { isFormEditable } from "../draft/edit.ts";
+import { secretNamesOfDraft, withSecretNames } from "../draft/secrets.ts";
 import { useKey } from "../key/key-provider.tsx";
 import styles from "./submit.module.css";
 import type { DraftEditorProps } from "./use-draft.ts";
@@ -12,11 +12,10 @@ import type { DraftEditorProps } from "./use-draft.ts";
 export function SecretFields({ draft, onChange, file }: DraftEditorProps & { file: TaskFile | undefined }) {
   const { key } = useKey();
   const [name, setName] = useState("");
-  const env = fieldOf(draft, "env");
   const names = secretNamesOfDraft(draft, file);
   const canAdd = isFormEditable(draft) && isVariableName(name);
   const add = () => {
-    onChange(withFields(draft, { env: Object.fromEntries([...parseEnvField(env), [name, null]]) }));
+    onChange(withSecretNames(draft, [name]));
     setName("");
   };
   return (
@@ -38,6 +37,7 @@ export function SecretFields({ draft, onChange, file }: DraftEditorProps & { fil
         <TextField
           key={secret}
           label={secret}
+          name={`secret.${secret}`}
           type="password"
           value={Object.hasOwn(draft.secrets, secret) ? draft.secrets[secret] : ""}
           onChange={({ target }) =>

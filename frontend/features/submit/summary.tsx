@@ -1,18 +1,13 @@
 import { describeCommand, interactiveKindOf, sizedSpec } from "@dekuper/client/internal";
-import {
-  costOf,
-  formatCost,
-  formatSeconds,
-  leaseSeconds,
-  type TaskSpec,
-  type Token,
-} from "@dekuper/protocol";
+import { costOf, formatCost, formatSeconds, leaseSeconds, type Token } from "@dekuper/protocol";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
 import { isFormEditable, lacksScript, withFields } from "../draft/edit.ts";
+import { describeUncheckedData } from "../draft/recipe.ts";
 import { formatMbOrGb } from "../gpus/models.ts";
 import { usePaymentToken } from "../market/market-queries.ts";
-import { warningsOfPlan } from "./plan-warnings.tsx";
+import { formatRoundedUp } from "./amounts.ts";
+import { warningsOfPlan } from "./plan-notices.tsx";
 import styles from "./submit.module.css";
 import type { DraftEditorProps } from "./use-draft.ts";
 import type { Plan } from "./use-plan.ts";
@@ -23,55 +18,70 @@ const INTERACTIVE_RUN_LABELS = {
   shell: "A terminal, until you stop the run",
   notebook: "JupyterLab, until you stop the run",
 } as const;
+const ALL_BUSY = "All matching machines are busy";
 const MINUTE_SECONDS = 60;
 
-/** Summarizes what clicking Run will order: the hardware, the command and the price. */
-export function OrderSummary(props: Props) {
+/** Summarizes what clicking Run will order, and what it can cost. */
+export function OrderSummary({ onShowNotices, ...props }: Props & { onShowNotices(): void }) {
   const token = usePaymentToken();
-  const { task, found, controller, error, logins } = props.plan;
+  const { plan, draft } = props;
+  const { task, found, error, logins } = plan;
+  const toNotices = (label: string) => (
+    <Button size="small" variant="ghost" onClick={onShowNotices}>
+      <span className={styles.warnings}>{label}</span>
+    </Button>
+  );
   if (task === undefined || found === undefined || token === undefined || error !== null) {
-    const isStuck = error !== null || logins.length > 0;
-    const words = lacksScript(props.draft)
-      ? "Choose a script to see the price."
-      : isStuck
-        ? "There is no price yet."
-        : "Asking providers for their price.";
+    const missing = lacksScript(draft) ? "Choose a script to see the price." : describeUncheckedData(draft);
+    const isStuck = missing === undefined && (error !== null || logins.length > 0);
     return (
-      <p className={`muted ${styles.summary}`} role="status">
-        {words}
-      </p>
+      <div className={`row spread ${styles.summary}`}>
+        <p className="muted" role="status">
+          {missing ?? (isStuck ? "There is no price yet." : "Asking providers for their price.")}
+        </p>
+        {isStuck && toNotices("Show why")}
+      </div>
     );
   }
-  const hired = found.offers.slice(0, found.hires);
   const kind = interactiveKindOf(task.spec.command);
-  const warnings = warningsOfPlan(props.plan).length;
+  const work = draft.recipe
+    ? `Fine-tunes a model on ${draft.recipe.data?.name}`
+    : kind && INTERACTIVE_RUN_LABELS[kind];
+  const warnings = warningsOfPlan(plan, draft).length;
   return (
     <div className={styles.summary}>
       <figure>
-        <figcaption className="muted">{describeMachine(sizedSpec(task, hired), found.hires)}</figcaption>
-        {kind ? (
-          <p>{INTERACTIVE_RUN_LABELS[kind]}</p>
+        {work ? (
+          <p className={styles.command}>{work}</p>
         ) : (
           <pre className={styles.command}>{describeCommand(task)}</pre>
         )}
       </figure>
       <div className="row spread" role="status">
         <Price {...props} token={token} />
-        {warnings > 0 && <span className={styles.warnings}>{counted(warnings, "warning")}</span>}
+        {warnings > 0
+          ? toNotices(counted(warnings, "warning"))
+          : found.hires === 0 && !plan.overBudget && toNotices("Show why")}
       </div>
-      {controller && (
-        <p className="muted">
-          Your budget, plus a controller at {formatCost(controller.ratePerHour, token)} an hour.
-        </p>
-      )}
-      {task.budget === undefined && hired.length > 0 && (
-        <p className="muted">Without a limit, replacing a lost provider can cost more.</p>
-      )}
+      <p className="muted">{explainPrice(plan, token)}</p>
     </div>
   );
 }
 
-function describeMachine({ workers, resources }: TaskSpec, providers: number): string {
+/** Says why the total is more than the hourly price times the time limit. */
+function explainPrice({ task, found, ratePerHour, controller }: Plan, token: Token): string | undefined {
+  if (task === undefined || ratePerHour === undefined) return undefined;
+  if (controller)
+    return `Your budget, plus a controller at ${formatCost(controller.ratePerHour, token)} an hour.`;
+  const { duration } = task.spec;
+  const time = `${formatSeconds(duration)}, plus up to ${formatSeconds(task.order.duration - duration)} to save the result.`;
+  return found?.hires === 0 ? `${ALL_BUSY}. ${time}` : time;
+}
+
+export function describeMachine({ task, found, error }: Plan): string | undefined {
+  if (task === undefined || found === undefined || error !== null) return undefined;
+  const providers = found.hires;
+  const { workers, resources } = sizedSpec(task, found.offers.slice(0, providers));
   const { gpus, gpuModel, vCpus, memoryMiB, storageMiB } = resources;
   const gpu = gpus === 0 ? "No GPU" : gpuModel === "" ? counted(gpus, "GPU") : `${gpus} × ${gpuModel}`;
   const one = `${gpu}, ${counted(vCpus, "vCPU")}, ${formatMbOrGb(memoryMiB)} memory, ${formatMbOrGb(storageMiB)} disk`;
@@ -91,20 +101,26 @@ function Price({ plan, draft, onChange, token }: Props & { token: Token }) {
         At most{" "}
         {formatCost(controller?.total ?? costOf(ratePerHour, task.order.duration) * BigInt(runs), token)}
         {runs > 1 && ` for ${runs} runs`}
-        {found.hires === 0 && <small className="muted"> Nobody has this free</small>}
       </p>
     );
   if (overBudget === undefined || task.budget === undefined)
     return (
-      <p className={styles.cost}>
-        {isBusy ? "Nobody has this free" : `No ${isDistrusted ? "trusted " : ""}provider fits`}
-      </p>
+      <p className={styles.cost}>{isBusy ? ALL_BUSY : `No ${isDistrusted ? "trusted " : ""}provider fits`}</p>
     );
   const minutes = Math.floor(overBudget.seconds / MINUTE_SECONDS);
+  const budget = formatRoundedUp(costOf(overBudget.ratePerHour, leaseSeconds(task.spec)), token);
+  const raise = isFormEditable(draft) && (
+    <Button size="small" onClick={() => onChange(withFields(draft, { budget }))}>
+      Raise the budget to {budget}
+    </Button>
+  );
   if (minutes < 1) {
     const least = costOf(overBudget.ratePerHour, leaseSeconds({ ...task.spec, duration: MINUTE_SECONDS }));
     return (
-      <p>Even one minute needs a limit of {formatCost(least, token)}, with the time to save the result.</p>
+      <>
+        <p>Even one minute needs a budget of {formatCost(least, token)}, with the time to save the result.</p>
+        {raise}
+      </>
     );
   }
   const time = formatSeconds(minutes * MINUTE_SECONDS);
@@ -126,6 +142,7 @@ function Price({ plan, draft, onChange, token }: Props & { token: Token }) {
       >
         Stop after {time}
       </Button>
+      {raise}
     </>
   );
 }

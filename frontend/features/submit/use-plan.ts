@@ -19,6 +19,7 @@ import { keepPreviousData, skipToken, useQuery } from "@tanstack/react-query";
 import { useMemo, useState } from "react";
 import { useSettled } from "../../ui/use-settled.ts";
 import { type Draft, sweepsOf, taskFileOf } from "../draft/draft.ts";
+import { describeUncheckedData } from "../draft/recipe.ts";
 import { useMarket } from "../market/market-provider.tsx";
 import { useCommitments } from "../market/market-queries.ts";
 import { runOptionsOf, submissionsOf } from "../order/place-order.ts";
@@ -77,7 +78,8 @@ export function usePlan(typed: Draft): Plan {
     mistake,
   } = useMemo(() => ({ id: crypto.randomUUID(), ...tryParseDraft(draft) }), [draft]);
   const logins = file ? loginsOf(file) : [];
-  const canLoad = file !== undefined && logins.length === 0;
+  const isUnchecked = [typed, draft].some((one) => describeUncheckedData(one) !== undefined);
+  const canLoad = file !== undefined && logins.length === 0 && !isUnchecked;
   const lasting = {
     retry: false,
     gcTime: 0,
@@ -158,7 +160,7 @@ export function usePlan(typed: Draft): Plan {
     trust,
     setTrust,
     isCurrent: isSame && loaded.data?.trust === trust && !asked.isPlaceholderData,
-    error: mistake ?? loaded.error ?? (found ? null : asked.error),
+    error: isUnchecked ? null : (mistake ?? loaded.error ?? (found ? null : asked.error)),
     retry: () => void (task ? asked : loaded).refetch(),
   };
 }

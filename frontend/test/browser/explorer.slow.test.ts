@@ -153,7 +153,8 @@ it("the explorer", async (t) => {
 
   await t.test("names the GPU and the record of each offer in the form", async () => {
     await openDraft(page, url, { resources: { gpu: "H100" } });
-    await sees(/Fjord Compute.*1x H100 80GB.*Track record: no lease ended in the last 16 days/);
+    await sees(/Fjord Compute.*1x H100 80GB.*None yet/);
+    await sees("Track records cover the last 16 days");
     await looksRight(page, "explorer-offers");
     await page.goto("about:blank");
   });

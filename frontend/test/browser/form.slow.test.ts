@@ -1,9 +1,19 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import { looksRight } from "../browser.ts";
-import { example, panelOf, shows } from "../form-page.ts";
+import { chooseStart, openTaskFile, panelOf, setTaskFields, shows } from "../form-page.ts";
 import { type GpuMarket, startGpuMarket } from "../gpu-market.ts";
-import { button, field, openDraft, openPage, RUN, runDraft, stopRun, unfold } from "../task-path.ts";
+import {
+  button,
+  clickRun,
+  field,
+  openDraft,
+  openPage,
+  RUN,
+  runDraft,
+  stopRun,
+  unfold,
+} from "../task-path.ts";
 
 const CHART = "oci://example.org/market/dekuper:1.0.0";
 const WALLET = "Local test account";
@@ -18,46 +28,61 @@ it("the form, from a first visit to a first run", async (t) => {
   const page = await market.visit();
   t.after(() => page.context().close());
 
+  await t.test("opens with four choices and six controls, and compares the offers in rows", async () => {
+    await button(page, "Run for 2.20 dUSD an hour").waitFor();
+    assert.equal(await page.getByRole("group", { name: "Start from" }).getByRole("radio").count(), 4);
+    const controls = page.locator("main :is(input:not([type=radio], [type=file]), select, textarea)");
+    assert.equal(await controls.filter({ visible: true }).count(), 6);
+    for (const name of ["North", "South"])
+      await page
+        .getByRole("row", { name: new RegExp(`${name}.*H100.*4 vCPUs.*None yet.*2\\.20 dUSD`) })
+        .waitFor();
+    const inView = page.getByText("30m, plus up to 10m to save the result.");
+    await looksRight(page, "new-run", { isThorough: true, inView });
+  });
+
   await t.test(
-    "warns of idle GPUs, separate models, a mistyped script, an Install that is no command, and an unread variable",
+    "warns of idle GPUs, separate models, a mistyped script, a setup that is no command, and an unread variable",
     async () => {
       await unfold(page);
-      for (const [label, text, warning] of [
-        ["GPUs per worker", "8", "it uses 1 of its 8 GPUs"],
-        ["Workers", "2", "the 2 workers do not train together"],
-        ["Providers", "2", "the 2 providers train separate models"],
-        ["Command", "python3 trian.py", "trian.py is not among the files"],
-        ["Install", "transformers", "pip install transformers"],
-        ["Sweep", "RATE=1,2", "no uploaded file reads it"],
+      for (const [change, warning] of [
+        [() => field(page, "GPUs per worker").fill("8"), "it uses 1 of its 8 GPUs"],
+        [() => setTaskFields(page, { workers: 2 }), "the 2 workers do not train together"],
+        [() => setTaskFields(page, { providers: 2 }), "the 2 providers train separate models"],
+        [() => field(page, "Command").fill("python3 trian.py"), "trian.py is not among the files"],
+        [() => setTaskFields(page, { setup: "transformers" }), "pip install transformers"],
+        [() => field(page, "Sweep").fill("RATE=1,2"), "no uploaded file reads it"],
       ] as const) {
-        await field(page, label).fill(text);
+        await change();
         await panelOf(page).getByText(warning).waitFor();
       }
       await looksRight(page, "slips", { inView: page.getByText(/^At most/) });
       await page.setViewportSize({ width: 390, height: 844 });
       await field(page, "Sweep").scrollIntoViewIfNeeded();
-      await button(page, /^Show \d warnings$/).click();
+      await button(page, /^\d warnings$/).click();
       const top = (await panelOf(page).getByText("transformers is no command").boundingBox())?.y ?? -1;
       assert.ok(top > 0 && top < 844, `${top}`);
       await page.setViewportSize({ width: 1280, height: 844 });
-      await button(page, "Back to the example").click();
+      await button(page, "Start over").click();
       await button(page, "Discard my changes").click();
       await shows(page, "python3 train.py");
     },
   );
 
-  await t.test("offers a shorter run for a small budget", async () => {
-    await field(page, "Never more than").fill("0.1");
-    await page.getByText(/^Even one minute needs a limit of 0\.4\d dUSD/).waitFor();
-    await field(page, "Never more than").fill("0.5");
+  await t.test("offers more money or a shorter run for a small budget", async () => {
+    await field(page, "Budget").fill("0.1");
+    await page.getByText(/^Even one minute needs a budget of 0\.4\d dUSD/).waitFor();
+    await button(page, "Raise the budget to 1.47").click();
+    await page.getByText("At most 1.47 dUSD").waitFor();
+    await field(page, "Budget").fill("0.5");
     await button(page, "Stop after 3m").click();
     await page.getByText(/^At most 0\.4\d dUSD/).waitFor();
   });
 
   await t.test(
-    "says that a mistyped word is neither a host nor a set, and unfolds a field with a mistake",
+    "says that a mistyped word is neither a host nor a set, and names a mistake in task.yaml",
     async () => {
-      await example(page, "task.yaml");
+      await openTaskFile(page);
       await field(page, "task.yaml").fill(
         "{ template: batch, command: ls, duration: 1m, network: huggingfce }",
       );
@@ -66,7 +91,7 @@ it("the form, from a first visit to a first run", async (t) => {
         .first()
         .waitFor();
       await field(page, "task.yaml").fill("{ template: batch, command: ls, duration: 1m, grace: soon }");
-      await page.getByText(/^Expected a duration/).waitFor();
+      await page.getByText(/grace.*expected a duration/).waitFor();
     },
   );
 
@@ -76,8 +101,10 @@ it("the form, from a first visit to a first run", async (t) => {
       const unmeasured = page.getByText(
         "The link between these providers is measured once you have a balance.",
       );
-      await example(page, "Two providers");
-      await field(page, "train.py").getByText("dekuper.torch").first().waitFor();
+      await button(page, "Start over").click();
+      await button(page, "Discard my changes").click();
+      await field(page, "train.py").fill("import dekuper.torch");
+      await setTaskFields(page, { providers: 2 });
       await panelOf(page)
         .getByText(/^2 workers at 2 providers/)
         .waitFor();
@@ -105,8 +132,8 @@ it("the form, from a first visit to a first run", async (t) => {
     },
   );
 
-  await t.test("opens a terminal for the example Shell", async () => {
-    await example(page, "Shell");
+  await t.test("opens a terminal for a shell", async () => {
+    await chooseStart(page, "A shell");
     await panelOf(page).getByText("A terminal, until you stop the run").waitFor();
     assert.doesNotMatch(await page.getByRole("main").innerText(), /export -p/);
     await looksRight(page, "shell-form");
@@ -126,6 +153,49 @@ it("the form, from a first visit to a first run", async (t) => {
     await openPage(page, market.url, "Provide");
     await page.getByText(`helm upgrade --install dekuper ${CHART} `).waitFor();
   });
+});
+
+it("asks before it sells a run that ignores a dropped file, and hands that file to the recipes", async (t) => {
+  const page = await market.visit();
+  t.after(() => page.context().close());
+  await page.route("https://huggingface.co/**", (route) => route.abort());
+  await chooseStart(page, "Your data");
+  await page.getByText("Add your data to see the price.").waitFor();
+  await looksRight(page, "data-form");
+  await chooseStart(page, "Your script");
+  await page
+    .getByLabel("Add files")
+    .setInputFiles({ name: "tickets.csv", mimeType: "text/csv", buffer: Buffer.from("text,label\n") });
+  await page.getByText("The run may ignore tickets.csv").waitFor();
+  await looksRight(page, "unused-file");
+  await clickRun(page, WALLET);
+  await page.getByRole("dialog").getByText("The run may ignore tickets.csv").waitFor();
+  await page.keyboard.press("Escape");
+  await button(page, "Train a model on it").click();
+  await page.getByText("Nothing is ordered until tickets.csv has passed the check.").waitFor();
+  assert.ok(await button(page, "Run").isDisabled());
+});
+
+it("fills in a managed run's budget, and leads to the choice of its controller", async (t) => {
+  const page = await market.visit();
+  t.after(() => page.context().close());
+  await button(page, RUN).waitFor();
+  await unfold(page);
+  await page.getByLabel("Managed: my computer can be off").check();
+  assert.equal(await field(page, "Budget").inputValue(), "2.94");
+  await button(page, "Choose the controller's provider").click();
+  await field(page, "Controller's provider").and(page.locator(":focus")).waitFor();
+  assert.doesNotMatch(await page.getByRole("main").innerText(), /USAGE|--[a-z]/);
+  await looksRight(page, "managed-choice");
+});
+
+it("offers to queue at the list price if all machines are busy", async (t) => {
+  const page = await market.visit();
+  t.after(() => page.context().close());
+  await market.addBusyNode("L40S");
+  await openDraft(page, market.url, { resources: { gpu: "L40S" } });
+  await button(page, /^Queue at up to/).click();
+  await button(page, /^Wait, then run for/).click({ trial: true });
 });
 
 it("offers any GPU if nobody has the chosen one", async (t) => {

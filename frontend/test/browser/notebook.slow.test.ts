@@ -8,8 +8,9 @@ import type { Frame } from "playwright-core";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { pythonPrograms } from "../../../scripts/python-programs.ts";
 import { looksRight, type Page } from "../browser.ts";
+import { chooseStart, setTaskFields, taskOf } from "../form-page.ts";
 import { type GpuMarket, startGpuMarket } from "../gpu-market.ts";
-import { button, download, endOfRun, field, openTab, runDraft } from "../task-path.ts";
+import { button, download, endOfRun, openTab, runDraft } from "../task-path.ts";
 
 async function freePort(): Promise<number> {
   const server = createServer().listen(0, "127.0.0.1");
@@ -37,12 +38,12 @@ describe("the example Notebook, with the real JupyterLab", () => {
   after(() => market?.stop());
 
   it("opens on the run's page, runs a cell in a kernel, and saves the notebook unasked", async () => {
-    await page.getByRole("radio", { name: "Notebook" }).click();
+    await chooseStart(page, "A notebook");
     await page.getByText("JupyterLab, until you stop the run").waitFor();
-    const command = await field(page, "Command").inputValue();
+    const command = String((await taskOf(page)).command);
     const offline =
       "--LabApp.news_url=None --LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate --LabApp.extension_manager=readonly";
-    await field(page, "Command").fill(`${command.replace("8888", `${await freePort()}`)} ${offline}`);
+    await setTaskFields(page, { command: `${command.replace("8888", `${await freePort()}`)} ${offline}` });
     await runDraft(page, "Local test account");
     const frame = page.getByTitle("JupyterLab", { exact: true }).contentFrame().locator("iframe");
     await frame.waitFor();

@@ -4,8 +4,9 @@ import type { Browser, Page } from "playwright-core";
 import { aNetwork } from "../../../packages/client/test/builders.ts";
 import { launchHeadlessShell, looksRight, newProfile } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
+import { chooseStart, openTaskFile, setTaskFields, taskOf } from "../form-page.ts";
 import { firstViewKb } from "../scripts-size.ts";
-import { button, field, unfold } from "../task-path.ts";
+import { button, field } from "../task-path.ts";
 
 /** Its RPC does not answer. */
 const NETWORK = { ...aNetwork(), burnerKey: `0x${"6".repeat(64)}` };
@@ -42,23 +43,22 @@ describe("the dApp while the chain does not answer", () => {
 
   it("says that the chain does not answer, and what to do", async () => {
     await page.goto(dapp.url);
-    await page.getByText("RPC_UNAVAILABLE").first().waitFor();
+    await page.locator("[data-code=RPC_UNAVAILABLE]").first().waitFor();
     await looksRight(page, "no-chain");
   });
 
-  it("keeps a draft with its files over a reload, one for each example", async () => {
+  it("keeps a draft with its files over a reload, one for each choice", async () => {
     await page.goto(`${dapp.url}/submit`);
     await field(page, "Command").fill("echo mine");
     const file = { name: "words.txt", mimeType: "text/plain", buffer: Buffer.from("forty-two") };
     await page.getByLabel("Add files").setInputFiles([file]);
     await button(page, "Remove words.txt").waitFor();
-    await page.getByRole("radio", { name: "Fine-tune" }).click();
-    await field(page, "tune.py").waitFor();
+    await chooseStart(page, "A shell");
     await page.evaluate(STALL_DRAFTS);
-    await field(page, "Command").fill("echo another");
+    await field(page, "Stop after").fill("7m");
     await page.reload();
-    assert.equal(await field(page, "Command").inputValue(), "echo another");
-    await page.getByRole("radio", { name: "Script" }).click();
+    assert.equal(await field(page, "Stop after").inputValue(), "7m");
+    await chooseStart(page, "Your script");
     await button(page, "Remove words.txt").waitFor();
     assert.equal(await field(page, "Command").inputValue(), "echo mine");
   });
@@ -72,14 +72,58 @@ describe("the dApp while the chain does not answer", () => {
     assert.equal(await field(page, "Stop after").inputValue(), "6h");
   });
 
-  it("names each mistake at its field", async () => {
+  it("names a mistake at its field, or leads to it in task.yaml", async () => {
     await page.goto(`${dapp.url}/submit`);
-    await unfold(page);
-    await field(page, "Memory").fill("lots");
+    await setTaskFields(page, { "resources.memory": "lots" });
+    await page.getByRole("radio", { name: "train.py" }).check();
+    await page.getByRole("listitem").getByText("memory: lots").waitFor();
     await field(page, "Stop after").fill("soon");
-    await page.getByText("Expected a size such as 500Mi or 64Gi.", { exact: true }).waitFor();
     await page.getByText("Expected a duration such as 90s, 30m, 6h or 1h30m.", { exact: true }).waitFor();
+    await page.getByRole("alert").getByText("a size such as 500Mi or 64Gi").waitFor();
+    await button(page, "Edit task.yaml").click();
+    await field(page, "task.yaml").getByText("lots").waitFor();
+    assert.doesNotMatch(await page.getByRole("main").innerText(), /TASK_FILE_INVALID/);
     await looksRight(page, "mistakes");
+  });
+
+  it("opens the stored drafts of removed examples whole, and a released link", async () => {
+    const yaml =
+      "name: mine\ntemplate: pytorch\ncommand: python3 tune.py\nworkers: 2\ngrace: 5m\nduration: 1h\n";
+    const record = {
+      version: 1,
+      yaml,
+      texts: { "tune.py": "print(42)" },
+      sweep: "LR=1,2",
+      managed: { disk: "9Gi" },
+    };
+    const names = ["Fine-tune", "Git", "Two providers"];
+    const container = { name: "first", image: "example.org/mine:1", script: "echo old", duration: "1h" };
+    const stored = {
+      ...Object.fromEntries(names.map((name) => [`dekuper.draft.3.${name}`, JSON.stringify(record)])),
+      "dekuper.draft.2": JSON.stringify({ template: "container", forms: { container } }), // of release 0.1.0
+    };
+    await page.goto(`${dapp.url}/icon.svg`);
+    await page.evaluate(`void Object.assign(localStorage, ${JSON.stringify(stored)})`);
+    await page.goto(`${dapp.url}/submit`);
+    assert.partialDeepStrictEqual(await taskOf(page), { image: container.image, command: "echo old" });
+    const assertWhole = async (): Promise<void> => {
+      await field(page, "tune.py").getByText("42").waitFor();
+      await page.getByRole("listitem").getByText("grace: 5m").waitFor();
+      assert.equal(await field(page, "Sweep").filter({ visible: true }).inputValue(), record.sweep);
+      assert.equal(await openTaskFile(page), yaml);
+    };
+    for (const name of names) {
+      await chooseStart(page, name);
+      await assertWhole();
+      assert.equal(await field(page, "Controller's disk").inputValue(), "9Gi");
+    }
+    await chooseStart(page, "Image");
+    await button(page, "Delete this draft").click();
+    await button(page, "Discard my changes").click();
+    await page.getByRole("radio", { name: "Image", exact: true }).waitFor({ state: "detached" });
+    const link = new URLSearchParams({ "task.yaml": yaml, sweep: record.sweep, "file:tune.py": "print(42)" });
+    await page.goto(`${dapp.url}/submit#${link}`);
+    await assertWhole();
   });
 
   it("offers the test account on local networks only, whatever the network file holds", async () => {
@@ -98,12 +142,12 @@ describe("the dApp while the chain does not answer", () => {
   it("says so when the site has no network file", async () => {
     await page.route("**/network.json", (route) => route.fulfill({ status: 404, json: {} }));
     await page.goto(dapp.url);
-    await page.getByText("NETWORK_UNKNOWN").waitFor();
+    await page.locator("[data-code=NETWORK_UNKNOWN]").waitFor();
   });
 
   it("runs no inline script, and does not work in a frame", async () => {
     await page.goto(dapp.url);
-    await page.getByText("RPC_UNAVAILABLE").first().waitFor(); // the app has started
+    await page.locator("[data-code=RPC_UNAVAILABLE]").first().waitFor(); // the app has started
     await page.evaluate(`document.body.append(
       Object.assign(document.createElement("script"), { text: "window.ran = true" }),
       Object.assign(document.createElement("iframe"), { src: "/submit" }))`);

@@ -5,7 +5,7 @@ import { after, before, it } from "node:test";
 import { scratchFolder, writeFiles } from "../../../packages/protocol/test/scratch.ts";
 import { until } from "../../../test/kit/until.ts";
 import { looksRight, type Page } from "../browser.ts";
-import { copiesIn, example, logs, panelOf, shows } from "../form-page.ts";
+import { chooseStart, copiesIn, logs, panelOf, shows } from "../form-page.ts";
 import { type GpuMarket, startGpuMarket } from "../gpu-market.ts";
 import {
   button,
@@ -17,7 +17,6 @@ import {
   RUN,
   runDraft,
   storedText,
-  unfold,
 } from "../task-path.ts";
 
 const WALLET = "Local test account";
@@ -77,7 +76,7 @@ it("a folder that the browser gives a handle for, from its drop until it is gone
           .locator("main :is(input:not([type=radio], [type=file]), select, textarea)")
           .filter({ visible: true })
           .count(),
-        10,
+        7,
       );
       await looksRight(page, "project");
     },
@@ -108,8 +107,10 @@ it("a folder that the browser gives a handle for, from its drop until it is gone
     writeFiles(folder, { "requirements.txt": "timm" });
     await button(page, RUN).click();
     await page.getByText("Nothing was ordered, because your files have changed the task.").waitFor();
-    await unfold(page);
-    assert.match(await field(page, "Install").inputValue(), /^# Installs requirements\.txt/);
+    assert.match(
+      await page.getByRole("list", { name: "Settings in task.yaml" }).innerText(),
+      /setup: requirements\.txt/,
+    );
   });
 
   await t.test("keeps an edit on the page until the user takes the file from the disk", async () => {
@@ -118,7 +119,7 @@ it("a folder that the browser gives a handle for, from its drop until it is gone
     await page.evaluate('dispatchEvent(new Event("focus"))');
     await field(page, "Which script?").getByText("more.py").waitFor({ state: "attached" });
     await field(page, "finetune.py").getByText("from the page").waitFor();
-    await button(page, "Take it from the disk").click();
+    await button(page, "Reload from disk").click();
     await field(page, "finetune.py").getByText("from the disk").waitFor();
   });
 
@@ -154,7 +155,7 @@ it("reads a folder anew after a reload, once the browser allows that, and stores
   await page.goto(`${market.url}/submit`);
   await page.evaluate(`write("train.py", "print('before')").then(() => write("words.txt", "forty-two"))`);
   await page.getByText("Add a folder").click();
-  await page.getByText("Read anew for each run").waitFor();
+  await page.getByText("Read from disk for each run").waitFor();
   await until("the stored handle", async () => (await copiesIn(page)).includes("sources of Script"));
   assert.doesNotMatch(await storedText(page), /forty-two/);
   await page.evaluate(`write("train.py", "print('after')")`);
@@ -199,7 +200,7 @@ it("the drafts of one browser", async (t) => {
       await logs(page, "old code");
       await endOfRun(page);
       await page.goto(`${market.url}/submit`);
-      await page.getByText(/Copied .*at \d\d:\d\d\./).waitFor();
+      await page.getByText(/Copied on .*\d:\d\d/).waitFor();
       await page.getByLabel("Add again").setInputFiles(folder);
       await until("the new copy", async () => (await storedText(page)).includes("newer code"));
       await runDraft(page);
@@ -224,7 +225,7 @@ it("the drafts of one browser", async (t) => {
       .getByLabel("Add files")
       .setInputFiles({ name: "b", mimeType: "text/plain", buffer: Buffer.from("never run") });
     await until("the copy", async () => (await storedText(page)).includes("never run"));
-    await button(page, "Back to the example").click();
+    await button(page, "Start over").click();
     await button(page, "Discard my changes").click();
     await until("the end of both copies", async () => !/never run|called off/.test(await storedText(page)));
     assert.deepEqual(
@@ -249,7 +250,7 @@ it("the drafts of one browser", async (t) => {
   });
 
   await t.test("of two tabs do not overwrite each other, whichever was opened first", async () => {
-    await example(page, "Script");
+    await chooseStart(page, "Your script");
     await field(page, "train.py").waitFor();
     const opened = async (): Promise<Page> => {
       const tab = await page.context().newPage();
@@ -264,7 +265,7 @@ it("the drafts of one browser", async (t) => {
     await field(late, "Command").pressSequentially("#");
     await field(early, "Command").fill("echo early");
     for (const [tab, command, name] of [
-      [page, /^echo first$/, "Script"],
+      [page, /^echo first$/, "Your script"],
       [late, /^(##echo first|echo first##)$/, "Script 2"],
       [early, /^echo early$/, "Script 3"],
     ] as const) {

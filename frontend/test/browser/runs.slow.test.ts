@@ -9,6 +9,7 @@ import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { User } from "../../../test/kit/user.ts";
 import { launchBrowser, looksRight, newProfile } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
+import { setTaskFields } from "../form-page.ts";
 import { type LocalMarket, startLocalMarket } from "../local-market.ts";
 import { type SimulatedNode, startSimulatedNode } from "../simulated-node.ts";
 import {
@@ -174,8 +175,8 @@ it("one user's runs in a browser, from the first visit to a new key", async (t) 
     async () => {
       await page.goto(`${dapp.url}/submit`);
       await button(page, RUN).click({ trial: true });
-      await field(page, "Name").press("Enter");
-      await field(page, "Name").fill("by-keyboard");
+      await field(page, "Stop after").press("Enter");
+      await setTaskFields(page, { name: "by-keyboard" });
       await button(page, RUN).click({ trial: true });
       await button(page, RUN).press("Enter");
       await page.waitForURL(/\/runs\/0x/);

@@ -5,7 +5,7 @@ import { bytesToHex } from "viem";
 import { until } from "../../../test/kit/until.ts";
 import { launchHeadlessShell, looksRight, newProfile, signedIn } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
-import { logs, panelOf } from "../form-page.ts";
+import { logs, openTaskFile, panelOf, setTaskFields } from "../form-page.ts";
 import { startLocalMarket } from "../local-market.ts";
 import { startSimulatedNode } from "../simulated-node.ts";
 import {
@@ -19,7 +19,6 @@ import {
   runDraft,
   stopRun,
   storedText,
-  unfold,
   untilRunning,
 } from "../task-path.ts";
 import { injectWallet } from "../test-wallet.ts";
@@ -126,15 +125,14 @@ it("trusts the `only` that the user writes, but not that of a click or of a rele
   await page.getByRole("link", { name: "Use this provider" }).click();
   await plans("No trusted provider fits");
   await button(page, "Allow other providers").click();
-  await unfold(page);
-  await field(page, "Only these providers").fill(cheap.address);
+  await setTaskFields(page, { only: [cheap.address] });
   await page.reload();
   await plans(/Cheap.*Gets your files.*named by only/);
   await page.evaluate(`for (const [slot, text] of Object.entries(localStorage))
     localStorage.setItem(slot, text.replace(',"isPreselected":false', ""))`);
   await page.reload();
   await plans("No trusted provider fits");
-  assert.equal(await field(page, "Only these providers").inputValue(), cheap.address);
+  assert.ok((await openTaskFile(page)).includes(cheap.address));
 });
 
 it("endorses and revokes as the chosen account, and lists unknown endorsers apart", async () => {

@@ -1,15 +1,21 @@
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { describe, it } from "node:test";
+import { chooseStart, setTaskFields } from "../form-page.ts";
 import { button, endOfRun, openTab, runDraft, stopRun } from "../task-path.ts";
 import type { AppMarket } from "./app-market.ts";
 
 export function describeExamples({ url, visitor }: AppMarket): void {
-  describe("the app's example", () => {
-    it("Two providers trains one model", async () => {
+  describe("the form", () => {
+    it("trains one model at two providers, from the folder of an example", async () => {
       await using user = await visitor(20);
       const { page } = user;
       await page.goto(`${url}/submit`);
-      await page.getByRole("radio", { name: "Two providers" }).click();
+      await page
+        .getByLabel("Add a folder")
+        .setInputFiles(join(import.meta.dirname, "../../../examples/train-across"));
+      await page.getByRole("button", { name: "Remove train-across" }).waitFor();
+      await setTaskFields(page, { workers: 2 });
       await page.getByText(/^2 workers at 2 providers/).waitFor();
       await runDraft(page);
       assert.equal(await endOfRun(page), "Done");
@@ -19,11 +25,11 @@ export function describeExamples({ url, visitor }: AppMarket): void {
         .waitFor();
     });
 
-    it("Shell opens a terminal in the task's folder", async () => {
+    it("opens a terminal in the task's folder", async () => {
       await using user = await visitor(20);
       const { page } = user;
       await page.goto(`${url}/submit`);
-      await page.getByRole("radio", { name: "Shell" }).click();
+      await chooseStart(page, "A shell");
       await page.getByText("A terminal, until you stop the run").waitFor();
       await runDraft(page);
       const shell = page.getByRole("region", { name: "Shell" });

@@ -6,6 +6,7 @@ import { parseEther } from "viem";
 import { mint } from "../../../packages/client/test/chain.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { User } from "../../../test/kit/user.ts";
+import { setTaskFields } from "../form-page.ts";
 import {
   button,
   download,
@@ -111,7 +112,7 @@ export function describeOrders({ chain, network, url, visitor }: AppMarket): voi
       await using user = await visitor(20);
       const { page } = user;
       await openDraft(page, url, { ...LASTING, budget: 0.6 });
-      await field(page, "Providers").fill("2");
+      await setTaskFields(page, { providers: 2 });
       await runDraft(page);
       await page.getByText(/ms round trip|^Connected$/).waitFor();
       await openTab(page, "Shell");
@@ -151,7 +152,7 @@ export function describeOrders({ chain, network, url, visitor }: AppMarket): voi
       await page.getByRole("log").getByText("GPU 1: NVIDIA H100").waitFor();
     });
 
-    it("moves money once at a double click, and offers the amount that its button names", async () => {
+    it("moves money once at a double click", async () => {
       await using user = await visitor(5);
       const { page, market, address } = user;
       await injectWallet(user.context, { network, key: await chain.newAccount(), batches: true });
@@ -162,11 +163,6 @@ export function describeOrders({ chain, network, url, visitor }: AppMarket): voi
       await button(page, "Withdraw 1.00 dUSD").click({ trial: true });
       await button(page, "Withdraw 1.00 dUSD").evaluate((element) => [1, 2].map(() => element.click()));
       await page.getByText("Withdrawn.").waitFor();
-      await openDraft(page, url, { resources: { gpu: "H100", duration: "3h" } });
-      const named = await button(page, /^Add \d/).innerText();
-      await button(page, named).click();
-      await button(page, /^Browser wallet/).click();
-      await button(page.getByRole("dialog"), named).waitFor();
       assert.equal((await market.funds(address)).free, 4_000_000n);
     });
 

@@ -7,6 +7,7 @@ import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { sized } from "../../../test/kit/sizes.ts";
 import { until } from "../../../test/kit/until.ts";
 import { looksRight } from "../browser.ts";
+import { setTaskFields } from "../form-page.ts";
 import {
   button,
   download,
@@ -19,7 +20,6 @@ import {
   runDraft,
   stopRun,
   storedText,
-  unfold,
 } from "../task-path.ts";
 import type { AppMarket } from "./app-market.ts";
 
@@ -83,8 +83,7 @@ echo '<svg xmlns="http://www.w3.org/2000/svg" id="hit" width="9" height="9"/>' >
 echo '{"step": 1, "${html}": 2}' > /output/metrics.jsonl
 echo "$WORDS, $HF_TOKEN, $API_KEY: \${#WORDS} \${#HF_TOKEN} \${#API_KEY}"`;
       await openDraft(page, url, { name: "=1+1 <b>", script, resources: { gpu: "H100" } });
-      await unfold(page);
-      await field(page, "Variables").fill(`HF_TOKEN=${secrets[1]}`);
+      await setTaskFields(page, { env: { HF_TOKEN: secrets[1] } });
       await field(page, "Secrets").fill("WORDS");
       await button(page, "Add the secret").click();
       await field(page, "WORDS").fill(secrets[0]);

@@ -14,6 +14,7 @@ import {
   RUN,
   runDraft,
   stopRun,
+  unfold,
   untilRunning,
 } from "../task-path.ts";
 import { openAppMarket } from "./app-market.ts";
@@ -105,6 +106,7 @@ it("the form launches a managed run, which has a shell and moves", async () => {
   await using user = await visitor(500);
   const { page } = user;
   await openDraft(page, url, { name: "night", script: COUNT_STARTS });
+  await unfold(page);
   await page.getByLabel("Managed: my computer can be off").check();
   await page.getByText("A managed run needs a").first().waitFor();
   await looksRight(page, "managed-incomplete");
@@ -115,7 +117,10 @@ it("the form launches a managed run, which has a shell and moves", async () => {
   await looksRight(page, "managed-form");
   await button(page, RUN).click();
   await page.getByText("Porto could take the whole budget").waitFor();
-  assert.match(await page.getByRole("dialog").innerText(), /checkpoints\s+1\.0 GiB\s+Its gas.*\s+[\d.]+ /);
+  assert.match(
+    await page.getByRole("dialog").innerText(),
+    /checkpoints\s+1\.0 GiB\s+Controller gas.*\s+[\d.]+ /,
+  );
   assert.doesNotMatch(await page.getByRole("dialog").innerText(), /run out of gas|may not cover/);
   await looksRight(page, "managed-price");
   await button(page, PAY).click();

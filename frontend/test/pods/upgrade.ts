@@ -8,6 +8,7 @@ import { staticSite } from "../../../devnet/market/src/static-site.ts";
 import { root } from "../../../test/lib/run-suite.ts";
 import { whyMissing } from "../../../test/releases/history.ts";
 import { firstRelease } from "../../../test/releases/releases.ts";
+import { chooseStart } from "../form-page.ts";
 import { button, download, endOfRun, field, openPage, openTab, orderRun, runDraft } from "../task-path.ts";
 import type { AppMarket } from "./app-market.ts";
 import { serveReleasedApp, serveWithNext } from "./released-app.ts";
@@ -58,7 +59,7 @@ export function describeUpgrade({ network, visitor }: AppMarket): void {
       await page.goto(`${url}/submit`);
       assert.equal(await page.locator("html").getAttribute("data-theme"), "dark");
       await page.getByText("print('unfinished')").waitFor();
-      await page.getByRole("radio", { name: "Shell" }).click();
+      await chooseStart(page, "A shell");
       await page.getByRole("figure").getByText("echo next").waitFor();
       await button(page, "Remove words.txt").waitFor();
       await openTab(page, "My runs");

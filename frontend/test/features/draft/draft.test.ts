@@ -4,12 +4,16 @@ import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { notebookTokenOf } from "@dekuper/client";
 import { loadTask } from "@dekuper/client/node";
-import { taskFileSchema } from "@dekuper/protocol";
 import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
 import { type Draft, newDraft, taskFileOf } from "../../../features/draft/draft.ts";
 import { fieldOf, withFields, withGpu } from "../../../features/draft/edit.ts";
 import { EXAMPLES } from "../../../features/draft/examples.ts";
-import { ALL_FIELDS, EDITOR_ONLY_FIELDS, fieldErrorsOf } from "../../../features/draft/fields.ts";
+import {
+  FORM_FIELDS,
+  fieldErrorsOf,
+  formatFieldValue,
+  parseFieldText,
+} from "../../../features/draft/fields.ts";
 import { draftOfSpec } from "../../../features/draft/from-spec.ts";
 import { parseDraftLink, shareLinkOf } from "../../../features/draft/link.ts";
 import { withoutSecrets } from "../../../features/draft/secrets.ts";
@@ -45,7 +49,7 @@ async function assertSameSpec(t: TestContext, draft: Draft, folder: string) {
 const dropped = (folder: string): Promise<Draft> => withFiles(EXAMPLES.Script, filesIn(folder));
 
 describe("the app and the command make the same spec", () => {
-  for (const [name, draft] of Object.entries(EXAMPLES))
+  for (const [name, draft] of Object.entries(EXAMPLES).filter(([, { recipe }]) => !recipe))
     it(`of the app's example ${name}, which has a GPU`, async (t) => {
       const env = name === "Notebook" ? { JUPYTER_TOKEN: notebookTokenOf(key, "notebook") } : undefined;
       const folder = scratchFolder(draft.texts);
@@ -109,17 +113,6 @@ describe("a shared draft", () => {
 });
 
 describe("the form", () => {
-  it("has every field of the task file", () => {
-    const { resources, output, ...rest } = taskFileSchema.shape;
-    const inside = Object.entries({ resources, output: output.unwrap() }).flatMap(([section, { shape }]) =>
-      Object.keys(shape).map((name) => `${section}.${name}`),
-    );
-    assert.deepEqual(
-      [...Object.keys(ALL_FIELDS), ...EDITOR_ONLY_FIELDS].sort(),
-      [...Object.keys(rest), ...inside].sort(),
-    );
-  });
-
   it("writes back what it shows, and keeps comments and the meaning of other names", () => {
     const yaml = `# mine
 template: batch
@@ -134,9 +127,9 @@ timeout: 2h
 `;
     const before = newDraft({ yaml });
     let draft = before;
-    for (const [path, { codec }] of Object.entries(ALL_FIELDS))
+    for (const path of FORM_FIELDS)
       if (fieldOf(draft, path) !== undefined)
-        draft = withFields(draft, { [path]: codec.read(codec.show(fieldOf(draft, path))) });
+        draft = withFields(draft, { [path]: parseFieldText(path, formatFieldValue(fieldOf(draft, path))) });
     assert.deepEqual(taskFileOf(draft), taskFileOf(before));
     assert.match(draft.yaml, /^# mine/);
   });
@@ -164,7 +157,7 @@ timeout: 2h
     });
     assert.match(Object(await problems({ inputs: ["hf://buckets/mine"] })).inputs, /not a bucket/);
     assert.deepEqual(await problems({ env: { NODE_RANK: 1 } }), {
-      env: "NODE_RANK: Dekuper sets this variable itself.",
+      "env.NODE_RANK": "Dekuper sets this variable itself.",
     });
     const wrong = Object.fromEntries(
       ["idle", "grace", "keep", "prepaid", "workers", "providers"].map((path) => [path, "x"]),

@@ -9,7 +9,7 @@ import { entryPointsOf, withEntryPoint } from "../../../features/draft/add-files
 import { type Draft, taskFileOf } from "../../../features/draft/draft.ts";
 import { commandOf, fieldOf, withFields, withGpu } from "../../../features/draft/edit.ts";
 import { EXAMPLES } from "../../../features/draft/examples.ts";
-import { ALL_FIELDS, type Field, summarizeField } from "../../../features/draft/fields.ts";
+import { summarizeSettings } from "../../../features/draft/fields.ts";
 import { withInferredSettings } from "../../../features/draft/inferred.ts";
 import { fileSetsToRetain } from "../../../features/draft/stored-copies.ts";
 import { filesIn, inApp, key, network, picked, salt, token, withFiles } from "../../drafts.ts";
@@ -63,10 +63,7 @@ describe("a folder and a script give the task and the warnings of `dekuper run S
         key,
         salt,
       });
-      const added = await withFiles(
-        withGpu(EXAMPLES["Fine-tune"], { count: gpus, model: "" }),
-        filesIn(folder),
-      );
+      const added = await withFiles(withGpu(EXAMPLES.Script, { count: gpus, model: "" }), filesIn(folder));
       const ours = await inApp(await choose(added, script));
       // Only the command knows the hosts of the user's package index.
       const facts = ({ spec: { network, ...spec }, inputs, warnings }: PreparedTask) => ({
@@ -197,15 +194,21 @@ it("warns of a closed network if a program's downloads cannot be seen, until all
   assert.equal(await warningsWith({ command: "python3 a.py" }), "");
 });
 
-it("a folded group shows its values, but not those of variables and webhooks", () => {
-  const values = {
-    template: "pytorch",
+it("the form lists the settings that have no control, without the values of variables and webhooks", () => {
+  const fields = {
     cache: false,
+    "resources.memory": "7Gi",
     env: { TOKEN: "secret" },
     notify: "https://example.org/secret",
+    budget: 5,
   };
-  assert.deepEqual(
-    Object.entries(values).map(([path, value]) => summarizeField(ALL_FIELDS[path] as Field, value)),
-    ["Template: pytorch", "Keep caches at the provider: No", "Variables: TOKEN", "Webhook"],
-  );
+  assert.deepEqual(summarizeSettings(withFields(EXAMPLES.Script, fields)), [
+    "name: train",
+    "template: pytorch",
+    "inputs: train.py",
+    "memory: 7Gi",
+    "cache: false",
+    "env: TOKEN",
+    "notify: $WEBHOOK",
+  ]);
 });

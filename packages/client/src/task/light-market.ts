@@ -1,7 +1,7 @@
 /** Checks and warnings for a "light" local market, which runs pods as local processes. See docs/start/local-market.md. */
 import { DekuperError, type Network, type TaskSpec } from "@dekuper/protocol";
-import { msg, subject } from "@dekuper/protocol/internal";
-import type { TaskWarning } from "../model/task-problems.ts";
+import { msg, onCommandLine, subject } from "@dekuper/protocol/internal";
+import { type TaskWarning, taskWarning } from "../model/task-problems.ts";
 
 const KUBERNETES_HINT = "start the market with --kubernetes, which needs Debian and root";
 /** Matches an unconditional `apt install`: not indented, as it would be inside an `if`, and with no `||` fallback. */
@@ -43,7 +43,9 @@ export function reviewForLightMarket(
       hint,
     });
   if (/\bapt(-get)? .*\binstall\b/.test(shellText))
-    warnings.push({ kind: "no-apt", message: `The task may call apt, but ${noApt} ${hint}` });
+    warnings.push(
+      taskWarning("no-apt", msg`The task may call apt, but ${noApt}${onCommandLine(` ${hint}`)}`),
+    );
   if (network.light === "namespaces") return warnings;
 
   if (spec.providers !== undefined)

@@ -1,6 +1,7 @@
 import { destinationSets, MAX_DESTINATIONS, type SourceFolder } from "@dekuper/protocol";
+import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import type { FoundOffer } from "../model/offer.ts";
-import type { TaskWarning } from "../model/task-problems.ts";
+import { type TaskWarning, taskWarning } from "../model/task-problems.ts";
 
 /** Matches a package installation, except after `||`, where it may only run if the image lacks the package. */
 const INSTALL_COMMAND =
@@ -78,11 +79,12 @@ export function unreachableWarning(
   const list = new Intl.ListFormat("en");
   const hosts = [...new Set(lacking.flatMap(({ unreachable = [] }) => unreachable))];
   const [have, them] = hosts.length === 1 ? ["has", "the host"] : ["have", "the hosts"];
-  const message =
-    `Tasks at ${list.format(lacking.map(({ provider }) => provider))} cannot reach ${list.format(hosts)}, which ${have} no public address there. ` +
-    `Send what you need as inputs, such as wheels, or ask the provider to name ${them} in \`internet.privateHosts\` ` +
-    "(a local market: `dekuper up --private-host`). Plain HTTP, which apt uses, needs HOST:80.";
-  return [{ kind: "unreachable-host", message }];
+  const problem = `Tasks at ${list.format(lacking.map(({ provider }) => provider))} cannot reach ${list.format(hosts)}, which ${have} no public address there.`;
+  const locally = onCommandLine(" (a local market: `dekuper up --private-host`)");
+  const advice = msg`Send what you need as inputs, such as wheels, or ask the provider to name ${them} in \`internet.privateHosts\`${locally}.`;
+  return [
+    taskWarning("unreachable-host", msg`${problem} ${advice} Plain HTTP, which apt uses, needs HOST:80.`),
+  ];
 }
 
 async function requirementsOf(line: string, inputs: SourceFolder | undefined): Promise<string[]> {

@@ -1,5 +1,5 @@
 import { DekuperError, type TaskFile } from "@dekuper/protocol";
-import { msg, option } from "@dekuper/protocol/internal";
+import { msg, option, subject } from "@dekuper/protocol/internal";
 import { withOverrides } from "./command/task-command.ts";
 import { holdsWrittenSecret, secretsIn } from "./env/inline-secrets.ts";
 
@@ -29,7 +29,7 @@ export function trialsOf(sweeps: readonly string[]): readonly TrialValues[] {
 }
 
 const invalidSweepError = (got: string, expected: string): DekuperError =>
-  new DekuperError("USAGE", `--sweep: got ${got}, expected ${expected}.`, {
+  new DekuperError("USAGE", msg`${subject("sweep", "--sweep: ")}got ${got}, expected ${expected}.`, {
     details: { field: "sweep", got, expected },
   });
 
@@ -48,7 +48,7 @@ export function taskOfTrial(file: TaskFile, number: number, values: TrialValues)
   if (fixed !== undefined)
     throw new DekuperError(
       "USAGE",
-      `--sweep: ${fixed} is part of a path or of the image, which all trials share.`,
+      msg`${subject("sweep", "--sweep: ")}${fixed} is part of a path or of the image, which all trials share.`,
       {
         hint: msg`Start a run for each value, with --env ${fixed}=VALUE ${option("new")}.`,
       },

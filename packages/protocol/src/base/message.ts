@@ -42,6 +42,8 @@ export type Mention = { readonly text: string } & (
   | { readonly kind: "value"; readonly name: SettingName }
   | { readonly kind: "option"; readonly name: OptionName }
   | { readonly kind: "task-file" }
+  | { readonly kind: "secrets"; readonly names: readonly string[] }
+  | { readonly kind: "command-line"; readonly instead: string }
 );
 
 export type Message = string | readonly (string | Mention)[];
@@ -64,7 +66,7 @@ export const plainText = (message: Message, word = (mention: Mention): string =>
     : message.map((part) => (typeof part === "string" ? part : word(part))).join("");
 
 /** A message prefix that names the task file field concerned, as in `inputs: `. */
-export const subject = (field: string): Mention => ({ kind: "subject", field, text: `${field}: ` });
+export const subject = (field: string, text = `${field}: `): Mention => ({ kind: "subject", field, text });
 
 /** A message prefix that says where the problem is, such as a provider or a line of a file. */
 export const locationPrefix = (location: string): Mention => ({ kind: "subject", text: `${location}: ` });
@@ -81,6 +83,20 @@ export const setting = (
 ): Mention => ({ kind: "setting", name, values, text });
 
 export const option = (name: OptionName, text = `--${name}`): Mention => ({ kind: "option", name, text });
+
+/** Mentions secret variables that the task lacks, so that a client can ask for them. */
+export const missingSecrets = (names: readonly string[], text: string): Mention => ({
+  kind: "secrets",
+  names,
+  text,
+});
+
+/** Marks advice that needs a command line. The app says `instead`. */
+export const onCommandLine = (text: string, instead = ""): Mention => ({
+  kind: "command-line",
+  text,
+  instead,
+});
 
 /** Mentions something that only a task file can set, so that a client can tell users who have no task file how to get one. */
 export const inTaskFile = (text: string): Mention => ({ kind: "task-file", text });

@@ -4,7 +4,8 @@
  */
 
 import type { SourceFolder } from "@dekuper/protocol";
-import type { TaskWarning } from "../../model/task-problems.ts";
+import { missingSecrets, msg } from "@dekuper/protocol/internal";
+import { type TaskWarning, taskWarning } from "../../model/task-problems.ts";
 import { readUnconditionalCode } from "./missing-network.ts";
 import { unconditionalCommands } from "./network-signs.ts";
 import { statementsOf, withoutStrings } from "./python-statements.ts";
@@ -68,10 +69,13 @@ export async function missingLoginWarnings(
     const variables = Object.entries(env).flatMap(([name, value]) => (value ? `${name}=${value}` : []));
     const settings = [...variables, ...texts.values(), ...(await readCommandSources(command, inputs))];
     if (settings.some((text) => exemption.test(text.replace(/^[ \t]*#.*/gm, "")))) continue;
-    warnings.push({
-      kind: "login-missing",
-      message: `\`${use}\` needs your ${service} login, which is not uploaded. Pass it with \`--env ${variable}\`, or in the task's \`env\`. The provider can read it.`,
-    });
+    const secret = missingSecrets([variable], `\`--env ${variable}\`, or in the task's \`env\``);
+    warnings.push(
+      taskWarning(
+        "login-missing",
+        msg`\`${use}\` needs your ${service} login, which is not uploaded. Pass it with ${secret}. The provider can read it.`,
+      ),
+    );
   }
   return warnings;
 }

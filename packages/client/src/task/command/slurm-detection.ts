@@ -1,5 +1,6 @@
 import type { SourceFolder } from "@dekuper/protocol";
-import type { TaskWarning } from "../../model/task-problems.ts";
+import { msg, onCommandLine } from "@dekuper/protocol/internal";
+import { type TaskWarning, taskWarning } from "../../model/task-problems.ts";
 import { readReferencedScripts } from "./missing-network.ts";
 
 export const SLURM_EXTENSION = /\.(sbatch|slurm)$/;
@@ -19,9 +20,10 @@ export async function slurmHint(
     ({ path, text }) => /^#SBATCH\s/m.test(text) || (!path.endsWith(".py") && /^srun\s/m.test(text)),
   );
   return (
-    script && {
-      kind: "slurm-script",
-      message: `${script.path} is written for Slurm, but this run ignores #SBATCH and has no srun. To get both, run the script with --slurm.`,
-    }
+    script &&
+    taskWarning(
+      "slurm-script",
+      msg`${script.path} is written for Slurm, but this run ignores #SBATCH and has no srun. To get both, run the script with ${onCommandLine("--slurm", "the dekuper command")}.`,
+    )
   );
 }

@@ -70,7 +70,7 @@ export function withOverrides(file: TaskFile, words: readonly string[]): TaskFil
   if (!isPlaced && !takesArguments(script, own))
     throw new DekuperError(
       "USAGE",
-      `--sweep: ${words[0]} would not reach the program at the end of the command.`,
+      msg`${subject("sweep", "--sweep: ")}${words[0]} would not reach the program at the end of the command.`,
       {
         hint: "Write $SWEEP_ARGS where it belongs, as in: python3 train.py $SWEEP_ARGS | tee log",
       },

@@ -1,6 +1,7 @@
+import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import { folderOf, joinPaths } from "../../base/paths.ts";
 import { shellQuoted } from "../../base/shell-syntax.ts";
-import { aboutPath, type TaskWarning } from "../../model/task-problems.ts";
+import { aboutPath, type TaskWarning, taskWarning } from "../../model/task-problems.ts";
 import { isKeyPath } from "../inputs/key-files.ts";
 import type { ProjectFiles } from "../inputs/project-files.ts";
 
@@ -100,10 +101,12 @@ export async function resolveCommandPaths(
       });
     else if (isInput) {
       const name = value.replace(/\/+$/, "").replace(/.*\//s, "");
-      warnings.push({
-        kind: "path-outside",
-        message: `${value} lies outside the project, and is not uploaded. Add --input ${shellQuoted(value)}, and name it ${shellQuoted(`/input/${name}`)}.`,
-      });
+      warnings.push(
+        taskWarning(
+          "path-outside",
+          msg`${value} lies outside the project, and is not uploaded. Add ${onCommandLine(`--input ${shellQuoted(value)}`, "it to the files")}, and name it ${shellQuoted(`/input/${name}`)}.`,
+        ),
+      );
     }
   }
   return { words, named, warnings };

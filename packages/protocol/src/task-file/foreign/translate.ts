@@ -5,6 +5,7 @@
 
 import { isMap, isScalar, parseDocument, type YAMLMap } from "yaml";
 import { DekuperError } from "../../base/errors.ts";
+import { msg, onCommandLine } from "../../base/message.ts";
 import { parseGpu } from "../../task/gpu.ts";
 import { resolveFieldPath } from "../fields.ts";
 import type { TaskFile } from "../task-file.ts";
@@ -78,7 +79,7 @@ export function translateForeignFile(
   if (resources.duration === undefined)
     throw new DekuperError("TASK_FILE_INVALID", `${fileName} is a file of ${tool}, and has no time limit.`, {
       details: { tool },
-      hint: "Give one with --duration, such as --duration 2h. You pay only for the time that the task takes.",
+      hint: msg`Give one ${onCommandLine("with --duration, such as --duration 2h", "under Time limit")}. You pay only for the time that the task takes.`,
     });
   const ours = DEKUPER_ONLY_FIELDS.flatMap((name) =>
     all[name] == null ? [] : [[name, all[name] === "true" || all[name]]],

@@ -1,4 +1,5 @@
 import { DekuperError } from "../../base/errors.ts";
+import { type Message, msg, onCommandLine } from "../../base/message.ts";
 import { parseMiB } from "../../base/units.ts";
 import { RESERVED_ENV } from "../../task/spec.ts";
 
@@ -55,8 +56,8 @@ export class Translation {
   }
 
   /** Throws `TASK_FILE_INVALID`. `why` completes the sentence "Dekuper ...". */
-  refuse(field: string, why: string): never {
-    throw new DekuperError("TASK_FILE_INVALID", `${this.fileName}: ${field}: Dekuper ${why}.`, {
+  refuse(field: string, why: Message): never {
+    throw new DekuperError("TASK_FILE_INVALID", msg`${this.fileName}: ${field}: Dekuper ${why}.`, {
       details: { tool: this.tool, got: field },
       hint: `docs/guides/migrating.md says what Dekuper reads of ${this.tool}'s files.`,
     });
@@ -94,7 +95,7 @@ export class Translation {
     return text.replace(/\$\{?(\w+)\}?/g, (whole, name: string) => {
       const value = this.flags.get(name) ?? this.env.get(name);
       if (value === undefined && this.env.has(name))
-        this.refuse(field, `needs the value of ${name}: give --env ${name}=VALUE`);
+        this.refuse(field, msg`needs the value of ${name}${onCommandLine(`: give --env ${name}=VALUE`)}`);
       if (value !== undefined) this.expanded.add(name);
       return value ?? whole;
     });

@@ -1,5 +1,6 @@
 import { closedTo, MAX_DESTINATIONS } from "@dekuper/protocol";
-import type { TaskWarning } from "../../../model/task-problems.ts";
+import { type Message, missingSecrets, msg, plainText } from "@dekuper/protocol/internal";
+import { type TaskWarning, taskWarning } from "../../../model/task-problems.ts";
 
 /** The URL of a package index, repository or archive, and the file that mentions it. */
 export interface PackageUrl {
@@ -39,18 +40,21 @@ export function allowlistForPackages(
 
 /** Warns about URLs that need the user's credentials. The messages never include a password. */
 export function loginWarnings(addresses: readonly PackageUrl[]): TaskWarning[] {
-  const messages = addresses.flatMap(({ url, file }) => {
+  const messages = addresses.flatMap<Message>(({ url, file }) => {
     const host = hostOf(url);
     const variables = [...url.matchAll(/\$\{(\w+)\}/g)].map(([, name]) => name);
     if (variables.length > 0)
-      return `${file} takes ${variables.join(" and ")} from the environment. Give the task that variable: --env ${variables.join(" --env ")}`;
+      return [
+        msg`${file} takes ${variables.join(" and ")} from the environment. Give the task ${missingSecrets(variables, `that variable: --env ${variables.join(" --env ")}`)}`,
+      ];
     if (/^(git\+)?(ssh:|git@)/i.test(url))
       return `${file} installs from ${host} over SSH, but the pod has no key of yours. Setup tries HTTPS, which works only for a public repository.`;
     if (/\/\/[^/]*:[^/]*@/.test(url))
       return `${file} has a password for ${host}, which the provider can read.`;
     return [];
   });
-  return [...new Set(messages)].map((message) => ({ kind: "package-login", message }));
+  const distinct = new Map(messages.map((message) => [plainText(message), message]));
+  return [...distinct.values()].map((message) => taskWarning("package-login", message));
 }
 
 /** Returns the hosts of the repositories that have SSH URLs. */

@@ -4,8 +4,9 @@
  * None is looked up on an index, where its name may belong to a stranger.
  */
 
+import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import { baseNameOf, folderAndAncestors, folderOf, joinPaths } from "../../../base/paths.ts";
-import type { TaskWarning } from "../../../model/task-problems.ts";
+import { type TaskWarning, taskWarning } from "../../../model/task-problems.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
 import type { PackageUrl } from "./addresses.ts";
 import { type PythonProject, readPythonProject } from "./declaration.ts";
@@ -225,10 +226,12 @@ export async function planLocalPackages(
           kind: "package-uploaded",
           message: `${file} takes ${name ?? "packages"} from ${path}, so that is uploaded too.`,
         })),
-      ...missing.map(({ file, name, named }) => ({
-        kind: "package-skipped",
-        message: `${name ? `${name} at ${named}` : named} will not be installed: ${file} names it, but no package was found there. Give its folder with \`--with PATH\`.`,
-      })),
+      ...missing.map(({ file, name, named }) =>
+        taskWarning(
+          "package-skipped",
+          msg`${name ? `${name} at ${named}` : named} will not be installed: ${file} names it, but no package was found there.${onCommandLine(" Give its folder with `--with PATH`.")}`,
+        ),
+      ),
     ],
   };
 }

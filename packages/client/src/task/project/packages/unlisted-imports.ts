@@ -1,6 +1,7 @@
 /** Handles packages that a project imports but does not list, usually because the user installed them by hand. */
 
-import type { TaskWarning } from "../../../model/task-problems.ts";
+import { msg, onCommandLine } from "@dekuper/protocol/internal";
+import { type TaskWarning, taskWarning } from "../../../model/task-problems.ts";
 import { distributionOf, isStdlibModule } from "./import-names.ts";
 import { type InstallRecipe, optionFor } from "./recipe.ts";
 import type { PackageUsage } from "./requests.ts";
@@ -46,10 +47,10 @@ export async function unlistedImports(
   const pairs = known.map((name) =>
     distributionOf(name) === name ? name : `${name}=${distributionOf(name)}`,
   );
-  const message = `The code imports ${unknown.join(", ")}, and the project lists no packages. If the image lacks that, the run fails: add a requirements.txt, or \`--with PACKAGE\`.`;
+  const message = msg`The code imports ${unknown.join(", ")}, and the project lists no packages. If the image lacks that, the run fails: add a requirements.txt${onCommandLine(", or `--with PACKAGE`")}.`;
   return {
     names: known.length > 0 ? [`the imported ${known.join(", ")}`] : [],
     options: optionFor("--imports", pairs),
-    warnings: unknown.length > 0 ? [{ kind: "unlisted-imports", message }] : [],
+    warnings: unknown.length > 0 ? [taskWarning("unlisted-imports", message)] : [],
   };
 }

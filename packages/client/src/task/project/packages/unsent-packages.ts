@@ -1,6 +1,7 @@
 import type { SourceFolder } from "@dekuper/protocol";
+import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import { folderOf, normalizePath } from "../../../base/paths.ts";
-import type { TaskWarning } from "../../../model/task-problems.ts";
+import { type TaskWarning, taskWarning } from "../../../model/task-problems.ts";
 import { installerArgumentsIn } from "../../command/installer.ts";
 import { projectFromFileList } from "../../inputs/project-files.ts";
 import { readPythonProject } from "./declaration.ts";
@@ -47,8 +48,10 @@ export async function unsentPackageWarnings(
         !/^\/(input|workspace)\b/.test(named) &&
         !isSent(named),
     )
-    .map(({ named, file }) => ({
-      kind: "package-skipped",
-      message: `${named} is outside the project and is not uploaded, although ${file} names it. Add \`--with ${named}\`.`,
-    }));
+    .map(({ named, file }) =>
+      taskWarning(
+        "package-skipped",
+        msg`${named} is outside the project and is not uploaded, although ${file} names it.${onCommandLine(` Add \`--with ${named}\`.`)}`,
+      ),
+    );
 }

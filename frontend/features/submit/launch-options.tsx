@@ -1,27 +1,68 @@
+import { costOf } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { SelectField, TextField } from "../../ui/field.tsx";
-import { listFieldOf } from "../draft/edit.ts";
+import { fieldOf, listFieldOf, withFields } from "../draft/edit.ts";
+import { usePaymentToken } from "../market/market-queries.ts";
 import { ProviderOptions } from "../market/provider-options.tsx";
 import { useNetwork } from "../network/network-provider.tsx";
 import { useUserTrust } from "../trust/use-trust.ts";
+import { formatRoundedUp } from "./amounts.ts";
 import styles from "./submit.module.css";
 import type { DraftEditorProps } from "./use-draft.ts";
+import type { Plan } from "./use-plan.ts";
+
+type Props = DraftEditorProps & { plan: Plan };
+
+/** The two options that a task file cannot hold. They stay folded unless the draft uses one. */
+export function LaunchOptions(props: Props) {
+  const { draft, onChange, problems } = props;
+  return (
+    <details
+      className={styles.options}
+      ref={(details) => {
+        if (details && (draft.managed || draft.sweep)) details.open = true;
+      }}
+    >
+      <summary>More ways to run</summary>
+      <div className="stack">
+        <ManagedFields {...props} />
+        <TextField
+          label="Sweep"
+          name="sweep"
+          placeholder="One run"
+          hint="A run for each value of a variable: LR=1e-3,1e-4"
+          value={draft.sweep ?? ""}
+          error={problems.sweep}
+          onChange={({ target }) => onChange({ ...draft, sweep: target.value })}
+        />
+      </div>
+    </details>
+  );
+}
 
 /** The switch for a managed run, and the choice of the provider that is trusted with its controller. */
-export function ManagedFields({ draft, onChange, problems }: DraftEditorProps) {
+function ManagedFields({ draft, onChange, problems, plan: { task, ratePerHour } }: Props) {
+  const token = usePaymentToken();
   const { managed } = draft;
   const { added = [], listed = [] } = useUserTrust().settings ?? {};
   const named = draft.isPreselected ? [] : listFieldOf(draft, "only");
   const hasTrusted = [...added, ...listed, ...named].length > 0;
+  const turnOn = (): void => {
+    // A managed run needs a budget. Twice the price leaves room to repeat work at a replacement.
+    const suggested =
+      token && task && ratePerHour && formatRoundedUp(2n * costOf(ratePerHour, task.order.duration), token);
+    const isMissing = suggested && fieldOf(draft, "budget") === undefined;
+    onChange({ ...(isMissing ? withFields(draft, { budget: suggested }) : draft), managed: {} });
+  };
   // A lab has no managed runs, but an imported draft must still be able to turn this off.
   if (useNetwork().lab !== undefined && managed === undefined) return null;
   return (
-    <div>
+    <div className="stack">
       <label className={styles.switch}>
         <input
           type="checkbox"
           checked={managed !== undefined}
-          onChange={({ target }) => onChange({ ...draft, managed: target.checked ? {} : undefined })}
+          onChange={({ target }) => (target.checked ? turnOn() : onChange({ ...draft, managed: undefined }))}
         />
         <span>
           Managed: my computer can be off
@@ -35,6 +76,7 @@ export function ManagedFields({ draft, onChange, problems }: DraftEditorProps) {
         <div className={styles.pairs}>
           <SelectField
             label="Controller's provider"
+            name="controller"
             hint="It could take the budget, and read the run's data"
             value={managed.controller ?? ""}
             onChange={({ target: { value } }) =>
@@ -51,8 +93,9 @@ export function ManagedFields({ draft, onChange, problems }: DraftEditorProps) {
           </SelectField>
           <TextField
             label="Controller's disk"
+            name="controllerDisk"
             placeholder="Default"
-            hint="As --controller-disk: two checkpoints, such as 200Gi"
+            hint="Room for two checkpoints, such as 200Gi"
             value={managed.disk ?? ""}
             error={problems.controllerDisk}
             onChange={({ target }) => onChange({ ...draft, managed: { ...managed, disk: target.value } })}

@@ -1,0 +1,229 @@
+import { listPriceOf, warningsOf } from "@dekuper/client/internal";
+import { formatCost, isGpuWanted } from "@dekuper/protocol";
+import { Button } from "../../ui/button.tsx";
+import { counted } from "../../ui/count.ts";
+import { describeError, withoutFlags, wordForApp } from "../../ui/describe-error.ts";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { InlineCode } from "../../ui/inline-code.tsx";
+import { Notice } from "../../ui/notice.tsx";
+import { type Draft, TASK_FILE } from "../draft/draft.ts";
+import { isFormEditable, lacksScript, withFields, withGpu } from "../draft/edit.ts";
+import { ExplorerLink } from "../explorer/links.tsx";
+import { useNodes, usePaymentToken } from "../market/market-queries.ts";
+import { formatRoundedUp } from "./amounts.ts";
+import {
+  allowHosts,
+  goTo,
+  type Remedy,
+  remediesOfError,
+  remediesOfWarning,
+  usableRemedies,
+} from "./remedies.ts";
+import { Strangers } from "./strangers.tsx";
+import type { DraftEditorProps } from "./use-draft.ts";
+import type { Plan } from "./use-plan.ts";
+import { CliInstructions } from "./with-command.tsx";
+
+const MAX_DECLINED_PROVIDERS = 20;
+/** The controls that show their own error, so that no notice has to repeat it. */
+const SELF_REPORTING_FIELDS = ["resources.duration", "budget"];
+
+interface Props extends DraftEditorProps {
+  readonly plan: Plan;
+  readonly onRemedy: (remedy: Remedy) => void;
+}
+
+interface PlanWarning {
+  readonly message: string;
+  readonly remedies: readonly Remedy[];
+}
+
+export function warningsOfPlan({ task, found, controller, error }: Plan, draft: Draft): PlanWarning[] {
+  if (task === undefined || error !== null) return [];
+  const { missingNetwork: missing } = task;
+  return [
+    ...(missing
+      ? [{ message: `\`${missing.sign}\` needs the Internet.`, remedies: [allowHosts(missing.add)] }]
+      : []),
+    ...warningsOf(task, found?.offers.slice(0, found.hires) ?? []).map((warning) => ({
+      message: wordForApp(warning.parts ?? warning.message),
+      remedies: remediesOfWarning(warning, draft),
+    })),
+    ...(controller?.warnings ?? []).map((message) => ({ message, remedies: [] })),
+  ];
+}
+
+/** Everything that stands between a draft and a good run, each with the buttons that resolve it. */
+export function PlanNotices(props: Props) {
+  const { plan, draft } = props;
+  return (
+    <>
+      <PlanError {...props} />
+      <NoOffer {...props} />
+      {warningsOfPlan(plan, draft).map(({ message, remedies }) => (
+        <Notice key={message} tone="warning">
+          <p>
+            <InlineCode text={message} />
+          </p>
+          <RemedyButtons {...props} remedies={remedies} />
+        </Notice>
+      ))}
+      <Strangers plan={plan} />
+    </>
+  );
+}
+
+function RemedyButtons({ remedies, draft, onRemedy }: Props & { remedies: readonly Remedy[] }) {
+  if (remedies.length === 0) return null;
+  return (
+    <div className="row">
+      {usableRemedies(remedies, draft).map((remedy) => (
+        <Button key={remedy.label} size="small" onClick={() => onRemedy(remedy)}>
+          {remedy.label}
+        </Button>
+      ))}
+    </div>
+  );
+}
+
+function PlanError(props: Props) {
+  const { plan, draft, problems } = props;
+  const { error, logins } = plan;
+  if (lacksScript(draft)) return null;
+  if (logins.length > 0)
+    return (
+      <>
+        <Notice tone="info">
+          This needs your login for {logins.join(" and ")}, which only the command has.
+        </Notice>
+        <CliInstructions draft={draft} />
+      </>
+    );
+  const fields = Object.keys(problems);
+  const isReported =
+    isFormEditable(draft) &&
+    fields.length > 0 &&
+    fields.every((path) => SELF_REPORTING_FIELDS.includes(path));
+  if (error === null || isReported) return null;
+  const remedies = remediesOfError(error);
+  const { message, hint, code, isAboutTrust } = describeError(error);
+  if (remedies.length === 0 || isAboutTrust)
+    return (
+      <ErrorNotice error={error} onRetry={plan.file && code !== "ENV_MISSING" ? plan.retry : undefined} />
+    );
+  // A choice that is still open is no mistake.
+  if (fields.includes("controller") && !draft.managed?.controller)
+    return (
+      <Notice tone="info">
+        <p>
+          <InlineCode text={message} />
+        </p>
+        <RemedyButtons {...props} remedies={remedies} />
+      </Notice>
+    );
+  const isMistake = ["TASK_FILE_INVALID", "USAGE", "ENV_MISSING"].includes(code);
+  const actions = (
+    <>
+      {!isMistake && (
+        <p>
+          <InlineCode text={hint} />
+        </p>
+      )}
+      <RemedyButtons {...props} remedies={remedies} />
+    </>
+  );
+  return (
+    <ErrorNotice error={error} actions={actions} onRetry={plan.file && !isMistake ? plan.retry : undefined} />
+  );
+}
+
+/** Says why nobody takes the run, and offers the changes that could find a provider. */
+function NoOffer(props: Props) {
+  const { task, found, ratePerHour, overBudget, error } = props.plan;
+  const token = usePaymentToken();
+  const nodes = useNodes().data ?? [];
+  if (!task || !token || found?.hires !== 0 || overBudget !== undefined || error !== null) return null;
+  const { gpus, gpuModel } = task.spec.resources;
+  const remedies: Remedy[] = [];
+  const canBorrow = found.declined.some(({ isInterruptible }) => isInterruptible);
+  if (canBorrow)
+    remedies.push({
+      label: "Accept interruption",
+      change: (draft) => withFields(draft, { interruptible: true }),
+    });
+  const [listed] = nodes
+    .filter(({ address }) => found.declined.some(({ node, isForNow }) => node === address && isForNow))
+    .flatMap(({ offer }) =>
+      (offer?.machines ?? []).flatMap((machine) =>
+        offer && machine.gpus >= gpus && isGpuWanted(gpuModel, machine)
+          ? listPriceOf(machine, offer).ratePerHour
+          : [],
+      ),
+    )
+    .sort((one, other) => Number(one - other));
+  if (ratePerHour === undefined && listed !== undefined && gpus > 0) {
+    const rate = listed * BigInt(gpus * task.spec.workers);
+    remedies.push({
+      label: `Queue at up to ${formatCost(rate, token)} an hour`,
+      change: (draft) => withFields(draft, { rate: formatRoundedUp(rate, token) }),
+    });
+  }
+  // A recipe asks for the memory that its model needs.
+  if (ratePerHour === undefined && gpuModel !== "")
+    remedies.push(
+      props.draft.recipe
+        ? goTo("resources.gpu")
+        : { label: "Allow any GPU", change: (draft) => withGpu(draft, { count: gpus, model: "" }) },
+    );
+  return (
+    <Notice>
+      {found.declined.length === 0 && <p>This market has too few providers for the run.</p>}
+      <DeclinedProviders declined={found.declined} isOpen />
+      {canBorrow && (
+        <p>Some owners lend their GPUs until they need them back. A run then saves, and resumes later.</p>
+      )}
+      <RemedyButtons {...props} remedies={remedies.length > 0 ? remedies : [goTo(TASK_FILE)]} />
+    </Notice>
+  );
+}
+
+export function DeclinedProviders({
+  declined,
+  isOpen = false,
+}: Pick<NonNullable<Plan["found"]>, "declined"> & { isOpen?: boolean }) {
+  if (declined.length === 0) return null;
+  return (
+    <details open={isOpen}>
+      <summary>{counted(declined.length, "provider")} cannot take it</summary>
+      {declined.slice(0, MAX_DECLINED_PROVIDERS).map(({ node, provider, words }) => (
+        <p key={node}>
+          <ExplorerLink kind="node" id={node} name={provider} />: <InlineCode text={words} />
+        </p>
+      ))}
+    </details>
+  );
+}
+
+export function ResumeNotice({ draft, onChange, plan }: DraftEditorProps & { plan: Plan }) {
+  const resumed = plan.task?.resumed;
+  if (!draft.resume) return null;
+  return (
+    <Notice tone="info">
+      <p>
+        It resumes from{" "}
+        {resumed ? counted(resumed.files + resumed.checkpointFiles, "saved file") : "the saved files"} of the
+        earlier run.{" "}
+        {resumed?.changedInputs.length
+          ? `It uses your changes to ${resumed.changedInputs.slice(0, 5).join(", ")}. `
+          : ""}
+        {resumed?.replacedFiles?.length ? `They replace the saved ${resumed.replacedFiles.join(", ")}. ` : ""}
+        {withoutFlags(resumed?.notes.join(" ") ?? "")}
+      </p>
+      <div>
+        <Button size="small" onClick={() => onChange({ ...draft, resume: undefined })}>
+          Start from the beginning
+        </Button>
+      </div>
+    </Notice>
+  );
+}

@@ -1,0 +1,84 @@
+import assert from "node:assert/strict";
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { it } from "node:test";
+import { type Draft, newDraft, taskFileOf } from "../../../features/draft/draft.ts";
+import { withFields, withGpu } from "../../../features/draft/edit.ts";
+import { EXAMPLES } from "../../../features/draft/examples.ts";
+import { withInferredSettings } from "../../../features/draft/inferred.ts";
+import { remediesOfError, remediesOfWarning } from "../../../features/submit/remedies.ts";
+import { describeError, wordForApp } from "../../../ui/describe-error.ts";
+import { inApp, picked, withFiles } from "../../drafts.ts";
+
+const FLAG = /(^|[\s`(])--[a-z]/;
+const { Script } = EXAMPLES;
+const withCode = (code: string, draft = Script): Promise<Draft> =>
+  withFiles(draft, picked({ "fit.py": code }));
+
+/** Returns a draft's warnings as they are after a reload. */
+async function warningsOf(draft: Draft) {
+  const { inferred, ...rest } = await withInferredSettings(draft);
+  const stored = {
+    ...rest,
+    inferred: inferred && JSON.parse(JSON.stringify(inferred)),
+    secrets: { WANDB_API_KEY: "a-long-secret" },
+  };
+  return (await inApp(stored)).warnings ?? [];
+}
+
+for (const [kind, label, make] of [
+  ["login-missing", "Add WANDB_API_KEY", () => withCode("import wandb\nwandb.init()")],
+  [
+    "gpu-missing",
+    "Use 1 GPU",
+    () => withCode("import torch\nmodel.cuda()", withGpu(Script, { count: 0, model: "" })),
+  ],
+  ["no-launcher", "Use 1 GPU", () => withGpu(Script, { count: 8, model: "" })],
+  [
+    "no-set-e",
+    "Stop at the first failure",
+    () => withFields(Script, { command: "python3 train.py\nsleep 9" }),
+  ],
+  ["unused-file", "Leave it out", () => withFiles(Script, picked({ "a.csv": "" }))],
+  ["unlisted-imports", "Go to the files", () => withCode("import mystery")],
+] as const)
+  it(`the warning ${kind} names no flag, and has the button "${label}"`, async () => {
+    const draft = await make();
+    const find = async (one: Draft) => (await warningsOf(one)).find((warning) => warning.kind === kind);
+    const warning = (await find(draft)) ?? assert.fail("no warning");
+    assert.doesNotMatch(wordForApp(warning.parts ?? warning.message), FLAG);
+    const remedy =
+      remediesOfWarning(warning, draft).find((one) => one.label === label) ?? assert.fail("no button");
+    if ("change" in remedy) assert.equal(await find(remedy.change(draft)), undefined);
+  });
+
+it("an error names no flag, and leads to its setting", async () => {
+  for (const [label, load] of [
+    ["Edit the sweep", async () => taskFileOf({ ...Script, sweep: "LR" }, 1)],
+    ["Change the time limit", () => inApp(newDraft({ yaml: "type: task\ncommands: [ls]" }))],
+    ["Edit task.yaml", () => inApp(withFields(Script, { grace: "soon" }))],
+    ["Enter it", () => inApp(withFields(Script, { env: ["HF_TOKEN"] }))],
+  ] as const)
+    await assert.rejects(load, (error: Error) => {
+      const { message, hint } = describeError(error);
+      assert.doesNotMatch(`${message} ${hint}`, FLAG);
+      assert.equal(remediesOfError(error)[0]?.label, label);
+      return true;
+    });
+});
+
+it("no warning about a task names one of the command's flags outside a mention", () => {
+  const manual = readFileSync(new URL("../../../../docs/reference/cli.md", import.meta.url), "utf8");
+  const flags = new Set(manual.match(/--[a-z][a-z-]+/g));
+  const cwd = join(import.meta.dirname, "../../../../packages/client/src/task");
+  // Only the command translates Slurm scripts.
+  const found = globSync("**/*.ts", { cwd, exclude: ["slurm/**", "project/slurm-task.ts"] }).flatMap((path) =>
+    readFileSync(join(cwd, path), "utf8")
+      .split("\n")
+      .filter((line) => /\bmessage(:| =) |^\s*msg`/.test(line))
+      .map((line) => line.replace(/\$\{(onCommandLine|missingSecrets|subject|setting|option)\(.*\)\}/, ""))
+      .filter((line) => line.match(/--[a-z][a-z-]+/g)?.some((flag) => flags.has(flag)))
+      .map((line) => `${path}: ${line.trim()}`),
+  );
+  assert.deepEqual(found, []);
+});
