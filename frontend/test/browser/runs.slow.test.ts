@@ -316,7 +316,7 @@ it("opens an account of release 0.1.0, and reads its payments from a chosen day 
   await page.getByText("Balance: 7.00 dUSD").waitFor();
   await page.getByLabel("Payments since").fill("2020-01-01");
   await page.getByRole("button", { name: "Show payments" }).click();
-  await page.getByText("+7 dUSD").waitFor();
+  await page.getByText("+7.00 dUSD").waitFor();
   await looksRight(page, "statement-period");
 });
 

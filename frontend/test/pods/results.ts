@@ -116,10 +116,11 @@ echo "$WORDS, $HF_TOKEN, $API_KEY: \${#WORDS} \${#HF_TOKEN} \${#API_KEY}"`;
       await shows(html);
       await openPage(page, url, "Balance");
       await shows("to =1+1 <b id=hit>Halle</b> for 1m");
-      assert.match(
-        readFileSync(await download(page, "Download CSV"), "utf8"),
-        /,1-1-b,"?'=1\+1 <b id=hit>Halle/,
-      );
+      const [statement] = await Promise.all([
+        page.waitForEvent("download"),
+        button(page.getByRole("region", { name: "Statement", exact: true }), "Download CSV").click(),
+      ]);
+      assert.match(readFileSync(await statement.path(), "utf8"), /,1-1-b,"?'=1\+1 <b id=hit>Halle/);
       const kept = link + (await storedText(page));
       assert.deepEqual(
         secrets.filter((secret) => kept.includes(secret)),
