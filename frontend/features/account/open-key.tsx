@@ -1,4 +1,9 @@
-import type { MarketWallet, SignaturePurpose, SignInResult } from "@dekuper/client/internal";
+import {
+  type MarketWallet,
+  type SignaturePurpose,
+  type SignInResult,
+  walletError,
+} from "@dekuper/client/internal";
 import { useState } from "react";
 import { flushSync } from "react-dom";
 import type { Hex } from "viem";
@@ -25,14 +30,13 @@ export function RestoreKey({ onKey }: { onKey: (opened: RestoredKey, secrecy: Se
     let declined: SignaturePurpose | undefined;
     const requestSignature = async (purpose: SignaturePurpose, sign: () => Promise<Hex>): Promise<Hex> => {
       const isFirst = purpose.number === 1 && !purpose.isRepeat;
-      if (isFirst || wallet.account.type === "local") return sign();
       // The explanation must be on the page before the wallet's window opens.
-      flushSync(() => setSignature(purpose));
+      if (!isFirst && wallet.account.type !== "local") flushSync(() => setSignature(purpose));
       try {
         return await sign();
       } catch (error) {
-        if (isRejectedByUser(error)) declined = purpose;
-        throw error;
+        if (!isFirst && isRejectedByUser(error)) declined = purpose;
+        throw walletError(error, "sign in", market.network);
       } finally {
         setSignature(undefined);
       }

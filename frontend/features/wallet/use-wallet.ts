@@ -1,4 +1,4 @@
-import { createMarket, type Market, type MarketWallet } from "@dekuper/client/internal";
+import { createMarket, type Market, type MarketWallet, walletError } from "@dekuper/client/internal";
 import { useEffect, useRef } from "react";
 import type { Address } from "viem";
 import { type Connector, useConfig, useConnection } from "wagmi";
@@ -40,12 +40,14 @@ export function useWallet(): WalletControls {
   const disconnectAll = async (): Promise<void> => {
     for (const one of getConnections(config)) await disconnect(config, { connector: one.connector });
   };
+  const failedTo = (what: string) => (cause: unknown) => Promise.reject(walletError(cause, what, network));
   const open = async (chosen = connector): Promise<MarketWallet> => {
     if (chosen !== undefined && getConnection(config).connector?.uid !== chosen.uid) {
       await disconnectAll();
-      await connect(config, { connector: chosen, chainId });
+      await connect(config, { connector: chosen, chainId }).catch(failedTo("connect"));
     }
-    if (getConnection(config).chainId !== chainId) await switchChain(config, { chainId });
+    if (getConnection(config).chainId !== chainId)
+      await switchChain(config, { chainId }).catch(failedTo("switch chains"));
     return (await getWalletClient(config, { chainId })) as MarketWallet;
   };
   return {

@@ -38,7 +38,7 @@ export {
   MAX_NOTE_BYTES,
   requireEndorsementTerms,
 } from "./chain/endorsements.ts";
-export { chainError } from "./chain/errors.ts";
+export { chainError, walletError } from "./chain/errors.ts";
 export { type Activity, type Payment, readActivity } from "./chain/explorer/activity.ts";
 export { type Bill, billsOf, taskCostOf } from "./chain/explorer/bill.ts";
 export type { Coverage, Paged } from "./chain/explorer/log-pages.ts";

@@ -177,7 +177,7 @@ export function walletError(cause: unknown, what: string, network: Network): Dek
     `The wallet answered the request to ${what} with: ${rpcWordsOf(cause)}.`,
     {
       cause,
-      hint: "Check in the wallet that it sent nothing, and then try again.",
+      hint: "Look at the wallet's activity before you try again.",
     },
   );
 }
