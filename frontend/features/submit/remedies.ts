@@ -52,10 +52,10 @@ export const allowHosts = (hosts: readonly string[]): Remedy => ({
   change: (draft) => withListItems(draft, "network", hosts),
 });
 
-const setGpuCount = (count: number): Remedy => ({
-  label: `Use ${count} GPU${count === 1 ? "" : "s"}`,
-  change: (draft) => withGpu(draft, { ...gpuOf(draft), count }),
-});
+const USE_ONE_GPU: Remedy = {
+  label: "Use 1 GPU",
+  change: (draft) => withGpu(draft, { ...gpuOf(draft), count: 1 }),
+};
 
 const USE_ONE_WORKER: Remedy = {
   label: "Use 1 worker",
@@ -75,7 +75,6 @@ function remediesOfMessage(message: Message = ""): Remedy[] {
     const [value] = values;
     if (value === undefined || name === "inputs") return goTo(pathOf(name));
     if (name === "network") return allowHosts(values);
-    if (name === "gpu" && /^\d+$/.test(value)) return setGpuCount(Number(value));
     return {
       label: `Set ${name} to ${value}`,
       change: (draft) => withFields(draft, { [pathOf(name)]: value }),
@@ -95,7 +94,7 @@ export function remediesOfWarning({ kind, parts, path }: TaskWarning, draft: Dra
     case "network-closed":
       return [allowHosts(["*"])];
     case "no-launcher":
-      return [gpuOf(draft).count > 1 ? setGpuCount(1) : USE_ONE_WORKER, goTo("command")];
+      return [gpuOf(draft).count > 1 ? USE_ONE_GPU : USE_ONE_WORKER, goTo("command")];
     case "no-set-e":
       return typeof fieldOf(draft, "command") === "string"
         ? [

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
+import { msg, setting } from "@dekuper/protocol/internal";
 import { type Draft, newDraft, taskFileOf } from "../../../features/draft/draft.ts";
 import { withFields, withGpu } from "../../../features/draft/edit.ts";
 import { EXAMPLES } from "../../../features/draft/examples.ts";
@@ -12,8 +13,7 @@ import { inApp, picked, withFiles } from "../../drafts.ts";
 
 const FLAG = /(^|[\s`(])--[a-z]/;
 const { Script } = EXAMPLES;
-const withCode = (code: string, draft = Script): Promise<Draft> =>
-  withFiles(draft, picked({ "fit.py": code }));
+const withCode = (code: string): Promise<Draft> => withFiles(Script, picked({ "fit.py": code }));
 
 /** Returns a draft's warnings as they are after a reload. */
 async function warningsOf(draft: Draft) {
@@ -28,11 +28,6 @@ async function warningsOf(draft: Draft) {
 
 for (const [kind, label, make] of [
   ["login-missing", "Add WANDB_API_KEY", () => withCode("import wandb\nwandb.init()")],
-  [
-    "gpu-missing",
-    "Use 1 GPU",
-    () => withCode("import torch\nmodel.cuda()", withGpu(Script, { count: 0, model: "" })),
-  ],
   ["no-launcher", "Use 1 GPU", () => withGpu(Script, { count: 8, model: "" })],
   [
     "no-set-e",
@@ -51,6 +46,14 @@ for (const [kind, label, make] of [
       remediesOfWarning(warning, draft).find((one) => one.label === label) ?? assert.fail("no button");
     if ("change" in remedy) assert.equal(await find(remedy.change(draft)), undefined);
   });
+
+it("a warning of any kind gets a button for each value that it suggests", () => {
+  const parts = msg`Use ${setting("memory", "`--memory 8Gi`", ["8Gi"])}.`;
+  assert.equal(wordForApp(parts), "Use `memory: 8Gi`.");
+  const [remedy] = remediesOfWarning({ kind: "new", message: "", parts }, Script);
+  assert.ok(remedy && "change" in remedy);
+  assert.equal(taskFileOf(remedy.change(Script)).resources.memory, "8Gi");
+});
 
 it("an error names no flag, and leads to its setting", async () => {
   for (const [label, load] of [
