@@ -93,6 +93,8 @@ class Environment:
     torch_constraint: str = ""
     # The packages whose exact version or commit comes from a lock file.
     locked: list[str] = field(default_factory=list)
+    # The packages that Poetry has built from source, which their metadata does not tell.
+    built: list[str] = field(default_factory=list)
 
     @property
     def python(self) -> Path:

@@ -51,6 +51,8 @@ class Installation:
             moved = {name for name, origin in manifest["floating"].items() if origins.may_have_moved(origin)}
             if is_current and not moved:
                 sources.restore_products(manifest["sources"])
+                if sources.has_unread_changes(manifest["sources"]):
+                    log_line("Reusing your build, which opened no changed file. --rebuild repeats it.")
                 for note in environment.notes:
                     log_line(note)
             elif not self.update(environment, manifest, stale | moved | set(manifest["local"])):
@@ -121,7 +123,8 @@ class Installation:
         # pip clones an editable Git requirement into the environment.
         clones = {name for name, folder in local.items() if Path(environment.prefix) in folder.parents}
         local = {name: folder for name, folder in local.items() if name not in clones}
-        built = [name for name, package in packages.items() if name in local or origins.may_be_built_here(package)]
+        known = {*local, *environment.built}
+        built = [name for name, package in packages.items() if name in known or origins.may_be_built_here(package)]
         compiled = [name for name in built if origins.is_compiled(packages[name])]
         floating = {name: origins.origin_of(one) for name, one in packages.items() if origins.is_floating(one)}
         floating.update({name: origins.origin_of_clone(packages[name]) for name in clones})

@@ -62,6 +62,12 @@ def install_with_poetry(options: Namespace, installer: Installer, project: Proje
             # This keeps the locked versions wherever they still fit.
             run("poetry", "lock", "--no-interaction", cwd=project.folder, env=env)
             run(*command, cwd=project.folder, env=env)
+        # The cache was empty, so it holds exactly the archives that Poetry has chosen.
+        sdists = [normalize_name(file.name) for file in Path(cache).glob("artifacts/**/*.*") if file.suffix != ".whl"]
+    environment = installer.environment
+    for name in sorted(environment.installed_packages().keys() - set(environment.built)):
+        if any(re.match(rf"{name}-v?\d", sdist) for sdist in sdists):
+            environment.built.append(name)
 
 
 def is_locked_as_declared(lock: Path, package: dict) -> bool:

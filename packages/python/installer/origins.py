@@ -32,10 +32,11 @@ def is_compiled(package: Distribution) -> bool:
 
 def may_be_built_here(package: Distribution) -> bool:
     """Returns whether a package may have been built from source. Only uv records that; pip leaves no trace."""
-    wheel = package.read_text("WHEEL") or ""
+    wheel, origin = package.read_text("WHEEL") or "", origin_of(package)
     return (
         package.read_text("uv_build.json") is not None
-        or "vcs_info" in origin_of(package)
+        or "vcs_info" in origin
+        or ("archive_info" in origin and not re.search(r"\.whl\b", origin["url"]))
         or (installer_of(package) == "pip" and package.metadata["Name"] not in ("pip", "setuptools"))
         # PyPI accepts only manylinux wheels, whereas a local build has the plain tag. So has torch's `+cu118`.
         or (installer_of(package) != "conda" and "+" not in package.version and "-linux_" in wheel)

@@ -1,8 +1,9 @@
 """Records which uploaded files a build has used and made, so that a later run can tell whether it is current.
 
-No input is guessed from its name. A file that the build opened counts with its content. The other files of the
-local packages count with their size and date, which is all that a tool like make looks at. Compiling can take
-many minutes, so after a build that compiled code, those others count only with their names.
+A file that the build opened counts with its content. Nothing reports which others it has merely looked up, so every
+name in the upload counts, for globs and existence tests. That leaves sizes and dates, which tools like make compare.
+They count in the folders of a pure build. Compiling can take many minutes, so there they count only for files that
+look like prerequisites, and the log says so if another file was edited.
 
 A build that could not be observed is never current.
 """
@@ -11,6 +12,7 @@ from __future__ import annotations
 
 import hashlib
 import os
+import re
 import shutil
 import stat
 from collections.abc import Iterable
@@ -18,14 +20,15 @@ from pathlib import Path
 
 from environment import ENVIRONMENT_DIR
 from local_paths import is_uploaded
-from task import INSTALLER_DIR, ROOT
+from task import INSTALLER_DIR, RECORD, ROOT
 from watcher import Watcher
 
 # Listing a larger upload is slow, and watching it could use up the watches that the pod's agent needs.
 MAX_FILES = 200_000
 MAX_FOLDERS = 5000
+MAX_BUILD_SCRIPT_BYTES = 2**20
 # The pod's agent, Python and the installer write these.
-UNTRACKED_FOLDERS = {".cache", ".venv", "__pycache__"}
+UNTRACKED_FOLDERS = {".cache", ".dekuper-inherited", ".dekuper-restore", ".venv", "__pycache__"}
 BUILD_LEFTOVER_GLOBS = ("build", ".eggs", "*.egg-info", "*/*.egg-info")
 PRODUCTS_DIR = ENVIRONMENT_DIR / "products"
 
@@ -62,17 +65,52 @@ def list_upload() -> dict[str, os.stat_result]:
     return found
 
 
+def visible(record: dict, listing: dict[str, os.stat_result]) -> list[tuple[str, os.stat_result]]:
+    return sorted(item for item in listing.items() if item[0] not in record["products"] and "/.git/" not in item[0])
+
+
+def likely_prerequisites(opened: list[str], listing: Iterable[str]) -> list[str]:
+    """Returns the files that a build may have skipped only because their uploaded output was up to date.
+
+    These are the ones that a build script names, and those named like an output, as `fast.pyx` is like `fast.c`.
+    """
+
+    def stem(path: str) -> str:
+        return os.path.basename(path).partition(".")[0]
+
+    files = list(filter(os.path.isfile, opened))
+    outputs = [path for path in listing if path.endswith((".o", ".so"))]
+    stems = {stem(path) for path in files + outputs} - {"", "__init__"}
+    words = set()
+    for path in files:
+        # A README and a package's list of files name every script.
+        if os.path.getsize(path) <= MAX_BUILD_SCRIPT_BYTES and not re.search(r"\.(md|rst)$|\.(git|egg-info)/", path):
+            words.update(re.findall(r"[\w.+-]+", Path(path).read_text("utf-8", "replace")))
+    return sorted(path for path in listing if stem(path) in stems or os.path.basename(path) in words)
+
+
 def fingerprint(record: dict, listing: dict[str, os.stat_result]) -> str:
-    opened, products = set(record["opened"]), set(record["products"])
+    opened, prerequisites = set(record["opened"]), set(record["prerequisites"])
     packages = tuple(f"{folder}/" for folder in record["folders"])
-    visible = []
-    for path, info in sorted(listing.items()):
+    entries = []
+    for path, info in visible(record, listing):
         is_nearby = path.startswith(packages) or os.path.dirname(path) in opened
-        if is_nearby and path not in products and not stat.S_ISDIR(info.st_mode) and "/.git/" not in path:
-            has_date = stat.S_ISREG(info.st_mode) and not record["is_compiled"] and path not in opened
-            target = stat.S_ISLNK(info.st_mode) and os.readlink(path)
-            visible.append((path, target, has_date and (info.st_size, int(info.st_mtime))))
-    return hash_files(opened, visible)
+        may_be_compared = path in prerequisites or (is_nearby and not record["is_compiled"])
+        has_date = stat.S_ISREG(info.st_mode) and may_be_compared and path not in opened
+        target = stat.S_ISLNK(info.st_mode) and os.readlink(path)
+        entries.append((path, target, info.st_mode & stat.S_IXUSR, has_date and (info.st_size, int(info.st_mtime))))
+    return hash_files(opened, entries)
+
+
+def hash_dates(record: dict, listing: dict[str, os.stat_result]) -> str:
+    opened = set(record["opened"])
+    files = [info for path, info in visible(record, listing) if stat.S_ISREG(info.st_mode) and path not in opened]
+    return hash_files([], [(info.st_size, int(info.st_mtime)) for info in files])
+
+
+def has_unread_changes(record: dict) -> bool:
+    """Returns whether files have changed in a way that `is_current` lets pass."""
+    return bool(record["folders"]) and hash_dates(record, list_upload()) != record["dates"]
 
 
 def is_current(record: dict | None, installed_at: float) -> bool:
@@ -81,11 +119,29 @@ def is_current(record: dict | None, installed_at: float) -> bool:
         return False
     listing = list_upload() if record["folders"] else {}
     if record["is_compiled"]:
-        # On a kept machine, ignore the output of earlier commands. Unlike an upload, it has never had its date set.
-        listing = {path: one for path, one in listing.items() if not one.st_mtime == one.st_ctime > installed_at}
+        listing = without_earlier_output(record, listing, installed_at)
     return fingerprint(record, listing) == record["digest"] and all(
         hash_files([path]) == digest for path, digest in record["products"].items() if os.path.lexists(path)
     )
+
+
+def without_earlier_output(record: dict, listing: dict[str, os.stat_result], since: float) -> dict[str, os.stat_result]:
+    """Omits what commands have written on a kept machine, unless it lies beside a source of the same type.
+
+    Unlike an upload, such a file has never had its date set.
+    """
+
+    def kind(path: str) -> tuple[str, str]:
+        return os.path.dirname(path), os.path.splitext(path)[1]
+
+    folders = set(record["subfolders"])
+    source_kinds = {kind(path) for path in record["opened"] if path not in folders and kind(path)[1]}
+    setup_started_at = RECORD.stat().st_mtime
+    return {
+        path: info
+        for path, info in listing.items()
+        if path in folders or kind(path) in source_kinds or not since < info.st_mtime == info.st_ctime < setup_started_at
+    }
 
 
 def copy_missing(source: Path, target: Path) -> None:
@@ -156,4 +212,6 @@ class BuildTracker:
             "products": {path: hash_files([path]) for path in products},
             "is_compiled": is_compiled or any(path.endswith(".so") for path in products),
         }
-        return {**record, "digest": fingerprint(record, after)}
+        record["prerequisites"] = likely_prerequisites(used, after)
+        record["subfolders"] = sorted(path for path, info in visible(record, after) if stat.S_ISDIR(info.st_mode))
+        return {**record, "digest": fingerprint(record, after), "dates": hash_dates(record, after)}
