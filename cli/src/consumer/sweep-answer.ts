@@ -12,6 +12,7 @@ import { plural } from "../output/format.ts";
 import { printTable } from "../output/table.ts";
 import type { CommandResult } from "../run.ts";
 import { displayPath } from "../running/find-run.ts";
+import type { TrialFailure } from "./sweep-remedy.ts";
 
 export interface TrialResult {
   readonly name: string;
@@ -35,6 +36,7 @@ export function reportSweep(
   trials: readonly TrialResult[],
   wanted: string | undefined,
   more: object,
+  failure?: TrialFailure,
 ): CommandResult {
   const { metric, direction, metrics, ranked, best } = rankTrials(trials, wanted);
   const names = Object.keys(trials[0]?.values ?? {});
@@ -48,6 +50,7 @@ export function reportSweep(
       direction: direction ?? null,
       best: best ? json[0] : null,
       trials: json,
+      advice: failure?.advice ?? null,
       ...more,
     },
     exitCode: trials.some(({ problem }) => problem !== undefined) ? 1 : 0,
@@ -78,15 +81,24 @@ export function reportSweep(
       out.line();
       const sound = ranked.filter(({ isDiverged, isFailed }) => !isDiverged && !isFailed);
       const [worst] = ranked.slice(-1);
+      const { error, advice, steps = [] } = failure ?? {};
+      for (const text of [error, advice?.cause]) if (text) out.paragraph(`${failure?.name}: ${text}`);
+      const logs = `dekuper logs ${(failure ?? worst)?.name}`;
       if (sound.length === 0) {
         out.warningParagraph(`No trial is the best: ${describeFailedTrials(ranked)}.`);
-        return out.next(`dekuper logs ${worst?.name}`);
+        return out.next(...(advice ? [] : [logs]), ...steps);
       }
+      const cure =
+        advice && steps.length > 0
+          ? [{ text: "to cure the failure and run all trials again:" }, ...steps]
+          : [failure ? logs : []].flat();
       if (sound.length < ranked.length) out.warningParagraph(`Ranked last: ${describeFailedTrials(ranked)}.`);
-      if (metrics.length === 0)
-        return out.paragraph(
+      if (metrics.length === 0) {
+        out.paragraph(
           "There is nothing to compare: the task wrote no metrics to /output/metrics.jsonl, and no loss to its log.",
         );
+        return out.next(...cure);
+      }
       const again = (goal: string): string => `dekuper attach ${sweep} --metric ${shellQuote(goal)}`;
       if (direction === undefined && metric !== "") {
         out.warningParagraph(`Dekuper does not know whether a higher ${metric} is better.`);
@@ -106,7 +118,7 @@ export function reportSweep(
       out.paragraph(
         `${out.bold(describeTrial(best.values))} has the ${which} ${metric}. Its result: ${displayPath(best.folder)}`,
       );
-      out.next(`dekuper show ${best.name}`);
+      out.next(`dekuper show ${best.name}`, ...cure);
     },
   };
 }

@@ -24,6 +24,7 @@ import { Reporter, WARNING_NOTICES } from "../running/reporter.ts";
 import type { ResolvedTask } from "../running/task-flags.ts";
 import { resultExitCode } from "./result.ts";
 import { reportSweep, type TrialResult } from "./sweep-answer.ts";
+import { explainFailedTrial } from "./sweep-remedy.ts";
 import { describeSweep } from "./sweep-words.ts";
 
 interface SweepFlags
@@ -79,7 +80,7 @@ export async function sweep(
       if (proposal?.controller) await first.start();
       if (flags.detach) return detachTrials(context, runs, sweepName, flags.metric, told);
       onFollowing();
-      return followTrials(context, runs, flags.metric, { told, values });
+      return followTrials(context, runs, flags.metric, { told, values, again: wanted.again });
     },
   );
 }
@@ -119,6 +120,12 @@ export async function detachTrials(
   };
 }
 
+interface SubmittedSweep {
+  readonly told?: object | undefined;
+  readonly values?: readonly TrialValues[];
+  readonly again?: string | undefined;
+}
+
 /**
  * Follows several runs to their end without printing their logs, then ranks them. `values` supplies each trial's swept
  * values, which the records of older Dekuper versions lack.
@@ -127,7 +134,7 @@ export async function followTrials(
   context: CommandContext,
   runs: readonly RunHandle[],
   metric: string | undefined,
-  { told, values }: { readonly told?: object | undefined; readonly values?: readonly TrialValues[] } = {},
+  { told, values, again }: SubmittedSweep = {},
 ): Promise<CommandResult> {
   const { progress } = context;
   const wanted = metric === undefined ? [] : [goalOf(metric).metric];
@@ -144,7 +151,11 @@ export async function followTrials(
   await Promise.allSettled(trials);
   const records = await Promise.all(runs.map((run) => run.record()));
   const names = new Set(records.map(({ name, trial }) => trial?.sweep ?? name));
-  return reportSweep([...names].join(" "), await Promise.all(trials), metric, told ?? {});
+  const results = await Promise.all(trials);
+  const failed = runs[results.findIndex(({ endKind }) => endKind !== "succeeded" && endKind !== "stopped")];
+  // Advice is optional, and must not hide results that have been paid for.
+  const failure = failed && (await explainFailedTrial(context, failed, again).catch(() => undefined));
+  return reportSweep([...names].join(" "), results, metric, told ?? {}, failure);
 }
 
 async function followTrial(
@@ -159,7 +170,7 @@ async function followTrial(
   const values = given ?? trial?.values ?? {};
   const known = { name, values, folder, figures: new Map(), endKind: "unknown" };
   if (run.admission.isDone) {
-    const problem = "It did not succeed last time. Delete its folder to try the same again.";
+    const problem = `It did not succeed last time, and was not repeated. ${before?.words ?? ""}`.trim();
     return {
       ...known,
       figures: await metricsOnDisk(join(folder, "output"), wanted),

@@ -82,5 +82,23 @@ describe("a busy market", () => {
     const { code, stdout } = await sweep();
     assert.equal(code, 1);
     assert.match(stdout, /It did not succeed last time/);
+    assert.match(
+      stdout,
+      /^next: dekuper logs crash-1.*\n +fix the cause, then\n +dekuper run .*--to \S*crash-2/m,
+    );
+  });
+
+  it("offers the flag that cures a failed sweep, with a free folder", async () => {
+    const file = await market.task("unset", "echo 'go.sh: line 2: SEED: unbound variable'; exit 1");
+    const { stdout } = await market.run([
+      "run",
+      file,
+      "--sweep",
+      "lr=1",
+      "--to",
+      join(market.stateDir, "unset"),
+    ]);
+    assert.match(stdout, /^unset-1: The task has no variable SEED/m);
+    assert.match(stdout, /dekuper run (?=.*--sweep lr=1)(?=.*--to \S*unset-2).*--env SEED/);
   });
 });
