@@ -20,6 +20,7 @@ interface Step {
   readonly isKept?: boolean;
   readonly does: "Installing" | "Rebuilding" | "Restored";
   readonly prints: string;
+  readonly logs?: RegExp;
 }
 
 interface Story {
@@ -77,9 +78,47 @@ const STORIES: Readonly<Record<string, Story>> = {
     },
     steps: [
       FIRST,
-      { edit: "echo >>train.py; echo >>ext/demo.py", does: "Restored", prints: "1" },
+      {
+        edit: "echo >>train.py; echo >>ext/demo.py",
+        does: "Restored",
+        prints: "1",
+        logs: /opened no changed file/,
+      },
       { edit: "echo 2 >size.md", does: "Rebuilding", prints: "2" },
       { does: "Restored", prints: "2" },
+    ],
+  },
+  "a compiled package, whose build looks at files without opening them": {
+    files: {
+      "train.py": `${SHOW["train.py"]}\nimport tempfile\nopen(tempfile.mkdtemp(dir=".") + "/log", "w")`,
+      "requirements.txt": "-e ./ext",
+      "ext/setup.py": `from os.path import *\n${generating("len(os.listdir('kernels')) + exists('../flags/on') + getsize('table.in')")}\nopen("fast.so", "w")`,
+      "ext/kernels/a.cu": "",
+      "ext/table.in": "",
+      "flags/other": "",
+    },
+    steps: [
+      FIRST,
+      { isKept: true, edit: "echo >>train.py", does: "Restored", prints: "1" },
+      { edit: "touch flags/on", does: "Rebuilding", prints: "2" },
+      { edit: "mkdir ext/kernels/more", does: "Rebuilding", prints: "3" },
+      { edit: "echo >ext/table.in", does: "Rebuilding", prints: "4" },
+      { isKept: true, edit: "touch -d yesterday ext/kernels/b.cu", does: "Rebuilding", prints: "5" },
+    ],
+  },
+  "pure source distributions in poetry.lock, whose builds may read a variable": {
+    files: {
+      ...SHOW,
+      "../ops/setup.py": generating("os.getenv('SIZE', 1)"),
+      // docopt has no wheel, whereas webcolors has one.
+      "pyproject.toml":
+        '[tool.poetry]\npackage-mode = false\n[tool.poetry.dependencies]\npython = "^3.10"\ndocopt = "0.6.2"\nwebcolors = "1.13"\nfen-ops = { path = "fen_ops-1.tar.gz" }',
+    },
+    atHome: `tar -czf fen_ops-1.tar.gz -C .. ops && ${UV} tool run poetry lock`,
+    steps: [
+      FIRST,
+      { does: "Restored", prints: "1" },
+      { edit: "export SIZE=2", does: "Rebuilding", prints: "2", logs: /Rebuilding docopt, fen-ops\.{3}/ },
     ],
   },
   "requirements that a build computes": {
@@ -185,6 +224,11 @@ const STORIES: Readonly<Record<string, Story>> = {
     flags: { with: ["webcolors==1.13", "../kit"], extra: ["old"], setup: ["python -c 'import ops' >made"] },
     steps: [{ ...FIRST, prints: "1.13" }],
   },
+  "the packages of a library and a program that --apt names": {
+    files: { "train.py": "import ctypes, os\nctypes.CDLL('libFLAC++.so.11')\nos.system('echo 1 | sponge')" },
+    flags: { apt: ["libFLAC++.so.11", "bin/sponge"], with: ["six"] },
+    steps: [FIRST],
+  },
   "the compiler that --apt g++ gives torch.compile": {
     files: {
       "train.py": "import torch\nprint(int(torch.compile(lambda x: x.cos().mean())(torch.zeros(8))))",
@@ -231,6 +275,8 @@ describe("each run gets", () => {
         steps.map(({ does, prints }) => ({ does, prints })),
         said,
       );
+      for (const [at, { logs }] of steps.entries())
+        if (logs) assert.match(said.split("NEXT RUN")[at + 1] ?? "", logs);
       assert.equal(said.includes("uv.lock may be behind"), name.includes("uv.lock lacks"), said);
     });
 });

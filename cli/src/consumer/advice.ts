@@ -42,7 +42,7 @@ export interface Rerun {
   /** The task file, if there is one. */
   readonly file: string | undefined;
   readonly isPython: boolean;
-  readonly record: Pick<RunRecord, "origin" | "task">;
+  readonly record: Pick<RunRecord, "origin" | "task" | "run">;
 }
 
 /** Advice as the command reports it. The JSON keys are documented in docs/reference/json.md. */

@@ -163,6 +163,12 @@ describe("the advice after a failure", () => {
       assert.match((await advice("failed", log, { spec })) ?? "", expected);
   });
 
+  it("asks apt for any program that this machine's system has", async () => {
+    const shell = { PATH: "/usr/bin:/bin" };
+    assert.match((await advice("failed", "sh: 1: sort: not found", { shell })) ?? "", /`--apt bin\/sort`$/);
+    assert.equal(await advice("failed", "sh: 1: srot: not found", { shell }), undefined);
+  });
+
   it("blames nothing that the command has survived, or that this machine lacks too", async () => {
     for (const log of [
       "No module named 'wandb', so nothing is logged\nZeroDivisionError: division by zero",

@@ -3,7 +3,7 @@
  * market, and one that the run already had is never offered again.
  */
 import { existsSync } from "node:fs";
-import { join } from "node:path";
+import { delimiter, isAbsolute, join } from "node:path";
 import type { Advice } from "@dekuper/client";
 import { distributionOf, isWellKnownPackage } from "@dekuper/client/internal";
 import { RESERVED_ENV } from "@dekuper/protocol";
@@ -128,7 +128,7 @@ function privateHostRemedy({ error }: Failure): Remedy | undefined {
 }
 
 async function setupRemedy(failure: Failure): Promise<Remedy> {
-  const { again, file, spec, error } = failure;
+  const { again, file, spec, error, record } = failure;
   const cause = "The setup has failed, so the command did not start.";
   const found =
     (await programRemedy(failure)) ??
@@ -145,6 +145,11 @@ async function setupRemedy(failure: Failure): Promise<Remedy> {
         step: "look up the host in the log, and correct it or choose another provider",
       }
     );
+  if (record.run?.round !== undefined && /\b(already|File) exists\b/.test(error?.lines.join("\n") ?? ""))
+    return {
+      cause: "The setup ran again on the kept machine, and found its own earlier files there.",
+      command: `dekuper stop ${record.run.taskId.slice(0, 10)}`,
+    };
   const [listed] =
     /\b(requirements\S*\.txt|pyproject\.toml|environment\.ya?ml|setup\.py)\b/.exec(
       spec.setup?.match(/^# Installs .*/m)?.[0] ?? "",
@@ -216,7 +221,11 @@ async function programRemedy(failure: Failure): Promise<Remedy | undefined> {
   // A script that went on after a missing program may have failed for another reason.
   const program = logged?.slice(1).find(Boolean) ?? (error?.isRecognized ? undefined : observed[0]);
   if (program === undefined) return undefined;
-  return packageRemedy({ program }, `The image has no \`${program}\`.`, failure);
+  const { PATH = "", HOME } = failure.shell;
+  const isInstalledHere = PATH.split(delimiter).some(
+    (folder) => isAbsolute(folder) && !folder.startsWith(`${HOME}/`) && existsSync(join(folder, program)),
+  );
+  return packageRemedy({ program, isInstalledHere }, `The image has no \`${program}\`.`, failure);
 }
 
 const passVariable = (name: string, cause: string, { shell }: Failure): Remedy => ({

@@ -1,12 +1,34 @@
 /**
  * The text of `dekuper-apt`, which installs system packages quietly. It is a shell script, because an image may lack Python.
+ * In place of a package, it accepts a file such as `libGL.so.1` or `bin/ffmpeg`, and asks apt-file which package has it.
  *
  * The torch image of a local market or a lab is trimmed: it has no apt sources, and its dpkg discards headers and static
  * libraries. Debian also ships the headers of Python and torch separately, and `torch.compile` needs them beside a compiler.
  */
 export const APT_SCRIPT = `#!/bin/sh
 fail() { echo "dekuper-apt: $1" >&2; exit 1; }
-has() { dpkg-query -W -f '\${Status}' "$1" 2>/dev/null | grep -q 'ok installed'; }
+is_file() { case $1 in bin/* | lib*.so | lib*.so.*) ;; *) false ;; esac; }
+has() {
+  if is_file "$1"; then dpkg-query -S "*/$1" >/dev/null 2>&1
+  else dpkg-query -W -f '\${Status}' "$1" 2>/dev/null | grep -q 'ok installed'; fi
+}
+get() { apt-get install -y --no-install-recommends -o Dpkg::Use-Pty=0 -o Dpkg::Options::=--force-unsafe-io "$@"; }
+owner() {
+  apt-file search "$1" | awk -F ': ' -v file="\${1#bin/}" -v folder="^(/usr)?/(s?bin|lib|lib/$(uname -m)-linux-gnu)/" \\
+    'sub(folder, "", $2) && $2 == file { print length($1), $1 }' | sort -n | sed 's/.* //; q'
+}
+get_all() {
+  for name; do
+    shift
+    if is_file "$name"; then
+      has apt-file || { get apt-file && apt-get update; } || return
+      file=$name name=$(owner "$name")
+      [ -n "$name" ] || { echo "E: No package of this image's distribution has $file."; return 100; }
+    fi
+    set -- "$@" "$name"
+  done
+  get "$@"
+}
 command -v apt-get >/dev/null || fail "this image has no apt."
 case " $* " in *" g++ "* | *" gcc "* | *" build-essential "*)
   if has python3; then set -- "$@" python3-dev; fi
@@ -20,7 +42,7 @@ if [ -z "$(apt-get indextargets --no-release-info)" ]; then
   mirror=\${DEBIAN_MIRROR:-$(cat "\${0%/*}/../mirror")}
   [ -n "$mirror" ] || fail "this image has no apt sources. Name a mirror with --env DEBIAN_MIRROR=URL."
   . /etc/os-release
-  echo "deb [target=Packages] $mirror $VERSION_CODENAME main" >/etc/apt/sources.list
+  echo "deb [target=Packages,Contents-deb] $mirror $VERSION_CODENAME main" >/etc/apt/sources.list
 fi
 rm -f /etc/dpkg/dpkg.cfg.d/99mmdebstrap
 mkdir -p /var/cache/apt/archives/partial /var/log/apt /usr/share/man/man1
@@ -28,7 +50,7 @@ echo "Installing$missing with apt..." >&2
 log=$(mktemp)
 (seconds=0; while sleep 1; do [ $((seconds += 1)) -lt 60 ] || { seconds=0; echo "Still installing: $(tail -n 1 "$log" | cut -c -60)" >&2; }; done) &
 export DEBIAN_FRONTEND=noninteractive
-{ apt-get update || cp "$log" "$log.update"; apt-get install -y --no-install-recommends -o Dpkg::Use-Pty=0 -o Dpkg::Options::=--force-unsafe-io "$@"; } </dev/null >"$log" 2>&1
+{ apt-get update || cp "$log" "$log.update"; get_all "$@"; } </dev/null >"$log" 2>&1
 code=$?
 kill $! && sleep 1
 apt-get clean

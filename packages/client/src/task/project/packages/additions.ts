@@ -38,6 +38,7 @@ interface TaskProject {
 }
 
 /** A name with an optional architecture, version or release. apt would remove a package whose name ends in a hyphen. */
+const APT_FILE = /^(bin\/\w[\w.+-]*|lib[\w.+-]+\.so(\.\w+)*)$/;
 const APT_PACKAGE = /^[a-z0-9][a-z0-9+.-]*[a-z0-9+](:\w+)?([=/][\w.:~+*-]*[\w*])?$/;
 
 const setupOf = ({ setup = [] }: TaskFile): string => [setup].flat().join("\n").trimEnd();
@@ -120,7 +121,7 @@ async function withPythonPackages(
 
 /** System packages come first, because builds may need them. Only the image knows its mirrors, so all hosts are opened. */
 function withSystemPackages(file: TaskFile, names: readonly string[]): TaskFile {
-  const invalid = names.find((name) => !APT_PACKAGE.test(name));
+  const invalid = names.find((name) => !APT_PACKAGE.test(name) && !APT_FILE.test(name));
   if (invalid !== undefined)
     throw new DekuperError(
       "USAGE",

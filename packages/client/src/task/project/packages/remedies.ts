@@ -29,7 +29,12 @@ const MAX_NEIGHBOURS = 200;
 const LACKS_COMPILER =
   /InvalidCxxCompiler|No working C\+\+ compiler|Failed to find C compiler|Python\.h: No such|command '[\w/-]*(gcc|g\+\+|cc|c\+\+)' failed: No such|No such file or directory: '[\w-]*(gcc|g\+\+|c\+\+)'/;
 
-/** The packages of common programs and libraries, which have the same names in Debian and Ubuntu. */
+const MISSING_LIBRARY = /(?<![\w/.-])((lib[\w.+-]+?\.so)(?:\.\w+)*): cannot open shared object/;
+/** These come with the driver, torch or Python, or need a service or rights that a pod lacks. */
+const NOT_FROM_APT =
+  /^lib(cu(?!rl|ps\.)|nv|nccl|npp|torch|c10|python)|^(nv|python|pip[\d.]*$)|^(conda|docker|sudo|systemctl|srun|sbatch|scontrol)$/;
+
+/** Common programs and libraries, whose packages have the same names in Debian and Ubuntu. The pod looks up all others. */
 const SYSTEM_PACKAGES: ReadonlyMap<string, string> = new Map([
   ...`bc bzip2 cmake curl espeak-ng ffmpeg file gawk gfortran git git-lfs jq make numactl parallel patch pigz pkg-config rsync sox
 swig time tmux tree unzip wget zip zstd`
@@ -60,7 +65,10 @@ const remedy = (flag: PackageRemedy["flag"], value: string | undefined): Package
 
 /** `error` is the end of a log, for failures that are no plain missing module or program. */
 export async function findPackageRemedy(
-  lack: { readonly module: string } | { readonly program: string } | { readonly error: string },
+  lack:
+    | { readonly module: string }
+    | { readonly program: string; readonly isInstalledHere?: boolean }
+    | { readonly error: string },
   project?: RemedyProject,
 ): Promise<PackageRemedy | undefined> {
   if ("error" in lack) return remedyForError(lack.error, project);
@@ -73,7 +81,9 @@ export async function findPackageRemedy(
       pathRemedy(owner?.path, project) ??
       remedy("apt", SYSTEM_PACKAGES.get(program)) ??
       (await extraWith([name ?? program], project)) ??
-      remedy("with", name)
+      remedy("with", name) ??
+      // A program that the user's own system lacks too is more likely a typo.
+      remedy("apt", lack.isInstalledHere && !NOT_FROM_APT.test(program) ? `bin/${program}` : undefined)
     );
   }
   const [module = ""] = lack.module.split(".");
@@ -96,8 +106,9 @@ export async function findPackageRemedy(
 
 async function remedyForError(error: string, project?: RemedyProject): Promise<PackageRemedy | undefined> {
   if (LACKS_COMPILER.test(error)) return remedy("apt", "g++");
-  const library = /\b(lib[\w+-]+\.so)[.\d]*: cannot open shared object/.exec(error)?.[1];
-  if (library !== undefined) return remedy("apt", SYSTEM_PACKAGES.get(library));
+  const [, library, unversioned] = MISSING_LIBRARY.exec(error) ?? [];
+  if (library !== undefined && !NOT_FROM_APT.test(library))
+    return remedy("apt", SYSTEM_PACKAGES.get(unversioned ?? "") ?? library);
   const message = error
     .split(/\b(?:ImportError|ModuleNotFoundError|\w*NotInstalled\w*):/)
     .slice(1)
