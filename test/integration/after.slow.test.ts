@@ -1,7 +1,8 @@
 /** Commands that build on each other's files. */
 
 import assert from "node:assert/strict";
-import { readdirSync, rmSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { loseProvider } from "../kit/faults.ts";
 import { jsonHere } from "../kit/in-process.ts";
@@ -9,6 +10,7 @@ import { TestMarket } from "../kit/market.ts";
 import { HOLD, type TaskFields } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 import type { User } from "../kit/user.ts";
+import { logOf } from "./sdk-user.ts";
 
 const network = await TestMarket.open({ mode: "light", providers: 3, unendorsed: [2] });
 after(() => network[Symbol.asyncDispose]());
@@ -188,6 +190,25 @@ describe("a run after another", { concurrency: 2 }, () => {
     assert.deepEqual(resultOf(user, "again"), ["steps"]);
   });
 
+  it("is an option of the SDK, and an argument of Python's plan, run and sweep", async () => {
+    const { user, session } = await network.consumer();
+    await step(user, "base", "echo inherited >data");
+    const file = user.task("reader", "cp data /output/copy; cat data");
+    const options = { after: "base", wait: true, to: user.path("sdk") };
+    assert.match(await logOf(await session.dekuper.run(user.path(file), options)), /^inherited$/m);
+    const plan = await user
+      .python(`import dekuper
+base = dekuper.find("base")
+try: dekuper.plan("${file}", after="nowhere")
+except dekuper.DekuperError as error: print(error)
+dekuper.run("${file}", after=base, to="single", wait=True).wait(0.2)
+dekuper.sweep("${file}", {"X": [1]}, after=base, to="swept")[0].wait(0.2)`)
+      .output();
+    assert.match(plan, /nowhere/);
+    for (const folder of ["single", "swept/reader-1"])
+      assert.equal(user.read(`${folder}/output/copy`), "inherited\n");
+  });
+
   it("names the key that a stranger gets, and loads a stranger's files beside secrets only with consent", async () => {
     const { user } = await network.consumer();
     await step(user, "own", "touch file");
@@ -206,6 +227,61 @@ describe("a run after another", { concurrency: 2 }, () => {
       /could have put code into the files of between/,
     );
   });
+});
+
+it("a waiting run is not ordered while the price is above the one that was shown", async () => {
+  const { user, session } = await network.consumer();
+  const config = join(network.provider(1).nodeDir, "node.yaml");
+  const usual = readFileSync(config, "utf8");
+  const file = user.task("thrifty", "true");
+  const rate = async () =>
+    (await jsonHere<{ ratePerHour: string }>(user, "plan", file, "--only", SECOND)).ratePerHour;
+  const shown = await rate();
+  await user.run("run", user.task("long", `echo begun; ${HOLD}`), "--detach", "--only", FIRST);
+  await user.run("run", file, "--after", "long", "--detach", "--only", SECOND);
+  const record = async () => (await session.dekuper.account.records()).find(({ name }) => name === "thrifty");
+  try {
+    writeFileSync(
+      config,
+      usual.replace(/(vCpuHour\W+)[\d.]+/, (_, field) => `${field}0.5`),
+    );
+    await until("the higher price", async () => (await rate()) !== shown, { timeoutMs: 90_000 });
+    await user.untilLogged("long", /begun/);
+    await user.release("long");
+    const tried = await until(
+      "a search for a provider",
+      async () => {
+        const now = await record();
+        return now?.run || /NO_NODE_FITS/.test(JSON.stringify(now?.retries)) ? now : undefined;
+      },
+      { timeoutMs: 90_000 },
+    );
+    assert.equal(tried.run, undefined);
+  } finally {
+    writeFileSync(config, usual);
+  }
+  assert.equal((await untilEnded(user, "thrifty")).end?.kind, "succeeded");
+  assert.equal(`${(await record())?.run?.leases[0]?.ratePerHour}`, shown);
+});
+
+it("a kept machine repeats the user's setup lines when what they have read changes", async () => {
+  const { user } = await network.consumer();
+  user.write({ "build.sh": "cat parts/* >built; echo >>builds", "parts/one.in": "1", "train.py": "" });
+  const fields = { inputs: ["."], keep: "5m", setup: "sh build.sh" };
+  const file = user.task("loop", "echo value $(cat built) build $(wc -l <builds)", fields);
+  const run = (...flags: string[]) => said(user, ["run", file, ...flags]);
+  assert.match(await run(), /value 1 build 1/);
+  user.write({ "train.py": "edited" });
+  assert.match(await run(), /setup is skipped.* changed train\.py\..*value 1 build 1/);
+  user.write({ "parts/one.in": "2" });
+  assert.match(await run(), /because parts\/one\.in has changed.*value 2 build 2/);
+  user.write({ "parts/two.in": "3" });
+  assert.match(await run(), /value 23 build 3/);
+  assert.match(await run(), /inputs are unchanged.*value 23 build 3/);
+  assert.match(await run("--rebuild"), /value 23 build 4/);
+  user.write({ "build.sh": "mkdir built" });
+  assert.match(await said(user, ["run", file], 1), /its own earlier files.*next: \S*dekuper\S* stop/);
+  await user.run("stop", "loop");
 });
 
 it("a run moves with the user's copy of its inherited files once their provider is lost", async () => {

@@ -42,10 +42,13 @@ func (r Root) DaemonSocket() string { return r.join("dekuper/private/daemon.sock
 // Parts is the folder of the sealed parts. The task cannot see it.
 func (r Root) Parts() string { return r.join("dekuper/private/parts") }
 
+// SetupRound is the variable with the suffix of SetupDone.
+const SetupRound = "DEKUPER_SETUP_ROUND"
+
 // SetupDone is a file of the task's container. It is empty until the task's setup has succeeded. A later run in the
 // same pod gets a new file if its setup must run again.
 func (r Root) SetupDone() string {
-	return r.join("tmp/.dekuper-setup" + os.Getenv("DEKUPER_SETUP_ROUND"))
+	return r.join("tmp/.dekuper-setup" + os.Getenv(SetupRound))
 }
 
 // TorchReport is where a process of the task's container says that its torch sees no GPU.

@@ -19,6 +19,9 @@ type Inputs struct {
 	unpacked matches
 }
 
+// Paths returns the entries of the current inputs. The value is false for a folder.
+func (i *Inputs) Paths() map[string]bool { return i.paths }
+
 // Open unpacks a run's inputs into the input folder, or returns the chunks that are still missing. root is
 // the hash that identifies the inputs, or "" if there are none.
 //

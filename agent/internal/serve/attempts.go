@@ -60,6 +60,7 @@ func (s *server) start(w http.ResponseWriter, r *http.Request) error {
 			}
 		}
 	}
+	order.Uploaded = s.inputs.Paths
 	return s.Start(r.Context(), order)
 }
 

@@ -145,6 +145,7 @@ func (s *server) answerProgram(request string) error {
 		s.saves.Lock()
 		defer s.saves.Unlock()
 		if s.saves.isInSetup {
+			s.EndSetup()
 			if err := s.onCommandStart(s.saves.attempt); err != nil {
 				return err
 			}

@@ -49,6 +49,10 @@ type Order struct {
 	TakesCommits bool
 	// Exclude has the patterns for the paths that snapshots leave out.
 	Exclude []string
+	// OwnVariables names the user's variables. It is nil unless several runs may share this pod's setup.
+	OwnVariables []string
+	// Uploaded lists the run's inputs. Call it only while holding Turn.
+	Uploaded func() map[string]bool `json:"-"`
 	// Notice is a line for the log, before the command's own.
 	Notice string
 	Hosts  string `json:"-"` // More lines for /etc/hosts.
@@ -59,6 +63,7 @@ type Attempts struct {
 	root      paths.Root
 	container *container.Container
 	log       *Log
+	setup     keptSetup
 	mask      *Mask // Between the commands' output and the log.
 	News      News
 	Traffic   proxy.Traffic
@@ -184,6 +189,7 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 	if err := a.OnStart(order); err != nil {
 		return err
 	}
+	a.setup.begin(order, a.root.Input(), a.log)
 	command, err := a.container.Start(order.Order)
 	if err != nil {
 		return err
@@ -207,6 +213,7 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		told := a.told
 		a.lock.Unlock()
 		endedAt := time.Now()
+		a.setup.end(false)
 		var leftovers incidents.List
 		// A command that a signal has killed had no chance to dismiss its helpers, and the signal is the news.
 		if told == "" && (exitCode <= exitSignals || exitCode > exitLastSignal) {

@@ -73,6 +73,7 @@ const AGENT_FEATURES: readonly Feature[] = [
   "private-files",
   "pod-checks",
   "slurm",
+  "setup-inputs",
   "exclude",
   "inherit",
 ];

@@ -68,6 +68,7 @@ export async function startAttempt(
     ...(order.authority !== undefined && { DEKUPER_PRIVATE_CA: order.authority }),
     ...(setup !== undefined && setup > 1 && { DEKUPER_SETUP_ROUND: `-${setup}` }),
   };
+  const mayShareSetup = spec.setup !== undefined && (spec.keep ?? round) !== undefined;
   const ranks = ranksOfSite(spec, site);
   await inParallel(rest, MAX_CONCURRENT_PODS, (worker) => {
     const place = workers.indexOf(worker);
@@ -105,6 +106,7 @@ export async function startAttempt(
         graceBytes: diskFullGraceMiB(spec.resources) * 2 ** 20,
         cacheBytes: cacheBytesOf(spec.resources),
         secrets: order.masked,
+        ownVariables: mayShareSetup ? Object.keys(spec.env) : undefined,
         takesCommits: true,
         exclude: spec.output.exclude,
         notice: link === rest[0]?.link ? order.notice : undefined,

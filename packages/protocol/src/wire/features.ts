@@ -63,6 +63,8 @@ export const featureWords = {
   "private-files": "restoring the home and temporary folders",
   /** The agent waits for its pod's network policy, and reports its GPUs for comparison with the order. */
   "pod-checks": "checking a pod's network policy and GPUs before it starts",
+  /** The agent observes what a kept machine's setup reads, and repeats it after a change. */
+  "setup-inputs": "observing the inputs of a setup",
   /** Commands can start a batch script with `dekuper-sbatch`. */
   slurm: "Slurm scripts",
   /** Adds the spec field `output.exclude`. */

@@ -8,13 +8,28 @@ import { isPackageFile } from "../../task/project/packages/unused-files.ts";
 const COMPILED_SOURCE = /\.(c|cc|cpp|cu|cuh|h|hpp|pxd|pyx|rs)$/;
 const TOP_LEVEL_PACKAGE = /^(src\/)?[^/]+\/__init__\.py$/;
 
-/** Checks whether `setup` must run again on a kept machine, because a file that it mentions, reads or installs has changed. */
+/** The installers leave a current environment in place, whereas the user's own lines may be slow or fail a second time. */
+const hasOwnLines = (setup: string): boolean =>
+  !setup.split("\n").every((line) => /^(#|$|(\. )?dekuper-[^;&|]*$)/.test(line));
+
+/** Tells whether a kept machine might skip a setup whose inputs have changed, without saying so in the log. */
+export function isSetupUnobserved(kept: Pick<Run, "spec" | "leases">, { setup }: Run["spec"]): boolean {
+  return (
+    setup === kept.spec.setup &&
+    hasOwnLines(withoutInstaller(setup) ?? "") &&
+    !kept.leases[0]?.features?.includes("setup-inputs")
+  );
+}
+
+/**
+ * Checks whether `setup` must run again on a kept machine, because a file that it mentions or installs has changed.
+ * If not, the pod's agent decides by what it has observed: see agent/internal/setupinputs. Names remain the only evidence at
+ * older providers, for very large uploads, and for files that a setup looks up without opening them.
+ */
 export function mustRepeatSetup(before: Pick<Run, "inputs">, next: Pick<Run, "inputs" | "spec">): boolean {
   const setup = withoutInstaller(next.spec.setup);
   if (setup === undefined) return false;
-  // The installer knows what its builds have read, and leaves a current environment in place. Other lines may not be repeatable.
-  const hasOnlyInstallers = setup.split("\n").every((line) => /^(#|$|(\. )?dekuper-[^;&|]*$)/.test(line));
-  if (hasOnlyInstallers && / --(project|local|source) /.test(setup)) return true;
+  if (!hasOwnLines(setup)) return true;
   const copied = copiedFolders(setup);
   const buildsProject = /\s(--project|-e|--editable)\s/.test(setup);
   const matters = (path: string): boolean =>

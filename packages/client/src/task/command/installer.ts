@@ -108,12 +108,15 @@ export const withInstallerOptions = (setup: string, options: readonly string[]):
 export const withoutInstaller = (setup: string | undefined): string | undefined =>
   setup?.split(PRELUDE_END).at(-1);
 
-/** Makes a task ignore the cached environment. Its own restarts use the one that it builds. Throws `USAGE` if it has none. */
+/**
+ * Makes a task ignore the cached environment, and repeat its setup on a kept machine. Its own restarts use the environment
+ * that it builds. Throws `USAGE` if it has no setup.
+ */
 export function withRebuild(file: TaskFile): TaskFile {
   const setup = [file.setup ?? []].flat().join("\n");
-  if (!CALL.test(setup))
-    throw new DekuperError("USAGE", "This task has no cached environment to rebuild.", {
-      hint: `Only what \`${INSTALLER}\` installs is cached. Other lines of \`setup\` run on every new machine.`,
-    });
-  return { ...file, setup: setup.replace(CALL, `$1 --rebuild ${crypto.randomUUID().slice(0, 8)}`) };
+  if (setup === "")
+    throw new DekuperError("USAGE", "This task has no setup, and so no cached environment to rebuild.");
+  const flag = `--rebuild ${crypto.randomUUID().slice(0, 8)}`;
+  // A kept machine repeats a setup whose text has changed.
+  return { ...file, setup: CALL.test(setup) ? setup.replace(CALL, `$1 ${flag}`) : `${setup}\n# ${flag}` };
 }

@@ -100,5 +100,5 @@ it("travels only with a setup that calls it, and is not shown", () => {
     "pip install x # not dekuper-install",
   );
   assert.equal(withoutInstaller(withInstaller(SETUP, "torch")), SETUP);
-  assert.throws(() => withRebuild({ setup: "make" } as never), /no cached environment/);
+  assert.throws(() => withRebuild({} as never), /no cached environment/);
 });

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { describe, it } from "node:test";
 import { unless } from "../../../../../../test/lib/needs.ts";
 import { scratchFolder } from "../../../../../protocol/test/scratch.ts";
-import { mustRepeatSetup } from "../../../../src/lease/order/repeat-setup.ts";
+import { isSetupUnobserved, mustRepeatSetup } from "../../../../src/lease/order/repeat-setup.ts";
 import { indexHostsOf } from "../../../../src/node/package-index.ts";
 import { projectFiles } from "../../../../src/node/project-files.ts";
 import { inferTask } from "../../../../src/task/project/infer-task.ts";
@@ -321,14 +321,14 @@ it("warns if GPUs are rented for a JAX without CUDA", async () => {
   assert.equal((await required("jax", { gpus: 0 })).said, "");
 });
 
-it("repeats a kept machine's setup only after an edit of something that it may have copied or built", () => {
+it("repeats a kept machine's installers always, and other lines after an edit of what they name", () => {
   const repeats = (setup: string, path: string) => {
     const run = (digest: string) =>
       ({ spec: { setup }, inputs: { files: { digests: [[path, digest]] } } }) as never;
     return mustRepeatSetup(run("1"), run("2"));
   };
   assert.equal(repeats("# Installs it\ndekuper-install --project .\n. dekuper-activate\n", "ops.yaml"), true);
-  assert.equal(repeats("dekuper-install -r requirements.txt", "train.py"), false);
+  assert.equal(repeats("dekuper-install -r requirements.txt", "train.py"), true);
   const setup = "mkdir once\ndekuper-install --project . --local ops";
   assert.deepEqual(
     ["ops/a.py", "csrc/a.cu", "train.py"].map((path) => repeats(setup, path)),
@@ -337,6 +337,15 @@ it("repeats a kept machine's setup only after an edit of something that it may h
   assert.deepEqual(
     ["pip install .", "pip install ./lib[x]", "pip install -e ."].map((line) => repeats(line, "lib/a.py")),
     [true, true, false],
+  );
+});
+
+it("knows when an older provider may skip the user's setup lines in silence", () => {
+  const isSilent = (setup: string, features: string[]) =>
+    isSetupUnobserved({ spec: { setup }, leases: [{ features }] } as never, { setup } as never);
+  assert.deepEqual(
+    [isSilent("make", []), isSilent("make", ["setup-inputs"]), isSilent("dekuper-install", [])],
+    [true, false, false],
   );
 });
 
