@@ -235,7 +235,7 @@ it("a waiting run is not ordered while the price is above the one that was shown
   const usual = readFileSync(config, "utf8");
   const file = user.task("thrifty", "true");
   const rate = async () =>
-    (await jsonHere<{ ratePerHour: string }>(user, "plan", file, "--only", SECOND)).ratePerHour;
+    (await jsonHere<{ ratePerHour: string }>(user, "plan", user.path(file), "--only", SECOND)).ratePerHour;
   const shown = await rate();
   await user.run("run", user.task("long", `echo begun; ${HOLD}`), "--detach", "--only", FIRST);
   await user.run("run", file, "--after", "long", "--detach", "--only", SECOND);

@@ -140,7 +140,9 @@ def without_earlier_output(record: dict, listing: dict[str, os.stat_result], sin
     return {
         path: info
         for path, info in listing.items()
-        if path in folders or kind(path) in source_kinds or not since < info.st_mtime == info.st_ctime < setup_started_at
+        if path in folders
+        or kind(path) in source_kinds
+        or not since < info.st_mtime == info.st_ctime < setup_started_at
     }
 
 
