@@ -1,4 +1,3 @@
-import { costOf } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { SelectField, TextField } from "../../ui/field.tsx";
 import { fieldOf, listFieldOf, withFields } from "../draft/edit.ts";
@@ -6,7 +5,7 @@ import { usePaymentToken } from "../market/market-queries.ts";
 import { ProviderOptions } from "../market/provider-options.tsx";
 import { useNetwork } from "../network/network-provider.tsx";
 import { useUserTrust } from "../trust/use-trust.ts";
-import { formatRoundedUp } from "./amounts.ts";
+import { suggestBudget } from "./amounts.ts";
 import styles from "./submit.module.css";
 import type { DraftEditorProps } from "./use-draft.ts";
 import type { Plan } from "./use-plan.ts";
@@ -48,9 +47,7 @@ function ManagedFields({ draft, onChange, problems, plan: { task, ratePerHour } 
   const named = draft.isPreselected ? [] : listFieldOf(draft, "only");
   const hasTrusted = [...added, ...listed, ...named].length > 0;
   const turnOn = (): void => {
-    // A managed run needs a budget. Twice the price leaves room to repeat work at a replacement.
-    const suggested =
-      token && task && ratePerHour && formatRoundedUp(2n * costOf(ratePerHour, task.order.duration), token);
+    const suggested = token && task && ratePerHour && suggestBudget(task.spec, ratePerHour, token);
     const isMissing = suggested && fieldOf(draft, "budget") === undefined;
     onChange({ ...(isMissing ? withFields(draft, { budget: suggested }) : draft), managed: {} });
   };

@@ -14,8 +14,9 @@ import { withPreselected } from "../draft/preselection.ts";
 import { useTrackRecords } from "../explorer/explorer-queries.ts";
 import { ExplorerLink } from "../explorer/links.tsx";
 import { formatMbOrGb } from "../gpus/models.ts";
-import { usePaymentToken } from "../market/market-queries.ts";
+import { useNodes, usePaymentToken } from "../market/market-queries.ts";
 import { TrustLine } from "../trust/verdict.tsx";
+import { listRatesOf } from "./amounts.ts";
 import { DeclinedProviders } from "./plan-notices.tsx";
 import styles from "./submit.module.css";
 import type { DraftEditorProps } from "./use-draft.ts";
@@ -32,6 +33,7 @@ export function Offers({ task, found, draft, onChange }: Props) {
   const { offers, hires, declined } = found;
   const listed = offers.slice(0, hires + MAX_ALTERNATIVE_OFFERS);
   const nodes = listed.map(({ node }) => node).toSorted();
+  const market = useNodes().data ?? [];
   const records = useTrackRecords(nodes);
   if (token === undefined) return null;
   const history = records.data?.coverage.extent === "none" ? undefined : records.data;
@@ -98,13 +100,20 @@ export function Offers({ task, found, draft, onChange }: Props) {
   };
   const priceOf = (offer: FoundOffer) => {
     const gpus = offer.workers * task.spec.resources.gpus;
-    const isResized =
-      gpus > 0 && Object.values(task.sizing?.open ?? {}).filter((size) => size !== undefined).length < 3;
+    const { offer: advertised } = market.find(({ address }) => address === offer.node) ?? {};
+    const listRates = new Set(listRatesOf(advertised, task.spec).map((rate) => rate * BigInt(offer.workers)));
+    const [listRate] = listRates.has(offer.ratePerHour)
+      ? []
+      : [...listRates].sort((one, other) => Number(one - other));
     return (
       <>
         <strong>{formatCost(offer.ratePerHour, token)}</strong>
         {gpus > 1 && <small>for {gpus} GPUs</small>}
-        {(isResized || offer.fit?.cramped) && <small>at this size</small>}
+        {listRate !== undefined && (
+          <small>
+            at this size, listed {listRates.size > 1 ? "from" : "at"} {formatCost(listRate, token)}
+          </small>
+        )}
         {canChoose && (
           <div>
             <Button size="small" aria-label={`Only this: ${offer.provider}`} onClick={() => choose(offer)}>
@@ -137,9 +146,6 @@ export function Offers({ task, found, draft, onChange }: Props) {
           {history && `Track records cover ${describePeriod(history.coverage)}. `}A node can rent itself to
           improve its record.
         </p>
-        {task.budget === undefined && (
-          <p>If a provider is lost, its replacement is a new order. Set a budget to cap the total.</p>
-        )}
         <p>
           You pay by the second, at least 1 minute, plus gas. Each worker returns up to{" "}
           {formatMbOrGb(output.maxBytes / 2 ** 20)}.

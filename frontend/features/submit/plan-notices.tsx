@@ -1,5 +1,5 @@
-import { listPriceOf, warningsOf } from "@dekuper/client/internal";
-import { formatCost, isGpuWanted } from "@dekuper/protocol";
+import { warningsOf } from "@dekuper/client/internal";
+import { formatCost } from "@dekuper/protocol";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
 import { describeError, withoutFlags, wordForApp } from "../../ui/describe-error.ts";
@@ -10,7 +10,7 @@ import { type Draft, TASK_FILE } from "../draft/draft.ts";
 import { isFormEditable, lacksScript, withFields, withGpu } from "../draft/edit.ts";
 import { ExplorerLink } from "../explorer/links.tsx";
 import { useNodes, usePaymentToken } from "../market/market-queries.ts";
-import { formatRoundedUp } from "./amounts.ts";
+import { formatRoundedUp, listRatesOf } from "./amounts.ts";
 import {
   allowHosts,
   goTo,
@@ -69,6 +69,11 @@ export function PlanNotices(props: Props) {
         </Notice>
       ))}
       <Strangers plan={plan} />
+      {plan.ratePerHour !== undefined && plan.task?.budget === undefined && (
+        <p className="muted">
+          If a provider is lost, its replacement is a new order. A budget caps the total.
+        </p>
+      )}
     </>
   );
 }
@@ -153,16 +158,10 @@ function NoOffer(props: Props) {
     });
   const [listed] = nodes
     .filter(({ address }) => found.declined.some(({ node, isForNow }) => node === address && isForNow))
-    .flatMap(({ offer }) =>
-      (offer?.machines ?? []).flatMap((machine) =>
-        offer && machine.gpus >= gpus && isGpuWanted(gpuModel, machine)
-          ? listPriceOf(machine, offer).ratePerHour
-          : [],
-      ),
-    )
+    .flatMap(({ offer }) => listRatesOf(offer, task.spec))
     .sort((one, other) => Number(one - other));
-  if (ratePerHour === undefined && listed !== undefined && gpus > 0) {
-    const rate = listed * BigInt(gpus * task.spec.workers);
+  if (ratePerHour === undefined && listed !== undefined) {
+    const rate = listed * BigInt(task.spec.workers);
     remedies.push({
       label: `Queue at up to ${formatCost(rate, token)} an hour`,
       change: (draft) => withFields(draft, { rate: formatRoundedUp(rate, token) }),

@@ -6,7 +6,7 @@ import { isFormEditable, lacksScript, withFields } from "../draft/edit.ts";
 import { describeUncheckedData } from "../draft/recipe.ts";
 import { formatMbOrGb } from "../gpus/models.ts";
 import { usePaymentToken } from "../market/market-queries.ts";
-import { formatRoundedUp } from "./amounts.ts";
+import { suggestBudget } from "./amounts.ts";
 import { warningsOfPlan } from "./plan-notices.tsx";
 import styles from "./submit.module.css";
 import type { DraftEditorProps } from "./use-draft.ts";
@@ -27,7 +27,7 @@ export function OrderSummary({ onShowNotices, ...props }: Props & { onShowNotice
   const { plan, draft } = props;
   const { task, found, error, logins } = plan;
   const toNotices = (label: string) => (
-    <Button size="small" variant="ghost" onClick={onShowNotices}>
+    <Button size="small" variant="ghost" className={styles.toNotices} onClick={onShowNotices}>
       <span className={styles.warnings}>{label}</span>
     </Button>
   );
@@ -108,7 +108,7 @@ function Price({ plan, draft, onChange, token }: Props & { token: Token }) {
       <p className={styles.cost}>{isBusy ? ALL_BUSY : `No ${isDistrusted ? "trusted " : ""}provider fits`}</p>
     );
   const minutes = Math.floor(overBudget.seconds / MINUTE_SECONDS);
-  const budget = formatRoundedUp(costOf(overBudget.ratePerHour, leaseSeconds(task.spec)), token);
+  const budget = suggestBudget(task.spec, overBudget.ratePerHour, token);
   const raise = isFormEditable(draft) && (
     <Button size="small" onClick={() => onChange(withFields(draft, { budget }))}>
       Raise the budget to {budget}

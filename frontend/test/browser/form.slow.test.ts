@@ -72,8 +72,14 @@ it("the form, from a first visit to a first run", async (t) => {
   await t.test("offers more money or a shorter run for a small budget", async () => {
     await field(page, "Budget").fill("0.1");
     await page.getByText(/^Even one minute needs a budget of 0\.4\d dUSD/).waitFor();
-    await button(page, "Raise the budget to 1.47").click();
+    await button(page, "Raise the budget to 2.94").click();
     await page.getByText("At most 1.47 dUSD").waitFor();
+    // A tight budget buys fewer vCPUs.
+    await field(page, "Budget").fill("1.47");
+    await page
+      .getByRole("row", { name: /North.*2 vCPUs.*2\.10 dUSD at this size, listed at 2\.20/ })
+      .waitFor();
+    await looksRight(page, "resized");
     await field(page, "Budget").fill("0.5");
     await button(page, "Stop after 3m").click();
     await page.getByText(/^At most 0\.4\d dUSD/).waitFor();

@@ -42,7 +42,7 @@ export function allowlistForPackages(
 export function loginWarnings(addresses: readonly PackageUrl[]): TaskWarning[] {
   const messages = addresses.flatMap<Message>(({ url, file }) => {
     const host = hostOf(url);
-    const variables = [...url.matchAll(/\$\{(\w+)\}/g)].map(([, name]) => name);
+    const variables = [...url.matchAll(/\$\{(\w+)\}/g)].map(([, name = ""]) => name);
     if (variables.length > 0)
       return [
         msg`${file} takes ${variables.join(" and ")} from the environment. Give the task ${missingSecrets(variables, `that variable: --env ${variables.join(" --env ")}`)}`,
