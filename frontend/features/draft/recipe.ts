@@ -85,6 +85,7 @@ export function withRecipeTask(
   { yaml, texts, files }: Pick<Draft, "yaml" | "texts" | "files">,
   now = Date.now(),
 ): Draft {
+  if (!isFormEditable(draft)) return draft; // a half-typed task.yaml cannot be merged
   // Stored copies are told apart by size and modification time.
   const checked = files.map(({ path, blob }) => ({
     path,
@@ -104,7 +105,6 @@ export function withRecipeTask(
 function withOwnSettings(generated: Draft, edited: Draft): Draft {
   const base = { ...edited, yaml: edited.recipe?.generated ?? "" };
   if (generated.yaml === base.yaml) return edited;
-  if (!isFormEditable(edited)) return generated;
   const [before, own, next] = [settingsOf(base), settingsOf(edited), settingsOf(generated)];
   const kept = Object.keys({ ...before, ...own }).filter(
     (path) =>

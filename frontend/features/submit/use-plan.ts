@@ -19,6 +19,7 @@ import { keepPreviousData, skipToken, useQuery } from "@tanstack/react-query";
 import { useMemo, useState } from "react";
 import { useSettled } from "../../ui/use-settled.ts";
 import { type Draft, sweepsOf, taskFileOf } from "../draft/draft.ts";
+import { isFormEditable } from "../draft/edit.ts";
 import { describeUncheckedData } from "../draft/recipe.ts";
 import { useMarket } from "../market/market-provider.tsx";
 import { useCommitments } from "../market/market-queries.ts";
@@ -160,7 +161,8 @@ export function usePlan(typed: Draft): Plan {
     trust,
     setTrust,
     isCurrent: isSame && loaded.data?.trust === trust && !asked.isPlaceholderData,
-    error: isUnchecked ? null : (mistake ?? loaded.error ?? (found ? null : asked.error)),
+    error:
+      isUnchecked && isFormEditable(draft) ? null : (mistake ?? loaded.error ?? (found ? null : asked.error)),
     retry: () => void (task ? asked : loaded).refetch(),
   };
 }

@@ -95,6 +95,8 @@ describe("a recipe's draft", () => {
   it("retains the user's settings when its task is generated again", async () => {
     const first = withRecipeTask(withGpu(await withData(), { count: 2, model: "H100" }), generated(1));
     const edited = withSecretNames(withFields(first, { budget: "5" }), ["HF_TOKEN"]);
+    const halfTyped = { ...edited, yaml: `${edited.yaml}region: [` };
+    assert.equal(withRecipeTask(halfTyped, generated(3)), halfTyped);
     assert.partialDeepStrictEqual(taskFileOf(withRecipeTask(edited, generated(3))), {
       budget: "5",
       env: { EPOCHS: "3", HF_TOKEN: null },
