@@ -15,6 +15,7 @@ import { type CallIdentity, type ContractCall, contractOf, deduplicationKeyOf, e
 import { bumpedFees, type Fees, feesFor, suggestedTip } from "./fees.ts";
 import type { ChainReader } from "./reader.ts";
 import { revertedError, revertOf } from "./revert.ts";
+import { Turns } from "./turns.ts";
 
 export interface TransactionSettings {
   /** The highest fee that the node pays, in wei per gas. */
@@ -72,7 +73,7 @@ export class TransactionQueue {
   private readonly strangers = new Map<number, number>();
   /** Time at which this process last sent each transaction, in Unix milliseconds. */
   private readonly sentHere = new Map<number, number>();
-  private tail: Promise<unknown> = Promise.resolve();
+  private readonly turns = new Turns();
   private polledBlock = Number.POSITIVE_INFINITY;
   private frozen: DekuperError | undefined;
 
@@ -100,12 +101,12 @@ export class TransactionQueue {
    * `INSUFFICIENT_GAS` or `RPC_UNAVAILABLE`.
    */
   async send(call: ContractCall): Promise<void> {
-    await this.exclusively(() => this.enqueue(call));
+    await this.turns.take(() => this.enqueue(call), call);
   }
 
   /** Like `send`, but waits until the call is mined. `signal` cancels the wait, not the transaction. */
   async submit(call: ContractCall, signal: AbortSignal): Promise<MinedTransaction> {
-    const id = await this.exclusively(() => this.enqueue(call));
+    const id = await this.turns.take(() => this.enqueue(call), call);
     const { journal } = this.options;
     if (journal.get(id)?.state === "pending")
       await once(this.finished, String(id), { signal }).catch(() => {
@@ -141,20 +142,20 @@ export class TransactionQueue {
     const lost = this.options.isRewindable ? journal.reopenFinal(nonce) : 0;
     if (lost > 0) this.options.onEvent?.("chain-rewound", { transactions: lost });
     this.polledBlock = head.number;
-    for (const transaction of journal.pending())
-      await this.exclusively(() => this.advance(transaction, nonce));
-  }
-
-  private exclusively<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.tail.then(work);
-    this.tail = result.catch(() => undefined); // Only this caller gets the error, not the next one in the queue.
-    return result;
+    // All turns are taken at once, or each would wait for a claim. After a failure, the rest is left to the next poll.
+    const failed = new AbortController();
+    const advance = async (transaction: JournalledTransaction): Promise<void> => {
+      if (!failed.signal.aborted)
+        await this.advance(transaction, nonce).catch((error) => failed.abort(error));
+    };
+    await Promise.all(journal.pending().map((transaction) => this.turns.take(() => advance(transaction))));
+    failed.signal.throwIfAborted();
   }
 
   private async enqueue(call: ContractCall): Promise<number> {
     const { journal, clock, reader, budget } = this.options;
     const purpose = deduplicationKeyOf(call);
-    const joined = journal.pending().find((transaction) => transaction.purpose === purpose);
+    const joined = journal.pendingFor(purpose);
     if (joined !== undefined) return joined.id;
     if (this.frozen !== undefined) throw this.frozen;
     if (reader.answers.length === 0)

@@ -105,15 +105,13 @@ export class Accounts {
 
 /** Creates the policy for what consumers may read and upload. A customer is a consumer with a lease here or an escrow balance. */
 export function createAccessPolicy(
-  journal: Pick<LeaseJournal, "find" | "ofConsumer">,
+  journal: Pick<LeaseJournal, "find" | "hasOrdered">,
   accounts: Accounts,
   room: Pick<DiskAllocator, "grant">,
 ): AccessPolicy {
   return {
     consumerOf: (lease) => journal.find(lease)?.consumer,
-    isCustomer: async (consumer) =>
-      journal.ofConsumer(consumer).some(({ hiredAt }) => hiredAt !== undefined) ||
-      (await accounts.freeOf(consumer)) > 0n,
+    isCustomer: async (consumer) => journal.hasOrdered(consumer) || (await accounts.freeOf(consumer)) > 0n,
     grant: (...upload) => room.grant(...upload),
   };
 }

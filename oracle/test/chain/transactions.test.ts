@@ -65,6 +65,25 @@ describe("a call in the queue", () => {
     await Promise.all(all);
   });
 
+  it("overtakes the queued claims of other leases if it ends the billing", async (t) => {
+    const { queue, journal } = await startQueue(t);
+    const complete = { ...claim(4), name: "complete" } as ReturnType<typeof claim>;
+    await Promise.all([...[1, 2, 3, 4].map(claim), complete].map((call) => queue.send(call)));
+    assert.deepEqual(
+      journal.pending().map(({ purpose }) => purpose.replace(/:0x.*(.):0/, " $1")),
+      ["claim 1", "claim 4", "complete 4", "claim 2", "claim 3"],
+    );
+  });
+
+  it("does not hold up the check for receipts if it is a claim", async (t) => {
+    const { queue, rpc } = await startQueue(t);
+    await queue.send(claim(1));
+    const claims = Promise.all([2, 3, 4, 5, 6, 7, 8, 9].map((task) => queue.send(claim(task))));
+    await queue.poll();
+    assert.ok(sends(rpc) < 9);
+    await claims;
+  });
+
   it("stays in the queue when its caller stops waiting", async (t) => {
     const { queue, sent, mine, journal } = await startQueue(t);
     const stop = new AbortController();

@@ -324,10 +324,10 @@ export class LeaseJournal {
       .map((row) => this.records.read(row));
   }
 
-  ofConsumer(consumer: Address): readonly LeaseRecord[] {
-    return this.db
-      .all("SELECT * FROM leases WHERE consumer = ? ORDER BY created_at, rowid", getAddress(consumer))
-      .map((row) => this.records.read(row));
+  /** Tells whether a consumer has ordered any of the leases on record. */
+  hasOrdered(consumer: Address): boolean {
+    const sql = "SELECT 1 FROM leases WHERE consumer = ? AND facts ->> 'hiredAt' IS NOT NULL LIMIT 1";
+    return this.db.get(sql, getAddress(consumer)) !== undefined;
   }
 
   /** Counts the stored results that no consumer has downloaded. `until` is the Unix time at which the last one expires. */

@@ -104,6 +104,11 @@ export class TransactionJournal {
     return this.select("state = 'pending' AND is_settled = 0"); // `is_settled` lets SQLite use the partial index
   }
 
+  pendingFor(purpose: string): JournalledTransaction | undefined {
+    // The plus sign keeps SQLite from reading all of a lease's claims through the index on `purpose`.
+    return this.select("state = 'pending' AND is_settled = 0 AND +purpose = ?", purpose)[0];
+  }
+
   /** Marks a transaction as final: no reorg can remove it. */
   settle(id: number): void {
     this.db.run("UPDATE transactions SET is_settled = 1 WHERE id = ?", id);
@@ -118,12 +123,9 @@ export class TransactionJournal {
     return this.select("id = ?", id)[0];
   }
 
-  /** Returns the newest transaction with the given `purpose`. */
+  /** Returns the newest transaction with the given `purpose`. The index is ordered by id, so nothing is sorted. */
   newest(purpose: string): JournalledTransaction | undefined {
-    const row = this.db.get(
-      "SELECT * FROM transactions WHERE purpose = ? ORDER BY nonce DESC, id DESC LIMIT 1",
-      purpose,
-    );
+    const row = this.db.get("SELECT * FROM transactions WHERE purpose = ? ORDER BY id DESC LIMIT 1", purpose);
     return row && this.record(row);
   }
 

@@ -105,3 +105,21 @@ describe("the transaction journal", () => {
     assert.equal(journal.spent(), 370n);
   });
 });
+
+describe("the queries of a reconcile pass", () => {
+  it("neither scan nor sort the transactions that are final", (t) => {
+    const { db } = openDatabase(t);
+    const journal = new TransactionJournal(db, Date.now);
+    const spies = [t.mock.method(db, "get"), t.mock.method(db, "all")];
+    journal.newest("claim:1");
+    journal.pendingFor("claim:1");
+    journal.pending();
+    journal.unsettled();
+    const [newest, ...others] = spies
+      .flatMap(({ mock }) => mock.calls.map((one) => one.arguments))
+      .map(([sql, ...values]) => db.all(`EXPLAIN QUERY PLAN ${sql}`, ...values).map(({ detail }) => detail));
+    assert.deepEqual(newest, ["SEARCH transactions USING INDEX transactions_by_purpose (purpose=?)"]);
+    assert.equal(others.length, 3);
+    for (const [step] of others) assert.match(`${step}`, /^SEARCH .* transactions_unsettled/);
+  });
+});
