@@ -1,4 +1,5 @@
 import { EventEmitter, once } from "node:events";
+import { setImmediate } from "node:timers/promises";
 import type { LeaseRef } from "@dekuper/protocol";
 import { Database } from "../journal/database.ts";
 import { decrypt, encrypt } from "../journal/sealed.ts";
@@ -30,6 +31,8 @@ const DEFAULT_RETENTION_LIMITS: LogRetentionLimits = { first: 8 * MIB, last: 56 
 const LOG_RETENTION_SECONDS = 60 * 86_400;
 /** Number of records that one query reads. */
 const RECORDS_PER_READ = 16;
+/** Each append is a record, and reading costs per record. So the records within each stretch of this size are merged. */
+const MERGED_BYTES = 8 * 1024;
 
 /**
  * `bytes` is the total ever appended, and `at` is a record's offset in its log. For `pod` and `base`, see `LogSource`.
@@ -186,6 +189,7 @@ export class LogStore {
         yield bytes;
         next = at + bytes.length;
       }
+      await setImmediate(); // SQLite is synchronous, so a long log would otherwise stall the daemon.
     }
   }
 
@@ -218,6 +222,7 @@ export class LogStore {
         yield bytes;
         next += bytes.length;
       }
+      if (pieces.length === RECORDS_PER_READ) await setImmediate();
       if (pieces.length > 0) continue;
       if (!follow || this.find(name)?.ended_at != null) return;
       await once(this.news, name, { signal }).catch(() => undefined); // An abort throws at the top of the loop.
@@ -240,12 +245,31 @@ export class LogStore {
       nowInSeconds(),
     );
     const id = this.find(name)?.id ?? 0;
-    for (let from = 0; from < bytes.length; from += record) {
-      const [at, piece] = [offset + from, bytes.subarray(from, from + record)];
-      const sealed = encrypt(this.secret, piece, `${name} ${at}`);
-      this.db.run("INSERT INTO records VALUES (?, ?, ?, ?)", id, at, piece.length, sealed);
-    }
+    const stretch = Math.min(record, MERGED_BYTES);
+    const start = offset - (offset % stretch);
+    if (end >= start + stretch) this.merge(id, name, start);
+    for (let from = 0; from < bytes.length; from += record)
+      this.insert(id, name, { at: offset + from, bytes: bytes.subarray(from, from + record) });
     this.db.run("DELETE FROM records WHERE log = ? AND at >= ? AND at <= ?", id, first, end - last - record);
+  }
+
+  private insert(id: number, name: string, { at, bytes }: LogSegment): void {
+    const sealed = encrypt(this.secret, bytes, `${name} ${at}`);
+    this.db.run("INSERT INTO records VALUES (?, ?, ?, ?)", id, at, bytes.length, sealed);
+  }
+
+  /** Replaces the records that begin at or after `offset` by one, unless they have a gap. */
+  private merge(id: number, name: string, offset: number): void {
+    const { count, at, isWhole } = this.db.get(
+      `SELECT count(*) AS count, min(at) AS at, sum(length) = max(at + length) - min(at) AS isWhole
+       FROM records WHERE log = ? AND at >= ?`,
+      id,
+      offset,
+    ) as Record<"count" | "at" | "isWhole", number>;
+    if (count < 2 || !isWhole) return;
+    const bytes = Buffer.concat(this.piecesFrom(name, at, count).map((piece) => piece.bytes));
+    this.db.run("DELETE FROM records WHERE log = ? AND at >= ?", id, at);
+    this.insert(id, name, { at, bytes });
   }
 
   /** Reads and decrypts the next retained records, starting at `offset`. */

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { describe, it } from "node:test";
 import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
@@ -100,4 +101,22 @@ it("a log goes 60 days after its last line", async (t) => {
   assert.equal(await store.sweep(now + 61 * DAY), 1);
   assert.equal(await store.size(log), undefined);
   assert.equal(await wholeOf(store, log), "");
+});
+
+describe("a log of many short lines", () => {
+  it("is stored in few records, keeps its gaps, and is read without stalling the daemon", async (t) => {
+    const [store, log] = [closeAfter(t, createLogStore({ dir: root, secret })), aLog()];
+    const lines = Array.from({ length: 2_000 }, (_, at) => `${at}\n`.padStart(100));
+    for (const [at, line] of lines.entries()) if (at !== 700) await say(store, log, line, 100 * at);
+    let hasYielded = false;
+    setImmediate(() => {
+      hasYielded = true;
+    });
+    const pieces = await Readable.from(store.whole(log)).toArray();
+    assert.ok(hasYielded);
+    assert.ok(pieces.length < 200, `${pieces.length} records`);
+    const gap = "\n[100 bytes of the log are left out here]\n";
+    assert.equal(Buffer.concat(pieces).toString(), lines.with(700, gap).join(""));
+    assert.deepEqual(await readFrom(store, log, 12_345), [12_345, lines.join("").slice(12_345, 70_000)]);
+  });
 });
