@@ -76,6 +76,27 @@ describe("four addresses that take all connections and stay silent", () => {
   });
 });
 
+describe("fifty clients of one account", () => {
+  stopPeersAfterUse();
+
+  it("keep their connections and streams", async () => {
+    const node = await startTestNode({ limits: { headerMs: PATIENT_MS, streamIdleMs: PATIENT_MS } });
+    const { consumer } = await aCustomer(node);
+    const clients = [];
+    for (let at = 0; at < 50; at++) {
+      const client = await aStranger(attackers[at % attackers.length]);
+      await client.hello(node, consumer);
+      await Promise.all([client.open(node, "logs"), client.open(node, "status")]);
+      clients.push(client);
+    }
+    assert.equal(node.counts.connections_evicted ?? 0, 0);
+    for (const { libp2p } of clients) {
+      const streams = libp2p.getConnections().flatMap((connection) => connection.streams);
+      assert.equal(streams.filter(({ protocol }) => /logs|status/.test(protocol)).length, 2);
+    }
+  });
+});
+
 describe("streams that say nothing", () => {
   stopPeersAfterUse();
 
