@@ -126,6 +126,7 @@ export const runCommands: readonly CommandDefinition[] = [
     usage: "list",
     alias: "ls",
     about: "list your runs, newest first",
+    options: [["--all", "list all runs, as --json does (default: the newest 50, and all active ones)"]],
     load: async () => (await import("./consumer/list.ts")).list,
   },
   {

@@ -160,8 +160,11 @@ async function resumeCommandOf(
   run: RunOverview,
   { again, record }: Rerun,
 ): Promise<string> {
-  const newest = (await dekuper.account.records()).find(
-    (other) => other.run && other.name === run.name && other.origin.project === record.origin.project,
+  const isNamesake = ({ name, origin }: Pick<RunRecord, "name" | "origin">): boolean =>
+    name === run.name && origin.project === record.origin.project;
+  const recent = await dekuper.account.recent((heads) =>
+    heads.filter((head) => head.taskId && isNamesake(head)).slice(0, 1),
   );
+  const newest = recent.find((other) => other.run && isNamesake(other));
   return addResumeFlag(again, newest?.id === run.record?.id || shortRunId(run));
 }

@@ -4,10 +4,15 @@ import type { Handler } from "../run.ts";
 import { shortRunId, withAllowancePrefix } from "../running/find-run.ts";
 import { formatRunState, runJson, runSecondsOf } from "../running/run-view.ts";
 
+/** How many runs the table has without `--all`, besides older ones that are active. */
+const SHOWN_RUNS = 50;
+
 /** `dekuper list`: lists the account's runs, newest first. */
-export const list: Handler = async (context) => {
+export const list: Handler<{ all?: boolean }> = async (context, _, { all = false }) => {
   const { dekuper, token } = await context.session();
-  const runs = await dekuper.list();
+  const isComplete = all || context.out.json;
+  const found = await dekuper.listSelected(isComplete ? undefined : { newest: SHOWN_RUNS + 1 });
+  const runs = found.filter(({ isActive }, at) => isComplete || isActive || at < SHOWN_RUNS);
   const now = Date.now() / 1000;
   const earlier = Map.groupBy(
     runs.filter(({ isSuperseded }) => isSuperseded),
@@ -48,6 +53,10 @@ export const list: Handler = async (context) => {
           formatSeconds(now - run.startedAt).replace(/ .*/, ""),
         ]),
       );
+      if (runs.length < found.length)
+        out.paragraph(
+          `Older runs that have ended are not shown. ${out.typed("dekuper list --all")} has them.`,
+        );
       const unattended = runs.filter(
         ({ phase, supervisor }) => supervisor === undefined && (phase === "waiting" || phase === "replacing"),
       );

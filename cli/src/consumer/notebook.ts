@@ -32,7 +32,7 @@ export const notebook: Handler<Options> = async (context, _args, options) => {
   const wanted = await resolveNotebookTask(options.gpu);
   const { project = "" } = originOf(NOTEBOOK_TASK_FILE);
   const { name } = wanted.file;
-  const running = (await (await context.dekuper()).list()).find(
+  const running = (await (await context.dekuper()).listSelected({})).find(
     (run) =>
       run.state === "running" && run.isActive && run.name === name && run.record?.origin.project === project,
   );

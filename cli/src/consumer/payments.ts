@@ -20,7 +20,7 @@ export async function paymentsOf(
   const tasks = new Set(run.tasks.map(({ taskId }) => taskId));
   const statement = isThorough
     ? await market.statement(run.consumer, { from: run.orderedAt }, context.scan)
-    : await market.recentStatement(run.consumer);
+    : await market.focusedStatement?.(run.consumer, { runs: run.tasks, hasBalances: context.out.json });
   const lines = (statement?.lines ?? []).filter(
     (line): line is PaymentLine => line.kind === "spent" && tasks.has(line.taskId),
   );

@@ -36,16 +36,17 @@ import { formatBytes, formatCost, formatSeconds, formatTime, shortAddress } from
 import { printFields, printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
-import { displayPath, findRun, shortRunId, unambiguousRunName } from "../running/find-run.ts";
+import { displayPath, findRun, runNameOrId, shortRunId, unambiguousRunName } from "../running/find-run.ts";
 import { describeController } from "../running/managed.ts";
 import { describeWarmMachine, formatRunState, printConditions, runJson } from "../running/run-view.ts";
 import { sessionForConsumer } from "../session.ts";
 import { explainEnd } from "./explain-end.ts";
 import { historyOf, type TimelineEntry } from "./history.ts";
+import { waitForChange } from "./long-poll.ts";
 import { paymentsOf } from "./payments.ts";
 import { describeEarlierSave } from "./result.ts";
 
-/** The Python package sets this variable while it polls a run every few seconds, so that the log is not downloaded each time. */
+/** The Python package sets this variable while it waits for a run, so that the log is not downloaded each time. */
 const POLLING_ENV_VAR = "DEKUPER_POLLING";
 /** Maximum number of workers to show in separate rows. */
 const MAX_SHOWN_WORKERS = 32;
@@ -56,7 +57,8 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
   [text = ""],
   options,
 ) => {
-  const listed = await findRun(await context.session(), text);
+  let listed = await findRun(await context.session(), text);
+  if (await waitForChange(context, listed)) listed = await findRun(await context.session(), text);
   const run = await withCurrentTrust((await context.dekuper()).account, listed);
   const session = sessionForConsumer(await context.session(), run.consumer);
   const { market, token } = session;
@@ -98,7 +100,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
   const result = status?.result;
   const ended = run.end?.ended ?? status?.ended;
   const [name, { error, advice, steps }, shortfall] = await Promise.all([
-    unambiguousRunName(session, run),
+    context.out.json || text === runNameOrId(run) ? runNameOrId(run) : unambiguousRunName(session, run),
     explainEnd(context, details, { kind, canResume }),
     run.state === "running"
       ? readCommitments(market, run.consumer).then((account) => shortfallOfRunning(account, run.leases))

@@ -65,7 +65,7 @@ async function readActiveRuns(context: CommandContext): Promise<ActiveRuns> {
   const { options, env } = context;
   try {
     const session = await context.session();
-    const active = (await session.dekuper.list()).filter(
+    const active = (await session.dekuper.listSelected({})).filter(
       ({ isActive, phase, conditions }) => isActive || (phase === "delivering" && conditions.length > 0),
     );
     const runs = active.map(async (run) => ({ ...run, gpu: (await rentedGpusOf(session, run)).gpu }));

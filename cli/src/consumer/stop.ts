@@ -49,7 +49,9 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
     context.progress.step(now ? `stopping the billing of ${name}` : `ending ${name} and saving the output`);
   const handles = await Promise.all(stopping.map((run) => attachOrStopDirectly(context, session, run, now)));
   await stopAll(context, handles.flat(), { now, patienceMs: FOREGROUND_RETRY_TIMEOUT_MS });
-  const listed = await session.dekuper.account.listAll();
+  const listed = await session.dekuper.account.listAll({
+    texts: [...runs.map(({ record, taskId }) => record?.id ?? taskId), ...runs.slice(0, 1).map(runNameOrId)],
+  });
   const after = runs.map(
     (run) =>
       listed.find(({ id, record }) => id === run.id || (record && record.id === run.record?.id)) ?? run,
@@ -114,7 +116,7 @@ async function reportStoppedRun(
   const session = await context.session();
   const { steps } = context.out.json ? { steps: [] } : await resumeStepsOf(context, run);
   const others = listed.filter(({ id, name, isActive }) => isActive && name === run.name && id !== run.id);
-  const handle = await unambiguousRunName(session, run);
+  const handle = await unambiguousRunName(session, run, listed);
   return {
     json: stoppedRunJson(run),
     print: (out) => {
@@ -159,12 +161,11 @@ async function findRunsToStop(context: CommandContext, texts: readonly string[],
     return { session, runs: [run], early: run.id };
   }
   if (texts.length > 0) return { session, runs: await findRuns(session, texts, false) };
-  const runs = (await session.dekuper.account.list()).filter((run) =>
-    all ? mayCostMore(run) : run.isActive,
-  );
+  const listed = await session.dekuper.account.listAll({});
+  const runs = listed.filter((run) => run.allowance === undefined && (all ? mayCostMore(run) : run.isActive));
   if (all || runs.length === 1) return { session, runs };
   if (runs.length === 0)
-    throw new DekuperError("USAGE", describeNothingToStop(await session.dekuper.list()), {
+    throw new DekuperError("USAGE", describeNothingToStop(listed), {
       hint: "`dekuper list` shows your runs.",
     });
   const lines = [`${runs.length} runs are active.`, ...runs.map((run) => `${shortRunId(run)} ${run.name}`)];
@@ -177,7 +178,7 @@ async function matchLocalRecords(
   texts: readonly string[],
   all: boolean,
 ): Promise<RunRecord[]> {
-  const open = (await (await context.dekuper()).account.records()).filter(({ phase }) => phase !== "ended");
+  const open = (await (await context.dekuper()).account.recent()).filter(({ phase }) => phase !== "ended");
   if (texts.length === 0) return all || open.length === 1 ? open : [];
   return texts.flatMap((text) => {
     const isId = (id = "") => /^0x[0-9a-f]{8}/i.test(text) && id.startsWith(text.toLowerCase());

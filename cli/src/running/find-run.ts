@@ -52,7 +52,7 @@ export async function findRuns(
   texts: readonly string[],
   isWhole: boolean,
 ): Promise<RunOverview[]> {
-  const runs = await session.dekuper.account.listAll();
+  const runs = await session.dekuper.account.listAll({ texts: texts.length === 0 ? [""] : texts });
   const found = (texts.length === 0 ? [""] : texts).map(async (text) => {
     const trials = runs.filter(
       (run) => run.sweep !== undefined && withAllowancePrefix(run, run.sweep) === text,
@@ -131,7 +131,7 @@ async function findOnChain(
   { waits = false, prefersActive = false }: LaunchedRunOptions,
 ): Promise<LaunchedRun> {
   const session = await context.session();
-  const candidates = prefersActive && text === "" ? await session.dekuper.list() : [];
+  const candidates = prefersActive && text === "" ? await session.dekuper.listSelected({}) : [];
   const active = candidates.filter(({ isActive, allowance }) => isActive && allowance === undefined);
   let run = active.find(({ state }) => state === "running") ?? active[0] ?? (await findRun(session, text));
   const { record } = run;
@@ -159,8 +159,12 @@ async function findOnChain(
 }
 
 /** Returns an argument that selects exactly this run: its name if that currently resolves to the run, or else its short id. */
-export async function unambiguousRunName(session: Session, run: RunOverview): Promise<string> {
-  const meant = await findRun(session, runNameOrId(run)).catch(() => undefined);
+export async function unambiguousRunName(
+  session: Session,
+  run: RunOverview,
+  runs?: readonly RunOverview[],
+): Promise<string> {
+  const meant = await findRun(session, runNameOrId(run), runs).catch(() => undefined);
   return meant?.id === run.id ? runNameOrId(run) : shortRunId(run);
 }
 

@@ -116,7 +116,7 @@ export const reset: Handler = async (context) => {
 async function applyToRuns(context: CommandContext, earlier: readonly string[]) {
   try {
     const dekuper = await context.dekuper();
-    const active = (await dekuper.list()).filter(({ isActive }) => isActive);
+    const active = (await dekuper.listSelected({})).filter(({ isActive }) => isActive);
     if (active.some(({ supervisor }) => supervisor?.isController))
       context.progress.step("waiting for controllers to save the change");
     const unaware = await dekuper.account.controllers.awaitTrust(active, context.signal);

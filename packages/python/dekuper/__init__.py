@@ -37,6 +37,7 @@ Words = Union[str, "Sequence[str]"]
 """One value or a list of values, for a command-line flag that can be repeated."""
 
 _PHASES_BEFORE_LAUNCH = ("waiting", "hiring")
+_MAX_LONG_POLL_SECONDS = 300
 
 
 @dataclass(frozen=True)
@@ -71,7 +72,8 @@ class Run:
         """Waits until the run has ended, even if it changes providers, and returns the same status as `show`.
 
         By then, the result has been downloaded to this machine. For a managed run, call `fetch` to download
-        it. `seconds_between_looks` is the polling interval.
+        it. `seconds_between_looks` is the polling interval. For a run that another machine supervises, it grows
+        to 15 seconds.
         """
         status = self._poll_until(lambda phase: phase in ("ended", "warm"), seconds_between_looks)
         if advice := status.get("advice"):
@@ -113,10 +115,17 @@ class Run:
         return _fetch_and_warn(["fetch", self.id, "--earlier", *_to_flags(to=to)])
 
     def _poll_until(self, is_target_phase: Callable[[str], bool], seconds: float) -> Json:
-        """Polls the run's status until its phase matches, and reports each of its warnings once."""
+        """Waits until the run's phase matches, and reports each of its warnings once.
+
+        Each `show` after the first is a long poll. It ends when the run changes, or after a growing timeout, because
+        some warnings come only from the provider.
+        """
+        env = {"DEKUPER_POLLING": "1"}
+        timeout = seconds
         reported: set[str] = set()
         while True:
-            status = answer(["show", self.id], {"DEKUPER_POLLING": "1"})
+            asked_at = time.monotonic()
+            status = answer(["show", self.id], env)
             messages = [warning["message"] for warning in status.get("warnings", ())]
             _warn(message for message in messages if message not in reported)
             reported.update(messages)
@@ -126,7 +135,9 @@ class Run:
             # If the background process that supervises the run has died, start a new one.
             if status["supervisor"] is None and status["project"] is not None and not is_managed:
                 answer(["attach", "--detach", self.id])
-            time.sleep(seconds)
+            timeout = min(_MAX_LONG_POLL_SECONDS, 2 * max(1, timeout))
+            env["DEKUPER_LONG_POLL"] = json.dumps({"phase": status["phase"], "interval": seconds, "timeout": timeout})
+            time.sleep(max(0, asked_at + seconds - time.monotonic()))
 
 
 def plan(

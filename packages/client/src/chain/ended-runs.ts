@@ -53,14 +53,26 @@ export class EndedRunsCache {
     return runs;
   }
 
+  /** Like `read`, as of a block. It uses the cache if that is loaded and not newer. */
+  async readAt(consumer: Address, blockNumber: bigint): Promise<RunSummary[]> {
+    const known = this.#known.get(consumer);
+    const isUsable = known !== undefined && BigInt(known.block.number) <= blockNumber;
+    const updated = isUsable ? await this.#update(consumer, known, blockNumber) : undefined;
+    return updated ?? readRunsOf(this.#access, consumer, blockNumber);
+  }
+
   /** Brings the cached runs up to date. Returns undefined if the cache's block is no longer on the chain. */
-  async #update(consumer: Address, { block, runs }: CachedRuns): Promise<RunSummary[] | undefined> {
+  async #update(
+    consumer: Address,
+    { block, runs }: CachedRuns,
+    blockNumber?: bigint,
+  ): Promise<RunSummary[] | undefined> {
     const access = this.#access;
     const ids = runs.filter((run) => typeof run === "string");
     const [isValid, open, later] = await Promise.all([
       hasBlock(access, block),
-      readRuns(access, ids),
-      readRunsOf(access, consumer, undefined, runs.length),
+      readRuns(access, ids, blockNumber),
+      readRunsOf(access, consumer, blockNumber, runs.length),
     ]);
     if (!isValid || open.length < ids.length) return undefined;
     return [...runs.map((run) => (typeof run === "string" ? (open.shift() as RunSummary) : run)), ...later];

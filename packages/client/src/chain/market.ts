@@ -22,7 +22,7 @@ import { type DepositOptions, deposit, withdraw } from "./deposit.ts";
 import { type Endorsements, endorsementsOf } from "./endorsements.ts";
 import { failedTo } from "./errors.ts";
 import { type Head, readHead } from "./head.ts";
-import type { History } from "./history.ts";
+import type { History, StatementFocus } from "./history.ts";
 import { inspectMarket, type MarketFacts } from "./inspect.ts";
 import {
   extendLeases,
@@ -118,6 +118,8 @@ export interface Market {
   statement(account: Address, period?: Period, options?: ScanOptions): Promise<Statement>;
   /** Like `statement`, for the last million blocks and in a few requests. Undefined if the RPC refuses so large a range. */
   recentStatement(account: Address): Promise<Statement | undefined>;
+  /** @internal Like `recentStatement`, but only the payments of some runs are sure to be in it. */
+  focusedStatement?(account: Address, focus: StatementFocus): Promise<Statement | undefined>;
 }
 
 export interface MarketOptions {
@@ -227,6 +229,7 @@ export function createMarket(options: MarketOptions): Market {
     statement: async (account, period = {}, reading = {}) =>
       (await history()).statement(account, period, reading),
     recentStatement: async (account) => (await history()).recentStatement(account),
+    focusedStatement: async (account, focus) => (await history()).recentStatement(account, focus),
   };
 }
 

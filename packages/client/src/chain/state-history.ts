@@ -1,10 +1,10 @@
 import { paymentEscrowAbi, rpcFaultOf, taskRegistryAbi } from "@dekuper/protocol";
-import { type Address, type Hex, isAddressEqual } from "viem";
+import { type Address, type Hex, isAddressEqual, zeroAddress } from "viem";
 import { EndedRunsCache } from "./ended-runs.ts";
 import { failedTo, isRpcRefusal } from "./errors.ts";
 import { accountTopic, decodeEvents, eventTopic } from "./events.ts";
 import { readHead } from "./head.ts";
-import type { History } from "./history.ts";
+import type { History, StatementFocus } from "./history.ts";
 import type { LogCache, LogQuery, LogStore, ScanOptions } from "./log-cache.ts";
 import {
   type ChainAccess,
@@ -76,19 +76,28 @@ export class StateHistory implements History {
     );
   }
 
-  async recentStatement(account: Address): Promise<Statement | undefined> {
+  async recentStatement(account: Address, focus?: StatementFocus): Promise<Statement | undefined> {
     const { access } = this;
     const { deploymentBlock } = access.network.deployment;
     const head = Number((await readHead(access)).number);
-    const first = Math.max(deploymentBlock, head - RECENT_BLOCKS);
+    let first = Math.max(deploymentBlock, head - RECENT_BLOCKS);
     const read = async ({ filters }: Pick<LogQuery, "filters">) =>
       withTimestamps(access, await getLogs(access, filters, [first, head]));
     try {
-      const runs = await readRunsOf(access, account, BigInt(head));
+      if (focus !== undefined) {
+        const ids = focus.runs.map(({ taskId }) => taskId);
+        const paid = decodeEvents(
+          sortAndDedupeLogs(await read({ filters: [[eventTopic("LeasePaid"), ids]] })),
+        );
+        if (!focus.hasBalances || paid[0] === undefined)
+          return makeStatement(paid, { account, feeRecipient: zeroAddress, runs: focus.runs });
+        first = Number(paid[0].block);
+      }
+      const runs = await this.ended.readAt(account, BigInt(head));
       const own = await read({ filters: statementFiltersOf(account, runs) });
       const [anchor, from] = await Promise.all([
         this.anchorAt(account, head, runs),
-        first === deploymentBlock ? undefined : this.timeAfter(account, first),
+        first === deploymentBlock || focus !== undefined ? undefined : this.timeAfter(account, first),
       ]);
       return await this.statementOf(account, from === undefined ? {} : { from }, anchor, read, own);
     } catch (error) {

@@ -80,7 +80,11 @@ export async function readRunsOfConsumers(
 }
 
 /** Reads runs by task id, skipping ids that were never ordered. */
-export async function readRuns({ client, network }: ChainAccess, ids: readonly Hex[]): Promise<RunSummary[]> {
+export async function readRuns(
+  { client, network }: ChainAccess,
+  ids: readonly Hex[],
+  blockNumber?: bigint,
+): Promise<RunSummary[]> {
   const runs: RunSummary[] = [];
   for (let at = 0; at < ids.length; at += PAGE_SIZE) {
     const calls = ids
@@ -92,6 +96,7 @@ export async function readRuns({ client, network }: ChainAccess, ids: readonly H
         abi,
         functionName: "multicall",
         args: [calls],
+        blockNumber,
       })
       .catch(failedTo("read the run", network));
     for (const data of result) {

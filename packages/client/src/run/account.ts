@@ -7,11 +7,11 @@
 
 import { DekuperError } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import { type Allowance, withDescendants } from "../account/allowance.ts";
+import { type Allowance, isManagedName, withDescendants } from "../account/allowance.ts";
 import { type AllowanceAccess, Allowances } from "../account/allowances.ts";
 import { unixSecondsOf } from "../base/clock.ts";
 import type { FundingNeed } from "../chain/balance.ts";
-import { isOver, readMinedOrders } from "../chain/runs.ts";
+import { isOver, type RunSummary, readMinedOrders } from "../chain/runs.ts";
 import { runName } from "../model/keys.ts";
 import type { OutcomeSource } from "../model/lease-outcome.ts";
 import type { Run } from "../model/run.ts";
@@ -38,6 +38,7 @@ import {
   withOpenRecords,
 } from "./record-heads.ts";
 import { concealRecord, redactorOf, revealRecord } from "./secrets.ts";
+import { type RunSelection, selectRuns } from "./selection.ts";
 
 /** One key of an account, plus what a run's steps need to know about the account's other keys and runs. */
 export interface AccountSigner extends Signer {
@@ -52,6 +53,21 @@ export interface AccountSigner extends Signer {
 }
 
 const newestFirst = (one: RunRecord, other: RunRecord): number => other.createdAt - one.createdAt;
+
+function withAllowances(
+  own: readonly ConsumerOrders[],
+  allowances: readonly Allowance[] = [],
+): ConsumerOrders[] {
+  const given = allowances.flatMap((top) =>
+    withDescendants([top]).map(({ key, address, runs }) => ({
+      key,
+      consumer: address,
+      allowance: top.name,
+      tasks: runs,
+    })),
+  );
+  return [...own, ...given.filter((one) => !own.some(({ consumer }) => consumer === one.consumer))];
+}
 
 /** A user's account: all of their keys, and this machine's records of their runs. */
 export class Account {
@@ -186,26 +202,32 @@ export class Account {
     return this.#join(...(await this.#read(() => this.records(isStrict))));
   }
 
-  /** Like `list`, but includes the runs of the account's allowances. Those runs never affect a decision to order. */
-  async listAll(): Promise<RunOverview[]> {
+  /**
+   * Like `list`, but includes the runs of the account's allowances. Those runs never affect a decision to order. With a
+   * selection, other ended runs may be missing.
+   */
+  async listAll(selection?: RunSelection): Promise<RunOverview[]> {
+    const { store } = this.host;
     const listing = this.allowances?.list();
-    const [[stored, own], allowances = []] = await Promise.all([
-      this.#read(() => this.host.store.all(false), listing),
-      listing,
-    ]);
-    const ordered = [
-      ...own,
-      ...allowances
-        .flatMap((top) =>
-          withDescendants([top]).map(({ key, address, runs }) => ({
-            key,
-            consumer: address,
-            allowance: top.name,
-            tasks: runs,
-          })),
-        )
-        .filter((one) => !own.some(({ consumer }) => consumer === one.consumer)),
-    ];
+    const reading = Promise.all([this.#ordered(), listing]);
+    let skipped = new Set<Hex>();
+    const read = async (): Promise<RunRecord[]> => {
+      if (selection === undefined) return store.all(false);
+      const [own, allowances = []] = await reading;
+      const hasControllers = allowances.some(({ name }) => isManagedName(name));
+      return loadSelectedRecords(store, false, (heads) => {
+        const selected = selectRuns(heads, withAllowances(own, allowances), selection, hasControllers);
+        skipped = selected.skipped;
+        return selected.heads;
+      });
+    };
+    const isSelected = ({ taskId }: RunSummary): boolean => !skipped.has(taskId);
+    const ordering = reading.then(([orders]) => orders);
+    const [stored, own] = await this.#read(read, isSelected, ordering, listing);
+    const ordered = withAllowances(own, await listing).map((one) => ({
+      ...one,
+      tasks: one.tasks.filter(isSelected),
+    }));
     const consumers = new Set(ordered.map(({ consumer }) => consumer));
     // Only a member's own commands refresh the record of their managed run, so trust the chain instead.
     const isOwn = this.#isOwn();
@@ -221,7 +243,10 @@ export class Account {
       machines = lastRunPerMachine(heads);
       return choose(heads);
     };
-    const [records, ordered] = await this.#read(() => this.recent(noting, isStrict), undefined, true);
+    const [records, ordered] = await this.#read(
+      () => this.recent(noting, isStrict),
+      (task) => !isOver(task),
+    );
     // A record can be closed while its order is still open on the chain.
     const open = new Set(
       ordered.flatMap(({ tasks }) => tasks.flatMap((task) => (isOver(task) ? [] : task.taskId))),
@@ -246,16 +271,17 @@ export class Account {
   }
 
   /**
-   * Reads records and orders, including those of managed runs. With `isRecent`, it skips managed runs that have ended and
-   * are not among the records read.
+   * Reads records and orders, including those of managed runs. It skips managed runs that are not among the records read,
+   * and whose controller's order is not wanted.
    */
   async #read(
     read: () => Promise<RunRecord[]>,
+    isWanted: (order: RunSummary) => boolean = () => true,
+    ordering: Promise<ConsumerOrders[]> = this.#ordered(),
     listing?: Promise<readonly Allowance[]>,
-    isRecent = false,
   ): Promise<[RunRecord[], ConsumerOrders[]]> {
-    const [records, own] = await Promise.all([read(), this.#ordered()]);
-    const orders = own.flatMap(({ tasks }) => (isRecent ? tasks.filter((task) => !isOver(task)) : tasks));
+    const [records, own] = await Promise.all([read(), ordering]);
+    const orders = own.flatMap(({ tasks }) => tasks.filter(isWanted));
     const managed = await this.controllers.look(orders, records.filter(this.#isOwn()), listing);
     if (managed.length === 0) return [records, own];
     return [

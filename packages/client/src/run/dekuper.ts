@@ -11,6 +11,7 @@ import { overviewOf, type RunOverview } from "./overview.ts";
 import type { Proposal } from "./proposal.ts";
 import { RunReader } from "./read/reader.ts";
 import { RunHandle } from "./run-handle.ts";
+import type { RunSelection } from "./selection.ts";
 import { isMachineGone } from "./starting-point.ts";
 import { type RunOptions, reportMessage, type Submission } from "./submission.ts";
 
@@ -76,9 +77,14 @@ export class Dekuper {
   }
 
   /** Returns the runs of all the account's keys and allowances, newest first, whichever machine ordered them. */
-  async list(): Promise<RunOverview[]> {
+  list(): Promise<RunOverview[]> {
+    return this.listSelected(undefined);
+  }
+
+  /** @internal Like `list`, but ended runs outside the selection may be missing. */
+  async listSelected(selection: RunSelection | undefined): Promise<RunOverview[]> {
     await this.account.check();
-    const runs = (await this.account.listAll()).filter(({ isListed }) => isListed);
+    const runs = (await this.account.listAll(selection)).filter(({ isListed }) => isListed);
     return Promise.all(runs.map((run) => withCurrentTrust(this.account, run)));
   }
 
@@ -93,7 +99,7 @@ export class Dekuper {
     const { account } = this;
     await account.check();
     try {
-      return findRunByNameOrId(runs ?? (await account.listAll()), text, among);
+      return findRunByNameOrId(runs ?? (await account.listAll({ texts: [text] })), text, among);
     } catch (error) {
       if (!isDekuperError(error, "NOT_FOUND") || !/^0x[0-9a-f]{64}$/i.test(text)) throw error;
       const { key, market } = account.access();
