@@ -22,7 +22,7 @@ export async function timeWithHistory(
   const chain = testChainAt(network, accounts.deployer.privateKey);
   const [fresh, old] = [await aUser(market, chain, "fresh"), await aUser(market, chain, "old")];
   await old.project.editAndRun();
-  await repeatRun(chain, old);
+  await repeatRun(chain, old, EARLIER_RUNS);
   const times: [number[], number[]] = [[], []];
   for (let run = 0; run <= runs + 1; run++)
     for (const [at, { project }] of [fresh, old].entries())
@@ -38,7 +38,11 @@ interface User {
   readonly project: Project;
 }
 
-async function aUser({ state }: Pick<TestMarket, "state">, chain: TestChain, name: string): Promise<User> {
+export async function aUser(
+  { state }: Pick<TestMarket, "state">,
+  chain: TestChain,
+  name: string,
+): Promise<User> {
   const account = await chain.account({ balance: 100 });
   const dir = state.path(`user-${name}`);
   const networkFile = join(dir, "network.json");
@@ -55,13 +59,17 @@ async function aUser({ state }: Pick<TestMarket, "state">, chain: TestChain, nam
 }
 
 /** Multiplies a user's only run: each copy has an order of its own on the chain, its records, and its result in the project. */
-async function repeatRun(chain: TestChain, { account, stateFolder, project }: User): Promise<void> {
-  say(`adding ${EARLIER_RUNS} earlier runs`);
+export async function repeatRun(
+  chain: TestChain,
+  { account, stateFolder, project }: User,
+  count: number,
+): Promise<void> {
+  say(`adding ${count} earlier runs`);
   await using dekuper = await connect({ network: chain.network, key: account.key, stateFolder });
   const [real] = await dekuper.account.records();
   if (real?.run === undefined || real.folder === undefined) throw new Error("The run has left no record.");
   const { name, run, createdAt } = real;
-  const orders = await addEarlierRuns(chain, account, EARLIER_RUNS - 1, name);
+  const orders = await addEarlierRuns(chain, account, count - 1, name);
   for (const [at, { taskId, order }] of orders.entries()) {
     const folder = project.path(resultName({ name, taskId }));
     cpSync(real.folder, folder, { recursive: true });

@@ -25,6 +25,7 @@ const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   gas: async () => (await import("./gas.ts")).measureGas(),
   "chain/commands": async ({ runs }) => (await import("./chain.ts")).measureChain(runs),
   "chain/waiting": async () => (await import("./waiting.ts")).measureWaiting(),
+  "chain/history": async ({ runs }) => (await import("./long-history.ts")).measureHistory(runs),
   "lab/chain": async ({ rounds }) => (await import("./lab-chain.ts")).measureLabChain(rounds),
   scale: async () => (await import("./scale.ts")).measureScale(),
   "training/reserved": async ({ rounds }) => (await import("./training/speed.ts")).measureReserved(rounds),
