@@ -39,11 +39,16 @@ const LAYOUTS: readonly { kind: DataKind; needs: readonly Role[]; allows: readon
   { kind: "text", needs: ["text"], allows: [] },
 ];
 
+/** The search for the header also tries rows of data, whose cells may be whole documents. */
+const MAX_FOLDED_LENGTH = 256;
+
 export const foldName = (name: string): string =>
-  name
-    .normalize()
-    .toLowerCase()
-    .replace(/[\s\p{Cf}_"-]/gu, "");
+  name.length > MAX_FOLDED_LENGTH
+    ? name
+    : name
+        .normalize()
+        .toLowerCase()
+        .replace(/[\s\p{Cf}_"-]/gu, "");
 
 export function findLayout(
   names: readonly string[],
@@ -58,7 +63,8 @@ export function findLayout(
     for (const role of new Set([...chosen, ...roles])) {
       const own = columns[role];
       const wanted = own === undefined ? USUAL_NAMES[role] : [foldName(own)];
-      const places = [free.indexOf(own ?? ""), ...wanted.map((name) => free.map(foldName).indexOf(name))];
+      const folded = free.map(foldName);
+      const places = [free.indexOf(own ?? ""), ...wanted.map((name) => folded.indexOf(name))];
       const place = places.find((at) => at >= 0);
       if (place !== undefined) [found[role]] = free.splice(place, 1);
     }

@@ -59,13 +59,38 @@ function firstRecords(head: readonly string[], separator: Separator): Cells[] {
     .map(({ at, cells }) => ({ at, cells: cells.slice(0, widthOf(cells)).map((cell) => cell.trim()) }));
 }
 
-/** Returns the first row of the commonest width, for a table whose columns' names say nothing. */
-export function likelyHeader(head: readonly string[]): readonly string[] {
+/** Returns those of the first rows that have the commonest width. */
+function commonestRows(head: readonly string[]): readonly Cells[] {
   const groups = SEPARATORS.flatMap((separator) => [
     ...Map.groupBy(firstRecords(head, separator), ({ cells }) => cells.length),
   ]);
   const weightOf = ([width, rows]: [number, Cells[]]): number => (width > 1 ? rows.length : 0);
-  return groups.sort((one, other) => weightOf(other) - weightOf(one))[0]?.[1][0]?.cells ?? [];
+  return groups.sort((one, other) => weightOf(other) - weightOf(one))[0]?.[1] ?? [];
+}
+
+/** For a table whose columns' names say nothing. */
+export const likelyHeader = (head: readonly string[]): readonly string[] =>
+  commonestRows(head)[0]?.cells ?? [];
+
+/** Whether nearly all of the first rows have the same number of cells, and more than one. */
+export function hasColumns(head: readonly string[]): boolean {
+  const rows = commonestRows(head);
+  return (rows[0]?.cells.length ?? 0) > 1 && rows.length > 0.75 * firstRecords(head, ",").length;
+}
+
+/** A title or a row of data may happen to have such words as "Review" or "question". */
+function isUnlikelyHeader({ at, cells }: Cells, above: Cells | undefined, head: readonly string[]): boolean {
+  if (cells.length === 1) return hasColumns(head);
+  return cells.length > 2 && above?.at === at - 1 && above.cells.filter(Boolean).length >= cells.length;
+}
+
+/** Quotes that are valid, but probably do not mean what their writer meant. */
+function doubtAbout(cells: readonly string[], separator: Separator): string | undefined {
+  if (cells.some((cell) => cell.startsWith(' "')))
+    return "has a space before a quotation mark, which makes the mark part of the cell";
+  if (separator === "\t" && cells.some((cell) => cell.includes("\t") && cell.includes("\n")))
+    return "has a quotation mark that joins several lines with tabs into one row";
+  return undefined;
 }
 
 /** Finds the separator and the header in the first lines, `head`: the first row that names the columns of a layout. */
@@ -74,10 +99,12 @@ export function tableReader(
   choices: RoleChoices,
   isTsv: boolean,
 ): RowReader | undefined {
+  const hasChosen = Object.values(choices.columns ?? {}).some(Boolean);
   const headers = (isTsv ? ["\t" as const, ...SEPARATORS] : SEPARATORS).flatMap((separator) =>
-    firstRecords(head, separator).flatMap((record, titles) => {
+    firstRecords(head, separator).flatMap((record, titles, records) => {
       const layout = findLayout(record.cells, choices);
-      return layout ? { ...record, separator, layout, titles } : [];
+      if (!layout || (!hasChosen && isUnlikelyHeader(record, records[titles - 1], head))) return [];
+      return { ...record, separator, layout, titles };
     }),
   );
   // A lone cell such as "Text" may be a title.
@@ -90,18 +117,23 @@ export function tableReader(
     throw dataError("format", `Line ${header.at} names two columns ${quoted(twice)}.`, "Rename one of them.");
 
   const warnings = titles > 0 ? [`The header is in line ${header.at}, so the text above it is ignored.`] : [];
-  let hasRepeated = false;
+  const warned = new Set<string>();
+  const warnOnce = (at: number, what: string | undefined): void => {
+    if (what === undefined || warned.has(what)) return;
+    warned.add(what);
+    warnings.push(`Line ${at} ${what}.`);
+  };
   const toRow = (record: Cells | BadRow): ReadRow | [] => {
     if (Number(record.at) <= header.at) return [];
     if ("problem" in record) return record;
     const { at, cells } = record;
     if (widthOf(cells) === 0) return [];
+    warnOnce(at, doubtAbout(cells, separator));
     if (cells.length < names.length || widthOf(cells) > names.length)
       return { at, problem: `it has ${counted(cells.length, "cell")}, but the header has ${names.length}` };
     if (names.some((name, column) => cells[column]?.trim() !== name))
       return rowOf(layout, at, (column) => cells[names.indexOf(column)]);
-    if (!hasRepeated) warnings.push(`Rows that repeat the header, as in line ${at}, are ignored.`);
-    hasRepeated = true;
+    warnOnce(at, "repeats the header, and all such lines are ignored");
     return [];
   };
   const split = recordSplitter(separator);

@@ -17,14 +17,14 @@ async function readerFor(name: string, head: readonly string[], choices: RoleCho
   const filled = head.filter((text) => !isBlank(text));
   if (filled.length === 0) throw dataError("too-few-rows", "The file is empty.", "Check its path.");
   if (/\.(jsonl?|ndjson)$/i.test(name) || parseRecord(filled[0] ?? "")) return jsonLinesReader(head, choices);
-  const { likelyHeader, tableReader } = await import("./table.ts");
+  const { hasColumns, likelyHeader, tableReader } = await import("./table.ts");
   const isTable =
     /\.(csv|tsv|tab|psv)$/i.test(name) ||
     Object.values(choices.columns ?? {}).some(Boolean) ||
     choices.kinds?.includes("text") === false;
   // Excel saves tables as .txt too, but prose may list such words as "question, answer" anywhere.
   const table = tableReader(
-    isTable ? head : head.slice(0, head.indexOf(filled[0] ?? "") + 1),
+    isTable || hasColumns(head) ? head : head.slice(0, head.indexOf(filled[0] ?? "") + 1),
     choices,
     /\.(tsv|tab|txt)$/i.test(name),
   );

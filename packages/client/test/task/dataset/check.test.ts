@@ -65,6 +65,7 @@ describe("a table", () => {
     "a title and empty rows": [
       file("a.csv", `Text,\nExported,today\n\n${clean.replace("row 3", ",\n\nrow 3")}`),
     ],
+    "a title in a .txt file": [file("a.txt", `Tickets\n\n${table("\t")}`)],
     "a repeated header": [file("a.csv", clean.replace("row 3", "text,label\nrow 3"))],
     "chosen columns": [
       file("a.csv", table(";", ["Betreff", "Team"])),
@@ -111,6 +112,19 @@ describe("a table", () => {
   it("keeps the quotation marks of a TSV that does not quote", async () => {
     const { preview } = await check(file("a.tsv", 'text\tlabel\n"Good" it is\tyes'));
     assert.deepEqual(preview, [{ text: '"Good" it is', label: "yes" }]);
+  });
+
+  it("takes neither a title nor a row of data for the header", async () => {
+    const body = times(20, (n) => `row ${n},bug,close\n`).join("");
+    for (const start of ["Review\nSubject,Kind,Action\n", "Subject,Kind,Action\nWhy?,question,reply\n"])
+      await assert.rejects(check(file("a.csv", start + body)), /unclear which columns.*"Subject", "Kind"/);
+  });
+
+  it("warns of quotation marks that join rows or stay in a cell", async () => {
+    const joined = await check(file("a.tsv", 'text\tlabel\n"Hello\ta\n5 inch"\tb'));
+    assert.match(String(joined.warnings), /^Line 2 .* joins several lines/);
+    const spaced = await check(file("a.csv", 'text, label\n"x", "a"\n"y", "b"'));
+    assert.match(String(spaced.warnings), /^Line 2 has a space before a quotation mark(?!.*Line 3)/);
   });
 
   it("keeps labels that differ in case apart, with a warning", async () => {
