@@ -11,6 +11,10 @@ from training import MODEL, PROCESS, REVISION, TEST, TRAIN, Rows, once
 from transformers import AutoImageProcessor, AutoModelForImageClassification, BatchFeature
 
 model = load(AutoModelForImageClassification)
+# Keep the pretrained statistics. New ones would come from a few rows at a time, and lag behind in a short run.
+for layer in model.modules():
+    if isinstance(layer, torch.nn.BatchNorm2d):
+        layer.register_forward_pre_hook(lambda norm, _: setattr(norm, "training", False))
 processor = AutoImageProcessor.from_pretrained(MODEL, revision=REVISION)
 # SIGTERM would kill a DataLoader's worker processes before the last save, so threads decode the images.
 threads = ThreadPoolExecutor(torch.get_num_threads())

@@ -7,6 +7,7 @@ import os
 import signal
 import sys
 import time
+import warnings
 from array import array
 from collections.abc import Callable
 from itertools import accumulate
@@ -33,6 +34,7 @@ else:
     DTYPE = torch.float32
 
 transformers.set_seed(0)
+warnings.filterwarnings("ignore", category=FutureWarning, module="torch")
 transformers.logging.set_verbosity_error()
 transformers.logging.disable_progress_bar()
 

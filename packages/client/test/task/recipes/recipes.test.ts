@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { parseTaskFile } from "@dekuper/protocol";
 import { isSecret } from "../../../src/task/env/is-secret.ts";
 import { lookUpModel } from "../../../src/task/recipes/base-model.ts";
+import { planRecipe } from "../../../src/task/recipes/plan.ts";
 import { recipeTaskOf, renderRecipeTask } from "../../../src/task/recipes/recipe-task.ts";
 import { parametersOf, RECIPES, recipeFor } from "../../../src/task/recipes/recipes.ts";
 import { defaultModelOf, type SizingRequest, sizeRecipe } from "../../../src/task/recipes/sizing.ts";
@@ -80,6 +81,18 @@ describe("a model", () => {
       warnings: [],
     }));
 
+  it("decides the defaults together with the GPUs, and typed values win", async () => {
+    const data = { kind: "chat", rows: { training: 450, heldOut: 50, bad: 0 }, size: 1e5 } as const;
+    const settings = async (more: object) => {
+      const { epochs, learningRate } = (await planRecipe({ data, ...more }, hub())).parameters;
+      return [epochs, learningRate];
+    };
+    assert.deepEqual(await settings({}), [3, 2e-4]);
+    assert.deepEqual(await settings({ model: chat.models.small }), [3, 1e-3]);
+    assert.deepEqual(await settings({ gpu: "0" }), [1, 1e-3]);
+    assert.deepEqual(await settings({ gpu: "0", typed: { epochs: "3", learningRate: "2e-4" } }), [3, 2e-4]);
+  });
+
   it("is refused if the recipe cannot train it", async () => {
     await assert.rejects(
       lookUpModel(chat, "org/m", hub({ config: { architectures: ["BertModel"] } })),
@@ -105,6 +118,9 @@ for (const kind of ["chat", "labelled-text", "labelled-images"] as const)
     assert.deepEqual([env, inputs], [task.env, task.inputs]);
     for (const [name, value] of Object.entries(task.env)) {
       assert.ok(!isSecret(name, value), name);
-      assert.ok(/^(RECIPE|HF_|TORCH_)/.test(name) || Object.values(files).join().includes(`"${name}"`), name);
+      assert.ok(
+        /^(RECIPE|HF_|OMP_|TORCH_)/.test(name) || Object.values(files).join().includes(`"${name}"`),
+        name,
+      );
     }
   });
