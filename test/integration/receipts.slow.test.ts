@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import type { Verdict, Verification } from "@dekuper/client/internal";
+import { parseUnits } from "viem";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { followGuide } from "../end-to-end/guides.ts";
 import { TestMarket } from "../kit/market.ts";
@@ -68,7 +69,9 @@ cd /output; head -c 9000000 /dev/urandom > large; ln -s large latest; echo mine 
     await run.output();
     const found = await verify(user, "got", "--strict");
     assert.deepEqual(pathsOf(found), ["after", "before"]);
-    const { taskId, payer, node } = found.results[0] ?? assert.fail();
+    const { taskId, payer, node, paid } = found.results[0] ?? assert.fail();
+    const [, printed = ""] = /^paid +(\S+)/m.exec(await user.run("verify", "got")) ?? [];
+    assert.equal(parseUnits(printed, 6), BigInt(paid));
     assert.ok((await verify(user, "got", "--task", taskId, "--payer", payer)).isVerified);
     await assert.rejects(
       user.run("verify", "got", "--task", `${found.earlierLeases[0]?.taskId}`),

@@ -1,4 +1,4 @@
-import { gpuLabelOf, type MarketNode } from "@dekuper/client/internal";
+import { gpuLabelOf, listPriceOf, type MarketNode } from "@dekuper/client/internal";
 import { type GpuWish, isGpuWanted, parseGpu, type Token } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { endorserCell, endorserColumn } from "../endorsement/format.ts";
@@ -16,6 +16,7 @@ interface GpuListing extends Endorsed {
   readonly isByNameOnly?: true;
   readonly gpusPerMachine: number;
   readonly machines: number;
+  readonly ratePerHour: bigint;
   readonly gpuHour: bigint;
   readonly vCpuHour: bigint;
   readonly provider: string;
@@ -63,6 +64,7 @@ export function gpuListingsOf(nodes: readonly MarketNode[], wanted?: GpuWish): G
         ...(machine.isByNameOnly && { isByNameOnly: machine.isByNameOnly }),
         gpusPerMachine: machine.gpus,
         machines: machine.count,
+        ratePerHour: listPriceOf(machine, offer).ratePerHour,
         gpuHour: machine.gpuHour ?? offer.rates.gpuHour,
         vCpuHour: offer.rates.vCpuHour,
         provider: offer.name,
@@ -71,7 +73,7 @@ export function gpuListingsOf(nodes: readonly MarketNode[], wanted?: GpuWish): G
         ...(offer.interruptible && { interruptible: offer.interruptible }),
       }));
   });
-  return listings.sort((one, other) => Number(one.gpuHour - other.gpuHour));
+  return listings.sort((one, other) => Number(one.ratePerHour - other.ratePerHour));
 }
 
 export function printGpuListings(
@@ -91,7 +93,7 @@ export function printGpuListings(
       { title: "GPU" },
       { title: "PER MACHINE", right: true, spare: 1 },
       { title: "TOTAL", right: true, spare: 2 },
-      { title: "GPU HOUR", right: true },
+      { title: "PER HOUR", right: true },
       { title: "PROVIDER" },
       { title: "NODE" },
       ...endorserColumn(shown),
@@ -101,7 +103,7 @@ export function printGpuListings(
       `${gpuLabelOf(listing)}${listing.interruptible ? "*" : ""}`,
       `${listing.gpusPerMachine}`,
       `${listing.gpusPerMachine * listing.machines}`,
-      formatCost(listing.gpuHour, token),
+      formatCost(listing.ratePerHour, token),
       listing.provider,
       listing.node.slice(0, 10),
       ...endorserCell(listing),
@@ -120,6 +122,6 @@ export function printGpuListings(
   );
   if (byName.size > 0)
     out.paragraph(`A task gets ${[...byName].join(" or ")} only if --gpu names that model.`);
-  out.paragraph("vCPUs cost extra, and some GPUs may be in use. A plan has the full price.");
+  out.paragraph("Prices are for one GPU with its default vCPUs. Some GPUs may be in use.");
   out.next("dekuper plan --gpu MODEL -- COMMAND");
 }

@@ -29,7 +29,7 @@ import {
   resultTypedData,
   type WorkerState,
 } from "@dekuper/protocol";
-import { describeSnapshot } from "@dekuper/protocol/internal";
+import { describeSnapshot, formatExactAmount } from "@dekuper/protocol/internal";
 import { providerNames } from "../account/provider-names.ts";
 import { metricsJson, printMetrics, selectMetrics } from "../output/figures.ts";
 import { formatBytes, formatCost, formatSeconds, formatTime, shortAddress } from "../output/format.ts";
@@ -78,7 +78,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
   const controllerAt = run.controller && (await market.node(run.controller.node));
   const funded = run.leases.flatMap((lease) => lease.fundedUntil ?? []);
   const fundedUntil = funded.length === 0 ? null : Math.min(...funded);
-  const wording = { format: formatCost, names: await providerNames(market, payments) };
+  const wording = { format: formatExactAmount, names: await providerNames(market, payments) };
   const history = historyOf(run, statuses);
   const { metric: wanted = [] } = options;
   // If the user asked for a metric by name, it is worth waiting for a slow provider.
@@ -140,7 +140,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
       project: record?.origin.project ?? null,
     },
     print: (out) => {
-      const amount = (value: bigint) => formatCost(value, token);
+      const amount = (value: bigint) => (run.isActive ? formatCost : formatExactAmount)(value, token);
       const restarts = (status?.attempt ?? 1) - 1;
       const prepaid = fundedUntil === null ? "" : `, prepaid until ${formatTime(fundedUntil)}`;
       printFields(out, [

@@ -2,9 +2,9 @@ import type { RunHandle, RunOverview } from "@dekuper/client";
 import { type RunRecord, rotationWarningsOf, stopRequestOf, stopRun } from "@dekuper/client/internal";
 import { originOf } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { endedBecause } from "@dekuper/protocol/internal";
+import { endedBecause, formatExactAmount } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../context.ts";
-import { formatCost, plural } from "../output/format.ts";
+import { plural } from "../output/format.ts";
 import type { CommandResult, Handler } from "../run.ts";
 import { FOREGROUND_RETRY_TIMEOUT_MS, withBackgroundRetry } from "../running/background.ts";
 import {
@@ -69,7 +69,7 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
       for (const [at, run] of runs.entries())
         out.paragraph(describeStoppedRun(session, after[at] ?? run, isOver(run)));
       const total = after.reduce((sum, { cost }) => sum + cost, 0n);
-      if (after.length > 1 && total > 0n) out.line(`Total: ${formatCost(total, session.token)}`);
+      if (after.length > 1 && total > 0n) out.line(`Total: ${formatExactAmount(total, session.token)}`);
       if (all && runs.length > 0 && hasActiveAllowanceRuns(listed))
         out.line("Runs of your allowances keep running.");
       out.next("dekuper list");
@@ -93,7 +93,7 @@ const describeNothingToStop = (listed: readonly RunOverview[]): string =>
     : "Nothing runs.";
 
 function describeStoppedRun({ token }: Session, run: RunOverview, wasOver: boolean): string {
-  const cost = run.cost > 0n ? ` It cost ${formatCost(run.cost, token)}.` : "";
+  const cost = run.cost > 0n ? ` It cost ${formatExactAmount(run.cost, token)}.` : "";
   return `${runNameOrId(run)} ${wasOver ? "has ended already" : "is stopped"}.${cost}`;
 }
 

@@ -18,8 +18,9 @@ import {
 } from "@dekuper/client/internal";
 import { openWithReceipt } from "@dekuper/client/node/internal";
 import { DekuperError } from "@dekuper/protocol";
+import { formatExactAmount } from "@dekuper/protocol/internal";
 import { readAddress } from "../arguments.ts";
-import { formatBytes, formatCost, formatTime, shortAddress, shortId } from "../output/format.ts";
+import { formatBytes, formatTime, shortAddress, shortId } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
@@ -112,13 +113,13 @@ function printSignedResult(
     ["billed", `from ${formatTime(orderedAt)}${endedAt === undefined ? "" : ` to ${formatTime(endedAt)}`}`],
     [
       "paid",
-      `${formatCost(paid, token)}${record === "pending" ? " so far" : ""}, at ${formatCost(ratePerHour, token)} an hour`,
+      `${formatExactAmount(paid, token)}${record === "pending" ? " so far" : ""}, at ${formatExactAmount(ratePerHour, token)} an hour`,
     ],
   ]);
 }
 
 const describeLease = ({ taskId, provider, node, paid }: BilledLease, token: TokenInfo): string =>
-  `${shortId(taskId)} at ${shortAddress(node)}${provider ? ` (${provider})` : ""}, paid ${formatCost(paid, token)}`;
+  `${shortId(taskId)} at ${shortAddress(node)}${provider ? ` (${provider})` : ""}, paid ${formatExactAmount(paid, token)}`;
 
 const FILE_PROBLEMS: Readonly<Record<string, string>> = {
   ENOENT: "does not exist",

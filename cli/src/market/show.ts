@@ -12,6 +12,7 @@ import {
   foldSteps,
   formatFee,
   gpuLabelOf,
+  listPriceOf,
   type Market,
   type Paged,
   type PublicTask,
@@ -27,6 +28,7 @@ import {
   taskCostOf,
 } from "@dekuper/client/internal";
 import { DekuperError, type Token } from "@dekuper/protocol";
+import { formatExactAmount } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
 import type { CommandContext } from "../context.ts";
 import { endorserField } from "../endorsement/format.ts";
@@ -184,7 +186,7 @@ async function taskListView({ market, token, isThorough }: Explorer, ids: readon
           out.isVerbose ? task.taskId : shortId(task.taskId),
           formatTime(task.orderedAt),
           describeTaskState(task).toLowerCase(),
-          formatCost(taskCostOf(task), token),
+          formatExactAmount(taskCostOf(task), token),
           task.leases.length > 1 ? plural(task.leases.length, "provider") : (task.providers[0] ?? "unnamed"),
         ]),
       );
@@ -208,7 +210,7 @@ async function nodeView(explorer: Explorer, address: Address): Promise<View> {
   const machines = offer?.machines.map((machine) => {
     const size = formatResources(machine, `${machine.gpus}x ${gpuLabelOf(machine)}`);
     const price =
-      machine.gpus > 0 ? `; ${formatCost(machine.gpuHour ?? offer.rates.gpuHour, token)} a GPU hour` : "";
+      machine.gpus > 0 ? `; ${formatCost(listPriceOf(machine, offer).ratePerHour, token)} a GPU hour` : "";
     return [plural(machine.count, "machine"), size + price] as const;
   });
   return {
@@ -221,7 +223,7 @@ async function nodeView(explorer: Explorer, address: Address): Promise<View> {
         endorserField(endorsed(address)),
         ["region", offer?.region],
         ...(machines ?? []),
-        ["vCPU hour", offer && formatCost(offer.rates.vCpuHour, token)],
+        ["extra vCPU", offer && `${formatExactAmount(offer.rates.vCpuHour, token)} an hour`],
         [
           "interruptible",
           offer?.interruptible && `with ${formatSeconds(offer.interruptible.noticeSeconds)} of notice`,

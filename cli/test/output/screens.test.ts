@@ -70,18 +70,23 @@ describe("on a terminal of 80 columns", () => {
     for (const typed of [{ memory: "8Gi" }, { gpu: "0" }]) assert.doesNotMatch(planWith(typed), /--gpu/);
   });
 
+  const size = { vCpus: 40, memoryMiB: 81_920, storageMiB: 245_760 };
+
   it("`gpus` lists the matching offers, cheapest first", () => {
     const machines = [
       { gpus: 8, gpuModel: "H100", gpuMemoryMiB: 81_559, count: 2, gpuHour: 2_000_000n },
       { gpus: 4, gpuModel: "L40S", gpuMemoryMiB: 46_068, count: 1 },
       { gpus: 0, gpuModel: "", count: 1 },
-    ];
+    ].map((machine) => ({ ...machine, ...size }));
     const nodes = [
-      { address: address(1), offer: { name: "Lab", machines, rates: { gpuHour: 900_000n } } },
+      {
+        address: address(1),
+        offer: { name: "Lab", machines, rates: { gpuHour: 900_000n, vCpuHour: 50_000n } },
+      },
     ] as never;
     const { out, seen } = onScreen();
     printGpuListings(out, gpuListingsOf(nodes), token, 3);
-    assert.match(seen(), /\nL40S 48GB +4 +4 +0\.90 dUSD +Lab .*\nH100 80GB +8 +16 +2\.00 dUSD .*\n\n/);
+    assert.match(seen(), /\nL40S 48GB +4 +4 +1\.30 dUSD +Lab .*\nH100 80GB +8 +16 +2\.20 dUSD .*\n\n/);
     for (const wanted of ["h100", "60GB+", "8"])
       assert.deepEqual(
         gpuListingsOf(nodes, parseGpu(wanted)).map(({ gpuModel }) => gpuModel),
@@ -90,10 +95,13 @@ describe("on a terminal of 80 columns", () => {
   });
 
   it("`gpus` marks simulated GPUs, and lists only the real one for a request without a model", () => {
-    const real = { gpus: 1, gpuModel: "RTX-4090", gpuMemoryMiB: 24_564, count: 1 };
+    const real = { gpus: 1, gpuModel: "RTX-4090", gpuMemoryMiB: 24_564, count: 1, ...size };
     const machines = [real, { ...real, gpuModel: "L4", isSimulated: true, isByNameOnly: true }];
     const nodes = [
-      { address: address(1), offer: { name: "Lab", machines, rates: { gpuHour: 900_000n } } },
+      {
+        address: address(1),
+        offer: { name: "Lab", machines, rates: { gpuHour: 900_000n, vCpuHour: 50_000n } },
+      },
     ] as never;
     const { out, seen } = onScreen();
     printGpuListings(out, gpuListingsOf(nodes), token, 3);

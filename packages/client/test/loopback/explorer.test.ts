@@ -80,6 +80,25 @@ describe("a task in the explorer", () => {
     equal(bill.paid - bill.fee, await freeOf(owner));
     deepEqual(bill.refund, { amount: (await freeOf(payer)) - freeBefore, isExact: true });
 
+    await t.test("and the arithmetic behind a unit of rounding", () => {
+      const rounded = {
+        ...bill,
+        orderedAt: 1_800_000_005,
+        seconds: 60,
+        ratePerHour: 2_200_000n,
+        rounding: 1n,
+      };
+      deepEqual(
+        describeBill(rounded, TOKEN)
+          .at(-1)
+          ?.map(({ note, value }) => [note, value.split(" ")[0]]),
+        [
+          ["Unix time 1800000065 × rate ÷ 3,600", "1100000.039722"],
+          ["Unix time 1800000005 × rate ÷ 3,600", "1100000.003055"],
+        ],
+      );
+    });
+
     await t.test("and at an RPC without history the same cost, with what is unknown marked", async (t) => {
       const pruned = await inspect(
         taskId,

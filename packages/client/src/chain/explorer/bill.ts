@@ -12,6 +12,8 @@ export interface Bill {
   /** The lease's position in the task. */
   readonly lease: number;
   readonly node: Address;
+  /** The Unix time at which billing began. */
+  readonly orderedAt: number;
   /** The time from the order to the end of billing. For a running lease, it is what a stop would bill now. */
   readonly seconds: number;
   readonly ratePerHour: bigint;
@@ -76,6 +78,7 @@ function leaseCostOf(
   const unclaimed = locked - lockedAhead;
   const cost = paid + unclaimed;
   return {
+    orderedAt,
     seconds,
     ratePerHour,
     price,

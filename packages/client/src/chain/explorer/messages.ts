@@ -1,6 +1,13 @@
 /** The explorer's wording, which the command and the app share. */
 
-import { CLAIM_SECONDS, formatAmount, formatSeconds, MIN_SECONDS, type Token } from "@dekuper/protocol";
+import {
+  CLAIM_SECONDS,
+  formatAmount,
+  formatSeconds,
+  MIN_SECONDS,
+  type Token,
+  worth,
+} from "@dekuper/protocol";
 import { formatUnits } from "viem";
 import type { Bill } from "./bill.ts";
 import type { Coverage } from "./log-pages.ts";
@@ -119,13 +126,16 @@ export function describeBill(bill: Bill, token: Token): BillLine[][] {
     args[1] === 0n ? [] : [line(...args)];
   const time = seconds === MIN_SECONDS ? "the one-minute minimum" : formatSeconds(seconds);
   const formula = `${formatCount(seconds)} × ${formatUnits(ratePerHour, token.decimals)} ÷ 3,600, rounded down`;
+  const meter = (label: string, at: number): BillLine =>
+    line(label, worth(ratePerHour, 0, at), `Unix time ${at} × rate ÷ 3,600`);
+  const readings = [meter("Meter at end", bill.orderedAt + seconds), meter("Meter at start", bill.orderedAt)];
   const refundBound = refund?.isExact ? "" : "≤ ";
   return [
     [
       { label: "Billed time", note: time, value: `${formatCount(seconds)} s` },
       line("Hourly rate", ratePerHour),
       line("Time × rate", bill.price, formula),
-      ...unlessZero("Rounding", bill.rounding, "start and end are rounded separately", "+ "),
+      ...unlessZero("Rounding", bill.rounding, "to match the meter's end − start", "+ "),
       ...unlessZero("Unbilled time", bill.unfunded, "no money was locked for it", "− "),
       { ...line(lockedAhead > 0n ? "Cost so far" : "Cost", cost), isTotal: true },
     ],
@@ -155,5 +165,6 @@ export function describeBill(bill: Bill, token: Token): BillLine[][] {
         ? line("Refunded", refund.amount, lockedAhead > 0n ? undefined : "locked − cost", refundBound)
         : { label: "Refunded", note: "needs the task's transactions", value: "unknown" },
     ],
+    ...(bill.rounding === 0n ? [] : [readings]),
   ];
 }

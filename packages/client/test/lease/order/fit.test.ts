@@ -24,6 +24,7 @@ import {
 import type { Address } from "viem";
 import { noProviderError } from "../../../src/lease/order/no-provider.ts";
 import { DEFAULT_CPU_TASK_SIZE } from "../../../src/model/default-resources.ts";
+import { listPriceOf } from "../../../src/model/list-price.ts";
 import { sizedSpec, withStorageFor } from "../../../src/model/sizing.ts";
 import { cudaInConfig, cudaOfImage } from "../../../src/task/image-cuda.ts";
 import { address, aNetwork, aRun } from "../../builders.ts";
@@ -107,6 +108,23 @@ describe("what a task with GPUs leaves out", () => {
     deepEqual([found.size, found.warnings, found.requests], [[64, 256, 800], [], 1]);
     equal(found.spec.output.maxBytes, 800 * 2 ** 30);
     deepEqual(sizeIn((await taskOf("gpu: 8x H100")).spec), [64, 256, 800]);
+  });
+
+  it("makes one GPU cost its list price, on large, tiny and mixed machines", async () => {
+    const other = { ...SMALL, gpuModel: "L4" };
+    for (const machines of [
+      [LARGE],
+      [SMALL],
+      [machine(8, 4, 4, 50)],
+      [LARGE, SMALL],
+      [LARGE, other],
+    ] as const) {
+      const [quote] = (await search("gpu: H100", { machines: [...machines] })).offers;
+      deepEqual(listPriceOf(machines[0], { machines, rates }), {
+        ratePerHour: quote?.ratePerHour,
+        size: quote?.fit?.size,
+      });
+    }
   });
 
   it("leaves alone what the file sets, and a task without GPUs", async () => {
