@@ -25,6 +25,7 @@ export async function recomputeBill(page: Page): Promise<bigint> {
   const cost = (shown("Billed time") * shown("Hourly rate")) / 3600n + shown("Rounding");
   assert.ok(cost > 0n && shown("Rounding") <= 1n, lines.join("\n"));
   assert.equal(shown("Cost"), cost);
+  if (shown("Rounding") > 0n) assert.equal(shown("Meter at end") - shown("Meter at start"), cost);
   assert.equal(shown("To the provider") + shown("Market fee"), cost);
   assert.equal(shown("Locked in total") - shown("Refunded"), cost);
   return cost;

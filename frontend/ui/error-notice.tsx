@@ -19,7 +19,7 @@ export function ErrorNotice({
   if (isRejectedByUser(error)) {
     return (
       <Notice tone="warning" alert>
-        You declined in your wallet, so nothing was changed.
+        You declined in your wallet, so that request was not sent.
       </Notice>
     );
   }

@@ -19,7 +19,7 @@ const USAGE_CHARTS = [
   ["GPU memory, GB", 3, 1024],
   ["Memory, GB", 4, 1024],
 ] as const;
-const MISSING_STEPS_MESSAGE = "Earlier steps are missing: a former provider does not give its log.";
+const MISSING_STEPS_MESSAGE = "Earlier steps are missing: a previous provider did not send its log.";
 
 type Props = RunSectionProps & { token: Token };
 
@@ -137,7 +137,7 @@ export function ChartGrid({ charts, children }: { charts: readonly ChartProps[];
           <input type="checkbox" checked={isLog} onChange={({ target }) => setLog(target.checked)} />
           Log scale
         </label>
-        <span className={styles.zoom}>Drag to zoom; a double click goes back</span>
+        <span className={styles.zoom}>Drag to zoom; double-click to reset</span>
       </div>
       <div className={styles.charts}>
         {charts.slice(0, count).map((chart) => (

@@ -1,14 +1,15 @@
-import { formatAmount, formatCost, type NodeOffer, type Token } from "@dekuper/protocol";
-import { advertisedGpuGb, markSimulated } from "@dekuper/protocol/internal";
+import type { NodeOffer, Token } from "@dekuper/protocol";
+import { advertisedGpuGb, formatExactAmount, markSimulated } from "@dekuper/protocol/internal";
 import { counted } from "../../ui/count.ts";
 import { type Column, Table } from "../../ui/table.tsx";
+import { MachinePrice } from "../gpus/machine-price.tsx";
 import { formatMbOrGb } from "../gpus/models.ts";
 
 type OfferedMachine = NodeOffer["machines"][number];
 
 /** Lists the kinds of machines that a node offers, with their prices. */
 export function HardwareTable({
-  offer: { machines, rates },
+  offer,
   token,
 }: {
   offer: Pick<NodeOffer, "machines" | "rates">;
@@ -17,14 +18,14 @@ export function HardwareTable({
   const columns: Column<OfferedMachine>[] = [
     { title: "Machine", cell: (machine) => <MachineSummary {...machine} /> },
     {
-      title: "GPU hour",
+      title: "Each extra vCPU",
       isNumeric: true,
-      cell: ({ gpus, gpuHour = rates.gpuHour }) =>
-        gpus === 0 ? "–" : gpuHour === 0n ? "Not for sale" : formatCost(gpuHour, token),
+      isOptional: true,
+      cell: () => formatExactAmount(offer.rates.vCpuHour, token),
     },
-    { title: "vCPU hour", isNumeric: true, cell: () => formatAmount(rates.vCpuHour, token) },
+    { title: "Price", isNumeric: true, cell: (machine) => <MachinePrice {...{ machine, offer, token }} /> },
   ];
-  return <Table label="Machines" columns={columns} rows={machines} keyOf={(_, index) => `${index}`} />;
+  return <Table label="Machines" columns={columns} rows={offer.machines} keyOf={(_, index) => `${index}`} />;
 }
 
 function MachineSummary(machine: OfferedMachine) {

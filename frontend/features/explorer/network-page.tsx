@@ -133,7 +133,7 @@ function GpusByModel({ nodes, peers, token }: Supply) {
     { title: "Offered", isNumeric: true, isOptional: true, cell: ({ gpus }) => gpus.toLocaleString("en") },
     { title: "Nodes", isNumeric: true, isOptional: true, cell: (model) => model.nodes.length },
     {
-      title: "GPU hour from",
+      title: "Per hour, from",
       isNumeric: true,
       cell: ({ from, isInterruptible }) => (
         <>

@@ -153,7 +153,7 @@ function Registration({ owner, seenAt, offer }: MarketNode) {
             ],
           ]}
         />
-        <p className="muted">Name, place and hardware are the provider's own claims.</p>
+        <p className="muted">Name, region and hardware are the provider's own claims.</p>
       </Card>
     </Section>
   );

@@ -41,14 +41,14 @@ function AccountView({ address }: { address: Address }) {
               facts={[
                 ["Tasks ordered", tasks.length.toLocaleString("en")],
                 [
-                  "Paid for them",
+                  "Paid for tasks",
                   formatCost(
                     leases.reduce((sum, { paid }) => sum + paid, 0n),
                     token,
                   ),
                 ],
                 [
-                  "Locked for them",
+                  "Locked for tasks",
                   formatMoney(
                     leases.reduce((sum, { locked = 0n }) => sum + locked, 0n),
                     token,

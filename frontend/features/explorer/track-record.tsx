@@ -1,17 +1,10 @@
-import {
-  describePeriod,
-  describeTrackRecord,
-  TRACK_RECORD_CAVEAT,
-  type TrackRecord,
-} from "@dekuper/client/internal";
-import Link from "next/link";
+import { describePeriod, TRACK_RECORD_CAVEAT, type TrackRecord } from "@dekuper/client/internal";
 import type { Address } from "viem";
 import { counted } from "../../ui/count.ts";
 import { Card, Section } from "../../ui/page.tsx";
 import styles from "./explorer.module.css";
 import { useTrackRecords } from "./explorer-queries.ts";
 import { FromLogs } from "./from-logs.tsx";
-import { pathOf } from "./links.tsx";
 
 const OUTCOMES = [
   ["completed", "Completed", "with a signed result"],
@@ -59,21 +52,5 @@ function Outcomes({ record, period }: { record: TrackRecord; period: string }) {
       )}
       <p className="muted">{TRACK_RECORD_CAVEAT}</p>
     </Card>
-  );
-}
-
-/** A node's track record in one sentence. It is read together with those of `among`, which must include the node. */
-export function TrackRecordLine({ node, among }: { node: Address; among: readonly Address[] }) {
-  const nodes = among.toSorted();
-  const { data, error } = useTrackRecords(nodes);
-  const record = data?.value[nodes.indexOf(node)];
-  const fallback = error === null ? "reading…" : "unknown.";
-  return (
-    <span className={styles.recordLine}>
-      <Link href={pathOf({ kind: "node", id: node })} prefetch={false}>
-        Track record
-      </Link>
-      : {data && record ? `${describeTrackRecord(record, data.coverage)}.` : fallback}
-    </span>
   );
 }

@@ -1,15 +1,16 @@
 import type { MarketNode } from "@dekuper/client/internal";
-import { formatCost, formatMoney, type Machine, type Token } from "@dekuper/protocol";
+import { formatMoney, type Machine, type Token } from "@dekuper/protocol";
 import { markSimulated } from "@dekuper/protocol/internal";
 import Link from "next/link";
 import type { ReactNode } from "react";
 import { HexText } from "../../ui/address.tsx";
 import { Badge } from "../../ui/badge.tsx";
+import { counted } from "../../ui/count.ts";
 import { isReachableFromBrowser } from "../peers/dialable.ts";
 import type { PresenceState } from "../peers/presence.ts";
 import { TrustLine } from "../trust/verdict.tsx";
 import { isolationNames } from "./isolation-names.ts";
-import { formatMbOrGb } from "./models.ts";
+import { MachinePrice } from "./machine-price.tsx";
 import styles from "./node-card.module.css";
 import { NodeStatus } from "./node-status.tsx";
 
@@ -23,17 +24,16 @@ export function NodeCard(props: {
   const { node, token, peers } = props;
   const presence = peers.presence.get(node.address);
   const { offer } = node;
-  const money = (amount: bigint) => (token === undefined ? "…" : formatCost(amount, token));
   const hasGpus = offer?.machines.some(({ gpus }) => gpus > 0) === true;
   return (
     <article className={styles.card} aria-label={offer?.name ?? node.address}>
       <header className={styles.head}>
         <div className={styles.names}>
-          <h3>
+          <h4>
             <Link href={`/nodes/${node.address}`} prefetch={false}>
               {offer?.name || "Unnamed node"}
             </Link>
-          </h3>
+          </h4>
           <p className={styles.place}>
             {offer?.region !== undefined && `${offer.region}, `}
             <HexText value={node.address} label="provider's address" />
@@ -44,7 +44,7 @@ export function NodeCard(props: {
           {offer?.interruptible && <Badge tone="warning">Interruptible</Badge>}
         </div>
         {offer && !isReachableFromBrowser(offer) ? (
-          <Badge>Only with the command</Badge>
+          <Badge>Command line only</Badge>
         ) : (
           <NodeStatus node={node} peers={peers} />
         )}
@@ -55,23 +55,11 @@ export function NodeCard(props: {
             {offer.machines.map((machine) => (
               <li key={Object.values(machine).join()}>
                 <strong>{machineTitle(machine)}</strong>
-                <span>
-                  {machine.gpus > 0 && `${machine.vCpus} vCPUs, `}
-                  {formatMbOrGb(machine.memoryMiB)} memory
-                  {machine.gpuHour !== undefined &&
-                    machine.gpuHour > offer.rates.gpuHour &&
-                    `, ${money(machine.gpuHour)} a GPU hour`}
-                </span>
+                <span>{token && <MachinePrice {...{ machine, offer, token }} />}</span>
               </li>
             ))}
+            {hasGpus && presence && <li>{counted(presence.heartbeat.freeGpus, "GPU")} free now</li>}
           </ul>
-          <dl className={styles.facts}>
-            {hasGpus && <LabelledValue name="GPU hour">{money(offer.rates.gpuHour)}</LabelledValue>}
-            <LabelledValue name="vCPU hour">{money(offer.rates.vCpuHour)}</LabelledValue>
-            {hasGpus && (
-              <LabelledValue name="GPUs free now">{presence?.heartbeat.freeGpus ?? "Unknown"}</LabelledValue>
-            )}
-          </dl>
           <div className={styles.foot}>
             <details className="muted">
               <summary>Details</summary>
@@ -83,15 +71,6 @@ export function NodeCard(props: {
         </>
       )}
     </article>
-  );
-}
-
-function LabelledValue({ name, children }: { name: string; children: ReactNode }) {
-  return (
-    <div>
-      <dt>{name}</dt>
-      <dd>{children}</dd>
-    </div>
   );
 }
 

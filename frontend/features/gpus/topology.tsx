@@ -26,7 +26,7 @@ export function Topology({
       <svg
         viewBox={`0 0 ${WIDTH} ${HEIGHT}`}
         role="img"
-        aria-label={`This browser hears ${online} of ${nodes.length} providers.`}
+        aria-label={`${online} of ${nodes.length} providers are online.`}
         className={styles.svg}
       >
         <ellipse className={styles.orbit} cx={CENTRE.x} cy={CENTRE.y} rx="150" ry="92" />

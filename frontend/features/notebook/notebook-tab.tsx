@@ -99,7 +99,7 @@ function Notebook({
             Full screen
           </Button>
           <Button size="small" onClick={onRetry}>
-            Load it again
+            Reload
           </Button>
           <p className="muted">
             The provider serves this frame. Your changes are saved as you work, and come back under Files. You

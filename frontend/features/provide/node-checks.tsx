@@ -37,8 +37,8 @@ export function NodeChecks(props: { address: Address; heartbeat: Heartbeat | und
   const days = ofOne === undefined ? undefined : Math.floor(ofOne / (heartbeat?.leases || 1));
   return (
     <>
-      {reach.isSuccess && <Badge tone="good">Browsers reach it</Badge>}
-      {reach.isError && <Badge tone="warning">This browser does not reach it</Badge>}
+      {reach.isSuccess && <Badge tone="good">Reachable from browsers</Badge>}
+      {reach.isError && <Badge tone="warning">Not reachable from this browser</Badge>}
       {showsGas && days !== undefined && (
         <Badge tone={days < 3 ? "bad" : "neutral"}>
           Gas for {days > 365 ? "over a year" : `about ${counted(days, "day")}`}

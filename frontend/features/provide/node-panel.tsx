@@ -39,6 +39,7 @@ export function NodePanel(props: {
   const { status, error } = useOwnerStatus(access, address);
   const heartbeat = peers.presence.get(address)?.heartbeat;
   const hardware = status?.machines ? { machines: status.machines, rates: status.rates } : offer;
+  const retire = <RetireButton node={node} status={status} leases={heartbeat?.leases} />;
   return (
     <article className={`stack ${styles.block}`} aria-label={nameOf(node)}>
       <header className="row spread">
@@ -60,7 +61,7 @@ export function NodePanel(props: {
               <DrainButtons {...{ access, node, status }} />
             </>
           )}
-          {isOwner && !isRetired && <RetireButton node={node} status={status} leases={heartbeat?.leases} />}
+          {access && retire}
         </div>
       </header>
       {!isRetired && (
@@ -68,7 +69,7 @@ export function NodePanel(props: {
           <div className="row">
             <NodeChecks address={address} heartbeat={heartbeat} showsGas={isConfirmed} />
             {offer?.interruptible && (
-              <Badge>Owner first, {formatSeconds(offer.interruptible.noticeSeconds)} notice</Badge>
+              <Badge>Interruptible, {formatSeconds(offer.interruptible.noticeSeconds)} notice</Badge>
             )}
           </div>
           <ConsoleError error={error} />
@@ -86,6 +87,12 @@ export function NodePanel(props: {
               </>
             )}
           </p>
+          {isOwner && !access && (
+            <details>
+              <summary className="muted">Lost this node, or don't recognise it?</summary>
+              {retire}
+            </details>
+          )}
         </>
       )}
     </article>
@@ -101,7 +108,7 @@ function notesOn(status: OwnerStatus, { offer }: MarketNode): string {
     offer &&
       !isAnnounced(status, offer) &&
       "New orders get them already, but the market's lists still show the old ones.",
-    status.nonce === undefined && "The node's setting remoteControl allows no changes from here.",
+    status.nonce === undefined && "The node's remoteControl setting forbids changes from the console.",
   ];
   return notes.filter(Boolean).join(" ");
 }

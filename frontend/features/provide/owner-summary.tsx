@@ -68,11 +68,11 @@ function EarnedToday({ owner, token }: { owner: Address; token: Token }) {
   const { data, error } = useStatement(owner, from, (done, total) =>
     setPercent(Math.floor((100 * done) / total)),
   );
-  if (error !== null) return <small>The RPC does not tell</small>;
+  if (error !== null) return <small>Not available from this RPC</small>;
   if (data === null)
     return (
       <Button size="small" onClick={() => setPercent(0)}>
-        Read the logs
+        Calculate
       </Button>
     );
   if (data === undefined && percent !== undefined) return <small>{percent} % read</small>;

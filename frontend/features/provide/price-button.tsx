@@ -55,7 +55,7 @@ function PriceForm({ access, node, status, models, token, onDone }: PriceProps &
     const [cheapest] = models
       .filter(({ model, memoryGb }) => isGpuWanted(name, { gpuModel: model, gpuMemoryMiB: memoryGb * 1024 }))
       .sort((one, other) => Number(one.from - other.from));
-    return cheapest && `In the market from ${formatCost(cheapest.from, token)}`;
+    return cheapest && `Listed from ${formatCost(cheapest.from, token)} on this market, including vCPUs`;
   };
   return (
     <form className="stack" onSubmit={submit}>
@@ -80,8 +80,9 @@ function PriceForm({ access, node, status, models, token, onDone }: PriceProps &
         onChange={({ target }) => setDraft({ ...draft, vCpuHour: target.value })}
       />
       <p className="muted">
-        Current leases keep their price, and a GPU priced at 0 is not for sale. These prices outlast restarts
-        and upgrades, until you change <code>rates</code> in Helm or node.yaml.
+        Consumers see the sum for one GPU and its vCPUs. Current leases keep their price, and a GPU priced at
+        0 is not for sale. These prices outlast restarts and upgrades, until you change <code>rates</code> in
+        Helm or node.yaml.
       </p>
       <ConsoleError error={sending.error} />
       <Button type="submit" variant="primary" busy={sending.isPending}>

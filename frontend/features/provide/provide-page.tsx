@@ -4,7 +4,6 @@ import { useRouter } from "next/router";
 import { useState } from "react";
 import { getAddress } from "viem";
 import { addressProblem } from "../../ui/address-problem.ts";
-import { Snippet } from "../../ui/copy.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Facts } from "../../ui/facts.tsx";
 import { TextField } from "../../ui/field.tsx";
@@ -12,13 +11,14 @@ import { Card, Cards, PageHeader, Skeleton } from "../../ui/page.tsx";
 import { StatementSection } from "../account/statement-section.tsx";
 import { gpuModelsOf } from "../gpus/models.ts";
 import { useNodes, usePaymentToken } from "../market/market-queries.ts";
-import { useNetwork } from "../network/network-provider.tsx";
 import { usePresence } from "../peers/presence.ts";
 import { useWallet } from "../wallet/use-wallet.ts";
 import { WalletConnection } from "../wallet/wallet-connection.tsx";
 import { WalletProvider } from "../wallet/wallets.tsx";
 import { OwnNodes } from "./own-nodes.tsx";
 import styles from "./provide.module.css";
+import { StartNode } from "./start-node.tsx";
+import { useConsoleAccess } from "./use-console.ts";
 import { useOwnedNodes } from "./use-owned-nodes.ts";
 
 /** The page for providers: how to start a node, the current prices, and the status of an owner's nodes. */
@@ -35,7 +35,6 @@ function ProvidePageContent() {
   const { query } = useRouter();
   const { address } = useWallet();
   const token = usePaymentToken();
-  const { chart, light, lab } = useNetwork();
   const peers = usePresence();
   const models = gpuModelsOf(useNodes().data ?? [], peers.presence).filter(({ model }) => model !== "");
   const [typed, setTyped] = useState<string>();
@@ -52,30 +51,30 @@ function ProvidePageContent() {
     ) : (
       <Skeleton height="8rem" />
     ));
-  const install = [
-    `helm upgrade --install dekuper ${chart ?? "CHART"} -n dekuper-system --create-namespace --wait`,
-    "--reset-then-reuse-values --set-file network=network.json",
-    `--set owner=${owner ?? "YOUR_WALLET"},rates.gpuHour=2.00,rates.vCpuHour=0.05`,
-  ].join(" \\\n  ");
+  const isConsoleOpen = useConsoleAccess(owner) !== undefined;
   return (
     <div className="stack">
+      {isConsoleOpen && <WalletConnection />}
       {/* Until a wallet is connected, the card that connects one comes first. */}
       {address !== undefined && owned}
       <Cards>
-        <Card className="stack">
-          <h2>Find your nodes</h2>
-          <TextField
-            label="Owner's address"
-            placeholder="0x…"
-            hint="The address of one of its nodes works too."
-            value={text}
-            error={addressProblem(text)}
-            onChange={({ target }) => setTyped(target.value)}
-          />
-          <WalletConnection />
-        </Card>
+        {!isConsoleOpen && (
+          <Card className="stack">
+            <h2>Find your nodes</h2>
+            <TextField
+              label="Owner's address"
+              placeholder="0x…"
+              hint="The address of one of its nodes works too."
+              value={text}
+              error={addressProblem(text)}
+              onChange={({ target }) => setTyped(target.value)}
+            />
+            <WalletConnection />
+          </Card>
+        )}
         <Card className="stack">
           <h2>Today's prices</h2>
+          <p className="muted">For one GPU with its default share of vCPUs.</p>
           {token && models.length > 0 ? (
             <Facts
               facts={models.map(({ model, memoryGb, isSimulated, from }) => [
@@ -89,35 +88,7 @@ function ProvidePageContent() {
         </Card>
       </Cards>
       {address === undefined && owned}
-      {light ? (
-        <p className="muted">No other node can join a light local market.</p>
-      ) : lab ? (
-        <Card className="stack">
-          <h2>Add a workstation</h2>
-          <p>Ask your lab's founder for an invitation, and run this on the workstation.</p>
-          <Snippet text="sudo dekuper node join INVITATION" />
-        </Card>
-      ) : (
-        <Card className="stack">
-          <h2>Start a node</h2>
-          <p>
-            Install the chart with this market's{" "}
-            <a href="/network.json" download>
-              network.json
-            </a>
-            . You need no open port.
-          </p>
-          {chart === undefined && (
-            <p>
-              This market names no published chart. Ask its founder for the <code>CHART</code>, or build one
-              with <code>npm run images</code> in Dekuper's repository.
-            </p>
-          )}
-          <Snippet text={install} />
-          <p>Send gas to the address that this shows. The node then tests your cluster, and sells.</p>
-          <Snippet text="kubectl exec -n dekuper-system deploy/dekuper -- dekuper node status" />
-        </Card>
-      )}
+      {!isConsoleOpen && <StartNode owner={owner} />}
       {owner && nodes && nodes.length > 0 && (
         <div className={styles.block}>
           <StatementSection key={owner} title="Payments" account={owner} token={token} />

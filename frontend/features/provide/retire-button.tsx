@@ -10,6 +10,7 @@ import { Notice } from "../../ui/notice.tsx";
 import { shortHex } from "../../ui/short-hex.ts";
 import { useAction } from "../market/use-action.ts";
 import { useWallet } from "../wallet/use-wallet.ts";
+import { WalletRequests } from "../wallet/wallet-requests.tsx";
 import { nameOf, OWNED_NODES_KEY } from "./use-owned-nodes.ts";
 
 /** Retires a node on the chain, so it also works when the daemon is gone or its key is stolen. */
@@ -51,6 +52,7 @@ export function RetireButton(props: {
               first.
             </Notice>
           )}
+          <WalletRequests />
           {retiring.error !== null && <ErrorNotice error={retiring.error} />}
           <Button
             variant="danger"

@@ -23,7 +23,6 @@ export function useConsole(owner: Address, nodes: readonly Address[]) {
   const links = usePeerConnections();
   const wallet = useWallet();
   const { deployment } = useNetwork();
-  const now = useNow();
   const opening = useAction(async ({ isMultisig }: { isMultisig: boolean }) => {
     const access = await openOwnerConsole({
       links,
@@ -34,9 +33,16 @@ export function useConsole(owner: Address, nodes: readonly Address[]) {
     });
     sessions.set(links, { owner, access });
   });
-  const session = sessions.get(links);
-  const isValid = session?.owner === owner && wallet.address === owner && now < session.access.expiry;
-  return { access: isValid ? session.access : undefined, opening };
+  return { access: useConsoleAccess(owner), opening };
+}
+
+/** Returns the access that the connected owner has signed for, until it expires. */
+export function useConsoleAccess(owner: Address | undefined): OwnerConsole | undefined {
+  const session = sessions.get(usePeerConnections());
+  const { address } = useWallet();
+  const now = useNow();
+  const isValid = session && session.owner === owner && address === owner && now < session.access.expiry;
+  return isValid ? session.access : undefined;
 }
 
 /** Tells whether an owner is a deployed contract, and so may be a multisig. */

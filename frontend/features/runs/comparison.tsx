@@ -61,7 +61,7 @@ export function Comparison({ runs, entries, preferred, onClear }: ComparisonProp
     <section className={styles.comparison} aria-label="Comparison">
       {name === undefined ? (
         <div className="row spread">
-          <p role="status">{isReading ? "Reading the curves…" : "No curves of these runs are known."}</p>
+          <p role="status">{isReading ? "Reading the curves…" : "These runs have no charts."}</p>
           {clear}
         </div>
       ) : (

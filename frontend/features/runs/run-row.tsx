@@ -137,7 +137,7 @@ function OpenInForm({ run, cause }: { run: RunOverview; cause: string | undefine
   });
   return (
     <div className={styles.wide}>
-      {error === null ? <small role="status">Opening its task…</small> : <ErrorNotice error={error} />}
+      {error === null ? <small role="status">Loading the task…</small> : <ErrorNotice error={error} />}
       {dialogs}
     </div>
   );

@@ -161,9 +161,9 @@ function RunList({ all, token }: { all: readonly RunOverview[]; token: Token }) 
         </p>
       )}
       {rows.length === 0 ? (
-        <Empty title={runs.length === 0 ? "No run yet" : "No such run"}>
+        <Empty title={runs.length === 0 ? "No runs yet" : "No matching runs"}>
           {runs.length === 0
-            ? "Each run of your key and of its allowances appears here. The command has a key of its own, unless you have opened its file here."
+            ? "Each run of your key and of its allowances appears here. To see runs from the command line, sign in with its key file."
             : "Try another name or state."}
         </Empty>
       ) : (
@@ -183,7 +183,9 @@ function RunList({ all, token }: { all: readonly RunOverview[]; token: Token }) 
           )}
         </div>
       )}
-      {runs.length > 1 && ticked.size === 0 && <p className="muted">Tick runs to see them in one chart.</p>}
+      {runs.length > 1 && ticked.size === 0 && (
+        <p className="muted">Select runs to compare them in one chart.</p>
+      )}
     </>
   );
 }

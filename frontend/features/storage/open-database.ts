@@ -106,7 +106,7 @@ function upgradeBlockedError(): DekuperError {
     "STATE_LOCKED",
     "Another tab with an older Dekuper app is using this browser's data.",
     {
-      hint: "Close or reload the other tabs of this site. This page then upgrades the data and goes on.",
+      hint: "Close or reload the other tabs of this site. This page then upgrades the data and continues.",
     },
   );
 }

@@ -45,6 +45,6 @@ export function useVerification(items: readonly PickedItem[], taskId: Hex | unde
 }
 
 const otherTaskError = ([other = "0x"]: readonly Hex[]): DekuperError =>
-  new DekuperError("RECEIPT_INVALID", `This receipt is of another task, ${other.slice(0, 10)}…`, {
+  new DekuperError("RECEIPT_INVALID", `This receipt belongs to another task, ${other.slice(0, 10)}…`, {
     hint: "Verify it on that task's page. The result of a run that has moved belongs to its last task.",
   });

@@ -152,7 +152,7 @@ export function LogTab({
                 ? "Not found"
                 : `${turn + 1} of ${matches.length}`}
             {view.log.dropped > 0 &&
-              `. The first ${counted(view.log.dropped, "line")} did not fit into this page: the result has them`}
+              `. The first ${counted(view.log.dropped, "line")} are only in the downloaded log`}
           </span>
         </div>
         <div className="row">

@@ -43,7 +43,7 @@ export function ShellTab({
   if (run.state === "running" && status === undefined)
     return <Empty title="Connecting">The provider has not answered yet.</Empty>;
   if (run.state !== "running" || (status?.phase !== "running" && status?.keepsUntil === undefined))
-    return <Empty title="No shell now">There is one while the command runs.</Empty>;
+    return <Empty title="No shell available">You can open a shell while the command is running.</Empty>;
   const worker = locateWorker(run, rank, status.workers.length);
   return (
     <div className="stack">
@@ -60,8 +60,8 @@ export function ShellTab({
         onReopen={() => setOpenings(openings + 1)}
       />
       <p className="muted">
-        Shift and Tab leave the shell. For a port, such as TensorBoard's, use the command, with the key that
-        this browser has:
+        Shift+Tab leaves the shell. For a port, such as TensorBoard's, use the command, with the key that this
+        browser has:
       </p>
       <Snippet text={`dekuper forward ${run.taskId.slice(0, 10)} 6006`} />
     </div>

@@ -24,7 +24,7 @@ export function Workers({ workers, log, rank, onChoose }: WorkersProps) {
   const Worker = isGrid ? WorkerGridCell : WorkerRow;
   return (
     <fieldset className={styles.workers} data-grid={isGrid}>
-      <legend className="visually-hidden">Whose log is shown</legend>
+      <legend className="visually-hidden">Show the log of</legend>
       <WorkerRadio isChosen={rank === undefined} onChoose={() => onChoose(undefined)}>
         All
       </WorkerRadio>

@@ -5,6 +5,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { it } from "node:test";
 import { walletClientOf } from "@dekuper/client";
+import { formatCost } from "@dekuper/protocol";
 import type { Page } from "playwright-core";
 import { privateKeyToAccount } from "viem/accounts";
 import { killDaemon, passTime } from "../../../test/kit/faults.ts";
@@ -64,6 +65,9 @@ it("the provider's console", async (t) => {
     await shows("Online");
     assert.equal(await button(page, /^(Retire|Open the console)$/).count(), 0);
     await button(page, /^Browser wallet/).click();
+    await shows("Lost this node, or don't recognise it?");
+    assert.equal(await button(page, "Retire").count(), 0);
+    await panel.locator("summary").click();
     await button(page, "Retire").waitFor();
   });
 
@@ -80,8 +84,18 @@ it("the provider's console", async (t) => {
     await field(page, "Your node's address").fill(`node ${node.toLowerCase()}`);
     await button(page, "Open the console").click();
     await run.until(/^begun$/m);
-    for (const text of ["2 rented", "6 free", "2 × H100", "Running"]) await shows(text);
+    for (const text of ["2 rented", "6 free", /^2 × H100/, "Running"]) await shows(text);
     assert.deepEqual(prompts, ["connect", "sign"]);
+    for (const name of ["Find your nodes", "Start a node"])
+      await page.getByRole("heading", { name }).waitFor({ state: "detached" });
+  });
+
+  await t.test("lists the price that the daemon quotes for one GPU, as the command does", async () => {
+    user.write({ "one.yaml": "{ template: batch, command: ls, gpu: H100, duration: 1h }" });
+    const { ratePerHour } = await user.json<{ ratePerHour: string }>("plan", "one.yaml");
+    const price = formatCost(BigInt(ratePerHour), await market.token());
+    await panel.getByRole("table", { name: "Machines" }).getByText(price, { exact: true }).waitFor();
+    assert.partialDeepStrictEqual(await user.json("gpus"), { gpus: [{ ratePerHour, gpuHour: "2000000" }] });
   });
 
   await t.test("says what retiring would cut off", async () => {

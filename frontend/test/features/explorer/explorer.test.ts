@@ -31,7 +31,7 @@ it("a model's price comes from an interruptible node only if no other node has t
     );
     return [model?.from, model?.isInterruptible];
   };
-  assert.deepEqual(priceAt(cheap, anOffer()), [2_000_000n, false]);
+  assert.deepEqual(priceAt(cheap, anOffer()), [2_800_000n, false]);
   assert.deepEqual(priceAt(cheap), [1n, true]);
 });
 
