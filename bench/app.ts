@@ -37,7 +37,7 @@ export async function measureApp(): Promise<Report> {
       [`the same with ${RUNS} runs`, frameMs.runs, frameMs.plain],
     ],
   );
-  const method = `Sizes are gzipped. The first view is the scripts that the HTML references, which render the headline and menu but not the list of GPUs. The first job includes sign-in and deposit, under ideal conditions: clicks and blocks are instant, the daemon polls faster than a real provider's, the GPU is simulated, and the image is cached. Each list scrolls ${PIXELS_A_FRAME} px per frame for ${FRAMES} frames, in Chromium without a GPU, on the same machine as the market. No frame can take less than 17 ms.`;
+  const method = `Sizes are gzipped. The first view is the scripts that the HTML references, which render the headline, the example run and the menu, but not the list of GPUs. The first job includes sign-in and deposit, under ideal conditions: clicks and blocks are instant, the daemon polls faster than a real provider's, the GPU is simulated, and the image is cached. Each list scrolls ${PIXELS_A_FRAME} px per frame for ${FRAMES} frames, in Chromium without a GPU, on the same machine as the market. No frame can take less than 17 ms.`;
   return {
     figures: { ...ours, released, landingToRunningMs, frameMs },
     section: { title: "The app", table, method },
@@ -59,6 +59,7 @@ async function weigh(
   await user.page.goto(url);
   await user.page
     .getByText(/\d dUSD/)
+    .and(user.page.locator(":not(figure *)")) // the example run is no price
     .first()
     .waitFor();
   const untilPrices = [...scripts];

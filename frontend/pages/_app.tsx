@@ -9,12 +9,13 @@ const Connected = dynamic(async () => (await import("../features/shell/connected
 });
 
 export default function App({ Component, pageProps }: { Component: SitePage; pageProps: object }) {
-  const { title, Live } = Component;
+  const { title, className, Live, Below } = Component;
   return (
-    <AppShell>
+    <AppShell className={className}>
       <Title text={title} />
       <Component {...pageProps} />
       <Connected>{Live && <Live />}</Connected>
+      {Below && <Below />}
     </AppShell>
   );
 }

@@ -106,9 +106,9 @@ function scrollsSideways(page: Page): Promise<boolean> {
 
 const VIEWS = [
   [390, "light"],
-  [1280, "dark"],
+  [1366, "dark"],
   [390, "dark"],
-  [1280, "light"],
+  [1366, "light"],
 ] as const;
 
 /**

@@ -30,6 +30,15 @@ const SOURCES = [
   ":!packages/*/test/*",
   ":!*.md",
 ];
+/** The pages of the manual that the app includes. */
+const MANUAL = [
+  "docs",
+  ":!docs/internals",
+  "SECURITY.md",
+  "deploy/README.md",
+  "packages/client/README.md",
+  "packages/python/README.md",
+];
 
 interface DappOptions {
   readonly state: NetworkState;
@@ -103,7 +112,7 @@ export async function buildDapp(progress: Progress, signal?: AbortSignal): Promi
   });
   try {
     const stampFile = join(dappFolder, ".sources");
-    const stamp = await contentOf(SOURCES);
+    const stamp = (await contentOf(SOURCES)) + (await contentOf(MANUAL));
     if (existsSync(stampFile) && readFileSync(stampFile, "utf8") === stamp) return;
     progress.step("building the app");
     const built = { cwd: frontend, env: NEXT_ENV, signal };

@@ -43,16 +43,16 @@ export function GpuList() {
   return (
     <div className="stack">
       <div className="row spread">
-        <Choices label="Which GPUs" options={FILTER_LABELS} value={filter} onChange={setFilter} />
+        <Choices label="Filter GPUs" options={FILTER_LABELS} value={filter} onChange={setFilter} />
         <SearchField
-          label="Model, provider or place"
+          label="Model, provider or region"
           value={search}
           onChange={({ target }) => setSearch(target.value)}
         />
       </div>
       {models.length === 0 ? (
         <Empty
-          title={nodes.length === 0 ? "No provider yet" : "Nobody offers this"}
+          title={nodes.length === 0 ? "No providers yet" : "No matching GPUs"}
           action={<Link href="/provide">Rent out your GPUs</Link>}
         >
           Providers appear here as soon as they have registered.
@@ -72,9 +72,10 @@ export function GpuList() {
         </Card>
       )}
       <p className="muted">
-        By the second, at least 1 minute. Prices are for one GPU with one vCPU. You see the whole price before
-        you run, and <Link href="/network">anybody can check every bill</Link>.
-        {models.some(({ isSimulated }) => isSimulated) && " A task on a simulated GPU computes on the CPU."}
+        Prices are for one GPU with its default share of vCPUs, memory and disk. Billing is by the second,
+        with a one-minute minimum.
+        {models.some(({ isSimulated }) => isSimulated) &&
+          " A simulated GPU is scheduled and billed like a real one, but the run computes on the CPU."}
       </p>
     </div>
   );
@@ -88,12 +89,12 @@ function ModelRow(props: GpuModel & { peers: PresenceState; token: Token }) {
   return (
     <li>
       <div className={styles.model}>
-        <h2>
+        <h3>
           <button type="button" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
             {name} {memoryGb > 0 && <small>{memoryGb} GB</small>}{" "}
-            {props.isSimulated && <small>simulated</small>}
+            {props.isSimulated && <small className={styles.simulated}>simulated</small>}
           </button>
-        </h2>
+        </h3>
         <span className={styles.size}>{model && `up to ${inOneMachine} in one machine`}</span>
         <span className={styles.free}>
           <Availability {...props} />
@@ -140,7 +141,7 @@ function Availability({
 }: GpuModel & { peers: PresenceState }) {
   const providers = counted(online, "provider");
   if (!nodes.some(({ offer }) => offer && isReachableFromBrowser(offer)))
-    return <Badge>Only with the command</Badge>;
+    return <Badge>Command line only</Badge>;
   if (online === 0) return <Badge>{describeSilence(peers)}</Badge>;
   if (model === "") return <Badge tone="good">At {providers}</Badge>;
   if (free === 0) return <Badge tone="warning">All busy at {providers}</Badge>;

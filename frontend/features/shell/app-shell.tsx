@@ -7,9 +7,10 @@ import { ThemeToggle } from "./theme-toggle.tsx";
 
 const NAV_LINKS = [
   ["/", "GPUs"],
-  ["/network", "Network"],
   ["/submit", "New run"],
   ["/runs", "My runs"],
+  ["/network", "Network"],
+  ["/verify", "Verify"],
   ["/provide", "Provide"],
   ["/docs", "Docs"],
 ] as const;
@@ -18,7 +19,13 @@ const NAV_LINKS = [
 export const HEADER_TOOLS_ID = "tools";
 
 /** The header, navigation and footer around every page. It is prerendered into the static HTML. */
-export function AppShell({ children }: { children: ReactNode }) {
+export function AppShell({
+  children,
+  className = "",
+}: {
+  children: ReactNode;
+  className?: string | undefined;
+}) {
   const path = useRouter().pathname.replace(/^\/(tasks|nodes|accounts)\//, "/network/");
   const isCurrent = (href: string) => (href === "/" ? path === "/" : path.startsWith(href));
   return (
@@ -50,14 +57,12 @@ export function AppShell({ children }: { children: ReactNode }) {
           </div>
         </div>
       </header>
-      <main id="content" className={styles.main} tabIndex={-1}>
+      <main id="content" className={`${styles.main} ${className}`} tabIndex={-1}>
         {children}
       </main>
       <footer className={styles.footer}>
-        <p>
-          This page talks to the chain's RPC and to the providers. It has no server of its own.{" "}
-          <Link href="/verify">Verify a result</Link> · <Link href="/trust">Who gets your data</Link>
-        </p>
+        <p>This page talks to the chain's RPC and to the providers. It has no server of its own.</p>
+        <Link href="/trust">Who gets your data</Link>
       </footer>
     </div>
   );

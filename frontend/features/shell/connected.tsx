@@ -26,7 +26,11 @@ export function Connected({ children }: { children: ReactNode }) {
   if (window.top !== window)
     return <Notice tone="warning">This app does not work inside another page.</Notice>;
   if (!isSecureContext)
-    return <Notice tone="warning">This app needs https: browsers encrypt only there.</Notice>;
+    return (
+      <Notice tone="warning">
+        This app needs https, because browsers offer encryption only to secure pages.
+      </Notice>
+    );
   return (
     <NetworkProvider>
       <KeyProvider>

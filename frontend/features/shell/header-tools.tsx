@@ -35,10 +35,10 @@ export function HeaderTools() {
           Sign in
         </Button>
       ) : (
-        <Button size="small" onClick={() => setPanelOpen(true)}>
+        <Button size="small" className={styles.balance} onClick={() => setPanelOpen(true)}>
           <span className="visually-hidden">Balance </span>
           {token && free !== undefined ? formatMoney(free, token) : "…"}
-          {lasts !== undefined && <span className={styles.lasts}>free, lasts {formatSeconds(lasts)}</span>}
+          {lasts !== undefined && <span className={styles.lasts}>lasts {formatSeconds(lasts)}</span>}
         </Button>
       )}
       <Dialog open={isPanelOpen} title="Your balance" onClose={() => setPanelOpen(false)}>

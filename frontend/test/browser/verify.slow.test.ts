@@ -4,10 +4,12 @@ import { copyFile, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { it } from "node:test";
 import { makeZip } from "client-zip";
+import { parseUnits } from "viem";
 import { zipEntries } from "../../../packages/client/src/data/receipt/zip.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { launchBrowser, looksRight, newProfile } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
+import { recomputeBill } from "../explorer-pages.ts";
 import { startLocalMarket } from "../local-market.ts";
 import { startSimulatedNode } from "../simulated-node.ts";
 import { button, download, dropFolder, orderRun } from "../task-path.ts";
@@ -58,12 +60,19 @@ it("a result from the app is verified by a visitor, after its provider has gone"
 
   await t.test("a dropped folder passes, and nothing of it is uploaded", async () => {
     await page.goto(url);
-    await page.getByRole("contentinfo").getByRole("link", { name: "Verify a result" }).press("Enter");
+    await page.getByRole("banner").getByRole("link", { name: "Verify" }).press("Enter");
     await dropFolder(page, result, "Drop a result folder here");
     assert.match(await verdict(), /^Verified: 2 files in output\//);
     await page.getByText("recorded on the chain", { exact: true }).waitFor();
     await looksRight(page, "verified", { isThorough: true });
     assert.doesNotMatch(sent.join(), /weights|model\.pt/);
+  });
+
+  await t.test("the receipt shows exactly the amount of the bill", async () => {
+    const [paid = ""] = (await page.getByText(/dUSD, at /).innerText()).split(" ");
+    await using bill = await page.context().newPage();
+    await bill.goto(url + (await page.locator('main a[href^="/tasks/"]').getAttribute("href")));
+    assert.equal(parseUnits(paid, 6), await recomputeBill(bill));
   });
 
   await t.test("a single file replaces that folder, and waits for its receipt", async () => {

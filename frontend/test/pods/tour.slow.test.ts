@@ -1,9 +1,12 @@
 /** Visits every page in a market with several models, long names, a failed run and a sweep. `npm run pictures` keeps what it sees. */
+
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
 import type { Locator } from "playwright-core";
 import { isFull } from "../../../test/kit/sizes.ts";
 import { looksRight } from "../browser.ts";
+import { untilRead } from "../explorer-pages.ts";
+import { chooseStart, setTaskFields, taskOf } from "../form-page.ts";
 import { startSimulatedNode } from "../simulated-node.ts";
 import {
   button,
@@ -73,16 +76,19 @@ async function byKeyboard(control: Locator): Promise<void> {
   await page.keyboard.press("Enter");
 }
 
-describe("at 390 and 1280 px, light and dark", () => {
+describe("at 390 and 1366 px, light and dark", () => {
   it("GPUs", async () => {
     await page.goto(url);
     await page.getByText("free at 1 provider").nth(3).waitFor();
-    await look("gpus", page.getByRole("link", { name: "Use H100" }));
+    await look("gpus", page.getByRole("link", { name: "Use A100" }));
     await page.getByRole("radio", { name: "80 GB+" }).check();
-    assert.deepEqual(await page.getByRole("heading", { level: 2 }).allInnerTexts(), [
-      "H100 80 GB",
-      "A100 80 GB",
-    ]);
+    assert.deepEqual(
+      await page
+        .getByRole("region", { name: "GPUs on offer" })
+        .getByRole("heading", { level: 3 })
+        .allInnerTexts(),
+      ["A100 80 GB", "H100 80 GB simulated"],
+    );
     await byKeyboard(button(page, "A100 80 GB"));
     await look("providers");
   });
@@ -98,16 +104,23 @@ describe("at 390 and 1280 px, light and dark", () => {
       buffer: Buffer.from("__import__('timm')\n"),
     });
     await page.getByText("__import__('timm')").waitFor();
-    await field(page, "Name").fill("Vision transformer on all of ImageNet, second attempt");
+    await setTaskFields(page, { name: "Vision transformer on all of ImageNet, second attempt" });
     await byKeyboard(button(page, RUN));
     assert.equal(await endOfRun(page), "Failed");
     await button(page, "Install timm").waitFor();
     await look("failed");
     await byKeyboard(button(page, "Install timm"));
-    assert.equal(await field(page, "Install").inputValue(), "pip install timm");
+    assert.equal((await taskOf(page)).setup, "pip install timm");
     await unfold(page);
     await page.getByText(/^(No provider fits|At most)/).waitFor(); // only some machines have a way to the Internet
     await look("more-options");
+  });
+
+  it("New run from a data file", async () => {
+    await openPage(page, url, "New run");
+    await chooseStart(page, "Your data");
+    await page.getByText("Drop your data here").waitFor();
+    await look("your-data");
   });
 
   it("an order that waits", async () => {
@@ -176,7 +189,7 @@ describe("at 390 and 1280 px, light and dark", () => {
     await page.getByText("Today's prices").waitFor();
     await look("provide");
     await field(page, "Owner's address").fill(providers[0]?.owner.address ?? "");
-    await page.getByText("Browsers reach it").waitFor();
+    await page.getByText("Reachable from browsers").waitFor();
     await page.getByText(/^Earned today(?!0\.00 )\d/).waitFor();
     await look("provide-nodes");
     await button(page, /^Browser wallet/).click();
@@ -185,14 +198,27 @@ describe("at 390 and 1280 px, light and dark", () => {
     assert.ok((await chain.deployer.market.funds(providers[0]?.owner.address ?? "0x")).tokens > 0n);
   });
 
+  it("Network, a bill, and Verify", async () => {
+    await openPage(page, url, "Network");
+    await untilRead(page);
+    await look("network");
+    await page.getByRole("table", { name: "Tasks" }).locator('a[href^="/tasks/"]').last().click();
+    await page.getByText("Signed result recorded").waitFor();
+    await look("task");
+    await openPage(page, url, "Verify");
+    await page.getByRole("heading", { name: "Verify a result" }).waitFor();
+    await look("verify");
+  });
+
   it("Balance and Docs", async () => {
     await openPage(page, url, "Docs");
+    await page.getByRole("region", { name: "This market" }).waitFor();
     await look("docs");
     await button(page, /^Balance /).click();
     await look("balance-panel");
     await page.keyboard.press("Escape");
     await openPage(page, url, "Balance");
-    await button(page, "Download CSV").waitFor();
+    await button(page.getByRole("region", { name: "Statement", exact: true }), "Download CSV").waitFor();
     await look("balance");
   });
 });
