@@ -3,8 +3,7 @@ import { readFile } from "node:fs/promises";
 import { after, before, describe, it, type TestContext } from "node:test";
 import { newSpendingKey, readKeyFile, type SpendingKey } from "@dekuper/client";
 import type { Browser } from "playwright-core";
-import { bytesToHex, concat, getAddress, type Hex, parseEther } from "viem";
-import { privateKeyToAddress } from "viem/accounts";
+import { bytesToHex, concat, getAddress, type Hex, parseEther, stringToHex } from "viem";
 import { signInMessage } from "../../../packages/client/src/account/sign-in.ts";
 import { releasedKeyOf } from "../../../packages/client/test/released-key.ts";
 import { launchBrowser, looksRight, newProfile, type Page } from "../browser.ts";
@@ -13,6 +12,9 @@ import { type LocalMarket, startLocalMarket } from "../local-market.ts";
 import { startSimulatedNode } from "../simulated-node.ts";
 import { button, download, endOfRun, field, openDraft, openPage, RUN } from "../task-path.ts";
 import { injectWallet } from "../test-wallet.ts";
+import { metaMask } from "../wallets/metamask.ts";
+import { deploySafe } from "../wallets/safe.ts";
+import type { TestWallet } from "../wallets/wallet.ts";
 
 const stack = new AsyncDisposableStack();
 let market: LocalMarket;
@@ -22,14 +24,14 @@ let url: string;
 before(async () => {
   market = stack.adopt(await startLocalMarket(), (open) => open.stop());
   stack.adopt(await startSimulatedNode(market), (node) => node.stop());
-  ({ url } = stack.adopt(await serveDapp(market.network), (served) => served.stop()));
+  ({ url } = stack.adopt(await serveDapp({ ...market.network, burnerKey: undefined }), (served) =>
+    served.stop(),
+  ));
   browser = stack.adopt(await launchBrowser(), (open) => open.close());
 });
 after(() => stack.disposeAsync());
 
 const WALLET = /^Browser wallet/;
-const coSigner = newSpendingKey().account;
-const coSign = (message: string): Promise<Hex> => coSigner.signMessage({ message });
 const keyIn = async (file: string): Promise<SpendingKey> => readKeyFile(await readFile(file, "utf8"));
 const balanceOf = async ({ account }: SpendingKey): Promise<bigint> =>
   (await market.deployer.market.funds(account.address)).free;
@@ -38,24 +40,23 @@ async function fund({ account }: SpendingKey, coin = parseEther("0.5")): Promise
   await (await market.account({ wallet: 9 })).market.deposit(9_000_000n, { to: account.address, coin });
 }
 
-/** Opens the Balance page in a new browser with a contract wallet. `oldKey` is the key that release 0.3.0 gave that wallet. */
-async function visit(
-  t: TestContext,
-  { signAsContract = coSign, bytecode = "0x00" as Hex } = {},
-): Promise<{ page: Page; oldKey: SpendingKey }> {
+/** Opens the Balance page in a new browser with a wallet, by default a Safe. `oldKey` is the key that release 0.3.0 gave that wallet. */
+async function visit(t: TestContext, given?: TestWallet): Promise<{ page: Page; oldKey: SpendingKey }> {
   const { network } = market;
-  const key = await market.newAccount(100_000_000n);
-  const address = privateKeyToAddress(key);
-  await market.control.setCode({ address, bytecode });
+  const wallet = given ?? (await deploySafe(market));
   const profile = await newProfile(browser);
   const errors: string[] = [];
   profile.on("weberror", (thrown) => errors.push(thrown.error().message));
   t.after(() => profile.close().then(() => assert.deepEqual(errors, [])));
-  await injectWallet(profile, { network, key, batches: true, signAsContract });
+  await injectWallet(profile, wallet);
   const page = await profile.newPage();
   await page.goto(`${url}/account`);
   const deployment = { ...network.deployment, taskRegistry: getAddress(network.deployment.taskRegistry) };
-  return { page, oldKey: releasedKeyOf(await signAsContract(signInMessage(deployment, address, url, 1))) };
+  const params = [stringToHex(signInMessage(deployment, wallet.address, url, 1)), wallet.address];
+  return {
+    page,
+    oldKey: releasedKeyOf((await wallet.request({ method: "personal_sign", params }, url)) as Hex),
+  };
 }
 
 /** Signs a key in as release 0.3.0 stored it, and loads a page. */
@@ -146,7 +147,7 @@ describe("a contract wallet", () => {
     await page.getByRole("dialog").waitFor({ state: "hidden" });
     await page.getByLabel("Open the saved file").setInputFiles(await download(page, "Make a new key"));
     await button(page, "Move the balance").click();
-    await page.getByText("INSUFFICIENT_GAS").waitFor();
+    await page.locator('[data-code="INSUFFICIENT_GAS"]').waitFor();
     await looksRight(page, "rotation-gas");
     await button(page, "Leave it there").click();
     await field(page, "Amount to add").waitFor();
@@ -154,7 +155,7 @@ describe("a contract wallet", () => {
   });
 
   it("with empty signatures enters the shared account only on request", async (t) => {
-    const { page, oldKey } = await visit(t, { signAsContract: async () => "0x" });
+    const { page, oldKey } = await visit(t, await deploySafe(market, { signsOnChain: true }));
     await fund(oldKey);
     await openSignIn(page);
     await button(page, WALLET).click();
@@ -201,7 +202,13 @@ describe("a key that an earlier release has stored", () => {
   });
 
   it("takes money from an EIP-7702 account, and can be replaced without a wallet", async (t) => {
-    const { page } = await visit(t, { bytecode: concat(["0xef0100", market.network.deployment.token]) });
+    const { network } = market;
+    const wallet = metaMask({ network, key: await market.newAccount(100_000_000n), batches: true });
+    await market.control.setCode({
+      address: wallet.address,
+      bytecode: concat(["0xef0100", network.deployment.token]),
+    });
+    const { page } = await visit(t, wallet);
     await storeKey(page, newSpendingKey(), "/runs");
     await openPage(page, url, "Balance");
     await button(page, WALLET).click();

@@ -278,6 +278,16 @@ describe("paying", () => {
     await looksRight(page, "docs");
   });
 
+  it("offers the amount that the warning about a short balance has named", async (t) => {
+    const page = await visit(t, (await market.account({ balance: 1 })).key);
+    await addWallet(page);
+    await openDraft(page, url, { resources: { duration: "29d" } });
+    const named = await button(page, /^Add \d/).innerText();
+    await button(page, named).click();
+    await button(page, /^Browser wallet/).click();
+    await button(page.getByRole("dialog"), named).waitFor();
+  });
+
   it("offers no run without gas, and asks for just that", async (t) => {
     const { key, address } = await market.account({ balance: 5 });
     await market.control.setBalance({ address, value: 0n });
