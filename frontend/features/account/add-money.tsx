@@ -105,6 +105,7 @@ function DepositForm({ spendingKey, token, missing = 0n, isExact, isGasOnly, min
   );
   return (
     <form className={styles.form} onSubmit={submit} noValidate>
+      {offersPlayMoney && <p className="muted">Or pay an amount of your choice from a wallet.</p>}
       {!isGasOnly && (
         <TextField
           label="Amount to add"
@@ -163,7 +164,7 @@ function DepositForm({ spendingKey, token, missing = 0n, isExact, isGasOnly, min
       ) : (
         <>
           {transfer}
-          <WalletConnection lead="Or pay with a wallet in this browser:" />
+          <WalletConnection lead={offersPlayMoney ? "" : "Or pay with a wallet in this browser:"} />
         </>
       )}
     </form>

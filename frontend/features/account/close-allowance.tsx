@@ -2,11 +2,11 @@ import { type Allowance, activeOrdersOf } from "@dekuper/client/internal";
 import { formatCost, type Token } from "@dekuper/protocol";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
-import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { useLeaveWarning } from "../../ui/use-leave-warning.ts";
 import { useAction } from "../market/use-action.ts";
 import type { Supervision } from "../supervisor/supervision.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
+import { PaymentError } from "./payment-error.tsx";
 
 /** Says what closing an allowance does, closes it, and reports what came back. */
 export function CloseAllowance({ allowance, token }: { allowance: Allowance; token: Token }) {
@@ -42,7 +42,7 @@ export function CloseAllowance({ allowance, token }: { allowance: Allowance; tok
         Up to {formatCost(allowance.left, token)} return to your balance. Its key never gets money from you
         again, and you can still fetch its results.
       </p>
-      {error !== null && <ErrorNotice error={error} />}
+      {error !== null && <PaymentError error={error} />}
       <Button variant="danger" busy={isPending} onClick={() => mutate()}>
         Close and take the money back
       </Button>

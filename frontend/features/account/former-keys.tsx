@@ -21,6 +21,7 @@ import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { WalletConnection } from "../wallet/wallet-connection.tsx";
 import styles from "./account.module.css";
 import { downloadKeyFile, useSignInWithRandomKey } from "./key-file.tsx";
+import { PaymentError } from "./payment-error.tsx";
 import { markReplacedOnce } from "./use-replaced-marks.ts";
 
 /** Returns a function that transfers the balance and the allowances from an old key to its replacement. */
@@ -103,7 +104,7 @@ export function FormerKey({ former }: { former: SpendingKey }) {
           earnings. Hand the node over with <code>dekuper node successor</code>.
         </span>
       ))}
-      {moving.error !== null && <ErrorNotice error={moving.error} />}
+      {moving.error !== null && <PaymentError error={moving.error} />}
     </div>
   );
 }

@@ -10,7 +10,6 @@ import { type FormEvent, useState } from "react";
 import { stringToBytes } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { Snippet } from "../../ui/copy.tsx";
-import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { TextField } from "../../ui/field.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { saveAs } from "../../ui/save-as.ts";
@@ -21,6 +20,7 @@ import { useAllowances } from "../supervisor/run-queries.ts";
 import type { Supervision } from "../supervisor/supervision.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { describeAmountProblem, tryParseAmount } from "./amount.ts";
+import { PaymentError } from "./payment-error.tsx";
 
 export const saveAllowanceKey = ({ name, key }: Allowance): void =>
   saveAs(`${name}.key`, stringToBytes(writeKeyFile(key)));
@@ -101,7 +101,7 @@ export function GiveAllowance({ to, token }: { to: string | undefined; token: To
           The rest of your balance will not last until your own runs reach their time limits.
         </Notice>
       )}
-      {error !== null && <ErrorNotice error={error} />}
+      {error !== null && <PaymentError error={error} />}
       <Button type="submit" variant="primary" busy={isPending} disabled={!isReady}>
         Give
       </Button>

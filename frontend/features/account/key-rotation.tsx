@@ -15,6 +15,7 @@ import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import styles from "./account.module.css";
 import { useMoveBalance } from "./former-keys.tsx";
 import { KeyBackupReminder, useSignInWithRandomKey } from "./key-file.tsx";
+import { PaymentError } from "./payment-error.tsx";
 
 const STEP_TITLES: Readonly<Record<RotationStep, string>> = {
   replace: "Step 1 of 3: make a new key",
@@ -102,7 +103,7 @@ function MoveBalanceStep({ current }: { current: SpendingKey }) {
           Leave it there
         </Button>
       </div>
-      {moving.error !== null && <ErrorNotice error={moving.error} />}
+      {moving.error !== null && <PaymentError error={moving.error} />}
     </>
   );
 }

@@ -17,7 +17,7 @@ export function LowBalanceNotice({ shortfall, token }: { shortfall: Shortfall; t
     <Notice tone="warning">
       <div className="row spread">
         <p>
-          Your balance ends this run in {formatSeconds(lastsSeconds)}.
+          Your balance runs out in {formatSeconds(lastsSeconds)}.
           {othersPerHour > 0n && ` Your other runs cost ${formatCost(othersPerHour, token)} an hour.`}
         </p>
         {offersPlayMoney ? (

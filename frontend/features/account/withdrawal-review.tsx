@@ -5,7 +5,6 @@ import { skipToken, useQuery } from "@tanstack/react-query";
 import type { Address } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
-import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { type Fact, Facts } from "../../ui/facts.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { useMarket } from "../market/market-provider.tsx";
@@ -14,6 +13,7 @@ import { useAction } from "../market/use-action.ts";
 import { describeMarketChain } from "../network/network-words.tsx";
 import { useWallet } from "../wallet/use-wallet.ts";
 import styles from "./account.module.css";
+import { PaymentError } from "./payment-error.tsx";
 
 export interface Withdrawal {
   /** The amount to withdraw, in token base units. */
@@ -52,7 +52,7 @@ export function WithdrawalReview({ withdrawal, funds, token, onSent, onClose }: 
     }
     onSent(undefined);
   });
-  const error = sending.error !== null && <ErrorNotice error={sending.error} />;
+  const error = sending.error !== null && <PaymentError error={sending.error} />;
   const { amount = 0n, withGas = false } = withdrawal ?? {};
   const rest = funds.free - amount;
   const sum = amount > 0n ? formatExactAmount(amount, token) : "the gas";

@@ -48,13 +48,14 @@ export function useWalletRequests(): ReturnType<typeof readRequests> {
 
 /** Shows the requests that the wallet has not carried out yet, and the outcomes that no form has shown. */
 export function WalletRequests() {
-  return useWalletRequests().map(({ slot, state, request: { what, id } }) =>
+  const { token } = useMarket().network.deployment;
+  return useWalletRequests().map(({ slot, state, request: { what, id, to } }) =>
     state === "pending" ? (
       <Notice key={slot} tone="info">
         <p role="status">
           {id === undefined
             ? `Confirm the request to ${what} in your wallet.`
-            : `The request to ${what} is not on the chain yet. If your wallet has several owners, it may need their signatures. You can close this page, and check here later.`}
+            : `The request to ${what} is not on the chain yet. If your wallet has several owners, it may need their signatures. It stays open if you close this page.`}
         </p>
         <details className={styles.giveUp}>
           <summary>No longer in your wallet?</summary>
@@ -69,7 +70,10 @@ export function WalletRequests() {
     ) : (
       <Notice key={slot} tone={state === "done" ? "good" : "warning"}>
         <div className="row spread">
-          <p role="status">{describeWalletOutcome(what, state)}</p>
+          <p role="status">
+            {describeWalletOutcome(what, state)}
+            {state === "done" && to === token && " That step alone adds no money to your balance."}
+          </p>
           <Button size="small" onClick={() => forgetRequest(slot)}>
             Dismiss
           </Button>

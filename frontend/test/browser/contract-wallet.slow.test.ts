@@ -139,7 +139,7 @@ describe("a contract wallet", () => {
     assert.deepEqual(await market.deployer.market.runs(oldKey.account.address), []);
   });
 
-  it("can finish the rotation although the old key has no gas", async (t) => {
+  it("can finish the rotation although the old key has no gas, and sends that gas with a button", async (t) => {
     const { page, oldKey } = await visit(t);
     await fund(oldKey, 0n);
     await openSignIn(page);
@@ -151,7 +151,11 @@ describe("a contract wallet", () => {
     await looksRight(page, "rotation-gas");
     await button(page, "Leave it there").click();
     await field(page, "Amount to add").waitFor();
-    await button(page, "Move 9.00 dUSD to your key").waitFor();
+    await button(page, "Move 9.00 dUSD to your key").click();
+    await button(page, /^Send [\d.]+ ETH from your wallet$/).click();
+    await page.getByText("The gas has arrived").waitFor();
+    await button(page, "Move 9.00 dUSD to your key").click();
+    await button(page, "Balance 9.00 dUSD").waitFor();
   });
 
   it("with empty signatures enters the shared account only on request", async (t) => {

@@ -165,7 +165,7 @@ it("one user's runs in a browser, from the first visit to a new key", async (t) 
       const price = page.getByRole("region", { name: "Machine and price" });
       await price.getByRole("figure").getByText("python3 train.py").waitFor();
       await price.getByText("set -e").first().waitFor();
-      await price.getByText(/^Your balance ends this run in/).waitFor();
+      await price.getByText(/^Your balance runs out in/).waitFor();
       await looksRight(page, "warnings");
     },
   );
@@ -181,7 +181,7 @@ it("one user's runs in a browser, from the first visit to a new key", async (t) 
       await button(page, RUN).press("Enter");
       await page.waitForURL(/\/runs\/0x/);
       await page.getByRole("heading", { name: /^Running for/ }).waitFor();
-      await page.getByText(/^Your balance ends this run in/).waitFor();
+      await page.getByText(/^Your balance runs out in/).waitFor();
     },
   );
 

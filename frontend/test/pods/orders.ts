@@ -98,7 +98,7 @@ export function describeOrders({ chain, network, url, visitor }: AppMarket): voi
     it("says in the form and on the run that money for an hour does not last a day", async () => {
       await using user = await visitor(3);
       const { page } = user;
-      const short = page.getByText(/^Your balance ends this run in 1h \d+m\./);
+      const short = page.getByText(/^Your balance runs out in 1h \d+m\./);
       await openDraft(page, url, { ...LASTING, resources: { gpu: "H100", duration: "24h" } });
       await short.waitFor();
       await runDraft(page);
