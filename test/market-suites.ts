@@ -141,7 +141,10 @@ export const marketSuites: readonly Suite[] = [
     files: ["frontend/test/pods/*.test.ts"],
     needs: [...realPods, "light", "chromium"],
   }),
-  eachFile({ group: "app", files: ["frontend/test/light/*.test.ts"], needs: [...lightPods, "chromium"] }),
+  eachFile(
+    { group: "app", files: ["frontend/test/light/*.test.ts"], needs: [...lightPods, "chromium"] },
+    { recipe: { needs: [...isolatedLightPods, "light-torch", "chromium"] } },
+  ),
   eachFile({ group: "histories", files: ["test/histories/*.test.ts"], needs: [...realPods, "chromium"] }),
   eachFile(
     {

@@ -35,7 +35,7 @@ export function DataPreview({ data, files }: CheckedRows) {
         <ul className={`row ${styles.labels}`} aria-label="Labels">
           {labels.slice(0, LISTED_LABELS).map(({ label, rows }) => (
             <li key={label}>
-              <bdi>{excerpt(label)}</bdi> <span className="muted">{rows.toLocaleString("en")}</span>
+              <bdi>{excerpt(label)}</bdi> <span className={styles.count}>{rows.toLocaleString("en")}</span>
             </li>
           ))}
           {labels.length > LISTED_LABELS && (

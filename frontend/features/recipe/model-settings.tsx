@@ -44,8 +44,12 @@ export function ModelSettings({
     <div className={styles.part}>
       <TextField
         label="Base model"
-        placeholder={plan?.model.id ?? recipe.models.usual}
-        hint={plan ? `From Hugging Face, with ${size} parameters.${why}` : "A model's name on Hugging Face."}
+        placeholder={plan?.model.id}
+        hint={
+          plan
+            ? `Any name from Hugging Face. This model has ${size} parameters.${why}`
+            : "A model's name on Hugging Face."
+        }
         {...control("model")}
       />
       {wrongField === "model" && typed.model && (

@@ -46,7 +46,7 @@ export function resumeConflictsOf(draft: Draft, { task }: RecipeTask): string[] 
 export function withGeneratedTask(
   draft: Draft,
   { task, files: texts }: RecipeTask,
-  { files }: CheckedRows,
+  { files }: Pick<CheckedRows, "files">,
 ): Draft {
   const { count, model } = wantedGpuOf(draft);
   // A GPU that the user has named stays out of the generated task, where it would pass for the recipe's choice.

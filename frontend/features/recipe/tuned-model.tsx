@@ -8,7 +8,7 @@ import {
 } from "@dekuper/client/internal";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
-import { Snippet } from "../../ui/copy.tsx";
+import { CopyButton } from "../../ui/copy.tsx";
 import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Notice } from "../../ui/notice.tsx";
@@ -27,9 +27,10 @@ export function TunedModel(shown: RunSectionProps) {
   if (report.error) return <ErrorNotice error={report.error} onRetry={() => void report.refetch()} />;
   if (!report.data) return null;
   const { kind, verdict, scores, rows, damaged, card } = report.data;
+  const usage = usageOf(kind, RECIPE_RESULT.model);
   const isClassifier = kind.startsWith("labelled");
   return (
-    <section aria-label="Model">
+    <section aria-label="Model" className={styles.result} data-verdict={verdict}>
       <Card className={styles.sections}>
         <div className="stack">
           <div className={styles.heading}>
@@ -64,13 +65,16 @@ export function TunedModel(shown: RunSectionProps) {
         </div>
         <div className={styles.part}>
           <div className="row spread">
-            <h3>Use the model</h3>
-            <p className="muted">Download the result, unzip it, and run this Python in its folder.</p>
+            <div className={styles.heading}>
+              <h3>Use the model</h3>
+              <p className="muted">Download the result, unzip it, and run this Python in its folder.</p>
+            </div>
+            <CopyButton label="Copy" text={() => usage} />
           </div>
-          <Snippet text={usageOf(kind, RECIPE_RESULT.model).trimEnd()} />
+          <pre className={styles.code}>{usage}</pre>
           <details>
             <summary>Model card</summary>
-            <pre className={styles.modelCard}>{card}</pre>
+            <pre className={styles.code}>{card}</pre>
           </details>
         </div>
       </Card>

@@ -4,6 +4,7 @@ import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { useEffect, useEffectEvent, useRef } from "react";
 import { useSettled } from "../../ui/use-settled.ts";
 import type { Draft } from "../draft/draft.ts";
+import { isFormEditable } from "../draft/edit.ts";
 import type { RecipePanelProps } from "../draft/recipe.ts";
 import { useNodes } from "../market/market-queries.ts";
 import type { CheckedRows } from "./check-files.ts";
@@ -18,7 +19,7 @@ const versionOf = (draft: Draft): string =>
 
 /** Generates the task for rows that have passed the check, and puts both into the draft, which can then be ordered. */
 export function useRecipeTask({ draft, change }: RecipePanelProps, rows: CheckedRows) {
-  const { data: nodes, isPending } = useNodes();
+  const { data: nodes, error: marketError } = useNodes();
   const offered = nodes
     ?.flatMap(({ offer, isRetired }) => (isRetired ? [] : (offer?.machines ?? [])))
     .filter(({ gpus }) => gpus > 0);
@@ -41,14 +42,14 @@ export function useRecipeTask({ draft, change }: RecipePanelProps, rows: Checked
       );
       return { ...plan, ...(await recipeTaskOf({ ...plan, name, data: rows.data })) };
     },
-    enabled: isSettled && !isPending,
+    enabled: isSettled && Boolean(nodes ?? marketError),
     placeholderData: keepPreviousData,
     staleTime: "static",
     gcTime: 0,
     retry: false,
   });
   const conflicts = plan ? resumeConflictsOf(draft, plan) : [];
-  const ready = isPlaceholderData || conflicts.length > 0 ? undefined : plan;
+  const ready = isPlaceholderData || conflicts.length > 0 || !isFormEditable(draft) ? undefined : plan;
   const handOver = useEffectEvent((task: NonNullable<typeof ready>) =>
     change((now) => (versionOf(now) === version ? withGeneratedTask(now, task, rows) : now)),
   );

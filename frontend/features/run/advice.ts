@@ -20,8 +20,12 @@ const ACTIONS_BY_DUTY: Partial<Record<Condition["type"], Action>> = {
   delivery: "files",
 };
 
-export const actionFor = ({ type, code }: Pick<Condition, "type" | "code">): Action | undefined =>
-  type === "trust" ? "move" : (ACTIONS_BY_CAUSE[code] ?? ACTIONS_BY_DUTY[type]);
+export function actionFor({ type, code }: Pick<Condition, "type" | "code">): Action | undefined {
+  if (type === "trust") return "move";
+  const action = ACTIONS_BY_CAUSE[code] ?? ACTIONS_BY_DUTY[type];
+  // Files that are too large for a page are so at any provider. The advice is to stop, and resume as a managed run.
+  return action === "move" && code === "WRONG_STATE" ? "stop" : action;
+}
 
 /** Removes the sentences that name a command or a flag. */
 export const withoutCommands = (advice: string): string =>

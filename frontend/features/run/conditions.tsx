@@ -128,7 +128,7 @@ function RemedyButton({ run, view, condition, onMove }: ConditionProps) {
         )
       );
     case "stop":
-      return run.isActive && <StopButton run={run} view={view} size="small" label="End the billing" />;
+      return run.isActive && <StopButton run={run} view={view} size="small" label="Stop the run" />;
     case "files":
       return (
         <LinkButton size="small" href={`/runs/${run.id}?tab=files`} shallow>

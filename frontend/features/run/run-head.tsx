@@ -75,6 +75,7 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
               <MoveButton run={run} token={token} isOpen={isMoveOpen} setOpen={setMoveOpen} />
             )}
             {(words.isLive || keptUntil) && <StopButton run={run} view={view} />}
+            {!words.isLive && !words.hasFailed && <RerunActions {...shown} words={words} />}
           </div>
         )}
       </div>
@@ -104,7 +105,7 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
             {run.controller && " plus its controller"}. <BillLinks run={run} />
           </p>
         </div>
-        <RunPace {...shown} token={token} now={now} />
+        {view.end?.kind !== "succeeded" && <RunPace {...shown} token={token} now={now} />}
         <RunConditions run={run} view={view} now={now} onMove={() => setMoveOpen(true)} />
         {isMine && words.isLive && isPaid && <ActiveRunNotices {...shown} token={token} now={now} />}
         {keptUntil && (
@@ -120,7 +121,7 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
         {view.error !== undefined && <ErrorNotice error={view.error} onRetry={() => watch?.follow()} />}
         {isMine && !words.isLive && <ResultDownload {...shown} isMain={!words.hasFailed} now={now} />}
         {isMine && <SignatureCheck {...shown} />}
-        {isMine && !words.isLive && <RerunActions {...shown} words={words} />}
+        {isMine && words.hasFailed && <RerunActions {...shown} words={words} />}
       </Card>
     </>
   );
@@ -131,7 +132,7 @@ function BillLinks({ run: { tasks } }: Pick<RunSectionProps, "run">) {
   return tasks.map(({ taskId }, at) => (
     <Fragment key={taskId}>
       {at > 0 && ", "}
-      <Link href={`/tasks/${taskId}`} prefetch={false}>
+      <Link href={`/tasks/${taskId}`} prefetch={false} className="one-line">
         {tasks.length === 1 ? "See the bill" : `Bill ${at + 1}`}
       </Link>
     </Fragment>

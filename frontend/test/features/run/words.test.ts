@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { RunStatus } from "@dekuper/protocol";
 import { formatCost, formatMoney } from "@dekuper/protocol";
+import { actionFor, withoutCommands } from "../../../features/run/advice.ts";
 import { providerConnectionsOf } from "../../../features/run/site-links.ts";
 import { uniqueLabelsOf } from "../../../features/runs/labels.ts";
 import { runHeadline } from "../../../features/watch/run-headline.ts";
@@ -33,6 +34,18 @@ describe("words that people read", () => {
       [words.title, words.text, words.hasFailed, words.isLive],
       ["Failed", "The command failed with exit code 3.", true, false],
     );
+  });
+
+  it("tells the installation from the command", () => {
+    const status = { phase: "running", attempt: 1, startedAt: 90 };
+    assert.equal(wordsOf({ ...status, isInSetup: true }).title, "Installing packages");
+    assert.equal(wordsOf(status).title, "Running for 10s");
+  });
+
+  it("offers a button in place of a condition's command", () => {
+    assert.equal(actionFor({ type: "provider-status", code: "PEER_UNREACHABLE" }), "stop");
+    assert.equal(actionFor({ type: "move", code: "INSUFFICIENT_FUNDS" }), "money");
+    assert.equal(withoutCommands("Check it. Leave with `dekuper move 0x1`. Or use --resume."), "Check it.");
   });
 
   it("says who stopped a run only if that is known", () => {
