@@ -74,7 +74,8 @@ async function readDraftUsage(): Promise<Map<string, DraftUsage> | undefined> {
   const released = await browserStore<{ readonly draft: Hex }>("drafts").startingWith("order-");
   const uses = new Map<string, DraftUsage>(released.map(({ draft }) => [draft, "ended"]));
   try {
-    for (const text of await browserStore<string>("records").all()) {
+    // A run's key begins with its market's address. The store also holds the outcomes of leases.
+    for (const text of await browserStore<string>("records").startingWith("0x")) {
       const { origin, phase } = recordText.decode(text);
       if (origin.draft && uses.get(origin.draft) !== "active")
         uses.set(origin.draft, phase === "ended" ? "ended" : "active");
