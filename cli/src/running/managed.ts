@@ -60,7 +60,7 @@ export function controllerFields({ controller, token, trials }: Proposal): [stri
 /** Returns the `controller` field of a plan's JSON output, which is documented in docs/reference/json.md. */
 export function controllerJson({ controller }: Proposal): object {
   if (controller === undefined) return {};
-  const { offer: _, coinText: __, ...shown } = controller;
+  const { offer: _, coinText: __, advice: ___, ...shown } = controller;
   return { controller: shown };
 }
 

@@ -48,13 +48,22 @@ export function Offers({ task, found, draft, onChange }: Props) {
       <strong>
         <ExplorerLink kind="node" id={offer.node} name={offer.provider} />
       </strong>
-      {offer.region && `, ${offer.region}`}
-      {listed.indexOf(offer) < hires && (
-        <small data-hired>Gets {["your files", ...credentialsOf(task)].join(", ")}.</small>
-      )}
+      <small>{offer.region}</small>
+    </>
+  );
+  const trustOf = (offer: FoundOffer) => (
+    <>
       <small>
+        {listed.indexOf(offer) < hires && (
+          <span data-hired>Gets {["your files", ...credentialsOf(task)].join(", ")}. </span>
+        )}
         <TrustLine node={offer.node} verdict={offer.trust} />
       </small>
+      {canChoose && (
+        <Button size="small" aria-label={`Only this: ${offer.provider}`} onClick={() => choose(offer)}>
+          Only this
+        </Button>
+      )}
     </>
   );
   const machineOf = (offer: FoundOffer) => {
@@ -114,13 +123,6 @@ export function Offers({ task, found, draft, onChange }: Props) {
             at this size, listed {listRates.size > 1 ? "from" : "at"} {formatCost(listRate, token)}
           </small>
         )}
-        {canChoose && (
-          <div>
-            <Button size="small" aria-label={`Only this: ${offer.provider}`} onClick={() => choose(offer)}>
-              Only this
-            </Button>
-          </div>
-        )}
       </>
     );
   };
@@ -129,6 +131,7 @@ export function Offers({ task, found, draft, onChange }: Props) {
     { title: "Machine", cell: machineOf },
     { title: "Track record", cell: recordOf },
     { title: "Per hour", cell: priceOf, isNumeric: true },
+    { title: "Trust", cell: trustOf },
   ];
   return (
     <section className={styles.offers} aria-label="Offers">

@@ -6,6 +6,7 @@ import { describeError, withoutFlags, wordForApp } from "../../ui/describe-error
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { InlineCode } from "../../ui/inline-code.tsx";
 import { Notice } from "../../ui/notice.tsx";
+import { AddGasButton } from "../account/short-gas.tsx";
 import { type Draft, TASK_FILE } from "../draft/draft.ts";
 import { isFormEditable, lacksScript, withFields, withGpu } from "../draft/edit.ts";
 import { ExplorerLink } from "../explorer/links.tsx";
@@ -36,6 +37,7 @@ interface Props extends DraftEditorProps {
 interface PlanWarning {
   readonly message: string;
   readonly remedies: readonly Remedy[];
+  readonly wantedGas?: bigint | undefined;
 }
 
 export function warningsOfPlan({ task, found, controller, error }: Plan, draft: Draft): PlanWarning[] {
@@ -49,7 +51,11 @@ export function warningsOfPlan({ task, found, controller, error }: Plan, draft: 
       message: wordForApp(warning.parts ?? warning.message),
       remedies: remediesOfWarning(warning, draft),
     })),
-    ...(controller?.warnings ?? []).map((message) => ({ message, remedies: [] })),
+    ...(controller?.advice ?? []).map(({ about, message, wantedGas }) => ({
+      message,
+      wantedGas,
+      remedies: wantedGas === undefined ? [goTo(about)] : [],
+    })),
   ];
 }
 
@@ -60,12 +66,13 @@ export function PlanNotices(props: Props) {
     <>
       <PlanError {...props} />
       <NoOffer {...props} />
-      {warningsOfPlan(plan, draft).map(({ message, remedies }) => (
+      {warningsOfPlan(plan, draft).map(({ message, remedies, wantedGas }) => (
         <Notice key={message} tone="warning">
           <p>
             <InlineCode text={message} />
           </p>
           <RemedyButtons {...props} remedies={remedies} />
+          {wantedGas !== undefined && <AddGasButton atLeast={wantedGas} />}
         </Notice>
       ))}
       <Strangers plan={plan} />

@@ -92,6 +92,12 @@ export interface ControllerProposal extends ControllerSize {
   readonly feeHeadroom: number;
   /** @internal `coin`, formatted with the chain's symbol. */
   readonly coinText: string;
+  /** @internal The warnings, each with the setting that resolves it, or the gas that the key should hold, in wei. */
+  readonly advice: readonly {
+    readonly about: string;
+    readonly message: string;
+    readonly wantedGas: bigint | undefined;
+  }[];
   /** Set if the checkpoints go to a bucket. */
   readonly bucket?: BucketPlan | undefined;
   /** Warnings to show to the user. */
@@ -273,19 +279,25 @@ export async function proposeManaged<Proposal extends BaseProposal>(
     },
   );
   const atMost = costOf(ratePerHour, found.orderSeconds + overtimeSeconds);
-  const warnings = [
-    run.offers.length > 0 && margin.warning,
-    roomMiB < Math.min(wantedMiB, DEFAULT_COPY_SPACE_MIB) &&
+  const bySetting = {
+    budget: run.offers.length > 0 && margin.warning,
+    controller:
+      roomMiB < Math.min(wantedMiB, DEFAULT_COPY_SPACE_MIB) &&
       diskMiB === undefined &&
       bucket === undefined &&
       `The controller can keep checkpoints and files of about ${formatBytes(Math.floor((roomMiB * MIB) / trials / 2))}${trials > 1 ? " from each trial" : ""}. For larger ones, choose a provider with more disk for it.`,
-    gas.has >= gas.needs &&
+    gas:
+      gas.has >= gas.needs &&
       gas.has < gas.wants &&
       first.task.spec.duration > STABLE_FEE_SECONDS &&
       `The controller may run out of gas if fees rise${gas.feeHeadroom > 1 ? ` more than ${gas.feeHeadroom} times` : ""}. To allow for ${FEE_HEADROOM} times today's fee, send ${formatCoinNeeded(gas.wants - gas.has, network)} to ${addressOf(signer)}.`,
-    time.seconds < first.task.order.duration + HOUR &&
+    "resources.duration":
+      time.seconds < first.task.order.duration + HOUR &&
       `The controller ends after ${formatSeconds(time.seconds)}, perhaps before the run. Your next command then takes the run over.`,
-  ].filter((words) => typeof words === "string");
+  };
+  const advice = Object.entries(bySetting).flatMap(([about, message]) =>
+    typeof message === "string" ? { about, message, wantedGas: about === "gas" ? gas.wants : undefined } : [],
+  );
   const controller = {
     ...time,
     seconds: time.seconds + overtimeSeconds,
@@ -304,7 +316,8 @@ export async function proposeManaged<Proposal extends BaseProposal>(
     coinText: formatCoinNeeded(gas.coin, network),
     feeHeadroom: gas.feeHeadroom,
     bucket,
-    warnings,
+    warnings: advice.map(({ message }) => message),
+    advice,
   };
   const shortage =
     free < controller.total
