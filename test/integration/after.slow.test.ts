@@ -229,8 +229,8 @@ dekuper.sweep("${file}", {"X": [1]}, after=base, to="swept")[0].wait(0.2)`)
   });
 });
 
-it("a waiting run is not ordered while the price is above the one that was shown", async () => {
-  const { user, session } = await network.consumer();
+it("a waiting run is not ordered if the price has risen above the one that was shown", async () => {
+  const { user } = await network.consumer();
   const config = join(network.provider(1).nodeDir, "node.yaml");
   const usual = readFileSync(config, "utf8");
   const file = user.task("thrifty", "true");
@@ -239,29 +239,21 @@ it("a waiting run is not ordered while the price is above the one that was shown
   const shown = await rate();
   await user.run("run", user.task("long", `echo begun; ${HOLD}`), "--detach", "--only", FIRST);
   await user.run("run", file, "--after", "long", "--detach", "--only", SECOND);
-  const record = async () => (await session.dekuper.account.records()).find(({ name }) => name === "thrifty");
   try {
     writeFileSync(
       config,
       usual.replace(/(vCpuHour\W+)[\d.]+/, (_, field) => `${field}0.5`),
     );
-    await until("the higher price", async () => (await rate()) !== shown, { timeoutMs: 90_000 });
+    await until("the higher price", async () => (await rate()) !== shown);
     await user.untilLogged("long", /begun/);
     await user.release("long");
-    const tried = await until(
-      "a search for a provider",
-      async () => {
-        const now = await record();
-        return now?.run || /NO_NODE_FITS/.test(JSON.stringify(now?.retries)) ? now : undefined;
-      },
-      { timeoutMs: 90_000 },
-    );
-    assert.equal(tried.run, undefined);
+    const { end, leases } = await untilEnded(user, "thrifty");
+    assert.deepEqual([end?.kind, leases], ["not-ordered", []]);
+    assert.equal((await untilEnded(user, "long")).end?.kind, "succeeded");
   } finally {
     writeFileSync(config, usual);
   }
-  assert.equal((await untilEnded(user, "thrifty")).end?.kind, "succeeded");
-  assert.equal(`${(await record())?.run?.leases[0]?.ratePerHour}`, shown);
+  await until("the usual price", async () => (await rate()) === shown);
 });
 
 it("a kept machine repeats the user's setup lines when what they have read changes", async () => {
