@@ -225,8 +225,8 @@ const STORIES: Readonly<Record<string, Story>> = {
     steps: [{ ...FIRST, prints: "1.13" }],
   },
   "the packages of a library and a program that --apt names": {
-    files: { "train.py": "import ctypes, os\nctypes.CDLL('libFLAC++.so.11')\nos.system('echo 1 | sponge')" },
-    flags: { apt: ["libFLAC++.so.11", "bin/sponge"], with: ["six"] },
+    files: { "train.py": "import ctypes, os\nctypes.CDLL('libFLAC++.so.11')\nos.system('echo 1 | pv -q')" },
+    flags: { apt: ["libFLAC++.so.11", "bin/pv"], with: ["six"] },
     steps: [FIRST],
   },
   "the compiler that --apt g++ gives torch.compile": {
