@@ -66,7 +66,7 @@ func (s *Store) loadPins() error {
 		p.changedAt = info.ModTime()
 		for len(records) >= len(ChunkID{}) {
 			if found := s.chunks[ChunkID(records)]; found != nil {
-				p.addChunk(found)
+				s.addChunk(p, found)
 			}
 			records = records[len(ChunkID{}):]
 			p.recordCount++
@@ -77,18 +77,19 @@ func (s *Store) loadPins() error {
 	orphans := &pin{name: orphansPin, changedAt: time.Now()}
 	for _, c := range s.chunks {
 		if len(c.pins) == 0 {
-			orphans.addChunk(c)
+			s.addChunk(orphans, c)
 			s.pins[orphansPin] = orphans
 		}
 	}
 	return nil
 }
 
-func (p *pin) addChunk(c *chunk) {
+func (s *Store) addChunk(p *pin, c *chunk) {
 	if !slices.Contains(c.pins, p) {
 		p.chunks = append(p.chunks, c)
 		p.bytes += c.size
 		c.pins = append(c.pins, p)
+		s.usage.move(c, c.kinds|kindOf(p.name))
 	}
 }
 
@@ -126,7 +127,7 @@ func (s *Store) pinChunks(name string, chunks []*chunk) error {
 	s.pins[name] = p
 	p.recordCount += int64(len(added))
 	for _, c := range added {
-		p.addChunk(c)
+		s.addChunk(p, c)
 	}
 	return nil
 }
@@ -142,9 +143,14 @@ func (s *Store) AddToPin(pin string, names []ChunkID, prefixes ...string) (missi
 
 func (s *Store) pinsWithPrefixes(prefixes []string) map[*pin]bool {
 	selected := map[*pin]bool{}
+	// There may be a prefix for each lease, but they have few different lengths.
+	isPrefix, lengths := map[string]bool{}, map[int]bool{}
 	for _, prefix := range prefixes {
+		isPrefix[prefix], lengths[len(prefix)] = true, true
+	}
+	for length := range lengths {
 		for name, p := range s.pins {
-			if strings.HasPrefix(name, prefix) {
+			if len(name) >= length && isPrefix[name[:length]] {
 				selected[p] = true
 			}
 		}
@@ -179,6 +185,9 @@ func (s *Store) Chunks(prefixes ...string) []ChunkInfo {
 func (s *Store) PinnedBytes(prefixes []string, isExclusive bool) (bytes int64) {
 	s.lock.Lock()
 	defer s.lock.Unlock()
+	if counted, ok := s.usage.bytesOf(prefixes, isExclusive); ok {
+		return counted
+	}
 	selected := s.pinsWithPrefixes(prefixes)
 	for _, c := range s.chunksWithPinPrefixes(prefixes) {
 		if !isExclusive || !slices.ContainsFunc(c.pins, func(p *pin) bool { return !selected[p] }) {
@@ -270,6 +279,7 @@ func (s *Store) prunePinLocked(p *pin, keep func(ChunkID) bool) (freed []ChunkID
 	for _, c := range removed {
 		p.bytes -= c.size
 		c.pins = slices.DeleteFunc(c.pins, func(other *pin) bool { return other == p })
+		s.usage.recount(c)
 		if len(c.pins) == 0 {
 			delete(s.chunks, c.name)
 			freed = append(freed, c.name)

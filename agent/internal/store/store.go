@@ -26,6 +26,8 @@ type chunk struct {
 	name ChunkID
 	size int64
 	pins []*pin
+	// kinds has the kinds of its pins.
+	kinds kindSet
 }
 
 // Store is a content-addressed folder of chunks. A chunk is renamed into place only after it has been
@@ -42,6 +44,7 @@ type Store struct {
 	lock   sync.Mutex
 	chunks map[ChunkID]*chunk
 	pins   map[string]*pin
+	usage  usageCounters
 }
 
 // Open loads the store in dir, after waiting for any other process to release it. The store refuses chunks
@@ -102,16 +105,35 @@ func (s *Store) Put(pin string, name ChunkID, size int64, content io.Reader) err
 	if size < 0 || size > maxChunkBytes {
 		return codedErrorf("BLOB_CORRUPT", "A part has %d bytes, at most %d.", size, maxChunkBytes)
 	}
-	var disk syscall.Statfs_t
-	if syscall.Statfs(s.dir, &disk) == nil && int64(disk.Bavail)*disk.Bsize-size < s.minFreeBytes {
-		return codedErrorf("DISK_FULL", "The node's disk is nearly full.")
-	}
-	file, err := os.OpenFile(s.newTempPath(), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	file, err := s.createTemp(size)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
 	return s.verifyAndCommit(pin, name, file, content, file)
+}
+
+// putUnverified is like Put for a chunk whose name this process has just computed.
+func (s *Store) putUnverified(pin string, name ChunkID, content []byte) error {
+	file, err := s.createTemp(int64(len(content)))
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	defer os.Remove(file.Name())
+	if _, err := file.Write(content); err != nil {
+		return err
+	}
+	return s.commit(pin, name, file, int64(len(content)))
+}
+
+// createTemp creates the file for a new chunk, if the disk has room for it.
+func (s *Store) createTemp(size int64) (*os.File, error) {
+	var disk syscall.Statfs_t
+	if syscall.Statfs(s.dir, &disk) == nil && int64(disk.Bavail)*disk.Bsize-size < s.minFreeBytes {
+		return nil, codedErrorf("DISK_FULL", "The node's disk is nearly full.")
+	}
+	return os.OpenFile(s.newTempPath(), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 }
 
 // PutFile is like Put for a file that is already in the store's folder `new`. The file is moved, not copied.
@@ -146,6 +168,11 @@ func (s *Store) verifyAndCommit(pin string, name ChunkID, file *os.File, content
 	if ChunkID(hash.Sum(nil)) != name || size > maxChunkBytes {
 		return codedErrorf("BLOB_CORRUPT", "The part's bytes are not %s.", name)
 	}
+	return s.commit(pin, name, file, size)
+}
+
+// commit syncs a complete chunk, renames it into place, and pins it.
+func (s *Store) commit(pin string, name ChunkID, file *os.File, size int64) error {
 	if err := file.Sync(); err != nil {
 		return err
 	}

@@ -210,7 +210,7 @@ export const oracleConfigSchema = z.strictObject({
     .min(1)
     .default(1)
     .describe(
-      "How many times the disk of `stateDir` is sold. With 1, each order reserves its inputs, and twice the `storage` of all its workers.",
+      "How many times the disk of `stateDir` is sold. With 1, each order reserves its inputs once, and twice the rest of its workers' `storage`.",
     ),
   maxDownloadedBytes: sizeSchema
     .optional()

@@ -12,6 +12,7 @@ import type { ClusterDriver, WorkerFileState } from "../cluster/driver.ts";
 import type { BlobStore } from "../storage/chunks/blob-store.ts";
 import { digestOfPin, inputPinPrefix, savedPinPrefixOfKind } from "../storage/chunks/pins.ts";
 import type { Pin } from "../storage/chunks/store-process.ts";
+import type { DiskAllocator } from "../storage/disk/disk-capacity.ts";
 import {
   bundleAndTreeDigests,
   type LeaseJournal,
@@ -34,6 +35,7 @@ export type SnapshotFolderName = (typeof SNAPSHOT_FOLDERS)[number];
 export interface BundleDeps {
   readonly driver: Pick<ClusterDriver, "snapshot">;
   readonly blobs: BlobStore;
+  readonly room?: Pick<DiskAllocator, "admitSnapshot">;
   readonly journal: Pick<LeaseJournal, "find" | "recordSnapshot" | "recordGiven" | "recordSuperseded">;
   readonly progress: Pick<CopyProgress, "note">;
   readonly clock: Pick<Clock, "now">;

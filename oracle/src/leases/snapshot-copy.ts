@@ -25,17 +25,26 @@ export function scratchBudgetsOf({ moments }: FrozenFiles): number[] {
   return budgets;
 }
 
+/** Returns the size of the files that the workers must save, without scratch data. */
+function frozenBytesOf({ envelope }: LeaseRecord, { moments }: FrozenFiles): number {
+  return moments.reduce(
+    (sum, held) => sum + (held?.bytes ?? 0) + Math.min(held?.output?.bytes ?? 0, envelope.outputBytes),
+    0,
+  );
+}
+
 /** Makes one pass. Returns undefined if the snapshot was discarded because a file changed during the copy. */
 export async function copySnapshot(
   given: LeaseRecord,
   job: CopyJob,
   bundles: BundleCopier,
-  { journal, blobs, log }: Pick<BundleDeps, "journal" | "blobs" | "log">,
+  { journal, blobs, room, log }: Pick<BundleDeps, "journal" | "blobs" | "room" | "log">,
 ): Promise<StoredSnapshot | undefined> {
   const lease = journal.find(given) ?? given;
   const { taskId, index } = lease;
   const { frozen } = job;
   const { takenAt, steps } = frozen;
+  await room?.admitSnapshot(lease, frozenBytesOf(lease, frozen));
   const copyingCheckpoint = bundles.copy(lease, "checkpoint", job);
   // The scratch data comes at the end of the output, and must not compete with the checkpoint.
   if (job.scratchBytes === undefined && scratchBudgetsOf(frozen).length > 0)

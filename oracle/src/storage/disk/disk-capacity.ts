@@ -1,8 +1,10 @@
 /**
- * Accounts for the node's disk space, so that paid leases can save their results. Each active lease reserves its
- * worst-case need, divided by `diskOvercommit`, and orders that do not fit are refused. When space runs short, data is
- * deleted in this order: abandoned data, caches, downloads, uploads for unquoted orders, and finally leases' previous
- * checkpoints.
+ * Accounts for the node's disk space, so that paid leases can save their results. Each active lease reserves what it
+ * can write (see `reservations.ts`), divided by `diskOvercommit`, and orders that do not fit are refused. When space runs
+ * short, data is deleted in this order: abandoned data, caches, downloads, uploads for unquoted orders, and finally
+ * leases' previous checkpoints.
+ *
+ * Anyone can ask for an offer, so its check reads counters: the journal's sizes of snapshots, and the store's totals.
  */
 
 import {
@@ -22,7 +24,6 @@ import {
   inputPinPrefix,
   isUploadPin,
   ownerOfPin,
-  savedPinPrefix,
   savedPinPrefixOfKind,
   TEMPORARY_PIN_PREFIX,
   uploadPinOf,
@@ -30,6 +31,15 @@ import {
 import type { Pin, UploadGrant } from "../chunks/store-process.ts";
 import { bundleAndTreeDigests, type LeaseJournal, type LeaseRecord } from "../journal/leases.ts";
 import { retainedBundlesOf } from "../journal/snapshots.ts";
+import {
+  requiredDiskBytes,
+  SNAPSHOT_COPIES,
+  savedBytesOf,
+  storageBytesOf,
+  storageMiBWithin,
+  workingBytesOf,
+  writableBytesOf,
+} from "./reservations.ts";
 
 export interface DiskAllocatorDeps {
   readonly blobs: Pick<BlobStore, "freeBytes" | "bytesOf" | "pins" | "drop">;
@@ -43,7 +53,7 @@ export interface DiskAllocatorDeps {
   readonly now: () => number;
   /** The free space below which the node takes no orders. Default: 1 GiB. */
   readonly minFreeBytes?: number | undefined;
-  /** The multiple of its `storage` that an order reserves. Default: 2. See `DiskLimits`. */
+  /** How many copies of its files an order reserves. Default: 2. See `DiskLimits`. */
   readonly copies?: number | undefined;
 }
 
@@ -51,13 +61,8 @@ export interface DiskAllocatorDeps {
 const MAX_UPLOAD_GRANT_BYTES = 256 * 2 ** 20;
 /** Extra upload quota for task manifests, indexes and chunk headers. */
 const METADATA_OVERHEAD_BYTES = 64 * 2 ** 20;
-/** How long a lease's measured disk usage is cached. */
-const DISK_USAGE_TTL_MS = 1_000;
-
-/** Returns a lease's worst-case disk need: its inputs, plus `copies` times the storage of all its workers. */
-export function requiredDiskBytes(envelope: Envelope, copies = 2): number {
-  return leaseInputBytes(envelope) + copies * envelope.workers * envelope.resources.storageMiB * 2 ** 20;
-}
+/** How long offers share one measurement of the uploads for unpaid orders. */
+const UNPAID_UPLOADS_TTL_MS = 1_000;
 
 const isLeaseOrdered = ({ steps }: LeaseRecord): boolean => steps.has("hired");
 const canStillSaveFiles = (record: LeaseRecord): boolean =>
@@ -68,31 +73,34 @@ export class DiskAllocator {
   private readonly deps: DiskAllocatorDeps;
   private readonly minFreeBytes: number;
   private readonly copies: number;
-  private readonly used = new Map<string, { readonly at: number; readonly bytes: Promise<number> }>();
+  /** The snapshot sizes of the leases that have outgrown their reservations, including snapshots not yet stored. */
+  private readonly outgrown = new Map<string, number>();
+  private lastOwed:
+    | { readonly live: readonly LeaseRecord[]; readonly overcommit: number; readonly bytes: number }
+    | undefined;
+  private lastRoom:
+    | { readonly at: number; readonly owed: number; readonly bytes: Promise<number> }
+    | undefined;
 
   constructor(deps: DiskAllocatorDeps) {
     this.deps = deps;
     this.minFreeBytes = deps.minFreeBytes ?? 2 ** 30;
-    this.copies = deps.copies ?? 2;
+    this.copies = deps.copies ?? SNAPSHOT_COPIES;
   }
 
   /** Returns a refusal if the disk cannot hold this order, or undefined if it can. */
   async refusalOf(envelope: Envelope): Promise<Refusal | undefined> {
-    const { blobs, journal, overcommit } = this.deps;
+    const { blobs, overcommit } = this.deps;
     const needs = requiredDiskBytes(envelope, this.copies) / overcommit();
-    const [owed, free] = [await this.owed(), (await blobs.freeBytes()) - this.minFreeBytes];
-    if (needs <= free - owed) return undefined;
-    const unhired = (await blobs.pins("given/")).filter((pin) => !this.isOfHired(pin));
-    const room =
-      free +
-      (await blobs.bytesOf(
-        [TEMPORARY_PIN_PREFIX, CACHE_PIN_PREFIX, ...unhired.map(({ name }) => name)],
-        true,
-      ));
-    if (needs <= room - owed) return undefined;
-    const held = await blobs.bytesOf(journal.live().filter(isLeaseOrdered).map(inputPinPrefix), true);
-    if (needs <= room + held) return { reason: "disk-reserved" };
-    const [wanted, has] = [needs, Math.max(0, room)].map((bytes) =>
+    const free = (await blobs.freeBytes()) - this.minFreeBytes;
+    const owed = this.owed();
+    if (needs <= free - owed || needs <= (await this.availableBytes()) - owed) return undefined;
+    const withoutInputs =
+      free + (await blobs.bytesOf([TEMPORARY_PIN_PREFIX, CACHE_PIN_PREFIX, "given/"], true));
+    if (needs <= withoutInputs - owed && needs <= (await this.roomWithoutUnpaid(owed)) - owed)
+      return undefined;
+    if (needs <= withoutInputs) return { reason: "disk-reserved" };
+    const [wanted, has] = [needs, Math.max(0, withoutInputs)].map((bytes) =>
       formatBytes(Math.floor(bytes * overcommit())),
     );
     return { reason: "disk", needs: wanted, has };
@@ -104,14 +112,11 @@ export class DiskAllocator {
    */
   async spareStorageOf(envelope: Envelope): Promise<number | undefined> {
     const { blobs, overcommit } = this.deps;
-    const storageIn = (room: number) =>
-      Math.floor(
-        ((room * overcommit()) / 2 - leaseInputBytes(envelope)) / (this.copies * envelope.workers * 2 ** 20),
-      );
-    const free = (await blobs.freeBytes()) - this.minFreeBytes - (await this.owed());
+    const storageIn = (room: number): number => storageMiBWithin(room * overcommit(), envelope, this.copies);
+    const free = (await blobs.freeBytes()) - this.minFreeBytes - this.owed();
     if (storageIn(free) >= envelope.resources.storageMiB) return undefined;
     const spare = storageIn(free + (await blobs.bytesOf([TEMPORARY_PIN_PREFIX, CACHE_PIN_PREFIX], true)));
-    return spare < envelope.resources.storageMiB ? Math.max(0, spare) : undefined;
+    return spare < envelope.resources.storageMiB ? spare : undefined;
   }
 
   /** Authorizes a consumer to upload at least `size` bytes for a lease. Throws `NOT_FOUND`, `BLOB_QUOTA` or `DISK_FULL`. */
@@ -132,12 +137,12 @@ export class DiskAllocator {
     const has = (await blobs.pins(inputPinPrefix(record)))
       .filter(({ name }) => isUploadPin(name))
       .reduce((sum, { bytes }) => sum + bytes, 0);
+    const perRun = leaseInputBytes(record.envelope) + SNAPSHOT_COPIES * storageBytesOf(record.envelope);
     // Each run on a kept (warm) machine uploads its own inputs, so the quota grows with the number of runs.
-    const most =
-      (requiredDiskBytes(record.envelope) + METADATA_OVERHEAD_BYTES) * ((record.round?.number ?? 1) + 1);
+    const most = (perRun + METADATA_OVERHEAD_BYTES) * ((record.round?.number ?? 1) + 1);
     if (has + size > most)
       throw new DekuperError("BLOB_QUOTA", `The node takes at most ${formatBytes(most)} for this order.`);
-    const spoken = isLeaseOrdered(record) ? 0 : await this.owed();
+    const spoken = isLeaseOrdered(record) ? 0 : this.owed();
     const room = await this.make(spoken + size, isLeaseOrdered(record) ? undefined : consumer);
     if (room < spoken + size) throw new DekuperError("DISK_FULL", "The node's disk is nearly full.");
     return { pin, bytes: Math.min(MAX_UPLOAD_GRANT_BYTES, room - spoken, most - has) };
@@ -148,9 +153,35 @@ export class DiskAllocator {
    * leases.
    */
   async requireSpare(size: number): Promise<void> {
-    const bytes = (await this.owed()) + size;
+    const bytes = this.owed() + size;
     if ((await this.takeBack(bytes, [])) < bytes)
       throw new DekuperError("DISK_FULL", "The node's disk is nearly full.");
+  }
+
+  /**
+   * Enlarges the reservation of a lease whose next snapshot has outgrown it, because its script has rewritten or deleted
+   * inputs. Throws `DISK_FULL` while that would take space that other leases were sold. No new order gets it meanwhile.
+   */
+  async admitSnapshot(lease: LeaseRecord, snapshotBytes: number): Promise<void> {
+    const [name, writable] = [leaseName(lease), writableBytesOf(lease.envelope)];
+    const bytes = Math.min(snapshotBytes, storageBytesOf(lease.envelope));
+    if (bytes <= writable) return;
+    this.outgrown.set(name, bytes);
+    this.lastOwed = undefined;
+    const saved = savedBytesOf(lease);
+    if (bytes <= saved || saved + bytes <= SNAPSHOT_COPIES * writable) return;
+    const sold = this.deps.journal
+      .live()
+      .filter((other) => canStillSaveFiles(other) && leaseName(other) !== name)
+      .reduce((sum, other) => sum + this.unusedBy(other, 0), 0);
+    const needs = sold + bytes - saved;
+    const room = await this.takeBack(needs, [() => this.dropGreediestOrders(undefined)]);
+    // With nobody to protect, try anyway: workers' equal files are stored once.
+    if (room < needs && sold > 0)
+      throw new DekuperError(
+        "DISK_FULL",
+        `The run has replaced inputs, and the node's disk lacks ${formatBytes(Math.ceil(needs - room))} to save its files.`,
+      );
   }
 
   /** Returns the space above the reserve that is free or could be freed by evicting caches. */
@@ -192,25 +223,40 @@ export class DiskAllocator {
     }
   }
 
-  /** Returns the bytes that active leases have reserved but not yet used. */
-  private async owed(): Promise<number> {
-    const { journal, blobs, overcommit, now } = this.deps;
-    for (const [name, { at }] of this.used) if (now() - at > DISK_USAGE_TTL_MS) this.used.delete(name);
-    let owed = 0;
-    for (const record of journal.live().filter(canStillSaveFiles)) {
-      const use = this.used.get(leaseName(record)) ?? {
-        at: now(),
-        bytes: blobs.bytesOf([savedPinPrefix(record)]),
-      };
-      this.used.set(leaseName(record), use);
-      const { envelope } = record;
-      owed += Math.max(
-        0,
-        (requiredDiskBytes(envelope, this.copies) - leaseInputBytes(envelope)) / overcommit() -
-          (await use.bytes),
-      );
-    }
-    return owed;
+  /** Returns the bytes that active leases have reserved but not yet used. It adds them up again only after a change. */
+  private owed(): number {
+    const [live, overcommit] = [this.deps.journal.live(), this.deps.overcommit()];
+    if (this.lastOwed?.live === live && this.lastOwed.overcommit === overcommit) return this.lastOwed.bytes;
+    const active = new Map(live.filter(canStillSaveFiles).map((record) => [leaseName(record), record]));
+    for (const name of this.outgrown.keys()) if (!active.has(name)) this.outgrown.delete(name);
+    let bytes = 0;
+    for (const [name, record] of active)
+      bytes += this.unusedBy(record, this.outgrown.get(name) ?? savedBytesOf(record));
+    this.lastOwed = { live, overcommit, bytes };
+    return bytes;
+  }
+
+  private unusedBy(record: LeaseRecord, snapshotBytes: number): number {
+    const reserved = workingBytesOf(record.envelope, this.copies, snapshotBytes) / this.deps.overcommit();
+    return Math.max(0, reserved - savedBytesOf(record));
+  }
+
+  /** Like `availableBytes`, plus the uploads for unpaid orders. No counter has those, so this scans the store's pins. */
+  private roomWithoutUnpaid(owed: number): Promise<number> {
+    const { blobs, journal, now } = this.deps;
+    if (this.lastRoom?.owed === owed && now() - this.lastRoom.at <= UNPAID_UPLOADS_TTL_MS)
+      return this.lastRoom.bytes;
+    const measure = async (): Promise<number> => {
+      const paid = new Set(journal.live().filter(isLeaseOrdered).map(leaseName));
+      const unpaid = (await blobs.pins("given/")).filter((pin) => {
+        const { lease } = ownerOfPin(pin.name);
+        return !(lease && paid.has(leaseName(lease))) && !this.isOfHired(pin);
+      });
+      const prefixes = [TEMPORARY_PIN_PREFIX, CACHE_PIN_PREFIX, ...unpaid.map(({ name }) => name)];
+      return (await blobs.freeBytes()) - this.minFreeBytes + (await blobs.bytesOf(prefixes, true));
+    };
+    this.lastRoom = { at: now(), owed, bytes: measure() };
+    return this.lastRoom.bytes;
   }
 
   private recordOf({ name }: Pin): LeaseRecord | undefined {

@@ -17,7 +17,7 @@ export interface DiskLimits extends Pick<Disk, "sizeBytes" | "isShared"> {
   readonly volumeBytes: number;
   readonly downloadBytes: number;
   /**
-   * The multiple of its `storage` that an order reserves: one for its snapshot, one for the snapshot that replaces it, and
+   * How many copies of its files an order reserves: one for its snapshot, one for the snapshot that replaces it, and
    * on a shared disk one for its pods' own files.
    */
   readonly copies: number;

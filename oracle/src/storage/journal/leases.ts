@@ -40,6 +40,9 @@ export class LeaseJournal {
   private readonly db: Database;
   private readonly secret: Uint8Array;
   private readonly records: RecordReader;
+  private lastLive:
+    | { readonly rows: readonly object[]; readonly records: readonly LeaseRecord[] }
+    | undefined;
   private readonly now: () => number;
   private readonly did: (step: string) => void;
 
@@ -317,11 +320,12 @@ export class LeaseJournal {
     return row && this.records.read(row);
   }
 
-  /** Returns all leases that are not finished, the oldest first. */
+  /** Returns all leases that are not finished, the oldest first. It is the same array until the database changes. */
   live(): readonly LeaseRecord[] {
-    return this.db
-      .allCached("SELECT * FROM leases WHERE over_at IS NULL ORDER BY created_at, rowid")
-      .map((row) => this.records.read(row));
+    const rows = this.db.allCached("SELECT * FROM leases WHERE over_at IS NULL ORDER BY created_at, rowid");
+    if (this.lastLive?.rows !== rows)
+      this.lastLive = { rows, records: rows.map((row) => this.records.read(row)) };
+    return this.lastLive.records;
   }
 
   /** Tells whether a consumer has ordered any of the leases on record. */

@@ -82,12 +82,23 @@ describe("a node's disk", { skip: unless("root") }, () => {
     hire(lease);
     assert.equal((await room.refusalOf(envelopeOf(6)))?.reason, "disk-reserved");
     await fill(savedPinPrefixOfKind(lease, "checkpoint") + bytes32(1), 8);
+    const checkpoint = { digest: bytes32(1), size: 8 * MIB, takenAt: 1, trees: [] };
+    journal.recordSnapshot(lease, { kind: "preferred", takenAt: 1, checkpoint });
     assert.deepEqual(
       [await room.refusalOf(envelopeOf(4)), (await room.refusalOf(envelopeOf(6)))?.reason],
       [undefined, "disk-reserved"],
     );
     journal.recordResult(lease, aResult());
     assert.equal(await room.refusalOf(envelopeOf(15)), undefined);
+  });
+
+  it("counts the uploads of an unpaid order as free, and those of a paid one as reserved", async (t) => {
+    const { room, envelopeOf, order, hire, fill } = await aNode(t);
+    const lease = order(1, 1);
+    await fill(uploadPinOf(lease), 16);
+    assert.equal(await room.refusalOf(envelopeOf(15)), undefined);
+    hire(lease);
+    assert.equal((await room.refusalOf(envelopeOf(15)))?.reason, "disk-reserved");
   });
 
   it("counts caches as free, and gives uploads no room that a lease has reserved", async (t) => {

@@ -1,0 +1,95 @@
+import assert from "node:assert/strict";
+import { it, type TestContext } from "node:test";
+import type { Envelope } from "@dekuper/protocol";
+import { DiskAllocator } from "../../../src/storage/disk/disk-capacity.ts";
+import { requiredDiskBytes } from "../../../src/storage/disk/reservations.ts";
+import { LeaseJournal } from "../../../src/storage/journal/leases.ts";
+import { aLease, aResult, bytes32 } from "../journal/builders.ts";
+import { openDatabase } from "../journal/crash.ts";
+
+const GIB = 2 ** 30;
+
+/** Sizes are in GiB for each worker. */
+function envelopeOf(inputs: number, storage: number, workers = 1): Envelope {
+  const { envelope } = aLease();
+  return {
+    ...envelope,
+    workers,
+    inputBytes: inputs * GIB,
+    resources: { ...envelope.resources, storageMiB: storage * 1024 },
+  };
+}
+
+function aNode(t: TestContext, freeGiB: number) {
+  const blobs = {
+    freeBytes: async () => freeGiB * GIB,
+    bytesOf: t.mock.fn(async (_: readonly string[]) => 0),
+    pins: t.mock.fn(async () => []),
+    drop: async () => undefined,
+  };
+  const journal = new LeaseJournal(openDatabase(t).db, new Uint8Array(32), Date.now);
+  const start = () =>
+    new DiskAllocator({
+      blobs,
+      journal,
+      minFreeBytes: 0,
+      overcommit: () => 1,
+      now: Date.now,
+      freeCaches: async () => undefined,
+      onEvicted: () => undefined,
+    });
+  const hire = (task: number, envelope: Envelope) => {
+    const lease = journal.prepare({ ...aLease({ taskId: bytes32(task) }), envelope });
+    journal.recordHire(lease, 1);
+    return lease;
+  };
+  return { blobs, journal, room: start(), start, hire };
+}
+
+it("unchanged inputs count once, however many workers read them", () => {
+  assert.equal(requiredDiskBytes(envelopeOf(131, 141, 8)) / GIB, 291);
+  assert.equal(requiredDiskBytes(envelopeOf(131, 132, 80)) / GIB, 291);
+  assert.equal(requiredDiskBytes({ ...envelopeOf(131, 141, 8), shareBytes: 100 * GIB }) / GIB, 991);
+});
+
+it("each pod's copy of the inputs counts if the pods share the node's disk", () => {
+  assert.equal(requiredDiskBytes(envelopeOf(131, 141, 8), 3) / GIB, 291 + 8 * 141);
+});
+
+it("a task that leaves its storage open gets half of what its inputs leave", async (t) => {
+  assert.equal(await aNode(t, 1_000).room.spareStorageOf(envelopeOf(680, 2_000, 8)), 690 * 1024);
+});
+
+it("a script that rewrites its inputs gets a larger reservation, which outlasts the daemon", async (t) => {
+  const { room, journal, start, hire } = aNode(t, 300);
+  const lease = hire(1, envelopeOf(100, 110));
+  const next = envelopeOf(0, 120);
+  assert.equal(await room.refusalOf(next), undefined);
+  await room.admitSnapshot(lease, 100 * GIB);
+  assert.deepEqual(await room.refusalOf(next), { reason: "disk-reserved" });
+  const output = { digest: bytes32(1), size: 100 * GIB, takenAt: 1, trees: [] };
+  journal.recordSnapshot(lease, { kind: "preferred", takenAt: 1, output });
+  assert.deepEqual(await start().refusalOf(next), { reason: "disk-reserved" });
+});
+
+it("rewritten inputs wait for the space that another lease was sold, and get it before any new order", async (t) => {
+  const { room, journal, hire } = aNode(t, 150);
+  const [lease, neighbour] = [hire(1, envelopeOf(100, 110)), hire(2, envelopeOf(0, 40))];
+  await room.admitSnapshot(lease, 70 * GIB);
+  await assert.rejects(room.admitSnapshot(lease, 100 * GIB), { code: "DISK_FULL", message: /lacks 30/ });
+  await room.admitSnapshot(neighbour, 41 * GIB);
+  journal.recordResult(neighbour, aResult());
+  assert.deepEqual(await room.refusalOf(envelopeOf(0, 1)), { reason: "disk-reserved" });
+  await room.admitSnapshot(lease, 100 * GIB);
+});
+
+it("an offer reads only the store's totals, whether it is accepted, reduced or refused", async (t) => {
+  const { room, blobs, hire } = aNode(t, 100);
+  for (const task of [1, 2, 3]) hire(task, envelopeOf(0, 10));
+  for (const [storage, reason] of [[1], [20], [21, "disk-reserved"], [51, "disk"]] as const) {
+    assert.equal((await room.refusalOf(envelopeOf(0, storage)))?.reason, reason);
+    await room.spareStorageOf(envelopeOf(0, storage));
+  }
+  const prefixes = new Set(blobs.bytesOf.mock.calls.flatMap((call) => call.arguments[0]));
+  assert.deepEqual([blobs.pins.mock.callCount(), [...prefixes]], [0, ["spare/", "cache/", "given/"]]);
+});
