@@ -72,6 +72,7 @@ export const marketSuites: readonly Suite[] = [
       "conformance-kubernetes": { tier: "ci", needs: realPods },
       "conformance-namespaces": { needs: isolatedLightPods },
       "gated-inputs": { needs: ownHub },
+      "remote-inputs": { needs: [...ownHub, "python-venv"] },
       guides: { needs: [...isolatedLightPods, "light-torch"] },
       manual: { needs: isolatedLightPods },
       next: { needs: [...isolatedLightPods, "light-torch"] },

@@ -11,7 +11,7 @@ import type { MockHub } from "../../packages/client/test/mock-hub.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { enterNewNetwork } from "./own-network.ts";
 
-const ADDRESS = "93.184.215.16";
+export const ADDRESS = "93.184.215.16";
 const HOSTS = ["huggingface.co", "cdn.hf.co"];
 
 /** Starts this program again in that namespace: see `enterNewNetwork`. Its children trust the mock, and have no login. */

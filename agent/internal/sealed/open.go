@@ -21,11 +21,31 @@ const holeBytes = 64 << 10
 // keep. It returns the names of missing parts: put them into the store, which writes them into their files, and call it again.
 // When none are missing, dir is complete, and the store has no copy of the contents. Do not call it concurrently.
 func Open(ctx context.Context, key *Key, store *Store, roots []string, dir string, keep ...string) (missing []string, err error) {
+	return OpenShare(ctx, key, store, roots, 0, dir, keep...)
+}
+
+// OpenShare is like Open. If the trees are split among workers, rank selects this worker's files.
+func OpenShare(
+	ctx context.Context,
+	key *Key,
+	store *Store,
+	roots []string,
+	rank int,
+	dir string,
+	keep ...string,
+) (missing []string, err error) {
 	trees, missing, err := store.readTrees(key, roots)
 	if err != nil || len(missing) > 0 {
 		return missing, err
 	}
+	var folders []string
+	for _, index := range trees {
+		folders = append(folders, index.filterByRank(rank)...)
+	}
 	desired := unionOf(trees, dir, keep...)
+	for _, name := range folders {
+		desired.places.take(name, false)
+	}
 	desired.isMatch = store.opened.has
 	if missing, err = unpack(ctx, fmt.Sprint(dir, roots), key, store, desired); err == nil && len(missing) == 0 {
 		store.opened = desired.unpacked()

@@ -120,7 +120,8 @@ func (s *server) fill(ctx context.Context, key *sealed.Key, order openOrder) (mi
 			return nil, refusal{http.StatusBadRequest, err}
 		}
 		others := placesOf(slices.Concat(order.Trees[:at], order.Trees[at+1:]))
-		if missing, err = sealed.Open(ctx, treeKey, s.store, []string{tree.Root}, s.root.Input(), others...); err != nil || len(missing) > 0 {
+		missing, err = sealed.OpenShare(ctx, treeKey, s.store, []string{tree.Root}, order.Rank, s.root.Input(), others...)
+		if err != nil || len(missing) > 0 {
 			return missing, err
 		}
 		s.openedTrees = append(s.openedTrees, tree.Root)

@@ -31,8 +31,8 @@ func isPublic(address netip.Addr) bool {
 
 func isMailPort(port string) bool { return strings.TrimLeft(port, "0") == "25" }
 
-// egressClient requests URLs that consumers supply, and guards against server-side request forgery as
-// `publicRequest` in oracle/src/storage/downloads/get.ts does. It follows no redirects.
+// egressClient requests URLs that consumers supply, and guards against server-side request forgery. It
+// follows no redirects.
 type egressClient struct {
 	isPublic func(netip.Addr) bool
 	proxyFor func(*http.Request) (*url.URL, error)

@@ -118,6 +118,9 @@ func (s *Store) Serve(in io.Reader, out io.Writer) error {
 		"push":    typedHandler(svc.pushToBucket),
 		"pull":    typedHandler(svc.pullFromBucket),
 		"route":   typedHandler(svc.relay.issueTicket),
+
+		"listing":  typedHandler(svc.readListing),
+		"download": typedHandler(svc.downloadInput),
 	})
 }
 

@@ -62,13 +62,14 @@ export function remoteInputFields({ task, offers, hires }: Proposal): [PlanField
   ];
 }
 
-function describeRemoteInput({ from, select, privateBytes }: RemoteInput): string {
+function describeRemoteInput({ from, select, privateBytes, split }: RemoteInput): string {
   const { path, include, exclude } = select ?? {};
   const address = [from.replace(/([@=]\w{8})\w+$/, "$1"), path, include?.join(" and ")]
     .filter(Boolean)
     .join("/");
   const files = exclude === undefined ? address : `${address} without ${exclude.join(" and ")}`;
-  return privateBytes === undefined ? files : `${files} (private)`;
+  const notes = [privateBytes !== undefined && "private", split !== undefined && "split"].filter(Boolean);
+  return notes.length === 0 ? files : `${files} (${notes.join(", ")})`;
 }
 
 /** Returns the plan's lines about the secrets and the registry login that providers receive. */

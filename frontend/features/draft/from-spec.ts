@@ -31,11 +31,12 @@ export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">)
     env: Object.keys(env).length > 0 ? env : undefined,
     inputs: remoteInputs
       ?.filter((input) => !needsLinks(input))
-      .map(({ from, to, select }) => ({
+      .map(({ from, to, select, split }) => ({
         from: select?.path ? `${from}/${select.path}` : from,
         to,
         include: select?.include,
         exclude: select?.exclude,
+        ...(split !== undefined && { split: true }),
       })),
     volumes:
       spec.volumes && Object.fromEntries(spec.volumes.map((volume, at) => [volume, spec.mounts?.[at]])),
@@ -62,7 +63,9 @@ export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">)
         ? exclude && { exclude }
         : { maxSize: formatMiB(Math.ceil(maxBytes / 2 ** 20)), exclude },
   };
-  const files = spec.inputBytes > 0 || remoteInputs?.some(needsLinks) ? "Add its files again. " : "";
+  // Downloads count in `inputBytes` too, so such a run may have had no files of its own.
+  const reminder = remoteInputs ? "Add any files of your own again. " : "Add its files again. ";
+  const files = spec.inputBytes > 0 || remoteInputs?.some(needsLinks) ? reminder : "";
   const restart = spec.restartCommand ? "Give it its arguments for a restart again. " : "";
   const note = `This run was ordered elsewhere. ${files}${restart}Its budget, project and choice of providers are not known here.`;
   return withSecretsExtracted(newDraft({ yaml: stringify(file, { lineWidth: 0 }), note }));

@@ -174,6 +174,8 @@ export type InputsToPreload = {
   readonly names: readonly Digest[];
   /** The rank of the only worker that needs these chunks. Default: all workers get them. */
   readonly rank?: number | undefined;
+  /** The rank in the whole run of this node's first worker, which selects the shares of split `trees`. Default: 0. */
+  readonly firstRank?: number | undefined;
 } & Pick<StartAttemptRequest, "trees">;
 
 /** Which log to read, and from which byte on. */

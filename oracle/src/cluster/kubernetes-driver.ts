@@ -177,7 +177,7 @@ class KubernetesDriver implements ClusterDriver {
 
   preload(
     key: LeaseRef,
-    { names, rank, trees = [] }: InputsToPreload,
+    { names, rank, trees = [], firstRank = 0 }: InputsToPreload,
     parts: ChunkStorage,
     signal: AbortSignal,
   ): Promise<void> {
@@ -185,10 +185,12 @@ class KubernetesDriver implements ClusterDriver {
       const pods = (await this.running(key, signal, true)).filter(
         (pod) => rankOf(pod) === (rank ?? rankOf(pod)),
       );
-      const links = pods.flatMap(({ metadata }) => this.agents.linkTo(metadata?.uid ?? "") ?? []);
-      await inParallel(links, MAX_CONCURRENT_PODS, async (link) => {
+      await inParallel(pods, MAX_CONCURRENT_PODS, async (pod) => {
+        const link = this.agents.linkTo(pod.metadata?.uid ?? "");
+        if (link === undefined) return;
         await sendChunksToPod(link, names, parts, signal);
-        if (trees.length > 0) await unpackTreesInPod(link, { trees }, parts, signal);
+        if (trees.length > 0)
+          await unpackTreesInPod(link, { trees, rank: firstRank + rankOf(pod) }, parts, signal);
       });
     });
   }

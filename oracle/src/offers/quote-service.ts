@@ -159,7 +159,13 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
     request: RequestOf<"prepare">,
   ): Promise<AnswerOf<"prepare">> {
     const { journal, images, pods, signal } = this.deps;
-    const { order, envelope, inputLinks, hubLinks } = request;
+    const { order, envelope, inputLinks, hubLinks, site } = request;
+    // An older client, such as a managed run's controller, passes on a spec that it does not fully understand.
+    if (site === undefined && (envelope.providers ?? 1) > 1 && envelope.needs?.includes("split-downloads"))
+      return this.refuse({
+        reason: "inputs-unfit",
+        has: "the client is too old to split them among providers",
+      });
     const known = journal.find(lease);
     if (known?.steps.has("hired") === true)
       return { isReady: true, doing: "hired", ratePerHour: known.quote?.ratePerHour ?? 0n };
@@ -184,7 +190,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
         ratePerHour,
       };
     const record = journal.prepare(wanted);
-    await pods.ask(record, inputLinks, hubLinks);
+    await pods.ask(record, inputLinks, hubLinks, site);
     await pods.look(signal);
     const standing = this.standingOf(journal.find(lease) ?? record);
     if ("refused" in standing) return this.refuse(standing.refused);

@@ -25,7 +25,7 @@ import { pinDownloadsForLease } from "../storage/downloads/keep-fetched.ts";
 import type { LeaseJournal, LeaseRecord } from "../storage/journal/leases.ts";
 import type { GpuHolds } from "./gpu-holds.ts";
 import type { OfferContext } from "./plan/quote.ts";
-import { planWaitingLeases, type WaitingLease, type WaitingLeaseAction } from "./plan/waiting.ts";
+import { isAwaited, planWaitingLeases, type WaitingLease, type WaitingLeaseAction } from "./plan/waiting.ts";
 
 export interface WaitingPodsDeps {
   readonly driver: Pick<ClusterDriver, "prepare" | "preload" | "tearDown">;
@@ -53,6 +53,10 @@ const PRELOAD_BATCH_SIZE = 512;
 
 interface WaitingLeaseState {
   askedAt: number;
+  firstAskedAt?: number;
+  preparingSeconds?: number;
+  /** The provider's number in the run, as the client has announced it. */
+  site?: number;
   fate?: WaitingLeaseAction;
   /** True if this process has created the pods. */
   isNew?: boolean;
@@ -104,12 +108,20 @@ export class WaitingPods {
   }
 
   /** Records that a client still wants its pods, and starts or continues downloading their remote inputs. */
-  async ask(lease: LeaseRecord, inputLinks?: InputLinks, hubLinks?: readonly HubLink[]): Promise<void> {
+  async ask(
+    lease: LeaseRecord,
+    inputLinks?: InputLinks,
+    hubLinks?: readonly HubLink[],
+    site = 0,
+  ): Promise<void> {
     const { downloads, now } = this.deps;
     const entry = this.entryOf(lease);
     entry.askedAt = now();
+    entry.firstAskedAt ??= entry.askedAt;
+    entry.preparingSeconds = entry.askedAt - entry.firstAskedAt;
+    entry.site ??= site;
     if (lease.envelope.remoteInputs === undefined || lease.fetched !== undefined) return;
-    entry.download = downloads.of(lease, inputLinks, undefined, hubLinks);
+    entry.download = downloads.of({ ...lease, site: entry.site }, inputLinks, undefined, hubLinks);
     if (entry.download.kind === "ready") await pinDownloadsForLease(this.deps, lease, entry.download.trees);
   }
 
@@ -153,8 +165,15 @@ export class WaitingPods {
     for (const record of this.waiting())
       this.entryOf(record).given = await this.deps.blobs.pins(inputPinPrefix(record));
     const seen = this.deps.seen();
-    this.deps.downloads.tidy();
     const waiting = this.waiting();
+    this.deps.downloads.tidy(
+      waiting.flatMap((record) => {
+        const entry = this.entryOf(record);
+        const isWanted =
+          entry.download?.kind === "coming" && entry.refused === undefined && isAwaited(entry, now());
+        return isWanted ? { ...record, site: entry.site } : [];
+      }),
+    );
     const names = new Set(waiting.map(leaseName));
     for (const [name, { gone }] of this.entries) {
       if (names.has(name)) continue;
@@ -176,6 +195,7 @@ export class WaitingPods {
       pools: record.pools,
       preparedAt: Math.floor(record.createdAt / 1000),
       askedAt: this.lastAsked(record),
+      preparingSeconds: this.entryOf(record).preparingSeconds,
       quotedUntil: record.quote?.expiry ?? 0,
       hasPods: seenOf.has(leaseName(record)),
       isPrivate: record.envelope.isPrivate,
@@ -256,6 +276,9 @@ export class WaitingPods {
     const { driver, blobs, journal, downloads } = this.deps;
     const record = journal.find(seen);
     if (record === undefined || this.isLoaded(seen)) return;
+    // After the daemon's restart, the client's next request says which shares the pods get.
+    if (entry.site === undefined && record.envelope.needs?.includes("split-downloads")) return;
+    const firstRank = (entry.site ?? 0) * record.envelope.workers;
     const until = AbortSignal.any([signal, entry.gone.signal]);
     const parts = blobs.forPods({ onMoved: () => undefined });
     const work = async (): Promise<void> => {
@@ -264,7 +287,8 @@ export class WaitingPods {
         entry.loaded?.pods === pods ? entry.loaded : { pods, parts: new Map<string, number>(), trees: 0 };
       entry.loaded = loaded;
       const trees = downloads.placed(record, record.fetched ?? []);
-      if (loaded.trees < trees.length) await driver.preload(seen, { names: [], trees }, parts, until);
+      if (loaded.trees < trees.length)
+        await driver.preload(seen, { names: [], trees, firstRank }, parts, until);
       loaded.trees = trees.length;
       const send = async ({ name: pin }: Pin): Promise<void> => {
         const offset = loaded.parts.get(pin) ?? 0;

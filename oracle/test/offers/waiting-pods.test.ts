@@ -37,6 +37,7 @@ describe("pods that wait for a hire", () => {
   let pods: WaitingPods;
   let seen: readonly LeaseObservation[];
   let download: DownloadStatus;
+  let awaited: number | undefined;
   beforeEach(() => {
     for (const lease of journal.live()) journal.forget(lease);
     now = 10_000;
@@ -49,7 +50,9 @@ describe("pods that wait for a hire", () => {
       downloads: {
         of: () => download,
         placed: (_, roots) => roots.map((root) => ({ root, to: "data", seed: root, salt: root })),
-        tidy: () => undefined,
+        tidy: (leases) => {
+          awaited = leases?.length;
+        },
       },
       journal,
       room: async () => ({ free: [aMachine()], owed: [] }),
@@ -111,6 +114,42 @@ describe("pods that wait for a hire", () => {
     assert.equal(cluster.size, 0);
     await look();
     assert.equal(journal.find(lease), undefined);
+  });
+
+  async function aLongDownload(seconds: number): Promise<LeaseRecord> {
+    const lease = aLease(8, 1, [{ from: `hf://org/large@${"0".repeat(40)}`, to: "data" }]);
+    download = { kind: "coming", doing: "downloading" };
+    await pods.ask(lease);
+    now += seconds;
+    await pods.ask(lease);
+    await look();
+    return lease;
+  }
+
+  for (const [prepared, absent] of [
+    [200, 200],
+    [7_200, 600],
+  ] as const)
+    it(`stay, with their download, for ${absent} s without a client after ${prepared} s of preparation`, async () => {
+      await aLongDownload(prepared);
+      now += absent;
+      await look();
+      assert.deepEqual([cluster.size, awaited], [1, 1]);
+      now += 1;
+      await look();
+      assert.deepEqual([cluster.size, awaited], [0, 0]);
+    });
+
+  it("yield to another order while their client is absent, but keep their download", async () => {
+    const absent = await aLongDownload(600);
+    now += 61;
+    const present = aLease(8);
+    await pods.ask(present);
+    await look();
+    assert.deepEqual([seen.map(({ taskId }) => taskId), awaited], [[present.taskId], 1]);
+    pods.dismiss(absent);
+    await look();
+    assert.equal(awaited, 0);
   });
 
   it("get the inputs as they arrive, and a new pod gets them all", async () => {

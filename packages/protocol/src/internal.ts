@@ -92,10 +92,12 @@ export {
 export { isLabImage, LAB_REGISTRY } from "./task/image.ts";
 export { MAX_NOTE_BYTES, type RunNote, runNoteSchema } from "./task/note.ts";
 export { describeGpu, markSimulated } from "./task/resources.ts";
+export { balanceShares } from "./task/shares.ts";
 export { INHERITED_FOLDER, isInherited, MAX_INHERITED_TREES, MAX_LONG_GRACE_SECONDS } from "./task/spec.ts";
 export { LARGE_FILE_BYTES, lastWriteOf, stateFilesOf } from "./task/state-files.ts";
 export { slugify } from "./task-file/name.ts";
 export { taskFileProblemsOf } from "./task-file/problem.ts";
+export { toleratedAbsenceSeconds } from "./wire/absence.ts";
 export { endedBecause, type KnownEndReason, type KnownStopper } from "./wire/end-reasons.ts";
 export {
   describeThrottling,

@@ -70,6 +70,7 @@ const AGENT_FEATURES: readonly Feature[] = [
   "shards",
   "long-grace",
   "split",
+  "split-downloads",
   "private-files",
   "pod-checks",
   "slurm",

@@ -90,7 +90,11 @@ function planOfferOnMachines(envelope: Envelope, node: OfferContext, only?: read
     return refusedOffer("too-long", formatSeconds(duration), formatSeconds(maxDuration));
   const storageBytes = resources.storageMiB * 2 ** 20;
   if (inputBytes > storageBytes)
-    return refusedOffer("inputs-exceed-storage", `${inputBytes} bytes`, `${storageBytes} bytes`);
+    return refusedOffer(
+      "inputs-exceed-storage",
+      `${Math.ceil(inputBytes / 2 ** 20)} MiB`,
+      `${resources.storageMiB} MiB`,
+    );
   if (leaseInputBytes(envelope) > node.maxInputBytes)
     return refusedOffer(
       "inputs-too-large",

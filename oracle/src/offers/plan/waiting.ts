@@ -1,4 +1,5 @@
 import { PREPARED_SECONDS } from "@dekuper/protocol";
+import { toleratedAbsenceSeconds } from "@dekuper/protocol/internal";
 import type { OfferContext } from "./quote.ts";
 import { hasCapacityForAll, type ResourceDemand } from "./room.ts";
 
@@ -14,6 +15,8 @@ export interface WaitingLease extends ResourceDemand {
   readonly preparedAt: number;
   /** When the client last asked about the lease. */
   readonly askedAt: number;
+  /** How long the client has waited for the lease to get ready, in seconds. Default: 0. */
+  readonly preparingSeconds?: number | undefined;
   /** When the lease's latest quote expires, or 0 if it has none. */
   readonly quotedUntil: number;
   readonly hasPods: boolean;
@@ -30,10 +33,18 @@ export interface WaitingLease extends ResourceDemand {
  */
 export type WaitingLeaseAction = "hold" | "yield" | "drop" | "forget";
 
+/** Tells whether a lease's client is still polling, or may yet return from a brief absence. */
+export function isAwaited(
+  { askedAt, preparingSeconds = 0 }: Pick<WaitingLease, "askedAt" | "preparingSeconds">,
+  now: number,
+): boolean {
+  return now <= askedAt + Math.max(PREPARED_SECONDS, toleratedAbsenceSeconds(preparingSeconds));
+}
+
 /**
  * Decides which leases get pods while they wait for an order. Ordered leases take precedence. Next come waiting leases
- * that already have pods, then the oldest, and last those that have waited for half an hour. `isStuck` means that an
- * ordered lease's pods cannot be scheduled.
+ * that already have pods, then the oldest, then those that have waited for half an hour, and last those whose client is
+ * absent. `isStuck` means that an ordered lease's pods cannot be scheduled.
  */
 export function planWaitingLeases<Lease extends WaitingLease>(
   leases: readonly Lease[],
@@ -42,11 +53,13 @@ export function planWaitingLeases<Lease extends WaitingLease>(
 ): ReadonlyMap<Lease, WaitingLeaseAction> {
   const fates = new Map<Lease, WaitingLeaseAction>();
   const held: ResourceDemand[] = [...node.owed];
-  const rank = ({ preparedAt, hasPods }: Lease) =>
-    now > preparedAt + UNPAID_POD_PRIORITY_SECONDS ? 0 : hasPods ? 2 : 1;
+  const rank = ({ preparedAt, askedAt, quotedUntil, hasPods }: Lease): number => {
+    if (now > Math.max(askedAt + PREPARED_SECONDS, quotedUntil)) return -1;
+    return now > preparedAt + UNPAID_POD_PRIORITY_SECONDS ? 0 : hasPods ? 2 : 1;
+  };
   for (const lease of leases.toSorted((one, other) => rank(other) - rank(one))) {
-    const { askedAt, quotedUntil } = lease;
-    if (now > Math.max(askedAt + PREPARED_SECONDS, quotedUntil)) {
+    const { quotedUntil } = lease;
+    if (!isAwaited(lease, now) && now > quotedUntil) {
       const isPast = quotedUntil === 0 || now > quotedUntil + EXPIRED_QUOTE_RETENTION_SECONDS;
       fates.set(lease, isPast ? "forget" : "drop");
     } else if (lease.isPrivate !== true && !node.isStuck && hasCapacityForAll(node.free, [...held, lease])) {

@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { DekuperError, type Digest } from "@dekuper/protocol";
 import type { ChunkDataPlane, ChunkStorage } from "../../cluster/driver.ts";
 import { translateDiskFullError } from "../journal/database.ts";
+import type { DownloadCall, DownloadRequest } from "./download-calls.ts";
 import {
   type Pin,
   type PinFilter,
@@ -57,6 +58,7 @@ export class BlobStore {
   readonly secret: Buffer = randomBytes(32);
   private readonly options: BlobStoreOptions;
   private readonly transfers = new Map<number, PodTransferOptions["onMoved"]>();
+  private readonly downloads = new Map<number, (call: DownloadCall) => Promise<unknown>>();
   private lastTransfer = 0;
   private process: StoreProcess | undefined;
   private served: (Pick<StoreCallbacks, "grant" | "counted"> & { host: string; port: number }) | undefined;
@@ -171,6 +173,24 @@ export class BlobStore {
       throw new DekuperError("DISK_FULL", "The node's disk is nearly full.");
   }
 
+  /** Reads a page of a remote input's listing. */
+  listing(...order: Parameters<StoreProcessApi["listing"]>): ReturnType<StoreProcessApi["listing"]> {
+    return this.work.listing(...order);
+  }
+
+  /** Downloads the files that `answer` hands out. On a permanent failure, it returns the reason in `unfit`. */
+  download(
+    request: DownloadRequest,
+    answer: (call: DownloadCall) => Promise<unknown>,
+    signal: AbortSignal,
+  ): ReturnType<StoreProcessApi["download"]> {
+    const transfer = ++this.lastTransfer;
+    this.downloads.set(transfer, answer);
+    return this.work
+      .download({ ...request, transfer }, signal)
+      .finally(() => this.downloads.delete(transfer));
+  }
+
   /** Serves chunks over HTTPS. Throws `PORT_TAKEN`. */
   async listen(served: NonNullable<BlobStore["served"]>): Promise<{ port: number; certificate: string }> {
     const listening = await this.listenIn(this.work, served);
@@ -246,6 +266,7 @@ export class BlobStore {
       grant: async (request) => this.served?.grant(request) ?? { pin: "", bytes: 0 },
       counted: async (bytes) => this.served?.counted(bytes),
       moved: async ({ transfer, parts }) => this.transfers.get(transfer)?.(parts),
+      downloading: async ({ transfer, ...call }) => (await this.downloads.get(transfer)?.(call)) ?? null,
       failed: async (words) => onProblem(words),
     });
     this.process = process;

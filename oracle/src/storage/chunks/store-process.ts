@@ -6,6 +6,13 @@ import { DekuperError, type Digest } from "@dekuper/protocol";
 import { proxyEnvOf } from "@dekuper/protocol/node";
 import type { PodEndpoint } from "../../cluster/driver.ts";
 import { connectRemoteCalls, type RemoteCallPort } from "./calls.ts";
+import type {
+  DownloadCall,
+  DownloadRequest,
+  ListingPage,
+  SourceAccess,
+  SourceFailure,
+} from "./download-calls.ts";
 
 /**
  * A named set of chunks that the store retains. Times are in Unix milliseconds. `readAt` is 0 if the pin has not been read
@@ -63,6 +70,8 @@ export type StoreProcessApi = {
   page: StoreMethod<{ pin: string; offset: number; limit: number }, StoredChunk[]>;
   bytes: StoreMethod<{ from: readonly string[]; isAlone: boolean }, number>;
   sync: StoreMethod<PinFilter>;
+  listing: StoreMethod<SourceAccess & { url: string }, ListingPage | SourceFailure>;
+  download: StoreMethod<DownloadRequest & { transfer: number }, { unfit?: string }>;
   listen: StoreMethod<{ host: string; port: number; secret: string }, { port: number; certificate: string }>;
   send: StoreMethod<{ transfer: number; pod: PodEndpoint; names: ChunkDigests }>;
   receive: StoreMethod<
@@ -87,6 +96,7 @@ export type StoreCallbacks = {
   grant(request: { readonly upload: UploadTarget; readonly size: number }): Promise<UploadGrant>;
   moved(request: { readonly transfer: number; readonly parts: readonly StoredChunk[] }): Promise<void>;
   counted(request: Readonly<Record<"received" | "sent" | "relayed", number>>): Promise<void>;
+  downloading(call: DownloadCall & { readonly transfer: number }): Promise<unknown>;
   failed(words: string): Promise<void>;
 };
 

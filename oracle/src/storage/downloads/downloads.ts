@@ -1,6 +1,6 @@
 /**
  * Downloads tasks' remote inputs (Hugging Face repositories, URLs and buckets) into the node's chunk store. Leases that
- * need the same input share one download, which continues only while a client keeps polling for it. Public inputs are
+ * need the same input share one download, which continues only while one of them is waiting for it. Public inputs are
  * cached for all consumers. Private inputs are encrypted with a separate key for each consumer, and are never shared
  * between consumers.
  */
@@ -16,28 +16,25 @@ import {
   isDekuperError,
   needsLinks,
   needsToken,
-  privateBytesOf,
   type Refusal,
   type RemoteInput,
+  ranksOfSite,
   type WantedLinks,
 } from "@dekuper/protocol";
 import { type HubLink, MAX_HUB_LINKS, type WantedHubLink } from "@dekuper/protocol/internal";
 import { type Address, bytesToHex, type Hex } from "viem";
+import { toCidr } from "../../base/ip-ranges.ts";
 import { errorFields, type OracleLog, sanitizeText } from "../../base/log.ts";
-import type { InputTreeWithKey } from "../../cluster/driver.ts";
+import type { InputTreeWithKey, PrivateHost } from "../../cluster/driver.ts";
 import type { BlobStore } from "../chunks/blob-store.ts";
 import { connectRemoteCalls } from "../chunks/calls.ts";
+import type { DownloadRequest } from "../chunks/download-calls.ts";
 import { TEMPORARY_PIN_PREFIX } from "../chunks/pins.ts";
 import { FileCache } from "./file-cache.ts";
+import type { DownloadProgress, FetchedTree, FetchInputRequest, MainThreadApi } from "./input-download.ts";
+import { type InputShares, totalSizeOf } from "./layout.ts";
 import { LinkRequests } from "./link-requests.ts";
-import type {
-  DownloadProgress,
-  DownloadThreadApi,
-  FetchedTree,
-  FetchInputRequest,
-  MainThreadApi,
-  WorkerOptions,
-} from "./worker.ts";
+import type { DownloadThreadApi } from "./worker.ts";
 
 export interface DownloadsOptions {
   readonly blobs: BlobStore;
@@ -51,8 +48,11 @@ export interface DownloadsOptions {
   readonly maxBytes: number;
   /** Returns the provider's own addresses, which tasks must not reach. */
   readonly ownAddresses: () => Promise<readonly string[]>;
-  /** Returns the hosts in the provider's private network that tasks may reach. Default: none. */
-  readonly openedHosts?: () => Promise<FetchInputRequest["opened"]>;
+  /** Returns the hosts in the provider's private network that tasks may reach, and their CA certificates. Default: none. */
+  readonly openedHosts?: () => Promise<{
+    readonly hosts: readonly PrivateHost[];
+    readonly ca?: string | undefined;
+  }>;
   /** The host names and patterns that tasks may reach. Default: all. */
   readonly allowedHosts?: readonly string[];
   /** Returns the current time, in Unix seconds. */
@@ -63,7 +63,9 @@ export interface DownloadsOptions {
 /** The fields of a lease that are needed to download its inputs. */
 export interface LeaseInputs {
   readonly consumer: Address;
-  readonly envelope: Pick<Envelope, "remoteInputs" | "resources" | "needs">;
+  readonly envelope: Pick<Envelope, "remoteInputs" | "resources" | "needs"> & { readonly workers?: number };
+  /** The provider's number in a multi-provider run, which selects its shares of split inputs. */
+  readonly site?: number | undefined;
   readonly taskId?: string;
 }
 
@@ -86,25 +88,32 @@ interface DownloadJob extends DownloadProgress {
   readonly startedAt: number;
   readonly ended: AbortController;
   askedAt: number;
-  done: number;
-  total: number;
-  problem?: string | undefined;
   readonly requests: LinkRequests;
-  /** The sizes of stored chunks that do not belong to a complete file yet. */
-  readonly loose: Map<Digest, number>;
   tree?: FetchedTree;
   refused?: Refusal;
 }
 
-/** A download is canceled when no client has polled it for this long. */
+/** One attempt at a download. */
+interface DownloadAttempt {
+  readonly job: DownloadJob;
+  readonly request: DownloadRequest;
+  /** The bytes reserved in the cache that do not belong to a complete file yet. */
+  looseBytes: number;
+}
+
+/** How often a download is started if the store process keeps exiting. Complete files are not downloaded again. */
+const MAX_ATTEMPTS = 3;
+/** A download is canceled when no lease has wanted it for this long. */
 const DOWNLOAD_IDLE_TIMEOUT_SECONDS = 60;
 
-/** Tracks the downloads of remote inputs, and runs them in a worker thread. */
+/** Tracks the downloads of remote inputs. A worker thread lists their files, and the store process fetches them. */
 export class Downloads {
   private readonly options: DownloadsOptions;
   private readonly cache: FileCache;
   private readonly jobs = new Map<string, DownloadJob>();
-  private readonly byId = new Map<number, DownloadJob>();
+  private readonly attempts = new Map<number, DownloadAttempt>();
+  /** The provider's own addresses and subnets. One that has been seen stays blocked. */
+  private readonly ownRanges = new Set<string>();
   private thread: { readonly worker: Worker; readonly work: DownloadThreadApi } | undefined;
   private lastId = 0;
 
@@ -120,6 +129,7 @@ export class Downloads {
 
   async stop(): Promise<void> {
     await this.cache.opened;
+    for (const { ended } of this.jobs.values()) ended.abort();
     await this.thread?.worker.terminate();
     this.cache.close();
   }
@@ -129,12 +139,8 @@ export class Downloads {
    * `token`, it handles only the inputs that need a token. Without one, it handles the rest, or all of them if the client
    * supplies `hubLinks`.
    */
-  of(
-    { consumer, envelope, taskId = "" }: LeaseInputs,
-    links?: InputLinks,
-    token?: string,
-    hubLinks?: readonly HubLink[],
-  ): DownloadStatus {
+  of(lease: LeaseInputs, links?: InputLinks, token?: string, hubLinks?: readonly HubLink[]): DownloadStatus {
+    const { envelope, taskId = "" } = lease;
     const { remoteInputs = [], resources, needs: features } = envelope;
     const isLinked = token === undefined && (hubLinks !== undefined || features?.includes("hub-links"));
     const wanted = inDownloadOrder(remoteInputs).filter(
@@ -142,7 +148,7 @@ export class Downloads {
     );
     const wantsHubLinks: WantedHubLink[] = [];
     const jobs = wanted.map((one) => {
-      const job = this.job(one, consumer, token);
+      const job = this.job(one, lease, token);
       const input = remoteInputs.indexOf(one);
       if (job.from === links?.from) job.requests.giveBucket(links);
       for (const link of hubLinks ?? []) if (link.input === input) job.requests.giveHub(link);
@@ -158,15 +164,16 @@ export class Downloads {
     const total = jobs.reduce((sum, job) => sum + Math.max(job.done, job.total), 0);
     const storage = resources.storageMiB * 2 ** 20;
     // Inputs that need a token may be downloaded after the order is placed, so check in advance that they will fit.
-    const privateBytes = token === undefined ? privateBytesOf(remoteInputs) : 0;
-    const later = isLinked ? 0 : privateBytes;
+    const pending = token === undefined ? remoteInputs : [];
+    const privateBytes = privateBytesFor(pending, envelope.workers ?? 1);
+    const needed = bytesPerWorkerOf(jobs) + (isLinked ? 0 : privateBytesFor(pending, 1));
     if (privateBytes > this.options.maxBytes)
       return {
         kind: "refused",
         refused: unusableInputsRefusal(`this provider downloads at most ${toMiB(this.options.maxBytes)} MiB`),
       };
-    if (total + later > storage) {
-      const [needs, has] = [total + later, storage].map((bytes) => `${Math.ceil(bytes / 2 ** 20)} MiB`);
+    if (needed > storage) {
+      const [needs, has] = [needed, storage].map((bytes) => `${Math.ceil(bytes / 2 ** 20)} MiB`);
       return { kind: "refused", refused: { reason: "inputs-exceed-storage", needs, has } };
     }
     const trees = jobs.flatMap(({ tree }) => (tree === undefined ? [] : [tree]));
@@ -184,8 +191,18 @@ export class Downloads {
     };
   }
 
-  /** Cancels and forgets the downloads, running or finished, that no client has polled recently. */
-  tidy(): void {
+  /**
+   * Cancels and forgets the downloads, running or finished, that no client has polled recently. Those of the `awaited`
+   * leases continue, unless they have failed or outgrown the lease's storage.
+   */
+  tidy(awaited: readonly LeaseInputs[] = []): void {
+    for (const lease of awaited) {
+      const { remoteInputs = [], resources } = lease.envelope;
+      const jobs = remoteInputs.flatMap((input) => this.jobs.get(jobNameOf(input, lease)) ?? []);
+      if (jobs.some(({ refused }) => refused) || bytesPerWorkerOf(jobs) > resources.storageMiB * 2 ** 20)
+        continue;
+      for (const job of jobs) job.askedAt = this.options.now();
+    }
     for (const [name, job] of this.jobs) {
       if (job.askedAt + DOWNLOAD_IDLE_TIMEOUT_SECONDS > this.options.now()) continue;
       job.ended.abort(new Error("No client wants this input any more."));
@@ -202,64 +219,87 @@ export class Downloads {
     });
   }
 
-  private job(input: RemoteInput, consumer: Address, token: string | undefined): DownloadJob {
-    const { now } = this.options;
-    const owner = inputOwnerOf(input, consumer);
-    const name = JSON.stringify([owner, input.from, input.to, input.select, token]);
-    const job = this.jobs.get(name) ?? this.begin(input, owner, token);
+  private job(input: RemoteInput, lease: LeaseInputs, token: string | undefined): DownloadJob {
+    const name = jobNameOf(input, lease, token);
+    const job = this.jobs.get(name) ?? this.begin(input, lease, token);
     this.jobs.set(name, job);
-    job.askedAt = now();
+    job.askedAt = this.options.now();
     return job;
   }
 
-  private begin(input: RemoteInput, owner: string, token: string | undefined): DownloadJob {
+  private begin(input: RemoteInput, lease: LeaseInputs, token: string | undefined): DownloadJob {
     const { from, to, select } = input;
     const startedAt = this.options.now();
-    const id = ++this.lastId;
     const job: DownloadJob = {
-      pin: `${TEMPORARY_PIN_PREFIX}download-${id}`,
+      pin: `${TEMPORARY_PIN_PREFIX}download-${++this.lastId}`,
       from,
       startedAt,
       askedAt: startedAt,
       done: 0,
       total: 0,
       ended: new AbortController(),
-      loose: new Map(),
       requests: new LinkRequests(),
     };
-    this.byId.set(id, job);
-    const scope = owner === PUBLIC_INPUT_OWNER ? "" : `${owner} `;
-    const order = { id, from, to, select, token, scope, mtime: startedAt * 1000, ...this.keyOf(owner) };
-    const isLinked = from.startsWith("hf:") && needsToken(input) && token === undefined;
-    this.fetch(job, { ...order, isLinked, allowedHosts: this.options.allowedHosts })
-      .catch((error: unknown) => {
-        if (job.ended.signal.aborted) return;
-        this.options.log.warn({ from, error: errorFields(error) }, "input-not-downloaded");
-        job.refused = unusableInputsRefusal(
-          isDekuperError(error) ? error.message : "the provider's download failed",
-        );
-      })
-      .finally(() => {
-        this.byId.delete(id);
-        this.cache.release(job.loose);
-      });
+    const owner = inputOwnerOf(input, lease.consumer);
+    const order = {
+      from,
+      to,
+      select,
+      shares: sharesOf(input, lease),
+      scope: owner === PUBLIC_INPUT_OWNER ? "" : `${owner} `,
+      mtime: startedAt * 1000,
+      isLinked: from.startsWith("hf:") && needsToken(input) && token === undefined,
+      allowedHosts: this.options.allowedHosts,
+      ...this.keyOf(owner),
+    };
+    void this.run(job, order, token);
     return job;
   }
 
-  private async fetch(
-    job: DownloadJob,
-    order: Omit<FetchInputRequest, "ownAddresses" | "opened">,
-  ): Promise<void> {
+  private async run(job: DownloadJob, order: Omit<FetchInputRequest, "id">, token?: string): Promise<void> {
+    for (let count = 1; (job.tree ?? job.refused) === undefined; count++) {
+      const id = ++this.lastId;
+      try {
+        await this.fetch(job, { ...order, id }, token);
+      } catch (error) {
+        if (job.ended.signal.aborted) return;
+        this.options.log.warn({ from: job.from, error: errorFields(error) }, "input-not-downloaded");
+        if (count < MAX_ATTEMPTS && isDekuperError(error, "COMPONENT_FAILED")) continue;
+        job.refused = unusableInputsRefusal(
+          isDekuperError(error) ? error.message : "the provider's download failed",
+        );
+      } finally {
+        this.cache.release(this.attempts.get(id)?.looseBytes ?? 0);
+        this.attempts.delete(id);
+      }
+    }
+  }
+
+  private async fetch(job: DownloadJob, order: FetchInputRequest, token?: string): Promise<void> {
     await this.cache.opened;
-    const ownAddresses = await this.options.ownAddresses();
-    const opened = await this.options.openedHosts?.();
-    const { work } = this.startThread();
-    const fetched = await work.fetch({ ...order, ownAddresses, opened }, job.ended.signal);
+    for (const address of await this.options.ownAddresses())
+      this.ownRanges.add(toCidr(address.replace(/%[^/]*/, "")));
+    const { hosts: opened, ca: privateCa } = (await this.options.openedHosts?.()) ?? {};
+    job.ended.signal.throwIfAborted();
+    const { id, seed, salt, isLinked } = order;
+    const request = {
+      own: [...this.ownRanges],
+      opened,
+      privateCa,
+      token,
+      pin: job.pin,
+      seed,
+      salt,
+      isLinked,
+    };
+    this.attempts.set(id, { job, request, looseBytes: 0 });
+    const fetched = await this.startThread().work.fetch(order, job.ended.signal);
     if ("unfit" in fetched) job.refused = unusableInputsRefusal(fetched.unfit);
     else {
       const lost = await this.options.blobs.add(job.pin, fetched.parts);
       if (lost.length > 0) throw new DekuperError("DISK_FULL", "The provider's disk had no room for it.");
       job.done = job.total = fetched.size;
+      job.problem = undefined;
       job.tree = fetched;
       this.options.log.info({ from: job.from, bytes: fetched.size }, "input-downloaded");
     }
@@ -267,46 +307,62 @@ export class Downloads {
 
   private startThread(): { readonly work: DownloadThreadApi } {
     if (this.thread !== undefined) return this.thread;
-    const workerData: WorkerOptions = { inbox: this.options.blobs.inbox };
-    const worker = new Worker(new URL(`./worker${extname(import.meta.url)}`, import.meta.url), {
-      workerData,
-    });
+    const worker = new Worker(new URL(`./worker${extname(import.meta.url)}`, import.meta.url));
     worker.once("error", (error) => {
       this.options.log.warn({ error: errorFields(error) }, "downloads-failed");
       this.thread = undefined;
-      for (const job of this.byId.values())
+      for (const { job } of this.attempts.values()) {
         job.refused = unusableInputsRefusal("the provider's download failed");
+        job.ended.abort(error);
+      }
     });
     this.thread = { worker, work: connectRemoteCalls<DownloadThreadApi>(worker, this.answers()) };
     return this.thread;
   }
 
   private answers(): MainThreadApi {
-    const need = (id: number): DownloadJob => {
-      const job = this.byId.get(id);
-      if (job === undefined) throw new Error("No client wants this input any more.");
-      return job;
-    };
+    const { blobs } = this.options;
     return {
-      find: async ({ keys }) => this.cache.find(keys),
-      keep: async ({ id, name, file, size }) => {
-        const job = need(id);
-        const starts = [...this.jobs.values()].map(({ startedAt }) => startedAt);
-        const busySince = Math.min(this.options.now(), ...starts);
-        await this.cache.adopt(job.pin, name, file, size, busySince);
-        job.loose.set(name, size);
-      },
+      listing: ({ id, url }, signal) => blobs.listing({ ...this.attempt(id).request, url }, signal),
+      find: ({ id, keys }) => this.cache.find(keys, this.attempt(id).job.pin),
+      download: ({ id }) =>
+        blobs.download(
+          this.attempt(id).request,
+          async ({ name, request }) =>
+            name === "reserve"
+              ? this.reserve(id, Number(request))
+              : this.thread?.work.answer({ id, name, request }),
+          this.attempt(id).job.ended.signal,
+        ),
       stored: async ({ id, files }) => {
-        const { loose } = need(id);
-        for (const { pieces } of files) for (const [part] of pieces) loose.delete(part);
+        this.attempt(id).looseBytes -= totalSizeOf(files);
         await this.cache.add(files);
       },
-      links: ({ id, first }, signal) => need(id).requests.askBucket(first, signal),
-      hubLink: ({ id, file, maxBytes }, signal) => need(id).requests.askHub(file, maxBytes, signal),
-      progress: async ({ id, done, total, problem }) => {
-        Object.assign(this.byId.get(id) ?? {}, { done, total, problem });
+      put: async ({ id, name, bytes }) => {
+        await this.reserve(id, bytes.length);
+        await blobs.put(this.attempt(id).job.pin, name, bytes);
+      },
+      links: ({ id, first }, signal) => this.attempt(id).job.requests.askBucket(first, signal),
+      hubLink: ({ id, file, maxBytes }, signal) =>
+        this.attempt(id).job.requests.askHub(file, maxBytes, signal),
+      progress: async ({ id, ...progress }) => {
+        Object.assign(this.attempts.get(id)?.job ?? {}, progress);
       },
     };
+  }
+
+  private attempt(id: number): DownloadAttempt {
+    const attempt = this.attempts.get(id);
+    if (attempt === undefined) throw new Error("No client wants this input any more.");
+    return attempt;
+  }
+
+  private async reserve(id: number, bytes: number): Promise<void> {
+    const starts = [...this.jobs.values()].map(({ startedAt }) => startedAt);
+    await this.cache.reserve(bytes, Math.min(this.options.now(), ...starts));
+    const attempt = this.attempts.get(id);
+    if (attempt === undefined) this.cache.release(bytes);
+    else attempt.looseBytes += bytes;
   }
 
   private keyOf(owner: string): { readonly seed: Hex; readonly salt: Hex } {
@@ -324,6 +380,31 @@ const PUBLIC_INPUT_OWNER = "public";
 /** Returns whose key encrypts an input: the consumer's for a private input, so that it is never shared with others. */
 const inputOwnerOf = (input: RemoteInput, consumer: Address) =>
   needsLinks(input) || needsToken(input) ? consumer : PUBLIC_INPUT_OWNER;
+
+function sharesOf(
+  { split }: RemoteInput,
+  { envelope: { workers = 1 }, site = 0 }: LeaseInputs,
+): InputShares | undefined {
+  return split === undefined ? undefined : { count: split, ranks: ranksOfSite({ workers }, site) };
+}
+
+/** Leases share a download if it has the same name for them. */
+const jobNameOf = (input: RemoteInput, lease: LeaseInputs, token?: string): string =>
+  JSON.stringify([
+    inputOwnerOf(input, lease.consumer),
+    input.from,
+    input.to,
+    input.select,
+    sharesOf(input, lease),
+    token,
+  ]);
+
+const bytesPerWorkerOf = (jobs: readonly DownloadProgress[]): number =>
+  jobs.reduce((sum, { shareBytes, done, total }) => sum + (shareBytes ?? Math.max(done, total)), 0);
+
+/** Estimates how much of the private repositories this many workers need together. */
+const privateBytesFor = (inputs: readonly RemoteInput[], workers: number): number =>
+  inputs.reduce((sum, { privateBytes = 0, split = workers }) => sum + (privateBytes * workers) / split, 0);
 
 const toMiB = (bytes: number) => Math.ceil(bytes / 2 ** 20);
 const unusableInputsRefusal = (why: string): Refusal => ({ reason: "inputs-unfit", has: sanitizeText(why) });

@@ -3,7 +3,17 @@ import type { BlobStore } from "../chunks/blob-store.ts";
 import { DOWNLOAD_CACHE_PIN, TEMPORARY_PIN_PREFIX } from "../chunks/pins.ts";
 import { Database } from "../journal/database.ts";
 import type { DatabaseDefinition, Row } from "../journal/tables.ts";
-import type { ChunkRanges, StoredFile } from "./intake.ts";
+
+/** Where a file's content is stored, as a list of [chunk digest, offset in the decrypted chunk, length]. */
+type ChunkRanges = readonly (readonly [Digest, number, number])[];
+
+/** A downloaded file in the node's chunk store. */
+export interface StoredFile {
+  readonly key: string;
+  /** The file's size, in bytes. */
+  readonly size: number;
+  readonly pieces: ChunkRanges;
+}
 
 /** How long a file is kept after its last use, in seconds. */
 const FILE_RETENTION_SECONDS = 14 * 86_400;
@@ -26,7 +36,7 @@ export const downloadTables: DatabaseDefinition = {
 export interface FileCacheOptions {
   /** The folder that holds the cache's index. */
   readonly dir: string;
-  readonly blobs: Pick<BlobStore, "adopt" | "add" | "remove" | "pins" | "drop">;
+  readonly blobs: Pick<BlobStore, "add" | "remove" | "pins" | "drop">;
   readonly requireSpare: (size: number) => Promise<void>;
   /** Maximum total size of the cached files, in bytes. */
   readonly maxBytes: number;
@@ -54,14 +64,18 @@ export class FileCache {
     this.db.close();
   }
 
-  /** Returns the cached files among `keys`, and marks them as used. Drops entries whose chunks are missing. */
-  async find(keys: readonly string[]): Promise<StoredFile[]> {
+  /**
+   * Returns the cached files among `keys`, marks them as used, and adds their chunks to `pin`, which protects them from
+   * eviction. Drops entries whose chunks are missing.
+   */
+  async find(keys: readonly string[], pin?: string): Promise<StoredFile[]> {
     const { blobs } = this.options;
     const now = this.options.now();
     const use = "UPDATE files SET usedAt = ? WHERE key = ? RETURNING *";
     const found = this.db.transaction(() =>
       keys.flatMap((key) => [this.db.get(use, now, key)].filter((row) => row !== undefined).map(fileFromRow)),
     );
+    if (pin !== undefined) await blobs.add(pin, chunkDigestsOf(found));
     const missing = new Set(await blobs.add(DOWNLOAD_CACHE_PIN, chunkDigestsOf(found)));
     const isLost = ({ pieces }: StoredFile) => pieces.some(([part]) => missing.has(part));
     await this.forget(found.filter(isLost));
@@ -74,12 +88,11 @@ export class FileCache {
     await this.forget(this.db.all(OLDEST_FILES_SQL, now - FILE_RETENTION_SECONDS).map(fileFromRow));
   }
 
-  /** Moves an encrypted chunk from the inbox folder into the store. May evict files last used before `busySince`. */
-  async adopt(pin: string, name: Digest, file: string, size: number, busySince: number): Promise<void> {
-    const { blobs, maxBytes, requireSpare } = this.options;
+  /** Makes room for `size` more bytes, and counts them. May evict files last used before `busySince`. */
+  async reserve(size: number, busySince: number): Promise<void> {
+    const { maxBytes, requireSpare } = this.options;
     await requireSpare(size);
     while (this.bytes + size > maxBytes) await this.dropOldest(this.bytes + size - maxBytes, busySince);
-    await blobs.adopt(pin, name, file);
     this.bytes += size;
   }
 
@@ -88,14 +101,18 @@ export class FileCache {
     const now = this.options.now();
     const insert = "INSERT OR REPLACE INTO files VALUES (?, ?, ?, ?)";
     this.db.transaction(() => {
-      for (const { key, size, pieces } of files) this.db.run(insert, key, size, JSON.stringify(pieces), now);
+      for (const { key, size, pieces } of files) {
+        // Two inputs may have downloaded the same file at the same time.
+        this.bytes -= Number(this.db.get("SELECT size FROM files WHERE key = ?", key)?.size ?? 0);
+        this.db.run(insert, key, size, JSON.stringify(pieces), now);
+      }
     });
     await this.options.blobs.add(DOWNLOAD_CACHE_PIN, chunkDigestsOf(files));
   }
 
-  /** Subtracts the chunks of incomplete files from the cache's size. `parts` maps each chunk to its size in bytes. */
-  release(parts: ReadonlyMap<Digest, number>): void {
-    for (const size of parts.values()) this.bytes -= size;
+  /** Gives back reserved bytes that have not become part of a cached file. */
+  release(bytes: number): void {
+    this.bytes -= bytes;
   }
 
   private async open(): Promise<void> {

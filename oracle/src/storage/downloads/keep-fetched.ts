@@ -1,7 +1,7 @@
 import type { BlobStore } from "../chunks/blob-store.ts";
 import { type ConsumerLease, downloadPinOf } from "../chunks/pins.ts";
 import type { LeaseJournal } from "../journal/leases.ts";
-import type { FetchedTree } from "./worker.ts";
+import type { FetchedTree } from "./input-download.ts";
 
 interface PinDownloadsDeps {
   readonly blobs: Pick<BlobStore, "add" | "sync">;

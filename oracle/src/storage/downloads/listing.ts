@@ -1,4 +1,3 @@
-import { text } from "node:stream/consumers";
 import { type InputLinks, linkTo, pathProblem, type Selection, selectedPath } from "@dekuper/protocol";
 import {
   HUGGING_FACE_URL,
@@ -7,21 +6,19 @@ import {
   hubFileUrl,
   listHubFiles,
 } from "@dekuper/protocol/internal";
-import { type FileFetcher, PermanentDownloadError, withoutQuery } from "./get.ts";
+import type { FileToDownload, ListingPage } from "../chunks/download-calls.ts";
+import { PermanentDownloadError } from "./failures.ts";
 
 /** Maximum number of files of one input. */
 const MAX_FILES = 200_000;
 
 /** A file on the Internet. */
-export interface RemoteFile {
+export interface RemoteFile extends Pick<FileToDownload, "etag" | "hash"> {
   /** The file's path relative to the source. Empty if the source is a single file. */
   readonly path: string;
-  url: string;
+  readonly url: string;
   /** The file's size in bytes, if known. */
   readonly size?: number;
-  readonly etag?: string;
-  /** The expected hash, if known. `head` is a prefix that is hashed before the content, such as git's blob header. */
-  readonly hash?: { readonly kind: "sha256" | "sha1" | "md5"; readonly hex: string; readonly head?: string };
   /** The cache key that identifies the file's content. */
   readonly key: string;
 }
@@ -29,17 +26,15 @@ export interface RemoteFile {
 /** Requests presigned URLs for a bucket's files from the consumer's client, starting at index `first`. */
 export type RequestPresignedUrls = (first: number) => Promise<InputLinks>;
 
+export type ReadListingPage = (url: string) => Promise<ListingPage>;
+
 /** Lists the files of a source: `hf://NAME@COMMIT`, `https://...#sha256=HEX` or `https://...#listing=HEX`. */
 export async function listRemoteFiles(
   from: string,
-  {
-    get,
-    links,
-    signal,
-  }: { readonly get: FileFetcher; readonly links: RequestPresignedUrls; readonly signal: AbortSignal },
+  { get, links }: { readonly get: ReadListingPage; readonly links: RequestPresignedUrls },
   select?: Selection,
 ): Promise<RemoteFile[]> {
-  if (from.startsWith("hf://")) return listRepositoryFiles(from, get, signal, select);
+  if (from.startsWith("hf://")) return listRepositoryFiles(from, get, select);
   const [url = "", sum = ""] = from.split("#");
   const [kind, hex = ""] = sum.split("=");
   if (kind === "sha256") return [{ path: "", url, hash: { kind, hex }, key: `sha256:${hex}` }];
@@ -78,14 +73,13 @@ export function filesFromPresignedUrls(base: string, { query, files }: InputLink
 
 async function listRepositoryFiles(
   from: string,
-  get: FileFetcher,
-  signal: AbortSignal,
+  get: ReadListingPage,
   select?: Selection,
 ): Promise<RemoteFile[]> {
   const getPage = async (url: string): Promise<HubPage> => {
-    const answer = await get({ url, signal });
+    const { text, link } = await get(url);
     // A truncated page fails to parse. That error is not `PermanentDownloadError`, so the listing is retried.
-    return { body: JSON.parse(await text(answer)), link: String(answer.headers.link ?? "") };
+    return { body: JSON.parse(text), link };
   };
   const fail = (why: string): Error => new PermanentDownloadError(why);
   return repositoryFilesOf(
@@ -133,3 +127,6 @@ function requireValidPath(path: string): string {
     `the file ${JSON.stringify(withoutQuery(path))} cannot be in a folder: ${problem}`,
   );
 }
+
+/** Strips a query for use in error messages, because a signature in it would grant access to the file. */
+const withoutQuery = (path: string): string => path.split("?")[0] ?? "";

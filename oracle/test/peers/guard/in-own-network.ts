@@ -16,14 +16,14 @@ import { multiaddr } from "@multiformats/multiaddr";
 import { generatePrivateKey } from "viem/accounts";
 import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
 import { systemClock } from "../../../src/base/clock.ts";
+import { toCidr } from "../../../src/base/ip-ranges.ts";
 import { ownSubnets } from "../../../src/base/own-subnets.ts";
 import { peerIdOfNode } from "../../../src/peers/dialer.ts";
 import { DialPolicy } from "../../../src/peers/guard/policy.ts";
 import { MeshRelay } from "../../../src/peers/mesh/relay.ts";
 import { labAddressOf } from "../../../src/peers/reach/lab-address.ts";
 import { openDialPolicy } from "../../../src/startup/dial-policy.ts";
-import { createFileFetcher } from "../../../src/storage/downloads/get.ts";
-import { storeProgram } from "../../stores.ts";
+import { aStore, storeProgram } from "../../stores.ts";
 import { eventually, PATIENT_MS, Registry, started, startTestNode } from "../network.ts";
 import { startStranger } from "../stranger.ts";
 import { startWebRtcCaller } from "./webrtc-caller.ts";
@@ -254,10 +254,13 @@ describe("a node of an open market", () => {
     }
   });
 
-  it("downloads nothing from its own public addresses and subnets", async () => {
-    const get = createFileFetcher(new Set([...dialPolicy.ownAddresses(), ...ownSubnets()]));
+  it("downloads nothing from its own public addresses and subnets", async (t) => {
+    const [store, own] = [await aStore(t), [...dialPolicy.ownAddresses(), ...ownSubnets()].map(toCidr)];
     for (const host of ["12.0.0.1", NEIGHBOUR, CLUSTER, ANNOUNCED])
-      await assert.rejects(get({ url: `http://${host}:${TRAP}/`, signal: patient() }), /may not reach/);
+      assert.match(
+        JSON.stringify(await store.listing({ url: `http://${host}:${TRAP}/`, own }, patient())),
+        /may not reach/,
+      );
     assert.deepEqual([...reached], []);
   });
 

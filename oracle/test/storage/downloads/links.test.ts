@@ -1,11 +1,8 @@
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
-import { Readable } from "node:stream";
-import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
 import type { HubFileAccess } from "@dekuper/protocol/internal";
-import { streamRemoteFile } from "../../../src/storage/downloads/content.ts";
-import { RateLimitError, UrlExpiredError } from "../../../src/storage/downloads/get.ts";
+import { RateLimitError } from "../../../src/storage/downloads/failures.ts";
 import { LinkRequests } from "../../../src/storage/downloads/link-requests.ts";
 import { LinkedRepository } from "../../../src/storage/downloads/linked-repository.ts";
 
@@ -43,42 +40,21 @@ describe("a repository that is read through links", () => {
   const listing = (path = "weights"): HubFileAccess => ({
     content: Buffer.from(JSON.stringify([{ path, size: 6, oid: hash("sha256", "abcdef"), isLfs: true }])),
   });
-  /** The link's query is what the CDN serves. */
-  const linkTo = (content: string): HubFileAccess => ({ url: `https://cdn.test/signed?${content}` });
-  async function read(...answers: HubFileAccess[]): Promise<string> {
+  async function read(...answers: HubFileAccess[]): Promise<object> {
     const repository = new LinkedRepository({
-      ask: async () => answers.shift() ?? linkTo("expired"),
-      get: async ({ url, offset, last = 0 }) => {
-        if (url.endsWith("expired")) throw new UrlExpiredError();
-        const body = Buffer.from(new URL(url).search.slice(1)).subarray(offset, last + 1);
-        return Object.assign(Readable.from([body]), { statusCode: 206, headers: {} });
-      },
+      ask: async () => answers.shift() ?? assert.fail(),
       allowedHosts: ["cdn.test"],
     });
-    const [file = assert.fail()] = await repository.list("hf://org/gated@c0ffee", undefined, signal);
-    const nothing = async () => undefined;
-    return text(
-      streamRemoteFile(file, {
-        get: repository.get,
-        renew: nothing,
-        onProblem: nothing,
-        signal,
-        rangeBytes: 3,
-      }),
-    );
+    await repository.list("hf://org/gated@c0ffee", undefined, signal);
+    return repository.link({ index: 0, size: 6 }, signal);
   }
 
-  it("gets a new link for each range, and for one that has expired", async () => {
-    assert.equal(await read(listing(), linkTo("abc---"), linkTo("expired"), linkTo("---def")), "abcdef");
-  });
-
-  it("verifies linked and uploaded files, and names no link in its errors", async () => {
-    const message =
-      /^https:\/\/huggingface.co\/org\/gated\/resolve\/c0ffee\/weights has the hash \w+, not \w+$/;
-    await assert.rejects(read(listing(), linkTo("abcxyz"), linkTo("abcxyz")), { message });
-    await assert.rejects(read(listing(), { content: Buffer.from("abcxyz") }), { message });
+  it("passes on a link in the form that it has checked, and an upload only if it has the listed size", async () => {
+    assert.deepEqual(await read(listing(), { url: "https://cdn.test\\@other.test/" }), {
+      url: "https://cdn.test/@other.test/",
+    });
+    assert.deepEqual(await read(listing(), { content: Buffer.from("abcdef") }), { content: btoa("abcdef") });
     await assert.rejects(read(listing(), { content: Buffer.from("abc") }), /has 3 bytes, not 6/);
-    await assert.rejects(read(listing()), /new links are refused too \(https:\/\/huggingface.co/);
   });
 
   it("refuses a bad listing and a host that the provider does not allow, and passes on a rate limit", async () => {

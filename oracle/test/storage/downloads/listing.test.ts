@@ -1,12 +1,9 @@
 import assert from "node:assert/strict";
-import type { IncomingMessage } from "node:http";
-import { Readable } from "node:stream";
 import { describe, it } from "node:test";
 import type { InputLinks } from "@dekuper/protocol";
-import { type FileFetcher, PermanentDownloadError } from "../../../src/storage/downloads/get.ts";
-import { listRemoteFiles } from "../../../src/storage/downloads/listing.ts";
+import { PermanentDownloadError } from "../../../src/storage/downloads/failures.ts";
+import { listRemoteFiles, type ReadListingPage } from "../../../src/storage/downloads/listing.ts";
 
-const signal = new AbortController().signal;
 const unfit = (words: RegExp) => (error: unknown) =>
   error instanceof PermanentDownloadError && words.test(error.message);
 
@@ -15,14 +12,12 @@ describe("the listing of a repository", () => {
     JSON.stringify(paths.map((path) => ({ type: "file", path, size: 1, oid: "00" })));
   /** `pages`: body and `Link` header, by the cursor that asks for them. */
   const list = async (pages: Readonly<Record<string, readonly [string, string?]>>): Promise<string[]> => {
-    const get: FileFetcher = async ({ url }) => {
-      const [body, link] = pages[new URL(url).searchParams.get("cursor") ?? ""] ?? assert.fail(url);
-      return Object.assign(Readable.from([body]), { headers: { link } }) as unknown as IncomingMessage;
+    const get: ReadListingPage = async (url) => {
+      const [text, link = ""] = pages[new URL(url).searchParams.get("cursor") ?? ""] ?? assert.fail(url);
+      return { text, link };
     };
     const links = async () => assert.fail("it is public");
-    return (await listRemoteFiles(`hf://org/base@${"0".repeat(40)}`, { get, links, signal })).map(
-      ({ path }) => path,
-    );
+    return (await listRemoteFiles(`hf://org/base@${"0".repeat(40)}`, { get, links })).map(({ path }) => path);
   };
 
   it("follows the next page in each form of the Link header", async () => {
@@ -34,6 +29,22 @@ describe("the listing of a repository", () => {
         "a",
         "b",
       ]);
+  });
+
+  it("covers only the folder that is wanted, and has only its files", async () => {
+    const get: ReadListingPage = async (url) => {
+      assert.equal(url, "https://huggingface.co/api/datasets/org/web/tree/c0ffee/sample?recursive=true");
+      return { text: files("sample/10BT/a b", "sample/100BT/b"), link: "" };
+    };
+    const listed = await listRemoteFiles(
+      "hf://datasets/org/web@c0ffee",
+      { get, links: () => assert.fail() },
+      { path: "sample/10BT" },
+    );
+    assert.deepEqual(
+      listed.map(({ path, url, hash }) => [path, url.split("c0ffee")[1], hash]),
+      [["a b", "/sample/10BT/a%20b", { kind: "sha1", hex: "00", head: "blob 1\0" }]],
+    );
   });
 
   it("fails if pages or files repeat, or if a page is no listing", async () => {
@@ -55,7 +66,7 @@ it("the links to a bucket's files are refused unless they hold each file once", 
     ...{ from, first, total, query: "" },
     files: names.map((name) => ({ path: `/${name}`, size: 1, etag: "e", signature: "5e" })),
   });
-  const get: FileFetcher = async () => assert.fail("listing downloads nothing");
+  const get: ReadListingPage = async () => assert.fail("listing downloads nothing");
   for (const second of [
     page(1, 2, "b"),
     page(1, 3),
@@ -64,9 +75,6 @@ it("the links to a bucket's files are refused unless they hold each file once", 
     page(1, 3, "b", "c", "d"),
   ]) {
     const links = async (first: number) => (first === 0 ? page(0, 3, "a") : second);
-    await assert.rejects(
-      listRemoteFiles(`${from}#listing=00`, { get, links, signal }),
-      PermanentDownloadError,
-    );
+    await assert.rejects(listRemoteFiles(`${from}#listing=00`, { get, links }), PermanentDownloadError);
   }
 });

@@ -121,7 +121,7 @@ export async function loadTask(from: {
     const [
       { image, login, imageCuda },
       inputs,
-      { remoteInputs, runInputs, signInputs, hubLogin, warnings = [] },
+      { remoteInputs, remoteBytes, runInputs, signInputs, hubLogin, warnings = [] },
       project,
       bucketHost,
     ] = await Promise.all([
@@ -143,6 +143,7 @@ export async function loadTask(from: {
       login,
       inputs,
       remoteInputs,
+      remoteBytes,
       runInputs,
       hubLogin,
       bucketHost,

@@ -2,10 +2,12 @@ import {
   type FolderTree,
   formatBytes,
   formatMiB,
+  isRemote,
   listBytesOf,
   MANY_ENTRIES,
   MAX_TREE_ENTRIES,
   MAX_TREE_PATH_BYTES,
+  type RemoteInput,
   type TaskFile,
   type TaskSpec,
   utf8Length,
@@ -27,7 +29,10 @@ export function inputSizesOf(
   if (inputs === undefined) return {};
   const { files, links = [], folders = [] } = inputs.folder;
   const shares = sharesOf(files).length;
-  const workers = shares > 0 || file.inputs?.some(({ split }) => split) ? splitWorkerCount(file) : 1;
+  const isSplit = file.inputs?.some(
+    ({ from, split }) => split && (!isRemote(from) || from.startsWith("git+")),
+  );
+  const workers = shares > 0 || isSplit ? splitWorkerCount(file) : 1;
   if (Math.max(1, shares) !== workers)
     throw invalidFieldError(
       "inputs",
@@ -60,4 +65,26 @@ export function inputSizesOf(
     ...(inputs.shareRoom > 0 && { shareBytes: inputs.shareRoom }),
     ...(entries > MANY_ENTRIES && { inputFiles: entries }),
   };
+}
+
+/**
+ * Returns how many bytes of the remote inputs a worker gets, as far as that is known. If some are split, `shareBytes` is
+ * their part of it. `known` has the size of each input at one worker.
+ */
+export function downloadSizesOf(
+  file: Pick<TaskFile, "workers" | "providers">,
+  inputs: readonly RemoteInput[] = [],
+  known: readonly (number | undefined)[] = [],
+): { readonly bytes: number; readonly shareBytes: number | undefined } {
+  let bytes = 0;
+  let shareBytes: number | undefined;
+  for (const [at, { to, split, privateBytes = 0 }] of inputs.entries()) {
+    const size = known[at] ?? Math.ceil(privateBytes / (split ?? 1));
+    bytes += size;
+    if (split === undefined) continue;
+    if (split !== splitWorkerCount(file))
+      throw invalidFieldError("workers", `${splitWorkerCount(file)}`, `${split}, among which ${to} is split`);
+    shareBytes = (shareBytes ?? 0) + size;
+  }
+  return { bytes, shareBytes };
 }

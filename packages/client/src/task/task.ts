@@ -24,7 +24,6 @@ import {
   parseMiB,
   parseSeconds,
   partOf,
-  privateBytesOf,
   type RegistryLogin,
   type RemoteInput,
   type SourceFolder,
@@ -61,7 +60,7 @@ import { commandWarnings } from "./command/warnings.ts";
 import { maskingVariables } from "./env/inline-secrets.ts";
 import { type EnvFiles, reviewVariables, variablesOf } from "./env/task-variables.ts";
 import { cudaOfImage } from "./image-cuda.ts";
-import { inputSizesOf } from "./input-sizes.ts";
+import { downloadSizesOf, inputSizesOf } from "./input-sizes.ts";
 import { createInputTrees, type InputEncryptionOptions } from "./input-trees.ts";
 import { reviewForLightMarket } from "./light-market.ts";
 import { packageIndexHostsOf } from "./needed-hosts.ts";
@@ -143,6 +142,8 @@ export async function prepareTask(
     readonly defaultIndex?: (() => Promise<readonly string[] | undefined>) | undefined;
     /** Inputs that the provider downloads from the Internet: see `pinRemoteInputs`. Default: none. */
     readonly remoteInputs?: readonly RemoteInput[] | undefined;
+    /** @internal See `FetchedInputs`. */
+    readonly remoteBytes?: readonly (number | undefined)[] | undefined;
     /** @internal */
     readonly hubLogin?: HubLogin | undefined;
     /** Outputs of earlier runs: see `runInputsOf`. Default: none. */
@@ -180,7 +181,8 @@ export async function prepareTask(
   if (command === undefined)
     throw invalidFieldError("command", "nothing", "a command such as python3 /input/train.py");
   const setup = file.setup === undefined ? undefined : [file.setup].flat().join("\n");
-  const inputBytes = (inputs?.room ?? 0) + (from.runInputs?.size ?? 0) + privateBytesOf(from.remoteInputs);
+  const downloads = downloadSizesOf(file, from.remoteInputs, from.remoteBytes);
+  const inputBytes = (inputs?.room ?? 0) + (from.runInputs?.size ?? 0) + downloads.bytes;
   const imageCuda = from.imageCuda ?? cudaOfImage(file.image ?? template.image ?? "", network);
   const { size, sizing } = readWorkerSize(file, { gpus: gpu.count, inputBytes, imageCuda });
   const { needs, ...hardware } = hardwareRequirementsOf(file.resources, gpu.count);
@@ -201,6 +203,10 @@ export async function prepareTask(
   const grace = parseOrDefault(file.grace, parseSeconds, DEFAULT_GRACE_SECONDS);
   if (grace > MAX_GRACE_SECONDS) needs.push("long-grace");
   const sizes = inputSizesOf(inputs, file, size.memoryMiB);
+  if (downloads.shareBytes !== undefined) {
+    sizes.shareBytes = (sizes.shareBytes ?? 0) + downloads.shareBytes;
+    needs.push("split-downloads");
+  }
   if (sizes.shareBytes !== undefined) needs.push("split");
   if (sizes.inputFiles !== undefined) needs.push("many-files");
   const { checkpoints } = file;

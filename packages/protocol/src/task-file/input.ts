@@ -1,6 +1,5 @@
 import { z } from "zod";
 import { pathProblem } from "../sealed/path.ts";
-import { isRemote } from "../task/remote-inputs.ts";
 
 /** A path below /input, with or without that prefix. */
 const destinationPathSchema = z
@@ -33,8 +32,8 @@ const inputObjectSchema = z
     "expected include and exclude only with hf://; .dekuperignore excludes files of your machine",
   )
   .refine(
-    ({ from, split }) => split !== true || !isRemote(from) || from.startsWith("git+"),
-    "expected split only with files of your machine or of a git repository",
+    ({ from, split }) => split !== true || !/^(https?|run):\/\//i.test(from),
+    "expected split only with files of your machine, a bucket, hf:// or a git repository",
   );
 /** One entry of a task file's `inputs`. */
 export const inputSchema = z.union(

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { count, passthroughObject } from "../base/codecs.ts";
+import { MAX_WORKERS } from "../base/units.ts";
 import { pathProblem } from "../sealed/path.ts";
 import { selectionSchema } from "./selection.ts";
 
@@ -36,6 +37,8 @@ export const remoteInputsSchema = z
        * the order is placed, with the task's `HF_TOKEN`.
        */
       privateBytes: count(2 ** 50).optional(),
+      /** The number of workers, at all providers, among which the files are divided. If unset, each gets all of them. */
+      split: count(MAX_WORKERS).min(2).optional(),
     }),
   )
   .min(1)

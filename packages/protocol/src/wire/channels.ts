@@ -167,7 +167,7 @@ export const channels = {
   /**
    * Asks the node to create an order's pods in advance, with only the agent running in them. The client repeats this about
    * every second until it places the order, because a node deletes these pods if the client is silent for
-   * `PREPARED_SECONDS`.
+   * `PREPARED_SECONDS`. It waits longer in a long preparation: see `toleratedAbsenceSeconds`.
    */
   prepare: {
     caller: "consumer",
@@ -176,6 +176,8 @@ export const channels = {
       order: orderSchema,
       index: leaseRefSchema.shape.index,
       envelope: envelopeSchema,
+      /** The provider's number in the run. It selects the shares of split remote inputs, and is sent only with those. */
+      site: leaseRefSchema.shape.index.optional(),
       /** The presigned URLs that the previous response asked for. */
       inputLinks: inputLinksSchema.optional(),
       /** What `wantsHubLinks` asked for. Even an empty list makes the node download private repositories before the order. */

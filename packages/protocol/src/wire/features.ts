@@ -52,6 +52,8 @@ export const featureWords = {
   "on-restart": "arguments for a restart",
   /** Adds the spec field `shareBytes`, a `rank` on entries of the input index, and the field `reuse.rank`. */
   split: "inputs that are split among the workers",
+  /** Adds the spec field `remoteInputs[].split`, and the field `prepare.site`. */
+  "split-downloads": "splitting a bucket or a Hugging Face repository among the workers",
   /** Adds the spec field `inputFiles`. The agent's memory scales with the task's memory. */
   "many-files": "inputs of more than 250,000 files",
   /**

@@ -65,7 +65,7 @@ export async function loadPickedTask(from: {
   };
   const envFiles = await parseEnvFiles(file, textOf, env);
   const whole = { ...file, env: variablesOf(file, env, envFiles) };
-  const [image, token, { remoteInputs, runInputs }] = await Promise.all([
+  const [image, token, { remoteInputs, remoteBytes, runInputs }] = await Promise.all([
     resolveImageAtNodes(from),
     market.token(),
     pinInputs([hubSource, earlierRunSource, webSource], { file: whole, env, runs: from, signal }),
@@ -83,6 +83,7 @@ export async function loadPickedTask(from: {
     image,
     inputs,
     remoteInputs,
+    remoteBytes,
     runInputs,
     project,
     salt,

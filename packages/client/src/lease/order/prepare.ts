@@ -14,12 +14,14 @@ import {
   leaseInputBytes,
   loadingSeconds,
   missingFeatures,
+  siteOf,
 } from "@dekuper/protocol";
 import {
   locationPrefix,
   type Message,
   msg,
   refusalMessage,
+  toleratedAbsenceSeconds,
   withoutSubject,
 } from "@dekuper/protocol/internal";
 import { pause } from "../../base/clock.ts";
@@ -45,6 +47,7 @@ const POLL_MS = 1_000;
 const REQUEST_TIMEOUT_MS = 15_000;
 /** How long a node may take to get ready while no data is being uploaded. The limit is shorter if it has the image. */
 const READY_TIMEOUT_MS = { withImage: 3 * 60_000, withoutImage: 15 * 60_000, furtherWorker: 3_000 } as const;
+/** How long a node may be unreachable, unless its preparation has already taken longer. */
 const UNREACHABLE_TIMEOUT_MS = 30_000;
 /** How long a node's RPC may take to show a new deposit. */
 const MAX_RPC_LAG_MS = 15_000;
@@ -130,6 +133,7 @@ const buildPrepareRequest = ({ task, lease, offer }: PrepareNodeOptions) => ({
   order: task.order,
   index: lease.index,
   envelope: envelopeOf(task.spec),
+  ...(task.spec.needs?.includes("split-downloads") && { site: siteOf(task.spec, lease.index) }),
   ...(offer.interruptible && { acceptsInterruption: true }),
 });
 
@@ -164,6 +168,11 @@ class Upload {
       .finally(() => {
         this.running = undefined;
       });
+  }
+
+  /** Lets a transfer begin again that failed while the node was unreachable. */
+  resume(): void {
+    if (isConnectionFailure(this.failure?.error)) this.failure = undefined;
   }
 
   /** Throws the error that ended a transfer. */
@@ -213,9 +222,13 @@ async function waitUntilReady(
   let said = "";
   const lines = new Set<string>();
   let reachedAt = began;
+  let admittedAt = began;
+  let isCutOff = false;
   for (let wait = FIRST_POLL_MS; ; wait = Math.min(POLL_MS, wait + wait / 40)) {
-    upload.requireFine();
-    if (hub?.failure !== undefined) throw hub.failure;
+    if (!isCutOff) {
+      upload.requireFine();
+      if (hub?.failure !== undefined) throw hub.failure;
+    }
     const hubLinks = hub?.take();
     try {
       const until = AbortSignal.any([AbortSignal.timeout(REQUEST_TIMEOUT_MS), ...(signal ? [signal] : [])]);
@@ -234,9 +247,16 @@ async function waitUntilReady(
         throw nodeNotReadyError(offer, why, answer.refused.reason);
       }
       requireSecretMasking(from, answer.features);
+      if (isCutOff) {
+        // The time without contact does not count against the node.
+        began = Date.now() - Math.max(0, reachedAt - Math.max(began, upload.movedAt));
+        upload.resume();
+        hub?.resume();
+        isCutOff = false;
+      }
       reachedAt = Date.now();
       if (answer.isQueued === true)
-        began = reachedAt; // time in the queue does not count against the node
+        began = admittedAt = reachedAt; // time in the queue does not count against the node
       else if (!upload.isDone || answer.lacksData === true) upload.begin(); // a node accepts data only for orders that it knows
       // While the node downloads inputs, it may take as long as it makes progress.
       if (answer.doing !== said && request.envelope.remoteInputs !== undefined) began = reachedAt;
@@ -264,9 +284,15 @@ async function waitUntilReady(
     } catch (error) {
       signal?.throwIfAborted();
       const mayPass = isConnectionFailure(error) || isUnverified(error);
-      if (!mayPass || Date.now() - reachedAt > UNREACHABLE_TIMEOUT_MS) throw error;
+      const toleratedMs = from.isHurried
+        ? 0
+        : 1000 * toleratedAbsenceSeconds((reachedAt - admittedAt) / 1000);
+      if (!mayPass || Date.now() - reachedAt > Math.max(UNREACHABLE_TIMEOUT_MS, toleratedMs)) throw error;
+      isCutOff = true;
     }
+    const pausedAt = Date.now();
     await Promise.race([pause(wait, signal), ...(upload.running ? [upload.running] : [])]);
+    isCutOff ||= Date.now() - pausedAt > UNREACHABLE_TIMEOUT_MS; // this machine was asleep
   }
 }
 

@@ -1,4 +1,4 @@
-import { DekuperError, needsToken, type RemoteInput } from "@dekuper/protocol";
+import { DekuperError, isDekuperError, needsToken, type RemoteInput } from "@dekuper/protocol";
 import {
   type HubFileAccess,
   type HubLink,
@@ -56,6 +56,13 @@ export class HubLinkSupplier {
         },
       );
     }
+  }
+
+  /** Asks the Hub again for the files that failed while this machine was offline. */
+  resume(): void {
+    if (!isDekuperError(this.failure) || !this.failure.retryable) return;
+    this.failure = undefined;
+    for (const [key, access] of this.#files) if (access === undefined) this.#files.delete(key);
   }
 
   /** Returns as much of what is ready as fits into one request. */

@@ -60,6 +60,7 @@ export async function pinBucketInput(
   const from = `${base}#listing=${digest}`;
   return {
     remote: { from, to: to || path.split("/").at(-1) || name },
+    fileSizes: files.map(({ size }) => size),
     sign: async ({ first }) => {
       const page = filesForOneRequest(files.slice(first));
       const { query, signatures } = await bucket.linksTo(page.map(({ key }) => key));

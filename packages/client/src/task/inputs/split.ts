@@ -1,4 +1,5 @@
-import { byPath, type SourceFile, type TaskFile } from "@dekuper/protocol";
+import type { SourceFile, TaskFile } from "@dekuper/protocol";
+import { balanceShares } from "@dekuper/protocol/internal";
 import { below } from "../../base/paths.ts";
 import type { InputSummary } from "../../model/input-facts.ts";
 import { readWorkerSpread } from "../../model/spread.ts";
@@ -33,21 +34,25 @@ export function assignFilesToRanks(file: TaskFile, inputs: readonly LocalInput[]
       .map(filesOf)
       .filter((own) => own.length < files.size && own.every(({ source }) => files.has(source)));
     for (const { source } of named.flat()) files.delete(source);
-    if (files.size < workers) {
-      const got = `${files.size} ${files.size === 1 ? "file" : "files"} to split in ${written?.from}`;
-      throw invalidFieldError("inputs", got, `at least one for each of the ${workers} workers`);
-    }
-    // Assign the largest files first, each to the worker with the fewest bytes, which is last in the queue. Ties go to the
-    // worker that has waited longest.
-    const queue = Array.from({ length: workers }, (_, rank) => ({ rank, bytes: 0 })).reverse();
-    for (const { source, size } of byPath([...files.values()]).sort((one, other) => other.size - one.size)) {
-      const worker = queue.pop() as (typeof queue)[number];
-      ranks.set(source, worker.rank);
-      worker.bytes += Math.max(1, size);
-      queue.splice(queue.findLastIndex(({ bytes }) => bytes > worker.bytes) + 1, 0, worker);
-    }
+    requireFileForEach(workers, files.size, written?.from ?? "");
+    for (const [{ source }, rank] of balanceShares([...files.values()], workers)) ranks.set(source, rank);
   }
   return ranks;
+}
+
+/** Returns the size of the largest share of a remote input, given the sizes of its files. */
+export function largestShareOf(from: string, sizes: readonly number[], workers: number): number {
+  requireFileForEach(workers, sizes.length, from);
+  const shares = Array.from({ length: workers }, () => 0);
+  const files = sizes.map((size) => ({ path: "", size }));
+  for (const [{ size }, rank] of balanceShares(files, workers)) shares[rank] = (shares[rank] ?? 0) + size;
+  return Math.max(...shares);
+}
+
+function requireFileForEach(workers: number, files: number, from: string): void {
+  if (files >= workers) return;
+  const got = `${files} ${files === 1 ? "file" : "files"} to split in ${from}`;
+  throw invalidFieldError("inputs", got, `at least one for each of the ${workers} workers`);
 }
 
 const filesOf = ({ place, entries }: LocalInput) =>

@@ -50,13 +50,14 @@ export const hubSource: ProviderFetchedSource = {
       : undefined;
     const revision = written === "~parquet" ? "refs/convert/parquet" : written.replaceAll(/%2F/gi, "/");
     const pinned = async (revision: string, select?: Selection): Promise<PinnedInput> => {
-      const { commit, hubLogin, warning, ...size } = await pinRevision(
+      const { commit, hubLogin, warning, fileSizes, ...size } = await pinRevision(
         { repository, revision, select },
         context,
       );
       const place = to || downloadNameOf(select?.path || repository);
       return {
         remote: { from: `hf://${repository}@${commit}`, to: place, ...(select && { select }), ...size },
+        fileSizes,
         hubLogin,
         warning,
       };
@@ -77,6 +78,7 @@ interface WantedRevision {
 interface PinnedRevision {
   readonly commit: string;
   readonly privateBytes?: number;
+  readonly fileSizes?: readonly number[] | undefined;
   readonly hubLogin?: HubLogin;
   readonly warning?: TaskWarning;
 }
@@ -93,9 +95,14 @@ async function pinRevision(wanted: WantedRevision, context: SourceContext): Prom
     token: machine ? listed || machine.token : sent,
   };
   const isFixed = COMMIT.test(wanted.revision) && !sent && wanted.select === undefined;
-  if (isFixed && !login.token) return { commit: wanted.revision };
   const ask = (token: string, endpoint = login.endpoint) =>
     resolveRevision(wanted, { endpoint, token }, context);
+  if (isFixed && !login.token) {
+    // The provider needs only the commit, so the task also works if the Hub does not tell this machine the sizes.
+    const sized = mayHaveLargeInputs(file) ? await ask("").catch(() => undefined) : undefined;
+    signal?.throwIfAborted();
+    return { commit: wanted.revision, fileSizes: sized?.fileSizes };
+  }
   let found: ResolvedRevision;
   try {
     // A login is used only if it is needed, because the Hub refuses an expired one even for a public repository.
@@ -128,6 +135,10 @@ async function pinRevision(wanted: WantedRevision, context: SourceContext): Prom
   return { ...pinned, hubLogin: login };
 }
 
+/** Without GPUs or `storage`, a worker's disk is too small for the size of its inputs to affect an offer. */
+const mayHaveLargeInputs = ({ resources }: Partial<SourceContext["file"]>): boolean =>
+  Boolean(resources?.gpu || resources?.storage);
+
 const isTemporary = (error: unknown): boolean => !isDekuperError(error) || error.retryable;
 const sizeOf = (files: readonly HubSibling[]): number => files.reduce((sum, { size = 0 }) => sum + size, 0);
 
@@ -145,7 +156,7 @@ interface HubInfo {
   readonly siblings?: readonly HubSibling[];
 }
 
-interface ResolvedRevision extends Pick<PinnedRevision, "commit" | "privateBytes"> {
+interface ResolvedRevision extends Pick<PinnedRevision, "commit" | "privateBytes" | "fileSizes"> {
   readonly files: readonly HubSibling[];
 }
 
@@ -153,11 +164,12 @@ interface ResolvedRevision extends Pick<PinnedRevision, "commit" | "privateBytes
 async function resolveRevision(
   { repository, revision, select }: WantedRevision,
   { endpoint, token }: HubLogin,
-  { signal, hubLogin, request = fetch }: SourceContext,
+  { file, signal, hubLogin, request = fetch }: SourceContext,
 ): Promise<ResolvedRevision> {
   const kind = repository.startsWith("datasets/") ? "" : "models/";
-  const url = `${endpoint}/api/${kind}${repository}/revision/${encodeURIComponent(revision)}${token ? "?blobs=true" : ""}`;
-  const until = AbortSignal.any([AbortSignal.timeout(REQUEST_TIMEOUT_MS), ...(signal ? [signal] : [])]);
+  const url = `${endpoint}/api/${kind}${repository}/revision/${encodeURIComponent(revision)}`;
+  const until = (): AbortSignal =>
+    AbortSignal.any([AbortSignal.timeout(REQUEST_TIMEOUT_MS), ...(signal ? [signal] : [])]);
   const tokenHint = hubLogin
     ? LOGIN_HINT
     : msg`A browser cannot make links to a private or gated repository; \`dekuper run\` can. ${SEND_TOKEN_HINT}`;
@@ -175,7 +187,14 @@ async function resolveRevision(
   // `fetch` would quote the token in its error.
   if (/[^ -~]/.test(token)) throw refuse("your token has characters that no token has");
   const headers = token ? { authorization: `Bearer ${token}` } : {};
-  const answer = await request(url, { headers, signal: until }).catch((cause: unknown) => {
+  const describe = async (): Promise<Response> => {
+    const withSizes = (): Promise<Response> => request(`${url}?blobs=true`, { headers, signal: until() });
+    if (token) return withSizes();
+    // The sizes of a public repository are optional, and those of a very large one may take too long.
+    const sized = mayHaveLargeInputs(file) ? await withSizes().catch(() => undefined) : undefined;
+    return sized?.ok || sized?.status === 401 ? sized : request(url, { headers, signal: until() });
+  };
+  const answer = await describe().catch((cause: unknown) => {
     signal?.throwIfAborted();
     throw refuse("Hugging Face does not answer", { ...later, cause });
   });
@@ -193,16 +212,18 @@ async function resolveRevision(
       `it has no file at ${[select.path, select.include?.join(" or ")].filter(Boolean).join("/") || "all"}${select.exclude ? " beside those of exclude" : ""}`,
       { hint: `${endpoint}/${repository}/tree/${revision} shows what it has.` },
     );
-  if (!access.private && !access.gated) return { commit, files };
+  const isListed = siblings.length > 0 && siblings.length < MAX_LISTED_FILES;
+  const fileSizes = isListed ? files.map(({ size = 0 }) => size) : undefined;
+  if (!access.private && !access.gated) return { commit, files, fileSizes };
   if (!token) throw refuse("it is gated");
   // Anyone can read a gated repository's metadata, so access needs a separate check.
   const check = access.gated
     ? await request(`${endpoint}/api/${kind}${repository}/auth-check`, {
         headers,
-        signal: until,
+        signal: until(),
       }).catch(() => undefined)
     : undefined;
   if (check?.status === 401 || check?.status === 403)
     throw refuse(`it is gated, and your HF_TOKEN has no access yet: ask for it at ${endpoint}/${repository}`);
-  return { commit, files, privateBytes: sizeOf(files) };
+  return { commit, files, fileSizes, privateBytes: sizeOf(files) };
 }

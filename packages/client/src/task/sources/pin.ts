@@ -1,5 +1,6 @@
 import { DekuperError, isRemote, needsLinks, needsToken, type RemoteInput } from "@dekuper/protocol";
 import type { TaskWarning } from "../../model/task-problems.ts";
+import { largestShareOf, splitWorkerCount } from "../inputs/split.ts";
 import type { HubLogin } from "./hub-files.ts";
 import type { RunInputs } from "./run-inputs.ts";
 import type { InputSource, PinnedInput, PresignUrls, SourceContext, TaskFileInput } from "./source.ts";
@@ -8,6 +9,8 @@ import { invalidInputUrlError } from "./web.ts";
 /** The inputs of a task that the provider downloads itself. */
 export interface FetchedInputs {
   readonly remoteInputs: readonly RemoteInput[];
+  /** @internal How many bytes of each remote input one worker gets, where that is known. */
+  readonly remoteBytes?: readonly (number | undefined)[];
   readonly runInputs: RunInputs;
   /** Creates presigned URLs. Undefined if no input needs them. */
   readonly signInputs: PresignUrls | undefined;
@@ -27,7 +30,10 @@ export async function pinInputs(
 ): Promise<FetchedInputs> {
   const written = (context.file.inputs ?? []).filter(({ from }) => isRemote(from));
   const pinned = (await Promise.all(written.map((input) => pin(sources, input, context)))).flat();
-  const remote = pinned.filter((input) => "remote" in input);
+  // Inputs that need presigned URLs come last. The order is part of the spec, which is used to recognize earlier runs.
+  const remote = pinned
+    .filter((input) => "remote" in input)
+    .sort((one, other) => Number(needsLinks(one.remote)) - Number(needsLinks(other.remote)));
   const earlier = pinned.flatMap((input) => ("earlier" in input ? input.earlier : []));
   const signInputs: PresignUrls = async (wanted) => {
     const sign = remote.find((input) => input.remote.from === wanted.from)?.sign;
@@ -39,10 +45,8 @@ export async function pinInputs(
   };
   const logins = remote.filter((input) => needsToken(input.remote)).map(({ hubLogin }) => hubLogin);
   return {
-    // Inputs that need presigned URLs come last. The order is part of the spec, which is used to recognize earlier runs.
-    remoteInputs: remote
-      .map((input) => input.remote)
-      .sort((one, other) => Number(needsLinks(one)) - Number(needsLinks(other))),
+    remoteInputs: remote.map((input) => input.remote),
+    remoteBytes: remote.map(({ workerBytes }) => workerBytes),
     runInputs: {
       inputs: earlier.flatMap(({ inputs }) => inputs),
       pinned: earlier.flatMap(({ pinned = [] }) => pinned),
@@ -55,13 +59,32 @@ export async function pinInputs(
   };
 }
 
+type SizedInput = PinnedInput & { readonly workerBytes?: number | undefined };
+
 async function pin(
   sources: readonly InputSource[],
   input: TaskFileInput,
   context: SourceContext,
-): Promise<PinnedInput[]> {
+): Promise<SizedInput[]> {
   const source = sources.find(({ pattern }) => pattern.test(input.from));
-  if (source !== undefined) return "pin" in source ? [await source.pin(input, context)] : [];
+  if (source !== undefined)
+    return "pin" in source ? [withShares(await source.pin(input, context), input, context)] : [];
   const usages = sources.map(({ usage }) => usage);
   throw invalidInputUrlError(input.from, new Intl.ListFormat("en", { type: "disjunction" }).format(usages));
+}
+
+function withShares(
+  pinned: PinnedInput,
+  { from, split }: TaskFileInput,
+  { file }: SourceContext,
+): SizedInput {
+  if (!("remote" in pinned)) return pinned;
+  const { remote, fileSizes } = pinned;
+  const workers = split ? splitWorkerCount(file) : 1;
+  if (workers === 1) return { ...pinned, workerBytes: fileSizes?.reduce((sum, size) => sum + size, 0) };
+  return {
+    ...pinned,
+    remote: { ...remote, split: workers },
+    workerBytes: fileSizes && largestShareOf(from, fileSizes, workers),
+  };
 }

@@ -39,6 +39,8 @@ export type PinnedInput =
   /** An input that the provider downloads. A private one needs `sign` or `hubLogin` to create presigned URLs. */
   | {
       readonly remote: RemoteInput;
+      /** @internal The size of each of its files, if they were listed. */
+      readonly fileSizes?: readonly number[] | undefined;
       readonly sign?: PresignUrls;
       readonly hubLogin?: HubLogin | undefined;
       readonly warning?: TaskWarning | undefined;

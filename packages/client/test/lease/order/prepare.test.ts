@@ -108,3 +108,23 @@ it("a node whose RPC does not show a deposit yet is asked again, but not for lon
   };
   await rejects(prepare({ ask }), { code: "NO_NODE_FITS", message: /free balance is 0/ });
 });
+
+it("a long preparation outlasts a loss of contact, and its upload resumes", async ({ mock }) => {
+  mock.timers.enable({ apis: ["Date"], now: 0 });
+  const offline = new DekuperError("PEER_UNREACHABLE", "There is no network.");
+  const withOutage = (preparedSeconds: number, absentSeconds: number, more = {}) => {
+    const firstUpload = Promise.withResolvers<void>();
+    let [asked, sent] = [0, 0];
+    const ask = async () => {
+      mock.timers.tick(1000 * ([preparedSeconds, absentSeconds][asked++] ?? 0));
+      if (asked !== 2) return { isReady: asked > 3, doing: "pulling", ratePerHour: 1n };
+      firstUpload.reject(offline);
+      throw offline;
+    };
+    return prepare({ ask, put: async () => (sent++ === 0 ? firstUpload.promise : undefined) }, false, more);
+  };
+  await withOutage(800, 590);
+  await rejects(withOutage(800, 610), offline);
+  await rejects(withOutage(5, 40), offline);
+  await rejects(withOutage(800, 40, { isHurried: true }), offline);
+});

@@ -12,9 +12,13 @@ import { zeroAddress, zeroHash } from "viem";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
 import { withRestoreFeatures } from "../../../src/data/restore.ts";
 import { sendTask } from "../../../src/lease/upload/inputs.ts";
+import { pinBucketInput } from "../../../src/node/bucket/inputs.ts";
 import { readInputs, summariseInputs } from "../../../src/node/inputs.ts";
 import { copyInputs, readInputsCopy } from "../../../src/node/inputs-copy.ts";
 import { layOutPicked } from "../../../src/task/inputs/picked.ts";
+import { hubSource } from "../../../src/task/sources/hub.ts";
+import { pinInputs } from "../../../src/task/sources/pin.ts";
+import type { InputSource } from "../../../src/task/sources/source.ts";
 import { aNetwork } from "../../builders.ts";
 import { newHome, Project } from "../../project-folder.ts";
 
@@ -123,7 +127,7 @@ describe("an input with `split`", () => {
       /6 files to split in sets\/data, expected at least one for each of the 7/,
     );
     await assert.rejects(
-      load({ workers: 2, inputs: [{ from: "s3://a/b", split: true }] }),
+      load({ workers: 2, inputs: [{ from: "run://a/b", split: true }] }),
       /split only with files of your machine/,
     );
     const forTwo = (await load({ workers: 2, inputs })).inputs;
@@ -132,6 +136,63 @@ describe("an input with `split`", () => {
       /for 2 workers/,
     );
     assert.equal((await load({ workers: 2, providers: "any", inputs })).task.spec.workers, 2);
+  });
+});
+
+describe("a remote input", () => {
+  const commit = "0".repeat(40);
+  const objects = Object.entries(SIZES).map(([key, size]) => ({ key, size, etag: "1" }));
+  const store = {
+    list: async () => objects,
+    addressOf: () => "https://a.example/",
+    linksTo: () => assert.fail(),
+  };
+  const bucketSource: InputSource = {
+    pattern: /^s3:/,
+    usage: "",
+    pin: (input) => pinBucketInput(input, store, { name: "a", path: "", lister: "" }),
+  };
+  const hub: typeof fetch = async (url) =>
+    Response.json({
+      sha: commit,
+      siblings: objects.map(({ key, size }) => ({
+        rfilename: key,
+        ...(`${url}`.endsWith("blobs=true") && { size }),
+      })),
+    });
+  async function specOf(input: unknown, workers: number | string = 2, request = hub) {
+    const file = fileOf({ workers, storage: "1Gi", inputs: ["train.py", input] });
+    const pinned = await pinInputs([hubSource, bucketSource], { file, request });
+    const { spec, inputs } = await prepareTask({
+      ...settings,
+      ...pinned,
+      file,
+      inputs: await readInputs({ ...file, inputs: [{ from: "train.py" }] }, project.folder),
+    });
+    return { ...spec, inputBytes: spec.inputBytes - (inputs?.room ?? 0) };
+  }
+
+  for (const from of ["s3://a", "hf://datasets/org/a", `hf://org/a@${commit}`])
+    it(`counts in the task's size, with \`split\` as one share: ${from}`, async () => {
+      const [whole, split] = [await specOf(from), await specOf({ from, split: true })];
+      assert.deepEqual([whole.inputBytes, whole.shareBytes, whole.needs], [140_000, undefined, undefined]);
+      assert.deepEqual(
+        [split.inputBytes, split.shareBytes, split.remoteInputs?.[0]?.split, split.needs],
+        [70_000, 70_000, 2, ["split-downloads", "split"]],
+      );
+      assert.equal((await specOf({ from, split: true }, 1)).needs, undefined);
+      await assert.rejects(specOf({ from, split: true }, 7), /6 files to split/);
+      await assert.rejects(specOf({ from, split: true }, "2-4"), /one number with `split`/);
+    });
+
+  it("works without its size if the Hub does not tell it", async () => {
+    const request: typeof fetch = (url) =>
+      `${url}`.includes("blobs") ? Promise.reject(new Error("too slow")) : hub(url);
+    assert.equal((await specOf("hf://org/a", 2, request)).inputBytes, 0);
+    assert.equal(
+      (await specOf(`hf://org/a@${commit}`, 2, () => Promise.reject(new Error("offline")))).inputBytes,
+      0,
+    );
   });
 });
 
