@@ -1,4 +1,5 @@
 import { readFileSync, writeFileSync } from "node:fs";
+import { loadavg } from "node:os";
 import type { NetworkState } from "../devnet/market/src/state.ts";
 import type { NodeStatus } from "../oracle/src/monitoring/status.ts";
 import { numberIn } from "./report.ts";
@@ -12,6 +13,9 @@ export function cpuMsOf(folder: string): number {
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   return (Number(fields[11]) + Number(fields[12])) * TICK_MS;
 }
+
+/** Says how busy the machine was during a measurement of CPU time. */
+export const describeLoad = (): string => `The machine's load average was ${loadavg()[0]?.toFixed(0)}.`;
 
 /** Reads what the daemon of a local market's first provider spends, from the kernel and from its metrics. */
 export class DaemonMeter {

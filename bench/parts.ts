@@ -36,6 +36,8 @@ const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   "data/browser": async ({ runs }) =>
     (await import("./data/browser-download.ts")).measureBrowserDownload(runs),
   "data/pods": async () => (await import("./data/pods.ts")).measurePods(),
+  "data/downloads": async () => (await import("./data/downloads.ts")).measureDownloads(),
+  "data/reservations": async () => (await import("./data/reservations.ts")).measureReservations(),
   "data/receipts": async ({ rounds }) => (await import("./data/receipts.ts")).measureReceipts(rounds),
   "data/first-line": async ({ runs }) => (await import("./latency.ts")).measureFirstLine(runs),
   nat: async () => (await import("./nat.ts")).measureNat(),
