@@ -21,7 +21,13 @@ export const pages = {
   ],
   [`huggingface.co/org/tiny/resolve/${COMMIT}/config.json`]: "{}\n",
   [`huggingface.co/org/tiny/resolve/${COMMIT}/onnx/weights`]: "https://cdn.hf.co/weights",
-  [`${MODELS}/org/tiny/revision/main?blobs=true`]: { sha: COMMIT },
+  [`${MODELS}/org/tiny/revision/main?blobs=true`]: {
+    sha: COMMIT,
+    siblings: [
+      { rfilename: "config.json", size: 3 },
+      { rfilename: "onnx/weights", size: 8 },
+    ],
+  },
   [`${MODELS}/me/private/revision/main?blobs=true`]: { sha: COMMIT, private: true, siblings: [{ size: 8 }] },
   [`${MODELS}/me/private/tree/${COMMIT}?recursive=true`]: [
     { type: "file", path: "weights", size: 8, lfs: { oid: hash("sha256", "weights\n") } },
