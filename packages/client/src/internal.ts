@@ -260,13 +260,11 @@ export { findPackageRemedy, type PackageRemedy } from "./task/project/packages/r
 export { inferSlurmTask } from "./task/project/slurm-task.ts";
 export { gitIgnoredInputWarnings, resolveCommandPaths } from "./task/project/typed-paths.ts";
 export { goalOf, rankTrials } from "./task/ranking.ts";
-export { lookUpModel } from "./task/recipes/base-model.ts";
 export { planRecipe, type RecipePlan } from "./task/recipes/plan.ts";
 export { changesSince, type RecipeTask, recipeTaskOf, renderRecipeTask } from "./task/recipes/recipe-task.ts";
 export {
   PARAMETER_NAMES,
   type ParameterName,
-  parametersOf,
   RECIPE_PARAMETERS,
   RECIPES,
   recipeFor,
@@ -279,7 +277,6 @@ export {
   type RecipeSample,
   VERDICTS,
 } from "./task/recipes/report.ts";
-export { defaultModelOf, sizeRecipe } from "./task/recipes/sizing.ts";
 export { usageOf } from "./task/recipes/usage.ts";
 export { ARRAY_INDEX_VARIABLE, type JobArray, sweepOfArray } from "./task/slurm/directives.ts";
 export { usesHubLinks } from "./task/sources/hub-token.ts";

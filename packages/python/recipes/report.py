@@ -70,7 +70,7 @@ In this folder:
 
 
 def samples_page(samples: list[dict]) -> str:
-    rows = [samples[0].keys(), *(sample.values() for sample in samples)]
+    rows = [list(samples[0]), *(list(sample.values()) for sample in samples)]
     table = "\n".join("<tr>" + "".join(f"<td>{html.escape(cell)}" for cell in row) for row in rows)
     style = "td { white-space: pre-wrap; vertical-align: top; width: 25%; padding: 8px; border-bottom: 1px solid }"
     return f'<!doctype html><meta charset="utf-8"><title>Samples</title><style>{style}</style><table>{table}</table>'

@@ -33,6 +33,11 @@ if HAS_GPU:
 else:
     DTYPE = torch.float32
 
+# A local market sells more vCPUs than its machine has cores, and surplus threads slow each step down.
+if hasattr(os, "sched_getaffinity"):
+    _cores = len(os.sched_getaffinity(0)) // int(os.environ.get("LOCAL_WORLD_SIZE", "1"))
+    torch.set_num_threads(max(1, min(torch.get_num_threads(), _cores)))
+
 transformers.set_seed(0)
 warnings.filterwarnings("ignore", category=FutureWarning, module="torch")
 transformers.logging.set_verbosity_error()
@@ -156,6 +161,9 @@ class Checkpoints(TrainerCallback):
 
 
 class Progress(TrainerCallback):
+    def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        control.should_log |= state.global_step >= state.max_steps
+
     def on_log(self, args: Any, state: Any, control: Any, logs: dict, **_: Any) -> None:
         if "loss" in logs:
             PROCESS.print(f"step {state.global_step}/{state.max_steps} loss {logs['loss']:.4f}")

@@ -10,7 +10,7 @@ import {
   type RecipeTask,
   recipeTaskOf,
 } from "@dekuper/client/internal";
-import { readHubLoginForInputs } from "@dekuper/client/node/internal";
+import { indexHostsOf, readHubLoginForInputs } from "@dekuper/client/node/internal";
 import { isDekuperError } from "@dekuper/protocol";
 import { slugify } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../../context.ts";
@@ -85,7 +85,14 @@ export async function prepareRecipe(
   for (const warning of warnings) out.warn(warning);
   out.note("");
 
-  const { task, files } = await recipeTaskOf({ name: runNameFor(path), data, model, parameters, resources });
+  const { task, files } = await recipeTaskOf({
+    name: runNameFor(path),
+    data,
+    model,
+    parameters,
+    resources,
+    indexHosts: await indexHostsOf(env),
+  });
   for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text);
   return { task, data };
 }

@@ -11,6 +11,7 @@ export { backgroundSupervisorsIn, withFileLock } from "./host/locks.ts";
 export { readHubLoginForInputs } from "./hub-login.ts";
 export type { LocalCopy } from "./local-copies.ts";
 export { logFolder } from "./log-folder.ts";
+export { indexHostsOf } from "./package-index.ts";
 export { isSharedFolder, projectRootOf } from "./project-root.ts";
 export { openWithReceipt } from "./receipt-files.ts";
 export { readRecord, tryReadRecord, writeRecord } from "./record-file.ts";

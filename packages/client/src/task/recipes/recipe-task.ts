@@ -13,6 +13,8 @@ export interface RecipeOrder {
   readonly model: Pick<BaseModel, "id" | "commit">;
   readonly parameters: ParameterValues;
   readonly resources: TaskFile["resources"];
+  /** The hosts of the package index, which only a local pip can name. Without them, the pod may reach all public hosts. */
+  readonly indexHosts?: readonly string[] | undefined;
 }
 
 export interface RecipeTask {
@@ -27,6 +29,7 @@ export async function recipeTaskOf({
   model,
   parameters,
   resources,
+  indexHosts = ["*"],
 }: RecipeOrder): Promise<RecipeTask> {
   const recipe = recipeFor(data.kind);
   const { RECIPE_SOURCES } = await import("./sources.ts");
@@ -71,7 +74,7 @@ export async function recipeTaskOf({
         OMP_WAIT_POLICY: "PASSIVE",
         TORCH_CPP_LOG_LEVEL: "ERROR",
       },
-      network: ["*"],
+      network: [...indexHosts],
       resources,
       grace: "2m",
     },
