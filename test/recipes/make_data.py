@@ -1,44 +1,56 @@
-"""Writes three small synthetic data sets into the working folder."""
+"""Writes small sets of real data into the working folder. The argument is a folder with scikit-learn.
 
+The texts are docstrings of Python's standard library (PSF licence). The images are E. Alpaydin and C. Kaynak's
+"Optical Recognition of Handwritten Digits" (UCI Machine Learning Repository), as scikit-learn ships them.
+"""
+
+import ast
 import csv
+import gzip
 import json
 import random
-from itertools import product
+import sys
+import sysconfig
 from pathlib import Path
 
-from PIL import Image, ImageDraw
+from PIL import Image
 
 random.seed(1)
-THINGS = ["kettle", "lamp", "router", "bicycle", "printer", "camera", "heater", "keyboard", "blender", "watch"]
-COMPLAINTS = {
-    "007": ["I was charged twice for the {}", "Refund my {}, please", "The invoice for my {} is wrong"],
-    "NA": ["Where is my {}?", "The courier lost my {}", "The parcel with the {} is late"],
-    "=1+1": ["My {} is broken", "The {} makes a strange noise", "Smoke comes out of the {}"],
-}
 
+
+def summaries(package: str, count: int) -> list[tuple[str, str]]:
+    """Samples the first sentences of functions' docstrings, with the functions' names. None names its package."""
+    found = {}
+    for path in sorted(Path(sysconfig.get_path("stdlib"), package).glob("*.py")):
+        for node in ast.walk(ast.parse(path.read_bytes())):
+            if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
+                line = (ast.get_docstring(node) or "").split("\n")[0]
+                if line.endswith(".") and len(line) > 25 and package not in line.lower():
+                    found[line] = node.name
+    return random.sample(sorted(found.items()), count)
+
+
+# A spreadsheet would take these labels for a number, a missing value and a formula.
+TEAMS = {"email": "007", "asyncio": "NA", "tkinter": "=1+1"}
 with open("tickets.csv", "w", encoding="utf-8-sig", newline="") as file:
     table = csv.writer(file, delimiter=";")
-    table.writerows([["Tickets", ""], [], ["Subject", "Team"], ["No team", ""], ["Refund it. " * 30, "007"]])
-    for (team, forms), thing in product(COMPLAINTS.items(), THINGS):
-        table.writerows([form.format(thing), team] for form in forms)
+    table.writerows([["Tickets", ""], [], ["Subject", "Team"], ["No team", ""], ["Parse a header. " * 30, "007"]])
+    table.writerows([text, team] for package, team in TEAMS.items() for text, _ in summaries(package, 80))
 
 with open("support.jsonl", "w") as file:
-    for form, thing in product(COMPLAINTS["=1+1"], THINGS):
-        turns = [("user", form.format(thing)), ("assistant", "Ahoy! Send it back.")]
-        print(json.dumps({"messages": [{"role": role, "content": text} for role, text in turns]}), file=file)
+    for text, name in summaries("asyncio", 40):
+        turns = [("user", f"What does {name}() do?"), ("assistant", text)]
+        print(json.dumps({"messages": [{"role": role, "content": said} for role, said in turns]}), file=file)
 
-for shape, index in product(["circle", "cross", "stripes"], range(20)):
-    image = Image.new("RGB", (96, 96), tuple(random.choices(range(170, 256), k=3)))
-    draw, ink = ImageDraw.Draw(image), tuple(random.choices(range(100), k=3))
-    x, y = random.choices(range(36, 60), k=2)
-    if shape == "circle":
-        draw.circle((x, y), random.randint(15, 28), ink)
-    elif shape == "cross":
-        draw.line([x - 25, y - 25, x + 25, y + 25, x, y, x - 25, y + 25, x + 25, y - 25], ink, 5)
-    else:
-        for left in range(x % 9, 96, y // 4):
-            draw.line([left, 0, left, 96], ink, 4)
-    Path("shapes", shape).mkdir(parents=True, exist_ok=True)
-    image.save(f"shapes/{shape}/{index}.{['jpg', 'png', 'webp'][index % 3]}")
-Path("shapes/stripes/18.jpg").rename("photo.jpg")
-Path("shapes/stripes/cut.jpg").write_bytes(Path("photo.jpg").read_bytes()[:-100])
+Path("notes.txt").write_text("".join(f"{text}\n" for text, _ in summaries("tkinter", 50)))
+
+with gzip.open(Path(sys.argv[1], "sklearn/datasets/data/digits.csv.gz"), "rt") as file:
+    digits = [row for row in csv.reader(file) if row[-1] in "047"]
+for index, (*pixels, digit) in enumerate(random.sample(digits, 75)):
+    image = Image.frombytes("L", (8, 8), bytes(15 * int(pixel) for pixel in pixels)).resize((64, 64))
+    Path("digits", digit).mkdir(parents=True, exist_ok=True)
+    image.save(f"digits/{digit}/{index}.{['jpg', 'png', 'webp', 'gif', 'bmp', 'tiff'][index % 6]}")
+min(Path("digits/0").glob("*.jpg")).rename("photo.jpg")
+Path("digits/0/cut.jpg").write_bytes(Path("photo.jpg").read_bytes()[:-100])
+whole = min(Path("digits/0").glob("*.png")).read_bytes()
+Path("digits/0/garbled.png").write_bytes(whole[:41] + bytes(20) + whole[61:])
