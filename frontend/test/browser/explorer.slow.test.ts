@@ -97,7 +97,7 @@ it("the explorer", async (t) => {
 
   await t.test("leads from the landing page to the network, with its GPUs and pages of tasks", async () => {
     await page.goto(url);
-    await page.getByRole("link", { name: "anybody can check every bill" }).click();
+    await page.getByRole("banner").getByRole("link", { name: "Network", exact: true }).click();
     for (const text of ["1,000 tasks in the last 16 days", "8 of 16 in use", "Offline"]) await sees(text);
     assert.match(
       await region("GPUs").getByRole("row", { name: "A100" }).innerText(),

@@ -28,7 +28,7 @@ export function testManagedRun({ url, network, providers, visitor }: AppMarket):
     await page.getByRole("link", { name: "night" }).click();
     await untilRunning(page);
     await page.getByRole("log").getByText("saved").waitFor();
-    await page.getByText("The run's controller replaces a lost provider").waitFor();
+    await page.getByText("the run's controller moves it to another").waitFor();
     await looksRight(page, "managed-run");
     await button(page, "Extend").click();
     await button(page, "Show the price").click();
