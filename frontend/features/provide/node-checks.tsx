@@ -41,7 +41,8 @@ export function NodeChecks(props: { address: Address; heartbeat: Heartbeat | und
       {reach.isError && <Badge tone="warning">Not reachable from this browser</Badge>}
       {showsGas && days !== undefined && (
         <Badge tone={days < 3 ? "bad" : "neutral"}>
-          Gas for {days > 365 ? "over a year" : `about ${counted(days, "day")}`}
+          Gas for{" "}
+          {days > 365 ? "over a year" : days < 1 ? "less than a day" : `about ${counted(days, "day")}`}
         </Badge>
       )}
     </>
