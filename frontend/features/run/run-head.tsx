@@ -151,7 +151,7 @@ function ActiveRunNotices({ run, view, token, now }: RunSectionProps & { token: 
   const whoReplaces = run.supervisor?.isController
     ? "If the provider fails, the run's controller moves it to another."
     : view.canReplace
-      ? "If the provider fails, the run moves to another only while this site is open."
+      ? "The run continues, but a failed provider is not replaced until you return."
       : "If the provider fails, this browser cannot move the run.";
   const sentences = [
     commitments &&

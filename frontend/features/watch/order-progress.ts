@@ -11,9 +11,9 @@ export function describeOrder(run: RunOverview, doing?: string): string {
   if (pending) return "Waiting for the chain. After a reload, that can take two minutes.";
   if (phase === "waiting" && retries?.hire) {
     const room = describeExpectedRoom(retries.hire.error, Date.now() / 1000);
-    return `Waiting for a free machine at this price. This is free.${room ? ` ${room}` : ""}`;
+    return `Waiting for a free machine at this price. Waiting costs nothing.${room ? ` ${room}` : ""}`;
   }
-  return `${doing ?? "Looking for a machine."} This is free.`;
+  return `${doing ?? "Looking for a machine."} This step costs nothing.`;
 }
 
 export function describeProgress(progress: StartProgress): string | undefined {
