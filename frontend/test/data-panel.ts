@@ -16,13 +16,10 @@ export async function draftTaskOf(page: Page) {
   return parse(JSON.parse(stored).yaml);
 }
 
-/**
- * Answers the page's requests to Hugging Face, by default through Node. The Hub allows other origins, but a mirror of it may
- * lack those headers, or have a certificate that Chromium does not trust.
- */
+/** Answers the page's requests to Hugging Face. */
 export async function serveHub(
   context: BrowserContext,
-  answer: (url: string) => Response | Promise<Response> = fetch,
+  answer: (url: string) => Response | Promise<Response>,
 ): Promise<void> {
   await context.route("https://huggingface.co/api/models/**", async (route) => {
     const response = await answer(route.request().url());

@@ -9,7 +9,7 @@ import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { TestMarket } from "../../../test/kit/market.ts";
 import { launchBrowser, looksRight, newProfile, type Page, signedIn } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
-import { dataPanelOf, draftTaskOf, explained, serveHub } from "../data-panel.ts";
+import { dataPanelOf, draftTaskOf, explained } from "../data-panel.ts";
 import {
   button,
   download,
@@ -46,7 +46,8 @@ async function visit(steps: (page: Page) => Promise<void>): Promise<void> {
   });
   const errors: string[] = [];
   profile.on("weberror", (thrown) => errors.push(thrown.error().message));
-  await serveHub(profile);
+  // Only the provider needs to reach the Hub.
+  await profile.route("https://huggingface.co/**", (route) => route.abort());
   const page = await profile.newPage();
   await explained(page, () => steps(page))();
   assert.deepEqual(errors, []);

@@ -1,5 +1,5 @@
 /** Looks a model up on Hugging Face, so that one which a recipe cannot train is refused before payment. */
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { HUGGING_FACE_URL } from "@dekuper/protocol/internal";
 import { quoted } from "../dataset/problems.ts";
 import { describeHubRefusal, type HubLogin } from "../sources/hub-files.ts";
@@ -15,6 +15,27 @@ export interface BaseModel {
   readonly weights: number;
   readonly warnings: readonly string[];
 }
+
+/** The provider downloads a model, so the default ones also work where the Hub does not answer the client. */
+const KNOWN_MODELS: readonly Omit<BaseModel, "warnings">[] = [
+  {
+    id: "HuggingFaceTB/SmolLM2-135M-Instruct",
+    commit: "12fd25f77366fa6b3b4b768ec3050bf629380bac",
+    weights: 134_515_008,
+  },
+  {
+    id: "answerdotai/ModernBERT-base",
+    commit: "8949b909ec900327062f0ebf497f51aef5e6f0c8",
+    weights: 149_655_232,
+  },
+  {
+    id: "sentence-transformers/all-MiniLM-L6-v2",
+    commit: "1110a243fdf4706b3f48f1d95db1a4f5529b4d41",
+    weights: 22_713_728,
+  },
+  { id: "facebook/dinov2-base", commit: "f9e44c814b77203eaa57a6bdbbd535f21ede1415", weights: 86_580_480 },
+  { id: "microsoft/resnet-18", commit: "65a5785d9156231087c481e0c7dd33a5ff6f7e3e", weights: 11_699_112 },
+];
 
 interface ModelInfo {
   readonly sha?: string;
@@ -94,7 +115,15 @@ export async function lookUpModel(
     });
   const [, id, revision = "main"] = MODEL_NAME.exec(name.trim()) ?? [];
   if (id === undefined) throw refuse(`${quoted(name)} is not the name of a model on Hugging Face.`);
-  const info = await fetchInfo(id, revision, options);
+  let info: ModelInfo;
+  try {
+    info = await fetchInfo(id, revision, options);
+  } catch (error) {
+    const isDefault = id === recipe.models.usual || id === recipe.models.small;
+    const known = KNOWN_MODELS.find((one) => one.id === id && ["main", one.commit].includes(revision));
+    if (!isDefault || known === undefined || !isDekuperError(error) || !error.retryable) throw error;
+    return { ...known, warnings: [] };
+  }
   const why = unfitness(recipe, info);
   if (why !== undefined) throw refuse(`The recipe ${recipe.name} cannot train ${id}, which ${why}.`);
   const warnings = info.config?.auto_map

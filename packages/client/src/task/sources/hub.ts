@@ -94,7 +94,8 @@ async function pinRevision(wanted: WantedRevision, context: SourceContext): Prom
     endpoint: machine?.endpoint ?? HUGGING_FACE_URL,
     token: machine ? listed || machine.token : sent,
   };
-  const isFixed = COMMIT.test(wanted.revision) && !sent && wanted.select === undefined;
+  const isCommit = COMMIT.test(wanted.revision) && !sent;
+  const isFixed = isCommit && wanted.select === undefined;
   const ask = (token: string, endpoint = login.endpoint) =>
     resolveRevision(wanted, { endpoint, token }, context);
   if (isFixed && !login.token) {
@@ -112,7 +113,9 @@ async function pinRevision(wanted: WantedRevision, context: SourceContext): Prom
     });
   } catch (error) {
     signal?.throwIfAborted();
-    if (isFixed && isTemporary(error)) return { commit: wanted.revision };
+    // A browser may be unable to read a mirror that serves the provider, which then checks the selection itself.
+    if ((machine === undefined ? isCommit : isFixed) && isTemporary(error))
+      return { commit: wanted.revision };
     if (login.endpoint === HUGGING_FACE_URL) throw error;
     // Providers download from Hugging Face itself, so a task that needs no links works without the mirror.
     const { files: _, ...direct } = await ask(sent, HUGGING_FACE_URL).catch(() => Promise.reject(error));
