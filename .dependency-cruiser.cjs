@@ -58,7 +58,7 @@ module.exports = {
     ...layers("oracle/src/monitoring", ["doctor", "console"]),
     ...layers(
       "frontend/features",
-      "storage network key market wallet draft verify peers watch workers supervisor trust gpus notebook files charts account shell manual landing explorer provide order submit run runs".split(
+      "storage network key market wallet draft verify peers watch workers supervisor trust gpus notebook files recipe charts account shell manual landing explorer provide order submit run runs".split(
         " ",
       ),
     ),

@@ -42,7 +42,7 @@ interface SweepFlags
  */
 export async function sweep(
   context: CommandContext,
-  wanted: ResolvedTask,
+  wanted: ResolvedTask & { readonly again: string },
   save: () => Promise<void>,
   flags: SweepFlags,
 ): Promise<CommandResult> {

@@ -9,7 +9,7 @@ import {
 import { formatMoney } from "@dekuper/protocol";
 import { type Hex, parseEther } from "viem";
 import { deriveKeyFromWallet } from "../key/wallet-key.ts";
-import type { DepositRequest } from "./add-money.tsx";
+import type { DepositRequest } from "./deposit-request.ts";
 
 /** Play money comes in multiples of this many tokens. */
 const TOKENS_PER_GRANT = 100n;

@@ -8,7 +8,7 @@ import { useMarket } from "../market/market-provider.tsx";
 import { useAction } from "../market/use-action.ts";
 import { useNetwork } from "../network/network-provider.tsx";
 import styles from "./account.module.css";
-import type { DepositRequest } from "./add-money.tsx";
+import type { DepositRequest } from "./deposit-request.ts";
 
 /** Returns the key that pays out play money. Only a local market has one, and an exposed key gets no money. */
 function useFaucetKey(): Hex | undefined {

@@ -6,7 +6,7 @@ import { Empty, Skeleton } from "../../ui/page.tsx";
 import { useKey } from "../key/key-provider.tsx";
 import { useRotationStep } from "../key/use-rotation-step.ts";
 import { useCommitments } from "../market/market-queries.ts";
-import type { DepositRequest } from "./add-money.tsx";
+import type { DepositRequest } from "./deposit-request.ts";
 
 const SignInSteps = dynamic(async () => (await import("./sign-in-steps.tsx")).SignInSteps, {
   loading: () => <Skeleton height="10rem" />,

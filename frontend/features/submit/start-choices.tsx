@@ -46,7 +46,9 @@ export function OtherDrafts(props: Props) {
       </span>
       <Choices
         label="Other drafts"
-        options={Object.fromEntries(names.map((name) => [name, name]))}
+        options={Object.fromEntries(
+          names.map((name) => [name, name.replace(/^Opened/, "From a link or run")]),
+        )}
         {...props}
       />
     </div>

@@ -111,7 +111,7 @@ export function metaMask({ network, key, batches, isFickle, isStuck }: MetaMaskO
     address,
     request: ({ method, params = [] }, origin = "") =>
       engine.handle(
-        { jsonrpc: "2.0", id: ++requests, method, params: JSON.parse(JSON.stringify(params)) },
+        { jsonrpc: "2.0", id: ++requests, method, params: JSON.parse(JSON.stringify(params)) } as never,
         { context: { origin, networkClientId: "market" } as never },
       ),
     speedUp: () => replace((call) => call),

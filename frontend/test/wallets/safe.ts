@@ -26,10 +26,10 @@ import { rpc } from "../../../devnet/market/src/chain.ts";
 import { mint, type TestChain } from "../../../packages/client/test/chain.ts";
 import type { Call, TestWallet } from "./wallet.ts";
 
+const ARTIFACTS = "@safe-global/safe-smart-account/build/artifacts/contracts";
+
 const artifactOf = (folder: string, name: string): { abi: Abi; bytecode: Hex } =>
-  createRequire(import.meta.url)(
-    `@safe-global/safe-smart-account/build/artifacts/contracts/${folder}${name}.sol/${name}.json`,
-  );
+  createRequire(import.meta.url)(`${ARTIFACTS}/${folder}${name}.sol/${name}.json`);
 const { abi } = artifactOf("", "Safe");
 const [CALL, DELEGATE_CALL] = [0, 1];
 

@@ -13,7 +13,7 @@ import { QUOTED_PART, splitLine } from "../../running/resumed-flags.ts";
 import type { Shell } from "../../running/secret-references.ts";
 import { formatRunCommand } from "../../running/typed-task.ts";
 import type { RunFlags } from "../run.ts";
-import { recipeOptions } from "./command.ts";
+import { recipeOptions } from "./options.ts";
 
 type ValueFlag =
   | ParameterName

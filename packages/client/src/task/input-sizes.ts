@@ -13,7 +13,8 @@ import {
   utf8Length,
 } from "@dekuper/protocol";
 import { invalidFieldError } from "../model/task-problems.ts";
-import { sharesOf, splitWorkerCount } from "./inputs/split.ts";
+import { sharesOf } from "./inputs/split.ts";
+import { splitWorkerCount } from "./sources/shares.ts";
 
 const formatCount = (count: number): string => count.toLocaleString("en");
 

@@ -2,21 +2,8 @@ import type { SourceFile, TaskFile } from "@dekuper/protocol";
 import { balanceShares } from "@dekuper/protocol/internal";
 import { below } from "../../base/paths.ts";
 import type { InputSummary } from "../../model/input-facts.ts";
-import { readWorkerSpread } from "../../model/spread.ts";
-import { invalidFieldError } from "../../model/task-problems.ts";
+import { requireFileForEach, splitWorkerCount } from "../sources/shares.ts";
 import type { LocalInput } from "./layout.ts";
-
-/** Returns the number of workers among which a task's inputs are split. Throws `TASK_FILE_INVALID` if it may vary. */
-export function splitWorkerCount(file: Pick<TaskFile, "workers" | "providers">): number {
-  const { workers, minWorkers, providers = 0, minProviders = providers } = readWorkerSpread(file);
-  const field = minWorkers !== undefined ? "workers" : minProviders < providers ? "providers" : undefined;
-  if (field === undefined) return workers;
-  throw invalidFieldError(
-    field,
-    `${file[field]}`,
-    "one number with `split`: nobody would read a missing worker's share",
-  );
-}
 
 /**
  * Assigns each file of the `split` inputs to one worker, and returns the ranks keyed by the file's `source`. A file that
@@ -38,21 +25,6 @@ export function assignFilesToRanks(file: TaskFile, inputs: readonly LocalInput[]
     for (const [{ source }, rank] of balanceShares([...files.values()], workers)) ranks.set(source, rank);
   }
   return ranks;
-}
-
-/** Returns the size of the largest share of a remote input, given the sizes of its files. */
-export function largestShareOf(from: string, sizes: readonly number[], workers: number): number {
-  requireFileForEach(workers, sizes.length, from);
-  const shares = Array.from({ length: workers }, () => 0);
-  const files = sizes.map((size) => ({ path: "", size }));
-  for (const [{ size }, rank] of balanceShares(files, workers)) shares[rank] = (shares[rank] ?? 0) + size;
-  return Math.max(...shares);
-}
-
-function requireFileForEach(workers: number, files: number, from: string): void {
-  if (files >= workers) return;
-  const got = `${files} ${files === 1 ? "file" : "files"} to split in ${from}`;
-  throw invalidFieldError("inputs", got, `at least one for each of the ${workers} workers`);
 }
 
 const filesOf = ({ place, entries }: LocalInput) =>

@@ -1,8 +1,8 @@
 import { DekuperError, isRemote, needsLinks, needsToken, type RemoteInput } from "@dekuper/protocol";
 import type { TaskWarning } from "../../model/task-problems.ts";
-import { largestShareOf, splitWorkerCount } from "../inputs/split.ts";
 import type { HubLogin } from "./hub-files.ts";
 import type { RunInputs } from "./run-inputs.ts";
+import { largestShareOf, splitWorkerCount } from "./shares.ts";
 import type { InputSource, PinnedInput, PresignUrls, SourceContext, TaskFileInput } from "./source.ts";
 import { invalidInputUrlError } from "./web.ts";
 
