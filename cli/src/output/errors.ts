@@ -88,8 +88,8 @@ export function printError(out: Terminal, error: DekuperError, debug: boolean): 
         out.streams.stderr.write(`${index === 0 ? label : INDENT}${line}\n`);
     };
     say(`${out.paintNote(["red", "bold"], "error:")} `, error.message);
-    // The message says in words what an invitation's `reason` tells programs.
-    const details = error.code === "INVITATION_INVALID" ? {} : error.details;
+    // The message says in words what an invitation's `reason` or the data's `fault` tells programs.
+    const details = ["INVITATION_INVALID", "DATA_INVALID"].includes(error.code) ? {} : error.details;
     const values = Object.entries(details).filter(
       ([, value]) => shouldPrintDetail(value) && !error.message.includes(String(value)),
     );

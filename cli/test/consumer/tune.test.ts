@@ -26,6 +26,16 @@ it("tune --check shows cells as text, within 80 columns, and needs no market", a
   assert.match(seen, /^preview +=1\+1 → 007\n +\?\[2J\? → NA\n +長{30}… → NA$/m);
 });
 
+it("tune names the kind of a fault only in JSON", async () => {
+  const stateDir = scratchFolder({ "a.csv": "A,B\n1,2\n", "a.json": "[]" });
+  const check = (name: string, ...flags: string[]) =>
+    runHere(["tune", join(stateDir, name), "--check", ...flags], { stateDir });
+  for (const name of ["a.csv", "a.json"]) {
+    assert.match((await check(name)).stderr, /^error: .*\nhint: /m);
+    assert.match((await check(name, "--json")).stdout, /"fault": ?"(columns|format)"/);
+  }
+});
+
 it("tune --eject writes a task folder, overwrites nothing, and leaves nothing after bad data", async () => {
   const siblings = ["config.json", "model.safetensors", "vocab.txt"].map((rfilename) => ({ rfilename }));
   await using hub = createServer((_, response) =>

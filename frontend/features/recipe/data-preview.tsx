@@ -1,6 +1,7 @@
 import { type CheckedData, excerpt } from "@dekuper/client/internal";
 import { useEffect, useState } from "react";
 import { counted } from "../../ui/count.ts";
+import { Notice } from "../../ui/notice.tsx";
 import type { CheckedRows } from "./check-files.ts";
 import styles from "./recipe.module.css";
 import { TextTable } from "./text-table.tsx";
@@ -44,9 +45,9 @@ export function DataPreview({ data, files }: CheckedRows) {
         </ul>
       )}
       {warnings.map((warning) => (
-        <p key={warning} className="muted">
+        <Notice key={warning} tone="warning">
           {warning}
-        </p>
+        </Notice>
       ))}
     </div>
   );

@@ -3,7 +3,7 @@ import styles from "./recipe.module.css";
 
 const METRICS = {
   accuracy: ["Accuracy", "share of correct labels"],
-  macro_f1: ["Macro F1", "weighs all labels equally"],
+  macro_f1: ["Macro F1", "mean over tested labels"],
   loss: ["Loss", "lower is better"],
   perplexity: ["Perplexity", "lower is better"],
 } as const;

@@ -4,9 +4,9 @@
  */
 import type { DekuperError } from "@dekuper/protocol";
 import { hashOf } from "./hash.ts";
-import { HoldOut, keyOf } from "./hold-out.ts";
+import { copyOf, HoldOut, keyOf } from "./hold-out.ts";
 import type { DataFolder } from "./images.ts";
-import { type BadRow, counted, dataError, describeBadRow, quoted, quotedList } from "./problems.ts";
+import { type BadRow, counted, dataError, describeBadRow, excerpt, quoted } from "./problems.ts";
 import type { Layout, RoleChoices } from "./roles.ts";
 import type { Row, RowReader } from "./rows.ts";
 import { type DataFile, readTextFile } from "./text-file.ts";
@@ -14,6 +14,7 @@ import { type DataFile, readTextFile } from "./text-file.ts";
 const MIN_ROWS = 10;
 const MAX_LABELS = 5_000;
 const FEW_ROWS_OF_A_LABEL = 5;
+const LISTED_LABELS = 12;
 const PREVIEW_ROWS = 5;
 const LISTED_BAD_ROWS = 20;
 
@@ -49,12 +50,17 @@ export async function checkData(source: DataSource, options: DataOptions = {}): 
   const holdOut = new HoldOut();
   const preview: Row[] = [];
   const badRows: BadRow[] = [];
+  const firstPlaces = new Map<string, BadRow["at"][]>();
   let [good, bad, size, offset, digest] = [0, 0, 0, 0, 0];
 
   const reject = (row: BadRow): void => {
     if (bad++ < LISTED_BAD_ROWS) badRows.push(row);
   };
-  const accept = (row: Row, key: number): void => {
+  const accept = (row: Row, key: number, at: BadRow["at"]): void => {
+    if ("label" in row) {
+      const places = firstPlaces.get(row.label) ?? [];
+      if (places.length < FEW_ROWS_OF_A_LABEL) firstPlaces.set(copyOf(row.label), [...places, at]);
+    }
     if (good++ < PREVIEW_ROWS) preview.push(row);
     holdOut.add(key, `${JSON.stringify(row)}\n`, "label" in row ? row.label : "");
     if (holdOut.counts.size > MAX_LABELS)
@@ -76,7 +82,7 @@ export async function checkData(source: DataSource, options: DataOptions = {}): 
       if ("problem" in read) return reject(read);
       const { content, ...image } = read;
       const hash = hashOf(content);
-      accept({ ...image, offset, size: content.length, hash }, hash);
+      accept({ ...image, offset, size: content.length, hash }, hash, image.image);
       offset += content.length;
       await append?.("data/images.bin", content);
       await write("train", holdOut.takeTraining());
@@ -92,7 +98,7 @@ export async function checkData(source: DataSource, options: DataOptions = {}): 
     facts = await readTextFile(source, options, (batch) => {
       for (const read of batch)
         if ("problem" in read) reject(read);
-        else accept(read.row, keyOf(read.row));
+        else accept(read.row, keyOf(read.row), read.at);
       return write("train", holdOut.takeTraining());
     });
 
@@ -118,7 +124,7 @@ export async function checkData(source: DataSource, options: DataOptions = {}): 
     labels,
     preview,
     badRows,
-    warnings: [...facts.warnings, ...labelWarnings(labels)],
+    warnings: [...facts.warnings, ...labelWarnings(labels, firstPlaces)],
     size: size + offset,
     digest: digest.toString(16).padStart(12, "0"),
   };
@@ -131,7 +137,23 @@ const tooManyLabelsError = (labels: string): DekuperError =>
     "Choose another column with --label. For free answers, use --prompt and --answer.",
   );
 
-function labelWarnings(labels: CheckedData["labels"]): string[] {
+/** Names all lines of a rare label, and the first line of any other. */
+function describePlaces(places: readonly BadRow["at"][]): string {
+  const [first] = places;
+  if (typeof first === "string") return `as in ${excerpt(first, 120)}`;
+  if (places.length >= FEW_ROWS_OF_A_LABEL) return `first in line ${first}`;
+  return `${places.length === 1 ? "line" : "lines"} ${places.join(", ")}`;
+}
+
+function labelWarnings(
+  labels: CheckedData["labels"],
+  firstPlaces: ReadonlyMap<string, readonly BadRow["at"][]>,
+): string[] {
+  const listed = (names: readonly string[]): string =>
+    names
+      .slice(0, LISTED_LABELS)
+      .map((name) => `${quoted(name)} (${describePlaces(firstPlaces.get(name) ?? [])})`)
+      .join(", ") + (names.length > LISTED_LABELS ? ` and ${names.length - LISTED_LABELS} more` : "");
   const spellings = Map.groupBy(
     labels.map(({ label }) => label),
     (label) =>
@@ -143,9 +165,9 @@ function labelWarnings(labels: CheckedData["labels"]): string[] {
   const alike = [...spellings.values()].filter((names) => names.length > 1).flat();
   const rare = labels.flatMap(({ label, rows }) => (rows < FEW_ROWS_OF_A_LABEL ? label : []));
   return [
-    alike.length > 0 ? `These labels look alike, but count as different ones: ${quotedList(alike)}.` : [],
+    alike.length > 0 ? `These labels look alike, but count as different ones: ${listed(alike)}.` : [],
     rare.length > 0
-      ? `Labels with fewer than ${FEW_ROWS_OF_A_LABEL} rows can hardly be learned: ${quotedList(rare, 5)}.`
+      ? `Labels with fewer than ${FEW_ROWS_OF_A_LABEL} rows can hardly be learned: ${listed(rare)}. Correct any that are mistakes.`
       : [],
   ].flat();
 }

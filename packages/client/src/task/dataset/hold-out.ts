@@ -38,7 +38,7 @@ const testSizeFor = (rows: number): number =>
   Math.ceil(Math.min(Math.max(rows / 10, Math.min(rows / 5, 50)), MAX_TEST_ROWS));
 
 /** A substring would keep its whole chunk of the file in memory. */
-const copyOf = (text: string): string => [...text].join("");
+export const copyOf = (text: string): string => [...text].join("");
 
 export class HoldOut {
   /** The number of rows of each label. Rows without one count as "". */

@@ -27,7 +27,7 @@ export function jsonLinesReader(head: readonly string[], choices: RoleChoices): 
     throw dataError(
       "format",
       "The file is not JSONL, which has one JSON object on each line.",
-      "Convert it. For a JSON array: jq -c '.[]' FILE > data.jsonl",
+      "Export the data as CSV, or as JSONL (JSON Lines). A JSON array cannot be read.",
     );
   const keys = new Set(records.flatMap(Object.keys));
   const names = [...Map.groupBy(keys, foldName).values()].flatMap((spellings) => spellings.slice(0, 1));

@@ -81,7 +81,7 @@ export async function* linesOf(bytes: Bytes, encoding?: string): AsyncGenerator<
       throw dataError(
         "format",
         `Line ${count + 1} has more than ${MAX_ROW_LENGTH.toLocaleString("en")} characters.`,
-        "Put each row on a line of its own. For a JSON array: jq -c '.[]' FILE > data.jsonl",
+        "Put each row on a line of its own. Export a JSON array as CSV, or as JSONL (JSON Lines).",
       );
     // Concatenated files have byte order marks in the middle.
     yield lines.map((line) => (line.startsWith("\ufeff") ? line.slice(1) : line));

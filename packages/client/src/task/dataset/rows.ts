@@ -23,7 +23,7 @@ export type Row =
       readonly hash: number;
     };
 
-export type ReadRow = BadRow | { readonly row: TextRow };
+export type ReadRow = BadRow | { readonly at: number; readonly row: TextRow };
 
 /** Reads one format of text file. `read` gets all of its lines in order, and then `undefined`. */
 export interface RowReader extends Layout {
@@ -126,13 +126,13 @@ export function rowOf(layout: Layout, line: number, cell: (column: string) => un
     return column === undefined ? undefined : cell(column);
   };
   try {
-    if (layout.kind === "chat") return { row: { messages: conversationOf(layout, field) } };
+    if (layout.kind === "chat") return { at: line, row: { messages: conversationOf(layout, field) } };
     const text = textOf(field("text"), "the text");
-    if (layout.kind === "text") return { row: { text } };
+    if (layout.kind === "text") return { at: line, row: { text } };
     const label = textOf(field("label"), "the label").trim();
     if (label.length > MAX_LABEL_LENGTH)
       throw new Problem(`the label has more than ${MAX_LABEL_LENGTH} characters`);
-    return { row: { text: text.trim(), label } };
+    return { at: line, row: { text: text.trim(), label } };
   } catch (error) {
     if (error instanceof Problem) return { at: line, problem: error.text };
     throw error;

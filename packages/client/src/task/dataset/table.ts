@@ -78,6 +78,12 @@ export function hasColumns(head: readonly string[]): boolean {
   return (rows[0]?.cells.length ?? 0) > 1 && rows.length > 0.75 * firstRecords(head, ",").length;
 }
 
+/** Whether tabs divide most of the first rows. Unlike commas, they are rare in prose, except as indentation. */
+export function isTabSeparated(head: readonly string[]): boolean {
+  const rows = firstRecords(head, "\t");
+  return rows.filter(({ cells }) => cells.filter(Boolean).length > 1).length > rows.length / 2;
+}
+
 /** A title or a row of data may happen to have such words as "Review" or "question". */
 function isUnlikelyHeader({ at, cells }: Cells, above: Cells | undefined, head: readonly string[]): boolean {
   if (cells.length === 1) return hasColumns(head);

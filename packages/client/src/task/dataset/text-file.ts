@@ -17,9 +17,10 @@ async function readerFor(name: string, head: readonly string[], choices: RoleCho
   const filled = head.filter((text) => !isBlank(text));
   if (filled.length === 0) throw dataError("too-few-rows", "The file is empty.", "Check its path.");
   if (/\.(jsonl?|ndjson)$/i.test(name) || parseRecord(filled[0] ?? "")) return jsonLinesReader(head, choices);
-  const { hasColumns, likelyHeader, tableReader } = await import("./table.ts");
+  const { hasColumns, isTabSeparated, likelyHeader, tableReader } = await import("./table.ts");
   const isTable =
     /\.(csv|tsv|tab|psv)$/i.test(name) ||
+    isTabSeparated(head) ||
     Object.values(choices.columns ?? {}).some(Boolean) ||
     choices.kinds?.includes("text") === false;
   // Excel saves tables as .txt too, but prose may list such words as "question, answer" anywhere.
@@ -30,13 +31,12 @@ async function readerFor(name: string, head: readonly string[], choices: RoleCho
   );
   if (table !== undefined && (isTable || table.kind !== "text")) return table;
   if (isTable) throw unknownRolesError(likelyHeader(head), choices);
-  const hasTabs = filled.filter((text) => /\S\t/.test(text)).length > filled.length / 2;
   return {
     ...PLAIN_TEXT,
     columns: {},
     format: "text, a row on each line",
-    warnings: hasTabs
-      ? ["Most lines have tabs. If this is a table, give it a header and the extension .tsv."]
+    warnings: hasColumns(head)
+      ? ["Each whole line is trained on. If this is a table, give it the extension .csv."]
       : [],
     read: (text, line) => (text === undefined || isBlank(text) ? [] : [rowOf(PLAIN_TEXT, line, () => text)]),
   };

@@ -128,7 +128,26 @@ describe("a table", () => {
   });
 
   it("keeps labels that differ in case apart, with a warning", async () => {
-    assert.match(String((await check(file("a.csv", `${clean}x,na`))).warnings), /look alike.*"NA", "na"/);
+    assert.match(
+      String((await check(file("a.csv", `${clean}x,na`))).warnings),
+      /look alike.*"NA" \(first in line 2\), "na" \(line 27\)/,
+    );
+  });
+
+  it("keeps rare labels, and names their lines", async () => {
+    const { warnings, labels } = await check(file("a.csv", `${clean}x,#N/A\n\ny,#N/A`));
+    assert.match(String(warnings), /"#N\/A" \(lines 27, 29\), "null" \(line 4\)/);
+    assert.equal(labels.length, 4);
+  });
+
+  it("does not pass for plain text as a .txt file with unknown columns", async () => {
+    const source = file("a.txt", Buffer.from(`\ufeff${table("\t", ["Subject", "Team"])}`, "utf16le"));
+    for (const options of [{}, { kinds: ["text"] }] as const)
+      await assert.rejects(check(source, options), /unclear which columns.*"Subject", "Team"/);
+    const { digest } = await check(source, { columns: { text: "Subject", label: "Team" } });
+    assert.equal(digest, (await check(file("a.csv", clean))).digest);
+    assert.match(String((await check(file("a.txt", table(";", ["A", "B"])))).warnings), /If this is a table/);
+    assert.equal((await check(file("a.txt", "\tIndented\n\tprose"))).kind, "text");
   });
 
   it("is refused with the cause if it cannot be read", async () => {
