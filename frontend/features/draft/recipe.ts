@@ -125,7 +125,7 @@ const settingsOf = (draft: Draft): Record<string, unknown> =>
 export function describeUncheckedData({ recipe }: Draft): string | undefined {
   if (recipe === undefined || recipe.isChecked) return undefined;
   return recipe.data
-    ? `Nothing is ordered until ${recipe.data.name} has passed the check.`
+    ? `Nothing is ordered until the model, the settings and ${recipe.data.name} are all checked.`
     : "Add your data to see the price.";
 }
 

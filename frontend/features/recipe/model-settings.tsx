@@ -31,6 +31,7 @@ export function ModelSettings({
     choose((now) => ({ ...now, [name]: text }));
   };
   const wrongField = isDekuperError(error) && !error.retryable ? error.details.field : undefined;
+  const hasLookupFailed = isDekuperError(error) && error.details.field === "model";
   const control = (name: ParameterName | "model") => ({
     value: typed[name] ?? "",
     error: wrongField === name ? error?.message : undefined,
@@ -52,10 +53,11 @@ export function ModelSettings({
         }
         {...control("model")}
       />
-      {wrongField === "model" && typed.model && (
+      {hasLookupFailed && (typed.model || wrongField === undefined) && (
         <div>
-          <Button size="small" onClick={() => set("model", "")}>
-            Use the default model
+          {/* If even the default needs an answer from the Hub, the small model does not. */}
+          <Button size="small" onClick={() => set("model", typed.model ? "" : recipe.models.small)}>
+            {typed.model ? "Use the default model" : "Use the small default model"}
           </Button>
         </div>
       )}

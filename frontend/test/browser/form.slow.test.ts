@@ -178,7 +178,9 @@ it("asks before it sells a run that ignores a dropped file, and hands that file 
   await page.getByRole("dialog").getByText("The run may ignore tickets.csv").waitFor();
   await page.keyboard.press("Escape");
   await button(page, "Train a model on it").click();
-  await page.getByText("Nothing is ordered until tickets.csv has passed the check.").waitFor();
+  await page
+    .getByText("Nothing is ordered until the model, the settings and tickets.csv are all checked.")
+    .waitFor();
   assert.ok(await button(page, "Run").isDisabled());
 });
 

@@ -74,7 +74,7 @@ describe("a recipe's draft", () => {
     await assert.rejects(inApp(EXAMPLES["Fine-tune"]), /Add your data/);
     const checked = withRecipeTask(await withData(), generated(1));
     for (const draft of [await withData(), await withData(checked), withRecipeChoices(checked, {})]) {
-      await assert.rejects(inApp(draft), /until data has passed the check/);
+      await assert.rejects(inApp(draft), /and data are all checked/);
       assert.deepEqual(
         originalFilesOf(draft).map(({ path }) => path),
         ["data/venv/1.png"],

@@ -97,7 +97,10 @@ async function fetchInfo(
   if (!answer.ok && login?.token) answer = await ask({ authorization: `Bearer ${login.token}` });
   if (answer.status === 429 || answer.status >= 500) unreachable();
   if (!answer.ok)
-    throw refuse(describeHubRefusal(answer), "Choose another with --model, or log in with `hf auth login`.");
+    throw refuse(
+      `${describeHubRefusal(answer, Boolean(login?.token))}. Check the name's spelling`,
+      "Choose another with --model, or log in with `hf auth login`.",
+    );
   const info = (await answer.json().catch(unreachable)) as ModelInfo;
   return /^[0-9a-f]{40}$/.test(info.sha ?? "") ? info : unreachable();
 }

@@ -226,10 +226,12 @@ const REFUSALS = new Map([
 ]);
 
 /** Explains a client error. The Hub answers alike for a private repository and a missing one. */
-export function describeHubRefusal({ status, headers }: Response): string {
+export function describeHubRefusal({ status, headers }: Response, hasToken = true): string {
+  const code = headers.get("x-error-code") ?? "";
   const why =
-    REFUSALS.get(headers.get("x-error-code") ?? "") ??
+    (code === "GatedRepo" && !hasToken ? "it is gated, and needs the secret HF_TOKEN" : undefined) ??
+    REFUSALS.get(code) ??
     REFUSALS.get(headers.get("x-error-message") ?? "") ??
-    (status === 403 ? "your token may not read it" : "it does not exist, or is private");
+    (status === 403 && hasToken ? "your token may not read it" : "it does not exist, or is private");
   return `Hugging Face answers ${status}: ${why}`;
 }

@@ -102,6 +102,12 @@ describe("a model", () => {
     assert.deepEqual(await settings({ gpu: "0", typed: { epochs: "3", learningRate: "2e-4" } }), [3, 2e-4]);
   });
 
+  it("may be misspelled if the Hub refuses it, and only a token that was sent is blamed", async () => {
+    await assert.rejects(lookUpModel(chat, "org/m", hub({}, 403)), /does not exist.*spelling/);
+    const login = { endpoint: "https://hub.example", token: "secret" };
+    await assert.rejects(lookUpModel(chat, "org/m", { ...hub({}, 403), login }), /your token.*spelling/);
+  });
+
   it("is refused if the recipe cannot train it", async () => {
     await assert.rejects(
       lookUpModel(chat, "org/m", hub({ config: { architectures: ["BertModel"] } })),
