@@ -98,7 +98,7 @@ function GpuFields({ draft, onChange }: DraftEditorProps) {
         ))}
         <option value={NO_GPU_OPTION}>None</option>
       </SelectField>
-      <TextField label="GPUs per worker" type="number" min={0} {...typing} />
+      <TextField label="GPUs per worker" name="gpuCount" type="number" min={0} {...typing} />
     </>
   );
 }

@@ -174,8 +174,11 @@ function NoOffer(props: Props) {
       change: (draft) => withFields(draft, { rate: formatRoundedUp(rate, token) }),
     });
   }
+  const isTooMany =
+    gpus > 1 && !nodes.some(({ offer }) => offer?.machines.some((machine) => machine.gpus >= gpus));
+  if (isTooMany) remedies.push(goTo("gpuCount"));
   // A recipe asks for the memory that its model needs.
-  if (ratePerHour === undefined && gpuModel !== "")
+  if (!isTooMany && ratePerHour === undefined && gpuModel !== "")
     remedies.push(
       props.draft.recipe
         ? goTo("resources.gpu")

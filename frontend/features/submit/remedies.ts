@@ -35,6 +35,7 @@ const pathOf = (name: SettingName): string => (RESOURCE_SETTINGS.includes(name) 
 const CONTROL_LABELS: ReadonlyMap<string, string> = new Map([
   ["command", "Edit the command"],
   ["resources.gpu", "Change the GPU"],
+  ["gpuCount", "Change the number of GPUs"],
   ["resources.duration", "Change the time limit"],
   ["budget", "Change the budget"],
   ["sweep", "Edit the sweep"],
@@ -117,6 +118,8 @@ export function remediesOfWarning({ kind, parts, path }: TaskWarning, draft: Dra
     case "slurm-script":
     case "secrets-not-masked":
       return [];
+    case "raised-price": // it suggests nothing for a recipe
+      return remediesOfMessage(parts);
     case "small-machine": // its values are the problem, not a suggestion
       return [goTo(TASK_FILE)];
   }

@@ -12,6 +12,7 @@ interface Props {
 /** The ways to start a run. Each retains its own draft. */
 export function StartChoices({ value, onChange }: Props) {
   const id = useId();
+  const start = value.replace(/ \d+$/, ""); // a second tab's copy has a number
   return (
     <fieldset className={styles.starts}>
       <legend className="visually-hidden">Start from</legend>
@@ -22,8 +23,10 @@ export function StartChoices({ value, onChange }: Props) {
             name={id}
             aria-label={title}
             aria-describedby={id + name}
-            checked={name === value}
+            checked={name === start}
             onChange={() => onChange(name)}
+            // A checked radio reports no change, but it is the way back from the copy.
+            onClick={() => name === start && name !== value && onChange(name)}
           />
           <strong>{title}</strong>
           <span className="muted" id={id + name}>

@@ -55,6 +55,9 @@ it("a warning of any kind gets a button for each value that it suggests", () => 
   assert.equal(taskFileOf(remedy.change(Script)).resources.memory, "8Gi");
 });
 
+it("a price that is only explained gets no button", () =>
+  assert.deepEqual(remediesOfWarning({ kind: "raised-price", message: "" }, Script), []));
+
 it("an error names no flag, and leads to its setting", async () => {
   for (const [label, load] of [
     ["Edit the sweep", async () => taskFileOf({ ...Script, sweep: "LR" }, 1)],

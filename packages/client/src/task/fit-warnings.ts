@@ -35,17 +35,21 @@ export function fitWarnings(
   const { gpus } = spec.resources;
   const warnings: TaskWarning[] = [];
   const dear = SIZE_KINDS.filter((kind) => (excess?.within[kind] ?? 0) > 0);
-  if (excess !== undefined && dear.length > 0)
+  if (excess !== undefined && dear.length > 0) {
+    const paid = Number(excess.gpus.toFixed(2));
+    const charge =
+      gpus === 0
+        ? `gets no GPU, but blocks and pays for ${paid} at ${provider}`
+        : `pays for ${paid} GPUs at ${provider}, not ${gpus}`;
+    // A recipe sizes the worker for its model, which may not fit into less.
+    const advice =
+      spec.env.RECIPE && spec.env.DATA_VERSION
+        ? "The price includes this."
+        : msg`Up to ${formatResourceSettings(excess.within, dear)} ${gpus === 0 ? "pays for one" : "costs the list price"}.`;
     warnings.push(
-      taskWarning(
-        "raised-price",
-        msg`A worker with ${describeSize(size, dear)} ${
-          gpus === 0
-            ? msg`gets no GPU, but blocks and pays for ${Number(excess.gpus.toFixed(2))} at ${provider}. Up to ${formatResourceSettings(excess.within, dear)} pays for one.`
-            : msg`pays for ${Number(excess.gpus.toFixed(2))} GPUs at ${provider}, not ${gpus}. Up to ${formatResourceSettings(excess.within, dear)} costs the list price.`
-        }`,
-      ),
+      taskWarning("raised-price", msg`A worker with ${describeSize(size, dear)} ${charge}. ${advice}`),
     );
+  }
   const open = SIZE_KINDS.filter((kind) => sizing?.open[kind] !== undefined);
   if (cramped === "limit")
     warnings.push(

@@ -254,6 +254,14 @@ describe("a setting that raises the price", () => {
     deepEqual([cheap.warnings, cheap.offers[0]?.ratePerHour], [[], 2_050_000n]);
   });
 
+  it("is only explained if a recipe has sized the worker", async () => {
+    const { warnings } = await search("gpu: 1\ncpu: 1\nmemory: 8Gi\nenv: {RECIPE: chat, DATA_VERSION: abc}", {
+      machines,
+    });
+    const message = "A worker with 8Gi of memory pays for 2.67 GPUs at p0, not 1. The price includes this.";
+    deepEqual(warnings, [{ kind: "raised-price", message }]);
+  });
+
   it("is none at a provider of release 0.1.0, which sells only GPUs", async () => {
     const old = machine(8, 40, 24, 250, { gpuHour: undefined });
     deepEqual((await search("gpu: 1\nmemory: 8Gi", { machines: [old] })).warnings, []);
