@@ -27,7 +27,7 @@ import { ResultDownload } from "../files/result.tsx";
 import { SignatureCheck } from "../files/signature-check.tsx";
 import { formatMbOrGb } from "../gpus/models.ts";
 import { useCommitments } from "../market/market-queries.ts";
-import { useProviderNames } from "../market/use-provider-names.ts";
+import { useNodeOffers, useProviderNames } from "../market/use-provider-names.ts";
 import { useRunNote } from "../supervisor/use-lineage.ts";
 import { useRunViewStore } from "../supervisor/use-watch.ts";
 import { runHeadline } from "../watch/run-headline.ts";
@@ -41,6 +41,7 @@ import { MoveButton } from "./move-button.tsx";
 import { RunOrigin } from "./origin.tsx";
 import { RunPace } from "./pace.tsx";
 import styles from "./run.module.css";
+import { hasOnlySimulated } from "./simulated.ts";
 import { StopButton } from "./stop-button.tsx";
 import { describeMachine } from "./use-spec.ts";
 
@@ -50,6 +51,10 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
   const note = useRunNote(run);
   const watch = useRunViewStore(run);
   const providers = useProviderNames(run);
+  const machines = useNodeOffers(run.leases.map(({ node }) => node)).flatMap(
+    (offer) => offer?.machines ?? [],
+  );
+  const isSimulated = note && note.resources.gpus > 0 && hasOnlySimulated(machines, note.resources.gpuModel);
   const now = useNow();
   const isMine = watch !== undefined;
   const words = runHeadline(run, view, now, isMine);
@@ -93,6 +98,7 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
           <p className="muted">
             <strong>{note ? describeMachine(note, gpu?.name, run.leases.length) : "Machine"}</strong> at{" "}
             {providers}
+            {isSimulated && " (simulated GPU)"}
             {gpu &&
               percent !== null &&
               words.isLive &&
