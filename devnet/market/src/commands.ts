@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { readTaskFile } from "@dekuper/client/node";
 import { metricsOnDisk } from "@dekuper/client/node/internal";
 import { DekuperError, parseProviders } from "@dekuper/protocol";
@@ -129,8 +129,12 @@ export const startUntilInterrupted: Handler<PartOptions> = async (context, _, op
   try {
     const result = await runDemo(state, { sample: "train", progress, signal });
     printDemo(out, result, await metricsOnDisk(result.outputPath));
+    // The other terminal may not have this one's DEKUPER_STATE.
+    const folder = resolve(state.dir);
+    const isDefault = folder === stateFolder({ ...context.env, DEKUPER_STATE: "" });
+    const setState = isDefault ? "" : `export DEKUPER_STATE=${shellQuote(folder)}\n`;
     out.line(
-      `\nFor the command, type this in another terminal:\nalias dekuper=${shellQuote(shellQuote(join(repositoryRoot, "cli/bin/dekuper.mjs")))}`,
+      `\nFor the command, type this in another terminal:\n${setState}alias dekuper=${shellQuote(shellQuote(join(repositoryRoot, "cli/bin/dekuper.mjs")))}`,
     );
     if (providers.some(({ clusterDir, isSimulated }) => clusterDir !== undefined && !isSimulated))
       out.line(
