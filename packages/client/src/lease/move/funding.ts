@@ -7,10 +7,27 @@ import { costOf, type LeaseRef, leaseSeconds, type TaskSpec } from "@dekuper/pro
 import type { Address } from "viem";
 import type { Market } from "../../chain/market.ts";
 
-/** The budget must cover both providers for this long after the new order. */
-export const BILLING_OVERLAP_SECONDS = 300;
+/** The budget must cover both providers for this long after the new order, even if the run has no files. */
+const MIN_OVERLAP_SECONDS = 300;
+/** Estimates assume a gigabit link, because nobody knows the real speed in advance. */
+const ASSUMED_BYTES_PER_SECOND = 100 * 2 ** 20;
+/** The time allowed for ending a lease whose snapshot is complete. */
+const STOP_SECONDS = 60;
 
-/** Returns the budget with which a run can move at any time from one hourly price to another, in token base units. */
+/** Estimates for how long a move still pays the old provider, if so many bytes must be copied or loaded meanwhile. */
+export const overlapSeconds = (bytes: number): number =>
+  MIN_OVERLAP_SECONDS + Math.floor(bytes / ASSUMED_BYTES_PER_SECOND);
+
+/**
+ * Returns the Unix time at which the old lease must be told to end for the run to stay within its budget. `spare` is what
+ * the budget has left if that lease is paid until `paidUntil`, and the new one in full.
+ */
+export function overlapDeadline(paidUntil: number, spare: bigint, oldRatePerHour: bigint): number {
+  if (oldRatePerHour === 0n) return Number.POSITIVE_INFINITY;
+  return paidUntil + Number((spare * 3600n) / oldRatePerHour) - STOP_SECONDS;
+}
+
+/** Returns the budget with which a small run can move at any time from one hourly price to another, in token base units. */
 export function budgetForMove(
   spec: Pick<TaskSpec, "duration" | "keep" | "longGrace">,
   from: bigint,
@@ -18,7 +35,7 @@ export function budgetForMove(
 ): bigint {
   // The move costs most if the command spends all its time at the dearer provider.
   const command = costOf(from > to ? from : to, spec.duration);
-  return command + costOf(to, leaseSeconds(spec) - spec.duration) + costOf(from, BILLING_OVERLAP_SECONDS);
+  return command + costOf(to, leaseSeconds(spec) - spec.duration) + costOf(from, MIN_OVERLAP_SECONDS);
 }
 
 /** Tells whether the account can lock `prepayment` only once the old lease has ended, at the Unix time `paidUntil`. */

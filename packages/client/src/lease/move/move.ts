@@ -1,8 +1,10 @@
 import {
+  costOf,
   DekuperError,
   type Digest,
   isDekuperError,
   lacksFeatures,
+  leaseSeconds,
   loadingSeconds,
   type RunStatus,
   ranksOfSite,
@@ -35,7 +37,7 @@ import {
 } from "../order/successor.ts";
 import { hasCommandStarted, stallReasonOf } from "../watch/standstill.ts";
 import { prepareDestination } from "./destination.ts";
-import { BILLING_OVERLAP_SECONDS, needsOldPrepayment } from "./funding.ts";
+import { needsOldPrepayment, overlapDeadline, overlapSeconds } from "./funding.ts";
 import { askStatusWithRetry, PausedLease, requireUnfinished } from "./paused-lease.ts";
 import { streamSnapshot } from "./stream.ts";
 
@@ -83,11 +85,14 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
       "Stop the run, and resume elsewhere with `dekuper run TASK --resume`.",
     );
   const options = { ...given, task: await requireUnchangedTask(given) };
-  const succession = await currentSuccessorPlan(options, status);
+  // The next snapshot is about as large as the last. It is copied to the new node, and then between that node's workers.
+  const savedBytes = (status.checkpoint?.size ?? 0) + (status.output?.size ?? 0);
+  const succession = await currentSuccessorPlan(options, status, 2 * savedBytes);
   const paused = new PausedLease(links, old);
   const waiting = new AbortController();
   let moved: Run | undefined;
   let [wasPaused, isEnded] = [false, false];
+  let affordableUntil = Number.POSITIVE_INFINITY; // in milliseconds of this machine's clock
   const save = (): Promise<RunStatus> => {
     if (!wasPaused) onStage?.("saving");
     wasPaused = true;
@@ -99,7 +104,7 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
   const freeFunds = async (prepayment: bigint): Promise<void> => {
     // A lease whose command has not started has no snapshot that would outlast it.
     if (!given.mayEndFirst || isEnded || status.attempt === 0 || status.phase === "over") return;
-    const { paidUntil } = succession;
+    const paidUntil = succession.now + overlapSeconds(savedBytes);
     if (!(await needsOldPrepayment(market, run.consumer, { ...old, paidUntil }, prepayment))) return;
     const saved = await save();
     await readRestoreData(options, saved); // throws if the snapshot is incomplete, while the run can still stay
@@ -136,12 +141,17 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
     };
     moved = await orderLeases(order, async (_, [lease]) => {
       // Check the budget again, because the old provider kept billing while the new one was being prepared.
-      const words = describeExceededLimit(
-        { ...task, ...(await currentSuccessorPlan(options, status)).limits },
-        lease.ratePerHour,
-        await market.token(),
+      const { limits, now, paidUntil } = await currentSuccessorPlan(
+        options,
+        status,
+        lease.restoredBytes ?? 0,
       );
+      const words = describeExceededLimit({ ...task, ...limits }, lease.ratePerHour, await market.token());
       if (words !== undefined) throw noSuccessorError(run, [{ ...lease, words, isForNow: false }], "");
+      if (limits.budget !== undefined && saved.phase !== "over") {
+        const spare = limits.budget - costOf(lease.ratePerHour, leaseSeconds(task.spec));
+        affordableUntil = Date.now() + 1000 * (overlapDeadline(paidUntil, spare, old.ratePerHour) - now);
+      }
       await paused.commit(saved);
       moved = withSuccessor(
         withProgress({ ...run, ...(choice && { choice }) }, site, saved),
@@ -155,13 +165,21 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
       distributeTaskKey({ ...options, run: moved }, [site]),
       notifyOtherSites(options, moved),
     ]);
-    await waitForCommandStart(options, currentLeaseOf({ run: moved, site }));
+    await waitForCommandStart(options, currentLeaseOf({ run: moved, site }), async () => {
+      // The start takes longer than estimated. Both nodes have the snapshot, so only the quick way back is lost.
+      if (isEnded || Date.now() < affordableUntil) return;
+      isEnded = true;
+      await endOldLease().catch(() => paused.release()); // without renewals, the node ends the lease by itself
+    });
   } catch (error) {
-    if (!wasPaused) throw error;
+    if (!wasPaused) throw withOverlapHint(error, succession.paidUntil - succession.now);
     await rollBackMove(options, paused, moved);
     if (!isDekuperError(error)) throw error;
+    const next = given.mayEndFirst
+      ? "The run continues from its save at the next free provider."
+      : "`dekuper run --resume` continues from its save.";
     const hint = isEnded
-      ? `The lease at ${old.provider} was ended to pay for the move. The run continues from its save at the next free provider.`
+      ? `The lease at ${old.provider} was ended to pay for the move. ${next}`
       : error.code === "WRONG_STATE"
         ? error.parts.hint
         : msg`${error.parts.hint}${error.hint && " "}The run stays at ${old.provider}.`;
@@ -180,15 +198,30 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
   return moved;
 }
 
+/** Explains why a budget has less left for the new provider than the run's cost so far suggests. */
+function withOverlapHint(error: unknown, seconds: number): unknown {
+  if (!isDekuperError(error) || error.details.limit !== "budget" || seconds < 2 * overlapSeconds(0))
+    return error;
+  const minutes = `${Math.round(seconds / 60)}`;
+  return new DekuperError(error.code, error.parts.message, {
+    details: error.details,
+    retryable: error.retryable,
+    hint: msg`Moving the saved files may take ${minutes} minutes, for which the old provider still bills. ${error.parts.hint}`,
+  });
+}
+
+/** `bytes` is the data that is yet to be copied or loaded while the old provider bills. */
 async function currentSuccessorPlan(
   options: MoveOptions,
   status: RunStatus,
-): Promise<SuccessorPlan & { readonly paidUntil: number }> {
+  bytes: number,
+): Promise<SuccessorPlan & { readonly now: number; readonly paidUntil: number }> {
   // On an idle chain, the latest block's timestamp lags behind the real time.
   const now = Math.max(Number((await options.market.head()).timestamp), Math.floor(Date.now() / 1000));
-  const paidUntil = now + BILLING_OVERLAP_SECONDS;
+  const paidUntil = now + overlapSeconds(bytes);
   return {
     ...(await planSuccessor(options, Math.min(now, savedUntil(status) ?? now), paidUntil)),
+    now,
     paidUntil,
   };
 }
@@ -247,6 +280,7 @@ async function notifyOtherSites(
 async function waitForCommandStart(
   { links, run: { spec }, signal }: MoveOptions,
   lease: OrderedLease,
+  onWaiting: () => Promise<void>,
 ): Promise<void> {
   const load = {
     inputBytes: spec.inputBytes + (lease.restoredBytes ?? 0),
@@ -265,6 +299,7 @@ async function waitForCommandStart(
       );
     if (stallReasonOf(status.phase, { ...load, waitingFor: (Date.now() - since) / 1000 }) !== undefined)
       throw new DekuperError("TIMED_OUT", `${lease.provider} did not start the run in time.`);
+    await onWaiting();
     return false;
   };
   await poll(hasStarted, { everyMs: POLL_MS, signal });

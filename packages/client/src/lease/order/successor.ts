@@ -122,10 +122,15 @@ export async function planSuccessor(
   // Other sites may be lost too. The new provider needs to reach only those that are still running.
   const ended = await Promise.all(rest.map((lease) => isBillingStopped(market, lease)));
   const going = rest.filter((_, at) => !ended[at]);
+  // However long a move takes, the old lease bills no longer than it was ordered for.
+  const ownEnd =
+    paidUntil &&
+    order &&
+    Math.min(paidUntil, order.orderedAt + order.order.duration + (own?.extendedSeconds ?? 0));
   const mostCost = (order: RunSummary): bigint =>
     maxOrderCostOf({
       ...order,
-      leases: order.leases.map((one) => (one === own ? { ...one, endedAt: one.endedAt ?? paidUntil } : one)),
+      leases: order.leases.map((one) => (one === own ? { ...one, endedAt: one.endedAt ?? ownEnd } : one)),
     });
   const overhead = (await options.overheadFor?.(duration)) ?? 0n;
   const budget = remainingLimit(
