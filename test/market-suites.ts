@@ -92,6 +92,7 @@ export const marketSuites: readonly Suite[] = [
       failures: { tier: "ci" },
       torch: { tier: "ci" },
       conditions: { needs: lightPods },
+      sharing: { needs: [...isolatedLightPods, "light-torch"] },
       losses: { needs: lightPods },
       moves: { needs: [...isolatedLightPods, "program:script"] },
       packages: { needs: ["root", "images"] },

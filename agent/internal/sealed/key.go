@@ -95,12 +95,7 @@ func (k *Key) Open(part []byte) ([]byte, error) {
 		return nil, errors.New("this is not a sealed part")
 	}
 	head := part[:headBytes]
-	if !bytes.Equal(head[1:1+keyBytes], k.salt) {
-		for _, other := range k.Others {
-			if bytes.Equal(head[1:1+keyBytes], other.salt) {
-				return other.Open(part)
-			}
-		}
+	if k = k.forHead(head); !bytes.Equal(head[1:1+keyBytes], k.salt) {
 		return nil, errors.New("the part was not sealed under this task's key")
 	}
 	plain, err := k.data.Open(part[headBytes:headBytes], nonce(head), part[headBytes:], head)
@@ -108,6 +103,17 @@ func (k *Key) Open(part []byte) ([]byte, error) {
 		return nil, errors.New("the part was changed, or sealed under another key")
 	}
 	return plain, nil
+}
+
+// forHead returns the one of Others that has a part's salt, or else k.
+func (k *Key) forHead(head []byte) *Key {
+	salt := head[1 : 1+keyBytes]
+	for _, other := range k.Others {
+		if bytes.Equal(salt, other.salt) && !bytes.Equal(salt, k.salt) {
+			return other
+		}
+	}
+	return k
 }
 
 func nonce(head []byte) []byte {

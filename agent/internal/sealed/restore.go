@@ -23,6 +23,10 @@ type Restored struct {
 	// NoRoomFor is the disk space in bytes that the other workers' checkpoint files would have needed. It is
 	// 0 unless their shards were skipped for lack of space.
 	NoRoomFor int64
+	// Omitted has the sorted paths of the other workers' shards that were skipped.
+	Omitted []string
+	// KeptWhole is a pattern for shards that were restored in spite of Share.OwnShards, or "".
+	KeptWhole string
 }
 
 // Restore unpacks the snapshots whose hashes are in roots, or returns the chunks that are still missing.
@@ -53,16 +57,15 @@ func (f *Folder) RestoreShare(
 	name := fmt.Sprint(f.dir, roots, share)
 	// When resuming a restore, do not check again whether the other workers' shards fit on the disk. The
 	// chunks received since the first check have reduced the free space.
-	if f.isFilling && f.filling == name {
-		share.OwnShards = share.OwnShards || f.noRoomFor > 0
-		share.isSpaceChecked = true
-	}
-	if omittedBytes := share.selectShards(trees, f.dir); !share.isSpaceChecked {
-		f.noRoomFor = omittedBytes
-	}
+	isResumed := f.isFilling && f.filling == name
+	report = share.selectShards(trees, func() int64 {
+		if !isResumed {
+			f.noRoomFor = bytesWithoutRoom(trees, f.dir)
+		}
+		return f.noRoomFor
+	})
 	f.isFilling = true
 	f.filling = name
-	report.NoRoomFor = f.noRoomFor
 	own, staged := f.unionsOf(trees, staging)
 	own.former = f.lastTreePaths()
 	unions := []*union{own}

@@ -1,7 +1,11 @@
 package sealed
 
 import (
+	"io/fs"
+	"maps"
 	"os"
+	"path"
+	"regexp"
 	"slices"
 	"syscall"
 
@@ -19,9 +23,6 @@ type Share struct {
 	// OwnShards skips the other workers' shards. Files count as shards if several workers saved them under
 	// paths that match apart from numbers, such as rank0.pt and rank1.pt.
 	OwnShards bool
-
-	// isSpaceChecked is true if an earlier call for the same restore has already checked the free disk space.
-	isSpaceChecked bool
 }
 
 // borrowedFiles holds the checkpoint files that were restored from other workers. They do not count towards
@@ -55,42 +56,98 @@ func (s Share) ownFolders(trees []*tree) map[string]*attributes {
 	return folders
 }
 
-// selectShards marks the other workers' files as borrowed (see borrowedFiles). It leaves their shards out of
-// the restore if OwnShards is set or the disk is too full. In the second case it returns the bytes that would
-// have been needed, and otherwise 0.
-func (s Share) selectShards(trees []*tree, dir string) (omittedBytes int64) {
+// selectShards marks the other workers' files as borrowed (see borrowedFiles). It removes their shards from
+// the trees if OwnShards is set, or if noRoomFor, which is asked about the remaining files, is not 0.
+func (s Share) selectShards(trees []*tree, noRoomFor func() int64) (report Restored) {
 	if len(s.IsOwn) != len(trees) {
-		return 0
+		return report
 	}
 	workersPerSeries := map[string]int{}
-	neededBytes := int64(0)
+	// isOwn has every path of the checkpoint, and says whether this worker has saved a version of it.
+	isOwn := map[string]bool{}
 	for i, index := range trees {
 		series := map[string]bool{}
 		for _, file := range index.Files {
 			series[activity.SeriesOf(file.Path)] = true
 			file.isBorrowed = !s.IsOwn[i]
-			if info, err := os.Lstat(dir + "/" + file.Path); file.isBorrowed &&
-				(err != nil || info.Size() != file.Size) {
-				neededBytes += file.Size
-			}
+			isOwn[file.Path] = isOwn[file.Path] || s.IsOwn[i]
 		}
 		for name := range series {
 			workersPerSeries[name]++
 		}
 	}
-	if !s.OwnShards &&
-		(s.isSpaceChecked || neededBytes <= storageHeadroomBytes || neededBytes <= usableDiskBytes(dir)) {
-		return 0
-	}
-	for _, index := range trees {
-		index.Files = slices.DeleteFunc(index.Files, func(file *treeFile) bool {
-			return file.isBorrowed && workersPerSeries[activity.SeriesOf(file.Path)] > 1
-		})
+	omitted := map[string]bool{}
+	omitShards := func(isNeeded func(name string) bool) {
+		for _, index := range trees {
+			index.Files = slices.DeleteFunc(index.Files, func(file *treeFile) bool {
+				isOmitted := file.isBorrowed && workersPerSeries[activity.SeriesOf(file.Path)] > 1 && !isNeeded(file.Path)
+				if isOmitted && !isOwn[file.Path] {
+					omitted[file.Path] = true
+				}
+				return isOmitted
+			})
+		}
 	}
 	if s.OwnShards {
+		omitShards(func(name string) bool {
+			if isOwn[name] || !isReadByAllRanks(name, isOwn) {
+				return false
+			}
+			report.KeptWhole = path.Join(path.Dir(name), "*.distcp")
+			return true
+		})
+	}
+	if !s.OwnShards || report.KeptWhole != "" {
+		if report.NoRoomFor = noRoomFor(); report.NoRoomFor > 0 {
+			report.KeptWhole = ""
+			omitShards(func(string) bool { return false })
+		}
+	}
+	report.Omitted = slices.Sorted(maps.Keys(omitted))
+	return report
+}
+
+// dekuperTorchFolder matches the saves of dekuper.torch, in which each rank reads only the file that it wrote.
+var dekuperTorchFolder = regexp.MustCompile(`(^|/)dekuper-\d+/`)
+
+// isReadByAllRanks reports whether a file belongs to a save of torch.distributed.checkpoint, which writes
+// each replicated value into the file of just one rank. The keys of paths are all files of the checkpoint.
+func isReadByAllRanks(name string, paths map[string]bool) bool {
+	_, hasMetadata := paths[path.Join(path.Dir(name), ".metadata")]
+	return hasMetadata && path.Ext(name) == ".distcp" && !dekuperTorchFolder.MatchString(name)
+}
+
+// bytesWithoutRoom returns by how much the borrowed files would make dir grow, or 0 if they fit on its disk.
+func bytesWithoutRoom(trees []*tree, dir string) (growth int64) {
+	// A path that several workers have saved takes space only once.
+	sizes, isOwn := map[string]int64{}, map[string]bool{}
+	for _, index := range trees {
+		for _, file := range index.Files {
+			sizes[file.Path] = max(sizes[file.Path], file.Size)
+			isOwn[file.Path] = isOwn[file.Path] || !file.isBorrowed
+		}
+	}
+	for name, size := range sizes {
+		if !isOwn[name] {
+			growth += size
+		}
+	}
+	if growth <= storageHeadroomBytes {
 		return 0
 	}
-	return neededBytes
+	// Before it writes, the restore deletes each other file, unless that is one of the borrowed ones.
+	_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.Type().IsRegular() && !isOwn[name] {
+			if info, err := entry.Info(); err == nil {
+				growth -= info.Size()
+			}
+		}
+		return nil
+	})
+	if growth <= max(storageHeadroomBytes, usableDiskBytes(dir)) {
+		return 0
+	}
+	return growth
 }
 
 // usableDiskBytes returns how much can be written to dir while leaving 15% of the disk free. With less free

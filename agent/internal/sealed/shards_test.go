@@ -2,7 +2,9 @@ package sealed
 
 import (
 	"os"
+	"reflect"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -51,15 +53,55 @@ func TestOwnShardsRestoresOwnAndUnshardedFiles(t *testing.T) {
 	}
 }
 
-func TestShardsForWhichTheDiskHasNoRoomAreLeftOutAndCounted(t *testing.T) {
+// selectAsSecondWorker gives each file 1 TiB. A bar separates the files of two workers.
+func selectAsSecondWorker(files string, ownShards bool, dir string, roomTiB int64) (report Restored, kept int) {
 	defer func(real func(string) int64) { usableDiskBytes = real }(usableDiskBytes)
-	for room, want := range map[int64]int64{2 << 40: 0, 1 << 39: 1 << 40} {
-		usableDiskBytes = func(string) int64 { return room }
-		trees := []*tree{{Files: []*treeFile{{Path: "shard0.pt", Size: 1 << 40}}}, {Files: []*treeFile{{Path: "shard1.pt", Size: 1 << 40}}}}
-		got := Share{IsOwn: []bool{false, true}}.selectShards(trees, t.TempDir())
-		if got != want || (len(trees[0].Files) == 0) != (want > 0) || len(trees[1].Files) != 1 {
-			t.Errorf("room for %d: got %d", room, got)
+	usableDiskBytes = func(string) int64 { return roomTiB << 40 }
+	share, trees := Share{OwnShards: ownShards}, []*tree{}
+	for rank, names := range strings.Split(files, "|") {
+		index := &tree{}
+		for name := range strings.FieldsSeq(names) {
+			index.Files = append(index.Files, &treeFile{Path: name, Size: 1 << 40})
 		}
+		share.IsOwn, trees = append(share.IsOwn, rank == 1), append(trees, index)
+	}
+	report = share.selectShards(trees, func() int64 { return bytesWithoutRoom(trees, dir) })
+	return report, len(unionOf(trees, dir).files)
+}
+
+func TestEveryOmittedShardIsReported(t *testing.T) {
+	const dcp = "s/.metadata s/__0_0.distcp rng0|s/__1_0.distcp rng1"
+	for name, row := range map[string]struct {
+		files     string
+		ownShards bool
+		roomTiB   int64
+		kept      int
+		want      Restored
+	}{
+		"enough room":           {"a0|a1", false, 1, 2, Restored{}},
+		"a short disk":          {"a0|a1|a2", false, 1, 1, Restored{2 << 40, []string{"a0", "a2"}, ""}},
+		"one path from all":     {"a0 model|a1 model|a2 model", false, 2, 4, Restored{}},
+		"own shards":            {"a0 model|a1 model", true, 0, 2, Restored{0, []string{"a0"}, ""}},
+		"no shard of its own":   {"a0|b|a2", true, 9, 1, Restored{0, []string{"a0", "a2"}, ""}},
+		"torch":                 {dcp, true, 2, 4, Restored{0, []string{"rng0"}, "s/*.distcp"}},
+		"torch on a short disk": {dcp, true, 1, 3, Restored{2 << 40, []string{"rng0", "s/__0_0.distcp"}, ""}},
+		"dekuper.torch": {
+			strings.ReplaceAll(dcp, "s/", "dekuper-0/"), true, 9, 3, Restored{0, []string{"dekuper-0/__0_0.distcp", "rng0"}, ""},
+		},
+	} {
+		got, kept := selectAsSecondWorker(row.files, row.ownShards, t.TempDir(), row.roomTiB)
+		if !reflect.DeepEqual(got, row.want) || kept != row.kept {
+			t.Errorf("%s: got %+v and %d files", name, got, kept)
+		}
+	}
+}
+
+func TestShardsOfAnOlderSaveCountAsRoom(t *testing.T) {
+	b := newBox(t)
+	b.write("old/a0", "")
+	must(t, os.Truncate(b.path("old/a0"), 1<<40))
+	if got, kept := selectAsSecondWorker("new/a0|new/a1", false, b.dir, 0); kept != 2 {
+		t.Errorf("got %+v", got)
 	}
 }
 

@@ -22,13 +22,16 @@ var partName = regexp.MustCompile(`^0x[0-9a-f]{64}$`)
 type Store struct {
 	dir       string
 	unpacking atomic.Pointer[unpacking]
-	places    chan struct{} // Bounds the parts in memory.
-	opened    matches       // Of the last call of Open.
+	places    chan struct{}           // Bounds the parts in memory.
+	sendSlots chan struct{}           // The same for those that go to other workers.
+	catalog   atomic.Pointer[catalog] // nil unless chunks are shared.
+	opened    matches                 // Of the last call of Open.
 }
 
 // NewStore makes the folder if it is missing.
 func NewStore(dir string) (*Store, error) {
-	return &Store{dir: dir, places: make(chan struct{}, runtime.GOMAXPROCS(0)+1)}, os.MkdirAll(dir, 0o700)
+	slots := runtime.GOMAXPROCS(0) + 1
+	return &Store{dir: dir, places: make(chan struct{}, slots), sendSlots: make(chan struct{}, slots)}, os.MkdirAll(dir, 0o700)
 }
 
 // Put stores a part, or writes it into the files that wait for it. Wrong bytes give ErrWrongName and leave nothing behind.

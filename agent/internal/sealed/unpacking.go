@@ -18,6 +18,8 @@ type unpacking struct {
 	key *Key
 	// unions holds the desired content of each destination folder.
 	unions []*union
+	// catalog is nil unless other workers may fetch the chunks.
+	catalog *catalog
 
 	// closeLock guards closed. It is read-locked while a chunk is being written.
 	closeLock sync.RWMutex
@@ -42,6 +44,8 @@ func unpack(ctx context.Context, name string, key *Key, store *Store, unions ...
 			job.close()
 			return missing, err
 		}
+		job.catalog = store.catalog.Load()
+		job.catalog.add(key, unions)
 		store.unpacking.Store(job)
 	}
 	// Taking closeLock waits for chunk writes in progress. A failed write puts its chunk back in
@@ -129,6 +133,7 @@ func (w *unpacking) write(name string, chunk []byte) error {
 	if w.closed {
 		return nil
 	}
+	w.catalog.noteReceived(name, chunk)
 	plain, err := w.key.Open(chunk)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)

@@ -38,9 +38,16 @@ type openOrder struct {
 	Round int
 	// Attempt is the attempt that needs the files. If it has started already, the files are not changed.
 	Attempt int
+	// Shares is true if other workers may fetch the chunks of these trees from this one.
+	Shares bool
 
 	inputs    keyedTree   // Has the key of `Inputs`.
 	inherited []keyedTree // The outputs of earlier runs, which arrive among `Trees`.
+}
+
+type openResult struct {
+	Missing []string `json:"missing"`
+	Step    int      `json:"step,omitempty"`
 }
 
 // keyedTree is a tree with a key of its own. All its paths begin with To. Without To, it stands for `Inputs`.
@@ -97,6 +104,9 @@ func (s *server) open(w http.ResponseWriter, r *http.Request) error {
 	switch {
 	case order.Attempt > 0 && order.Attempt <= state.Attempt:
 	case state.Phase != task.Running:
+		if order.Shares {
+			s.store.StartSharing()
+		}
 		lacking, err := s.fill(r.Context(), key, order)
 		if err != nil {
 			return err
@@ -105,13 +115,15 @@ func (s *server) open(w http.ResponseWriter, r *http.Request) error {
 	case order.Inputs != s.opened.Inputs || !slices.Equal(order.Checkpoint, s.opened.Checkpoint):
 		return refuse(http.StatusConflict, "The command runs, so its files cannot be replaced.")
 	}
-	return json.NewEncoder(w).Encode(map[string][]string{"missing": missing})
+	return json.NewEncoder(w).Encode(openResult{missing, s.stepOf(missing)})
 }
 
 // fill opens the trees of an order, or returns the names of missing parts. The inputs of a run are opened only once. Afterwards they belong
 // to the commands, and the next attempt in this pod finds the changes of the previous one.
 func (s *server) fill(ctx context.Context, key *sealed.Key, order openOrder) (missing []string, err error) {
+	s.stage = 0
 	for at, tree := range order.Trees {
+		s.stage++
 		if slices.Contains(s.openedTrees, tree.Root) {
 			continue
 		}
@@ -130,6 +142,7 @@ func (s *server) fill(ctx context.Context, key *sealed.Key, order openOrder) (mi
 	if key == nil {
 		return nil, nil
 	}
+	s.stage++
 	isNextRun := s.opened.Attempt > 0 && order.Round != s.opened.Round
 	if order.Inputs != s.opened.Inputs || isNextRun {
 		inputsKey, err := sealed.NewKey(order.inputs.Seed, order.inputs.Salt)
@@ -149,9 +162,11 @@ func (s *server) fill(ctx context.Context, key *sealed.Key, order openOrder) (mi
 			s.folders["output"].WorkIsFilled()
 		}
 	}
+	s.stage++
 	if missing, err = s.openVolumes(ctx, order.Volumes, order.Place); err != nil || len(missing) > 0 {
 		return missing, err
 	}
+	s.stage++
 	// Opening deletes the parts, so do it once for an order: the output may need the same ones.
 	if name := fmt.Sprint(order.Attempt, order.Checkpoint); name != s.openedCheckpoint {
 		s.openedCheckpoint = ""
@@ -160,6 +175,7 @@ func (s *server) fill(ctx context.Context, key *sealed.Key, order openOrder) (mi
 		}
 		s.openedCheckpoint = name
 	}
+	s.stage++
 	if missing, err = s.openOutputs(ctx, key, order); err != nil || len(missing) > 0 {
 		return missing, err
 	}
@@ -176,9 +192,8 @@ func (s *server) openCheckpoint(ctx context.Context, key *sealed.Key, order open
 	if err != nil || len(missing) > 0 {
 		return missing, err
 	}
-	if restored.NoRoomFor > 0 {
-		s.warnOnce(fmt.Sprint(order.Attempt, "shards"), "This machine has no room for the other workers' %d GiB of the checkpoint, so this worker "+
-			"gets only its own shards. If it needs all, raise `resources.storage` to the size of the whole checkpoint.", restored.NoRoomFor>>30)
+	for _, notice := range shardNotices(restored) {
+		s.warnOnce(fmt.Sprint(order.Attempt, notice), "%s", notice)
 	}
 	return nil, folder.Adopt(key, s.store, order.Checkpoint...)
 }
@@ -194,7 +209,9 @@ func (s *server) openOutputs(ctx context.Context, key *sealed.Key, order openOrd
 		s.openedOutput = []string{name}
 	}
 	folder := s.folders["output"]
+	s.stage += len(s.openedOutput) - 1
 	for _, tree := range order.inherited[min(len(s.openedOutput)-1, len(order.inherited)):] {
+		s.stage++
 		treeKey, err := sealed.NewKey(tree.Seed, tree.Salt)
 		if err != nil {
 			return nil, refusal{http.StatusBadRequest, err}
@@ -295,7 +312,7 @@ func (s *server) admit(routes http.Handler) http.Handler {
 			return nil
 		}
 		s.lock.Lock()
-		token, partToken := s.peerToken, s.partToken
+		token, partToken, shareToken := s.peerToken, s.partToken, s.shareToken
 		s.lock.Unlock()
 		_, isDaemon := r.Context().Value(http.LocalAddrContextKey).(*net.UnixAddr)
 		has := func(token string) bool {
@@ -303,7 +320,8 @@ func (s *server) admit(routes http.Handler) http.Handler {
 		}
 		isPart := r.URL.Path == "/snapshot" || strings.HasPrefix(r.URL.Path, "/parts/")
 		isOpen := r.URL.Path == "/alive" || r.URL.Path == "/tunnel" // The tunnel asks for its token within TLS.
-		if !isDaemon && !isOpen && !(r.URL.Path == "/exec" && has(token)) && !(isPart && has(partToken)) {
+		isShared := strings.HasPrefix(r.URL.Path, "/shared/") && has(shareToken)
+		if !isDaemon && !isOpen && !isShared && !(r.URL.Path == "/exec" && has(token)) && !(isPart && has(partToken)) {
 			return refuse(http.StatusForbidden, "The token is not that of this run.")
 		}
 		routes.ServeHTTP(w, r)

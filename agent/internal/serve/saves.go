@@ -50,6 +50,7 @@ func (s *server) watcher(name string) *activity.Watcher {
 // beginAttempt starts new file watchers and resets the commit state. It is called just before a command
 // starts.
 func (s *server) beginAttempt(order task.Order) error {
+	s.stopSharing()
 	watchers := map[string]*activity.Watcher{}
 	watch := func(name string, folder *sealed.Folder, options activity.Options) {
 		options.IsExcluded = folder.Excludes

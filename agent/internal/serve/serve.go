@@ -50,14 +50,16 @@ type server struct {
 	saves      saves
 	holders    atomic.Int32 // Open requests for `GET /events?hold=true`.
 
-	lock      sync.Mutex  // Guards the fields below.
-	key       *sealed.Key // nil before the first `POST /open`.
-	peerToken string
-	partToken string            // Lets the daemon move parts over TCP. "" before `PUT /direct`.
-	volumes   map[string]volume // By folder.
-	warned    map[string]bool   // What the log has been told about snapshots.
+	lock       sync.Mutex  // Guards the fields below.
+	key        *sealed.Key // nil before the first `POST /open`.
+	peerToken  string
+	partToken  string            // Lets the daemon move parts over TCP. "" before `PUT /direct`.
+	shareToken string            // Lets other workers read parts, from `POST /share` until the next command starts.
+	volumes    map[string]volume // By folder.
+	warned     map[string]bool   // What the log has been told about snapshots.
 
 	opened           openOrder // The last completed order. `Turn` guards it and the next fields.
+	stage            int       // Counts the trees and folders that the last call of fill has reached.
 	openedTrees      []string  // Roots.
 	openedCheckpoint string    // Of the order that is being opened.
 	rolledBack       string    // The same for its output.
@@ -108,31 +110,34 @@ func Serve(root paths.Root, peers string) error {
 	s.tunnel.socket = root.DaemonSocket()
 	routes := http.NewServeMux()
 	for pattern, answer := range map[string]handler{
-		"GET /events":       s.events,
-		"PUT /parts/{name}": s.put,
-		"PUT /direct":       s.openDirect,
-		"GET /keys":         s.tunnel.describe,
-		"POST /tunnel":      s.tunnel.open,
-		"POST /ssh":         s.admitSSH,
-		"POST /open":        s.open,
-		"POST /snapshot":    s.snapshot,
-		"POST /freeze":      s.freeze,
-		"POST /thaw":        s.thaw,
-		"POST /start":       s.start,
-		"POST /stop":        s.stop,
-		"POST /extend":      s.extend,
-		"GET /log":          s.readLog,
-		"GET /peer":         s.reachPeer,
-		"GET /canary":       reachCanary,
-		"POST /isolated":    s.confirmPolicy,
-		"GET /alive":        func(http.ResponseWriter, *http.Request) error { return nil },
-		"POST /exec":        s.exec,
-		"POST /dial":        dial,
-		"GET /stats":        s.stats,
-		"PUT /mesh":         s.joinMesh,
-		"GET /pipe":         s.mesh.Pipe,
-		"GET /wishes":       s.mesh.Wishes,
-		"PUT /gateway":      useGateway(proxy.New(log, &s.Traffic)),
+		"GET /events":        s.events,
+		"PUT /parts/{name}":  s.put,
+		"POST /share":        s.share,
+		"GET /shared/{name}": s.sendShared,
+		"POST /fetch":        s.fetchFromPeer,
+		"PUT /direct":        s.openDirect,
+		"GET /keys":          s.tunnel.describe,
+		"POST /tunnel":       s.tunnel.open,
+		"POST /ssh":          s.admitSSH,
+		"POST /open":         s.open,
+		"POST /snapshot":     s.snapshot,
+		"POST /freeze":       s.freeze,
+		"POST /thaw":         s.thaw,
+		"POST /start":        s.start,
+		"POST /stop":         s.stop,
+		"POST /extend":       s.extend,
+		"GET /log":           s.readLog,
+		"GET /peer":          s.reachPeer,
+		"GET /canary":        reachCanary,
+		"POST /isolated":     s.confirmPolicy,
+		"GET /alive":         func(http.ResponseWriter, *http.Request) error { return nil },
+		"POST /exec":         s.exec,
+		"POST /dial":         dial,
+		"GET /stats":         s.stats,
+		"PUT /mesh":          s.joinMesh,
+		"GET /pipe":          s.mesh.Pipe,
+		"GET /wishes":        s.mesh.Wishes,
+		"PUT /gateway":       useGateway(proxy.New(log, &s.Traffic)),
 	} {
 		routes.Handle(pattern, answer)
 	}

@@ -168,16 +168,26 @@ func (s *service) pushOnce(ctx context.Context, r pushRequest, size int64) error
 
 type pullRequest struct {
 	presignedURL
-	Pin          string
-	Name         ChunkID
-	Offset, Size int64
+	Pin string
+	// Parts lie one after the other in the object, from Offset on.
+	Parts  []ChunkInfo
+	Offset int64
 }
 
-// pullFromBucket downloads a byte range of an object, and stores it as a chunk.
+// pullFromBucket downloads a byte range of an object, and stores its chunks as they arrive.
 func (s *service) pullFromBucket(ctx context.Context, r pullRequest) (any, error) {
-	r.Headers = map[string]string{"Range": fmt.Sprintf("bytes=%d-%d", r.Offset, r.Offset+r.Size-1)}
+	end := r.Offset
+	for _, part := range r.Parts {
+		end += part.Size
+	}
+	r.Headers = map[string]string{"Range": fmt.Sprintf("bytes=%d-%d", r.Offset, end-1)}
 	err := s.requestBucket(ctx, r.presignedURL, nil, 0, http.StatusPartialContent, func(content io.Reader) error {
-		return s.Put(r.Pin, r.Name, r.Size, io.LimitReader(content, r.Size))
+		for _, part := range r.Parts {
+			if err := s.Put(r.Pin, part.Name, part.Size, io.LimitReader(content, part.Size)); err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 	if err != nil {
 		return nil, withErrorCode(err, "BUCKET_REFUSED")

@@ -76,7 +76,7 @@ func TestChunksArePushedAsOneObjectAndPulledByRange(t *testing.T) {
 	must(t, b.DropPins("saved/a"))
 	expectError(t, b.pushTo(t, b.URL), "BLOB_NOT_FOUND", "does not have")
 	pull := func(offset, size int64) error {
-		_, err := b.pullFromBucket(t.Context(), pullRequest{presignedURL{URL: b.URL + "/0?secret"}, "given/a", chunkIDOf("first"), offset, size})
+		_, err := b.pullFromBucket(t.Context(), pullRequest{presignedURL{URL: b.URL + "/0?secret"}, "given/a", []ChunkInfo{{chunkIDOf("first"), size}}, offset})
 		return err
 	}
 	expectError(t, pull(5, 5), "BLOB_CORRUPT", "not")
@@ -84,6 +84,17 @@ func TestChunksArePushedAsOneObjectAndPulledByRange(t *testing.T) {
 	must(t, pull(6, 5))
 	if contentsOnDisk(b.Store) != "first" || b.object != "secondfirst" {
 		t.Errorf("the store has %q, and the bucket %q", contentsOnDisk(b.Store), b.object)
+	}
+}
+
+func TestAdjacentChunksArePulledWithOneRequestUpToADamagedOne(t *testing.T) {
+	b := newFakeBucket(t)
+	b.object = "-onetwosiX"
+	one, two, six := chunkIDOf("one"), chunkIDOf("two"), chunkIDOf("six")
+	_, err := b.pullFromBucket(t.Context(), pullRequest{presignedURL{URL: b.URL}, "given/a", []ChunkInfo{{one, 3}, {two, 3}, {six, 3}}, 1})
+	expectError(t, err, "BLOB_CORRUPT", six.String())
+	if missing := b.MissingChunks([]ChunkID{one, two, six}); len(missing) != 1 || b.requests.Load() != 1 {
+		t.Errorf("%v are missing after %d requests", missing, b.requests.Load())
 	}
 }
 

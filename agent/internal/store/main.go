@@ -110,6 +110,7 @@ func (s *Store) Serve(in io.Reader, out io.Writer) error {
 			return s.PinnedBytes(r.From, r.IsAlone), nil
 		}),
 		"sync":    typedHandler(func(_ context.Context, filter PinFilter) (any, error) { return nil, s.Sync(filter) }),
+		"sizes":   typedHandler(s.chunkSizes),
 		"salted":  typedHandler(s.pinBySalt),
 		"listen":  typedHandler(svc.listen),
 		"receive": typedHandler(svc.receiveSnapshot),

@@ -68,6 +68,19 @@ func (p podEndpoint) request(
 	return nil, codedErrorf(code, "The agent in the pod refused: %s", refusal.Error)
 }
 
+// chunkSizes returns the size of each chunk, or 0 for a missing one. The daemon plans transfers by them.
+func (s *Store) chunkSizes(_ context.Context, names []ChunkID) (any, error) {
+	s.lock.Lock()
+	defer s.lock.Unlock()
+	sizes := make([]int64, len(names))
+	for i, name := range names {
+		if stored := s.chunks[name]; stored != nil {
+			sizes[i] = stored.size
+		}
+	}
+	return sizes, nil
+}
+
 type sendToPodRequest struct {
 	// Transfer is the ID under which progress is reported to the daemon.
 	Transfer int64

@@ -91,6 +91,10 @@ export type AgentSshEndpoint = Readonly<Record<"address" | "certificate" | "toke
 export interface ChunkDataPlane {
   /** Returns the chunks that the store already has, which a snapshot need not transfer. */
   known(): Promise<readonly Digest[]>;
+  /** Returns the size of each chunk in bytes, or 0 for one that the store lacks. */
+  sizes(names: readonly Digest[]): Promise<readonly number[]>;
+  /** Reports that pods have passed chunks to each other, so that the transfer does not count as stalled. */
+  noteProgress(): void;
   send(pod: PodEndpoint, names: readonly Digest[], signal: AbortSignal): Promise<void>;
   receive(
     pod: PodEndpoint,

@@ -8,7 +8,6 @@ import type { Duplex } from "node:stream";
 import {
   DekuperError,
   type Isolation,
-  inParallel,
   type LeaseRef,
   type WorkerStats,
   workerStatsSchema,
@@ -25,11 +24,12 @@ import {
 import type { AgentConnection } from "./agents/agent-link.ts";
 import { AgentConnections } from "./agents/agents.ts";
 import { type ReadyWorker, startAttempt } from "./agents/attempt.ts";
+import { ChunkDelivery } from "./agents/chunk-delivery.ts";
 import { connectAgents } from "./agents/mesh.ts";
 import type { FreezeRequest, ThawRequest } from "./agents/moment.ts";
 import { openSession, podReplacedError } from "./agents/session.ts";
 import { freeze, takeSnapshot } from "./agents/snapshot.ts";
-import { MAX_CONCURRENT_PODS, sendChunksToPod, unpackTreesInPod } from "./agents/trees.ts";
+import { unpackTreesInPods } from "./agents/trees.ts";
 import { reloadingKubeconfig } from "./api/kubeconfig.ts";
 import { type KubeNodeJson, KubernetesApi, type PodJson } from "./api/kubernetes-api.ts";
 import { acquireLeaderLock } from "./api/leader-lock.ts";
@@ -185,13 +185,13 @@ class KubernetesDriver implements ClusterDriver {
       const pods = (await this.running(key, signal, true)).filter(
         (pod) => rankOf(pod) === (rank ?? rankOf(pod)),
       );
-      await inParallel(pods, MAX_CONCURRENT_PODS, async (pod) => {
+      const receivers = pods.flatMap((pod) => {
         const link = this.agents.linkTo(pod.metadata?.uid ?? "");
-        if (link === undefined) return;
-        await sendChunksToPod(link, names, parts, signal);
-        if (trees.length > 0)
-          await unpackTreesInPod(link, { trees, rank: firstRank + rankOf(pod) }, parts, signal);
+        const order = { trees, rank: firstRank + rankOf(pod) };
+        return link === undefined ? [] : { link, address: pod.status?.podIP, order };
       });
+      await new ChunkDelivery(receivers, parts, signal).sendToAll(names);
+      if (trees.length > 0) await unpackTreesInPods(receivers, parts, signal);
     });
   }
 

@@ -117,6 +117,7 @@ export {
   type WantedHubLink,
 } from "./wire/hub-links.ts";
 export { livenessOptions } from "./wire/liveness.ts";
+export { MAX_PULLED_CHUNKS } from "./wire/long-runs.ts";
 export type { NodeHealth } from "./wire/node-health.ts";
 export {
   type DailyEarning,

@@ -1,18 +1,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import {
-  cacheBytesOf,
-  DekuperError,
-  graceOf,
-  inParallel,
-  type LeaseRef,
-  ranksOfSite,
-} from "@dekuper/protocol";
+import { cacheBytesOf, DekuperError, graceOf, type LeaseRef, ranksOfSite } from "@dekuper/protocol";
 import type { ChunkStorage, StartAttemptRequest } from "../driver.ts";
 import { diskFullGraceMiB } from "../objects/resources.ts";
 import type { AgentConnection } from "./agent-link.ts";
 import type { AgentState } from "./agent-state.ts";
 import { AGENT_PATH, environmentOf, REMOTE_WORKER_ADDRESS } from "./environment.ts";
-import { MAX_CONCURRENT_PODS, unpackTreesInPod } from "./trees.ts";
+import { unpackTreesInPods } from "./trees.ts";
 
 /** A worker with a connected agent. */
 export interface ReadyWorker {
@@ -70,16 +63,12 @@ export async function startAttempt(
   };
   const mayShareSetup = spec.setup !== undefined && (spec.keep ?? round) !== undefined;
   const ranks = ranksOfSite(spec, site);
-  await inParallel(rest, MAX_CONCURRENT_PODS, (worker) => {
+  const pods = rest.map((worker) => {
     const place = workers.indexOf(worker);
     const root = order.outputs?.[place];
-    return unpackTreesInPod(
-      worker.link,
-      { ...trees, place, rank: ranks[worker.rank], output: root ? [root] : [] },
-      parts,
-      signal,
-    );
+    return { ...worker, order: { ...trees, place, rank: ranks[worker.rank], output: root ? [root] : [] } };
   });
+  await unpackTreesInPods(pods, parts, signal);
   const addressOf = new Map(workers.map(({ rank, address }) => [rank, address]));
   // Workers of other providers have no address here.
   const addresses = Array.from({ length: spec.workers }, (_, rank) => {

@@ -2,11 +2,9 @@ import { DekuperError, type Digest, inParallel } from "@dekuper/protocol";
 import { isInherited } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import type { ChunkStorage, InputTreeWithKey, WorkerVolume } from "../driver.ts";
-import type { AgentConnection } from "./agent-link.ts";
+import { ChunkDelivery, type ReceivingPod } from "./chunk-delivery.ts";
+import { MAX_CONCURRENT_PODS, onlyWorker, type WorkerSet } from "./transfer-schedule.ts";
 
-/** How many pods receive data at once, and how many 8 MiB chunks are in flight to each. Together these bound memory use. */
-export const MAX_CONCURRENT_PODS = 8;
-const MAX_CONCURRENT_CHUNKS = 2;
 /** Inputs, checkpoint and output may share a chunk. The agent deletes it after each use, so it may be requested three times. */
 const MAX_SENDS_PER_CHUNK = 3;
 
@@ -33,50 +31,58 @@ export interface UnpackTreesRequest {
   readonly round?: number | undefined;
 }
 
-/** Sends encrypted chunks to a pod. The agent refuses chunks that it already has. */
-export async function sendChunksToPod(
-  link: AgentConnection,
-  names: readonly Digest[],
-  parts: ChunkStorage,
-  signal: AbortSignal,
-): Promise<void> {
-  const { plane } = parts;
-  const put = async (name: Digest): Promise<void> => {
-    const body = await parts.read(name);
-    await link.ask({ method: "PUT", path: `/parts/${name}`, body }, signal);
-  };
-  const rest = [...names];
-  // Use the exec connection until the pod's address is known, then send the rest over the faster direct route.
-  while (link.isEarly && rest.length > 0) await Promise.all(rest.splice(0, MAX_CONCURRENT_CHUNKS).map(put));
-  if (
-    rest.length === 0 ||
-    (plane && (await link.direct?.transfer(link, (pod) => plane.send(pod, rest, signal))))
-  )
-    return;
-  await inParallel(rest, MAX_CONCURRENT_CHUNKS, put);
+export interface UnpackingPod extends ReceivingPod {
+  readonly order: UnpackTreesRequest;
 }
 
-/** Has the agent decrypt and unpack the file trees, and sends any chunks that it is missing. */
-export async function unpackTreesInPod(
-  link: AgentConnection,
-  order: UnpackTreesRequest,
+/** The pods that wait at one step of their orders, and the chunks that they lack. */
+interface WaitingStep {
+  readonly pods: number[];
+  readonly needs: Map<Digest, WorkerSet>;
+}
+
+/**
+ * Has the agents of one lease decrypt and unpack their file trees, and delivers the chunks that they lack.
+ *
+ * An agent asks for one thing at a time: a tree's root, its index, its content, and then the next tree. The agents that are
+ * furthest behind go first, such as a replaced pod that needs the inputs. All of them thus reach the checkpoint together.
+ */
+export async function unpackTreesInPods(
+  pods: readonly UnpackingPod[],
   parts: ChunkStorage,
   signal: AbortSignal,
 ): Promise<void> {
-  const sent = new Map<Digest, number>();
-  // The trees of an earlier run's workers may share chunks too, in both of their folders.
-  const maxSends = MAX_SENDS_PER_CHUNK + 2 * (order.trees?.filter(isInherited).length ?? 0);
-  for (;;) {
-    // The agent first asks for the chunks of a tree's index, and then for the chunks that the index lists.
-    const answer = await link.ask({ method: "POST", path: "/open", body: order }, signal);
-    const { missing } = answer as { missing: Digest[] };
-    if (missing.length === 0) return;
-    const again = missing.find((name) => sent.get(name) === maxSends);
-    if (again !== undefined)
-      throw new DekuperError("CLUSTER_UNREACHABLE", `The agent has lost the part ${again}.`, {
-        details: { name: again },
+  const delivery = new ChunkDelivery(pods, parts, signal);
+  const steps = new Map<number, WaitingStep>();
+  const requests = new Map<string, number>();
+  const open = async (pod: number): Promise<void> => {
+    const { link, order } = pods[pod] as UnpackingPod;
+    const body = { ...order, ...(pods.length > 1 && { shares: true }) };
+    const answer = await link.ask({ method: "POST", path: "/open", body }, signal);
+    const { missing, step } = answer as { missing: Digest[]; step?: number };
+    const [first] = missing;
+    if (first === undefined) return;
+    // An agent that keeps losing chunks repeats its list, so it is enough to count the first of them.
+    const count = (requests.get(`${pod} ${first}`) ?? 0) + 1;
+    requests.set(`${pod} ${first}`, count);
+    // The trees of an earlier run's workers may share chunks too, in both of their folders.
+    if (count > MAX_SENDS_PER_CHUNK + 2 * (order.trees?.filter(isInherited).length ?? 0))
+      throw new DekuperError("CLUSTER_UNREACHABLE", `The agent has lost the part ${first}.`, {
+        details: { name: first },
       });
-    await sendChunksToPod(link, missing, parts, signal);
-    for (const name of missing) sent.set(name, (sent.get(name) ?? 0) + 1);
+    const at = Number(step) || 0; // agents up to 0.4.0 report none
+    const waiting: WaitingStep = steps.get(at) ?? { pods: [], needs: new Map() };
+    steps.set(at, waiting);
+    waiting.pods.push(pod);
+    const worker = onlyWorker(pod);
+    for (const name of missing) waiting.needs.set(name, (waiting.needs.get(name) ?? 0n) | worker);
+  };
+  await inParallel(pods.keys(), MAX_CONCURRENT_PODS, open);
+  while (steps.size > 0) {
+    const lowest = Math.min(...steps.keys());
+    const waiting = steps.get(lowest) as WaitingStep;
+    steps.delete(lowest);
+    await delivery.send(waiting.needs);
+    await inParallel(waiting.pods, MAX_CONCURRENT_PODS, open);
   }
 }

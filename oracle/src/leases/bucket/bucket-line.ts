@@ -1,6 +1,7 @@
 import { type Digest, NO_COPY } from "@dekuper/protocol";
 import type { PrivateHost } from "../../cluster/driver.ts";
 import type { BlobStore } from "../../storage/chunks/blob-store.ts";
+import type { StoredChunk } from "../../storage/chunks/store-process.ts";
 
 /**
  * Transfers chunks between the blob store and a bucket through presigned URLs. It connects only to public addresses and
@@ -9,10 +10,10 @@ import type { BlobStore } from "../../storage/chunks/blob-store.ts";
 export interface BucketTransport {
   /** Uploads the named chunks from the blob store as one object. */
   put(url: string, names: readonly Digest[], signal: AbortSignal): Promise<void>;
-  /** Downloads a byte range of an object and pins it as a chunk. Throws `BUCKET_REFUSED`, `BLOB_CORRUPT` or `DISK_FULL`. */
+  /** Downloads a byte range of an object and pins its chunks. Throws `BUCKET_REFUSED`, `BLOB_CORRUPT` or `DISK_FULL`. */
   get(
     url: string,
-    part: { readonly pin: string; readonly name: Digest; readonly offset: number; readonly size: number },
+    range: { readonly pin: string; readonly offset: number; readonly parts: readonly StoredChunk[] },
     signal: AbortSignal,
   ): Promise<void>;
 }
@@ -47,6 +48,6 @@ export function createBucketTransport(
       const headers = url.includes(NO_COPY.name) ? { [NO_COPY.name]: NO_COPY.value } : {};
       return blobs.push({ ...(await linkOf(url)), headers, names }, signal);
     },
-    get: async (url, part, signal) => blobs.pull({ ...(await linkOf(url)), ...part }, signal),
+    get: async (url, range, signal) => blobs.pull({ ...(await linkOf(url)), ...range }, signal),
   };
 }

@@ -26,6 +26,7 @@ import { currentSnapshotOf, snapshotInfoOf } from "../../storage/journal/snapsho
 import { SNAPSHOT_FOLDERS } from "../bundles.ts";
 import { taskKeyFromSecrets } from "../task-data.ts";
 import type { BucketTransport } from "./bucket-line.ts";
+import { downloadPack, type PackRange } from "./pack-download.ts";
 import { Uploader } from "./uploader.ts";
 
 export interface BucketsDeps {
@@ -41,6 +42,8 @@ export interface BucketsDeps {
 }
 
 const POLL_INTERVAL_MS = 1_000;
+/** A request for several chunks is answered after this long, well before the client gives up on it. */
+const PULL_TURN_MS = 20_000;
 const RETRY_BACKOFF_MS = { first: 2_000, most: 300_000 } as const;
 /** After this many failed uploads in a row, the node reports the problem to the client, or gives up if the lease is closed. */
 const MAX_UPLOAD_FAILURES = 3;
@@ -85,29 +88,42 @@ export class Buckets {
   }
 
   /**
-   * Downloads one chunk from the consumer's bucket. Throws `BUCKET_REFUSED`, or `BLOB_CORRUPT` if the bytes do not match
-   * the digest.
+   * Downloads chunks of one object in the consumer's bucket. If none arrives, it throws `BUCKET_REFUSED`, or `BLOB_CORRUPT`
+   * for bytes that do not match their digest.
    */
   async pull(
     record: LeaseRecord,
-    { digest, url, offset, size, rank }: RequestOf<"pull">,
+    { digest, url, offset, size, rank, more = [] }: RequestOf<"pull">,
     signal: AbortSignal,
   ): Promise<AnswerOf<"pull">> {
     const { blobs, room, line } = this.deps;
     requireOrderedBucketHost(record, url);
     if (record.isClosed) throw new DekuperError("WRONG_STATE", "The lease is over.");
-    const { pin } = await room.grant(record.consumer, { ...record, rank }, size);
-    if ((await blobs.add(pin, [digest])).length > 0) {
-      await (await line()).get(url, { pin, name: digest, offset, size }, signal).catch((error: Error) => {
-        if (!isDekuperError(error, "BUCKET_REFUSED")) throw error;
-        throw new DekuperError(
-          error.code,
-          `The node cannot read the checkpoint: ${sanitizeText(error.message)}.`,
-        );
-      });
-      this.deps.metrics.peer.inc({ event: "bucket_bytes_in" }, size);
+    const grant = (bytes: number) => room.grant(record.consumer, { ...record, rank }, bytes);
+    const { pin } = await grant(0);
+    const turn = new AbortController();
+    const endTurn = () =>
+      turn.abort(new DekuperError("TIMED_OUT", "The bucket is too slow for a whole pack."));
+    const timer = more.length > 0 ? setTimeout(endTurn, PULL_TURN_MS) : undefined;
+    const until = AbortSignal.any([signal, turn.signal]);
+    const download = async ({ size: bytes, ...range }: PackRange): Promise<void> => {
+      await grant(bytes);
+      until.throwIfAborted();
+      await (await line()).get(url, { pin, ...range }, until);
+      this.deps.metrics.peer.inc({ event: "bucket_bytes_in" }, bytes);
+    };
+    try {
+      const chunks = [{ digest, offset, size }, ...more];
+      return { missing: await downloadPack(chunks, { pin: (names) => blobs.add(pin, names), download }) };
+    } catch (error) {
+      if (!isDekuperError(error, "BUCKET_REFUSED")) throw error;
+      throw new DekuperError(
+        error.code,
+        `The node cannot read the checkpoint: ${sanitizeText(error.message)}.`,
+      );
+    } finally {
+      clearTimeout(timer);
     }
-    return {};
   }
 
   statusOf(lease: LeaseRecord): RunStatus["bucket"] {

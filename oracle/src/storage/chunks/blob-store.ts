@@ -208,7 +208,7 @@ export class BlobStore {
     return this.work.push(...order);
   }
 
-  /** Downloads a chunk from an object in a consumer's bucket, and stores it. */
+  /** Downloads adjacent chunks from an object in a consumer's bucket, and stores them. */
   pull(...order: Parameters<StoreProcessApi["pull"]>): Promise<void> {
     return this.work.pull(...order);
   }
@@ -227,6 +227,8 @@ export class BlobStore {
     };
     const plane: ChunkDataPlane = {
       known: async () => [...(await this.partsOf([...known, arriving])).keys()],
+      sizes: (names) => callInBatches(names, (page) => this.work.sizes(page)),
+      noteProgress: () => onMoved([]),
       send: (pod, names, signal) =>
         reported(async (transfer) => {
           await callInBatches(names, (page) =>
@@ -282,11 +284,11 @@ export class BlobStore {
 }
 
 /** Calls `ask` on batches of `names`, and joins the results. It makes one call even if `names` is empty. */
-async function callInBatches(
+async function callInBatches<Item>(
   names: readonly Digest[],
-  ask: (page: readonly Digest[]) => Promise<Digest[]>,
-): Promise<Digest[]> {
-  const answers: Digest[][] = [];
+  ask: (page: readonly Digest[]) => Promise<Item[]>,
+): Promise<Item[]> {
+  const answers: Item[][] = [];
   for (let at = 0; at === 0 || at < names.length; at += DIGESTS_PER_CALL)
     answers.push(await ask(names.slice(at, at + DIGESTS_PER_CALL)));
   return answers.flat();

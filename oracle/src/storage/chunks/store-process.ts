@@ -62,6 +62,7 @@ export type StoreProcessApi = {
   adopt: StoreMethod<{ pin: string; name: Digest; file: string }>;
   find: StoreMethod<PinFilter & { name: Digest }, string>;
   lacks: StoreMethod<{ names: ChunkDigests }, Digest[]>;
+  sizes: StoreMethod<ChunkDigests, number[]>;
   add: StoreMethod<{ pin: string; names: ChunkDigests; from: readonly string[] }, Digest[]>;
   salted: StoreMethod<{ pin: string; from: readonly string[]; salt: Digest }>;
   remove: StoreMethod<{ pin: string; names: ChunkDigests }>;
@@ -87,7 +88,7 @@ export type StoreProcessApi = {
   >;
   copy: StoreMethod<{ upload: UploadTarget; names: ChunkDigests; from: object }>;
   push: StoreMethod<RestrictedUrl & { headers: Readonly<Record<string, string>>; names: ChunkDigests }>;
-  pull: StoreMethod<RestrictedUrl & { pin: string; name: Digest; offset: number; size: number }>;
+  pull: StoreMethod<RestrictedUrl & { pin: string; offset: number; parts: readonly StoredChunk[] }>;
   route: StoreMethod<{ consumer: string; address: string }, string>;
 };
 

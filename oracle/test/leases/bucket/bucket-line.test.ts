@@ -17,7 +17,11 @@ it("closes the provider's subnets to all buckets but those at an opened host and
   });
   for (const origin of ["https://s3.test", "http://s3.test", "https://other.test", "https://api.test"]) {
     await transport.put(`${origin}/0`, [], signal);
-    await transport.get(`${origin}/0`, { pin: "saved/all", name: zeroHash, offset: 0, size: 1 }, signal);
+    await transport.get(
+      `${origin}/0`,
+      { pin: "saved/all", offset: 0, parts: [{ name: zeroHash, size: 1 }] },
+      signal,
+    );
     const expected = origin === "https://s3.test" ? "88.99.1.2" : "88.99.1.2 88.99.1.2/24";
     assert.deepEqual(closed.splice(0), [expected, expected], origin);
   }

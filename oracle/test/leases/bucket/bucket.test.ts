@@ -125,7 +125,7 @@ describe("checkpoints in a bucket", () => {
     context.after(() => server.close());
     await once(server, "listening");
     const line = createBucketTransport(await aStore(context), []);
-    const part = { pin: "saved/all", name: zeroHash, offset: 0, size: 1 };
+    const part = { pin: "saved/all", offset: 0, parts: [{ name: zeroHash, size: 1 }] };
     for (const host of ["127.0.0.1", "0x7f.1", "[::ffff:127.0.0.1]"]) {
       const url = `http://${host}:${(server.address() as AddressInfo).port}/0?secret`;
       const refusal = { code: "BUCKET_REFUSED", message: /^\S+ leads to \S+, which tasks may not reach$/ };

@@ -154,6 +154,9 @@ async function readManifest(
   }
 }
 
+/** A pack has hundreds of chunks, which share one signature for this long. */
+const URL_REUSE_MS = 10_000;
+
 function checkpointFromManifest(
   bucket: CheckpointBucket,
   folder: string,
@@ -167,6 +170,7 @@ function checkpointFromManifest(
       offset += size;
     }
   }
+  const urls = new Map<string, { readonly url: string; readonly at: number }>();
   const missing = (part: Digest): never => {
     throw new DekuperError(
       "BLOB_NOT_FOUND",
@@ -184,7 +188,12 @@ function checkpointFromManifest(
     },
     link: async (part) => {
       const { path, ...range } = places.get(part) ?? missing(part);
-      return { url: await bucket.signRead(path), ...range };
+      let signed = urls.get(path);
+      if (signed === undefined || Date.now() - signed.at > URL_REUSE_MS) {
+        signed = { url: await bucket.signRead(path), at: Date.now() };
+        urls.set(path, signed);
+      }
+      return { url: signed.url, ...range };
     },
   };
 }

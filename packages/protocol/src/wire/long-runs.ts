@@ -11,6 +11,14 @@ export const MAX_PAUSE_SECONDS = 600;
 /** Maximum number of chunks that one `saving` response lists, chosen to fit the header size limit. */
 export const MAX_SAVING_PARTS = 80;
 
+/** Maximum number of chunks in one `pull` request. The largest pack has 512 of full size. */
+export const MAX_PULLED_CHUNKS = 1024;
+const packedChunkSchema = z.object({
+  digest: hex32,
+  offset: nonNegativeIntSchema,
+  size: count(MAX_SEALED_BYTES).min(1),
+});
+
 /** The channels that let a run move to another provider or survive the loss of one. */
 export const failoverChannels = {
   /**
@@ -48,18 +56,25 @@ export const failoverChannels = {
     request: z.object({ ...leaseRefSchema.shape, links: bucketGrantSchema }),
     answer: z.object({}),
   },
-  /** Makes the node download one chunk of a prepared order's data from an object in the consumer's bucket. */
+  /**
+   * Makes the node download chunks of a prepared order's data from one object in the consumer's bucket. It answers when its
+   * turn is over, and the client asks again for the rest. A node without `missing` in its answer has ignored `more`.
+   */
   pull: {
     caller: "consumer",
+    requestBytes: MAX_LINK_BYTES + 128 * MAX_PULLED_CHUNKS,
     request: z.object({
       ...leaseRefSchema.shape,
-      digest: hex32,
+      ...packedChunkSchema.shape,
       url: bucketUrlSchema,
-      offset: nonNegativeIntSchema,
-      size: count(MAX_SEALED_BYTES).min(1),
       rank: targetRankSchema,
+      more: z
+        .array(packedChunkSchema)
+        .max(MAX_PULLED_CHUNKS - 1)
+        .optional(),
     }),
-    answer: z.object({}),
+    /** `missing` has positions in the request: 0 for its own chunk, and from 1 on for those of `more`. */
+    answer: z.object({ missing: z.array(nonNegativeIntSchema).max(MAX_PULLED_CHUNKS).optional() }),
   },
   /** Asks whether another node is gone: it does not answer this one, sends no heartbeats, and has not announced a restart. */
   probe: {

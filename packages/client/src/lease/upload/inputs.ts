@@ -21,6 +21,7 @@ import { NodeToNodeCopier, type RemoteChunk } from "../../data/copy.ts";
 import { type ResumableTask, restoreDataForLease } from "../../data/restore.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
+import { pullFromBucket } from "./bucket-pull.ts";
 
 /** Without `ask`, chunks from the output of earlier runs are relayed through this machine. */
 type UploadConnections = Pick<PeerConnections, "put"> & Partial<Pick<PeerConnections, "ask">>;
@@ -92,30 +93,6 @@ async function withExactSize(part: TreePart): Promise<TreePart> {
   return { name: part.name, rank: part.rank, size: bytes.length, seal: async () => bytes };
 }
 
-/** Asks a node to download a chunk from a bucket. Returns true if it succeeded. */
-async function pullFromBucket(
-  links: Pick<PeerConnections, "ask">,
-  node: Address,
-  { taskId, index }: LeaseRef,
-  part: TreePart,
-  signal?: AbortSignal,
-): Promise<boolean> {
-  const { name: digest, link, rank } = part;
-  try {
-    if (link !== undefined)
-      await links.ask(
-        node,
-        "pull",
-        { taskId, index, digest, ...(await link()), ...(rank !== undefined && { rank }) },
-        signal,
-      );
-    return link !== undefined;
-  } catch {
-    signal?.throwIfAborted();
-    return false; // the caller uploads the chunk instead
-  }
-}
-
 /**
  * Uploads chunks to a node in parallel, skipping those that it already has. Chunks from an earlier run's output are copied
  * directly between the nodes if they can reach each other. Idempotent.
@@ -142,13 +119,7 @@ export async function uploadChunks(
   if (links.ask !== undefined) {
     const asking = { ask: links.ask.bind(links) };
     const named = parts.filter((part): part is TreePart => !("named" in part));
-    await inParallel(
-      named.filter(({ link }) => link),
-      PARALLEL_TRANSFERS,
-      async (part) => {
-        if (await pullFromBucket(asking, node, lease, part, signal)) note([part]);
-      },
-    );
+    await pullFromBucket(named, { links: asking, node, lease, onPulled: note, signal });
     const far = named.filter(
       (part): part is TreePart & RemoteChunk => part.at !== undefined && !sent.has(part.name),
     );
