@@ -4,7 +4,7 @@ import type { Report } from "./report.ts";
 export interface Size {
   /** Runs of `dekuper run`. */
   readonly runs?: number | undefined;
-  /** Rounds of a training's speed, turns of the link, syncs of `train-across`, saves of a checkpoint, or hours of a lab's chain. */
+  /** Rounds of a training's speed, turns of the link, syncs of `train-across`, saves of a checkpoint, MiB of a shard, or hours of a lab's chain. */
   readonly rounds?: number | undefined;
 }
 
@@ -61,6 +61,8 @@ const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   "checkpoints/stall": async () => (await import("./checkpoints/stall.ts")).measureStall(),
   "checkpoints/disk": async ({ rounds }) => (await import("./checkpoints/disk.ts")).measureDisk(rounds),
   "checkpoints/ssh": async ({ runs }) => (await import("./checkpoints/ssh.ts")).measureRsync(runs),
+  "checkpoints/restart": async ({ rounds }) =>
+    (await import("./checkpoints/restart.ts")).measureRestart(rounds),
   "checkpoints/move": async () => (await import("./checkpoints/move.ts")).measureMove(),
 };
 const PARTS: readonly Part[] = Object.entries(MEASURES).map(([name, measure]) => ({ name, measure }));
