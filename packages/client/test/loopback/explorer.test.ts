@@ -110,7 +110,7 @@ describe("a task in the explorer", () => {
       ok(pruned.bill.fee >= bill.fee);
       const lines = describeBill(pruned.bill, TOKEN).flat();
       match(lines.find(({ label }) => label === "Market fee")?.value ?? "", /^≤ 0\.\d{6} dUSD$/);
-      equal(lines.at(-1)?.value, "unknown");
+      equal(lines.find(({ label }) => label === "Refunded")?.value, "unknown");
     });
   });
 
