@@ -76,7 +76,7 @@ it("one user's runs in a browser, from the first visit to a new key", async (t) 
     await button(page, "No GPU").click();
     const card = page.getByRole("article", { name: "simulated.farm" });
     await card.getByText("Online", { exact: true }).waitFor();
-    assert.match(await card.innerText(), /16 vCPUs.*vCPU hour\s+0\.05 dUSD/s);
+    assert.match(await card.innerText(), /16 vCPUs.*0\.05 dUSD an hour\s+for 1 vCPU/s);
     await looksRight(page, "gpus");
   });
 
@@ -207,7 +207,10 @@ it("one user's runs in a browser, from the first visit to a new key", async (t) 
       ["JSON", /"kind": "spent"/g],
     ] as const) {
       const download = page.waitForEvent("download");
-      await page.getByRole("button", { name: `Download ${format}` }).click();
+      await button(
+        page.getByRole("region", { name: "Statement", exact: true }),
+        `Download ${format}`,
+      ).click();
       assert.equal((await readFile(await (await download).path(), "utf8")).match(spent)?.length, 4);
     }
   });
