@@ -10,7 +10,7 @@ const COMMANDS = ["show small", "show small --json", "list", "stop small"];
 
 /** Compares the CPU time of commands for an account with `runs` ended runs and for one with few. */
 export async function measureHistory(runs = 10_000): Promise<Report> {
-  await using market = await openLocalMarket({ mode: "light", providers: 1 });
+  await using market = await openLocalMarket({ providers: 1 });
   const chain = testChainAt(market.record.network, market.record.accounts.deployer.privateKey);
   const withRuns = async (name: string, count: number): Promise<Project> => {
     const user = await aUser(market, chain, name);
