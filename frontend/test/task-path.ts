@@ -66,8 +66,8 @@ export async function openDraft(
     resources: { memory: "64Mi", storage: "64Mi", duration: "30m", ...resources },
   };
   await openPage(page, url, "Docs");
-  // The address changes before the page does, and a form that is still there would not read the link.
-  await page.getByRole("heading", { name: "New run", exact: true }).waitFor({ state: "detached" });
+  // The address changes before the page does, and a form that is still there, or still loading, would not read the link.
+  await page.getByRole("heading", { level: 1 }).filter({ hasNotText: "New run" }).waitFor();
   await page.evaluate(
     `next.router.push(${JSON.stringify(`/submit#${new URLSearchParams({ "task.yaml": stringify(task, { lineWidth: 0 }) })}`)})`,
   );
