@@ -24,13 +24,12 @@ export async function measureHistory(runs = 10_000): Promise<Report> {
   for (const command of COMMANDS) {
     const times: [number[], number[]] = [[], []];
     for (let round = 0; round < REPEATS; round++)
-      for (const [at, project] of [few, many].entries())
-        times[at]?.push(await cpuSecondsOf(project, command));
+      for (const [at, project] of [few, many].entries()) times[at]?.push(await cpuMsOf(project, command));
     const [small, large] = [quantile(times[0], 0.5), quantile(times[1], 0.5)];
     rows.push([command, small, large, Number((large / small).toFixed(2))]);
   }
   const table = markdownTable(
-    ["CPU seconds", `${FEW_RUNS} runs`, `${runs.toLocaleString("en")} runs`, "ratio"],
+    ["CPU time, ms", `${FEW_RUNS} runs`, `${runs.toLocaleString("en")} runs`, "ratio"],
     rows.map(([command, ...figures]) => [`\`dekuper ${command}\``, ...figures]),
   );
   const method = `Each account's runs are copies of one real run, with their own orders and records. All have ended, and none is managed. Medians of ${REPEATS}, in turns, with warm caches.`;
@@ -38,9 +37,9 @@ export async function measureHistory(runs = 10_000): Promise<Report> {
   return { figures, section: { title: "Commands after many runs", table, method } };
 }
 
-async function cpuSecondsOf(project: Project, command: string): Promise<number> {
+async function cpuMsOf(project: Project, command: string): Promise<number> {
   const output = await project
     .shell(`TIMEFORMAT='user %U system %S'; { time dekuper ${command}; } 2>&1`)
     .output();
-  return Number((numberIn(output, /^user ([\d.]+)/m) + numberIn(output, / system ([\d.]+)$/m)).toFixed(2));
+  return Math.round(1000 * (numberIn(output, /^user ([\d.]+)/m) + numberIn(output, / system ([\d.]+)$/m)));
 }
