@@ -226,7 +226,7 @@ export class LeaseReconciler {
       cluster: cluster.factsOf(record),
       node: {
         maySign: health.maySign,
-        diskFull: health.isDiskFull,
+        diskFull: health.isDiskFullFor(record),
         keepFinishedPods,
         isLinked: links?.isReady(record, cluster.find(record)) ?? true,
         cutOffAt: links?.cutOffAt(record),

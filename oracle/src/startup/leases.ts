@@ -154,7 +154,7 @@ export function runLeases(
       const [bucket, attempts] = [buckets.statusOf(record), times.of(record)];
       const extendableSeconds = extensions.extendableSeconds({ record, terms: leases.termsOf(record) });
       const { bytes: copiedBytes } = progress.of(record) ?? {};
-      const isDiskFull = base.health.isDiskFull && (record.result ?? record.left) === undefined;
+      const isDiskFull = base.health.isDiskFullFor(record) && (record.result ?? record.left) === undefined;
       const overdueSince = record.run === undefined ? snapshots.overdueSince(record) : undefined;
       const throttledGpus = throttling.of(record);
       const isOnCpu = capacity.hasSimulatedGpus === false && isGpuUnused(usage.of(record), attempts.at(-1));

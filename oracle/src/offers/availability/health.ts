@@ -1,6 +1,7 @@
-import { isDekuperError, refusalWords } from "@dekuper/protocol";
+import { isDekuperError, type LeaseRef, refusalWords } from "@dekuper/protocol";
 import type { NodeHealth } from "@dekuper/protocol/internal";
 import type { Clock } from "../../base/clock.ts";
+import { leaseName } from "../../base/lease-name.ts";
 import type { Drain } from "./drain.ts";
 import { type MachineThrottling, throttlingWarningOf } from "./throttling.ts";
 
@@ -50,6 +51,8 @@ export type HealthWarning = Omit<HealthProblem, "reason">;
 export class Health {
   private readonly clock: Pick<Clock, "now">;
   private diskFullUntil = 0;
+  /** The same for single leases that have outgrown their reservations, by name. */
+  private readonly leaseDiskFullUntil = new Map<string, number>();
   isStopping = false;
   isRegistered = false;
   /** True once the owner has retired the node, after which nobody can order from it. */
@@ -96,6 +99,10 @@ export class Health {
     return this.clock.now() < this.diskFullUntil;
   }
 
+  isDiskFullFor(lease: LeaseRef): boolean {
+    return this.isDiskFull || this.clock.now() < (this.leaseDiskFullUntil.get(leaseName(lease)) ?? 0);
+  }
+
   /** The most important reason why the node is not taking orders, or undefined if it is taking them. */
   get problem(): NotSellingReason | undefined {
     return this.problems[0]?.reason;
@@ -127,8 +134,14 @@ export class Health {
     return this.problem !== undefined || this.hasFailedGpus || !this.hasMachines ? "degraded" : "healthy";
   }
 
-  /** Marks the disk as full for a while if `error` is `DISK_FULL`. */
+  /** Marks the disk as full for a while if `error` is `DISK_FULL`. If the error names a lease, the others are unaffected. */
   note(error: unknown): void {
-    if (isDekuperError(error, "DISK_FULL")) this.diskFullUntil = this.clock.now() + DISK_FULL_RETRY_DELAY_MS;
+    if (!isDekuperError(error, "DISK_FULL")) return;
+    const now = this.clock.now();
+    for (const [name, until] of this.leaseDiskFullUntil)
+      if (until <= now) this.leaseDiskFullUntil.delete(name);
+    const { lease } = error.details;
+    if (typeof lease === "string") this.leaseDiskFullUntil.set(lease, now + DISK_FULL_RETRY_DELAY_MS);
+    else this.diskFullUntil = now + DISK_FULL_RETRY_DELAY_MS;
   }
 }

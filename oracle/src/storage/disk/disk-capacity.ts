@@ -181,6 +181,7 @@ export class DiskAllocator {
       throw new DekuperError(
         "DISK_FULL",
         `The run has replaced inputs, and the node's disk lacks ${formatBytes(Math.ceil(needs - room))} to save its files.`,
+        { details: { lease: name } },
       );
   }
 

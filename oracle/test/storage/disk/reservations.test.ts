@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { it, type TestContext } from "node:test";
 import type { Envelope } from "@dekuper/protocol";
+import { Health } from "../../../src/offers/availability/health.ts";
 import { DiskAllocator } from "../../../src/storage/disk/disk-capacity.ts";
 import { requiredDiskBytes } from "../../../src/storage/disk/reservations.ts";
 import { LeaseJournal } from "../../../src/storage/journal/leases.ts";
@@ -81,6 +82,26 @@ it("rewritten inputs wait for the space that another lease was sold, and get it 
   journal.recordResult(neighbour, aResult());
   assert.deepEqual(await room.refusalOf(envelopeOf(0, 1)), { reason: "disk-reserved" });
   await room.admitSnapshot(lease, 100 * GIB);
+});
+
+it("the disk counts as full only for the lease that has outgrown its reservation", async (t) => {
+  const { room, hire } = aNode(t, 150);
+  const [lease, neighbour] = [hire(1, envelopeOf(100, 110)), hire(2, envelopeOf(0, 40))];
+  let now = 0;
+  const health = new Health({ now: () => now });
+  await room.admitSnapshot(lease, 100 * GIB).catch((error) => health.note(error));
+  assert.equal(health.isDiskFullFor(lease), true);
+  assert.equal(health.isDiskFullFor(neighbour), false);
+  now += 60_000;
+  assert.equal(health.isDiskFullFor(lease), false);
+});
+
+it("rewritten inputs are saved on a sold-out disk if the storage holds both versions", async (t) => {
+  const { room, hire } = aNode(t, 280);
+  const lease = hire(1, envelopeOf(100, 200));
+  hire(2, envelopeOf(0, 40));
+  assert.deepEqual(await room.refusalOf(envelopeOf(0, 1)), { reason: "disk-reserved" });
+  await assert.doesNotReject(room.admitSnapshot(lease, 100 * GIB));
 });
 
 it("an offer reads only the store's totals, whether it is accepted, reduced or refused", async (t) => {

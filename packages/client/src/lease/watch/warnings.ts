@@ -35,7 +35,8 @@ export function providerDiskWarning(run: KnownRun, { isDiskFull }: RunStatus): s
   return (
     "The provider's disk is full, so it takes no copy of what the run saves. The pods keep their files, and " +
     `\`dekuper cp ${shortRunId(run)}:PATH .\` gets them from there. Once there is room, \`dekuper move ${shortRunId(run)}\` leaves this provider. ` +
-    `To leave it now and go back to the last copy: \`dekuper stop ${shortRunId(run)} --now\`, and run the task with --resume.`
+    `To leave it now and go back to the last copy: \`dekuper stop ${shortRunId(run)} --now\`, and run the task with --resume. ` +
+    "If the script rewrites its inputs, set `storage` to hold both versions, so that providers reserve the space."
   );
 }
 
