@@ -31,7 +31,7 @@ import type { TrialValues } from "../task/trials.ts";
 
 /**
  * The stage of a run's lifecycle. `hiring` means that the run is being launched, and `warm` that it has ended but its
- * machine is kept for the next run. See the diagram in docs/internals/architecture.md.
+ * machine is kept for the next run. See the diagram in docs/concepts/runs.md.
  *
  * @example
  * const { phase } = await run.overview();
