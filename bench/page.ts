@@ -23,5 +23,8 @@ export function withSection(page: string, part: string, section: Section, origin
 
 function origin(): string {
   const commit = execFileSync("git", ["rev-parse", "--short", "HEAD"], { encoding: "utf8" }).trim();
-  return `${new Date().toISOString().slice(0, 10)}, commit ${commit}, ${cpus().length} cores (${cpus()[0]?.model.trim()}), Node ${process.versions.node}.`;
+  const model = cpus()[0]
+    ?.model.replace(/\((R|TM)\)| (Processor|CPU|@)/g, "")
+    .trim();
+  return `${new Date().toISOString().slice(0, 10)}, commit ${commit}, ${cpus().length} cores (${model}), Node ${process.versions.node}.`;
 }
