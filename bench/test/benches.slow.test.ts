@@ -76,3 +76,18 @@ test("lab/chain weighs two idle hours of a lab's chain, and restores them", asyn
   const { day } = await bench("lab/chain", "--rounds", "2");
   assertMeasured(day, ["diskMb", "backupMb", "restoreSeconds"]);
 });
+
+test("checkpoints/restart times eight workers on slow links, and counts what the node sends", async () => {
+  const { restart } = await bench("checkpoints/restart", "--rounds", "1");
+  assertMeasured(restart, ["ratio", "seconds", "storeCopies"]);
+});
+
+test("data/downloads and data/reservations report their ratios", { skip: unlessFull }, async () => {
+  const { downloads, reservations } = await bench("data/downloads", "data/reservations");
+  assertMeasured(downloads, ["store", "cryptography", "ratio"]);
+  assertMeasured(reservations, ["reservedTb", "offerRatio"]);
+});
+
+test("chain/history compares the commands of two accounts", { skip: unlessFull }, async () => {
+  assertMeasured((await bench("chain/history", "--runs", "200")) as never, ["show small", "list"]);
+});
