@@ -51,7 +51,6 @@ function section({ name, command }: Leaf, at: number, all: readonly Leaf[]): str
   const earlier = all.slice(0, at).find((other) => sharedWith(other).length >= MANY_SHARED);
   const shared = earlier ? sharedWith(earlier) : [];
   const own = options.filter((option) => !shared.includes(option));
-  const names = shared.map(({ long }) => `\`${long}\``).join(", ");
   const args = command.registeredArguments.map((arg) =>
     arg.required ? `<${arg.name()}>` : `[${arg.name()}]`,
   );
@@ -65,9 +64,18 @@ function section({ name, command }: Leaf, at: number, all: readonly Leaf[]): str
     sentence(command.description()),
     ...command.aliases().map((alias) => `Alias: \`${alias}\`.`),
     ...(args.length > 0 ? [`\`\`\`sh\n${usage}\n\`\`\``] : []),
-    ...(earlier ? [`As for [${earlier.name}](#${anchorOf(earlier.name)}): ${names}.`] : []),
+    ...(earlier ? [describeShared(shared, earlier)] : []),
     ...(own.length > 0 ? [optionTable(own)] : []),
   ].join("\n\n");
+}
+
+/** Names the options that a command shares with an earlier one, or the exceptions if those are few. */
+function describeShared(shared: readonly Option[], { name, command }: Leaf): string {
+  const link = `[${name}](#${anchorOf(name)})`;
+  const names = (options: readonly Option[]): string => options.map(({ long }) => `\`${long}\``).join(", ");
+  const others = command.options.filter(({ flags }) => !shared.some((option) => option.flags === flags));
+  if (others.length * 2 > shared.length) return `As for ${link}: ${names(shared)}.`;
+  return `It takes the options of ${link}${others.length > 0 ? `, except ${names(others)}` : ""}.`;
 }
 
 function optionTable(options: readonly Option[]): string {

@@ -20,9 +20,9 @@ export const errorsPage: GeneratedFile = {
       return section(code, entry);
     });
     return `${pageHeader("Errors", "packages/protocol/src/base/error-catalogue.ts")}
-Each error has one of these codes, a message, details, and a hint. The command prints it on stderr, and with \`--json\` as one JSON value on stdout:
+The command prints an error on stderr, and with \`--json\` as one JSON value on stdout:
 \`{ "error": { "code", "message", "details", "hint", "retryable" } }\`. It exits with 2 for \`USAGE\`, 130 after Ctrl-C, and 1 otherwise.
-\`DEKUPER_DEBUG=1\` adds the stack trace.
+\`DEKUPER_DEBUG=1\` adds the stack trace. After a *retryable* error, the same call may succeed later.
 
 ${sections.join("\n\n")}
 `;
@@ -30,7 +30,7 @@ ${sections.join("\n\n")}
 };
 
 function section(code: string, { title, hint, retryable }: ErrorEntry): string {
-  return `## ${code}\n\n${title}. ${hint}${retryable ? " The same call may succeed later." : ""}`;
+  return `## ${code}\n\n${title}. ${hint}${retryable ? " *Retryable.*" : ""}`;
 }
 
 /** Reads all matching sources, without the catalogue itself. */

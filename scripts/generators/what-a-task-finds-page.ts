@@ -36,7 +36,6 @@ The result has everything in \`${taskPaths.output}\`, and the new and changed fi
 - These folders are skipped in the working folder: ${await toolFolders()}.
 - So are the paths in [\`output.exclude\`](long-runs.md#excluded-paths).
 - If a worker's files exceed \`output.maxSize\`, \`${taskPaths.output}\` has priority, and then small files. The result lists what did not fit.
-- A half-written file comes back as it is, whereas a restart uses [the last good snapshot](../concepts/checkpoints.md).
 
 ### The result folder's limit
 
