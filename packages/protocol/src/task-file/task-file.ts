@@ -328,7 +328,7 @@ export const taskFileSchema = z
       .optional()
       .meta({ examples: ["s3://bucket/checkpoints"] })
       .describe(
-        "Providers send the encrypted files of `CHECKPOINT_DIR` straight to this bucket, and not to your machine.",
+        "Providers send encrypted snapshots straight to this bucket, and not to your machine.",
       ),
     shards: z
       .enum(["all", "own"])
@@ -345,7 +345,7 @@ export const taskFileSchema = z
       .optional()
       .meta({ examples: ["https://example.org/hook", "$SLACK_WEBHOOK"] })
       .describe(
-        "A webhook that your machine calls when the run ends, fails or is short of money. No provider sees it.",
+        "A webhook that the supervisor calls when the run ends, fails or is short of money. No provider sees it, except that of a managed run's controller.",
       ),
     budget: moneyAmountSchema.meta({ examples: ["40 USDC"] }).describe("Maximum price of the whole run."),
     prepaid: durationSchema(MAX_RUN_SECONDS, "1h")
