@@ -171,26 +171,6 @@ describe("RPCs", { concurrency: true }, () => {
     await consumer.fetch(node, taskId);
   });
 
-  it("that stay away let the command use its prepaid time, and its work is saved before that ends", async (t) => {
-    const { daemon, cluster, status, result } = await startRun(t, {
-      task: { resources: { duration: "6h" } },
-      checkpoint: { step: "7" },
-    });
-    const { now } = Date;
-    const clock = t.mock.method(Date, "now", now);
-    const skip = (minutes: number) => clock.mock.mockImplementation(() => now() + minutes * 60_000);
-    daemon.rpc.mood = "down";
-    await looks(daemon);
-    skip(45);
-    await looks(daemon);
-    assert.equal(cluster.running, 1);
-    skip(56);
-    await until("the machine is free", () => cluster.size === 0);
-    assert.ok((await status()).checkpoint);
-    daemon.rpc.mood = "answers";
-    assert.equal((await result()).statement.outcome, "OutOfMoney");
-  });
-
   it("that are all away let the command run on, and its result is safe", async (t) => {
     const { daemon, cluster, status, result } = await startRun(t);
     daemon.rpc.mood = "down";
@@ -201,4 +181,25 @@ describe("RPCs", { concurrency: true }, () => {
     daemon.rpc.mood = "answers";
     await result();
   });
+});
+
+// It moves the clock of the whole process, so no other test may run beside it.
+it("RPCs that stay away let the command use its prepaid time, and its work is saved before that ends", async (t) => {
+  const { daemon, cluster, status, result } = await startRun(t, {
+    task: { resources: { duration: "6h" } },
+    checkpoint: { step: "7" },
+  });
+  const { now } = Date;
+  const clock = t.mock.method(Date, "now", now);
+  const skip = (minutes: number) => clock.mock.mockImplementation(() => now() + minutes * 60_000);
+  daemon.rpc.mood = "down";
+  await looks(daemon);
+  skip(45);
+  await looks(daemon);
+  assert.equal(cluster.running, 1);
+  skip(56);
+  await until("the machine is free", () => cluster.size === 0);
+  assert.ok((await status()).checkpoint);
+  daemon.rpc.mood = "answers";
+  assert.equal((await result()).statement.outcome, "OutOfMoney");
 });
