@@ -197,7 +197,7 @@ export interface RunEnd {
   /** Set if a provider has signed a result. */
   readonly outcome?: Outcome | undefined;
   readonly ended?: EndReason | undefined;
-  /** The Unix time until which to keep asking an unresponsive provider for a result that the chain says exists. */
+  /** The Unix time until which to keep asking an unresponsive provider for a result that it may have. */
   readonly askUntil?: number | undefined;
   /** How far the run got. A run that resumes from it uses this if the provider is gone. */
   readonly reached?: Reached | undefined;

@@ -25,7 +25,7 @@ import { emitMessage, type StepContext } from "./context.ts";
 
 type RunOverEvent = RunEvent & { readonly kind: "over" };
 
-/** How long to wait for a silent provider that has recorded a result on the chain, in seconds. */
+/** How long to wait for a silent provider that may have a result, in seconds. */
 const RESULT_WAIT_SECONDS = 600;
 /** The timeout for checking an ended run's volumes for conflicts. */
 const CONFLICT_CHECK_TIMEOUT_MS = 10_000;
@@ -38,7 +38,7 @@ export async function recordRunEnd(context: StepContext): Promise<void> {
     over !== undefined &&
     (over.status?.result ?? over.status?.left) === undefined &&
     !stopRequestOf(context.record);
-  const isAwaited = isUnseen && (await hasResultOnChain(context));
+  const isAwaited = isUnseen && (isOnLostKeptMachine(context.record) || (await hasResultOnChain(context)));
   const { attempts } = context.watch?.sites[0]?.status ?? {};
   const { end } = await context.update((record) => {
     if (record.end !== undefined) return record;
@@ -62,6 +62,10 @@ export async function recordRunEnd(context: StepContext): Promise<void> {
   });
   if (over !== undefined) context.emit({ ...over, words: end?.words ?? over.words });
 }
+
+/** A kept machine's lease outlasts its runs, so the chain cannot tell whether this one has a result. */
+const isOnLostKeptMachine = (record: RunRecord): boolean =>
+  record.run?.spec?.keep !== undefined && unassignedSitesOf(record).some((site) => site?.kind === "lost");
 
 /** Tells whether the chain has a result for any of the run's current leases. */
 async function hasResultOnChain({ access, record }: StepContext): Promise<boolean> {
