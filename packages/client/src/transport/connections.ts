@@ -251,10 +251,7 @@ class ConnectionPool {
 
   /** Determines the route that file transfers to a node would take. For a node behind NAT, this takes a few seconds. */
   async fileRoute(node: Address): Promise<FileRoute> {
-    return this.files.routeTo(
-      node,
-      await this.connect(node, this.until(AbortSignal.timeout(DIAL_TIMEOUT_MS))),
-    );
+    return this.files.routeTo(node, await this.connect(node));
   }
 
   /** @internal Requests access to the node's chunk server, and returns it with the host. Undefined for a node behind a relay. */
@@ -263,9 +260,10 @@ class ConnectionPool {
     kind: K,
     request: RequestOf<K>,
   ): Promise<ChunkRoute<K>> {
-    const until = this.until(AbortSignal.timeout(DIAL_TIMEOUT_MS));
-    const host = directHost((await this.connect(node, until)).remoteAddr.getComponents());
-    return host === undefined ? undefined : { host, access: await this.ask(node, kind, request, until) };
+    const host = directHost((await this.connect(node)).remoteAddr.getComponents());
+    return host === undefined
+      ? undefined
+      : { host, access: await this.ask(node, kind, request, this.inTime()) };
   }
 
   /** @internal Returns the libp2p identity by which nodes know this client. */
@@ -339,14 +337,10 @@ class ConnectionPool {
   }
 
   private async open(node: Address, kind: ChannelKind, signal?: AbortSignal): Promise<FramedStream> {
-    const inTime = () => AbortSignal.any([this.until(signal), AbortSignal.timeout(DIAL_TIMEOUT_MS)]);
-    let until = inTime();
     try {
-      let connection = await this.connect(node, until);
-      if (kind === "put" || kind === "get") {
-        ({ connection } = await this.files.open(node, connection));
-        until = inTime();
-      }
+      let connection = await this.connect(node, signal);
+      if (kind === "put" || kind === "get") ({ connection } = await this.files.open(node, connection));
+      const until = this.inTime(signal);
       if (channels[kind].caller === "consumer") await this.greet(node, connection);
       const stream = await this.stream(connection, kind, until);
       this.failedAt.delete(node);
@@ -364,14 +358,15 @@ class ConnectionPool {
 
   private async connect(
     node: Address,
-    signal: AbortSignal,
+    signal?: AbortSignal,
     maxAgeMs = ADDRESS_MAX_AGE_MS,
   ): Promise<Connection> {
     const [dialer, entry] = await Promise.all([
       this.dialer(),
       this.options.directory.lookUp(node, this.isSilent(node) ? maxAgeMs : undefined),
     ]);
-    if (entry !== undefined) return dialer.connect(entry, signal);
+    // The limit starts only now, so that loading libp2p or a slow RPC does not make the node look offline.
+    if (entry !== undefined) return dialer.connect(entry, this.inTime(signal));
     throw new DekuperError("PEER_UNREACHABLE", `The node ${node} is not registered, or has been retired.`);
   }
 
@@ -379,7 +374,7 @@ class ConnectionPool {
   private async greet(node: Address, connection: Connection): Promise<void> {
     let greeting = this.greeted.get(connection);
     if (greeting === undefined) {
-      greeting = this.hello(node, connection, this.until(AbortSignal.timeout(DIAL_TIMEOUT_MS)));
+      greeting = this.hello(node, connection, this.inTime());
       this.greeted.set(connection, greeting);
       greeting.catch(() => this.greeted.delete(connection));
     }
@@ -436,6 +431,10 @@ class ConnectionPool {
     const stopped = this.stopped.signal;
     const ask = this.ask.bind(this);
     this.present = heartbeats.hearHeartbeats({ libp2p, network, directory, connect, ask, stopped });
+  }
+
+  private inTime(signal?: AbortSignal): AbortSignal {
+    return AbortSignal.any([this.until(signal), AbortSignal.timeout(DIAL_TIMEOUT_MS)]);
   }
 
   private until(signal?: AbortSignal): AbortSignal {

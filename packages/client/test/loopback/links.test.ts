@@ -174,6 +174,19 @@ describe("links to a node over libp2p", () => {
     equal(await Promise.race([ended, sleep(60_000, "still waits", { ref: false })]), "stopped");
   });
 
+  it("does not count the time before the dial against the node", async (t) => {
+    const expiry = new DOMException("too late", "TimeoutError");
+    const timeout = t.mock.method(AbortSignal, "timeout", () => AbortSignal.abort(expiry));
+    const directory = directoryOf(node.multiaddrs);
+    // Every limit that began before the address is known has run out.
+    const lookUp = async (of: Address) => {
+      timeout.mock.restore();
+      return directory.find(of);
+    };
+    const slow = linksOf({ directory: { ...directory, lookUp } });
+    await rejects(slow.ask(address, "stop", { taskId, index: 0 }), { code: "WRONG_STATE" });
+  });
+
   it("asks for offers without a key, and for nothing else", async () => {
     const visitor = linksOf({ key: undefined });
     node.answers.offer = async () => ({ workers: 1, ratePerHour: 5n, hasImage: true });
