@@ -327,9 +327,7 @@ export const taskFileSchema = z
       .regex(/^s3:\/\/\S.{0,800}$/, "expected s3://bucket/folder")
       .optional()
       .meta({ examples: ["s3://bucket/checkpoints"] })
-      .describe(
-        "Providers send encrypted snapshots straight to this bucket, and not to your machine.",
-      ),
+      .describe("Providers send encrypted snapshots straight to this bucket, and not to your machine."),
     shards: z
       .enum(["all", "own"])
       .optional()
