@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { beforeEach, describe, it } from "node:test";
 import { keepGossiping } from "@dekuper/protocol";
 import { type GossipSub, gossipsub } from "@libp2p/gossipsub";
-import { identify } from "@libp2p/identify";
+import { type Identify, identify } from "@libp2p/identify";
 import type { Connection, Libp2p, Stream } from "@libp2p/interface";
 import { noise } from "@libp2p/noise";
 import { tcp } from "@libp2p/tcp";
@@ -13,7 +13,7 @@ import { eventually, PATIENT_MS, started, stopPeersAfterUse } from "../network.t
 
 const TOPIC = "heartbeats";
 
-type Gossiping = Libp2p<{ pubsub: GossipSub }>;
+type Gossiping = Libp2p<{ identify: Identify; pubsub: GossipSub }>;
 
 async function startGossiping(): Promise<Gossiping> {
   const libp2p = await createLibp2p({
@@ -163,6 +163,14 @@ describe("gossip between two peers whose connection is lost at a bad moment", ()
     await eventually("each knows that the other listens", () =>
       dialling.services.pubsub.getSubscribers(TOPIC).some((peer) => peer.equals(listening.peerId)),
     );
+    await areBothHeard();
+  });
+
+  it("begins on one where both have failed to identify each other", async (t) => {
+    for (const { services } of [dialling, listening])
+      t.mock.method(services.identify, "identify", () => Promise.reject(new Error("too late")), { times: 1 });
+    await dialling.dial(listening.getMultiaddrs());
+    await areBothTold();
     await areBothHeard();
   });
 

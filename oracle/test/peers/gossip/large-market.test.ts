@@ -133,7 +133,8 @@ describe("a market whose nodes send seldom", () => {
     eventually("it has heard all", async () => {
       const heard = peer.presence();
       const missing = keys.filter((_, at) => !heard.has(signers[at] ?? first));
-      await Promise.all(missing.map(forward));
+      // Signing them all again and again would stall the handshake of a node that is still connecting.
+      await Promise.all(missing.slice(0, heard.size === 0 ? 1 : undefined).map(forward));
       if (missing.length > 0) await sleep(500);
       return missing.length === 0;
     });
