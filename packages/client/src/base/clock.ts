@@ -32,6 +32,25 @@ export function timeoutSignal(ms: number, signal?: AbortSignal): AbortSignal {
   return signal === undefined ? timeout : AbortSignal.any([signal, timeout]);
 }
 
+/** Tells whether a signal was aborted by a time limit, as opposed to a cancellation. */
+export const isTimedOut = ({ reason }: AbortSignal): boolean =>
+  (reason as Error | undefined)?.name === "TimeoutError";
+
+/** Returns a signal that follows `signal`, but adds the time until `ready` to its time limit. It passes on a cancellation at once. */
+export function postponeTimeout(signal: AbortSignal, ready: Promise<unknown>): AbortSignal {
+  if (signal.aborted) return signal;
+  const began = performance.now();
+  const elapsedMs = () => Math.ceil(performance.now() - began);
+  const waitedMs = ready.then(elapsedMs, elapsedMs);
+  const postponed = new AbortController();
+  const abort = () => postponed.abort(signal.reason);
+  signal.addEventListener("abort", async () => {
+    if (isTimedOut(signal)) AbortSignal.timeout(await waitedMs).addEventListener("abort", abort);
+    else abort();
+  });
+  return postponed.signal;
+}
+
 /** An interruptible sleep: a loop waits for its next iteration, and `ring` wakes it early. */
 export class Alarm {
   readonly #clock: Clock;

@@ -32,6 +32,7 @@ import {
 } from "@dekuper/protocol";
 import type { Connection } from "@libp2p/interface";
 import { type Address, bytesToHex } from "viem";
+import { isTimedOut, postponeTimeout } from "../base/clock.ts";
 import type { NodeDirectory } from "../chain/nodes.ts";
 import { TrustSource } from "../chain/trust-source.ts";
 import type { SpendingKey } from "../model/keys.ts";
@@ -117,6 +118,7 @@ class ConnectionPool {
   /** Nodes that reported a newer release than this client's. */
   private readonly newer = new Set<Address>();
   private starting: Promise<Dialer> | undefined;
+  private hasStarted = false;
   private heartbeats: Promise<void> | undefined;
   private present: (() => ReadonlyMap<Address, Presence>) | undefined;
   private readonly lines: ChunkConnections | undefined;
@@ -136,14 +138,18 @@ class ConnectionPool {
     if (openPartLine !== undefined) this.lines = new ChunkConnections(openPartLine, toParts);
   }
 
-  /** Sends a request without retrying. The caller's signal sets the deadline. */
-  ask<Kind extends UnaryRequestKind>(
+  /**
+   * Sends a request without retrying. The caller's signal sets the deadline. Loading libp2p does not count against it,
+   * because that can take longer on a busy machine than any node's answer.
+   */
+  async ask<Kind extends UnaryRequestKind>(
     node: Address,
     kind: Kind,
     request: RequestOf<Kind>,
     signal?: AbortSignal,
   ): Promise<AnswerOf<Kind>> {
-    return this.withStream(node, kind, signal, (stream, until) => ask(stream, kind, request, until));
+    const deadline = signal && !this.hasStarted ? postponeTimeout(signal, this.dialer()) : signal;
+    return this.withStream(node, kind, deadline, (stream, until) => ask(stream, kind, request, until));
   }
 
   /** Uploads a chunk of a run's data, unless the node already has it. Calls `onSent` with the number of bytes sent so far. */
@@ -349,8 +355,7 @@ class ConnectionPool {
       this.stopped.signal.throwIfAborted();
       const failure = toUnreachableError(error, `The node ${node} cannot be reached`);
       // A timeout counts against the node, but a cancellation by the caller does not.
-      const isGivenUp = signal?.aborted === true && (signal.reason as Error).name !== "TimeoutError";
-      if (isGivenUp) throw signal.reason;
+      if (signal?.aborted && !isTimedOut(signal)) throw signal.reason;
       if (failure.code === "PEER_UNREACHABLE") this.failedAt.set(node, Date.now());
       throw failure;
     }
@@ -417,9 +422,11 @@ class ConnectionPool {
     const wasEndorsed = async (node: Address) => (await directory.wasEndorsed?.(node)) ?? false;
     const labGuard = network.lab && !network.local ? { wasEndorsed, resolveHost } : undefined;
     const lookUp = (node: Address) => directory.lookUp(node, ADDRESS_MAX_AGE_MS);
-    this.starting ??= import("./dialer.ts").then(({ startDialer }) =>
-      startDialer({ ...this.options, lookUp, labGuard }),
-    );
+    this.starting ??= import("./dialer.ts").then(async ({ startDialer }) => {
+      const dialer = await startDialer({ ...this.options, lookUp, labGuard });
+      this.hasStarted = true;
+      return dialer;
+    });
     return this.starting;
   }
 

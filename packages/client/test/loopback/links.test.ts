@@ -187,6 +187,23 @@ describe("links to a node over libp2p", () => {
     await rejects(slow.ask(address, "stop", { taskId, index: 0 }), { code: "WRONG_STATE" });
   });
 
+  it("does not count loading libp2p against a request's deadline, but heeds a cancellation meanwhile", async (t) => {
+    t.mock.method(AbortSignal, "timeout", () => new AbortController().signal);
+    const abortedWhileLoading = (reason: Error) => {
+      const caller = new AbortController();
+      const slow: TransportFactory = (components) => {
+        caller.abort(reason);
+        return tcp()(components);
+      };
+      const directory = directoryOf(node.multiaddrs);
+      const loading = createLinks({ network, key: consumer, directory, transports: [slow] });
+      opened.push(loading);
+      return loading.ask(address, "stop", { taskId, index: 0 }, caller.signal);
+    };
+    await rejects(abortedWhileLoading(new DOMException("too late", "TimeoutError")), { code: "WRONG_STATE" });
+    await rejects(abortedWhileLoading(new Error("cancelled")), { message: "cancelled" });
+  });
+
   it("asks for offers without a key, and for nothing else", async () => {
     const visitor = linksOf({ key: undefined });
     node.answers.offer = async () => ({ workers: 1, ratePerHour: 5n, hasImage: true });
