@@ -34,16 +34,18 @@ describe("the torch image", () => {
       "package.json": '{ "type": "module" }',
       // The real build needs root and minutes. Its output is its last argument but one.
       "bin/unshare": '#!/bin/sh\nshift $(($# - 2)); echo begun early > "$1"',
+      "bin/mmdebstrap": "",
+      "as-root.js": "process.getuid = () => 0;",
     });
-    chmodSync(join(home, "bin/unshare"), 0o755);
+    for (const name of ["unshare", "mmdebstrap"]) chmodSync(join(home, "bin", name), 0o755);
     cpSync(new URL("../../src", import.meta.url), join(home, "src"), { recursive: true });
     const env = {
       PATH: `${home}/bin:${process.env.PATH}`,
       XDG_CACHE_HOME: home,
       DEKUPER_DEBIAN_MIRROR: "unused",
     };
-    const headStart = () =>
-      runCommand(process.execPath, [join(home, "src/images/torch-head-start.ts")], { env });
+    const args = ["--import", join(home, "as-root.js"), join(home, "src/images/torch-head-start.ts")];
+    const headStart = () => runCommand(process.execPath, args, { env });
     await headStart();
     const { tar } = await ensureImage("torch", { cacheDir: join(home, "dekuper") });
     assert.match(await runCommand("tar", ["-xO"], { input: readArchive(tar) }), /begun early/);
