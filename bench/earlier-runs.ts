@@ -1,10 +1,11 @@
 import { hideName, type Order, taskIdOf, taskRegistryAbi } from "@dekuper/protocol";
-import { encodeFunctionData, type Hex, keccak256, toHex } from "viem";
+import { encodeFunctionData, type Hex, keccak256, parseEther, toHex } from "viem";
 import { sendAs, type TestAccount, type TestChain } from "../packages/client/test/chain.ts";
 import { anOffer, registerNode } from "../packages/client/test/operator.ts";
 
-/** Orders in one transaction. */
-const AT_ONCE = 10;
+/** More runs than this need larger transactions to be quick, and more gas money than a new account has. */
+const FEW_RUNS = 1_000;
+const GAS_MONEY_PER_RUN = parseEther("0.001");
 
 /** Gives a consumer `count` runs that have ended with results, at a node without an address. Returns their orders. */
 export async function addEarlierRuns(
@@ -15,6 +16,10 @@ export async function addEarlierRuns(
 ): Promise<{ order: Order; taskId: Hex }[]> {
   const { network } = chain;
   const node = await registerNode(chain, chain.deployer.address, anOffer({ addresses: [] }));
+  const atOnce = count > FEW_RUNS ? 40 : 10;
+  if (count > FEW_RUNS)
+    for (const { address } of [consumer, node])
+      await chain.deployer.market.deposit(0n, { to: address, coin: BigInt(count) * GAS_MONEY_PER_RUN });
   const abi = taskRegistryAbi;
   const sendAll = (from: TestAccount, calls: readonly Hex[]) =>
     sendAs(network, from.key.account, {
@@ -33,8 +38,8 @@ export async function addEarlierRuns(
       ),
     );
   let before: typeof all = [];
-  for (let first = 0; first < count; first += AT_ONCE) {
-    const orders = Array.from({ length: Math.min(AT_ONCE, count - first) }, (_, at) => {
+  for (let first = 0; first < count; first += atOnce) {
+    const orders = Array.from({ length: Math.min(atOnce, count - first) }, (_, at) => {
       const specDigest = keccak256(toHex(first + at));
       const label = hideName(name ?? `earlier-${first + at}`, consumer.key.reveal(), specDigest);
       const order = { specDigest, label, duration: 3_600, prepaid: 3_600 };
