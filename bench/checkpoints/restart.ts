@@ -30,7 +30,7 @@ export async function measureRestart(shardMiB = 32): Promise<Report> {
   );
   const method = `${WORKERS} workers save ${shardMiB} MiB each, and one fails. The pause lasts until all restart with the whole checkpoint. Each pod's link and the node's are limited to ${MBIT} Mbit/s, from which the baseline is calculated.`;
   return {
-    figures: { restart: { ratio, seconds, linkSeconds, storeCopies } },
+    figures: { restart: { ratio, seconds, linkSeconds, storeBytes, storeCopies } },
     section: { title: "Restarting several workers", table, method },
   };
 }

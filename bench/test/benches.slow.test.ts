@@ -78,8 +78,9 @@ test("lab/chain weighs two idle hours of a lab's chain, and restores them", asyn
 });
 
 test("checkpoints/restart times eight workers on slow links, and counts what the node sends", async () => {
-  const { restart } = await bench("checkpoints/restart", "--rounds", "1");
-  assertMeasured(restart, ["ratio", "seconds", "storeCopies"]);
+  const { restart } = await bench("checkpoints/restart", "--rounds", "2");
+  assertMeasured(restart, ["ratio", "seconds", "storeBytes"]);
+  assert.ok((restart?.storeCopies ?? 1) < 1, JSON.stringify(restart));
 });
 
 test("data/downloads and data/reservations report their ratios", { skip: unlessFull }, async () => {
