@@ -189,7 +189,12 @@ class History {
       "RPC outage": () => {
         this.#chain.outageUntil = now + lasting("the RPC does not answer", 3, 90, () => undefined);
       },
-      "rotated key": () => [world.note("the user rotates the key"), user.rotateKey()],
+      "rotated key": () => {
+        world.note("the user rotates the key");
+        user.rotateKey();
+        // Only an order of a former key needs a transfer, so chance alone rarely puts a crash there.
+        if (random.chance(0.7)) world.fragile = "sending a transfer";
+      },
       "deleted task file": () => [world.note("the user deletes the project"), user.deleteProject()],
       revocation: () => this.#trust.happen("revocation", provider),
       block: () => this.#trust.happen("block", provider),

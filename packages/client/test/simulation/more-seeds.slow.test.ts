@@ -4,8 +4,14 @@ import { GOALS, missed } from "./goals.ts";
 import { MISSING_GUARDS } from "./managed/missing-guards.ts";
 import { BATCH, play, playAll } from "./play.ts";
 
-it("the supervisor keeps its promises in 2,000 histories, which have every event, phase and crash", async () => {
-  assert.deepEqual(missed(GOALS, await playAll(1, 2_000)), []);
+const MAX_HISTORIES = 8_000;
+
+it("the supervisor keeps its promises in at least 2,000 histories, which have every event, phase and crash", async () => {
+  const reports = await playAll(1, 2_000);
+  // Some crashes occur once in a thousand histories, and any change of the source moves them to other seeds.
+  for (let played = 2_000; played < MAX_HISTORIES && missed(GOALS, reports).length > 0; played += BATCH)
+    reports.push(...(await playAll(played + 1, played + BATCH)));
+  assert.deepEqual(missed(GOALS, reports), []);
 });
 
 describe("managed runs in a simulation", () => {
