@@ -108,7 +108,9 @@ export function testKeptMachine(network: TestMarket, provider: LocalProvider): v
     write("job.sh", "echo second $ATTEMPT; ls . /output; cat /tmp/set-up; echo 2 > /output/two\n");
     const two = await run(task, flags);
     assert.deepEqual([two.taskId, two.round], [one.taskId, 2]);
-    assert.equal(two.log, "second 1\n.:\nbuilt\njob.sh\nneeds.txt\nstate\n\n/output:\ntorch\n");
+    const skipped =
+      "dekuper: The setup is skipped, because it was not seen to use the changed job.sh, old.txt. --rebuild repeats it.\n";
+    assert.equal(two.log, `${skipped}second 1\n.:\nbuilt\njob.sh\nneeds.txt\nstate\n\n/output:\ntorch\n`);
     assert.deepEqual(
       two.files.map(({ path }: never) => path),
       ["two"],
@@ -126,9 +128,10 @@ export function testKeptMachine(network: TestMarket, provider: LocalProvider): v
     write("needs.txt", "peft\n");
     write("job.sh", "cat /tmp/set-up\n");
     const three = await run(task, only(provider));
+    const repeated = "dekuper: The setup runs again, because needs.txt has changed.\n";
     assert.deepEqual(
       [three.taskId, three.log, three.machineKeptUntil],
-      [one.taskId, "torch\npeft\n", undefined],
+      [one.taskId, `${repeated}torch\npeft\n`, undefined],
     );
     await until("the lease is over", async () => (await own.session.market.lease(one.taskId)) === undefined);
     assert.deepEqual(
