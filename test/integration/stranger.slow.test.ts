@@ -195,6 +195,8 @@ describe("with --trust anyone", () => {
     await user.untilLogged("job", /start 2/);
     assertNoDeliveries();
     await stopAll(user);
+    // The background supervisor may still ask that node about the volume, which the next test would count.
+    await when(user, "job", ({ follower }) => follower === null);
   });
 });
 
