@@ -13,6 +13,7 @@ import { installS3, startS3 } from "../../packages/client/test/s3-server.ts";
 import { restartDaemon } from "../kit/faults.ts";
 import type { TestMarket } from "../kit/market.ts";
 import { enterNewNetwork } from "../kit/own-network.ts";
+import { installRegistry } from "../provider/programs.ts";
 import { pages } from "./pages.ts";
 import { MIRROR } from "./private-mirror.ts";
 
@@ -31,6 +32,7 @@ export async function enterOwnNetwork(): Promise<void> {
     await buildAgent(cache.cacheDir, cache.onProgress);
     for (const name of ["busybox", "torch"] as const) await ensureImage(name, cache);
     installS3();
+    await installRegistry();
   });
   const resolver = getServers().find(isIPv4) ?? "127.0.0.1";
   // The default route leads nowhere. Without one, the provider would offer no Internet.

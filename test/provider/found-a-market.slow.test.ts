@@ -18,10 +18,10 @@ import { until } from "../kit/until.ts";
 import { root } from "../lib/run-suite.ts";
 import { publishWorkingTree } from "../packages/working-tree.ts";
 import { Internet, NORTH } from "./campuses.ts";
-import { installHelm } from "./programs.ts";
+import { installHelm, installRegistry } from "./programs.ts";
 
 await enterNewNetwork(() =>
-  Promise.all([prepareCluster({ cacheDir, images: [] }), ensureGeth(), installHelm()]),
+  Promise.all([prepareCluster({ cacheDir, images: [] }), ensureGeth(), installHelm(), installRegistry()]),
 );
 
 const guide = readFileSync(join(root, "docs", "providers", "found-a-market.md"), "utf8");
