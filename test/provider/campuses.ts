@@ -35,6 +35,25 @@ const ip = (lines: string, ...flags: string[]) =>
   execFileSync("ip", [...flags, "-batch", "-"], { input: `${lines}\n` });
 const nft = (rules: string) => execFileSync("nft", ["-f", "-"], { input: `${rules}\n` });
 
+/**
+ * Lets the made-up Internet into a cluster, whose filter admits only its host on the link. A packet carries the host's address
+ * while it passes that filter, and its mark remembers the real one.
+ */
+function admitInternet(netns: string, host: string): void {
+  const senders = [REGISTRY, RPC, SOUTH, FOUNDER, NORTH, PUBLIC_RESOLVER];
+  const hidden = senders.map(
+    (address, at) => `ip saddr ${address} meta mark set ${at + 1} ip saddr set ${host}`,
+  );
+  const restored = senders.map(
+    (address, at) => `meta mark ${at + 1} ip saddr set ${address} meta mark set 0`,
+  );
+  const chain = (name: string, priority: string, rules: readonly string[]) => `chain ${name} {
+    type filter hook prerouting priority ${priority}; iifname != "${CLUSTER_LINK}" accept; ${rules.join("; ")};
+  }`;
+  const input = `table ip campus {\n${chain("hide", "raw - 1", hidden)}\n${chain("restore", "raw + 1", restored)}\n}\n`;
+  execFileSync("ip", ["netns", "exec", netns, "nft", "-f", "-"], { input });
+}
+
 /** A group's only machine. */
 export interface Campus {
   readonly cluster: RunningCluster;
@@ -133,7 +152,9 @@ export class Internet {
     await introduceRegistry(stateDir, this.dir, HOSTS);
     const { clusterFile, netns, netnsPath } = clusterLayout(stateDir);
     const { node, hostCidr } = JSON.parse(readFileSync(clusterFile, "utf8")).addresses;
-    const way = `route add default via ${hostCidr.split("/")[0]}`;
+    const [host] = hostCidr.split("/");
+    admitInternet(netns, host);
+    const way = `route add default via ${host}`;
     if (name === "north") {
       ip(`address add ${NORTH}/32 dev ${CLUSTER_LINK}\n${way} src ${NORTH}`, "-netns", netns);
       ip(`route add ${NORTH} via ${node}`);
