@@ -42,8 +42,9 @@ async function runInPage(provider: string): Promise<string[]> {
   const sockets = new Set<string>();
   page.on("websocket", (socket) => socket.once("framereceived", () => sockets.add(socket.url())));
   await page.goto(url);
-  await page.getByRole("searchbox").fill(provider);
-  await page.getByRole("heading", { level: 2 }).getByRole("button").first().click();
+  const offers = page.getByRole("region", { name: "GPUs on offer" });
+  await offers.getByRole("searchbox").fill(provider);
+  await offers.getByRole("heading").getByRole("button").first().click();
   const card = page.getByRole("article", { name: provider });
   await card.getByText("Online", { exact: true }).waitFor();
   const script = "echo $((6 * 7)) begun; seq 1000000 > /output/numbers.txt";
