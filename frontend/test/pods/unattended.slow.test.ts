@@ -107,7 +107,11 @@ it("the form launches a managed run, which has a shell and moves", async () => {
   const { page } = user;
   await openDraft(page, url, { name: "night", script: COUNT_STARTS });
   await unfold(page);
+  // The form suggests a budget only once it knows the price.
+  await button(page, RUN).click({ trial: true });
   await page.getByLabel("Managed: my computer can be off").check();
+  assert.ok(Number(await field(page, "Budget").inputValue()) > 0);
+  await field(page, "Budget").fill("");
   await page.getByText("A managed run needs a").first().waitFor();
   await looksRight(page, "managed-incomplete");
   await field(page, "Controller's disk").fill("1Gi");
