@@ -60,7 +60,9 @@ describe("a managed run", { concurrency: true }, () => {
     assert.match((await warningsWith("--budget", "1.5")).join(), /may not cover a move/);
     await user.json("run", path, ...MANAGED, "--detach");
     await user.untilLogged("tight", /step 10/);
-    assert.match(await user.run("move", "tight"), /moved from provider1 to provider3, with its checkpoint/);
+    // The run may have begun at a dearer provider, because a search does not wait long for a busy one.
+    const moved = /moved from (provider\d) to (?!\1)provider\d, with its checkpoint/;
+    assert.match(await user.run("move", "tight"), moved);
     await user.untilLogged("tight", /begins at step 10/);
   });
 
