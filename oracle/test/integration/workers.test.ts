@@ -56,7 +56,9 @@ describeBeside("workers of one lease", { concurrency: 1 }, () => {
       done`;
     const lease = await next({ command: sh(script) });
     assert.equal((await runToEnd(driver, lease)).end?.exitCode, 0);
-    for (const rank of [0, 1]) assert.equal(await logOf(driver, lease, rank), "data\ndata\n");
+    const notice =
+      "dekuper: The command has ended, and the run does not wait for what is still running: httpd";
+    for (const rank of [0, 1]) assert.equal(await logOf(driver, lease, rank), `data\ndata\n${notice}\n`);
   });
 
   it("cost no request to the API server for their states, logs and snapshots", async () => {
