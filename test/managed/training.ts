@@ -23,6 +23,7 @@ echo $weights > $DEKUPER_OUTPUT_DIR/weights
 
 /** A managed run, as `show` and `list` print it. */
 export interface Shown {
+  readonly follower: number | null;
   readonly name: string;
   readonly phase: string;
   readonly cost: string;
