@@ -92,24 +92,25 @@ export function testKeptMachine(network: TestMarket, provider: LocalProvider): v
     const { own, cwd, write, dekuper, json, run } = await aProject(network);
     const task = {
       inputs: ["."],
-      setup: "cat needs.txt >> /tmp/set-up; mkdir -p built",
+      // The agent measures the folders while this sleeps.
+      setup: "cat needs.txt >> /tmp/set-up; mkdir -p built; sleep 1",
       command: "sh job.sh",
     };
     const flags = ["--keep", "30m", ...only(provider)];
     write("needs.txt", "torch\n");
-    write("old.txt", "");
+    write("old.md", "");
     write("job.sh", "echo first; echo 1 > /output/one; echo 1 > state; hostname -i > /tmp/pod; exit 3\n");
     const one = await run(task, flags, 3);
     assert.ok(one.machineKeptUntil > Date.now() / 1000);
     assert.match((await dekuper(["list"])).text, /^loop .* kept /m);
     assert.equal((await dekuper(["shell", "loop", "--", "cat", "/output/one"])).text, "1\n");
 
-    rmSync(join(cwd, "old.txt"));
+    rmSync(join(cwd, "old.md"));
     write("job.sh", "echo second $ATTEMPT; ls . /output; cat /tmp/set-up; echo 2 > /output/two\n");
     const two = await run(task, flags);
     assert.deepEqual([two.taskId, two.round], [one.taskId, 2]);
     const skipped =
-      "dekuper: The setup is skipped, because it was not seen to use the changed job.sh, old.txt. --rebuild repeats it.\n";
+      "dekuper: The setup is skipped, because it was not seen to use the changed job.sh, old.md. --rebuild repeats it.\n";
     assert.equal(two.log, `${skipped}second 1\n.:\nbuilt\njob.sh\nneeds.txt\nstate\n\n/output:\ntorch\n`);
     assert.deepEqual(
       two.files.map(({ path }: never) => path),

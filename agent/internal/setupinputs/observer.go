@@ -99,7 +99,10 @@ func (o *Observer) handle(events []byte) {
 		name := path.Join(o.folders[watch], base)
 		events = events[end:]
 		o.isComplete = o.isComplete && mask&unix.IN_Q_OVERFLOW == 0
-		o.markUsed(name)
+		// The agent and the kubelet also open folders, to measure their size, and an event does not say who did.
+		if mask != unix.IN_OPEN|unix.IN_ISDIR {
+			o.markUsed(name)
+		}
 		if mask == unix.IN_CREATE|unix.IN_ISDIR && !toolFolder.MatchString(base) && len(o.created) < maxFolders {
 			o.created = append(o.created, name)
 		}
@@ -107,7 +110,7 @@ func (o *Observer) handle(events []byte) {
 }
 
 func (o *Observer) markUsed(name string) {
-	if _, isUploaded := o.record.versions[name]; isUploaded || name == "." {
+	if _, isUploaded := o.record.versions[name]; isUploaded {
 		o.record.used[name] = true
 	}
 }
@@ -137,7 +140,7 @@ func (o *Observer) Stop() *Record {
 		total += versionOf(root, name, false).size
 		// A file that the script has patched counts as patched, because the next upload undoes that. One that it
 		// has deleted, such as an unpacked archive, counts as it was uploaded.
-		if now := versionOf(root, name, total <= maxHashedBytes); name != "." && now != (version{}) {
+		if now := versionOf(root, name, total <= maxHashedBytes); now != (version{}) {
 			record.versions[name] = now
 		}
 	}

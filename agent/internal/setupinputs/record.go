@@ -1,8 +1,8 @@
 // Package setupinputs decides whether the next run in a kept pod must repeat the task's setup script.
 //
 // Always repeating it would be slow, and lines such as `git clone` fail the second time. So the agent observes
-// which uploaded files the script opens and which folders it lists. Linux does not report who looks up a file's
-// existence or date, or reads a variable, so a verdict to skip names the changes that it has let pass.
+// which uploaded files the script opens. Linux does not report who lists a folder, looks up a file's existence or
+// date, or reads a variable, so a verdict to skip names the changes that it has let pass.
 package setupinputs
 
 import (
@@ -52,7 +52,7 @@ type Record struct {
 	variables map[string]string
 	// versions is nil if the script could not be observed.
 	versions map[string]version
-	// used has the entries that the script has opened or changed.
+	// used has the files that the script has opened, and the entries that it has changed.
 	used map[string]bool
 	// madeFolders is a sign that the script would collide with its own output.
 	madeFolders bool
@@ -88,8 +88,8 @@ func (r *Record) Judge(next Task) Verdict {
 		if strings.Contains("/"+name, "/.git/") {
 			continue
 		}
-		// Most tools list folders in passing, which alone is not worth a collision.
-		if existed != exists && r.used[path.Dir(name)] && (!r.madeFolders || readKinds[kindOf(name)]) {
+		// The script may have listed any folder. That is worth a collision only if it has read files of this kind.
+		if existed != exists && (!r.madeFolders || readKinds[kindOf(name)]) {
 			return repeat(name)
 		}
 		passed = append(passed, name)

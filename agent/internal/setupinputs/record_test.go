@@ -56,25 +56,32 @@ func TestVerdictAfter(t *testing.T) {
 		"a listed folder":     {"ls src", "mkdir src/b", "", "again, because src/b"},
 		"a new source":        {"mkdir -p build; cat src/*.c", "touch src/b.c", "", "again, because src/b.c"},
 		"a file by a clone":   {"mkdir clone; ls", "touch eval.py", "", "use the changed eval.py."},
-		"an existence test":   {"[ ! -e fast ]", "touch fast", "", "use the changed fast."},
+		"a folder by a clone": {"mkdir clone", "rm -r src", "", "use the changed src, src/a.c."},
+		"an existence test":   {"[ ! -e fast ]", "touch fast", "", "again, because fast"},
 		"an undone patch":     {"sed -i s/1/2/ src/a.c", "", "", "again, because src/a.c"},
 		"a consumed archive":  {"cat ops.yaml; rm ops.yaml", "", "", "unchanged"},
 		"a renamed input":     {"mv ops.yaml other", "echo 22 >ops.yaml", "", "again, because ops.yaml"},
 		"a named variable":    {"sh gen.sh", "", "ARCH", "again, because $ARCH"},
-		"an unnamed variable": {"sh gen.sh", "touch a b c", "LR", "use the changed $LR, a, b and 1 more."},
+		"an unnamed variable": {"mkdir out; sh gen.sh", "touch a b c", "LR", "use the changed $LR, a, b and 1 more."},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := newPod(t)
-			record := p.setUp(test.setup, nil)
-			p.shell(p.work, "touch src/written-by-the-command.c")
-			p.shell(p.home, test.edit)
-			next := p.upload(test.setup)
-			if test.variable != "" {
-				next.Variables = map[string]string{test.variable: ""}
-			}
-			got := record.Judge(next)
-			if !strings.Contains(got.Message, test.says) || got.Repeats != strings.HasPrefix(test.says, "again") {
-				t.Fatalf("got %+v, expected %q", got, test.says)
+			// The verdict must not depend on whether the disk's usage was measured during the script.
+			for _, meanwhile := range []string{"true", "du ."} {
+				p := newPod(t)
+				observer := Observe(p.upload(test.setup), nil)
+				p.shell(p.work, meanwhile)
+				p.shell(p.work, test.setup)
+				record := observer.Stop()
+				p.shell(p.work, "touch src/written-by-the-command.c")
+				p.shell(p.home, test.edit)
+				next := p.upload(test.setup)
+				if test.variable != "" {
+					next.Variables = map[string]string{test.variable: ""}
+				}
+				got := record.Judge(next)
+				if !strings.Contains(got.Message, test.says) || got.Repeats != strings.HasPrefix(test.says, "again") {
+					t.Fatalf("beside %q: got %+v, expected %q", meanwhile, got, test.says)
+				}
 			}
 		})
 	}
