@@ -92,8 +92,8 @@ export function testKeptMachine(network: TestMarket, provider: LocalProvider): v
     const { own, cwd, write, dekuper, json, run } = await aProject(network);
     const task = {
       inputs: ["."],
-      // The agent measures the folders while this sleeps.
-      setup: "cat needs.txt >> /tmp/set-up; mkdir -p built; sleep 1",
+      // Only the agent can see that this reads needs.txt. It measures the folders during the sleep.
+      setup: "cat need*.txt >> /tmp/set-up; mkdir -p built; sleep 1",
       command: "sh job.sh",
     };
     const flags = ["--keep", "30m", ...only(provider)];
