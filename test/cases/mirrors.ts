@@ -57,11 +57,15 @@ async function modelPages() {
   const folder = await downloadModel();
   const { sha, tree } = JSON.parse(readFileSync(join(folder, "about"), "utf8")) as {
     sha: string;
-    tree: { path: string }[];
+    tree: { path: string; size: number }[];
   };
   const files = tree.filter(({ path }) => NEEDED.test(path));
   return {
     [`${API}/revision/main`]: { sha, siblings: tree.map(({ path }) => ({ rfilename: path })) },
+    [`${API}/revision/main?blobs=true`]: {
+      sha,
+      siblings: tree.map(({ path, size }) => ({ rfilename: path, size })),
+    },
     [`${API}/tree/${sha}?recursive=true`]: tree,
     ...Object.fromEntries(
       files.map(({ path }) => [

@@ -204,7 +204,14 @@ async function resolveRevision(
   if (answer.status === 429 || answer.status >= 500)
     throw refuse(`Hugging Face is busy, and answers ${answer.status}: try again later`, later);
   if (!answer.ok) throw refuse(describeHubRefusal(answer));
-  const { sha: commit = "", siblings = [], ...access } = (await answer.json()) as HubInfo;
+  const info = (await answer.json().catch((cause: unknown) => {
+    signal?.throwIfAborted();
+    throw refuse("Hugging Face's answer is cut short or not JSON, like a proxy's login page", {
+      ...later,
+      cause,
+    });
+  })) as HubInfo | null;
+  const { sha: commit = "", siblings = [], ...access } = info ?? {};
   if (!COMMIT.test(commit)) throw refuse("Hugging Face names no commit");
   const files = siblings.filter(
     ({ rfilename = "" }) => select === undefined || selectedPath(rfilename, select) !== undefined,

@@ -12,6 +12,8 @@ const hub = (async (url: string) => {
   if (url.endsWith("gated-for-me/auth-check")) return new Response("", { status: 403 });
   if (url.includes("main%2F")) return new Response("", { status: 404 });
   if (url.includes("busy")) return new Response("", { status: 429 });
+  if (url.includes("portal")) return new Response("<html>Log in to use this network");
+  if (url.includes("null")) return Response.json(null);
   return Response.json({
     sha: commit,
     gated: url.includes("gated") && "auto",
@@ -95,6 +97,15 @@ describe("inputs on the Internet", () => {
       message: /has no access yet: ask for it at/,
     });
     await assert.rejects(read("[hf://org/busy]"), { message: /is busy, and answers 429/ });
+  });
+
+  it("name the cause if something other than the hub answers", async () => {
+    await assert.rejects(read("[hf://org/portal]"), {
+      code: "INPUT_MISSING",
+      message: /hf:\/\/org\/portal@main: .* not JSON, like a proxy's login page/,
+      retryable: true,
+    });
+    await assert.rejects(read("[hf://org/null]"), { message: /names no commit/ });
   });
 
   it("are refused without a digest, or if they are private", async () => {
