@@ -25,6 +25,16 @@ it("dekuper start --light", async (t) => {
     assert.equal((await user.json("up")).mode, "light");
   });
 
+  await t.test(
+    "suggests how to delete the market after `up`, but not above the bill of `status`",
+    async () => {
+      assert.match(await user.start("up").output(), /^next: .*hello.*\n +.*dekuper down$/m);
+      const status = await user.start("status").output();
+      assert.match(status, /^mode +light.*^No runs are being billed/ms);
+      assert.doesNotMatch(status, /dekuper down/);
+    },
+  );
+
   await t.test("serves an app that orders a run, but only after its link was opened", async () => {
     const link = new URL(/Open (\S+)/.exec(start.stdout())?.[1] ?? "");
     await using browser = await launchBrowser();

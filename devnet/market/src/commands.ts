@@ -51,7 +51,7 @@ export const up: Handler<PartOptions & { dapp?: boolean }> = async (context, _, 
   }
   if (options.dapp === true && state.require().dappUrl === undefined)
     await startDapp({ ...plan, isLight: state.require().network.light !== undefined });
-  return describe(state);
+  return describe(state, [`dekuper run ${shellQuote(helloTask())}`, "dekuper down"]);
 };
 
 /** Shows the local network, and never starts one. */
@@ -154,7 +154,8 @@ export const startUntilInterrupted: Handler<PartOptions> = async (context, _, op
   return { json: { stopped: true }, print: () => undefined };
 };
 
-function describe(state: NetworkState): CommandResult {
+/** `nextSteps` are suggested if all parts run. */
+function describe(state: NetworkState, nextSteps: readonly string[] = []): CommandResult {
   const { network, providers, processes, dappUrl } = state.require();
   const parts = processes.map(({ name, identity, logFile }) => ({
     name,
@@ -199,7 +200,7 @@ function describe(state: NetworkState): CommandResult {
         ["app", dappUrl],
       ]);
       warnOfOtherMarket(out, state);
-      if (isRunning) out.next(`dekuper run ${shellQuote(helloTask())}`, "dekuper down");
+      if (isRunning) out.next(...nextSteps);
       else out.next("dekuper down");
     },
   };
