@@ -34,6 +34,9 @@ const [file, ...args] = separator < 0 ? [] : process.argv.slice(separator + 1);
 /** @type {(flag: string) => boolean} */
 const hasFlag = (flag) => args.some((arg) => arg.split("=")[0] === flag);
 
+// The user who typed sudo runs the command from these files too.
+if (process.env.SUDO_UID) process.umask(0o022);
+
 // Any failure ends with the code SETUP_FAILED.
 try {
   const [withTests, withBench] = ["--with-tests", "--with-bench"].map((name) => options.includes(name));

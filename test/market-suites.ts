@@ -28,6 +28,7 @@ export const marketPreparations: readonly Suite[] = [
   preparation("the light cluster", [LIGHT], ["light"], []),
   preparation("the light cluster's torch", [LIGHT, "torch"], ["light-torch"], []),
   preparation("geth", ["devnet/market/src/geth.ts"], ["geth"], ["go"]),
+  preparation("the guests", ["test/guest/prepare.ts"], ["guests"], ["kubernetes", "gcc"]),
   preparation("the releases", ["test/releases/install.ts"], ["releases"], ["git-history"]),
   {
     ...preparation(
@@ -62,6 +63,10 @@ const standInDriver: readonly Need[] = ["root", "gcc", "program:mmdebstrap"];
 
 /** The longest come first, so that short ones fill the end. */
 export const marketSuites: readonly Suite[] = [
+  eachFile(
+    { group: "guest", files: ["test/guest/*.slow.test.ts"], needs: ["kubernetes", "guests", "program:ssh"] },
+    { lab: { needs: ["kubernetes", "guests", "geth", "program:ssh", "program:curl"] } },
+  ),
   eachFile(
     { group: "end-to-end", files: ["test/end-to-end/*.test.ts"], needs: realPods },
     { start: { name: "npm start", needs: [...defaultPods, "program:script"] } },

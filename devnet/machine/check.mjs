@@ -9,11 +9,15 @@ const POD_NAMESPACES = ["--net", "--mount", "--pid", "--fork", "--mount-proc"];
 
 const PROBE = fileURLToPath(new URL("probe.sh", import.meta.url));
 
-/** @type {() => string[]} */
-export function kubernetesBlockers() {
+/**
+ * With `isBeforeApt`, it tries only what the programs that are already installed allow.
+ * @type {(options?: { isBeforeApt?: boolean }) => string[]}
+ */
+export function kubernetesBlockers({ isBeforeApt = false } = {}) {
   const blockers = permanentBlockers();
   if (blockers.length > 0) return blockers;
-  const { stdout } = spawnSync("unshare", [...POD_NAMESPACES, "sh", PROBE], { encoding: "utf8" });
+  const probe = ["sh", PROBE, ...(isBeforeApt ? ["--partly"] : [])];
+  const { stdout } = spawnSync("unshare", [...POD_NAMESPACES, ...probe], { encoding: "utf8" });
   return stdout.split("\n").filter(Boolean);
 }
 
@@ -37,6 +41,16 @@ export function isDebian() {
 /** @type {() => boolean} */
 export function hasUserNamespaces() {
   return succeeds("unshare", ["--user", "--map-root-user", ...POD_NAMESPACES, "true"]);
+}
+
+/**
+ * Says why an ordinary user cannot have user namespaces, if Ubuntu's restriction is the cause.
+ * @type {() => string | undefined}
+ */
+export function userNamespaceRestriction() {
+  if (readIfPresent("/proc/sys/kernel/apparmor_restrict_unprivileged_userns").trim() !== "1")
+    return undefined;
+  return "AppArmor restricts user namespaces here: for isolation, start the market with sudo";
 }
 
 /** @type {(flags: { light?: boolean, kubernetes?: boolean }, findBlockers?: () => string[]) => "light" | "kubernetes"} */

@@ -12,10 +12,14 @@ export { checkNode } from "./monitoring/doctor/node-checks.ts";
 export { checkSettings } from "./monitoring/doctor/settings-check.ts";
 /** @internal */
 export { USUAL_TARGETS } from "./monitoring/doctor/targets.ts";
+/** @internal */
+export { runTrialPod } from "./monitoring/doctor/trial-pod.ts";
 export type { LeaseStatus, NodeStatus } from "./monitoring/status.ts";
 export { type Drain, readDrain, writeDrain } from "./offers/availability/drain.ts";
 /** @internal */
 export { readConsolePrices, writeConsolePrices } from "./offers/console-prices.ts";
+/** @internal */
+export type { NodeRuns } from "./oracle.ts";
 export { type OracleHandle, type OracleOptions, runOracle } from "./oracle.ts";
 export { type Earning, readEarnings, readRequests } from "./storage/sales/reports.ts";
 export { writeBackup } from "./storage/state-folder/backup.ts";

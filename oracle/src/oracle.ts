@@ -12,6 +12,7 @@ import { createMetrics } from "./base/metrics.ts";
 import type { ClusterDriver } from "./cluster/driver.ts";
 import { networkOf } from "./config/load.ts";
 import type { OracleConfig } from "./config/schema.ts";
+import { activeLeasesOf, type ShutdownOptions } from "./leases/shutdown.ts";
 import { Health } from "./offers/availability/health.ts";
 import { watchHealth } from "./offers/availability/watch-health.ts";
 import { ConfigWatcher } from "./offers/config-watcher.ts";
@@ -39,6 +40,16 @@ export interface OracleOptions {
   readonly signal?: AbortSignal;
   /** Test hook, called after each persisted step so that a test can stop the daemon there. */
   readonly onStep?: (step: string) => void;
+  /** @internal Called as soon as the daemon looks after its runs, which may be minutes before it has started. */
+  readonly onRuns?: (runs: NodeRuns) => void;
+}
+
+/** @internal */
+export interface NodeRuns {
+  /** Tells whether any ordered run has machines here. */
+  exist(): boolean;
+  /** Takes no more orders, and lets all runs save, because their machines are about to go down. */
+  saveForShutdown(options: ShutdownOptions): Promise<void>;
 }
 
 /** A running daemon. */
@@ -103,6 +114,13 @@ export async function runOracle(options: OracleOptions): Promise<OracleHandle> {
     const links = await openMesh(base, chain, cluster, dialPolicy);
     const market = createMarketServices(base, chain, cluster, links, dialPolicy);
     const runs = runLeases(base, chain, cluster, market, links);
+    options.onRuns?.({
+      exist: () => activeLeasesOf(state.leases).length > 0,
+      saveForShutdown: (shutdown) => {
+        health.isStopping = true;
+        return runs.saveForShutdown(shutdown);
+      },
+    });
     const watched = { ...base, stateDir: config.stateDir, room: market.room, pollMs: config.pollInterval };
     life.run(watchHealth(watched, life.signal));
     const owner = createOwnerService(base, chain, cluster, market, followed);

@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { clusterLayout, clusterStatus, defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
 import { shellQuote } from "../../cli/src/invocation.ts";
+import { KUBELET_SYSCTLS } from "../../devnet/kubernetes/src/control-plane/sysctls.ts";
 import { ctrOf } from "../../devnet/kubernetes/src/images/ctr.ts";
-import { HIDDEN_SYSCTLS } from "../../devnet/kubernetes/src/workstation.ts";
 import { workingCluster } from "../../lab/src/workstation/cluster.ts";
 import { diskOf } from "../../lab/src/workstation/machine.ts";
 import { enterNewNetwork } from "../kit/own-network.ts";
@@ -111,8 +111,8 @@ it("a workstation's cluster", { timeout: 900_000 }, async (t) => {
     const limit = limits.map((file) => join("/sys/fs/cgroup", file)).find(existsSync) ?? assert.fail();
     assert.equal(Number(readFileSync(limit, "utf8")), totalmem() - 2 * GIB);
     assert.equal(await machine.run("nft list ruleset"), rulesBefore);
-    // Other tests' clusters set the machine's own values.
-    for (const name of Object.keys(HIDDEN_SYSCTLS))
+    // The clusters of earlier releases, which other tests start, set the machine's own values.
+    for (const name of Object.keys(KUBELET_SYSCTLS))
       assert.deepEqual(
         ["kubelet", "containerd"].map((program) => mountsOf(program).includes(` /proc/sys/${name} `)),
         [true, false],

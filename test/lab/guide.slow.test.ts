@@ -21,6 +21,7 @@ import type { Program } from "../kit/program.ts";
 import { until } from "../kit/until.ts";
 import { CHROMIUM } from "../lib/needs.ts";
 import { root } from "../lib/run-suite.ts";
+import { guideBlocks, invitationIn } from "./guide.ts";
 import { Lan, type Machine } from "./lan.ts";
 
 await enterNewNetwork(async () => {
@@ -29,17 +30,14 @@ await enterNewNetwork(async () => {
   await Promise.all([cluster, ensureGeth(), buildDapp(noProgress)]);
 });
 
-const guide = readFileSync(join(root, "docs/providers/lab.md"), "utf8");
-const unread = [...guide.matchAll(/^```sh\n(.*?)\n```$/gms)].map(([, block = ""]) => block.split("\n"));
+const unread = guideBlocks();
 
-/** Returns the lines of the guide's next block, which must be for this reader. The test is root, and agrees to every question. */
+/** Returns the lines of the guide's next block, which must be for this reader. The test is root. */
 function next(who: string): string[] {
   const [heading = "", ...lines] = unread.shift() ?? [];
   assert.ok(heading.startsWith(`# ${who}`), heading);
-  return lines.map((line) => line.replace(/^(sudo )?dekuper/, "dekuper --yes").replace("MEMBER", "student"));
+  return lines.map((line) => line.replace(/^sudo /, ""));
 }
-
-const invitationIn = (said: string): string => /dkp1_[\w-]+/.exec(said)?.[0] ?? assert.fail(said);
 
 /** Copies the files that npm installs for a member, away from the clone's sources and packages. */
 function installCommand(): string {

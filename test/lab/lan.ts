@@ -11,7 +11,7 @@ import { type Env, Program, type ProgramOptions } from "../kit/program.ts";
 import { until } from "../kit/until.ts";
 import { root } from "../lib/run-suite.ts";
 
-const ROUTER = "192.168.77.1";
+export const ROUTER = "192.168.77.1";
 const ADDRESSES = {
   gpu1: "192.168.77.11",
   gpu2: "192.168.77.12",

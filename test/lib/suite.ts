@@ -8,6 +8,7 @@ export type Tier = "quick" | "ci" | "slow";
 export type Prepared =
   | "contracts"
   | "geth"
+  | "guests"
   | "images"
   | "kubernetes"
   | "light"

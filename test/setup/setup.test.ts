@@ -168,10 +168,12 @@ describe("Debian packages", { concurrency: true, timeout: 300_000 }, () => {
     skip: unless("kubernetes"),
   }, async (t) => {
     const project = new Project(t, { standIns: ["npm"] });
-    writeFileSync(project.path("bin", "pasta"), "#!/bin/sh\nexit 1\n", { mode: 0o755 });
+    writeFileSync(project.path("bin", "pasta"), "#!/bin/sh\necho Permission denied; exit 1\n", {
+      mode: 0o755,
+    });
     const setUp = project.start(["--with-cluster", "--", "command.mjs", "--kubernetes"]);
     await endsWith(setUp, { code: 1, signal: null });
-    assert.match(setUp.stderr(), /Kubernetes needs a pasta that may open/);
+    assert.match(setUp.stderr(), /Kubernetes needs a pasta that may open .*Permission denied.*AppArmor/);
   });
 
   it("are not installed for --light or --kubeconfig", async (t) => {

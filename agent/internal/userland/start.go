@@ -25,6 +25,7 @@ func Start(processes string, command []string) (exitCode int, err error) {
 	if most, _ := strconv.ParseUint(processes, 10, 64); most > 0 {
 		syscall.Setrlimit(limitProcesses, &syscall.Rlimit{Cur: most, Max: most})
 	}
+	yieldToAgent()
 	program, err := exec.LookPath(command[0])
 	if err == nil {
 		offerPython()

@@ -3,6 +3,7 @@ import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { KubernetesError } from "./errors.ts";
+import { delegatesCgroups, SLICE } from "./machine/systemd.ts";
 
 /** Paths of a cluster's files and names of its kernel objects. All follow from the state folder. */
 export interface ClusterLayout {
@@ -14,8 +15,10 @@ export interface ClusterLayout {
   netnsPath: string;
   /** The host's end of the link to the cluster. */
   hostLink: string;
-  /** Name of the cluster's folder in every cgroup hierarchy. */
+  /** Path of the cluster's folder in every cgroup hierarchy. */
   cgroup: string;
+  /** The systemd unit of that folder, if it has one. */
+  scope: string | undefined;
   supervisorLock: string;
   /** Lock for starting and stopping this cluster. It is beside the state folder, because `down` may delete that. */
   lifecycleLock: string;
@@ -61,13 +64,15 @@ export function clusterLayout(folder: string): ClusterLayout {
   }
   const id = createHash("sha256").update(stateDir).digest("hex").slice(0, 8);
   const under = (...parts: string[]): string => join(stateDir, ...parts);
+  const scope = delegatesCgroups() ? `dekuper-${id}.scope` : undefined;
   return {
     id,
     stateDir,
     netns: `dkp-${id}`,
     netnsPath: `${NETNS_DIR}/dkp-${id}`,
     hostLink: `dkp${id}`,
-    cgroup: `dekuper-${id}`,
+    cgroup: scope === undefined ? `dekuper-${id}` : `${SLICE}/${scope}`,
+    scope,
     supervisorLock: under("supervisor.lock"),
     lifecycleLock: join(MACHINE_DIR, `${id}.lock`),
     clusterFile: under("cluster.json"),

@@ -92,12 +92,14 @@ export interface ClusterSettings extends MachineSettings {
   nvidiaRuntime?: string | undefined;
   /** See `StartOptions`. */
   workstation?: OwnerReserve | undefined;
+  /** See `StartOptions`. */
+  usedBy?: string | undefined;
   registry?: ImageRegistry | undefined;
   images: ClusterImage[];
   distribution: Distribution;
   cacheDir: string;
   binDir: string;
-  /** Has the runtime `nvidia`, and `nvidia-smi` for simulated GPUs. */
+  /** Has the wrappers of runc, and `nvidia-smi` for simulated GPUs. */
   gpuBinDir: string;
   /** A containerd root that has the images already; see image-store.ts. */
   imageStore: string;

@@ -5,9 +5,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import { chooseDistribution, type DistributionFacts } from "./build/distribution.ts";
 import { KubernetesError } from "./errors.ts";
 import { type ClusterLayout, clusterLayout, supervisorArguments } from "./layout.ts";
-import { createCgroups } from "./machine/cgroups.ts";
 import { acquireLock, lockHolder } from "./machine/file-lock.ts";
 import { registerCluster } from "./machine/machine-registry.ts";
+import { pollMsSince } from "./machine/patience.ts";
 import { checkMachine } from "./machine/requirements.ts";
 import { chooseSubnet, clusterAddresses } from "./network/addresses.ts";
 import { closeOwnAddresses, createNetwork, hasDefaultRoute, hostRoutes } from "./network/network.ts";
@@ -38,6 +38,8 @@ export interface StartOptions extends PrepareOptions, MachineSettings {
   nvidiaRuntime?: string | undefined;
   /** Makes it the long-lived cluster of a machine that somebody works on: see workstation.ts. */
   workstation?: OwnerReserve | undefined;
+  /** The systemd unit that needs the cluster until it has stopped, also during a shutdown. */
+  usedBy?: string | undefined;
 }
 
 /** A running cluster. It keeps running after this process has ended, until it is stopped. */
@@ -50,8 +52,6 @@ export interface RunningCluster {
   /** Whether pods that may leave the cluster reach the Internet. */
   internet: boolean;
 }
-
-const POLL_MS = 25;
 
 /**
  * Starts the cluster of a state folder. Throws `CLUSTER_RUNS` if it runs already. First removes the leftovers of a
@@ -136,6 +136,7 @@ async function makeKernelObjects(
     loopbackAt,
     nvidiaRuntime,
     workstation,
+    usedBy,
     registry,
     cacheDir,
   }: StartOptions,
@@ -157,13 +158,13 @@ async function makeKernelObjects(
     loopbackAt,
     nvidiaRuntime,
     workstation,
+    usedBy,
     registry,
     cacheDir: resolve(cacheDir),
     internet: internet && (await hasDefaultRoute()),
     ...built,
   };
   mkdirSync(layout.logDir, { recursive: true });
-  createCgroups(layout.cgroup, 1 + (settings.moreMachines?.length ?? 0));
   await createNetwork(layout, addresses, workstation !== undefined);
   if (settings.internet && loopbackAt !== undefined) await closeOwnAddresses(layout);
   writeJson(layout.clusterFile, settings);
@@ -202,13 +203,13 @@ async function waitForReady(
   signal: AbortSignal | undefined,
 ): Promise<void> {
   // The supervisor gives up by itself if a step takes too long.
-  for (;;) {
+  for (const since = performance.now(); ; ) {
     signal?.throwIfAborted();
     const status = readJson<SupervisorStatus>(layout.statusFile);
     if (status?.phase === "ready") return;
     const ended = supervisor.exitCode !== null || supervisor.signalCode !== null;
     if (status?.phase === "failed" || ended) throw startFailed(layout, status);
-    await delay(POLL_MS);
+    await delay(pollMsSince(since));
   }
 }
 

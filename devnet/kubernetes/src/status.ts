@@ -1,5 +1,7 @@
-import { clusterLayout } from "./layout.ts";
+import { type ClusterLayout, clusterLayout } from "./layout.ts";
+import { cgroupProcesses } from "./machine/cgroups.ts";
 import { lockHolder } from "./machine/file-lock.ts";
+import { isBusy } from "./machine/patience.ts";
 import {
   type ClusterPhase,
   type ClusterSettings,
@@ -38,6 +40,10 @@ export async function clusterStatus(stateDir: string): Promise<ClusterStatus> {
     error: status?.error,
   };
 }
+
+/** Tells whether any process of the cluster is at work, other than the caller. */
+export const isClusterBusy = ({ cgroup }: ClusterLayout): boolean =>
+  cgroupProcesses(cgroup).some((pid) => pid !== process.pid && isBusy(pid));
 
 /** Derives the status from three facts. */
 export function phaseOf(

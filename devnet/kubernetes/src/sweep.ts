@@ -17,10 +17,10 @@ export async function sweepCluster(layout: ClusterLayout): Promise<void> {
   const end = Date.now() + KILL_DEADLINE_MS;
   while (allOf(layout).length > 0 && Date.now() < end) {
     for (const pid of allOf(layout)) signalProcess(pid, "SIGKILL");
-    killCgroups(layout.cgroup);
+    cgroupsOf(layout).forEach(killCgroups);
     await delay(20);
   }
-  const cgroups = await removeCgroups(layout.cgroup);
+  const cgroups = (await Promise.all(cgroupsOf(layout).map((name) => removeCgroups(name)))).flat();
   await removeNetwork(layout);
   // These files describe running containers, of which there are none. For containerd, the next start is like a reboot.
   const volatile = [layout.supervisorLock, layout.containerdSocket, layout.boundDir, layout.cniDataDir];
@@ -47,5 +47,9 @@ function allOf(layout: ClusterLayout): number[] {
 
 /** Every process of the cluster: its parts and shims by the network namespace, pods and supervisor by the cgroups. */
 export function clusterProcesses(layout: ClusterLayout): number[] {
-  return [...new Set([...processesInNetworkNamespace(layout.netnsPath), ...cgroupProcesses(layout.cgroup)])];
+  const inCgroups = cgroupsOf(layout).flatMap(cgroupProcesses);
+  return [...new Set([...processesInNetworkNamespace(layout.netnsPath), ...inCgroups])];
 }
+
+/** A cluster that a release up to 0.5.0 started has no scope, even under systemd. */
+const cgroupsOf = ({ cgroup, id }: ClusterLayout): string[] => [...new Set([cgroup, `dekuper-${id}`])];

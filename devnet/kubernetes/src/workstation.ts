@@ -9,9 +9,6 @@ import { mkdirSync, rmSync } from "node:fs";
 import type { ClusterLayout } from "./layout.ts";
 import type { OwnerReserve } from "./settings.ts";
 
-/** The kubelet sets these for the whole machine, which would then reboot at any kernel oops, and never refuse memory. */
-export const HIDDEN_SYSCTLS = { "kernel/panic": 10, "kernel/panic_on_oops": 1, "vm/overcommit_memory": 1 };
-
 /** Deletes all of a stopped cluster but its images and logs, and closes its folder to other accounts. */
 export function resetControlPlane(layout: ClusterLayout): void {
   mkdirSync(layout.stateDir, { recursive: true, mode: 0o700 });
@@ -37,16 +34,6 @@ export function kubeletLimits({ memoryBytes, diskBytes }: OwnerReserve): object 
     // Each period walks through all files of every pod.
     volumeStatsAggPeriod: "1m",
   };
-}
-
-/** Shows the kubelet plain files with the values that it wants, so that it leaves the machine's own alone. */
-export function withHiddenSysctls(command: readonly string[], { configDir }: ClusterLayout): string[] {
-  const steps = Object.entries(HIDDEN_SYSCTLS).map(([name, value]) => {
-    const file = `"$0"/${name.replace("/", ".")}`;
-    return `echo ${value} > ${file} && mount --bind ${file} /proc/sys/${name}`;
-  });
-  const script = ["mount --make-rprivate /proc", ...steps, 'exec "$@"'].join(" && ");
-  return ["unshare", "--mount", "--propagation", "unchanged", "sh", "-c", script, configDir, ...command];
 }
 
 /** The variables with which containerd pulls images through the machine's proxy. */

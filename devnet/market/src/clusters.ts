@@ -21,11 +21,13 @@ import {
   stopLightCluster,
 } from "@dekuper/light-cluster";
 import { DekuperError, LOCAL_MARKET } from "@dekuper/protocol";
+import { userNamespaceRestriction } from "../../machine/check.mjs";
 import { bundleCommand } from "./command-image.ts";
 import { describeGpus, gpusOfProvider } from "./gpus.ts";
 import { describeMode, type MarketMode } from "./mode.ts";
 import type { Progress } from "./progress.ts";
 import type { NetworkState } from "./state.ts";
+import { tryCluster } from "./trial.ts";
 
 /** Which clusters a local network has. */
 export interface ClusterOptions {
@@ -62,6 +64,8 @@ export interface ClusterSource {
   readonly clusterDir?: string;
   /** True for an embedded cluster without real GPUs. */
   readonly isSimulated?: boolean;
+  /** True if only pods without a user namespace start there. */
+  readonly lacksUserNamespaces?: boolean;
   /** Set for a light cluster. */
   readonly light?: Isolation;
   /** By digest. */
@@ -106,6 +110,8 @@ export async function stopLocalCluster(clusterDir: string): Promise<void> {
 async function startLight(names: readonly string[], options: ClusterOptions): Promise<ClusterSource[]> {
   const { state, progress, signal, images = ["busybox"], isolation = preferredIsolation() } = options;
   progress.step(describeMode(isolation));
+  const restriction = isolation === "processes" && userNamespaceRestriction();
+  if (restriction) progress.detail(restriction);
   if (images.includes("dekuper")) await bundleCommand(signal);
   const toolchain = await prepareLightCluster({
     cacheDir: defaultCacheDir(),
@@ -170,18 +176,21 @@ async function startEmbedded(
       onProgress: (line) => progress.activity(`${name}: ${line}`),
       ...shared,
     });
-    progress.done(`${name}: Kubernetes ready with ${describeGpus(gpus)}`);
     const {
       pause: _pause,
       node: _node,
       ...references
     } = Object.fromEntries(cluster.images.map((it) => [it.name, it.reference]));
+    const { warning } = await tryCluster(stateDir, references.agent ?? "", signal);
+    progress.done(`${name}: Kubernetes ready with ${describeGpus(gpus)}`);
+    if (warning !== undefined) progress.step(`${name}: ${warning}`);
     return {
       provider: name,
       kubeconfig: cluster.kubeconfigPath,
       clusterDir: stateDir,
       internet: cluster.internet,
       isSimulated: gpus.real === undefined,
+      lacksUserNamespaces: warning !== undefined,
       linksProgram,
       images: references,
       agentImage: references.agent ?? "",

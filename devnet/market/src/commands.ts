@@ -23,7 +23,8 @@ import { withLightFallback } from "./fallback.ts";
 import { describeMode, type ModeFlags, modeOf, requireMode } from "./mode.ts";
 import { privateHostsOf, requirePrivateHosts } from "./private-hosts.ts";
 import { terminalProgress } from "./progress.ts";
-import { NetworkState } from "./state.ts";
+import { NetworkState, type SharedFolder } from "./state.ts";
+import { isShared, shareMarket, sudoUserOf } from "./sudo.ts";
 import { startNetwork, type UpOptions } from "./up.ts";
 import { watchNetwork } from "./watch.ts";
 
@@ -49,9 +50,11 @@ export const up: Handler<PartOptions & { dapp?: boolean }> = async (context, _, 
     await withLightFallback(startNetwork, plan, options);
     if (context.signal.aborted) await stopNetwork(state, progress);
   }
+  const shared = shareWithSudoUser(context.env, state);
   if (options.dapp === true && state.require().dappUrl === undefined)
     await startDapp({ ...plan, isLight: state.require().network.light !== undefined });
-  return describe(state, [`dekuper run ${shellQuote(helloTask())}`, "dekuper down"]);
+  if (shared && !context.out.json) context.out.line(`\nTo use it without sudo:\n${exportState(shared.dir)}`);
+  return describe(state, [`dekuper run ${shellQuote(helloTask())}`, `${shared ? "sudo " : ""}dekuper down`]);
 };
 
 /** Shows the local network, and never starts one. */
@@ -69,11 +72,16 @@ export const status: Handler<{ state?: string }> = async ({ env }, _, options) =
 
 /** `dekuper down` */
 export const down: Handler<{ state?: string }> = async ({ env }, _, options) => {
-  const result = await stopNetwork(new NetworkState(options.state ?? stateFolder(env)), terminalProgress());
+  const state = new NetworkState(options.state ?? stateFolder(env));
+  const result = await stopNetwork(state, terminalProgress());
   return {
     json: result,
     print: (out) => {
-      if (!result.stopped) out.line("Nothing runs.");
+      if (isShared(state))
+        out.paragraph(
+          "This account runs no market. `sudo dekuper down` stops one that was started with sudo.",
+        );
+      else if (!result.stopped) out.line("Nothing runs.");
     },
   };
 };
@@ -100,10 +108,15 @@ export const demo: Handler<DemoOptions> = async (context, _, options) => {
   const { state, progress } = plan;
   const { signal } = context;
   await withLightFallback(startNetwork, { ...plan, keepFinishedPods: keep }, options);
-  const result = await runDemo(state, { sample, taskFile, progress, signal }).finally(() =>
-    keep && !signal.aborted ? undefined : stopNetwork(state, progress),
-  );
+  const result = await runDemo(state, {
+    sample,
+    taskFile,
+    progress,
+    signal,
+    owner: sudoUserOf(context.env),
+  }).finally(() => (keep && !signal.aborted ? undefined : stopNetwork(state, progress)));
   const figures = await metricsOnDisk(result.outputPath);
+  if (keep) shareWithSudoUser(context.env, state);
   return {
     json: result,
     exitCode: result.outcome === "Success" ? 0 : 1,
@@ -123,16 +136,22 @@ export const startUntilInterrupted: Handler<PartOptions> = async (context, _, op
   // If this finds another network there, that one must keep running.
   await withLightFallback(startNetwork, { ...plan, withDapp: true }, options);
   const { dappUrl, providers } = state.require();
+  const shared = shareWithSudoUser(context.env, state);
   const ended = new AbortController();
   const signal = AbortSignal.any([context.signal, ended.signal]);
   const wasRemoved = watchNetwork(state, progress, signal).finally(() => ended.abort());
   try {
-    const result = await runDemo(state, { sample: "train", progress, signal });
+    const result = await runDemo(state, {
+      sample: "train",
+      progress,
+      signal,
+      owner: sudoUserOf(context.env),
+    });
     printDemo(out, result, await metricsOnDisk(result.outputPath));
     // The other terminal may not have this one's DEKUPER_STATE.
     const folder = resolve(state.dir);
-    const isDefault = folder === stateFolder({ ...context.env, DEKUPER_STATE: "" });
-    const setState = isDefault ? "" : `export DEKUPER_STATE=${shellQuote(folder)}\n`;
+    const isDefault = !shared && folder === stateFolder({ ...context.env, DEKUPER_STATE: "" });
+    const setState = isDefault ? "" : `${exportState(shared?.dir ?? folder)}\n`;
     out.line(
       `\nFor the command, type this in another terminal:\n${setState}alias dekuper=${shellQuote(shellQuote(join(repositoryRoot, "cli/bin/dekuper.mjs")))}`,
     );
@@ -153,6 +172,14 @@ export const startUntilInterrupted: Handler<PartOptions> = async (context, _, op
   }
   return { json: { stopped: true }, print: () => undefined };
 };
+
+const exportState = (folder: string): string => `export DEKUPER_STATE=${shellQuote(folder)}`;
+
+/** Returns the folder in which the user who typed sudo finds the market. */
+function shareWithSudoUser(env: NodeJS.ProcessEnv, state: NetworkState): SharedFolder | undefined {
+  const user = sudoUserOf(env);
+  return user && (state.require().shared ?? shareMarket(state, user));
+}
 
 /** `nextSteps` are suggested if all parts run. */
 function describe(state: NetworkState, nextSteps: readonly string[] = []): CommandResult {
@@ -249,10 +276,11 @@ async function planOf(
       "USAGE",
       `--providers: got ${options.providers}, expected a whole number from 1 to 99.`,
     );
+  const progress = terminalProgress();
   return {
     state: new NetworkState(options.state ?? stateFolder(env)),
-    progress: terminalProgress(),
-    mode: modeOf(options),
+    progress,
+    mode: modeOf(options, progress.detail),
     providers: Number(options.providers),
     images: withTorch ? ["busybox", "torch", "dekuper"] : ["busybox", "dekuper"],
     rpcUrl,

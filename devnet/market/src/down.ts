@@ -6,6 +6,7 @@ import { clearCluster } from "./external-cluster.ts";
 import { stopProcess } from "./processes.ts";
 import type { Progress } from "./progress.ts";
 import type { NetworkState } from "./state.ts";
+import { unshareMarket } from "./sudo.ts";
 
 /**
  * Stops what `up` started and removes its state: the daemons first, so that none of them sees its cluster vanish, then the
@@ -15,7 +16,11 @@ export async function stopNetwork(state: NetworkState, progress: Progress): Prom
   const record = state.load();
   if (record === undefined) return { stopped: false };
   state.markStopping();
-  const followers = record.network ? backgroundSupervisorsIn(runsFolder(state.dir, record.network)) : [];
+  const { network, shared } = record;
+  const folders = [state.dir, ...(shared ? [shared.dir] : [])];
+  const followers = network
+    ? folders.flatMap((dir) => backgroundSupervisorsIn(runsFolder(dir, network)))
+    : [];
   await Promise.all(followers.map((identity) => stopProcess({ name: "run", identity, logFile: "" })));
   const chain = record.processes.filter(({ name }) => name.startsWith("chain"));
   const others = record.processes.filter((process) => !chain.includes(process));
@@ -30,6 +35,7 @@ export async function stopNetwork(state: NetworkState, progress: Progress): Prom
   await Promise.all(clusters.map(stopLocalCluster));
   progress.detail("clusters stopped");
   await Promise.all(chain.map((process) => stopProcess(process)));
+  if (network && shared) unshareMarket(shared, runsFolder(shared.dir, network));
   state.remove();
   progress.done("stopped and removed everything");
   return { stopped: true };

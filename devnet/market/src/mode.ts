@@ -1,7 +1,7 @@
 /** Which kind of local market a command starts, and the line that says so. */
 import type { Isolation } from "@dekuper/light-cluster";
 import { DekuperError } from "@dekuper/protocol";
-import { chooseMode } from "../../machine/check.mjs";
+import { chooseMode, kubernetesBlockers } from "../../machine/check.mjs";
 
 export type MarketMode = "kubernetes" | "light";
 
@@ -12,8 +12,8 @@ export interface ModeFlags {
   readonly rpcUrl?: string;
 }
 
-/** Returns the mode that the flags force, or else the best one for this machine. */
-export function modeOf(flags: ModeFlags): MarketMode {
+/** Returns the mode that the flags force, or else the best one for this machine. `tell` gets the reason for a light one. */
+export function modeOf(flags: ModeFlags, tell: (line: string) => void = () => undefined): MarketMode {
   const { light, kubernetes, kubeconfig, rpcUrl } = flags;
   if (light && (kubernetes || kubeconfig))
     throw new DekuperError(
@@ -22,8 +22,9 @@ export function modeOf(flags: ModeFlags): MarketMode {
     );
   if (kubeconfig !== undefined) return "kubernetes";
   let mode: MarketMode;
+  let blockers: string[] = [];
   try {
-    mode = chooseMode(flags);
+    mode = chooseMode(flags, () => (blockers = kubernetesBlockers()));
   } catch (cause) {
     const { message, hint } = cause as Error & { hint: string };
     throw new DekuperError("COMPONENT_FAILED", message.replace(/^t/, "T"), { hint, cause });
@@ -32,6 +33,8 @@ export function modeOf(flags: ModeFlags): MarketMode {
     throw new DekuperError("USAGE", "--rpc-url: a light market needs a chain of its own.", {
       hint: "Whoever reaches a development chain can forge an allowance there, and so run code as you. Leave out --rpc-url, or use Kubernetes.",
     });
+  const remedy = blockers.join() === "root" ? ": start it with sudo" : "";
+  if (blockers.length > 0) tell(`Kubernetes would need ${blockers.join(", ")}${remedy}`);
   return mode;
 }
 

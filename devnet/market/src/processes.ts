@@ -2,6 +2,7 @@ import { randomInt } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import { isBusy, Patience } from "@dekuper/kubernetes";
 import { signalProcess } from "@dekuper/kubernetes/processes";
 import { DekuperError } from "@dekuper/protocol";
 import { type DetachedProcess, isAlive } from "../../../cli/src/processes.ts";
@@ -17,18 +18,18 @@ export async function stopProcess(target: DetachedProcess, graceMs = 12_000): Pr
   }
 }
 
-/** Waits until `probe` answers true; fails with the log's last lines when the process dies or time is over. */
+/** Waits until `probe` answers true; fails with the log's last lines when the process dies, or has idled for `timeoutMs`. */
 export async function untilReady(
   target: DetachedProcess,
   probe: () => Promise<boolean>,
   options: { timeoutMs: number; signal?: AbortSignal | undefined },
 ): Promise<void> {
-  const deadline = Date.now() + options.timeoutMs;
+  const patience = new Patience(options.timeoutMs, () => isBusy(target.identity.pid));
   for (;;) {
     options.signal?.throwIfAborted();
     if (await probe().catch(() => false)) return;
     const died = !isAlive(target.identity);
-    if (died || Date.now() > deadline) {
+    if (died || patience.isOver()) {
       throw new DekuperError(
         "COMPONENT_FAILED",
         `${target.name} ${died ? "ended" : "is not ready"}:\n${await lastLines(target.logFile)}`,

@@ -65,6 +65,7 @@ export async function startProvider(options: {
     ...(network.light && { consumers: [state.require().accounts.consumer.address] }),
     kubeconfig,
     agentImage,
+    ...(cluster.lacksUserNamespaces && { userNamespaces: false }),
     internet: internet ? { allow: ["*"], ...options.hosts } : { allow: [] },
     listen: [`/ip4/127.0.0.1/tcp/${tcp}`, `/ip4/127.0.0.1/tcp/${ws}/ws`],
     partsHost: "127.0.0.1",

@@ -38,6 +38,13 @@ export interface LocalProvider {
   readonly statusUrl: string;
 }
 
+/** A state folder of the user who started the market with sudo: see sudo.ts. */
+export interface SharedFolder {
+  readonly dir: string;
+  readonly uid: number;
+  readonly gid: number;
+}
+
 /** Everything that `up` has started so far. It is saved after each step, so that `down` finds everything even after a crash. */
 export interface LocalNetwork {
   readonly startedAt: string;
@@ -49,6 +56,7 @@ export interface LocalNetwork {
   readonly processes: readonly DetachedProcess[];
   readonly clusterDirs: readonly string[];
   readonly dappUrl?: string;
+  readonly shared?: SharedFolder;
 }
 
 const FORMAT: RecordFormat<LocalNetwork> = {
@@ -63,6 +71,7 @@ const FORMAT: RecordFormat<LocalNetwork> = {
     processes: "array",
     clusterDirs: "array",
     dappUrl: "string?",
+    shared: "object?",
   },
 };
 

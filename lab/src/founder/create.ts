@@ -1,6 +1,7 @@
 import { lookup } from "node:dns/promises";
 import { join } from "node:path";
 import { createMarket } from "@dekuper/client/internal";
+import { defaultCacheDir } from "@dekuper/kubernetes";
 import { DekuperError, ownRpcUrls } from "@dekuper/protocol";
 import { chainNameAndId } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../../../cli/src/context.ts";
@@ -8,7 +9,9 @@ import { validateMarketName } from "../../../cli/src/market/join.ts";
 import { formatTime } from "../../../cli/src/output/format.ts";
 import { printFields } from "../../../cli/src/output/table.ts";
 import type { Handler } from "../../../cli/src/run.ts";
+import { runCommand } from "../../../devnet/kubernetes/src/machine/command.ts";
 import { createInvitation } from "../membership/invitations.ts";
+import { firewallWarning } from "../service/firewall.ts";
 import { checkRpcUrl, hostOf, isLoopback, mayHoldSecret, originOf, portOf } from "./address.ts";
 import { buildApp, buildGeth, buildImages, readImageNames } from "./builds.ts";
 import { foundLab, type LabRequest, markPublished, requireSameLab } from "./found.ts";
@@ -49,9 +52,13 @@ export const create: Handler<CreateOptions> = async (context, [typedName = ""], 
     signal,
   });
   if (options.app) await buildApp(context, pathIn(folder, "app"));
+  // Programs and images count as complete once they have their names, so a power cut must not empty them.
+  await runCommand("sync", ["--file-system", folder, defaultCacheDir(env)], { signal });
   const service = await startService(lab, context);
   await checkAsMember(lab);
   markPublished(folder);
+  const firewall = isLoopback(url) ? undefined : await firewallWarning([portOf(url)]);
+  if (firewall !== undefined) context.out.warn(firewall);
   useAsOwnMarket(env, lab);
   const { invitation, expiresAt } = await createInvitation(lab, { kind: "node" });
   const { isEmbedded, network } = lab;

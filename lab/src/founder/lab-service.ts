@@ -8,6 +8,7 @@ import type { CommandContext } from "../../../cli/src/context.ts";
 import { serverOf } from "../membership/invitations.ts";
 import { dekuperCommand, inheritedEnv, Service } from "../service/service.ts";
 import { checkWriters } from "../workstation/machine.ts";
+import { UNIT_FILE_NAME } from "../workstation/systemd.ts";
 import { rootPath } from "../workstation/unit.ts";
 import { isLoopback, portOf } from "./address.ts";
 import { type Lab, labsFolder, pathIn } from "./lab-folder.ts";
@@ -58,6 +59,8 @@ export async function startService(
     description: `Dekuper market ${lab.name}`,
     command: dekuperCommand("market", "serve", lab.folder),
     env: { ...inheritedEnv(env), ...(isRoot() && { PATH: rootPath(env) }) },
+    // At a shutdown, a node on this machine still needs the chain to end its runs' billing.
+    before: UNIT_FILE_NAME,
     // The server restarts a geth that ran out of memory.
     settings: { UMask: "0077", NoNewPrivileges: "yes", OOMPolicy: "continue" },
   });

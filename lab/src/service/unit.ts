@@ -9,6 +9,8 @@ export interface Unit {
   readonly command: readonly string[];
   /** Every local account can read these, so they must hold no secret. */
   readonly env?: Readonly<Record<string, string>>;
+  /** A unit that starts after this one, and stops before it. */
+  readonly before?: string;
   /** More lines of `[Service]`, verbatim. They override the defaults. */
   readonly settings?: Readonly<Record<string, string>>;
 }
@@ -19,7 +21,7 @@ export type Scope = "system" | "user";
 /** `mixed` sends SIGTERM to the main process alone, which then stops its children in order. */
 const DEFAULT_SETTINGS = { Type: "exec", Restart: "always", RestartSec: "5", KillMode: "mixed" };
 
-export function renderUnit({ description, command, env = {}, settings }: Unit, scope: Scope): string {
+export function renderUnit({ description, command, env = {}, before, settings }: Unit, scope: Scope): string {
   const [program = "", ...args] = command;
   if (!/^\/[^\p{Cc}"'\\]+$/u.test(program))
     throw new DekuperError("PATH_INVALID", `systemd cannot start ${JSON.stringify(program)}.`, {
@@ -33,6 +35,7 @@ export function renderUnit({ description, command, env = {}, settings }: Unit, s
     ...(scope === "system"
       ? ["Wants=network-online.target", "After=network-online.target time-sync.target"]
       : []),
+    ...(before === undefined ? [] : [`Before=${before}`]),
     "StartLimitIntervalSec=0",
     "",
     "[Service]",

@@ -2,6 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import {
   buildAgent,
   clusterLayout,
@@ -15,6 +16,7 @@ import {
 } from "@dekuper/kubernetes";
 import { DekuperError, type Network } from "@dekuper/protocol";
 import type { WorkstationFiles } from "../../../cli/src/node/workstation.ts";
+import { runCommand } from "../../../devnet/kubernetes/src/machine/command.ts";
 import { lockHolder } from "../../../devnet/kubernetes/src/machine/file-lock.ts";
 import { hasDefaultRoute } from "../../../devnet/kubernetes/src/network/network.ts";
 import {
@@ -25,6 +27,7 @@ import {
 } from "../../../devnet/kubernetes/src/settings.ts";
 import type { Programs } from "./config.ts";
 import type { WorkstationRecord } from "./record.ts";
+import { UNIT_FILE_NAME } from "./systemd.ts";
 
 export interface Workstation {
   readonly files: WorkstationFiles;
@@ -32,8 +35,8 @@ export interface Workstation {
   readonly network: Network;
 }
 
-/** What a cluster learns only at its start, and what may come late after a boot. */
-export type Hardware = Pick<ClusterSettings, "gpus" | "internet">;
+/** What a cluster learns only at its start: what may come late after a boot, and the owner's reserve. */
+export type Hardware = Pick<ClusterSettings, "gpus" | "internet" | "workstation">;
 
 interface Task {
   readonly onProgress: Progress;
@@ -76,7 +79,7 @@ export async function installPrograms({ record, network }: Workstation, task: Ta
   else await buildAgent(defaultCacheDir(), task.onProgress, task.signal);
 }
 
-/** Adopts a cluster that runs, so that a crash of the daemon ends no pod. */
+/** Adopts a cluster that runs, so that a restart or a crash of the daemon ends no pod. */
 export async function openCluster({ files, record, network }: Workstation, task: Task): Promise<Programs> {
   const contents = contentsOf(network, task);
   const linksProgram = join(await buildAgent(contents.cacheDir, task.onProgress, task.signal), "internet");
@@ -84,13 +87,17 @@ export async function openCluster({ files, record, network }: Workstation, task:
     return { kubeconfig: record.kubeconfig, agentImage: network.images.agent ?? "", linksProgram };
   const start = async () => {
     await stopCluster(files.cluster);
-    return startCluster({
+    const started = await startCluster({
       ...contents,
       ...(await findHardware(process.env, task.onProgress)),
       name: "workstation",
       stateDir: files.cluster,
       workstation: record.reserve,
+      usedBy: UNIT_FILE_NAME,
     });
+    // Programs and images count as complete once they have their names, so a power cut must not empty them.
+    await runCommand("sync", ["--file-system", files.folder, contents.cacheDir], { signal: task.signal });
+    return started;
   };
   const { images } = workingCluster(files) ?? (await start());
   const agentImage = images.find(({ name }) => name === "agent")?.reference ?? "";
@@ -113,5 +120,6 @@ export function workingCluster(
 export function gainOfRestart(running: Hardware, found: Hardware): string | undefined {
   if (found.gpus !== undefined && JSON.stringify(found.gpus) !== JSON.stringify(running.gpus))
     return "the GPUs or their driver have changed";
+  if (!isDeepStrictEqual(found.workstation, running.workstation)) return "the owner's reserve has changed";
   return found.internet && !running.internet ? "the network has come up" : undefined;
 }

@@ -5,7 +5,7 @@
 import { chmodSync, existsSync, mkdirSync } from "node:fs";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import { acquireLock, defaultCacheDir, stopCluster } from "@dekuper/kubernetes";
+import { acquireLock, stopCluster } from "@dekuper/kubernetes";
 import { loadConfig, type NodeStatus, statusUrlOf } from "@dekuper/node";
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../../../cli/src/context.ts";
@@ -15,9 +15,9 @@ import { askText } from "../../../cli/src/output/prompt.ts";
 import type { Handler } from "../../../cli/src/run.ts";
 import { writeFileAtomically } from "../../../cli/src/write-whole.ts";
 import { writeRegistryHosts } from "../../../devnet/kubernetes/src/images/pull.ts";
-import { runCommand } from "../../../devnet/kubernetes/src/machine/command.ts";
 import { installSystemPackages } from "../../../devnet/machine/apt.mjs";
 import { kubernetesBlockers } from "../../../devnet/machine/check.mjs";
+import { tryCluster } from "../../../devnet/market/src/trial.ts";
 import { installPrograms, openCluster, registryOf } from "./cluster.ts";
 import { writeConfig } from "./config.ts";
 import { ensureKeys } from "./keys.ts";
@@ -102,12 +102,15 @@ async function setUp(context: CommandContext, plan: JoinPlan): Promise<void> {
   await stopService(env);
   await stopEmbedded();
   try {
+    let warning: string | undefined;
     const programs = await openCluster(
       plan,
       step(record.kubeconfig ? "using your cluster" : "starting Kubernetes with the lab's images"),
     );
-    // Programs and images count as complete once they have their names, so a power cut must not empty them.
-    await runCommand("sync", ["--file-system", files.folder, defaultCacheDir()], { signal });
+    if (record.kubeconfig === undefined) {
+      step("running a first pod");
+      ({ warning } = await tryCluster(files.cluster, programs.agentImage, signal));
+    }
     let name = record.flags?.name;
     if (invitation !== undefined) {
       step("redeeming the invitation");
@@ -121,7 +124,7 @@ async function setUp(context: CommandContext, plan: JoinPlan): Promise<void> {
     writeRecord(files, { ...record, invitation: undefined, flags: undefined });
     const { warnings } = await serviceOf(env).install(unitOf(env));
     progress.done();
-    for (const warning of warnings) out.warn(warning);
+    for (const line of [...warnings, ...(warning ? [warning] : [])]) out.warn(line);
   } catch (error) {
     await stopEmbedded();
     throw error;

@@ -7,7 +7,6 @@ import type { OwnerReserve } from "@dekuper/kubernetes";
 import type { OracleConfig } from "@dekuper/node";
 import { DekuperError, formatBytes } from "@dekuper/protocol";
 import { needsSudo, type WorkstationFiles } from "../../../cli/src/node/workstation.ts";
-import { runCommand } from "../../../devnet/kubernetes/src/machine/command.ts";
 
 const GIB = 2 ** 30;
 /** Kubernetes, the lab's images, and a first task. */
@@ -144,16 +143,4 @@ export async function checkPorts(ports: readonly number[]): Promise<void> {
     });
     await once(server.close(), "close");
   }
-}
-
-/** Returns the command that opens the ports, if ufw or firewalld is active. */
-export async function firewallCommand(
-  ports: readonly number[],
-  env: NodeJS.ProcessEnv,
-): Promise<string | undefined> {
-  const ask = (program: string, word: string) =>
-    runCommand(program, [word], { env: { ...env, LC_ALL: "C" } }).catch(() => "");
-  if (/^Status: active/.test(await ask("ufw", "status"))) return `sudo ufw allow ${ports.join()}/tcp`;
-  if (!/^running/.test(await ask("firewall-cmd", "--state"))) return undefined;
-  return `sudo firewall-cmd --permanent ${ports.map((port) => `--add-port=${port}/tcp`).join(" ")} && sudo firewall-cmd --reload`;
 }

@@ -20,8 +20,9 @@ import { formatMiB, formatResources, plural } from "../../../cli/src/output/form
 import { printFields } from "../../../cli/src/output/table.ts";
 import { lockHolder } from "../../../devnet/kubernetes/src/machine/file-lock.ts";
 import { missingSystemPackages } from "../../../devnet/machine/apt.mjs";
-import { kubernetesBlockers, permanentBlockers } from "../../../devnet/machine/check.mjs";
+import { kubernetesBlockers } from "../../../devnet/machine/check.mjs";
 import { describeGpus } from "../../../devnet/market/src/gpus.ts";
+import { firewallWarning } from "../service/firewall.ts";
 import { findHardware, registryOf, type Workstation } from "./cluster.ts";
 import { previewConfig } from "./config.ts";
 import {
@@ -30,7 +31,6 @@ import {
   checkPorts,
   checkWriters,
   diskOf,
-  firewallCommand,
   labPortsOf,
   refuseBlockers,
   reserveOf,
@@ -132,7 +132,7 @@ export function refuseActiveRuns(files: WorkstationFiles, { stateDir }: OracleCo
 function checkEmbedded(files: WorkstationFiles): string[] {
   clusterLayout(files.cluster); // throws if the path is too long
   const packages = missingSystemPackages(PACKAGE_LIST);
-  refuseBlockers(packages.length > 0 ? permanentBlockers() : kubernetesBlockers());
+  refuseBlockers(kubernetesBlockers({ isBeforeApt: packages.length > 0 }));
   return packages;
 }
 
@@ -151,11 +151,11 @@ async function findRisks(
     ...(kubeconfig ? [kubeconfig] : []),
   ];
   const yours = checkWriters(trusted, env);
-  const firewall = await firewallCommand(labPortsOf(config), env);
+  const firewall = await firewallWarning(labPortsOf(config));
   return [
     yours.length > 0 &&
       `Root will rely on ${yours.join(" and ")} at each boot, so any program of your account could become root. Prefer a place that only root can change, such as /opt/dekuper.`,
-    firewall && `This machine has a firewall, which stays as it is. To let members in: \`${firewall}\``,
+    firewall,
     commandWarning(env),
   ].filter((warning) => typeof warning === "string");
 }

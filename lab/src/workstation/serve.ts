@@ -1,11 +1,13 @@
 /**
  * The process of a workstation's unit: the embedded cluster, and the daemon on it. It relies on nothing that a reboot or a kill
  * leaves behind, and on no order of the boot: the daemon waits for the founder, and late GPUs restart an idle cluster.
- * SIGTERM stops both. After a crash the cluster keeps running in its own cgroups, and the next process adopts it.
+ *
+ * The cluster has its own cgroups. After a crash, and after a restart during a run, it keeps running, and the next process adopts
+ * it. Any other stop lets the runs save, and then stops both.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { acquireLock, type Progress, stopCluster } from "@dekuper/kubernetes";
-import { loadConfig, networkOf, readHoldings, runOracle } from "@dekuper/node";
+import { loadConfig, type NodeRuns, networkOf, readHoldings, runOracle } from "@dekuper/node";
 import { useProxy } from "@dekuper/protocol/node";
 import { reduceBufferGcOverhead } from "../../../cli/src/node/gc-flags.ts";
 import { workstationFiles } from "../../../cli/src/node/workstation.ts";
@@ -14,7 +16,8 @@ import { findHardware, gainOfRestart, openCluster, type Workstation, workingClus
 import { updatePrograms } from "./config.ts";
 import { requireRoot } from "./machine.ts";
 import { notJoined, readRecord } from "./record.ts";
-import { serviceLockOf } from "./unit.ts";
+import { SleepInhibitor, type StopKind, whyStopping } from "./systemd.ts";
+import { SAVE_TIMEOUT_MS, serviceLockOf } from "./unit.ts";
 
 const POLL_MS = 2_000;
 /** How long a boot waits for the driver and the network, and how often the service looks for them afterwards. */
@@ -31,17 +34,23 @@ export const serve: Handler = async ({ env, out, signal }) => {
   const lock = await acquireLock(serviceLockOf(files));
   const isEmbedded = record.kubeconfig === undefined;
   const onProgress = (line: string): void => out.tell(line);
+  let stopKind: Promise<StopKind> | undefined;
+  const whyStopped = () => (stopKind ??= whyStopping(env));
+  let stateDir = files.state;
   try {
-    const workstation = { files, record, network: networkOf(loadConfig(files.config)) };
+    const config = loadConfig(files.config);
+    const workstation = { files, record, network: networkOf(config) };
+    stateDir = config.stateDir;
     if (isEmbedded && workingCluster(files) === undefined)
       await awaitHardware(workstation, onProgress, signal);
     updatePrograms(files, await openCluster(workstation, { onProgress, signal }));
-    onProgress(`Restarting, because ${await runDaemon(workstation, signal)}.`);
+    onProgress(`Restarting, because ${await runDaemon(workstation, { onProgress, signal, whyStopped })}.`);
     await stopCluster(files.cluster);
     signal.throwIfAborted();
   } catch (error) {
     if (!signal.aborted) throw error;
-    if (isEmbedded) await stopCluster(files.cluster);
+    const keepsPods = (await whyStopped()) === "restart" && readHoldings(stateDir).runs.length > 0;
+    if (isEmbedded && !keepsPods) await stopCluster(files.cluster);
     return { json: { stopped: true }, print: () => undefined };
   } finally {
     lock.release();
@@ -65,38 +74,67 @@ async function awaitHardware(
   }
 }
 
+interface Serving {
+  readonly onProgress: Progress;
+  /** Fires at SIGTERM. */
+  readonly signal: AbortSignal;
+  readonly whyStopped: () => Promise<StopKind>;
+}
+
 /** Runs the daemon until the cluster must restart, and returns why. */
-async function runDaemon(workstation: Workstation, stopped: AbortSignal): Promise<string> {
+async function runDaemon(workstation: Workstation, serving: Serving): Promise<string> {
   const over = new AbortController();
-  const signal = AbortSignal.any([stopped, over.signal]);
   const reload = (text?: string) => loadConfig(workstation.files.config, process.env, text);
   const config = reload();
-  const starting = runOracle({ config, reload, signal });
+  let runs: NodeRuns | undefined;
+  const starting = runOracle({ config, reload, signal: over.signal, onRuns: (given) => (runs = given) });
   const ended = starting.then(async (oracle) => {
     reduceBufferGcOverhead();
     await oracle.ended;
     return "the daemon has ended";
   });
+  // A daemon that waits for the founder's chain may have runs too.
+  const hasRuns = () => runs?.exist() ?? readHoldings(config.stateDir).runs.length > 0;
+  using inhibitor = new SleepInhibitor(serving.onProgress);
   try {
-    return await Promise.race([ended, untilRestart(workstation, config.stateDir, signal)]);
+    const signal = AbortSignal.any([serving.signal, over.signal]);
+    return await Promise.race([ended, untilRestart(workstation, hasRuns, inhibitor, signal)]);
   } finally {
+    if (serving.signal.aborted && workstation.record.kubeconfig === undefined && runs?.exist())
+      await saveRuns(runs, serving);
     over.abort();
     await (await starting.catch(() => undefined))?.stop();
   }
 }
 
+async function saveRuns(runs: NodeRuns, { onProgress, whyStopped }: Serving): Promise<void> {
+  const kind = await whyStopped();
+  if (kind === "restart") return onProgress("The runs continue while the daemon restarts.");
+  onProgress("Waiting until the runs have saved.");
+  const signal = AbortSignal.timeout(SAVE_TIMEOUT_MS);
+  await runs.saveForShutdown({ isReboot: kind === "reboot", signal });
+  onProgress(
+    signal.aborted ? "The time is up, so some runs have only their last snapshot." : "The runs have saved.",
+  );
+}
+
 async function untilRestart(
   { files, record }: Workstation,
-  stateDir: string,
+  hasRuns: () => boolean,
+  inhibitor: SleepInhibitor,
   signal: AbortSignal,
 ): Promise<string> {
   for (let waitedMs = POLL_MS; ; waitedMs += POLL_MS) {
+    inhibitor.set(hasRuns());
     await sleep(POLL_MS, undefined, { signal });
     if (record.kubeconfig !== undefined) continue;
     const running = workingCluster(files);
     if (running === undefined) return "the cluster has stopped, or its certificates are not valid";
     if (waitedMs % HARDWARE_MS !== 0) continue;
-    const gain = gainOfRestart(running, await findHardware(process.env));
-    if (gain !== undefined && readHoldings(stateDir).runs.length === 0) return gain;
+    const gain = gainOfRestart(running, {
+      ...(await findHardware(process.env)),
+      workstation: record.reserve,
+    });
+    if (gain !== undefined && !hasRuns()) return gain;
   }
 }

@@ -1,6 +1,7 @@
 /** What a workstation installs outside its folder: its unit, and a `dekuper` on sudo's PATH. */
 import { chmodSync, existsSync, lstatSync, readFileSync, realpathSync, rmSync } from "node:fs";
 import { delimiter, isAbsolute, join, resolve } from "node:path";
+import { SLICE } from "@dekuper/kubernetes";
 import { shellQuote } from "../../../cli/src/invocation.ts";
 import {
   WORKSTATION_UNIT,
@@ -13,7 +14,9 @@ import { dekuperCommand, inheritedEnv, Service } from "../service/service.ts";
 import type { Unit } from "../service/unit.ts";
 import { otherWriters } from "./machine.ts";
 
-const STOP_TIMEOUT_MS = 90_000;
+/** How long runs may take to save when the unit stops. systemd forces a shutdown that takes half an hour. */
+export const SAVE_TIMEOUT_MS = 20 * 60_000;
+const STOP_TIMEOUT_MS = SAVE_TIMEOUT_MS + 90_000;
 const SYSTEM_PATH = ["/usr/sbin", "/usr/bin", "/sbin", "/bin"];
 const LAUNCHER_HEAD = "#!/bin/sh\n# Written by `dekuper node join`, and removed by `dekuper node leave`.\n";
 
@@ -31,8 +34,12 @@ export function unitOf(env: NodeJS.ProcessEnv): Unit {
     description: "Dekuper: this machine's node in its lab",
     command: dekuperCommand("node", "serve"),
     env: { ...inheritedEnv(env), PATH: rootPath(env), DEKUPER_NODE_DIR: workstationFiles(env).folder },
-    // As for k3s. Delegation makes systemd keep all cgroup controllers enabled, which the cluster's own cgroups need.
-    settings: { Delegate: "yes", TasksMax: "infinity", LimitNOFILE: "1048576" },
+    settings: {
+      Slice: SLICE,
+      TasksMax: "infinity",
+      LimitNOFILE: "1048576",
+      TimeoutStopSec: String(STOP_TIMEOUT_MS / 1000),
+    },
   };
 }
 

@@ -8,7 +8,6 @@ import {
   mkdirSync,
   readFileSync,
   symlinkSync,
-  writeFileSync,
 } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
@@ -32,7 +31,6 @@ import {
   checkFolder,
   checkPorts,
   checkWriters,
-  firewallCommand,
   reserveOf,
 } from "../../src/workstation/machine.ts";
 import { serviceVariables, type WorkstationRecord, writeRecord } from "../../src/workstation/record.ts";
@@ -97,17 +95,6 @@ describe("the check of a machine", () => {
     await assert.rejects(checkPorts([port]), new RegExp(`port ${port}, which is in use`));
   });
 
-  it("says how to open an active firewall", async () => {
-    const commandFor = (program: string, answer: string) => {
-      const PATH = scratchFolder();
-      writeFileSync(join(PATH, program), `#!/bin/sh\necho '${answer}'\n`, { mode: 0o755 });
-      return firewallCommand([4001, 4003], { PATH });
-    };
-    assert.equal(await commandFor("ufw", "Status: active"), "sudo ufw allow 4001,4003/tcp");
-    assert.equal(await commandFor("ufw", "Status: inactive"), undefined);
-    assert.match((await commandFor("firewall-cmd", "running")) ?? "", /--add-port=4003\/tcp/);
-  });
-
   it("lets root run only a clone of its own, or of the account that called sudo", {
     skip: unless("root"),
   }, () => {
@@ -168,6 +155,8 @@ it("a cluster restarts for a late or updated driver, but not for a missing one",
   assert.match(gainOfRestart(without, working) ?? "", /driver/);
   assert.match(gainOfRestart(working, { internet: true, gpus: { ...gpus, cuda: "13.0" } }) ?? "", /driver/);
   assert.match(gainOfRestart({ internet: false }, without) ?? "", /network/);
+  const workstation = { memoryBytes: 1, diskBytes: 1 };
+  assert.match(gainOfRestart(without, { ...without, workstation }) ?? "", /reserve/);
   assert.deepEqual(
     [gainOfRestart(working, working), gainOfRestart(working, without)],
     [undefined, undefined],

@@ -56,6 +56,8 @@ export interface RunServiceDeps {
 
 /** The maximum number of spec digests that fit in one response. */
 const MAX_SPECS_PER_RESPONSE = 200;
+/** A supervisor asks for the status at least every five seconds. */
+const WATCHED_SECONDS = 20;
 /** Exit code after SIGKILL. */
 const SIGKILL_EXIT_CODE = 128 + 9;
 
@@ -65,6 +67,8 @@ export class RunService
     Pick<RequestHandlers, "start" | "status" | "spec" | "note" | "stop" | "pause" | "extend" | "kept">
 {
   private readonly deps: RunServiceDeps;
+  /** When the status of each lease was last asked for, oldest first. */
+  private readonly askedAt = new Map<string, number>();
 
   constructor(deps: RunServiceDeps) {
     this.deps = deps;
@@ -91,6 +95,7 @@ export class RunService
 
   async status(lease: LeaseRef, caller: Caller): Promise<RunStatus> {
     const record = this.find(lease, caller);
+    this.noteAsked(lease);
     const { steps, startedAt, attempt, envelope, run, checkpoint, previousCheckpoint, output, result, left } =
       record;
     const ended = endReasonOf(record);
@@ -200,6 +205,21 @@ export class RunService
     return {};
   }
 
+  /** Tells whether a consumer is following the lease. */
+  isWatched(lease: LeaseRef): boolean {
+    return (this.askedAt.get(leaseName(lease)) ?? 0) > this.deps.reader.now() - WATCHED_SECONDS;
+  }
+
+  private noteAsked(lease: LeaseRef): void {
+    const now = this.deps.reader.now();
+    this.askedAt.delete(leaseName(lease));
+    for (const [name, at] of this.askedAt) {
+      if (at > now - WATCHED_SECONDS) break;
+      this.askedAt.delete(name);
+    }
+    this.askedAt.set(leaseName(lease), now);
+  }
+
   /** Checks the decrypted spec and stores the key. Aborts the lease if the spec does not match the task that was prepared. */
   private async take(record: LeaseRecord, secrets: LeaseSecrets, members: readonly Member[]): Promise<void> {
     const { journal, material } = this.deps;
@@ -235,7 +255,7 @@ export function phaseOf({ steps, key, run, result, left }: LeaseRecord): RunStat
   return run === undefined ? "running" : "ending";
 }
 
-const isPausedAndSaved = ({ pause, attempt, savedAttempt }: LeaseRecord): boolean =>
+export const isPausedAndSaved = ({ pause, attempt, savedAttempt }: LeaseRecord): boolean =>
   pause?.sentAt !== undefined && savedAttempt === attempt;
 
 /** Returns why the commands were stopped, in cases where the result's outcome does not explain it. */

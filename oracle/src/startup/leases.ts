@@ -19,6 +19,7 @@ import { isGpuUnused } from "../leases/progress/unused-gpu.ts";
 import { UsageMeter } from "../leases/progress/usage-meter.ts";
 import { RerunService } from "../leases/reruns.ts";
 import { RunService } from "../leases/runs.ts";
+import { type ShutdownOptions, saveForShutdown } from "../leases/shutdown.ts";
 import { SnapshotScheduler } from "../leases/snapshots.ts";
 import { LeaseReconciler } from "../leases/steps.ts";
 import { TaskDataStore } from "../leases/task-data.ts";
@@ -40,6 +41,7 @@ export function runLeases(
   readonly buckets: Buckets;
   readonly progress: CopyProgress;
   readonly usage: UsageMeter;
+  saveForShutdown(options: ShutdownOptions): Promise<void>;
 } {
   const { config, network, node, state, log, life } = base;
   const { driver, view } = cluster;
@@ -177,6 +179,8 @@ export function runLeases(
     buckets,
     progress,
     usage,
+    saveForShutdown: (options) =>
+      saveForShutdown({ ...asked, isWatched: (lease) => runs.isWatched(lease) }, options),
     reruns: new RerunService({ ...asked, runs, wake: () => loop.wake() }),
   };
 }

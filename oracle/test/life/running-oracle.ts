@@ -11,7 +11,7 @@ import { freePort } from "../../../devnet/market/src/processes.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import type { ClusterDriver } from "../../src/cluster/driver.ts";
 import { type OracleConfigInput, oracleConfigSchema } from "../../src/config/schema.ts";
-import { type OracleHandle, runOracle } from "../../src/oracle.ts";
+import { type NodeRuns, type OracleHandle, runOracle } from "../../src/oracle.ts";
 import { RpcServer } from "../chain/rpc-server.ts";
 import { storeProgram } from "../stores.ts";
 import { growingPauses } from "../until.ts";
@@ -44,6 +44,7 @@ export interface OracleChange {
 /** A daemon from its start until it is killed. */
 interface Life {
   readonly oracle: OracleHandle;
+  readonly runs: NodeRuns;
   readonly rpc: RpcServer;
   readonly rpcs: readonly RpcServer[];
   readonly kill: () => void;
@@ -110,12 +111,14 @@ export async function startOracle(t: Pick<TestContext, "after">, change: OracleC
         ...settings,
       } satisfies OracleConfigInput);
     cluster.onLeaderLock = () => change.whileStarting?.(kill);
+    let runs: NodeRuns | undefined;
     const oracle = await runOracle({
       config: reload(),
       reload,
       driver: severable(cluster, () => killed.signal.aborted),
       signal: killed.signal,
       log: { debug: say, info: say, warn: say, error: say },
+      onRuns: (given) => (runs = given),
       onStep: (step) => {
         if (!killed.signal.aborted && killAt.delete(step)) kill();
         if (killed.signal.aborted) throw new Error("The daemon was killed.");
@@ -125,7 +128,7 @@ export async function startOracle(t: Pick<TestContext, "after">, change: OracleC
     });
     if (oracle === undefined) return start(); // it took a step, and was killed, while it started
     running.push(oracle);
-    return { oracle, rpc, rpcs, kill, killed: killed.signal };
+    return { oracle, runs: runs ?? assert.fail(), rpc, rpcs, kill, killed: killed.signal };
   };
 
   const daemon = {

@@ -43,16 +43,16 @@ export const CONTAINERD_RECIPE: BinaryRecipe = {
   links: [],
 };
 
-/** What stands in for NVIDIA's programs. */
+/** What stands in for NVIDIA's programs, and the other wrapper of runc. */
 export const GPU_RECIPE: BinaryRecipe = {
   name: "gpus",
   moduleDir: join(BINARIES, "gpus"),
-  packages: ["./cmd/nvidia-runtime", "./cmd/nvidia-smi"],
+  packages: ["./cmd/nvidia-runtime", "./cmd/nvidia-smi", "./cmd/tmpfs-runc"],
   tags: "",
   compilesFast: true,
   variables: [],
   cgo: false,
-  programs: ["nvidia-runtime", "nvidia-smi"],
+  programs: ["nvidia-runtime", "nvidia-smi", "tmpfs-runc"],
   links: [],
 };
 

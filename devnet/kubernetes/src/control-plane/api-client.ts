@@ -9,7 +9,7 @@ export interface ApiRequest {
   method?: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   body?: unknown;
   contentType?: string;
-  /** Default 5 s. */
+  /** Default: a minute, as in the API server. */
   timeoutMs?: number;
   signal?: AbortSignal;
 }
@@ -60,7 +60,7 @@ export class ApiClient {
 
   #open(
     path: string,
-    { method = "GET", body, contentType, timeoutMs = 5000, signal }: ApiRequest,
+    { method = "GET", body, contentType, timeoutMs = 60_000, signal }: ApiRequest,
   ): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
       const call = request(`${this.#server}${path}`, {

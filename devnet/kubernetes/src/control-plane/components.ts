@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { admissionFlags } from "../cuda-torch/controller.ts";
 import { GPU_RESOURCE } from "../devices/gpus.ts";
 import type { ClusterLayout } from "../layout.ts";
@@ -6,8 +7,10 @@ import { KUBELET_HOME, machinesOf, type PlannedMachine } from "../machines.ts";
 import { API_PORT, PUBLIC_RESOLVER } from "../network/addresses.ts";
 import { WAN_LINK } from "../network/ruleset.ts";
 import type { ClusterSettings } from "../settings.ts";
-import { proxyVariables, withHiddenSysctls } from "../workstation.ts";
+import { proxyVariables } from "../workstation.ts";
+import { runcOf } from "./configuration.ts";
 import { SERVICE_CIDR } from "./pki.ts";
+import { withHiddenSysctls } from "./sysctls.ts";
 
 /** One process of the cluster. */
 export interface Component {
@@ -17,6 +20,8 @@ export interface Component {
   env: Record<string, string>;
   /** True to run in the machine's own network instead of the cluster's. */
   outside?: boolean;
+  /** True if AppArmor may forbid it to write its log file. */
+  isConfined?: boolean;
   /** Condition that must hold before it is started. */
   needs: "nothing" | "api" | "api-and-runtime";
 }
@@ -131,6 +136,7 @@ export function planComponents(layout: ClusterLayout, settings: ClusterSettings)
         [`--config=${join(own.configDir, "containerd.toml")}`, "--log-level=info"],
         {
           TMPDIR: own.containerdTmpDir,
+          RUNC: runcOf(settings),
           CDI_DIR: gpus?.real?.cdiDir ?? machine.devicesDir,
           ...(settings.workstation && proxyVariables(process.env)),
         },
@@ -145,7 +151,7 @@ export function planComponents(layout: ClusterLayout, settings: ClusterSettings)
         ...(settings.moreMachines?.length ? ["--housekeeping-interval=1m"] : []),
         ...(gpus ? [`--register-with-taints=${GPU_RESOURCE}=present:NoSchedule`] : []),
       ]);
-      if (settings.workstation) kubelet.command = withHiddenSysctls(kubelet.command, own);
+      kubelet.command = withHiddenSysctls(kubelet.command, own);
       return [containerd, inOwnHome(kubelet, machine)].map((one) => ({ ...one, name: one.name + suffix }));
     }),
     part("kube-controller-manager", "api", [
@@ -189,22 +195,16 @@ function internetLink({ netnsPath }: ClusterLayout, loopbackAt: string | undefin
     loopbackAt === undefined
       ? ["--no-map-gw"]
       : ["--gateway", loopbackAt, "--address", loopbackAt.replace(/1$/, "2"), "--netmask", "30"];
-  const closed = ["-t", "-u", "-T", "-U"].flatMap((ports) => [ports, "none"]);
-  const options = ["--foreground", "--runas", "0:0", "--ipv4-only", "--config-net", ...gateway, ...closed];
+  const script = fileURLToPath(new URL("../network/pasta.sh", import.meta.url));
   return {
     name: "pasta",
     needs: "nothing",
     outside: true,
+    isConfined: true,
     env: { PATH: SYSTEM_PATH },
     command: [
-      "pasta",
-      ...options,
-      "--ns-ifname",
-      WAN_LINK,
-      "--dns-forward",
-      PUBLIC_RESOLVER,
-      "--netns",
-      netnsPath,
+      ...["unshare", "--mount", "--propagation", "slave", "sh", script, netnsPath],
+      ...["--foreground", ...gateway, "--ns-ifname", WAN_LINK, "--dns-forward", PUBLIC_RESOLVER],
     ],
   };
 }

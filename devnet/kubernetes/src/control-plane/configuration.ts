@@ -1,4 +1,5 @@
 import { mkdirSync, writeFileSync } from "node:fs";
+import { release } from "node:os";
 import { join } from "node:path";
 import type { ClusterLayout } from "../layout.ts";
 import type { PlannedMachine } from "../machines.ts";
@@ -18,10 +19,17 @@ const POD_ADDRESSES = 253;
 /** Quotes a string for TOML, which writes our paths like JSON. */
 const text = (value: string): string => JSON.stringify(value);
 
-export function containerdConfig(
-  layout: ClusterLayout,
-  { binDir, gpuBinDir, nvidiaRuntime, moreMachines = [] }: ClusterSettings,
+/** Returns the program that runs containers. Linux can id-map a tmpfs from version 6.3. */
+export function runcOf(
+  { binDir, gpuBinDir }: Pick<ClusterSettings, "binDir" | "gpuBinDir">,
+  kernel = release(),
 ): string {
+  const [major = 0, minor = 0] = kernel.split(/\D/).map(Number);
+  return major > 6 || (major === 6 && minor >= 3) ? join(binDir, "runc") : join(gpuBinDir, "tmpfs-runc");
+}
+
+export function containerdConfig(layout: ClusterLayout, settings: ClusterSettings): string {
+  const { binDir, gpuBinDir, nvidiaRuntime, moreMachines = [] } = settings;
   const runtime = "plugins.'io.containerd.cri.v1.runtime'";
   const handler = (name: string, program: string) => `[${runtime}.containerd.runtimes.${name}]
   runtime_type = "io.containerd.runc.v2"
@@ -64,7 +72,7 @@ disabled_plugins = [
   stats_collect_period = "1m"
 [${runtime}.containerd]
   default_runtime_name = "runc"
-${handler("runc", join(binDir, "runc"))}
+${handler("runc", runcOf(settings))}
 ${handler("nvidia", nvidiaRuntime ?? join(gpuBinDir, "nvidia-runtime"))}
 [${runtime}.cni]
   bin_dirs = [${text(binDir)}]
@@ -123,6 +131,8 @@ export function kubeletConfig(
       cgroupRoot: `/${layout.cgroup}`,
       failCgroupV1: false,
       failSwapOn: false,
+      // Otherwise, under cgroup v2, a process that exceeds the memory limit takes its whole container with it.
+      singleProcessOOMKill: true,
       podLogsDir: layout.podLogsDir,
       volumePluginDir: join(layout.kubeletDir, "volume-plugins"),
       clusterDNS: [addresses.node],

@@ -7,6 +7,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { type CacheOptions, makeOnce } from "../build/make-once.ts";
 import { KubernetesError } from "../errors.ts";
 import { endingWithUs, runCommand, succeeds } from "../machine/command.ts";
+import { isBusy, Patience } from "../machine/patience.ts";
 import { stopChild } from "../machine/processes.ts";
 import { tellEachSecond } from "../progress.ts";
 import { type ClusterImage, readJson, writeJson } from "../settings.ts";
@@ -20,8 +21,7 @@ export interface ImageStoreOptions extends CacheOptions {
 
 const STORE_VERSION = 1;
 
-/** On a slow and busy machine. */
-const CONTAINERD_STARTS_MS = 120_000;
+const CONTAINERD_PATIENCE_MS = 60_000;
 
 /** Written beside containerd's own folders. */
 const RECORD = "images.json";
@@ -123,8 +123,8 @@ disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.cri.v1.images", 
 }
 
 async function waitForSocket(path: string, child: ChildProcess): Promise<void> {
-  const end = Date.now() + CONTAINERD_STARTS_MS;
-  while (Date.now() < end && child.exitCode === null) {
+  const patience = new Patience(CONTAINERD_PATIENCE_MS, () => isBusy(child.pid ?? 0));
+  while (!patience.isOver() && child.exitCode === null) {
     if (await answersAt(path)) return;
     await delay(50);
   }

@@ -42,7 +42,7 @@ export function cgroupHierarchies(): CgroupHierarchy[] {
  */
 const LEAVES = ["system", "runtime"] as const;
 
-/** Makes the cluster's folder and its leaves in every hierarchy. */
+/** Makes a folder of the cluster and its leaves in every hierarchy. */
 export function createCgroups(name: string, machines = 1): void {
   for (const hierarchy of cgroupHierarchies()) {
     const root = join(hierarchy.mountPoint, name);
@@ -50,10 +50,19 @@ export function createCgroups(name: string, machines = 1): void {
     for (const leaf of leaves) mkdirSync(leaf, { recursive: true });
     if (hierarchy.controllers.includes("cpuset")) [root, ...leaves].forEach(inheritCpuset);
     // Version 2 hands controllers down only where a parent says so; its leaves alone may hold processes.
-    if (hierarchy.version === 2) [hierarchy.mountPoint, root].forEach(delegateControllers);
-    setCpuWeight(root, CLUSTER_WEIGHT);
+    if (hierarchy.version === 2) {
+      if (readProcs(root).includes(process.pid)) enterSystemCgroup(name);
+      ancestorsOf(name, hierarchy).forEach(delegateControllers);
+    }
+    if (!name.endsWith(".scope")) setCpuWeight(root, CLUSTER_WEIGHT); // A scope's own settings are systemd's.
     for (const leaf of leaves) setCpuWeight(leaf, 2 * machines * availableParallelism()); // twice that of all pods, so that a busy pod delays no new one
   }
+}
+
+/** The folders from the hierarchy's root down to this one. */
+function ancestorsOf(name: string, { mountPoint }: CgroupHierarchy): string[] {
+  const parts = name.split("/");
+  return [mountPoint, ...parts.map((_, at) => join(mountPoint, ...parts.slice(0, at + 1)))];
 }
 
 /** `weight`: as a multiple of one program's. Each version has one of the two files. */
@@ -97,6 +106,10 @@ export function killCgroups(name: string): void {
 
 /** Removes the cluster's folders from every hierarchy. Returns those that could not be removed. */
 export async function removeCgroups(name: string, deadlineMs = 5_000): Promise<string[]> {
+  // systemd removes an empty scope itself, and could miss the end of one that vanishes first.
+  if (name.endsWith(".scope"))
+    for (const end = Date.now() + deadlineMs; foldersOf(name).length > 0 && Date.now() < end; )
+      await delay(50);
   const end = Date.now() + deadlineMs;
   while (true) {
     const left = foldersOf(name).filter((folder) => !removeFolder(folder));

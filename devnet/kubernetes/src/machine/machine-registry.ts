@@ -5,19 +5,6 @@ import { readJson, writeJson } from "../settings.ts";
 import { succeeds } from "./command.ts";
 import { acquireLock } from "./file-lock.ts";
 
-/**
- * Sysctls of the whole machine that a kubelet sets at its start (`setupKernelTunables` in pkg/kubelet/cm). Those of
- * the network belong to the cluster's own network namespace and go with it.
- */
-const KUBELET_SYSCTLS = [
-  "vm/overcommit_memory",
-  "vm/panic_on_oom",
-  "kernel/panic",
-  "kernel/panic_on_oops",
-  "kernel/keys/root_maxkeys",
-  "kernel/keys/root_maxbytes",
-];
-
 export interface RegisteredCluster {
   stateDir: string;
   index: number;
@@ -26,6 +13,7 @@ export interface RegisteredCluster {
 /** The clusters of this machine and how the machine was before the first of them. */
 export interface MachineRecord {
   clusters: Record<string, RegisteredCluster>;
+  /** Recorded only by releases up to 0.5.0, whose kubelets change them. */
   sysctls: Record<string, string>;
   /** Folders that were made for the clusters, outermost first. */
   madeFolders: string[];
@@ -49,7 +37,6 @@ export function registerCluster(
 ): Promise<RegisteredCluster> {
   return changeMachine((record) => {
     if (Object.keys(record.clusters).length === 0) {
-      record.sysctls = readSysctls();
       record.madeFolders = [...COMPILED_IN_FOLDERS, NETNS_DIR].flatMap(makeFolder);
       record.mountsNetns = !isMounted(NETNS_DIR);
     }
@@ -87,13 +74,6 @@ async function changeMachine<T>(change: (record: MachineRecord) => T | Promise<T
     lock.release();
     removeIfEmpty(MACHINE_DIR);
   }
-}
-
-export function readSysctls(): Record<string, string> {
-  const present = KUBELET_SYSCTLS.filter((name) => existsSync(join("/proc/sys", name)));
-  return Object.fromEntries(
-    present.map((name) => [name, readFileSync(join("/proc/sys", name), "utf8").trim()]),
-  );
 }
 
 function writeSysctl(name: string, value: string): void {

@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { closeSync, openSync } from "node:fs";
+import { appendFile, closeSync, openSync } from "node:fs";
 import { join } from "node:path";
 import type { Component } from "../control-plane/components.ts";
 import { stopChild } from "../machine/processes.ts";
@@ -49,17 +49,21 @@ export class SupervisedProcess {
   }
 
   start(): void {
-    const log = openSync(join(this.#options.logDir, `${this.name}.log`), "a");
-    const { command, outside } = this.#component;
+    const logFile = join(this.#options.logDir, `${this.name}.log`);
+    const log = openSync(logFile, "a");
+    const { command, outside, isConfined } = this.#component;
     const [program = "", ...args] = outside ? command : inNetworkNamespace(this.#options.netnsPath, command);
     const startedAt = Date.now();
     // A session of its own: a terminal's Ctrl-C is for the supervisor, which stops its children in order.
     const child = spawn(program, args, {
       env: this.#component.env,
-      stdio: ["ignore", log, log],
+      stdio: isConfined ? ["ignore", "pipe", "pipe"] : ["ignore", log, log],
       detached: true,
     });
     closeSync(log);
+    // On a full disk the text is lost, as that of the other components is.
+    for (const output of [child.stdout, child.stderr])
+      output?.on("data", (text) => appendFile(logFile, text, () => undefined));
     this.#child = child;
     if (child.pid !== undefined) this.#options.onSpawn?.(child.pid);
     let ended = false;

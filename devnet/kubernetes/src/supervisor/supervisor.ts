@@ -10,7 +10,9 @@ import { applyGatePolicy, followGatedPods } from "../cuda-torch/controller.ts";
 import { KubernetesError } from "../errors.ts";
 import { answersAt } from "../images/image-store.ts";
 import type { ClusterLayout } from "../layout.ts";
-import { enterSystemCgroup, moveToRuntimeCgroup } from "../machine/cgroups.ts";
+import { createCgroups, enterSystemCgroup, moveToRuntimeCgroup } from "../machine/cgroups.ts";
+import { Patience, pollMsSince } from "../machine/patience.ts";
+import { enterScope } from "../machine/systemd.ts";
 import { machinesOf } from "../machines.ts";
 import { applyRuleset } from "../network/network.ts";
 import { followPods } from "../network/pod-policy.ts";
@@ -22,15 +24,15 @@ import {
   writeJson,
   writeWhole,
 } from "../settings.ts";
-import { rotateLogs } from "./logs.ts";
+import { isClusterBusy } from "../status.ts";
+import { lastLineOf, rotateLogs } from "./logs.ts";
 import { prepareMounts } from "./mounts.ts";
 import { SupervisedProcess } from "./supervised-process.ts";
 import { WorkerMachine } from "./worker-machine.ts";
 
-/** How long one step of a start may take. Slow machines need minutes for all steps together. */
-const STEP_DEADLINE_MS = 120_000;
+/** How long the components may sit idle before the start's next step is done. */
+const STEP_PATIENCE_MS = 120_000;
 const HOPELESS_RESTARTS = 5;
-const POLL_MS = 40;
 /** Interval between checks of the node after the start, in milliseconds. */
 const NODE_CHECK_MS = 3000;
 /** Time for components to end by themselves. It is short, because they keep no important data in memory. */
@@ -50,8 +52,7 @@ export class Supervisor {
   readonly #machines: readonly WorkerMachine[];
   readonly #processes = new Map<string, SupervisedProcess>();
   readonly #stopping = new AbortController();
-  /** When the start last made progress. */
-  #movedAt = performance.now();
+  readonly #patience = new Patience(STEP_PATIENCE_MS, () => isClusterBusy(this.#layout));
   #status: SupervisorStatus = { phase: "starting", components: [] };
   #following: Promise<unknown> = Promise.resolve();
 
@@ -68,7 +69,7 @@ export class Supervisor {
     this.#publish("starting");
     mkdirSync(logDir, { recursive: true });
     mkdirSync(etcdDir, { recursive: true, mode: 0o700 });
-    enterSystemCgroup(this.#layout.cgroup);
+    await this.#enterCgroups();
     await Promise.all([
       prepareMounts(this.#layout),
       ...machines.map((machine) => machine.adoptImages()),
@@ -85,7 +86,7 @@ export class Supervisor {
     this.#startThose(components, "nothing");
     const api = new ApiClient(apiServerUrl(this.#settings), pkiDir);
     await Promise.all([
-      this.#until("api", () => api.call("/livez", { timeoutMs: 1000 })).then(() =>
+      this.#until("api", () => api.call("/livez", { signal: this.#stopping.signal })).then(() =>
         this.#startThose(components, "api"),
       ),
       // Before the kubelets start: they would name a later image only after half a minute, and nodes decline it until then.
@@ -132,6 +133,14 @@ export class Supervisor {
     const hint = error instanceof KubernetesError ? error.hint : undefined;
     this.#status.error = { code, message, ...(hint ? { hint } : {}) };
     this.#publish("failed");
+  }
+
+  async #enterCgroups(): Promise<void> {
+    const { cgroup, scope } = this.#layout;
+    const { name, usedBy } = this.#settings;
+    if (scope !== undefined) await enterScope(scope, `Dekuper: the Kubernetes cluster ${name}`, usedBy);
+    createCgroups(cgroup, this.#machines.length);
+    enterSystemCgroup(cgroup);
   }
 
   #writeFiles(): void {
@@ -210,20 +219,26 @@ export class Supervisor {
   /** Repeats a step of the start while it throws or returns false. */
   async #until(step: string, attempt: () => Promise<unknown>): Promise<void> {
     const { signal } = this.#stopping;
-    while ((await attempt().catch(() => false)) === false) {
+    for (;;) {
+      let reason = "";
+      const isDone = await attempt().catch((error: Error) => {
+        reason = ` (${error.message})`;
+        return false;
+      });
+      if (isDone !== false) break;
       if (signal.aborted)
         throw new KubernetesError("CLUSTER_FAILED", "the cluster was stopped while it started");
       this.#refuseCrashLoop();
-      if (performance.now() - this.#movedAt > STEP_DEADLINE_MS) {
+      if (this.#patience.isOver()) {
         throw new KubernetesError(
           "CLUSTER_FAILED",
-          `the cluster did not come up: still waiting for "${step}"`,
+          `the cluster did not come up: still waiting for "${step}"${reason}`,
           {
             hint: `read the logs in ${this.#layout.logDir}`,
           },
         );
       }
-      await delay(POLL_MS);
+      await delay(pollMsSince(0)); // since this process began
     }
     this.#mark(step);
   }
@@ -232,13 +247,18 @@ export class Supervisor {
   #refuseCrashLoop(): void {
     const looping = [...this.#processes.values()].find((one) => one.status().restarts >= HOPELESS_RESTARTS);
     if (!looping) return;
-    throw new KubernetesError("CLUSTER_FAILED", `${looping.name} crashes repeatedly`, {
-      hint: `read ${join(this.#layout.logDir, `${looping.name}.log`)}`,
-    });
+    const logFile = join(this.#layout.logDir, `${looping.name}.log`);
+    throw new KubernetesError(
+      "CLUSTER_FAILED",
+      `${looping.name} crashes repeatedly: ${lastLineOf(logFile)}`,
+      {
+        hint: `read ${logFile}`,
+      },
+    );
   }
 
   #mark(step: string): void {
-    this.#movedAt = performance.now();
+    this.#patience.renew();
     log("step done", { step });
   }
 

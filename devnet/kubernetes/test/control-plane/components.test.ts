@@ -6,6 +6,7 @@ import {
   containerdConfig,
   corefile,
   kubeletConfig,
+  runcOf,
 } from "../../src/control-plane/configuration.ts";
 import { COMPILED_IN_FOLDERS, clusterLayout } from "../../src/layout.ts";
 import { machinesOf } from "../../src/machines.ts";
@@ -59,6 +60,15 @@ describe("the plan of processes", () => {
     assert.doesNotMatch(JSON.stringify(components), /UserNamespacesPodSecurityStandards/);
   });
 
+  it("wraps runc only on kernels that cannot id-map a tmpfs", () => {
+    assert.deepEqual(
+      ["5.19.0", "6.1.0-42-amd64", "6.3.0", "6.12.117+deb13-amd64", "7.0.1"].map((kernel) =>
+        runcOf(settings, kernel),
+      ),
+      [...Array(2).fill("/cache/gpus/tmpfs-runc"), ...Array(3).fill("/cache/bin/runc")],
+    );
+  });
+
   it("has the PodGroup API only if it is asked for", () => {
     const flags = (gang: boolean) => JSON.stringify(planComponents(layout, { ...settings, gang }));
     assert.equal(flags(true).split("GenericWorkload=true").length - 1, 3);
@@ -72,7 +82,7 @@ describe("two clusters on one machine", () => {
     const otherSettings = settingsOf("/state/b", 1);
     const isBound = (path: string) => COMPILED_IN_FOLDERS.some((folder) => path.startsWith(`${folder}/`));
     const paths = Object.values(other);
-    for (const value of Object.values(layout).filter((path) => !isBound(path)))
+    for (const value of Object.values(layout).filter((path) => path && !isBound(path)))
       assert.ok(!paths.includes(value), value);
     const written = [
       containerdConfig(other, otherSettings),

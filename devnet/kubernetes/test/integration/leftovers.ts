@@ -1,8 +1,9 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { KUBELET_SYSCTLS } from "../../src/control-plane/sysctls.ts";
 import { type ClusterLayout, clusterLayout, MACHINE_DIR, NETNS_DIR } from "../../src/layout.ts";
 import { cgroupHierarchies } from "../../src/machine/cgroups.ts";
 import { runCommand } from "../../src/machine/command.ts";
-import { readMachine, readSysctls } from "../../src/machine/machine-registry.ts";
+import { readMachine } from "../../src/machine/machine-registry.ts";
 import { allProcesses, readOfProcess, stateOf } from "../../src/machine/processes.ts";
 
 /** What the kernel still knows of a cluster, in words; found without the code that removes it. */
@@ -54,6 +55,11 @@ function mountsAnywhere({ id, stateDir }: ClusterLayout): string[] {
 }
 
 export type MachineState = Readonly<Record<string, string>>;
+
+const readSysctls = (): MachineState =>
+  Object.fromEntries(
+    Object.keys(KUBELET_SYSCTLS).map((name) => [name, readFileSync(`/proc/sys/${name}`, "utf8")]),
+  );
 
 /** How the machine is; undefined while a cluster runs that has it changed for its own sake. */
 export function machineState(): MachineState | undefined {

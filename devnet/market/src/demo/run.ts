@@ -17,6 +17,7 @@ import { MergedLog } from "../../../../cli/src/output/merged-log.ts";
 import { repositoryRoot } from "../deploy.ts";
 import type { Progress } from "../progress.ts";
 import type { NetworkState } from "../state.ts";
+import { giveTo, type SudoUser } from "../sudo.ts";
 import { podOf } from "./pod.ts";
 import { type DemoResult, demoResult, providerOf, type TimelineMs } from "./result.ts";
 
@@ -31,6 +32,8 @@ export async function runDemo(
     readonly sample: Sample;
     /** Another task file. */
     readonly taskFile?: string | undefined;
+    /** Who gets the result, if not this account. */
+    readonly owner?: SudoUser | undefined;
     readonly progress: Progress;
     readonly signal: AbortSignal;
   },
@@ -38,12 +41,14 @@ export async function runDemo(
   const record = state.require();
   const key = spendingKeyOf(record.accounts.consumer.privateKey);
   await using dekuper = await connect({ network: record.network, key, stateFolder: state.dir });
-  const { handle, transaction, createdAt } = await order(dekuper, options);
+  const folder = await mkdtemp(join(tmpdir(), "dekuper-demo-"));
+  const { handle, transaction, createdAt } = await order(dekuper, join(folder, "result"), options);
   const run = (await handle.record()).run as Run;
   const [{ node }] = run.leases as readonly [OrderedLease];
   const pod = await podOf(providerOf(record, node).kubeconfig, run.taskId);
   const { fetched, ...times } = await follow(handle, run, createdAt, options.progress);
   const timelineMs = { created: 0, ...times, fetched: Date.now() - createdAt };
+  if (options.owner) giveTo(options.owner, folder);
   options.progress.done("the result is here, as it was signed");
   const [{ market }] = dekuper.account.signers;
   return await demoResult({
@@ -60,13 +65,14 @@ export async function runDemo(
 
 async function order(
   dekuper: NodeDekuper,
+  to: string,
   { sample, taskFile, progress, signal }: Parameters<typeof runDemo>[1],
 ): Promise<{ handle: RunHandle; transaction: Hex; createdAt: number }> {
   let ordered = { transaction: "0x" as Hex, createdAt: 0 };
   const handle = await dekuper.run(
     taskFile ?? join(repositoryRoot, "examples", samples[sample], "task.yaml"),
     {
-      to: join(await mkdtemp(join(tmpdir(), "dekuper-demo-")), "result"),
+      to,
       ifRunning: "both",
       signal,
       confirm: async ({ task, offers, declined, problem }) => {

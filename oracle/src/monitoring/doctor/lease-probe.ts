@@ -51,10 +51,12 @@ export interface TestLeaseOptions {
   };
 }
 
-interface LeaseProbeOptions extends TestLeaseOptions {
+export interface LeaseProbeOptions extends TestLeaseOptions {
   readonly image: string;
-  /** How long the pod may take to start. */
-  readonly startSeconds: number;
+  /** How long the pod may take to start. Default: no limit. */
+  readonly startSeconds?: number;
+  /** Starts another limit for that, for a caller that can see whether the cluster is at work. */
+  readonly newTimeLimit?: (() => { isOver(): boolean }) | undefined;
 }
 
 /** A test lease, created by the same driver as real leases. Its task probes what it can reach. */
@@ -160,7 +162,8 @@ export class LeaseProbe {
   }
 
   private async until(stage: LeaseStage, signal: AbortSignal): Promise<LeaseObservation> {
-    const { startSeconds, program } = this.wish;
+    const { startSeconds = Number.POSITIVE_INFINITY, program } = this.wish;
+    const limit = this.wish.newTimeLimit?.();
     const began = Date.now();
     for (;;) {
       const all = await this.driver.observe(signal);
@@ -173,7 +176,11 @@ export class LeaseProbe {
         PERMANENT_FAILURE_REASONS.includes(seen?.reason ?? "");
       const reason = seen?.reason ?? (isOver ? "" : STILL_STARTING_REASON);
       const seconds = (Date.now() - began) / 1000;
-      if (isOver || seconds > ((reason === STILL_STARTING_REASON && program?.pullSeconds) || startSeconds))
+      if (
+        isOver ||
+        limit?.isOver() ||
+        seconds > ((reason === STILL_STARTING_REASON && program?.pullSeconds) || startSeconds)
+      )
         throw new DekuperError(
           "CLUSTER_REFUSED",
           `The test pod did not start: ${seen?.message ?? "it has ended"}`,
@@ -189,7 +196,8 @@ function probeSpec(wish: LeaseProbeOptions, salt: Hex, inputBytes: number): Task
   const { dns, targets = [] } = wish.tries ?? {};
   const { gpus = 0, gpuModel = "" } = wish.gpus ?? {};
   const [memoryMiB, storageMiB] = program ? [program.memoryMiB, 256] : [64, 16];
-  const { status, users, limits, inotifyWatches, inotifyInstances, token, connect, resolve } = probeArguments;
+  const { status, users, limits, inotifyWatches, inotifyInstances, oomGroup, token, connect, resolve } =
+    probeArguments;
   const itself = connect({ host: "127.0.0.1", port: PROBE_PORT });
   const copy = `copy=${taskPaths.input}/${INPUT_FILE_NAME}:${taskPaths.output}/${INPUT_FILE_NAME}`;
   const attempts = [
@@ -201,6 +209,7 @@ function probeSpec(wish: LeaseProbeOptions, salt: Hex, inputBytes: number): Task
     limits,
     inotifyWatches,
     inotifyInstances,
+    oomGroup,
     token,
     ...(dns ? [resolve(dns)] : []),
   ];

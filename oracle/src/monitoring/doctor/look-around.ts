@@ -15,6 +15,7 @@ export const probeArguments = {
   limits: "text=/proc/self/limits",
   inotifyWatches: "text=/proc/sys/fs/inotify/max_user_watches",
   inotifyInstances: "text=/proc/sys/fs/inotify/max_user_instances",
+  oomGroup: "text=/sys/fs/cgroup/memory.oom.group",
   /** A file that exists if the pod has a service account's token. */
   token: "text=/var/run/secrets/kubernetes.io/serviceaccount/namespace",
   connect: ({ host, port }: Omit<ProbeTarget, "check">) => `tcp=${isIPv6(host) ? `[${host}]` : host}:${port}`,

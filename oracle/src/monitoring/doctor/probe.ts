@@ -17,6 +17,7 @@ import { checkInotify } from "./inotify.ts";
 import { LeaseProbe, type TestLeaseOptions } from "./lease-probe.ts";
 import { removeNamespace } from "./leftovers.ts";
 import { PROBE_DONE_MARKER, type ProbeOutput } from "./look-around.ts";
+import { checkMemoryKills } from "./memory-kills.ts";
 import { NeighbourPods } from "./neighbour.ts";
 import { checkNetwork, NETWORK_CHECKS } from "./network.ts";
 import { checkPodSecurity } from "./network-policies.ts";
@@ -148,6 +149,7 @@ async function runPodChecks(
     userNamespace,
     checkConfinement(facts),
     ...checkInotify(facts),
+    checkMemoryKills(facts),
     ...(wish.sale.rdma ? [checkLockedMemory(facts)] : []),
     ...checkNetwork({ facts, targets, controlReached, leaseReached, controlResolved: resolves }),
     (await lease.returnsItsInput(signal))
@@ -174,7 +176,7 @@ function checkGateway(lease: LeaseProbe, signal: AbortSignal): Promise<DoctorChe
 }
 
 /** Runs the test lease. Some clusters accept a pod with a user namespace but cannot start it, so this retries without one. */
-async function runTestLease(
+export async function runTestLease(
   begin: (driver: ClusterDriver, isolation: Isolation) => LeaseProbe,
   { usual, plain }: ProbeDrivers,
   isolation: Isolation,

@@ -1,0 +1,35 @@
+import { clusterLayout, isClusterBusy, KubernetesError, Patience } from "@dekuper/kubernetes";
+import { isDekuperError } from "@dekuper/protocol";
+
+/** How long a cluster may sit idle while the pod does not start. */
+const PATIENCE_MS = 30_000;
+
+export interface Trial {
+  /** Set if tasks must run without a user namespace: one line with the cause and the remedy. */
+  readonly warning?: string;
+}
+
+/** Runs a pod of a task's shape on an embedded cluster. Throws `CLUSTER_FAILED` with the cause if no task could start there. */
+export async function tryCluster(stateDir: string, agentImage: string, signal?: AbortSignal): Promise<Trial> {
+  const { runTrialPod } = await import("@dekuper/node");
+  const layout = clusterLayout(stateDir);
+  const { withoutUserNamespaces } = await runTrialPod({
+    kubeconfig: layout.kubeconfig,
+    agentImage,
+    newTimeLimit: () => new Patience(PATIENCE_MS, () => isClusterBusy(layout)),
+    signal: signal ?? new AbortController().signal,
+  }).catch((cause: Error) => {
+    signal?.throwIfAborted();
+    const remedy = isDekuperError(cause, "CLUSTER_REFUSED") ? ` ${remedyFor(stateDir)}` : "";
+    throw new KubernetesError("CLUSTER_FAILED", `Kubernetes runs no task. ${cause.message}${remedy}`, {
+      cause,
+    });
+  });
+  if (withoutUserNamespaces === undefined) return {};
+  return {
+    warning: `Tasks run as user 1000 of this machine, without root or apt. ${withoutUserNamespaces}. ${remedyFor(stateDir)}`,
+  };
+}
+
+const remedyFor = (stateDir: string): string =>
+  `It needs Linux 5.19 with user namespaces, and ext4, XFS or Btrfs under ${stateDir}.`;

@@ -1,0 +1,51 @@
+/**
+ * Runs one pod of a task's exact shape. An API server accepts pods that the machine's kernel, file systems or security modules
+ * then refuse, so a new cluster counts as ready only after this. It takes a fraction of the time of the doctor's tests.
+ */
+import { PROBE_OPERATOR_ADDRESS } from "../../cluster/abilities.ts";
+import { createKubernetesDriver } from "../../cluster/kubernetes-driver.ts";
+import { LeaseProbe, type LeaseProbeOptions, TEST_POD_CPU_SHARE } from "./lease-probe.ts";
+import { runTestLease } from "./probe.ts";
+
+/** An API server that has just started on a slow machine may take this long. */
+const CALL_SECONDS = 120;
+
+export interface TrialPodOptions extends Pick<LeaseProbeOptions, "newTimeLimit"> {
+  readonly kubeconfig: string;
+  readonly agentImage: string;
+  readonly signal: AbortSignal;
+}
+
+/** Returns why tasks must do without a user namespace, if they must. Throws if the pod runs neither with nor without one. */
+export async function runTrialPod(options: TrialPodOptions): Promise<{ withoutUserNamespaces?: string }> {
+  const { kubeconfig, agentImage, newTimeLimit, signal } = options;
+  const shared = {
+    kubeconfig,
+    agentImage,
+    node: PROBE_OPERATOR_ADDRESS,
+    cpuRequestShare: TEST_POD_CPU_SHARE,
+    holdsEvicted: false,
+    policyGate: "off",
+    callSeconds: CALL_SECONDS,
+  } as const;
+  const usual = createKubernetesDriver(shared);
+  const plain = createKubernetesDriver({ ...shared, userNamespaces: false });
+  const leases: LeaseProbe[] = [];
+  try {
+    await Promise.all([usual.start(signal), plain.start(signal)]);
+    const { userNamespace } = await runTestLease(
+      (driver, isolation) => {
+        const lease = new LeaseProbe(driver, { image: agentImage, isolation, newTimeLimit });
+        leases.push(lease);
+        return lease;
+      },
+      { usual, plain },
+      (await usual.capacity(signal)).isolation,
+      signal,
+    );
+    await Promise.all(leases.map((lease) => lease.remove(signal))); // after a failure, the caller stops the cluster
+    return userNamespace.ok ? {} : { withoutUserNamespaces: userNamespace.detail };
+  } finally {
+    await Promise.all([usual.stop(), plain.stop()]);
+  }
+}

@@ -1,0 +1,3 @@
+import { describeStockKernel } from "./stock-kernel.ts";
+
+await describeStockKernel(13, /^6\.12\./);

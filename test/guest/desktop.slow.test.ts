@@ -1,0 +1,95 @@
+/** A local market on a desktop with systemd, cgroup v2, AppArmor, swap, ufw and Docker. */
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
+import { shellQuote } from "../../cli/src/invocation.ts";
+import { bundleCommand } from "../../devnet/market/src/command-image.ts";
+import { buildDapp } from "../../devnet/market/src/dapp.ts";
+import { noProgress } from "../../devnet/market/src/progress.ts";
+import { enterNewNetwork } from "../kit/own-network.ts";
+import { Lan } from "../lab/lan.ts";
+import { CLONE } from "./disk.ts";
+import { Guest } from "./guest.ts";
+
+const images = ["busybox", "torch", "dekuper"] as const;
+await enterNewNetwork(async () => {
+  await bundleCommand(undefined);
+  await Promise.all([prepareCluster({ cacheDir: defaultCacheDir(), images }), buildDapp(noProgress)]);
+});
+
+const GREEDY_CHILD = {
+  name: "spared",
+  template: "batch",
+  command: '(a=x; while :; do a=$a$a; done); echo "parent alive after $((6 * 7)), as user $(id -u)"',
+  resources: { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "10m" },
+};
+
+it("a desktop", { timeout: 3_600_000 }, async (t) => {
+  await using _lan = new Lan();
+  await using guest = await Guest.start({ debian: 13, kernel: "fast", images });
+  await guest.read("fallocate -l 1G /swap && chmod 600 /swap && mkswap /swap && swapon /swap");
+  await guest.read("ufw allow 22/tcp && ufw --force enable && systemctl start docker");
+  assert.match(await guest.read("iptables -S"), /-P INPUT DROP.*-P FORWARD DROP.*DOCKER-USER/s);
+  const settings = () =>
+    guest.read("sysctl kernel.panic kernel.panic_on_oops vm.overcommit_memory && iptables -S");
+  const before = await settings();
+  await guest.run("owner", `echo ${shellQuote(JSON.stringify(GREEDY_CHILD))} > task.yaml`);
+
+  await t.test(
+    "gets Kubernetes from `dekuper up` as root, and changes neither its sysctls nor its rules",
+    async () => {
+      assert.match(await guest.run("root", "dekuper up --providers 1"), /mode market with real Kubernetes/);
+      assert.equal(await settings(), before);
+    },
+  );
+
+  await t.test("bills a task whose parent survives a child that exceeds the memory limit", async () => {
+    assert.match(
+      await guest.run("root", "dekuper run ~owner/task.yaml --yes"),
+      /parent alive after 42, as user 0/,
+    );
+    const [{ paid }] = JSON.parse(await guest.read("dekuper list --json"));
+    assert.ok(BigInt(paid) > 0n);
+  });
+
+  await t.test("accounts for the cluster in a slice that weighs less than the owner's session", async () => {
+    assert.match(
+      await guest.read("systemctl daemon-reload; systemctl status dekuper.slice"),
+      /Memory: .*kube-apiserver/s,
+    );
+    const [own = 0, cluster = 0] = (
+      await guest.read("cd /sys/fs/cgroup && cat user.slice/cpu.weight dekuper.slice/cpu.weight")
+    )
+      .split("\n")
+      .map(Number);
+    assert.ok(cluster < own, `${cluster} against ${own}`);
+  });
+
+  await t.test("has no unit or cgroup of the cluster after `dekuper down`", async () => {
+    await guest.run("root", "dekuper down");
+    assert.equal(
+      await guest.read(
+        "systemctl list-units --all --no-legend 'dekuper-*'; find /sys/fs/cgroup -name 'dekuper-*'",
+      ),
+      "",
+    );
+  });
+
+  await t.test(
+    "runs tasks without user namespaces after `sudo npm start`, from the user's second terminal",
+    async () => {
+      await guest.read("sysctl user.max_user_namespaces=0");
+      await using first = guest.start("owner", `cd ${CLONE} && sudo npm start -- --providers 1`, true);
+      await first.until(/Ctrl-C stops everything/);
+      assert.match(first.stdout(), /Tasks run as user 1000 .*user namespace does not start.* It needs /);
+      const [, lines = ""] =
+        /another terminal:\r*\n(.*?)\n\r*\n/s.exec(first.stdout()) ?? assert.fail(first.tail());
+      const typed = `${lines.replaceAll("\r", "")}\ndekuper run task.yaml --yes --to result && stat -c %U result`;
+      const said = await guest.run("owner", `bash -eO expand_aliases -c ${shellQuote(typed)}`);
+      assert.match(said, /parent alive after 42, as user 1000.* owner /);
+      first.type("\u0003");
+      await first.until(/stopped and removed everything/);
+      assert.equal(await guest.read("find ~owner -name network.json"), "");
+    },
+  );
+});
