@@ -28,7 +28,7 @@ export interface ShutdownOptions {
 }
 
 const POLL_MS = 250;
-/** Longer than any shutdown. The restart after the boot ends the pause. */
+/** Longer than any shutdown. */
 const PAUSE_SECONDS = 3_600;
 /** The time for the last transaction to be mined and for a supervisor to take the save: a base, and half of a gigabit line. */
 const HANDOVER_MS = 30_000;
@@ -41,6 +41,11 @@ export const activeLeasesOf = (journal: Pick<LeaseJournal, "live">): LeaseRecord
 /** Resolves when all runs have saved. The node must have stopped quoting; an order that arrives meanwhile starts after the boot. */
 export async function saveForShutdown(deps: ShutdownDeps, options: ShutdownOptions): Promise<void> {
   await Promise.all(activeLeasesOf(deps.journal).map((lease) => saveLease(deps, lease, options)));
+}
+
+/** Call it when the daemon starts. */
+export function resumeAfterReboot(journal: ShutdownDeps["journal"]): void {
+  for (const lease of journal.live()) if (lease.pause?.isForReboot) journal.recordPause(lease, { until: 0 });
 }
 
 async function saveLease(
@@ -56,7 +61,7 @@ async function saveLease(
   const isWatched = deps.isWatched(lease);
   const isPaused = isReboot && !isWatched && !isEnding(lease) && lease.pause === undefined;
   if (isPaused && !lease.steps.has("started")) return;
-  if (isPaused) journal.recordPause(lease, { until: reader.now() + PAUSE_SECONDS });
+  if (isPaused) journal.recordPause(lease, { until: reader.now() + PAUSE_SECONDS, isForReboot: true });
   else if (!isEnding(lease)) journal.recordStop(lease, "drained", endedBecause("drained", "node"));
   deps.hurry();
   await until(

@@ -19,7 +19,7 @@ import { isGpuUnused } from "../leases/progress/unused-gpu.ts";
 import { UsageMeter } from "../leases/progress/usage-meter.ts";
 import { RerunService } from "../leases/reruns.ts";
 import { RunService } from "../leases/runs.ts";
-import { type ShutdownOptions, saveForShutdown } from "../leases/shutdown.ts";
+import { resumeAfterReboot, type ShutdownOptions, saveForShutdown } from "../leases/shutdown.ts";
 import { SnapshotScheduler } from "../leases/snapshots.ts";
 import { LeaseReconciler } from "../leases/steps.ts";
 import { TaskDataStore } from "../leases/task-data.ts";
@@ -131,6 +131,7 @@ export function runLeases(
     nodeLinks.onChange = () => loop.wake();
     nodeLinks.silenceOf = (record) => idle.answerFor(record);
   }
+  resumeAfterReboot(journal);
   life.run(loop.run(signal));
   life.run(
     runCleanupLoop({ ...shared, logs: state.logs, holders: [volumeService, downloads.files] }, signal),

@@ -167,6 +167,8 @@ export type StopCause =
 export interface Pause {
   readonly until: number;
   readonly isFinal?: boolean;
+  /** True if the node has paused the run itself, until its next start. */
+  readonly isForReboot?: boolean;
   /** When the commands were last told to stop for this pause. */
   readonly sentAt?: number;
 }
