@@ -13,6 +13,7 @@ import type { ClusterDriver } from "./cluster/driver.ts";
 import { networkOf } from "./config/load.ts";
 import type { OracleConfig } from "./config/schema.ts";
 import { activeLeasesOf, type ShutdownOptions } from "./leases/shutdown.ts";
+import type { NewTimeLimit } from "./monitoring/doctor/time-limit.ts";
 import { Health } from "./offers/availability/health.ts";
 import { watchHealth } from "./offers/availability/watch-health.ts";
 import { ConfigWatcher } from "./offers/config-watcher.ts";
@@ -40,6 +41,8 @@ export interface OracleOptions {
   readonly signal?: AbortSignal;
   /** Test hook, called after each persisted step so that a test can stop the daemon there. */
   readonly onStep?: (step: string) => void;
+  /** @internal Measures the time limits of the self-test, for a cluster on this machine. */
+  readonly newTimeLimit?: NewTimeLimit | undefined;
   /** @internal Called as soon as the daemon looks after its runs, which may be minutes before it has started. */
   readonly onRuns?: (runs: NodeRuns) => void;
 }
@@ -109,7 +112,7 @@ export async function runOracle(options: OracleOptions): Promise<OracleHandle> {
     };
     if (options.reload !== undefined) life.run(followed.follow(options.reload, life.signal));
     const chain = await connectChain(base);
-    const cluster = await connectCluster(base, chain, options.driver);
+    const cluster = await connectCluster(base, chain, options);
     const dialPolicy = await openDialPolicy(base, chain, cluster);
     const links = await openMesh(base, chain, cluster, dialPolicy);
     const market = createMarketServices(base, chain, cluster, links, dialPolicy);

@@ -1,7 +1,7 @@
 /** A machine like a user's, as `gpu1.example.org` of a `Lan`, which is all that it can reach. Tests log in to it with ssh. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { accessSync, constants, globSync } from "node:fs";
+import { accessSync, constants, globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { defaultCacheDir } from "@dekuper/kubernetes";
 import { endingWithUs } from "../../devnet/kubernetes/src/machine/command.ts";
@@ -21,6 +21,8 @@ export interface GuestOptions extends DiskOptions {
 /** The guest's port of the LAN's bridge. User-mode-linux crashes on a tap, so it gets the other end of a veth link. */
 const PORT = "gpu1";
 const CABLE = "gpu1-cable";
+/** The default of Debian 13 and Ubuntu 24.04. */
+const MAX_MAP_COUNT = { file: "/proc/sys/vm/max_map_count", value: 1_048_576 };
 const MEMORY = "6G";
 const KERNEL_ARGUMENTS = [
   "rw",
@@ -151,9 +153,12 @@ function qemu(system: string, disk: string): string[] {
 }
 
 async function userModeLinux(disk: string): Promise<string[]> {
+  // Each page of a guest's process may be a mapping here, and with the old default one of 256 MB crashes.
+  if (Number(readFileSync(MAX_MAP_COUNT.file, "utf8")) < MAX_MAP_COUNT.value)
+    writeFileSync(MAX_MAP_COUNT.file, String(MAX_MAP_COUNT.value));
   // It keeps the guest's memory in a file of TMPDIR.
   // Each system call switches between two processes, which is several times as fast on one core. Guests take different ones.
-  const inMemory = `mkdir -p memory && mount -t tmpfs -o size=${MEMORY} memory memory
+  const inMemory = `mkdir -p memory && mount -t tmpfs -o size=${MEMORY},huge=always memory memory
     for core in $(seq 0 $(($(nproc) - 1))); do exec 9> /run/lock/dekuper-guest-$core; flock --nonblock 9 && break; done
     HOME=$PWD TMPDIR=memory taskset --cpu-list $core "$@"`;
   return [

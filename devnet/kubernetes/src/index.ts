@@ -12,6 +12,6 @@ export { type PrepareOptions, prepareCluster } from "./prepare.ts";
 export { type Progress, printProgress } from "./progress.ts";
 export type { ClusterImage, Distribution, Gpus, MachineSettings, OwnerReserve } from "./settings.ts";
 export { type RunningCluster, type StartOptions, startCluster } from "./start.ts";
-export { type ClusterStatus, clusterStatus, isClusterBusy } from "./status.ts";
+export { type ClusterStatus, clusterStatus, patienceWith } from "./status.ts";
 export { type StopOptions, stopCluster } from "./stop.ts";
 export { mirrorForTasks } from "./tools/debian.ts";

@@ -1,7 +1,7 @@
 import { type ClusterLayout, clusterLayout } from "./layout.ts";
 import { cgroupProcesses } from "./machine/cgroups.ts";
 import { lockHolder } from "./machine/file-lock.ts";
-import { isBusy } from "./machine/patience.ts";
+import { isBusy, Patience } from "./machine/patience.ts";
 import {
   type ClusterPhase,
   type ClusterSettings,
@@ -41,9 +41,9 @@ export async function clusterStatus(stateDir: string): Promise<ClusterStatus> {
   };
 }
 
-/** Tells whether any process of the cluster is at work, other than the caller. */
-export const isClusterBusy = ({ cgroup }: ClusterLayout): boolean =>
-  cgroupProcesses(cgroup).some((pid) => pid !== process.pid && isBusy(pid));
+/** Starts a time limit that counts only while all of the cluster's processes sleep, other than the caller. */
+export const patienceWith = ({ cgroup }: ClusterLayout, idleLimitMs: number): Patience =>
+  new Patience(idleLimitMs, () => cgroupProcesses(cgroup).some((pid) => pid !== process.pid && isBusy(pid)));
 
 /** Derives the status from three facts. */
 export function phaseOf(

@@ -1,8 +1,5 @@
-import { clusterLayout, isClusterBusy, KubernetesError, Patience } from "@dekuper/kubernetes";
+import { clusterLayout, KubernetesError, patienceWith } from "@dekuper/kubernetes";
 import { isDekuperError } from "@dekuper/protocol";
-
-/** How long a cluster may sit idle while the pod does not start. */
-const PATIENCE_MS = 30_000;
 
 export interface Trial {
   /** Set if tasks must run without a user namespace: one line with the cause and the remedy. */
@@ -16,7 +13,7 @@ export async function tryCluster(stateDir: string, agentImage: string, signal?: 
   const { withoutUserNamespaces } = await runTrialPod({
     kubeconfig: layout.kubeconfig,
     agentImage,
-    newTimeLimit: () => new Patience(PATIENCE_MS, () => isClusterBusy(layout)),
+    newTimeLimit: (ms) => patienceWith(layout, ms),
     signal: signal ?? new AbortController().signal,
   }).catch((cause: Error) => {
     signal?.throwIfAborted();

@@ -5,7 +5,7 @@
 import { chmodSync, existsSync, mkdirSync } from "node:fs";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import { acquireLock, stopCluster } from "@dekuper/kubernetes";
+import { acquireLock, clusterLayout, patienceWith, stopCluster } from "@dekuper/kubernetes";
 import { loadConfig, type NodeStatus, statusUrlOf } from "@dekuper/node";
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../../../cli/src/context.ts";
@@ -34,7 +34,7 @@ import { writeRecord } from "./record.ts";
 import { installLauncher, rootPath, serviceOf, setupLockOf, stopService, unitOf } from "./unit.ts";
 
 const POLL_MS = 500;
-/** How long the daemon may report the same reason for not selling. */
+/** How long the daemon may report the same reason for not selling, while its cluster is idle. */
 const STALLED_MS = 10 * 60_000;
 /** How long to wait for a kernel on the cards. Those that their owner is using are tested later. */
 const GPU_TEST_MS = 3 * 60_000;
@@ -167,10 +167,11 @@ export function describeSelfTest(
 /** Waits until the daemon has tested its cluster, registered, and been endorsed. */
 async function untilSelling(
   { env, progress, signal }: CommandContext,
-  { config, record }: JoinPlan,
+  { config, files, record }: JoinPlan,
 ): Promise<NodeStatus> {
   const service = serviceOf(env);
   const again = "Then run `sudo dekuper node join` again.";
+  const patience = patienceWith(clusterLayout(files.cluster), STALLED_MS);
   let last = { reason: "", since: performance.now() };
   for (; ; await sleep(POLL_MS, undefined, { signal })) {
     const status = (await tryFetchJson(statusUrlOf(config))) as NodeStatus | undefined;
@@ -182,7 +183,10 @@ async function untilSelling(
       { mayBeLong: true },
     );
     const reason = problem?.reason ?? (status === undefined ? last.reason : "none");
-    if (reason !== last.reason) last = { reason, since: performance.now() };
+    if (reason !== last.reason) {
+      last = { reason, since: performance.now() };
+      patience.renew();
+    }
     const waitedMs = performance.now() - last.since;
     if (status !== undefined && problem === undefined) {
       const awaitsGpus = record.expects.gpus && status.gpus.free + status.gpus.sold === 0;
@@ -190,7 +194,7 @@ async function untilSelling(
       progress.done();
       return status;
     }
-    const isStalled = waitedMs > STALLED_MS;
+    const isStalled = patience.isOver();
     if (problem !== undefined && (isStalled || FINAL_PROBLEMS.includes(problem.reason)))
       throw new DekuperError(
         "COMPONENT_FAILED",

@@ -6,7 +6,7 @@
  * it. Any other stop lets the runs save, and then stops both.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { acquireLock, type Progress, stopCluster } from "@dekuper/kubernetes";
+import { acquireLock, clusterLayout, type Progress, patienceWith, stopCluster } from "@dekuper/kubernetes";
 import { loadConfig, type NodeRuns, networkOf, readHoldings, runOracle } from "@dekuper/node";
 import { useProxy } from "@dekuper/protocol/node";
 import { reduceBufferGcOverhead } from "../../../cli/src/node/gc-flags.ts";
@@ -86,8 +86,15 @@ async function runDaemon(workstation: Workstation, serving: Serving): Promise<st
   const over = new AbortController();
   const reload = (text?: string) => loadConfig(workstation.files.config, process.env, text);
   const config = reload();
+  const isEmbedded = workstation.record.kubeconfig === undefined;
   let runs: NodeRuns | undefined;
-  const starting = runOracle({ config, reload, signal: over.signal, onRuns: (given) => (runs = given) });
+  const starting = runOracle({
+    config,
+    reload,
+    signal: over.signal,
+    newTimeLimit: isEmbedded ? (ms) => patienceWith(clusterLayout(workstation.files.cluster), ms) : undefined,
+    onRuns: (given) => (runs = given),
+  });
   const ended = starting.then(async (oracle) => {
     reduceBufferGcOverhead();
     await oracle.ended;
@@ -100,8 +107,7 @@ async function runDaemon(workstation: Workstation, serving: Serving): Promise<st
     const signal = AbortSignal.any([serving.signal, over.signal]);
     return await Promise.race([ended, untilRestart(workstation, hasRuns, inhibitor, signal)]);
   } finally {
-    if (serving.signal.aborted && workstation.record.kubeconfig === undefined && runs?.exist())
-      await saveRuns(runs, serving);
+    if (serving.signal.aborted && isEmbedded && runs?.exist()) await saveRuns(runs, serving);
     over.abort();
     await (await starting.catch(() => undefined))?.stop();
   }

@@ -11,6 +11,7 @@ import { ClusterView } from "../leases/cluster-view.ts";
 import { testCluster } from "../monitoring/doctor/doctor.ts";
 import { findFormerKeys } from "../monitoring/doctor/former-keys.ts";
 import { testGpus } from "../monitoring/doctor/gpu-probe.ts";
+import type { NewTimeLimit } from "../monitoring/doctor/time-limit.ts";
 import { FormerKeyWatch } from "../monitoring/former-key-watch.ts";
 import { SelfTest } from "../monitoring/self-test.ts";
 import { GpuHolds } from "../offers/gpu-holds.ts";
@@ -25,7 +26,10 @@ const RELEASE_TIMEOUT_MS = 3_000;
 export async function connectCluster(
   base: DaemonContext,
   chain: ChainServices,
-  given?: ClusterDriver,
+  {
+    driver: given,
+    newTimeLimit,
+  }: { readonly driver?: ClusterDriver; readonly newTimeLimit?: NewTimeLimit | undefined },
 ): Promise<ClusterServices> {
   const { node, state, clock, log, life, fail } = base;
   const { signal } = life;
@@ -45,7 +49,7 @@ export async function connectCluster(
   const images = { agent: base.config.agentImage, torch: base.network.images.torch };
   const gpuHolds = new GpuHolds({ driver, images, clock, log });
   life.onStop(() => gpuHolds.stop(AbortSignal.timeout(RELEASE_TIMEOUT_MS)));
-  const selfTest = gpuVerdicts && startSelfTest(base, driver, gpuVerdicts, gpuHolds);
+  const selfTest = gpuVerdicts && startSelfTest(base, driver, gpuVerdicts, gpuHolds, newTimeLimit);
   const formerKeys = given === undefined ? watchFormerKeys(base, chain) : undefined;
   return { driver, view: new ClusterView(driver, clock), gpuHolds, selfTest, formerKeys };
 }
@@ -64,13 +68,14 @@ function startSelfTest(
   driver: ClusterDriver,
   gpuVerdicts: Map<string, GpuVerdict>,
   gpuHolds: GpuHolds,
+  newTimeLimit: NewTimeLimit | undefined,
 ): SelfTest {
   const { config, settings, network, life } = base;
   const kernel = { torchImage: network.images.torch, pullSeconds: PULL_TIMEOUT_SECONDS };
   const selfTest = new SelfTest({
     ...base,
     driver,
-    test: (signal) => testCluster({ ...settings(), signal }),
+    test: (signal) => testCluster({ ...settings(), newTimeLimit, signal }),
     gpuVerdicts,
     isLocalMarket: network.local === true,
     testGpus: async (machine, { isQuick, userNamespaces }, signal) => {

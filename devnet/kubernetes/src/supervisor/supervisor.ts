@@ -11,7 +11,7 @@ import { KubernetesError } from "../errors.ts";
 import { answersAt } from "../images/image-store.ts";
 import type { ClusterLayout } from "../layout.ts";
 import { createCgroups, enterSystemCgroup, moveToRuntimeCgroup } from "../machine/cgroups.ts";
-import { Patience, pollMsSince } from "../machine/patience.ts";
+import { type Patience, pollMsSince } from "../machine/patience.ts";
 import { enterScope } from "../machine/systemd.ts";
 import { machinesOf } from "../machines.ts";
 import { applyRuleset } from "../network/network.ts";
@@ -24,7 +24,7 @@ import {
   writeJson,
   writeWhole,
 } from "../settings.ts";
-import { isClusterBusy } from "../status.ts";
+import { patienceWith } from "../status.ts";
 import { lastLineOf, rotateLogs } from "./logs.ts";
 import { prepareMounts } from "./mounts.ts";
 import { SupervisedProcess } from "./supervised-process.ts";
@@ -52,13 +52,14 @@ export class Supervisor {
   readonly #machines: readonly WorkerMachine[];
   readonly #processes = new Map<string, SupervisedProcess>();
   readonly #stopping = new AbortController();
-  readonly #patience = new Patience(STEP_PATIENCE_MS, () => isClusterBusy(this.#layout));
+  readonly #patience: Patience;
   #status: SupervisorStatus = { phase: "starting", components: [] };
   #following: Promise<unknown> = Promise.resolve();
 
   constructor(layout: ClusterLayout, settings: ClusterSettings) {
     this.#layout = layout;
     this.#settings = settings;
+    this.#patience = patienceWith(layout, STEP_PATIENCE_MS);
     this.#machines = machinesOf(layout, settings).map((planned) => new WorkerMachine(planned, settings));
   }
 

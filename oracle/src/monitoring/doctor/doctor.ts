@@ -28,6 +28,7 @@ import { CHECKS_REQUIRED_TO_SELL, ISOLATION_CHECKS, type ProbeFindings, probe } 
 import { type DoctorCheck, type DoctorReport, failed, passed, warned } from "./report.ts";
 import { checkAccountConfined, checkPermissions } from "./rights.ts";
 import { type OutsideTargets, USUAL_TARGETS } from "./targets.ts";
+import type { NewTimeLimit } from "./time-limit.ts";
 
 export type { DoctorCheck, DoctorReport } from "./report.ts";
 
@@ -37,6 +38,7 @@ export { PROBE_OPERATOR_ADDRESS };
 const TEST_PODS_MEMORY_MIB = 256;
 /** The doctor's overall timeout, as a multiple of the timeout for starting one pod. */
 const TOTAL_TIMEOUT_FACTOR = 6;
+const SLOW_TEST_TIMEOUT_MS = 3_600_000;
 
 export interface DoctorOptions
   extends Pick<
@@ -68,6 +70,8 @@ export interface DoctorOptions
   readonly startSeconds?: number;
   /** The timeout of a Kubernetes API request, in seconds. Default: 15. */
   readonly callSeconds?: number;
+  /** @internal Measures `startSeconds`. With it, the test as a whole may take an hour. */
+  readonly newTimeLimit?: NewTimeLimit | undefined;
 }
 
 /**
@@ -125,12 +129,12 @@ export function testCluster(options: DoctorOptions): Promise<ClusterTestResult |
 }
 
 async function withCluster<Result>(
-  { kubeconfig, callSeconds = 15, startSeconds = 60, signal: given }: DoctorOptions,
+  { kubeconfig, callSeconds = 15, startSeconds = 60, newTimeLimit, signal: given }: DoctorOptions,
   work: (api: KubernetesApi, signal: AbortSignal) => Promise<Result>,
 ): Promise<Result> {
   const signal = AbortSignal.any([
     ...(given ? [given] : []),
-    AbortSignal.timeout(TOTAL_TIMEOUT_FACTOR * startSeconds * 1000),
+    AbortSignal.timeout(newTimeLimit ? SLOW_TEST_TIMEOUT_MS : TOTAL_TIMEOUT_FACTOR * startSeconds * 1000),
   ]);
   const api = new KubernetesApi(reloadingKubeconfig(kubeconfig), callSeconds * 1000);
   try {
@@ -174,6 +178,7 @@ async function runProbes(
       capacity,
       outside,
       startSeconds,
+      newTimeLimit: options.newTimeLimit,
     };
     return await probe(api, { usual, plain }, wish, signal);
   } finally {

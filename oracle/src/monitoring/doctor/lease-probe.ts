@@ -25,6 +25,7 @@ import {
 } from "./look-around.ts";
 import { InMemoryChunkStorage } from "./memory-parts.ts";
 import { PROBE_PORT } from "./neighbour.ts";
+import { limitByClock, type NewTimeLimit } from "./time-limit.ts";
 
 /** The fraction of a vCPU that test pods request, small enough to fit on a full cluster. */
 export const TEST_POD_CPU_SHARE = 0.02;
@@ -51,12 +52,11 @@ export interface TestLeaseOptions {
   };
 }
 
-export interface LeaseProbeOptions extends TestLeaseOptions {
+interface LeaseProbeOptions extends TestLeaseOptions {
   readonly image: string;
-  /** How long the pod may take to start. Default: no limit. */
-  readonly startSeconds?: number;
-  /** Starts another limit for that, for a caller that can see whether the cluster is at work. */
-  readonly newTimeLimit?: (() => { isOver(): boolean }) | undefined;
+  /** How long the pod may take to start. */
+  readonly startSeconds: number;
+  readonly newTimeLimit?: NewTimeLimit | undefined;
 }
 
 /** A test lease, created by the same driver as real leases. Its task probes what it can reach. */
@@ -162,8 +162,8 @@ export class LeaseProbe {
   }
 
   private async until(stage: LeaseStage, signal: AbortSignal): Promise<LeaseObservation> {
-    const { startSeconds = Number.POSITIVE_INFINITY, program } = this.wish;
-    const limit = this.wish.newTimeLimit?.();
+    const { startSeconds, program, newTimeLimit = limitByClock } = this.wish;
+    const limit = newTimeLimit(startSeconds * 1000);
     const began = Date.now();
     for (;;) {
       const all = await this.driver.observe(signal);
@@ -176,11 +176,11 @@ export class LeaseProbe {
         PERMANENT_FAILURE_REASONS.includes(seen?.reason ?? "");
       const reason = seen?.reason ?? (isOver ? "" : STILL_STARTING_REASON);
       const seconds = (Date.now() - began) / 1000;
-      if (
-        isOver ||
-        limit?.isOver() ||
-        seconds > ((reason === STILL_STARTING_REASON && program?.pullSeconds) || startSeconds)
-      )
+      const isLate =
+        reason === STILL_STARTING_REASON && program?.pullSeconds
+          ? seconds > program.pullSeconds
+          : limit.isOver();
+      if (isOver || isLate)
         throw new DekuperError(
           "CLUSTER_REFUSED",
           `The test pod did not start: ${seen?.message ?? "it has ended"}`,

@@ -16,6 +16,7 @@ import { type AgentImage, pullSecretsOf } from "../../cluster/objects/login.ts";
 import { labels, MANAGED_BY } from "../../cluster/objects/names.ts";
 import { restrictedSecurityContext } from "../../cluster/objects/pod.ts";
 import { type ProbeOutput, parseProbeOutput, probeArguments } from "./look-around.ts";
+import { limitByClock, type NewTimeLimit } from "./time-limit.ts";
 
 /** The port on which test pods listen. */
 export const PROBE_PORT = 18_080;
@@ -32,6 +33,7 @@ export class NeighbourPods {
     readonly owners?: V1OwnerReference[];
     readonly sale: MachineSelection & AgentImage;
     readonly startSeconds: number;
+    readonly newTimeLimit?: NewTimeLimit | undefined;
   };
 
   constructor(api: KubernetesApi, wish: NeighbourPods["wish"]) {
@@ -52,7 +54,8 @@ export class NeighbourPods {
     await applyAgentPullSecret(this.api, this.namespace, this.wish.sale, signal);
     await this.api.create(this.renderPod("listener"), signal);
     await this.api.create(this.renderPod("client"), signal);
-    const end = Date.now() + this.wish.startSeconds * 1000;
+    const { startSeconds, newTimeLimit = limitByClock } = this.wish;
+    const limit = newTimeLimit(startSeconds * 1000);
     for (;;) {
       const path = `/api/v1/namespaces/${this.namespace}/pods`;
       const pods = await this.api.list<PodJson>(path, {}, signal);
@@ -63,7 +66,7 @@ export class NeighbourPods {
           listener: (listener.status?.podIPs ?? []).flatMap(({ ip }) => ip ?? []),
           hosts: running.flatMap(({ status }) => status?.hostIP ?? []),
         };
-      if (Date.now() > end)
+      if (limit.isOver())
         throw new DekuperError("CLUSTER_REFUSED", `The test pods do not start: ${whyPodsNotRunning(pods)}.`, {
           details: {
             fix: "Check that the cluster can pull the agent image and has room for a small pod. A private image needs `pullSecretFile`, or the chart's `pullSecret`.",

@@ -23,6 +23,7 @@ import { checkNetwork, NETWORK_CHECKS } from "./network.ts";
 import { checkPodSecurity } from "./network-policies.ts";
 import { type DoctorCheck, failed, passed, summarizeError } from "./report.ts";
 import { discoverClusterServices, listForbiddenTargets, type OutsideTargets, podTargets } from "./targets.ts";
+import type { NewTimeLimit } from "./time-limit.ts";
 
 /** The checks that must pass before a node may offer user-namespace isolation. */
 export const ISOLATION_CHECKS: readonly string[] = [
@@ -59,6 +60,7 @@ interface ProbeOptions {
   readonly outside: OutsideTargets | undefined;
   /** How long a pod may take to start. */
   readonly startSeconds: number;
+  readonly newTimeLimit?: NewTimeLimit | undefined;
 }
 
 /** Two cluster drivers: `usual` uses user namespaces if the cluster supports them, and `plain` never does. */

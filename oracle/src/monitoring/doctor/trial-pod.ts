@@ -4,15 +4,19 @@
  */
 import { PROBE_OPERATOR_ADDRESS } from "../../cluster/abilities.ts";
 import { createKubernetesDriver } from "../../cluster/kubernetes-driver.ts";
-import { LeaseProbe, type LeaseProbeOptions, TEST_POD_CPU_SHARE } from "./lease-probe.ts";
+import { LeaseProbe, TEST_POD_CPU_SHARE } from "./lease-probe.ts";
 import { runTestLease } from "./probe.ts";
+import type { NewTimeLimit } from "./time-limit.ts";
 
 /** An API server that has just started on a slow machine may take this long. */
 const CALL_SECONDS = 120;
+/** The image is there already. */
+const START_SECONDS = 30;
 
-export interface TrialPodOptions extends Pick<LeaseProbeOptions, "newTimeLimit"> {
+export interface TrialPodOptions {
   readonly kubeconfig: string;
   readonly agentImage: string;
+  readonly newTimeLimit: NewTimeLimit;
   readonly signal: AbortSignal;
 }
 
@@ -35,7 +39,12 @@ export async function runTrialPod(options: TrialPodOptions): Promise<{ withoutUs
     await Promise.all([usual.start(signal), plain.start(signal)]);
     const { userNamespace } = await runTestLease(
       (driver, isolation) => {
-        const lease = new LeaseProbe(driver, { image: agentImage, isolation, newTimeLimit });
+        const lease = new LeaseProbe(driver, {
+          image: agentImage,
+          isolation,
+          startSeconds: START_SECONDS,
+          newTimeLimit,
+        });
         leases.push(lease);
         return lease;
       },

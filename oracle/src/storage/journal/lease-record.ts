@@ -163,7 +163,7 @@ export type StopCause =
   | "moved"
   | "idle";
 
-/** A consumer's `pause` request, made to move the run to another provider. Times are chain time, in Unix seconds. */
+/** A pause that a consumer requests to move the run, or that the node makes for a reboot. Times are chain time, in Unix seconds. */
 export interface Pause {
   readonly until: number;
   readonly isFinal?: boolean;
