@@ -13,4 +13,4 @@ resources: # of each worker
   duration: 10m
 inputs:
   - from: train.py
-budget: 5
+budget: 10

@@ -81,7 +81,7 @@ it("a desktop", { timeout: 3_600_000 }, async (t) => {
       await guest.read("sysctl user.max_user_namespaces=0");
       await using first = guest.start("owner", `cd ${CLONE} && sudo npm start -- --providers 1`, true);
       await first.until(/Ctrl-C stops everything/);
-      assert.match(first.stdout(), /Tasks run as user 1000 .*user namespace does not start.* It needs /);
+      assert.match(first.stdout(), /Tasks run as user 1000 .*user namespace does not start.*unshare.* It needs /);
       const [, lines = ""] =
         /another terminal:\r*\n(.*?)\n\r*\n/s.exec(first.stdout()) ?? assert.fail(first.tail());
       const typed = `${lines.replaceAll("\r", "")}\ndekuper run task.yaml --yes --to result && stat -c %U result`;

@@ -61,7 +61,7 @@ it("a lab on one machine", { timeout: 3_600_000 }, async (t) => {
       text,
       () =>
         guest.read(
-          `grep -rlaF '${text}' /var/lib/dekuper/node/cluster/kubelet/pods/*/volumes/*/private || true`,
+          `grep -rlaF '${text}' /var/lib/dekuper/node/cluster/kubelet/pods/*/volumes/*/tmp || true`,
         ),
       slowly,
     );
@@ -94,7 +94,7 @@ it("a lab on one machine", { timeout: 3_600_000 }, async (t) => {
   await step("does not suspend during a member's run, and accounts for it", async () => {
     assert.doesNotMatch(await inhibitors(), /Dekuper/);
     cpSync(new URL("train.py", import.meta.url), join(member.home, "project/train.py"));
-    await member.run(guideLine("run").replace(" -- ", " --cpu 1 --memory 1Gi --to result --detach -- "));
+    await member.run(guideLine("run").replace(" -- ", " --cpu 1 --memory 1Gi --storage 1Gi --to result --detach -- "));
     await untilLogged("waiting at step 20");
     assert.match(await inhibitors(), /Dekuper .* sleep .* block/);
     assert.match(await guest.read("systemctl status --full dekuper.slice"), /node serve/);

@@ -18,7 +18,13 @@ step, weights = 0, ""
 if checkpoint.exists():
     saved_step, weights = checkpoint.read_text().split()
     step = int(saved_step)
-print(f"began after step {step}", flush=True)
+
+
+def say(line):
+    """The log is encrypted on the machine, so the test reads a copy."""
+    print(line, flush=True)
+    with open("/tmp/said.txt", "a") as copy:
+        print(line, file=copy)
 
 
 def save():
@@ -30,6 +36,7 @@ def save_and_exit(*_):
     sys.exit(143)
 
 
+say(f"began after step {step}")
 signal.signal(signal.SIGTERM, save_and_exit)
 waits_at = WAITS_AT.get(step)
 while step < LAST_STEP:
@@ -39,7 +46,7 @@ while step < LAST_STEP:
         save()
         subprocess.run(["dekuper-commit"], check=True)
     if step == waits_at:
-        print(f"waiting at step {step}", flush=True)
+        say(f"waiting at step {step}")
         while True:
             time.sleep(1)
 

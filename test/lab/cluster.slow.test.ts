@@ -103,6 +103,12 @@ it("a workstation's cluster", { timeout: 900_000 }, async (t) => {
     assert.match(failure, /server gave HTTP response/);
   });
 
+  await t.test("counts as failed, with the cause, if no pod of a task's shape starts", async () => {
+    const missing = `localhost/agent@sha256:${"0".repeat(64)}`;
+    const said = await machine.run(calling("../market/src/trial.ts", "tryCluster", layout.stateDir, missing), 1);
+    assert.match(said, /Kubernetes runs no task\. .*The image cannot be pulled.*CLUSTER_FAILED/);
+  });
+
   await t.test("leaves the owner their memory, firewall, sysctls and disks", async () => {
     const limits = [
       `memory/${layout.cgroup}/kubepods/memory.limit_in_bytes`,

@@ -66,6 +66,7 @@ describe("the doctor", { concurrency: true }, () => {
     assert.match(details.get("GPU pod") ?? "", /^A pod gets its H100$|all GPUs are in use/);
     assert.match(details.get("room") ?? "", new RegExp(`has ${cpus().length} vCPUs`));
     assert.equal(details.get("DNS"), "A task resolves no names");
+    assert.match(details.get("memory kills") ?? "", /dies alone/);
     assert.match(details.get("inotify") ?? "", /^Pods may use (only )?\d+ /);
     assert.ok((await probeNamespaces()).includes("dkp-probe-young"), "another doctor may work there");
   });

@@ -57,6 +57,8 @@ interface LeaseProbeOptions extends TestLeaseOptions {
   /** How long the pod may take to start. */
   readonly startSeconds: number;
   readonly newTimeLimit?: NewTimeLimit | undefined;
+  /** Looks for a lasting failure that the pod's status does not show. */
+  readonly whyStuck?: (namespace: string) => Promise<string | undefined>;
 }
 
 /** A test lease, created by the same driver as real leases. Its task probes what it can reach. */
@@ -162,7 +164,7 @@ export class LeaseProbe {
   }
 
   private async until(stage: LeaseStage, signal: AbortSignal): Promise<LeaseObservation> {
-    const { startSeconds, program, newTimeLimit = limitByClock } = this.wish;
+    const { startSeconds, program, newTimeLimit = limitByClock, whyStuck } = this.wish;
     const limit = newTimeLimit(startSeconds * 1000);
     const began = Date.now();
     for (;;) {
@@ -180,10 +182,11 @@ export class LeaseProbe {
         reason === STILL_STARTING_REASON && program?.pullSeconds
           ? seconds > program.pullSeconds
           : limit.isOver();
-      if (isOver || isLate)
+      const stuck = seen?.stage === "pending" ? await whyStuck?.(seen.namespace) : undefined;
+      if (isOver || isLate || stuck)
         throw new DekuperError(
           "CLUSTER_REFUSED",
-          `The test pod did not start: ${seen?.message ?? "it has ended"}`,
+          `The test pod did not start: ${stuck ?? seen?.message ?? "it has ended"}`,
           { details: { reason } },
         );
       await sleep(seconds < 30 ? 200 : 2_000, undefined, { signal });

@@ -3,6 +3,8 @@
  * then refuse, so a new cluster counts as ready only after this. It takes a fraction of the time of the doctor's tests.
  */
 import { PROBE_OPERATOR_ADDRESS } from "../../cluster/abilities.ts";
+import { reloadingKubeconfig } from "../../cluster/api/kubeconfig.ts";
+import { KubernetesApi } from "../../cluster/api/kubernetes-api.ts";
 import { createKubernetesDriver } from "../../cluster/kubernetes-driver.ts";
 import { LeaseProbe, TEST_POD_CPU_SHARE } from "./lease-probe.ts";
 import { runTestLease } from "./probe.ts";
@@ -14,6 +16,7 @@ const CALL_SECONDS = 120;
 const START_SECONDS = 30;
 
 export interface TrialPodOptions {
+  /** Unlike a daemon's, its account must be able to list events. */
   readonly kubeconfig: string;
   readonly agentImage: string;
   readonly newTimeLimit: NewTimeLimit;
@@ -34,6 +37,8 @@ export async function runTrialPod(options: TrialPodOptions): Promise<{ withoutUs
   } as const;
   const usual = createKubernetesDriver(shared);
   const plain = createKubernetesDriver({ ...shared, userNamespaces: false });
+  const api = new KubernetesApi(reloadingKubeconfig(kubeconfig), CALL_SECONDS * 1000);
+  const whyStuck = (namespace: string) => sandboxFailureIn(api, namespace, signal);
   const leases: LeaseProbe[] = [];
   try {
     await Promise.all([usual.start(signal), plain.start(signal)]);
@@ -44,6 +49,7 @@ export async function runTrialPod(options: TrialPodOptions): Promise<{ withoutUs
           isolation,
           startSeconds: START_SECONDS,
           newTimeLimit,
+          whyStuck,
         });
         leases.push(lease);
         return lease;
@@ -57,4 +63,15 @@ export async function runTrialPod(options: TrialPodOptions): Promise<{ withoutUs
   } finally {
     await Promise.all([usual.stop(), plain.stop()]);
   }
+}
+
+/** The kubelet retries a pod's sandbox for ever, and gives the cause only in events. One failure may be an accident. */
+async function sandboxFailureIn(api: KubernetesApi, namespace: string, signal: AbortSignal): Promise<string | undefined> {
+  const events = await api.list<{ message?: string; count?: number }>(
+    `/api/v1/namespaces/${namespace}/events`,
+    { fieldSelector: "reason=FailedCreatePodSandBox" },
+    signal,
+  );
+  const failures = events.reduce((sum, { count = 1 }) => sum + count, 0);
+  return failures > 1 ? `${events.at(-1)?.message?.replace(/^.*desc = | "\w{64}"/g, "")}.` : undefined;
 }
