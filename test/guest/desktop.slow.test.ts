@@ -4,17 +4,14 @@ import { it } from "node:test";
 import { defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
 import { shellQuote } from "../../cli/src/invocation.ts";
 import { bundleCommand } from "../../devnet/market/src/command-image.ts";
-import { buildDapp } from "../../devnet/market/src/dapp.ts";
-import { noProgress } from "../../devnet/market/src/progress.ts";
 import { enterNewNetwork } from "../kit/own-network.ts";
 import { Lan } from "../lab/lan.ts";
-import { CLONE } from "./disk.ts";
 import { Guest } from "./guest.ts";
 
 const images = ["busybox", "torch", "dekuper"] as const;
 await enterNewNetwork(async () => {
   await bundleCommand(undefined);
-  await Promise.all([prepareCluster({ cacheDir: defaultCacheDir(), images }), buildDapp(noProgress)]);
+  await prepareCluster({ cacheDir: defaultCacheDir(), images });
 });
 
 const GREEDY_CHILD = {
@@ -40,6 +37,7 @@ it("a desktop", { timeout: 3_600_000 }, async (t) => {
     async () => {
       assert.match(await guest.run("root", "dekuper up --providers 1"), /mode market with real Kubernetes/);
       assert.equal(await settings(), before);
+      assert.equal(await guest.read("cat /proc/$(pgrep '^pas(st|ta)')/attr/current"), "pasta (enforce)");
     },
   );
 
@@ -76,19 +74,19 @@ it("a desktop", { timeout: 3_600_000 }, async (t) => {
   });
 
   await t.test(
-    "runs tasks without user namespaces after `sudo npm start`, from the user's second terminal",
+    "runs tasks without user namespaces for the user who typed sudo, in their own name",
     async () => {
       await guest.read("sysctl user.max_user_namespaces=0");
-      await using first = guest.start("owner", `cd ${CLONE} && sudo npm start -- --providers 1`, true);
-      await first.until(/Ctrl-C stops everything/);
-      assert.match(first.stdout(), /Tasks run as user 1000 .*user namespace does not start.*unshare.* It needs /);
-      const [, lines = ""] =
-        /another terminal:\r*\n(.*?)\n\r*\n/s.exec(first.stdout()) ?? assert.fail(first.tail());
-      const typed = `${lines.replaceAll("\r", "")}\ndekuper run task.yaml --yes --to result && stat -c %U result`;
-      const said = await guest.run("owner", `bash -eO expand_aliases -c ${shellQuote(typed)}`);
+      const started = await guest.run("owner", "sudo dekuper up --providers 1");
+      assert.match(started, /Tasks run as user 1000 .*user namespace does not start.*unshare.* It needs /);
+      const [setState] = /export DEKUPER_STATE=\S+/.exec(started) ?? assert.fail(started);
+      const said = await guest.run(
+        "owner",
+        `${setState}; dekuper run task.yaml --yes --to result && stat -c %U result`,
+      );
       assert.match(said, /parent alive after 42, as user 1000.* owner /);
-      first.type("\u0003");
-      await first.until(/stopped and removed everything/);
+      assert.match(await guest.run("owner", `${setState}; dekuper down`), /sudo dekuper down/);
+      await guest.run("owner", "sudo dekuper down");
       assert.equal(await guest.read("find ~owner -name network.json"), "");
     },
   );

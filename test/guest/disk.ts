@@ -30,7 +30,13 @@ export interface DiskOptions {
 const STAMP = "cli/dist/stamp.json";
 
 /** These would only use the processor. A test starts Docker itself if it needs it. */
-const MASKED = ["apt-daily.timer", "apt-daily-upgrade.timer", "e2scrub_reap.service", "getty.target", "user@.service"];
+const MASKED = [
+  "apt-daily.timer",
+  "apt-daily-upgrade.timer",
+  "e2scrub_reap.service",
+  "getty.target",
+  "user@.service",
+];
 const DISABLED = ["multi-user.target.wants/docker.service", "multi-user.target.wants/containerd.service"];
 
 /** A kubelet ends unless it finds a clock speed. Pods can mount their own /proc only while an uncovered one exists. */

@@ -60,9 +60,7 @@ it("a lab on one machine", { timeout: 3_600_000 }, async (t) => {
     until(
       text,
       () =>
-        guest.read(
-          `grep -rlaF '${text}' /var/lib/dekuper/node/cluster/kubelet/pods/*/volumes/*/tmp || true`,
-        ),
+        guest.read(`grep -rlaF '${text}' /var/lib/dekuper/node/cluster/kubelet/pods/*/volumes/*/tmp || true`),
       slowly,
     );
   const block = async (tag: string): Promise<{ number: string; hash: string }> => {
@@ -94,7 +92,9 @@ it("a lab on one machine", { timeout: 3_600_000 }, async (t) => {
   await step("does not suspend during a member's run, and accounts for it", async () => {
     assert.doesNotMatch(await inhibitors(), /Dekuper/);
     cpSync(new URL("train.py", import.meta.url), join(member.home, "project/train.py"));
-    await member.run(guideLine("run").replace(" -- ", " --cpu 1 --memory 1Gi --storage 1Gi --to result --detach -- "));
+    await member.run(
+      guideLine("run").replace(" -- ", " --cpu 1 --memory 1Gi --storage 1Gi --to result --detach -- "),
+    );
     await untilLogged("waiting at step 20");
     assert.match(await inhibitors(), /Dekuper .* sleep .* block/);
     assert.match(await guest.read("systemctl status --full dekuper.slice"), /node serve/);

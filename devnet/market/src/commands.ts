@@ -178,7 +178,9 @@ const exportState = (folder: string): string => `export DEKUPER_STATE=${shellQuo
 /** Returns the folder in which the user who typed sudo finds the market. */
 function shareWithSudoUser(env: NodeJS.ProcessEnv, state: NetworkState): SharedFolder | undefined {
   const user = sudoUserOf(env);
-  return user && (state.require().shared ?? shareMarket(state, user));
+  // A market in another state folder is not meant to be anybody's default.
+  const isDefault = resolve(state.dir) === stateFolder({ ...env, DEKUPER_STATE: "" });
+  return user && (state.require().shared ?? shareMarket(state, user, isDefault ? undefined : ""));
 }
 
 /** `nextSteps` are suggested if all parts run. */

@@ -19,7 +19,7 @@ export function sudoUserOf({ SUDO_UID, SUDO_GID }: NodeJS.ProcessEnv): SudoUser 
   return process.getuid?.() === 0 && uid > 0 && gid >= 0 ? { uid, gid } : undefined;
 }
 
-/** Uses the user's own state folder, unless that has a market or cannot be written. */
+/** Uses the user's own state folder, unless `home` is empty, or that folder has a market or cannot be written. */
 export function shareMarket(state: NetworkState, user: SudoUser, home = homeOf(user)): SharedFolder {
   const copyTo = (dir: string): boolean =>
     runAs(

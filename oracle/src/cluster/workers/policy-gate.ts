@@ -26,13 +26,16 @@ export interface PolicyGateDeps {
 
 /** How long a worker may wait for its policy before that counts as a problem. */
 export const POLICY_TIMEOUT_MS = 30_000;
+/** The same while its canary is starting without an error. A slow machine may have many other pods to start first. */
+export const CANARY_TIMEOUT_MS = 600_000;
 const RETRY_DELAY_MS = { whileOpen: 100, afterProblem: 1_000 };
 const REQUEST_TIMEOUT_MS = 10_000;
 
 const answerSchema = z.object({ reached: z.boolean() });
 
 interface HeldWorker {
-  readonly since: number;
+  /** Moves up once the canary has started or failed. */
+  overdueAt: number;
   readonly gone: AbortController;
   cause: string;
 }
@@ -58,7 +61,7 @@ export class PolicyGate {
       }
       if (!linkTo(uid)?.state?.awaitsPolicy || this.held.has(uid)) continue;
       const worker = {
-        since: clock.now(),
+        overdueAt: clock.now() + CANARY_TIMEOUT_MS,
         gone: new AbortController(),
         cause: "the canary pod has not started",
       };
@@ -79,8 +82,8 @@ export class PolicyGate {
     return worker !== undefined && this.isOverdue(worker) ? worker.cause : undefined;
   }
 
-  private isOverdue({ since }: HeldWorker): boolean {
-    return this.deps.clock.now() - since >= POLICY_TIMEOUT_MS;
+  private isOverdue({ overdueAt }: HeldWorker): boolean {
+    return this.deps.clock.now() >= overdueAt;
   }
 
   private async hold(uid: string, machine: string, worker: HeldWorker): Promise<void> {
@@ -88,7 +91,9 @@ export class PolicyGate {
     const { signal } = worker.gone;
     for (let link = linkTo(uid); link?.state?.awaitsPolicy && !signal.aborted; link = linkTo(uid)) {
       try {
-        const canary = await canaries.on(machine);
+        const canary = await canaries.on(machine).finally(() => {
+          worker.overdueAt = Math.min(worker.overdueAt, clock.now() + POLICY_TIMEOUT_MS);
+        });
         const until = AbortSignal.any([signal, AbortSignal.timeout(REQUEST_TIMEOUT_MS)]);
         const query = stringify({ address: canary.addresses });
         const { reached } = answerSchema.parse(

@@ -66,7 +66,11 @@ export async function runTrialPod(options: TrialPodOptions): Promise<{ withoutUs
 }
 
 /** The kubelet retries a pod's sandbox for ever, and gives the cause only in events. One failure may be an accident. */
-async function sandboxFailureIn(api: KubernetesApi, namespace: string, signal: AbortSignal): Promise<string | undefined> {
+async function sandboxFailureIn(
+  api: KubernetesApi,
+  namespace: string,
+  signal: AbortSignal,
+): Promise<string | undefined> {
   const events = await api.list<{ message?: string; count?: number }>(
     `/api/v1/namespaces/${namespace}/events`,
     { fieldSelector: "reason=FailedCreatePodSandBox" },
