@@ -6,7 +6,7 @@ import type { PodJson } from "../../src/cluster/api/kubernetes-api.ts";
 import type { GpuDevice } from "../../src/cluster/gpu-devices.ts";
 import type { PolicyGateMode } from "../../src/cluster/objects/pod.ts";
 import { observationOf } from "../../src/cluster/workers/observe.ts";
-import { POLICY_TIMEOUT_MS, PolicyGate } from "../../src/cluster/workers/policy-gate.ts";
+import { CANARY_TIMEOUT_MS, POLICY_TIMEOUT_MS, PolicyGate } from "../../src/cluster/workers/policy-gate.ts";
 import { aLease, anOrder, aPod, atWait, jobOf, saying, waiting } from "./builders.ts";
 
 const annotated = (pod: PodJson, more: object | undefined): PodJson => ({
@@ -62,7 +62,7 @@ it("a cluster that builds a pod's image reports progress as no problem, and its 
 });
 
 describe("a worker that waits for its network policy", () => {
-  function aWorker(t: TestContext, mode: PolicyGateMode = "strict") {
+  function aWorker(t: TestContext, mode: PolicyGateMode = "strict", canaryStart = Promise.resolve()) {
     const network = { isOpen: true, isCanaryLive: true, isAgentBroken: false };
     const state = { ...atWait, ready: false, awaitsPolicy: true };
     const ask = async ({ path }: AgentRequest) => {
@@ -73,7 +73,7 @@ describe("a worker that waits for its network policy", () => {
     let [now, tick] = [0, Promise.withResolvers<void>()];
     const gate = new PolicyGate({
       linkTo: () => ({ state, ask }),
-      canaries: { on: async () => ({ addresses: ["10.0.0.9:1"], confirm }) },
+      canaries: { on: () => canaryStart.then(() => ({ addresses: ["10.0.0.9:1"], confirm })) },
       clock: { now: () => now, sleep: () => tick.promise },
       isOwn: () => true,
       mode,
@@ -98,6 +98,17 @@ describe("a worker that waits for its network policy", () => {
     assert.match(await after(1), /network policy was not seen in force: it can still reach a pod/);
     network.isOpen = false;
     assert.equal(await after(1), "ready");
+  });
+
+  it("gives a canary that is still starting much longer, and then has the whole timeout", async (t) => {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const [slow, stuck] = [aWorker(t, "strict", promise), aWorker(t, "strict", new Promise(() => undefined))];
+    assert.deepEqual([await slow.after(0), await slow.after(5 * POLICY_TIMEOUT_MS)], ["pending", "pending"]);
+    resolve();
+    assert.deepEqual([await slow.after(0), await slow.after(POLICY_TIMEOUT_MS - 1)], ["pending", "pending"]);
+    assert.match(await slow.after(1), /it can still reach a pod/);
+    await stuck.after(0);
+    assert.match(await stuck.after(CANARY_TIMEOUT_MS), /the canary pod has not started/);
   });
 
   it("takes neither a dead canary nor an unreadable answer for a policy", async (t) => {
