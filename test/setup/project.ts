@@ -80,8 +80,8 @@ export class Project {
     for (const folder of ["scripts", "devnet/kubernetes/src/tools", "bin", "installed", "asked"])
       mkdirSync(this.path(folder), { recursive: true });
     copyFileSync(join(root, "scripts", "setup.mjs"), this.path("scripts", "setup.mjs"));
-    cpSync(join(root, "cli", "bin"), this.path("cli", "bin"), { recursive: true });
-    cpSync(join(root, "devnet", "machine"), this.path("devnet", "machine"), { recursive: true });
+    for (const part of ["cli/bin", "devnet/machine", "devnet/kubernetes/src/network/pasta.sh"])
+      cpSync(join(root, part), this.path(part), { recursive: true });
     this.writeGoInstaller(`console.log('{"GOROOT":"pinned"}')`);
     this.#path = [this.path("bin"), ...(wish.hasFlock === false ? [] : [process.env.PATH])].join(delimiter);
     if (wish.hasFlock === false)
