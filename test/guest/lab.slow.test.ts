@@ -158,7 +158,7 @@ it("a lab on one machine", { timeout: 3_600_000 }, async (t) => {
     assert.equal(BigInt(members[0].balance) + BigInt(nodes[0].earned), 150_000_000n);
     await type("node leave");
     const units = await guest.read(
-      "systemctl list-units --all --no-legend --plain 'dekuper-*' | cut -d' ' -f1",
+      "systemctl list-units --state=loaded --no-legend --plain 'dekuper-*' | cut -d' ' -f1",
     );
     assert.equal(units, "dekuper-market-lab.service");
   });
