@@ -1,5 +1,10 @@
-/** Imports go one way: protocol <- client <- frontend, protocol <- oracle, client and oracle <- cli <- the local market. */
-const [protocol, client, kubernetes] = ["packages/protocol", "packages/client", "devnet/kubernetes"];
+/** Imports go one way: protocol <- client <- frontend, protocol <- oracle, client and oracle <- cli <- its plug-ins. */
+const [protocol, client, kubernetes, machine, provision] = "protocol client kubernetes machine provision"
+  .split(" ")
+  .map((name) => `packages/${name}`);
+const host = `${protocol}/src/node/host`;
+const PLUGINS = ["lab/src/plugin.ts", "devnet/market/src/plugin.ts"];
+const FOR_PLUGINS = [protocol, client, kubernetes, machine, provision, "oracle", "cli/src/plugin-api.ts"];
 
 const only = (from, allowed) => ({
   name: `${from}-imports-only-${allowed.join("-") || "nothing"}`,
@@ -8,7 +13,7 @@ const only = (from, allowed) => ({
   from: { path: `^${from}/`, pathNot: `^${from}/test/` },
   to: {
     path: "^(packages|oracle|cli|devnet|lab|frontend|bench|test|scripts)/",
-    pathNot: [`^${from}/`, ...allowed.map((name) => `^${name}/`)],
+    pathNot: [`^${from}/`, ...allowed.map((name) => `^${name}(/|$)`)],
   },
 });
 
@@ -65,18 +70,28 @@ module.exports = {
     only(protocol, []),
     only(client, [protocol]),
     only("oracle", [protocol]),
-    only(kubernetes, []),
+    only(kubernetes, [host]),
+    only(machine, ["cli/bin/launcher"]),
+    only(provision, [protocol, kubernetes, "oracle"]),
     only("frontend", [protocol, client]),
-    only("cli", [protocol, client, "oracle"]),
-    only("devnet/market", [protocol, client, "oracle", "cli", "devnet"]),
-    only("lab", [protocol, client, "oracle", "cli", "devnet"]),
-    only("devnet/light", [kubernetes, "devnet/machine", "oracle/src/cluster/objects"]),
+    only("cli", [protocol, client, "oracle", ...PLUGINS]),
+    only("lab", FOR_PLUGINS),
+    only("devnet/market", [...FOR_PLUGINS, "devnet/light"]),
+    only("devnet/light", [host, kubernetes, machine, "oracle/src/cluster/objects"]),
+    ...layers("cli/src", "base output standby context task runs commands program".split(" ")),
+    ...layers("cli/src/commands", "account allowance app endorsement trust market node runs".split(" ")),
     {
-      name: "only-the-table-imports-a-command",
+      name: "one-file-loads-the-plug-ins",
       severity: "error",
-      comment: "cli/src/consumer holds the commands; what they share is in running/ and output/",
-      from: { path: "^cli/src/", pathNot: "^cli/src/(consumer/|commands\\.ts$)" },
-      to: { path: "^cli/src/consumer/" },
+      from: { path: "^cli/src/", pathNot: "^cli/src/commands/plugins\\.ts$" },
+      to: { path: PLUGINS },
+    },
+    {
+      name: "one-file-loads-the-daemon",
+      severity: "error",
+      comment: "its package is optional, and slow to load",
+      from: { path: "^cli/src/", pathNot: "^cli/src/commands/node/daemon\\.ts$" },
+      to: { path: "^oracle/", dependencyTypesNot: ["type-only"] },
     },
     {
       name: "a-plan-is-pure",
@@ -106,7 +121,7 @@ module.exports = {
       name: "the-browser-has-no-node",
       severity: "error",
       comment: "protocol and client run in the browser, except for their src/node",
-      from: { path: "^packages/[^/]+/src", pathNot: "^packages/[^/]+/src/node/" },
+      from: { path: "^packages/(protocol|client)/src", pathNot: "^packages/[^/]+/src/node/" },
       to: { dependencyTypes: ["core"] },
     },
     {

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { areContractsCompiled } from "../devnet/market/src/artifacts.ts";
-import { repositoryRoot, runNode } from "../devnet/market/src/deploy.ts";
+import { repositoryRoot, runNode } from "../packages/provision/src/checkout.ts";
 
 /** For benches that deploy the compiler's artifacts, which a local market does not need. */
 export async function compileContracts(): Promise<void> {

@@ -3,11 +3,11 @@ import { copyFile, mkdtempDisposable, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { zeroAddress } from "viem";
-import { ensureGeth } from "../devnet/market/src/geth.ts";
 import { IDLE_BLOCK_SECONDS } from "../lab/src/chain/block-time.ts";
 import { GENESIS_FILE, Geth, prepareChain } from "../lab/src/chain/geth.ts";
 import { askGeth } from "../lab/src/chain/ipc.ts";
 import { exportChain, importChain } from "../lab/src/chain/transfer.ts";
+import { ensureGeth } from "../packages/provision/src/geth.ts";
 import { cleanedUp } from "./clean-up.ts";
 import { markdownTable, type Report, rounded } from "./report.ts";
 

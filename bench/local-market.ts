@@ -1,4 +1,4 @@
-import { terminalProgress } from "../devnet/market/src/progress.ts";
+import { terminalProgress } from "../packages/provision/src/progress.ts";
 import { type MarketOptions, TestMarket } from "../test/kit/market.ts";
 import { cleanedUp } from "./clean-up.ts";
 

@@ -14,10 +14,10 @@ import {
 } from "@dekuper/protocol";
 import { chainNameAndId } from "@dekuper/protocol/internal";
 import { BaseError, createPublicClient, encodeAbiParameters } from "viem";
-import { shellQuote } from "../cli/src/invocation.ts";
-import { keyFromFlagOrEnv } from "../cli/src/keys.ts";
-import { printMarket } from "../cli/src/market/join.ts";
-import { readNetworkFile } from "../cli/src/network-file.ts";
+import { shellQuote } from "../cli/src/base/invocation.ts";
+import { printMarket } from "../cli/src/commands/market/join.ts";
+import { keyFromFlagOrEnv } from "../cli/src/context/keys.ts";
+import { readNetworkFile } from "../cli/src/context/network-file.ts";
 import { exitCodeOf, printError, toDekuperError } from "../cli/src/output/errors.ts";
 import { printFields } from "../cli/src/output/table.ts";
 import { Terminal } from "../cli/src/output/terminal.ts";

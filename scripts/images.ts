@@ -4,7 +4,7 @@ import { mkdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
-import { shellQuote } from "../cli/src/invocation.ts";
+import { shellQuote } from "../cli/src/base/invocation.ts";
 import { exitCodeOf, exitCodes, printError, toDekuperError } from "../cli/src/output/errors.ts";
 import { Terminal } from "../cli/src/output/terminal.ts";
 import { writeArchive, writeChart, writeImages, writeLayers } from "./images/build.ts";

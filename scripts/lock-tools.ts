@@ -1,9 +1,9 @@
 /** Resolves the `specs` of `*.conda.json` files, and rewrites their checksums: `node scripts/lock-tools.ts FILE...`. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { defaultCacheDir } from "@dekuper/kubernetes";
-import { runCommand } from "../devnet/kubernetes/src/machine/command.ts";
-import { ensureMicromamba } from "../devnet/kubernetes/src/tools/micromamba.ts";
-import { CHANNEL, type CondaPins, PLATFORMS } from "../devnet/kubernetes/src/tools/pins.ts";
+import { runCommand } from "../packages/kubernetes/src/machine/command.ts";
+import { ensureMicromamba } from "../packages/kubernetes/src/tools/micromamba.ts";
+import { CHANNEL, type CondaPins, PLATFORMS } from "../packages/kubernetes/src/tools/pins.ts";
 
 /** The oldest that Node 24 runs on. */
 const GLIBC = "2.28";

@@ -3,14 +3,16 @@
  * repository without a build; here they become JavaScript with types, in a temporary folder. `--arch amd64` builds the programs
  * of pods for that architecture only.
  */
+
 import { execFile } from "node:child_process";
 import { copyFile, cp, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs, promisify } from "node:util";
-import { buildArguments } from "../devnet/kubernetes/src/build/binary-recipes.ts";
-import { AGENT_CONFIG, PROGRAMS, pythonFiles } from "../devnet/kubernetes/src/images/agent-layer.ts";
+import { DAEMON, writeBundle } from "../cli/bundler.mjs";
+import { buildArguments } from "../packages/kubernetes/src/build/binary-recipes.ts";
+import { AGENT_CONFIG, PROGRAMS, pythonFiles } from "../packages/kubernetes/src/images/agent-layer.ts";
 
 const run = promisify(execFile);
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
@@ -85,6 +87,7 @@ async function pack(to: string, architectures: readonly string[]): Promise<strin
       await copyFile(join(root, "LICENSE"), join(folder, "LICENSE"));
       for (const extra of extras) await cp(join(root, name, extra), join(folder, extra), { recursive: true });
     }
+    await writeBundle(join(stage, "cli"), [DAEMON]);
     await buildAgent(join(stage, "oracle", "agent"), architectures);
     await mkdir(to, { recursive: true });
     const folders = Object.keys(packages).map((name) => join(stage, name));

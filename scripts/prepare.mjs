@@ -20,7 +20,8 @@ if (isInCacheOfNpm ? !isFirstInstall : env.npm_command === "pack") {
   if (isInCacheOfNpm) replaceGlobalLink();
   if (!existsSync(join(root, "node_modules"))) installForBundle();
   rmSync(join(root, "cli", "dist"), { recursive: true, force: true });
-  await import("../cli/bundle.mjs");
+  const { writeBundle } = await import("../cli/bundler.mjs");
+  await writeBundle(join(root, "cli"), []);
 }
 
 /**

@@ -23,8 +23,8 @@ import { isNodeAtLeast } from "../cli/bin/launcher/machine.mjs";
 import { exitWith, SetupError, say, toSetupError } from "../cli/bin/launcher/messages.mjs";
 import { installNode } from "../cli/bin/launcher/newer-node.mjs";
 import { handOn, run, withNode } from "../cli/bin/launcher/programs.mjs";
-import { installSystemPackages, warnOfRegistryService } from "../devnet/machine/apt.mjs";
-import { chooseMode, isDebian, kubernetesBlockers, permanentBlockers } from "../devnet/machine/check.mjs";
+import { installSystemPackages, warnOfRegistryService } from "../packages/machine/apt.mjs";
+import { chooseMode, isDebian, kubernetesBlockers, permanentBlockers } from "../packages/machine/check.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const cloneKey = createHash("sha256").update(root).digest("hex").slice(0, 12);
@@ -66,7 +66,7 @@ async function prepareForKubernetes(isRequired) {
   warnOfRegistryService();
   const flags = { light: hasFlag("--light"), kubernetes: isRequired || hasFlag("--kubernetes") };
   if (hasFlag("--kubeconfig") || chooseMode(flags, permanentBlockers) === "light") return false;
-  await installSystemPackages(join(root, "devnet/kubernetes/debian-packages.txt")).catch((error) => {
+  await installSystemPackages(join(root, "packages/kubernetes/debian-packages.txt")).catch((error) => {
     if (flags.kubernetes) throw error;
     say(toSetupError(error).message);
   });
@@ -81,7 +81,7 @@ async function prepareForKubernetes(isRequired) {
  * @type {(node: string) => void}
  */
 function startTorchLayer(node) {
-  const program = join(root, "devnet/kubernetes/src/images/torch-head-start.ts");
+  const program = join(root, "packages/kubernetes/src/images/torch-head-start.ts");
   spawn("setpriv", ["--pdeathsig", "TERM", "--", node, program], { stdio: "ignore" }).unref();
 }
 
@@ -90,7 +90,7 @@ function startTorchLayer(node) {
  * @type {(node: string) => void}
  */
 function provideGo(node) {
-  const installer = join(root, "devnet/kubernetes/src/tools/go.ts");
+  const installer = join(root, "packages/kubernetes/src/tools/go.ts");
   const { status, stdout } = spawnSync(node, [installer], { stdio: ["ignore", "pipe", 2], encoding: "utf8" });
   if (status !== 0)
     throw new SetupError("cannot install Go.", "Read the lines above, or install Go 1.26 or newer yourself.");

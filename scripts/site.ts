@@ -4,9 +4,9 @@ import { join, resolve } from "node:path";
 import { parseNetwork } from "@dekuper/client";
 import { tryParseJson } from "@dekuper/protocol";
 import { decodeText } from "@dekuper/protocol/internal";
-import { buildDapp, dappFolder } from "../devnet/market/src/dapp.ts";
-import { noProgress } from "../devnet/market/src/progress.ts";
 import { SECURITY_HEADERS } from "../frontend/features/shell/security.ts";
+import { buildDapp, dappFolder } from "../packages/provision/src/app.ts";
+import { noProgress } from "../packages/provision/src/progress.ts";
 
 async function writeSite(networkFile: string, folder: string): Promise<void> {
   // This leaves out a test account's key.

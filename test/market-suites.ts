@@ -27,7 +27,7 @@ export const marketPreparations: readonly Suite[] = [
   preparation("the pods' images", [KUBERNETES, "images"], ["kubernetes", "images"], ["kubernetes", "go"]),
   preparation("the light cluster", [LIGHT], ["light"], []),
   preparation("the light cluster's torch", [LIGHT, "torch"], ["light-torch"], []),
-  preparation("geth", ["devnet/market/src/geth.ts"], ["geth"], ["go"]),
+  preparation("geth", ["packages/provision/src/geth.ts"], ["geth"], ["go"]),
   preparation("the guests", ["test/guest/prepare.ts"], ["guests"], ["kubernetes", "gcc"]),
   preparation("the releases", ["test/releases/install.ts"], ["releases"], ["git-history"]),
   {
@@ -205,7 +205,7 @@ export const marketSuites: readonly Suite[] = [
     { gangs: { needs: [...realPods, "newest-kubernetes"] } },
   ),
   eachFile(
-    { group: "cluster", files: ["devnet/kubernetes/test/integration/*.test.ts"], needs: ["kubernetes"] },
+    { group: "cluster", files: ["packages/kubernetes/test/integration/*.test.ts"], needs: ["kubernetes"] },
     { newest: { needs: ["kubernetes", "newest-kubernetes"] } },
   ),
 ].flat();

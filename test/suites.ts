@@ -197,13 +197,13 @@ const units: readonly Suite[] = [
   }),
   isolated({
     name: "local market",
-    files: ["devnet/{light,machine,market}/test/**/*.test.ts"],
+    files: ["devnet/{light,market}/test/**/*.test.ts"],
     needs: ["contracts"],
   }),
   isolated({ name: "lab's parts", files: ["lab/test/{,!(integration)/**/}*.test.ts"], needs: ["contracts"] }),
   inOneProcess({ name: "benchmarks", files: ["bench/test/!(*.slow).test.ts"], needs: ["contracts"] }),
   inOneProcess({ name: "the judge's savers", files: ["test/saves/saver.test.ts"] }),
-  inOneProcess({ name: "kubernetes", files: ["devnet/kubernetes/test/{,!(integration)/**/}*.test.ts"] }),
+  inOneProcess({ name: "kubernetes", files: ["packages/kubernetes/test/{,!(integration)/**/}*.test.ts"] }),
 ].flat();
 
 const ofContracts: readonly Suite[] = [
@@ -222,7 +222,7 @@ const ofContracts: readonly Suite[] = [
 ];
 
 const SOURCES = filesOf(
-  "{packages/protocol,packages/client,oracle,cli,devnet/*,lab}/src",
+  "{packages/{protocol,client,kubernetes,provision},oracle,cli,devnet/*,lab}/src",
   "frontend/{app,pages,features,ui}",
   "bench",
   "scripts",

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { endingWithUs, runCommand, succeeds } from "../../devnet/kubernetes/src/machine/command.ts";
+import { endingWithUs, runCommand, succeeds } from "../../packages/kubernetes/src/machine/command.ts";
 import { root } from "../../test/lib/run-suite.ts";
 
 const PORT = 4004;

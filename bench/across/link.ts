@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
+import { runCommand } from "../../packages/kubernetes/src/machine/command.ts";
 import { root } from "../../test/lib/run-suite.ts";
 import { openLocalMarket } from "../local-market.ts";
 import { markdownTable, numberIn, type Report, rounded, say } from "../report.ts";

@@ -1,8 +1,8 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Hex } from "viem";
-import { terminalProgress } from "../../devnet/market/src/progress.ts";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
+import { terminalProgress } from "../../packages/provision/src/progress.ts";
 import { MixedMarket } from "../../test/releases/mixed-market.ts";
 import { type Release, releases } from "../../test/releases/releases.ts";
 import { versionOf } from "../../test/releases/version.ts";

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
-import { endingWithUs, runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
+import { endingWithUs, runCommand } from "../../packages/kubernetes/src/machine/command.ts";
 import { markdownTable, type Report, rounded } from "../report.ts";
 
 const WORKERS = 8;

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { formatBytes } from "@dekuper/protocol";
-import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
+import { runCommand } from "../../packages/kubernetes/src/machine/command.ts";
 import { root } from "../../test/lib/run-suite.ts";
 import { markdownTable, numberIn, type Report, rounded } from "../report.ts";
 

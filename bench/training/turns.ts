@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { stopRun } from "@dekuper/client";
 import { clusterStatus } from "@dekuper/kubernetes";
-import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
+import { runCommand } from "../../packages/kubernetes/src/machine/command.ts";
 import { processOf } from "../../test/kit/faults.ts";
 import type { TestMarket } from "../../test/kit/market.ts";
 import type { Kubectl } from "../bare-jobs.ts";

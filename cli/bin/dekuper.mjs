@@ -8,19 +8,15 @@ import { isBundleFresh } from "./launcher/bundle-stamp.mjs";
 import { cacheDir, isNodeAtLeast } from "./launcher/machine.mjs";
 import { runInStandby, standbyPlace } from "./launcher/standby.mjs";
 
-/** These commands load the daemon, the local market or a lab's server, which bring the sources of the same packages. */
-const WITH_SOURCES = ["node", "oracle", "start", "up", "down", "demo", "status"];
-const FOUNDING = /\0market\0(?!(join|list|use|show)(\0|$))/;
-const wantsSources =
-  process.env.DEKUPER_DEBUG === "1" ||
-  process.argv.some((word) => WITH_SOURCES.includes(word)) ||
-  FOUNDING.test(process.argv.join("\0"));
+/** @type {(path: string) => URL | undefined} */
+const find = (path) => [new URL(path, import.meta.url)].find((url) => existsSync(url));
 
-/** The command in a clone, in the package `dekuper`, and as npm installs it from the git URL. */
-const BUNDLE = "../dist/bundle/main.js";
-const entry = (!wantsSources && isBundleFresh() ? [BUNDLE] : ["../src/main.ts", "../src/main.js", BUNDLE])
-  .map((path) => new URL(path, import.meta.url))
-  .find((url) => existsSync(url));
+/** A clone has TypeScript, the package `dekuper` JavaScript, and an install from the git URL only the bundle. */
+const inClone = find("../src/main.ts");
+const sources = inClone ?? find("../src/main.js");
+const bundle = find("../dist/bundle/main.js");
+const wantsSources = process.env.DEKUPER_DEBUG === "1" || (inClone !== undefined && !isBundleFresh());
+const entry = wantsSources ? (sources ?? bundle) : (bundle ?? sources);
 
 const isNodeNewEnough =
   isNodeAtLeast(24, 0) ||

@@ -6,23 +6,23 @@
 
 import { DekuperError } from "@dekuper/protocol";
 import { CommanderError } from "commander";
-import type { Runtime } from "./context.ts";
-import { joinUnquotedGpu } from "./gpu-flag.ts";
-import { Interrupt, STANDBY_ENV_VAR } from "./interrupt.ts";
-import { invocationOf } from "./invocation.ts";
+import { Interrupt, STANDBY_ENV_VAR } from "./base/interrupt.ts";
+import { invocationOf } from "./base/invocation.ts";
+import type { Runtime } from "./context/context.ts";
+import { runtimeOf } from "./context/handler.ts";
 import { exitCodeOf, exitCodes, printError, toDekuperError } from "./output/errors.ts";
 import { type Streams, Terminal } from "./output/terminal.ts";
-import { buildProgram } from "./program.ts";
-import { disambiguateResumeFlag } from "./resume-flag.ts";
-import { runtimeOf } from "./run.ts";
-import { translateFormerCommand } from "./translate-former.ts";
+import { buildProgram } from "./program/program.ts";
+import { translateFormerCommand } from "./program/translate-former.ts";
+import { joinUnquotedGpu } from "./task/gpu-flag.ts";
+import { disambiguateResumeFlag } from "./task/resume-flag.ts";
 
 const SAME_SIGNAL_MS = 1_000;
 
 /** Runs one command line and returns the exit code. */
 export async function main(argv: readonly string[], standby?: Runtime["standby"]): Promise<number> {
   if (standby !== undefined && argv[2] === "standby" && process.env[STANDBY_ENV_VAR] !== undefined)
-    return (await import("./standby/standby.ts")).standBy(standby, argv.slice(3), runAs);
+    return (await import("./program/standby.ts")).standBy(standby, argv.slice(3), runAs);
   const code = await runAs(argv, process, { standby });
   return typeof process.exitCode === "number" ? process.exitCode : code;
 }
@@ -100,7 +100,7 @@ export async function runCommandLine(argv: readonly string[], runtime: Runtime):
 }
 
 async function usageError(error: CommanderError, runtime: Runtime): Promise<DekuperError> {
-  const { usageHintFor } = await import("./corrected-line.ts");
+  const { usageHintFor } = await import("./program/corrected-line.ts");
   const text = error.message
     .replace(/^error: /, "")
     .replace("required argument 'file'", (missing) =>

@@ -8,8 +8,8 @@ import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { catalogue, parseTaskFile } from "@dekuper/protocol";
 import type { Command } from "commander";
-import { buildProgram } from "../src/program.ts";
-import { runtimeOf } from "../src/run.ts";
+import { runtimeOf } from "../src/context/handler.ts";
+import { buildProgram } from "../src/program/program.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 const read = (path: string) => readFile(join(root, path), "utf8");

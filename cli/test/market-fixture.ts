@@ -12,7 +12,7 @@ import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { runHere, startHere } from "../../test/kit/in-process.ts";
 import { killSupervisors } from "../../test/kit/supervisors.ts";
 import { User } from "../../test/kit/user.ts";
-import type { RunJson as Listed } from "../src/running/run-view.ts";
+import type { RunJson as Listed } from "../src/runs/run-view.ts";
 
 const RESOURCES = { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "1m" };
 

@@ -1,8 +1,8 @@
 import { PassThrough } from "node:stream";
 import { stripVTControlCharacters } from "node:util";
-import { CommandContext } from "../src/context.ts";
+import { CommandContext } from "../src/context/context.ts";
+import { runtimeOf } from "../src/context/handler.ts";
 import type { Streams } from "../src/output/terminal.ts";
-import { runtimeOf } from "../src/run.ts";
 
 /** Returns a command's context on an 80x24 terminal whose user gives `answer` to each yes-or-no question. */
 export function onScreen({ options = {}, env = {}, answer = "n", isTTY = true } = {}) {

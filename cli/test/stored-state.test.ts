@@ -8,8 +8,8 @@ import { NetworkState } from "../../devnet/market/src/state.ts";
 import { until } from "../../oracle/test/until.ts";
 import { aRun } from "../../packages/client/test/builders.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { runsFolder } from "../src/folders.ts";
-import { findNetwork } from "../src/network-file.ts";
+import { runsFolder } from "../src/base/folders.ts";
+import { findNetwork } from "../src/context/network-file.ts";
 import { MarketFixture } from "./market-fixture.ts";
 
 const jsonOf = (path: string) => JSON.parse(readFileSync(path, "utf8"));

@@ -1,8 +1,9 @@
 import { join } from "node:path";
-import { buildDapp, launchDapp } from "../../devnet/market/src/dapp.ts";
+import { launchDapp } from "../../devnet/market/src/dapp.ts";
 import { stopProcess } from "../../devnet/market/src/processes.ts";
-import { noProgress } from "../../devnet/market/src/progress.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { buildDapp } from "../../packages/provision/src/app.ts";
+import { noProgress } from "../../packages/provision/src/progress.ts";
 
 /** Serves the dApp with this network file. Builds it first if its sources have changed. */
 export async function serveDapp(network: unknown): Promise<{ url: string; stop(): Promise<void> }> {

@@ -3,8 +3,8 @@ import { DekuperError, isImageByDigest, type Network, networkSchema } from "@dek
 import type { Endorser } from "@dekuper/protocol/internal";
 import { Command } from "commander";
 import type { Address } from "viem";
-import { readAddress } from "../../cli/src/arguments.ts";
-import { validateMarketName } from "../../cli/src/market/join.ts";
+import { readAddress } from "../../cli/src/base/arguments.ts";
+import { validateMarketName } from "../../cli/src/commands/market/join.ts";
 import { marketImages, readImagesFile } from "../images/images-file.ts";
 import type { MarketTerms } from "./ignite.ts";
 

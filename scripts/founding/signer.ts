@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type EIP1193Provider, trackTransaction } from "@nomicfoundation/ignition-core";
 import { type Hex, keccak256, type LocalAccount, type PublicClient, parseTransaction, toHex } from "viem";
-import { writeFileAtomically } from "../../cli/src/write-whole.ts";
+import { writePrivateFile } from "../../cli/src/base/private-files.ts";
 import type { FoundingGas } from "./founding-gas.ts";
 
 /** A transaction as Ignition sends it. All numbers are in hex. */
@@ -53,7 +53,7 @@ export class Signer implements EIP1193Provider {
       nonce: Number(nonce),
       ...Object.fromEntries(numbers),
     });
-    writeFileAtomically(this.lastFile, signed);
+    writePrivateFile(this.lastFile, signed);
     return this.client.sendRawTransaction({ serializedTransaction: signed });
   }
 
@@ -69,7 +69,7 @@ export class Signer implements EIP1193Provider {
       const known = await this.client.request({ method: "eth_getTransactionByHash", params: [hash] });
       if (known !== null) return void (await trackTransaction(this.folder, hash, this));
     }
-    writeFileAtomically(journal, lines.slice(0, -1).join("\n")); // the chain has never seen it
+    writePrivateFile(journal, lines.slice(0, -1).join("\n")); // the chain has never seen it
   }
 
   private get lastFile(): string {

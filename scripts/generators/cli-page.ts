@@ -1,6 +1,6 @@
 import type { Command, Option } from "commander";
-import { buildProgram } from "../../cli/src/program.ts";
-import { runtimeOf } from "../../cli/src/run.ts";
+import { runtimeOf } from "../../cli/src/context/handler.ts";
+import { buildProgram } from "../../cli/src/program/program.ts";
 import { type GeneratedFile, pageHeader, table } from "./generated-file.ts";
 
 /** `docs/reference/cli.md`: every command with its arguments and options, from the program itself. */
@@ -9,7 +9,7 @@ export const cliPage: GeneratedFile = {
   render() {
     const program = buildProgram(runtimeOf(AbortSignal.abort()));
     const commands = leavesOf(program, []);
-    return `${pageHeader("The command", "cli/src/commands.ts")}
+    return `${pageHeader("The command", "cli/src/program/commands.ts")}
 Commands print results on stdout, and progress and questions on stderr. Without a terminal they ask nothing: deposits, withdrawals and deletions then need \`--yes\`,
 while \`run\`, \`move\` and \`allowance\` spend money without it. See also [JSON output](json.md), and [errors and exit codes](errors.md).
 

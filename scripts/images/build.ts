@@ -2,8 +2,8 @@
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { parse, stringify } from "yaml";
-import { AGENT_CONFIG } from "../../devnet/kubernetes/src/images/agent-layer.ts";
-import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
+import { AGENT_CONFIG } from "../../packages/kubernetes/src/images/agent-layer.ts";
+import { runCommand } from "../../packages/kubernetes/src/machine/command.ts";
 import type { Oci } from "./oci.ts";
 import { type Architecture, writeSystem } from "./system.ts";
 

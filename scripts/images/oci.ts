@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
+import { runCommand } from "../../packages/kubernetes/src/machine/command.ts";
 
 /** Runs a command of the program in `oci/`, whose main.go lists them. Returns what it prints. Throws `RegistryError`. */
 export type Oci = (args: readonly string[], input?: object) => Promise<string>;

@@ -3,8 +3,8 @@ import { existsSync, globSync } from "node:fs";
 import { chmod, copyFile, cp, mkdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
-import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
-import { openPrivateApt } from "../../devnet/kubernetes/src/tools/private-apt.ts";
+import { runCommand } from "../../packages/kubernetes/src/machine/command.ts";
+import { openPrivateApt } from "../../packages/kubernetes/src/tools/private-apt.ts";
 
 export const ARCHITECTURES = ["amd64", "arm64"] as const;
 export type Architecture = (typeof ARCHITECTURES)[number];

@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { defaultCacheDir } from "@dekuper/kubernetes";
-import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
+import { runCommand } from "../../packages/kubernetes/src/machine/command.ts";
 import { RTX_4090 } from "./driver/cards.ts";
 import { useStandInDriver } from "./driver/stand-in.ts";
 import { type Up, up } from "./own-cards.ts";

@@ -4,17 +4,17 @@ import { cpSync, existsSync, globSync, mkdtempSync, readFileSync, rmSync, writeF
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { clusterLayout } from "@dekuper/kubernetes";
-import { type ClusterSettings, readJson } from "../../devnet/kubernetes/src/settings.ts";
 import { stopNetwork } from "../../devnet/market/src/down.ts";
 import { type ModeFlags, modeOf } from "../../devnet/market/src/mode.ts";
 import { privateHostsOf } from "../../devnet/market/src/private-hosts.ts";
 import { stopProcess } from "../../devnet/market/src/processes.ts";
-import { terminalProgress } from "../../devnet/market/src/progress.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
 import { findingsOf, hasFailedTest, statusAt } from "../../devnet/market/src/self-test.ts";
 import { type LocalProvider, NetworkState } from "../../devnet/market/src/state.ts";
 import { startNetwork } from "../../devnet/market/src/up.ts";
 import { indexHostsOf } from "../../packages/client/src/node/package-index.ts";
+import { type ClusterSettings, readJson } from "../../packages/kubernetes/src/settings.ts";
+import { terminalProgress } from "../../packages/provision/src/progress.ts";
 import { root } from "../lib/run-suite.ts";
 
 export interface GpuTest extends ModeFlags {

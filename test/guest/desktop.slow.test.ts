@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
-import { shellQuote } from "../../cli/src/invocation.ts";
-import { bundleCommand } from "../../devnet/market/src/command-image.ts";
+import { shellQuote } from "../../cli/src/base/invocation.ts";
+import { bundleCommand } from "../../packages/provision/src/checkout.ts";
 import { enterNewNetwork } from "../kit/own-network.ts";
 import { Lan } from "../lab/lan.ts";
 import { Guest } from "./guest.ts";

@@ -11,9 +11,9 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { defaultCacheDir, prepareCluster, type TaskImageName } from "@dekuper/kubernetes";
-import { shellQuote } from "../../cli/src/invocation.ts";
-import { findExecutable, runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
-import { bundleCommand } from "../../devnet/market/src/command-image.ts";
+import { shellQuote } from "../../cli/src/base/invocation.ts";
+import { findExecutable, runCommand } from "../../packages/kubernetes/src/machine/command.ts";
+import { bundleCommand } from "../../packages/provision/src/checkout.ts";
 import { ROUTER } from "../lab/lan.ts";
 import { root } from "../lib/run-suite.ts";
 import { type Debian, ensureSystem } from "./systems.ts";

@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { accessSync, constants, globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { defaultCacheDir } from "@dekuper/kubernetes";
-import { endingWithUs } from "../../devnet/kubernetes/src/machine/command.ts";
+import { endingWithUs } from "../../packages/kubernetes/src/machine/command.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { Program } from "../kit/program.ts";
 import { until } from "../kit/until.ts";

@@ -1,7 +1,7 @@
 /** Installs and builds what the guests boot, unless the cache has it. */
 import { join } from "node:path";
 import { defaultCacheDir, printProgress } from "@dekuper/kubernetes";
-import { installSystemPackages } from "../../devnet/machine/apt.mjs";
+import { installSystemPackages } from "../../packages/machine/apt.mjs";
 import { ensureSystem } from "./systems.ts";
 import { ensureUserModeLinux } from "./uml.ts";
 

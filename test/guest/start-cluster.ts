@@ -1,6 +1,6 @@
 /** Runs in a guest: starts a workstation's cluster in the given folder, and prints what its trial pod has found. */
 import { defaultCacheDir, startCluster } from "@dekuper/kubernetes";
-import { tryCluster } from "../../devnet/market/src/trial.ts";
+import { tryCluster } from "../../packages/provision/src/trial.ts";
 
 const [stateDir = ""] = process.argv.slice(2);
 const { images } = await startCluster({

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
-import { serveNames } from "../../devnet/kubernetes/test/internet/dns.ts";
+import { serveNames } from "../../packages/kubernetes/test/internet/dns.ts";
 import { enterNewNetwork } from "../kit/own-network.ts";
 import { unlessFull } from "../kit/sizes.ts";
 import { Lan, ROUTER } from "../lab/lan.ts";
@@ -22,7 +22,7 @@ export async function describeStockKernel(debian: Debian, kernel: RegExp): Promi
     assert.match(await guest.read("uname -r"), kernel);
 
     await t.test("passes the probe", async () => {
-      const probe = `unshare --net --mount --pid --fork --mount-proc sh ${CLONE}/devnet/machine/probe.sh`;
+      const probe = `unshare --net --mount --pid --fork --mount-proc sh ${CLONE}/packages/machine/probe.sh`;
       assert.equal(await guest.read(probe), "");
     });
 

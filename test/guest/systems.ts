@@ -2,10 +2,10 @@
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type CacheOptions, makeOnce } from "../../devnet/kubernetes/src/build/make-once.ts";
-import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
-import { tellEachSecond } from "../../devnet/kubernetes/src/progress.ts";
-import { debianMirror } from "../../devnet/kubernetes/src/tools/debian.ts";
+import { type CacheOptions, makeOnce } from "../../packages/kubernetes/src/build/make-once.ts";
+import { runCommand } from "../../packages/kubernetes/src/machine/command.ts";
+import { tellEachSecond } from "../../packages/kubernetes/src/progress.ts";
+import { debianMirror } from "../../packages/kubernetes/src/tools/debian.ts";
 
 export type Debian = 12 | 13;
 
@@ -16,7 +16,7 @@ const listed = (path: string): string[] =>
 const COMMON = [
   "linux-image-amd64 initramfs-tools systemd systemd-sysv libpam-systemd dbus udev kmod apparmor",
   "openssh-server sudo git curl procps",
-  ...listed("../../devnet/kubernetes/debian-packages.txt"),
+  ...listed("../../packages/kubernetes/debian-packages.txt"),
   ...listed("../../lab/src/images/debian-packages.txt"),
 ];
 

@@ -6,10 +6,10 @@ import { createHash } from "node:crypto";
 import { copyFileSync, globSync, readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import { type CacheOptions, makeOnce } from "../../devnet/kubernetes/src/build/make-once.ts";
-import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
-import { tellEachSecond } from "../../devnet/kubernetes/src/progress.ts";
-import { openPrivateApt } from "../../devnet/kubernetes/src/tools/private-apt.ts";
+import { type CacheOptions, makeOnce } from "../../packages/kubernetes/src/build/make-once.ts";
+import { runCommand } from "../../packages/kubernetes/src/machine/command.ts";
+import { tellEachSecond } from "../../packages/kubernetes/src/progress.ts";
+import { openPrivateApt } from "../../packages/kubernetes/src/tools/private-apt.ts";
 import { aptSourceOf } from "./systems.ts";
 
 const CONFIG = join(import.meta.dirname, "uml.config");

@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node
 import { join } from "node:path";
 import type { RunHandle } from "@dekuper/client";
 import { connect, type NodeDekuper } from "@dekuper/client/node";
-import type { RunJson } from "../../cli/src/running/run-view.ts";
+import type { RunJson } from "../../cli/src/runs/run-view.ts";
 import type { Consumer } from "../kit/consumer.ts";
 import type { Program } from "../kit/program.ts";
 import { until } from "../kit/until.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { type RunDetails, walletClientOf } from "@dekuper/client";
-import { signalProcess } from "@dekuper/kubernetes/processes";
+import { signalProcess } from "@dekuper/protocol/node/internal";
 import { fundAccounts } from "../../devnet/market/src/funding.ts";
 import { startWebhook } from "../../packages/client/test/webhook-server.ts";
 import { loseProvider, processOf } from "../kit/faults.ts";

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { globSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
-import { identify } from "../../cli/src/processes.ts";
+import { identify } from "../../cli/src/base/processes.ts";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import type { TestMarket } from "../kit/market.ts";
 import type { Env } from "../kit/program.ts";

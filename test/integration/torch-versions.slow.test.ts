@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
 import { promisify } from "node:util";
-import { findConda } from "../../devnet/kubernetes/src/build/conda.ts";
+import { findConda } from "../../packages/kubernetes/src/build/conda.ts";
 import { root } from "../lib/run-suite.ts";
 
 const run = promisify(execFile);

@@ -20,7 +20,7 @@ import {
 import { connect, loadTask, readTaskFile, runFolder } from "@dekuper/client/node";
 import { isDekuperError, type TaskFile } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { openSession, type Session } from "../../cli/src/session.ts";
+import { openSession, type Session } from "../../cli/src/context/session.ts";
 import type { LocalProvider, NetworkState, StartedNetwork } from "../../devnet/market/src/state.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { root } from "../lib/run-suite.ts";

@@ -9,7 +9,6 @@ import { admitConsumers } from "../../devnet/market/src/admission.ts";
 import { stopNetwork } from "../../devnet/market/src/down.ts";
 import { endorseNodes, endorserOf } from "../../devnet/market/src/endorsement.ts";
 import { fundAccounts } from "../../devnet/market/src/funding.ts";
-import { noProgress } from "../../devnet/market/src/progress.ts";
 import {
   freshAccount,
   type LocalAccount,
@@ -18,6 +17,7 @@ import {
 } from "../../devnet/market/src/state.ts";
 import { startNetwork, type UpOptions } from "../../devnet/market/src/up.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { noProgress } from "../../packages/provision/src/progress.ts";
 import { Consumer, connectTo } from "./consumer.ts";
 import { killSupervisors } from "./supervisors.ts";
 import { User } from "./user.ts";

@@ -6,8 +6,8 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:https";
 import { isIPv4 } from "node:net";
 import { join } from "node:path";
-import { serveNames } from "../../devnet/kubernetes/test/internet/dns.ts";
 import type { MockHub } from "../../packages/client/test/mock-hub.ts";
+import { serveNames } from "../../packages/kubernetes/test/internet/dns.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { enterNewNetwork } from "./own-network.ts";
 

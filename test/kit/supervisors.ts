@@ -1,6 +1,6 @@
 import { backgroundSupervisorsIn } from "@dekuper/client/node";
 import type { Network } from "@dekuper/protocol";
-import { runsFolder } from "../../cli/src/folders.ts";
+import { runsFolder } from "../../cli/src/base/folders.ts";
 import { stopProcess } from "../../devnet/market/src/processes.ts";
 
 /** Kills a consumer's background supervisors, which would otherwise keep calling a market that is gone. */

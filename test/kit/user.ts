@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { shellQuote } from "../../cli/src/invocation.ts";
+import { shellQuote } from "../../cli/src/base/invocation.ts";
 import { scratchFolder, writeFiles } from "../../packages/protocol/test/scratch.ts";
 import { type Env, Program, type ProgramOptions } from "./program.ts";
 import { RELEASE, smallTask, type TaskFields } from "./tasks.ts";

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { globSync } from "node:fs";
 import { it } from "node:test";
 import { defaultCacheDir, ensureImage, prepareCluster } from "@dekuper/kubernetes";
-import { importImage, withContainerd } from "../../devnet/kubernetes/src/images/image-store.ts";
-import { pullImages } from "../../devnet/kubernetes/src/images/pull.ts";
 import { installImages } from "../../lab/src/images/install.ts";
 import { registryHandler } from "../../lab/src/images/registry.ts";
+import { importImage, withContainerd } from "../../packages/kubernetes/src/images/image-store.ts";
+import { pullImages } from "../../packages/kubernetes/src/images/pull.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { serveSelfSigned } from "../../packages/protocol/test/tls-server.ts";
 

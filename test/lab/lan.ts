@@ -5,7 +5,7 @@ import { globSync, mkdirSync, readdirSync, readFileSync, readlinkSync, symlinkSy
 import { homedir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { stopCluster } from "@dekuper/kubernetes";
-import { endingWithUs } from "../../devnet/kubernetes/src/machine/command.ts";
+import { endingWithUs } from "../../packages/kubernetes/src/machine/command.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { type Env, Program, type ProgramOptions } from "../kit/program.ts";
 import { until } from "../kit/until.ts";

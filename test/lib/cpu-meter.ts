@@ -2,7 +2,8 @@
  * Measures the CPU time of a suite. The kernel adds a process's time to the parent that waits for it, which is exact but misses
  * detached daemons and pods. Those are sampled from /proc, so the result is a lower bound: it lacks what they use after the last sample.
  */
-import { allProcesses, readOfProcess } from "@dekuper/kubernetes/processes";
+import { allProcesses } from "@dekuper/kubernetes/processes";
+import { readOfProcess } from "@dekuper/protocol/node/internal";
 
 const SAMPLE_MS = 250;
 /** Linux's USER_HZ, the unit of the times in /proc. */

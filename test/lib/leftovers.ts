@@ -3,8 +3,9 @@ import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { stopCluster } from "@dekuper/kubernetes";
-import { allProcesses, readOfProcess, signalProcess } from "@dekuper/kubernetes/processes";
-import { readMachine } from "../../devnet/kubernetes/src/machine/machine-registry.ts";
+import { allProcesses } from "@dekuper/kubernetes/processes";
+import { readOfProcess, signalProcess } from "@dekuper/protocol/node/internal";
+import { readMachine } from "../../packages/kubernetes/src/machine/machine-registry.ts";
 
 /** How long killed processes may take to end, milliseconds. */
 const KILL_MS = 15_000;

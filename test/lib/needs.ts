@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { devNull } from "node:os";
 import { delimiter, join } from "node:path";
-import { hasUserNamespaces, kubernetesBlockers } from "../../devnet/machine/check.mjs";
+import { hasUserNamespaces, kubernetesBlockers } from "../../packages/machine/check.mjs";
 
 /** Debian's Chromium; `DEKUPER_CHROMIUM` names another. */
 export const CHROMIUM = process.env.DEKUPER_CHROMIUM ?? "/usr/bin/chromium";

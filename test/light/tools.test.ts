@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
-import { findExecutable, runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
-import { goEnvironment } from "../../devnet/kubernetes/src/tools/go.ts";
-import { ensureTool } from "../../devnet/kubernetes/src/tools/install.ts";
-import { downloadVerified } from "../../devnet/kubernetes/src/tools/micromamba.ts";
-import { PLATFORMS } from "../../devnet/kubernetes/src/tools/pins.ts";
+import { findExecutable, runCommand } from "../../packages/kubernetes/src/machine/command.ts";
+import { goEnvironment } from "../../packages/kubernetes/src/tools/go.ts";
+import { ensureTool } from "../../packages/kubernetes/src/tools/install.ts";
+import { downloadVerified } from "../../packages/kubernetes/src/tools/micromamba.ts";
+import { PLATFORMS } from "../../packages/kubernetes/src/tools/pins.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 
 const PATH = scratchFolder();

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type ClusterLayout, clusterLayout } from "../../devnet/kubernetes/src/layout.ts";
-import { endingWithUs } from "../../devnet/kubernetes/src/machine/command.ts";
-import { lockHolder } from "../../devnet/kubernetes/src/machine/file-lock.ts";
-import { inNamespace } from "../../devnet/kubernetes/src/network/network.ts";
-import { WAN_LINK } from "../../devnet/kubernetes/src/network/ruleset.ts";
+import { type ClusterLayout, clusterLayout } from "../../packages/kubernetes/src/layout.ts";
+import { endingWithUs } from "../../packages/kubernetes/src/machine/command.ts";
+import { lockHolder } from "../../packages/kubernetes/src/machine/file-lock.ts";
+import { inNamespace } from "../../packages/kubernetes/src/network/network.ts";
+import { WAN_LINK } from "../../packages/kubernetes/src/network/ruleset.ts";
 import { ensureGoPrograms } from "../gpu/driver/programs.ts";
 import { coreOf } from "../kit/faults.ts";
 import { Program } from "../kit/program.ts";

@@ -8,16 +8,16 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { createServer } from "node:tls";
 import { clusterLayout, type RunningCluster, startCluster, stopCluster } from "@dekuper/kubernetes";
-import { endingWithUs } from "../../devnet/kubernetes/src/machine/command.ts";
-import { PUBLIC_RESOLVER } from "../../devnet/kubernetes/src/network/addresses.ts";
-import { CLUSTER_LINK } from "../../devnet/kubernetes/src/network/ruleset.ts";
-import { cacheDir } from "../../devnet/kubernetes/test/integration/cluster-fixture.ts";
+import { endingWithUs } from "../../packages/kubernetes/src/machine/command.ts";
+import { PUBLIC_RESOLVER } from "../../packages/kubernetes/src/network/addresses.ts";
+import { CLUSTER_LINK } from "../../packages/kubernetes/src/network/ruleset.ts";
+import { cacheDir } from "../../packages/kubernetes/test/integration/cluster-fixture.ts";
 import {
   introduceRegistry,
   mountsOf,
   prepareRegistry,
   serveRegistry,
-} from "../../devnet/kubernetes/test/internet/docker-registry.ts";
+} from "../../packages/kubernetes/test/internet/docker-registry.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { FORMER_NETWORK } from "../kit/own-network.ts";
 import { until } from "../kit/until.ts";

@@ -5,12 +5,12 @@ import { copyFileSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } fro
 import { delimiter, dirname, join } from "node:path";
 import { it } from "node:test";
 import { type Address, parseEther } from "viem";
-import { prepareCluster } from "../../devnet/kubernetes/src/prepare.ts";
-import { binDir, cacheDir } from "../../devnet/kubernetes/test/integration/cluster-fixture.ts";
-import { LOGIN } from "../../devnet/kubernetes/test/internet/docker-registry.ts";
-import { ensureGeth } from "../../devnet/market/src/geth.ts";
 import { startPublicRpc } from "../../packages/client/test/public-rpc.ts";
+import { prepareCluster } from "../../packages/kubernetes/src/prepare.ts";
+import { binDir, cacheDir } from "../../packages/kubernetes/test/integration/cluster-fixture.ts";
+import { LOGIN } from "../../packages/kubernetes/test/internet/docker-registry.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { ensureGeth } from "../../packages/provision/src/geth.ts";
 import { startChain } from "../chain/public-chain.ts";
 import { enterNewNetwork } from "../kit/own-network.ts";
 import { Program } from "../kit/program.ts";

@@ -2,9 +2,9 @@
 import { globSync } from "node:fs";
 import { join } from "node:path";
 import { defaultCacheDir } from "@dekuper/kubernetes";
-import { findConda } from "../../devnet/kubernetes/src/build/conda.ts";
-import { makeOnce } from "../../devnet/kubernetes/src/build/make-once.ts";
-import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
+import { findConda } from "../../packages/kubernetes/src/build/conda.ts";
+import { makeOnce } from "../../packages/kubernetes/src/build/make-once.ts";
+import { runCommand } from "../../packages/kubernetes/src/machine/command.ts";
 
 const HELM = "4.2.0";
 

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { clusterLayout } from "@dekuper/kubernetes";
+import { freePort } from "../../devnet/market/src/processes.ts";
 import {
   introduceRegistry,
   LOGIN,
@@ -11,8 +12,7 @@ import {
   prepareRegistry,
   REGISTRY_NAME,
   serveRegistry,
-} from "../../devnet/kubernetes/test/internet/docker-registry.ts";
-import { freePort } from "../../devnet/market/src/processes.ts";
+} from "../../packages/kubernetes/test/internet/docker-registry.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { Program } from "../kit/program.ts";
 

@@ -1,6 +1,6 @@
 import { chmodSync, mkdirSync } from "node:fs";
 import type { RunningCluster } from "@dekuper/kubernetes";
-import { apply } from "../../devnet/kubernetes/test/integration/cluster-fixture.ts";
+import { apply } from "../../packages/kubernetes/test/integration/cluster-fixture.ts";
 
 /** One volume on the first machine, as k3s' local-path provisioner would make it. */
 export async function addStorage(cluster: RunningCluster, path: string): Promise<void> {

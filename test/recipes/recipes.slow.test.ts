@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { globSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import { defaultCacheDir } from "../../devnet/kubernetes/src/layout.ts";
 import { ensureLightImage } from "../../devnet/light/src/images/images.ts";
 import { privateHostsOf } from "../../devnet/market/src/private-hosts.ts";
 import { indexHostsOf } from "../../packages/client/src/node/package-index.ts";
+import { defaultCacheDir } from "../../packages/kubernetes/src/layout.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { TestMarket } from "../kit/market.ts";
 

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
+import { runCommand } from "../../packages/kubernetes/src/machine/command.ts";
 import { root } from "../lib/run-suite.ts";
 import type { Release } from "./releases.ts";
 

@@ -3,8 +3,8 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { type ClusterImage, defaultCacheDir, printProgress } from "@dekuper/kubernetes";
-import { type CacheOptions, makeOnce } from "../../devnet/kubernetes/src/build/make-once.ts";
-import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
+import { type CacheOptions, makeOnce } from "../../packages/kubernetes/src/build/make-once.ts";
+import { runCommand } from "../../packages/kubernetes/src/machine/command.ts";
 import { root } from "../lib/run-suite.ts";
 import { whyMissing } from "./history.ts";
 import { pathIn } from "./layout.ts";
@@ -16,7 +16,7 @@ export const WORKSPACES: readonly string[] = [
   "packages/client",
   "oracle",
   "cli",
-  "devnet/kubernetes",
+  "packages/kubernetes",
   "devnet/market",
 ];
 
@@ -76,7 +76,7 @@ export interface PodPrograms {
 
 /** Builds the Go programs of the sources in `folder` by their own recipe, or finds them in the cache. */
 export async function buildPodPrograms(folder: string): Promise<PodPrograms> {
-  const entry = pathToFileURL(join(folder, pathIn(folder, "devnet/kubernetes/src/index.ts"))).href;
+  const entry = pathToFileURL(join(folder, pathIn(folder, "packages/kubernetes/src/index.ts"))).href;
   const { buildAgent, ensureImage }: typeof import("@dekuper/kubernetes") = await import(entry);
   const [cacheDir, onProgress] = [defaultCacheDir(), printProgress()];
   return {

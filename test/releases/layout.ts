@@ -1,10 +1,12 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-/** Today's folders, and where earlier releases have them. */
+/** Today's paths, and where earlier releases have them. */
 const MOVED = [
   ["packages/", ""],
-  ["devnet/kubernetes", "kubernetes"],
+  ["packages/kubernetes", "devnet/kubernetes"],
+  ["cli/src/program/", "cli/src/"],
+  ["cli/src/context/handler.ts", "cli/src/run.ts"],
   ["devnet/market/src", "cli/src/network"],
   ["oracle/src/monitoring/doctor", "oracle/src/doctor"],
 ] as const;

@@ -125,11 +125,14 @@ async function declaredKeysOf(version: Version): Promise<string[]> {
 
 /** Each command with the numbers of arguments that it takes, its flags, and their defaults. */
 async function commandsOf(version: Version): Promise<string[]> {
-  const { buildProgram } = await load<typeof import("../../cli/src/program.ts")>(
+  const { buildProgram } = await load<typeof import("../../cli/src/program/program.ts")>(
     version,
-    "cli/src/program.ts",
+    "cli/src/program/program.ts",
   );
-  const { runtimeOf } = await load<typeof import("../../cli/src/run.ts")>(version, "cli/src/run.ts");
+  const { runtimeOf } = await load<typeof import("../../cli/src/context/handler.ts")>(
+    version,
+    "cli/src/context/handler.ts",
+  );
   const factsOf = (command: Command, name: string): string[] => {
     const args = command.registeredArguments;
     const counts = [...Array(args.length + 1).keys()].slice(args.filter(({ required }) => required).length);

@@ -7,7 +7,7 @@ import { after, before, describe, it } from "node:test";
 import { findOffers } from "@dekuper/client";
 import { loadTask } from "@dekuper/client/node";
 import type { Hex } from "viem";
-import { tryFetchJson } from "../../cli/src/node/own-node.ts";
+import { tryFetchJson } from "../../cli/src/commands/node/own-node.ts";
 import { until } from "../kit/until.ts";
 import { whyMissing } from "./history.ts";
 import { MixedMarket, type Provider } from "./mixed-market.ts";

@@ -1,6 +1,6 @@
 import type { Network } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { identify, isAlive, type ProcessIdentity } from "../../cli/src/processes.ts";
+import { identify, isAlive, type ProcessIdentity } from "../../cli/src/base/processes.ts";
 import { stopProcess } from "../../devnet/market/src/processes.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import type { Program } from "../kit/program.ts";

@@ -11,7 +11,7 @@ const PLACES: readonly (readonly [path: string, pattern: RegExp])[] = [
   ...manifest.workspaces.map((folder) => [`${folder}/package.json`, /"version": "(.+)"/] as const),
   ["package-lock.json", /"version": "(.+)"/],
   ["packages/python/pyproject.toml", /^version = "(.+)"/m],
-  ["cli/src/program.ts", /\.version\("(.+?)"/],
+  ["cli/src/program/program.ts", /\.version\("(.+?)"/],
   ["deploy/chart/Chart.yaml", /^version: (.+)/m],
   ["deploy/chart/Chart.yaml", /^appVersion: (.+)/m],
 ];

@@ -152,7 +152,8 @@ describe("in this repository", { skip: !dependencies && "needs a git checkout" }
   });
 
   it("every launcher exists under its name", () => {
-    for (const name of LAUNCHERS) git(root, "grep", "-E", `^export (async )?function ${name}\\(`, "devnet");
+    for (const name of LAUNCHERS)
+      git(root, "grep", "-E", `^export (async )?function ${name}\\(`, "devnet", "packages");
   });
 });
 

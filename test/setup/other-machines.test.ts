@@ -102,7 +102,7 @@ describe("the installed command under an old Node", { concurrency: true, timeout
 });
 
 describe("the command in a clone", () => {
-  it("is the bundle until a source changes, and the sources for debugging and for a node", async (t) => {
+  it("is the bundle until a source changes, and the sources for debugging", async (t) => {
     const project = new Project(t);
     const says = (what: string) => `export function main() { console.log("${what}"); return 0; }`;
     const stamp = `import { stampBundle } from "./bin/launcher/bundle-stamp.mjs";
@@ -121,7 +121,8 @@ describe("the command in a clone", () => {
     assert.equal(await ran(["list"]), "sources");
     await endsWith(project.start(), done);
     assert.equal(await ran(["list"]), "bundle");
-    assert.equal(await ran(["node", "start"]), "sources");
+    for (const line of ["node start", "status", "show demo"])
+      assert.equal(await ran(line.split(" ")), "bundle");
     assert.equal(await ran(["list"], 'process.env.DEKUPER_DEBUG="1"'), "sources");
     writeFiles(project.path("cli"), { "src/main.ts": says("edited") });
     assert.equal(await ran(["list"]), "edited");

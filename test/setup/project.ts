@@ -17,7 +17,7 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { signalProcess } from "@dekuper/kubernetes/processes";
+import { signalProcess } from "@dekuper/protocol/node/internal";
 import { root } from "../lib/run-suite.ts";
 import { findProgram } from "../packages/user.ts";
 
@@ -77,17 +77,17 @@ export class Project {
       await rm(this.dir, { recursive: true, force: true, maxRetries: 20, retryDelay: 100 });
     });
     chmodSync(this.dir, 0o777);
-    for (const folder of ["scripts", "devnet/kubernetes/src/tools", "bin", "installed", "asked"])
+    for (const folder of ["scripts", "packages/kubernetes/src/tools", "bin", "installed", "asked"])
       mkdirSync(this.path(folder), { recursive: true });
     copyFileSync(join(root, "scripts", "setup.mjs"), this.path("scripts", "setup.mjs"));
-    for (const part of ["cli/bin", "devnet/machine", "devnet/kubernetes/src/network/pasta.sh"])
+    for (const part of ["cli/bin", "packages/machine", "packages/kubernetes/src/network/pasta.sh"])
       cpSync(join(root, part), this.path(part), { recursive: true });
     this.writeGoInstaller(`console.log('{"GOROOT":"pinned"}')`);
     this.#path = [this.path("bin"), ...(wish.hasFlock === false ? [] : [process.env.PATH])].join(delimiter);
     if (wish.hasFlock === false)
       for (const name of ["cp", "mkdir", "rmdir", "sleep"])
         symlinkSync(findProgram(name), this.path("bin", name));
-    writeFileSync(this.path("devnet/kubernetes", "debian-packages.txt"), (wish.packages ?? []).join("\n"));
+    writeFileSync(this.path("packages/kubernetes", "debian-packages.txt"), (wish.packages ?? []).join("\n"));
     writeFileSync(
       this.path("package.json"),
       JSON.stringify({ name: "tiny", version: "1.0.0", private: true }),
@@ -112,7 +112,7 @@ export class Project {
 
   /** `test/light/tools.test.ts` runs the real one. */
   writeGoInstaller(text: string): void {
-    writeFileSync(this.path("devnet/kubernetes/src/tools/go.ts"), text);
+    writeFileSync(this.path("packages/kubernetes/src/tools/go.ts"), text);
   }
 
   /** Puts a stand-in on the PATH. It notes its arguments, and waits while the gate is shut. */

@@ -1,6 +1,4 @@
 import { DekuperError, type ErrorDetails, isDekuperError, toJson } from "@dekuper/protocol";
-import { LAB_PACKAGE } from "../lab.ts";
-import { LOCAL_MARKET_PACKAGE } from "../local-market.ts";
 import { MIN_WRAP_WIDTH } from "./table.ts";
 import type { Terminal } from "./terminal.ts";
 import { padEnd, wrapLine } from "./width.ts";
@@ -19,31 +17,12 @@ export function toDekuperError(thrown: unknown): DekuperError {
       ...(error.hint === undefined ? {} : { hint: error.hint }),
     });
   }
-  const missing = missingPackageError(error);
-  if (missing !== undefined) return missing;
   if ((error as NodeJS.ErrnoException).code === "ENOSPC") {
     return new DekuperError("DISK_FULL", `${error.message}.`, { cause: error });
   }
   return new DekuperError("INTERNAL", error.message, {
     cause: error,
     hint: "Please report it; DEKUPER_DEBUG=1 shows where it happened.",
-  });
-}
-
-/** Explains missing packages. The daemon is a separate package, and the local network exists only in the repository. */
-function missingPackageError({ code, message }: NodeJS.ErrnoException): DekuperError | undefined {
-  if (code !== "ERR_MODULE_NOT_FOUND") return undefined;
-  if (message.includes("'@dekuper/node'"))
-    return new DekuperError("PART_MISSING", "To run a node, install the package @dekuper/node too.", {
-      hint: "Clone Dekuper's repository, run `npm run pack` there, and install all of dist/*.tgz.",
-    });
-  if (message.includes(`'${LAB_PACKAGE}'`))
-    return new DekuperError("PART_MISSING", "A lab's founder and workstations need Dekuper's repository.", {
-      hint: "Clone it, and run this command there as `npm run dekuper -- …`. Members need no clone.",
-    });
-  if (!message.includes(`'${LOCAL_MARKET_PACKAGE}'`)) return undefined;
-  return new DekuperError("PART_MISSING", "Only Dekuper's repository can start a local market.", {
-    hint: "Clone it and run `npm start` there. This command then finds the market by itself.",
   });
 }
 

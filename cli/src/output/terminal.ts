@@ -1,8 +1,8 @@
 import { styleText } from "node:util";
 import { toJson } from "@dekuper/protocol";
-import { withOptions } from "../command-line.ts";
-import type { Invocation } from "../invocation.ts";
-import { type Caller, callerOf } from "./callers-words.ts";
+import { withOptions } from "../base/command-line.ts";
+import type { Invocation } from "../base/invocation.ts";
+import { type Caller, callerOf } from "./caller-messages.ts";
 import { wrapText } from "./width.ts";
 
 type Style = Parameters<typeof styleText>[0];

@@ -4,9 +4,9 @@ import { describe, it } from "node:test";
 import { stripVTControlCharacters } from "node:util";
 import type { DoctorReport } from "@dekuper/node";
 import { DekuperError, toJson } from "@dekuper/protocol";
-import { type Invocation, invocationOf, shellQuote } from "../../src/invocation.ts";
-import { printReport } from "../../src/node/doctor.ts";
-import { describeReachability } from "../../src/node/status.ts";
+import { type Invocation, invocationOf, shellQuote } from "../../src/base/invocation.ts";
+import { printReport } from "../../src/commands/node/doctor.ts";
+import { describeReachability } from "../../src/commands/node/status.ts";
 import { exitCodeOf, printError, toDekuperError } from "../../src/output/errors.ts";
 import {
   formatBytes,

@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { until } from "../../../oracle/test/until.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import { shellQuote } from "../../src/invocation.ts";
+import { shellQuote } from "../../src/base/invocation.ts";
 import type { StandbyEndpoint } from "../../src/standby/listener.ts";
 
 const program = join(import.meta.dirname, "standby-process.ts");

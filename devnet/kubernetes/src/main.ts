@@ -1,4 +1,4 @@
-// For developers of this folder. The local network uses the API in index.ts.
+// Runs a bare cluster of packages/kubernetes, for its developers.
 import { parseArgs } from "node:util";
 import {
   clusterStatus,
@@ -9,7 +9,7 @@ import {
   printProgress,
   startCluster,
   stopCluster,
-} from "./index.ts";
+} from "@dekuper/kubernetes";
 
 const USAGE = `node devnet/kubernetes/src/main.ts COMMAND [options]
 

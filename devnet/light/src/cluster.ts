@@ -1,17 +1,17 @@
 /** Starts and stops a light cluster, which outlives the process that starts it. */
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
-import { KubernetesError } from "../../kubernetes/src/errors.ts";
+import { KubernetesError } from "../../../packages/kubernetes/src/errors.ts";
 import {
   identify,
   isAlive,
   type ProcessIdentity,
-  signalProcess,
-} from "../../kubernetes/src/machine/processes.ts";
-import { readJson } from "../../kubernetes/src/settings.ts";
+} from "../../../packages/kubernetes/src/machine/processes.ts";
+import { readJson } from "../../../packages/kubernetes/src/settings.ts";
+import { terminate } from "../../../packages/protocol/src/node/host/index.ts";
 import { removeTree } from "./pods/files.ts";
 import { makePodsDir } from "./pods/scratch.ts";
 import { newSecret } from "./secret.ts";
@@ -63,8 +63,7 @@ export async function startLightCluster(
 /** Kills all pods, and removes their files. It is safe to repeat, also after the cluster was killed. */
 export async function stopLightCluster(stateDir: string): Promise<void> {
   const cluster = readJson<ProcessIdentity>(join(stateDir, PROCESS_FILE));
-  for (const deadline = Date.now() + STOP_TIMEOUT_MS; cluster && isAlive(cluster); await sleep(50))
-    signalProcess(cluster.pid, Date.now() < deadline ? "SIGTERM" : "SIGKILL");
+  if (cluster) await terminate(cluster.pid, () => isAlive(cluster), STOP_TIMEOUT_MS);
   const settings = readJson<ClusterSettings>(join(stateDir, SETTINGS_FILE));
   if (settings) await removeTree(settings.podsDir);
 }

@@ -1,7 +1,7 @@
 /** The one process of a light cluster: `node main.ts SETTINGS_FILE`. It sends its port to its parent, and ends with SIGTERM. */
 import { readFileSync, rmSync, statfsSync } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
-import { GPU_RESOURCE, gpuLabels } from "../../kubernetes/src/devices/gpus.ts";
+import { GPU_RESOURCE, gpuLabels } from "../../../packages/kubernetes/src/devices/gpus.ts";
 import { type Node, ObjectStore } from "./api/objects.ts";
 import { createApiServer } from "./api/server.ts";
 import { reconcile } from "./controllers.ts";

@@ -1,6 +1,6 @@
 /** Fills the cache for a light cluster: `node prepare-main.ts [torch]`. */
-import { defaultCacheDir } from "../../kubernetes/src/layout.ts";
-import { printProgress } from "../../kubernetes/src/progress.ts";
+import { defaultCacheDir } from "../../../packages/kubernetes/src/layout.ts";
+import { printProgress } from "../../../packages/kubernetes/src/progress.ts";
 import { preferredIsolation, prepareLightCluster } from "./prepare.ts";
 
 await prepareLightCluster({

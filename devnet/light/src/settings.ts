@@ -1,4 +1,4 @@
-import type { Gpus } from "../../kubernetes/src/settings.ts";
+import type { Gpus } from "../../../packages/kubernetes/src/settings.ts";
 
 /** What separates a pod from the machine: unprivileged Linux namespaces, or only a folder and an address of its own. */
 export type Isolation = "namespaces" | "processes";

@@ -4,8 +4,7 @@ import { join } from "node:path";
 import { acquireLock } from "@dekuper/kubernetes";
 import type { Address } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
-import { isAlive } from "../../../cli/src/processes.ts";
-import { writeFileAtomically } from "../../../cli/src/write-whole.ts";
+import { isAlive, writePrivateFile } from "../../../cli/src/plugin-api.ts";
 import { signInMessage } from "../../../packages/client/src/account/sign-in.ts";
 import { keyOfSignature } from "../../../packages/client/src/model/keys.ts";
 import { untilReady } from "./processes.ts";
@@ -34,7 +33,7 @@ async function admitAt(
   const daemon = state.require().processes.find((process) => process.name === `${name} daemon`);
   if (added.length === 0 || daemon === undefined) return;
   const logOffset = readFileSync(daemon.logFile).length;
-  writeFileAtomically(
+  writePrivateFile(
     file,
     `${JSON.stringify({ ...config, consumers: [...config.consumers, ...added] }, null, 2)}\n`,
   );

@@ -2,7 +2,7 @@ import { mkdirSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, resolve } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
-import { type DetachedProcess, startDetached } from "../../../cli/src/processes.ts";
+import { type DetachedProcess, startDetached } from "../../../cli/src/plugin-api.ts";
 import { newSecret } from "../../light/src/secret.ts";
 import { IPC_SOCKET } from "./private-rpc.ts";
 import { freePort, hiddenEndpoint, untilReady } from "./processes.ts";

@@ -5,6 +5,7 @@ import {
   clusterLayout,
   type Distribution,
   defaultCacheDir,
+  describeGpus,
   type Gpus,
   offerRealGpus,
   prepareCluster,
@@ -21,13 +22,13 @@ import {
   stopLightCluster,
 } from "@dekuper/light-cluster";
 import { DekuperError, LOCAL_MARKET } from "@dekuper/protocol";
-import { userNamespaceRestriction } from "../../machine/check.mjs";
-import { bundleCommand } from "./command-image.ts";
-import { describeGpus, gpusOfProvider } from "./gpus.ts";
+import { bundleCommand } from "@dekuper/provision/checkout";
+import type { Progress } from "@dekuper/provision/progress";
+import { tryCluster } from "@dekuper/provision/trial";
+import { userNamespaceRestriction } from "../../../packages/machine/check.mjs";
+import { gpusOfProvider } from "./gpus.ts";
 import { describeMode, type MarketMode } from "./mode.ts";
-import type { Progress } from "./progress.ts";
 import type { NetworkState } from "./state.ts";
-import { tryCluster } from "./trial.ts";
 
 /** Which clusters a local network has. */
 export interface ClusterOptions {

@@ -5,25 +5,25 @@ import { join, resolve } from "node:path";
 import { readTaskFile } from "@dekuper/client/node";
 import { metricsOnDisk } from "@dekuper/client/node/internal";
 import { DekuperError, parseProviders } from "@dekuper/protocol";
+import { repositoryRoot } from "@dekuper/provision/checkout";
+import { terminalProgress } from "@dekuper/provision/progress";
 import type { Hex } from "viem";
-import type { CommandContext } from "../../../cli/src/context.ts";
-import { stateFolder } from "../../../cli/src/folders.ts";
-import { shellQuote } from "../../../cli/src/invocation.ts";
-import { LOCAL_MARKET_NAME, readDefaultMarket } from "../../../cli/src/market/known-markets.ts";
-import { printFields, printTable } from "../../../cli/src/output/table.ts";
-import type { Terminal } from "../../../cli/src/output/terminal.ts";
-import { isAlive } from "../../../cli/src/processes.ts";
-import type { CommandResult, Handler } from "../../../cli/src/run.ts";
+import {
+  type CommandContext,
+  type Handler,
+  isAlive,
+  shellQuote,
+  stateFolder,
+} from "../../../cli/src/plugin-api.ts";
 import { startDapp } from "./dapp.ts";
 import { printDemo } from "./demo/page.ts";
 import { runDemo, type Sample, samples } from "./demo/run.ts";
-import { repositoryRoot } from "./deploy.ts";
 import { stopNetwork } from "./down.ts";
 import { withLightFallback } from "./fallback.ts";
-import { describeMode, type ModeFlags, modeOf, requireMode } from "./mode.ts";
+import { type ModeFlags, modeOf, requireMode } from "./mode.ts";
 import { privateHostsOf, requirePrivateHosts } from "./private-hosts.ts";
-import { terminalProgress } from "./progress.ts";
 import { NetworkState, type SharedFolder } from "./state.ts";
+import { describe, warnOfOtherMarket } from "./status.ts";
 import { isShared, shareMarket, sudoUserOf } from "./sudo.ts";
 import { startNetwork, type UpOptions } from "./up.ts";
 import { watchNetwork } from "./watch.ts";
@@ -55,19 +55,6 @@ export const up: Handler<PartOptions & { dapp?: boolean }> = async (context, _, 
     await startDapp({ ...plan, isLight: state.require().network.light !== undefined });
   if (shared && !context.out.json) context.out.line(`\nTo use it without sudo:\n${exportState(shared.dir)}`);
   return describe(state, [`dekuper run ${shellQuote(helloTask())}`, `${shared ? "sudo " : ""}dekuper down`]);
-};
-
-/** Shows the local network, and never starts one. */
-export const status: Handler<{ state?: string }> = async ({ env }, _, options) => {
-  const state = new NetworkState(options.state ?? stateFolder(env));
-  if (state.load()?.network !== undefined) return describe(state);
-  return {
-    json: { isRunning: false, providers: [], parts: [] },
-    print: (out) => {
-      out.line("Nothing runs.");
-      out.next("dekuper up");
-    },
-  };
 };
 
 /** `dekuper down` */
@@ -183,68 +170,9 @@ function shareWithSudoUser(env: NodeJS.ProcessEnv, state: NetworkState): SharedF
   return user && (state.require().shared ?? shareMarket(state, user, isDefault ? undefined : ""));
 }
 
-/** `nextSteps` are suggested if all parts run. */
-function describe(state: NetworkState, nextSteps: readonly string[] = []): CommandResult {
-  const { network, providers, processes, dappUrl } = state.require();
-  const parts = processes.map(({ name, identity, logFile }) => ({
-    name,
-    pid: identity.pid,
-    isRunning: isAlive(identity),
-    log: logFile,
-  }));
-  const isRunning = parts.every((part) => part.isRunning);
-  const nodes = providers.map(({ name, operator, kubeconfig, nodeDir }) => ({
-    name,
-    node: operator.address,
-    kubeconfig,
-    config: join(nodeDir, "node.yaml"),
-    ownerKey: join(nodeDir, "owner-key"),
-  }));
-  return {
-    json: {
-      isRunning,
-      mode: network.light === undefined ? "kubernetes" : "light",
-      network: state.networkFile,
-      rpcUrl: network.rpcUrls[0],
-      dappUrl: dappUrl ?? null,
-      providers: nodes,
-      parts,
-    },
-    exitCode: isRunning ? 0 : 1,
-    print: (out) => {
-      out.line();
-      printTable(
-        out,
-        [{ title: "PART" }, { title: "STATE" }, { title: "LOG", wraps: true }],
-        parts.map((part) => [
-          part.name,
-          part.isRunning ? out.paint("green", "runs") : out.paint("red", "ended"),
-          part.log,
-        ]),
-      );
-      out.line();
-      printFields(out, [
-        ["mode", describeMode(network.light)],
-        ["chain", network.rpcUrls[0]],
-        ["app", dappUrl],
-      ]);
-      warnOfOtherMarket(out, state);
-      if (isRunning) out.next(...nextSteps);
-      else out.next("dekuper down");
-    },
-  };
-}
-
 function helloTask(): string {
   const path = "examples/hello/task.yaml";
   return existsSync(path) ? path : join(repositoryRoot, path);
-}
-
-/** Tasks that the user means for the local market must not cost money elsewhere. */
-function warnOfOtherMarket(out: Terminal, state: NetworkState): void {
-  const used = readDefaultMarket(state.dir) ?? LOCAL_MARKET_NAME;
-  if (used !== LOCAL_MARKET_NAME)
-    out.warn(`Your commands go to the market ${used}. \`dekuper market use local\` changes that.`);
 }
 
 /** Returns the number of providers to start: as many as were asked for, and at least those that the task needs. */

@@ -1,44 +1,14 @@
-import { execFile } from "node:child_process";
-import { createHash } from "node:crypto";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { createRequire } from "node:module";
 import { join } from "node:path";
-import { promisify } from "node:util";
-import { acquireLock } from "@dekuper/kubernetes";
 import { newSecret } from "@dekuper/light-cluster";
-import { isAlive, startDetached } from "../../../cli/src/processes.ts";
+import { buildDapp, dappFolder } from "@dekuper/provision/app";
+import type { Progress } from "@dekuper/provision/progress";
+import { isAlive, startDetached } from "../../../cli/src/plugin-api.ts";
 import { admitConsumers, appAccounts } from "./admission.ts";
-import { repositoryRoot, runNode } from "./deploy.ts";
 import { freePort, untilReady } from "./processes.ts";
-import type { Progress } from "./progress.ts";
 import type { NetworkState } from "./state.ts";
 
-const frontend = join(repositoryRoot, "frontend");
-/** The static files that `buildDapp` makes. */
-export const dappFolder = join(frontend, "out");
-/** Longest time to wait for another process that builds, milliseconds. */
-const LOCK_MS = 30 * 60_000;
 /** Longest time until the server answers, milliseconds. */
 const START_MS = 180_000;
-const NEXT_ENV = { NEXT_TELEMETRY_DISABLED: "1", NODE_ENV: "production", DEKUPER_EXPORT: "true" } as const;
-/** What the build is made from, as git's pathspecs. */
-const SOURCES = [
-  "frontend",
-  "packages",
-  "package-lock.json",
-  ":!frontend/test",
-  ":!packages/*/test/*",
-  ":!*.md",
-];
-/** The pages of the manual that the app includes. */
-const MANUAL = [
-  "docs",
-  ":!docs/internals",
-  "SECURITY.md",
-  "deploy/README.md",
-  "packages/client/README.md",
-  "packages/python/README.md",
-];
 
 interface DappOptions {
   readonly state: NetworkState;
@@ -101,40 +71,4 @@ export async function launchDapp(networkFile: string, logFile: string, token?: s
       return untilStatus(200, signal);
     },
   };
-}
-
-/** Builds the dApp once for each content of its sources, also if several processes ask at the same time. */
-export async function buildDapp(progress: Progress, signal?: AbortSignal): Promise<void> {
-  const lock = await acquireLock(join(repositoryRoot, "node_modules", ".dekuper-dapp.lock"), {
-    waitMs: LOCK_MS,
-    onWait: () => progress.step("waiting for another process that builds the app"),
-    signal,
-  });
-  try {
-    const stampFile = join(dappFolder, ".sources");
-    const stamp = (await contentOf(SOURCES)) + (await contentOf(MANUAL));
-    if (existsSync(stampFile) && readFileSync(stampFile, "utf8") === stamp) return;
-    progress.step("building the app");
-    const built = { cwd: frontend, env: NEXT_ENV, signal };
-    await runNode("The app could not be built", [nextBinary(), "build"], built);
-    writeFileSync(stampFile, stamp);
-  } finally {
-    lock.release();
-  }
-}
-
-/** A digest over the tracked and untracked (but not ignored) files below these paths. */
-async function contentOf(paths: readonly string[]): Promise<string> {
-  const args = ["ls-files", "--cached", "--others", "--exclude-standard", "-z", ...paths];
-  const { stdout: names } = await promisify(execFile)("git", args, { cwd: repositoryRoot });
-  const hash = createHash("sha256");
-  for (const name of names.split("\0").filter(Boolean).sort()) {
-    const path = join(repositoryRoot, name);
-    if (existsSync(path)) hash.update(name).update("\0").update(readFileSync(path));
-  }
-  return hash.digest("hex");
-}
-
-function nextBinary(): string {
-  return createRequire(join(frontend, "package.json")).resolve("next/dist/bin/next");
 }

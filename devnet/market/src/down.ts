@@ -1,10 +1,10 @@
 import { existsSync } from "node:fs";
 import { backgroundSupervisorsIn } from "@dekuper/client/node/internal";
-import { runsFolder } from "../../../cli/src/folders.ts";
+import type { Progress } from "@dekuper/provision/progress";
+import { runsFolder } from "../../../cli/src/plugin-api.ts";
 import { stopLocalCluster } from "./clusters.ts";
 import { clearCluster } from "./external-cluster.ts";
 import { stopProcess } from "./processes.ts";
-import type { Progress } from "./progress.ts";
 import type { NetworkState } from "./state.ts";
 import { unshareMarket } from "./sudo.ts";
 

@@ -1,32 +1,14 @@
-/** A real node for tests and benchmarks: geth, under a real chain's rules. Run as a script, it builds geth unless the cache has it. */
+/** A real node for tests and benchmarks: geth, under a real chain's rules. */
+
 import { execFile } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import {
-  type BinaryRecipe,
-  defaultCacheDir,
-  type EnsureBinariesOptions,
-  ensureBinaries,
-  printProgress,
-} from "@dekuper/kubernetes";
+import { ensureGeth } from "@dekuper/provision/geth";
 import { type Address, toHex } from "viem";
-import { type DetachedProcess, startDetached } from "../../../cli/src/processes.ts";
+import { type DetachedProcess, startDetached } from "../../../cli/src/plugin-api.ts";
 import { rpc } from "./chain.ts";
 import { freePort, stopProcess, untilReady } from "./processes.ts";
-
-const GETH: BinaryRecipe = {
-  name: "geth",
-  moduleDir: fileURLToPath(new URL("../../geth", import.meta.url)),
-  packages: ["github.com/ethereum/go-ethereum/cmd/geth"],
-  tags: "",
-  variables: [],
-  cgo: false,
-  compilesFast: true,
-  programs: ["geth"],
-  links: [],
-};
 
 /** Ethereum's rules before new state became dearer (EIP-8037), and after. */
 export const RULES = ["osaka", "amsterdam"] as const;
@@ -54,12 +36,6 @@ export interface Geth extends AsyncDisposable {
   stop(): Promise<void>;
   /** Starts it again at the same URL, with the same blocks. */
   start(): Promise<void>;
-}
-
-/** Returns the path of geth. The first call on a machine builds it, which takes minutes. */
-export async function ensureGeth(given: Partial<EnsureBinariesOptions> = {}): Promise<string> {
-  const options = { cacheDir: defaultCacheDir(), recipes: [GETH], onProgress: printProgress(), ...given };
-  return join(await ensureBinaries(options), "geth");
 }
 
 export async function startGeth(folder: string, options: GethOptions): Promise<Geth> {
@@ -112,5 +88,3 @@ async function writeGenesis(geth: string, folder: string, { rules, chainId }: Ge
   await writeFile(file, JSON.stringify(content));
   await run(geth, ["--datadir", folder, "--cache", "64", "init", file]);
 }
-
-if (import.meta.main) await ensureGeth();

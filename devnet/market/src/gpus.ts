@@ -11,6 +11,3 @@ export function gpusOfProvider(index: number, real: Gpus | undefined): Gpus {
   if (real === undefined) return SIMULATED[index % SIMULATED.length] ?? SIMULATED[0];
   return index === 0 ? real : { ...gpusOfProvider(index - 1, undefined), isByName: true };
 }
-
-export const describeGpus = ({ count, product, real }: Gpus): string =>
-  `${count}x ${product}${real ? "" : " (simulated)"}`;

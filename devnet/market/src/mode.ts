@@ -1,7 +1,7 @@
 /** Which kind of local market a command starts, and the line that says so. */
 import type { Isolation } from "@dekuper/light-cluster";
 import { DekuperError } from "@dekuper/protocol";
-import { chooseMode, kubernetesBlockers } from "../../machine/check.mjs";
+import { chooseMode, kubernetesBlockers } from "../../../packages/machine/check.mjs";
 
 export type MarketMode = "kubernetes" | "light";
 

@@ -3,19 +3,13 @@ import { readFile } from "node:fs/promises";
 import { createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isBusy, Patience } from "@dekuper/kubernetes";
-import { signalProcess } from "@dekuper/kubernetes/processes";
 import { DekuperError } from "@dekuper/protocol";
-import { type DetachedProcess, isAlive } from "../../../cli/src/processes.ts";
+import { terminate } from "@dekuper/protocol/node/internal";
+import { type DetachedProcess, isAlive } from "../../../cli/src/plugin-api.ts";
 
 /** Ends a process of `startDetached` with SIGTERM, and with SIGKILL after `graceMs`. Never affects other processes. */
-export async function stopProcess(target: DetachedProcess, graceMs = 12_000): Promise<void> {
-  if (!isAlive(target.identity)) return;
-  signalProcess(target.identity.pid, "SIGTERM");
-  const deadline = Date.now() + graceMs;
-  while (isAlive(target.identity)) {
-    if (Date.now() > deadline) signalProcess(target.identity.pid, "SIGKILL");
-    await sleep(50);
-  }
+export function stopProcess({ identity }: DetachedProcess, graceMs = 12_000): Promise<void> {
+  return terminate(identity.pid, () => isAlive(identity), graceMs);
 }
 
 /** Waits until `probe` answers true; fails with the log's last lines when the process dies, or has idled for `timeoutMs`. */

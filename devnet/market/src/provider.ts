@@ -4,14 +4,13 @@ import { createMarket } from "@dekuper/client/internal";
 import type { OracleConfigInput } from "@dekuper/node";
 import { type Network, parseImage } from "@dekuper/protocol";
 import { encryptKeystore, LIGHT_SCRYPT, Secret, writeKeystore } from "@dekuper/protocol/node";
+import { repositoryRoot } from "@dekuper/provision/checkout";
+import type { Progress } from "@dekuper/provision/progress";
 import { bytesToHex } from "viem";
-import { startDetached } from "../../../cli/src/processes.ts";
-import { writeFileAtomically } from "../../../cli/src/write-whole.ts";
+import { startDetached, writePrivateFile } from "../../../cli/src/plugin-api.ts";
 import type { ClusterSource } from "./clusters.ts";
-import { repositoryRoot } from "./deploy.ts";
 import type { PrivateHosts } from "./private-hosts.ts";
 import { freePort, untilReady } from "./processes.ts";
-import type { Progress } from "./progress.ts";
 import { findingsOf, hasFailedTest, statusAt } from "./self-test.ts";
 import type { LocalAccount, LocalProvider, NetworkState } from "./state.ts";
 
@@ -149,10 +148,10 @@ export async function startDaemon(
 /** The operator's keystore for the daemon; the owner's key beside it, for `dekuper node withdraw --key`. */
 async function writeKeys({ nodeDir, operator, owner }: LocalProvider): Promise<void> {
   const password = bytesToHex(crypto.getRandomValues(new Uint8Array(16)));
-  writeFileAtomically(join(nodeDir, "password"), password);
+  writePrivateFile(join(nodeDir, "password"), password);
   const keystore = await encryptKeystore(new Secret(operator.privateKey), new Secret(password), LIGHT_SCRYPT);
   await writeKeystore(join(nodeDir, "keystore.json"), keystore);
-  writeFileAtomically(join(nodeDir, "owner-key"), `${owner.privateKey}\n`);
+  writePrivateFile(join(nodeDir, "owner-key"), `${owner.privateKey}\n`);
 }
 
 function writeConfig(
@@ -169,7 +168,7 @@ function writeConfig(
     logLevel: process.env.DEKUPER_LOG_LEVEL === "debug" ? "debug" : "info",
   };
   // JSON is YAML.
-  writeFileAtomically(join(nodeDir, "node.yaml"), `${JSON.stringify(config, null, 2)}\n`);
+  writePrivateFile(join(nodeDir, "node.yaml"), `${JSON.stringify(config, null, 2)}\n`);
 }
 
 function ratesOf(provider: string): { gpuHour: string; vCpuHour: string } {

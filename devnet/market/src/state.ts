@@ -5,9 +5,7 @@ import { readRecord, writeRecord } from "@dekuper/client/node/internal";
 import { DekuperError, type Network } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
-import { runsFolder } from "../../../cli/src/folders.ts";
-import type { DetachedProcess } from "../../../cli/src/processes.ts";
-import { writeFileAtomically } from "../../../cli/src/write-whole.ts";
+import { type DetachedProcess, runsFolder, writePrivateFile } from "../../../cli/src/plugin-api.ts";
 
 /** An account of the local network. Its key lies in the state folder, which only this user can read. */
 export interface LocalAccount {
@@ -118,7 +116,7 @@ export class NetworkState {
     writeRecord(FORMAT, this.recordFile, record);
     if (record.network !== undefined) {
       const burnerKey = record.accounts.consumer.privateKey;
-      writeFileAtomically(this.networkFile, `${JSON.stringify({ ...record.network, burnerKey }, null, 2)}\n`);
+      writePrivateFile(this.networkFile, `${JSON.stringify({ ...record.network, burnerKey }, null, 2)}\n`);
     }
     return record;
   }

@@ -6,7 +6,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { chownSync, existsSync, mkdtempSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { stateFolder } from "../../../cli/src/folders.ts";
+import { stateFolder } from "../../../cli/src/plugin-api.ts";
 import { NetworkState, type SharedFolder } from "./state.ts";
 
 export interface SudoUser {

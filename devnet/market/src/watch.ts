@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { isAlive } from "../../../cli/src/processes.ts";
-import type { Progress } from "./progress.ts";
+import type { Progress } from "@dekuper/provision/progress";
+import { isAlive } from "../../../cli/src/plugin-api.ts";
 import type { NetworkState } from "./state.ts";
 
 const LOOK_EVERY_MS = 1_000;

@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { createMarket, publicClientOf } from "@dekuper/client";
 import { taskRegistryAbi } from "@dekuper/protocol";
-import type { DetachedProcess } from "../../../cli/src/processes.ts";
+import type { DetachedProcess } from "../../../cli/src/base/processes.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
+import { deployMarket } from "../../../packages/provision/src/deploy.ts";
 import { until } from "../../../test/kit/until.ts";
 import { areContractsCompiled } from "../src/artifacts.ts";
 import { DEV_DEPLOYER, rpc, startChain } from "../src/chain.ts";
-import { deployMarket } from "../src/deploy.ts";
 import { stopProcess } from "../src/processes.ts";
 import { freshAccount } from "../src/state.ts";
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { KubernetesError } from "@dekuper/kubernetes";
+import { noProgress } from "../../../packages/provision/src/progress.ts";
 import { withLightFallback } from "../src/fallback.ts";
 import type { ModeFlags } from "../src/mode.ts";
-import { noProgress } from "../src/progress.ts";
 
 /** Returns the modes that were tried, and the details that were printed in between. */
 async function startFailingWith(error: Error, flags: ModeFlags = {}): Promise<string[]> {

@@ -4,7 +4,7 @@ import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import type { DetachedProcess } from "../../../cli/src/processes.ts";
+import type { DetachedProcess } from "../../../cli/src/base/processes.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { rpc, startChain } from "../src/chain.ts";
 import { stopProcess } from "../src/processes.ts";

@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { startDetached } from "../../../cli/src/processes.ts";
+import { startDetached } from "../../../cli/src/base/processes.ts";
 import { freePort, stopProcess, untilReady } from "../../../devnet/market/src/processes.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { installRelease } from "../../../test/releases/install.ts";

@@ -2,9 +2,9 @@
 import { cp, readFile, rename, rm } from "node:fs/promises";
 import type { RequestListener } from "node:http";
 import { join } from "node:path";
+import { buildDapp, dappFolder } from "@dekuper/provision/app";
+import type { Progress } from "@dekuper/provision/progress";
 import sirv from "sirv";
-import { buildDapp, dappFolder } from "../../../devnet/market/src/dapp.ts";
-import type { Progress } from "../../../devnet/market/src/progress.ts";
 
 /** Builds the app, and replaces `folder` with a copy that later builds in the clone leave alone. */
 export async function installApp(folder: string, progress: Progress, signal?: AbortSignal): Promise<void> {

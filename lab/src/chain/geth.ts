@@ -2,6 +2,7 @@
  * One geth process on a lab's chain folder. It runs without `--dev`, so it holds no key and mines only when it is told to.
  * It has no peers, and answers only on a Unix socket in that private folder.
  */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { copyFile, link, mkdir, open, readdir, realpath, rename, rm } from "node:fs/promises";
@@ -9,8 +10,9 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { DekuperError, type Deployment } from "@dekuper/protocol";
+import { stopChild } from "@dekuper/protocol/node/internal";
 import { type Address, type Hex, toHex, zeroAddress, zeroHash } from "viem";
-import { writeFileAtomically } from "../../../cli/src/write-whole.ts";
+import { writePrivateFile } from "../../../cli/src/plugin-api.ts";
 import { ProcessFile } from "../service/process-file.ts";
 import { BLOCK_GAS, newGenesis } from "./genesis.ts";
 import { askGeth, IPC_SOCKET } from "./ipc.ts";
@@ -77,7 +79,7 @@ export async function prepareChain(folder: string, program: string, founder: Add
   await link(source, draft).catch(() => copyFile(source, draft));
   await rename(draft, join(folder, PROGRAM));
   await rm(draft, { force: true }); // A rename onto the same file leaves both names.
-  if (!existsSync(genesis)) writeFileAtomically(genesis, JSON.stringify(newGenesis(founder), null, 2));
+  if (!existsSync(genesis)) writePrivateFile(genesis, JSON.stringify(newGenesis(founder), null, 2));
 }
 
 export const gethProcess = (folder: string): ProcessFile => new ProcessFile(join(folder, "process.json"));
@@ -110,7 +112,7 @@ export class Geth implements AsyncDisposable {
   /** Starts geth, and waits until it answers. The caller must hold the lab's lock. */
   static async start(folder: string, signal?: AbortSignal, log?: (line: string) => void): Promise<Geth> {
     await gethProcess(folder).stop(STOP_TIMEOUT_MS); // left behind by a killed server
-    writeFileAtomically(join(folder, FLAGS.config), CONFIG);
+    writePrivateFile(join(folder, FLAGS.config), CONFIG);
     const geth = new Geth(folder, log);
     try {
       gethProcess(folder).remember(geth.#child.pid);
@@ -182,10 +184,8 @@ export class Geth implements AsyncDisposable {
   }
 
   async stop(): Promise<void> {
-    this.#child.kill("SIGTERM");
-    const timer = setTimeout(() => this.#child.kill("SIGKILL"), STOP_TIMEOUT_MS);
+    await stopChild(this.#child, STOP_TIMEOUT_MS);
     await this.#closed;
-    clearTimeout(timer);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { copyFile, link, mkdir, readdir, stat } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { DekuperError, formatBytes } from "@dekuper/protocol";
-import type { Handler } from "../../../cli/src/run.ts";
+import type { Handler } from "../../../cli/src/plugin-api.ts";
 import { GENESIS_FILE, Geth, readHead, requireDeployment } from "../chain/geth.ts";
 import { exportChain } from "../chain/transfer.ts";
 import { type BackupFacts, BLOCKS_FILE, pack, stagingFolder } from "./archive.ts";

@@ -1,9 +1,9 @@
 /** Builds the parts of a lab, with a command's cache and progress line. */
 import { defaultCacheDir, type ImageName } from "@dekuper/kubernetes";
 import { DekuperError, type Network } from "@dekuper/protocol";
-import type { CommandContext } from "../../../cli/src/context.ts";
-import type { CacheOptions } from "../../../devnet/kubernetes/src/build/make-once.ts";
-import { ensureGeth } from "../../../devnet/market/src/geth.ts";
+import { ensureGeth } from "@dekuper/provision/geth";
+import type { CommandContext } from "../../../cli/src/plugin-api.ts";
+import type { CacheOptions } from "../../../packages/kubernetes/src/build/make-once.ts";
 import { installApp } from "../app/files.ts";
 import { installBuildTools } from "../images/build-tools.ts";
 import { installImages, LAB_IMAGES } from "../images/install.ts";

@@ -5,9 +5,10 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { SpendingKey } from "@dekuper/client/internal";
 import { DekuperError, type Network } from "@dekuper/protocol";
+import { repositoryRoot } from "@dekuper/provision/checkout";
+import { deployContracts } from "@dekuper/provision/deploy";
 import { custom } from "viem";
-import { readNetworkFile } from "../../../cli/src/network-file.ts";
-import { deployContracts, repositoryRoot } from "../../../devnet/market/src/deploy.ts";
+import { readNetworkFile } from "../../../cli/src/plugin-api.ts";
 import { Sequencer } from "../chain/sequencer.ts";
 import { lockServer, pathIn } from "./lab-folder.ts";
 

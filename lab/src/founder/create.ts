@@ -4,12 +4,14 @@ import { createMarket } from "@dekuper/client/internal";
 import { defaultCacheDir } from "@dekuper/kubernetes";
 import { DekuperError, ownRpcUrls } from "@dekuper/protocol";
 import { chainNameAndId } from "@dekuper/protocol/internal";
-import type { CommandContext } from "../../../cli/src/context.ts";
-import { validateMarketName } from "../../../cli/src/market/join.ts";
-import { formatTime } from "../../../cli/src/output/format.ts";
-import { printFields } from "../../../cli/src/output/table.ts";
-import type { Handler } from "../../../cli/src/run.ts";
-import { runCommand } from "../../../devnet/kubernetes/src/machine/command.ts";
+import {
+  type CommandContext,
+  formatTime,
+  type Handler,
+  printFields,
+  validateMarketName,
+} from "../../../cli/src/plugin-api.ts";
+import { runCommand } from "../../../packages/kubernetes/src/machine/command.ts";
 import { createInvitation } from "../membership/invitations.ts";
 import { firewallWarning } from "../service/firewall.ts";
 import { checkRpcUrl, hostOf, isLoopback, mayHoldSecret, originOf, portOf } from "./address.ts";

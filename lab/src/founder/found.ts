@@ -4,7 +4,7 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { newSpendingKey, type SpendingKey, writeKeyFile } from "@dekuper/client/internal";
 import { mirrorForTasks } from "@dekuper/kubernetes";
 import { DekuperError, type Network } from "@dekuper/protocol";
-import { writeFileAtomically } from "../../../cli/src/write-whole.ts";
+import { writePrivateFile } from "../../../cli/src/plugin-api.ts";
 import { prepareChain } from "../chain/geth.ts";
 import { hostOf } from "./address.ts";
 import { newCertificate } from "./certificate.ts";
@@ -59,7 +59,7 @@ export async function foundLab(folder: string, request: LabRequest, steps: Found
   writeSettings(folder, settings);
   const key = await ensureKey(folder, settings);
   const founder = key.account.address;
-  if (!existsSync(tls)) writeFileAtomically(tls, await newCertificate(hostOf(url)));
+  if (!existsSync(tls)) writePrivateFile(tls, await newCertificate(hostOf(url)));
   // The images come first, because only their build may need root.
   const images = settings.isPublished ? undefined : await steps.images(pathIn(folder, "images"));
   if (rpcUrl === undefined) await prepareChain(pathIn(folder, "chain"), await steps.geth(), founder);
@@ -84,7 +84,7 @@ export async function foundLab(folder: string, request: LabRequest, steps: Found
     endorsers: [{ address: founder, name }],
     lab: { url, certificate: new X509Certificate(readFileSync(tls)).toString(), founder },
   };
-  writeFileAtomically(pathIn(folder, "network"), `${JSON.stringify(network, null, 2)}\n`);
+  writePrivateFile(pathIn(folder, "network"), `${JSON.stringify(network, null, 2)}\n`);
   return openLab(folder);
 }
 
@@ -98,7 +98,7 @@ function ensureKey(folder: string, { deployment }: LabSettings): Promise<Spendin
   const file = pathIn(folder, "key");
   if (!existsSync(file)) {
     if (deployment !== undefined) throw missingFileError(file);
-    writeFileAtomically(file, writeKeyFile(newSpendingKey()));
+    writePrivateFile(file, writeKeyFile(newSpendingKey()));
   }
   return readFounderKey(folder);
 }

@@ -5,10 +5,8 @@ import { dirname, join, resolve } from "node:path";
 import { type RecordFormat, readKeyFile, type SpendingKey } from "@dekuper/client/internal";
 import { readRecord, writeRecord } from "@dekuper/client/node/internal";
 import { DekuperError, type Deployment, type Network } from "@dekuper/protocol";
-import type { CommandContext } from "../../../cli/src/context.ts";
-import { stateFolder } from "../../../cli/src/folders.ts";
-import { readNetworkFile } from "../../../cli/src/network-file.ts";
-import { acquireLock, lockHolder } from "../../../devnet/kubernetes/src/machine/file-lock.ts";
+import { type CommandContext, readNetworkFile, stateFolder } from "../../../cli/src/plugin-api.ts";
+import { acquireLock, lockHolder } from "../../../packages/kubernetes/src/machine/file-lock.ts";
 
 /** The entries of a lab's folder. */
 export const LAB_FILES = {

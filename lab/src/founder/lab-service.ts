@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { defaultCacheDir } from "@dekuper/kubernetes";
 import { DekuperError } from "@dekuper/protocol";
 import { pinnedFetch } from "@dekuper/protocol/internal";
-import type { CommandContext } from "../../../cli/src/context.ts";
+import type { CommandContext } from "../../../cli/src/plugin-api.ts";
 import { serverOf } from "../membership/invitations.ts";
 import { dekuperCommand, inheritedEnv, Service } from "../service/service.ts";
 import { checkWriters } from "../workstation/machine.ts";

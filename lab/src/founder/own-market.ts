@@ -1,10 +1,13 @@
 /** A lab as one of the markets that its founder has joined. */
 import { existsSync, readFileSync } from "node:fs";
 import { DekuperError, type Deployment } from "@dekuper/protocol";
-import { stateFolder } from "../../../cli/src/folders.ts";
-import { networkFileOf, setDefaultMarket } from "../../../cli/src/market/known-markets.ts";
-import { readNetworkFile } from "../../../cli/src/network-file.ts";
-import { writeFileAtomically } from "../../../cli/src/write-whole.ts";
+import {
+  networkFileOf,
+  readNetworkFile,
+  setDefaultMarket,
+  stateFolder,
+  writePrivateFile,
+} from "../../../cli/src/plugin-api.ts";
 import { type Lab, pathIn } from "./lab-folder.ts";
 
 /** Throws if the name belongs to a joined market other than `deployment`. */
@@ -23,6 +26,6 @@ export async function requireFreeName(
 }
 
 export function useAsOwnMarket(env: NodeJS.ProcessEnv, { name, folder }: Lab): void {
-  writeFileAtomically(networkFileOf(stateFolder(env), name), readFileSync(pathIn(folder, "network")));
+  writePrivateFile(networkFileOf(stateFolder(env), name), readFileSync(pathIn(folder, "network")));
   setDefaultMarket(stateFolder(env), name);
 }

@@ -5,10 +5,13 @@ import { mkdir, rename, rm } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { DekuperError } from "@dekuper/protocol";
-import type { CommandContext } from "../../../cli/src/context.ts";
-import { validateMarketName } from "../../../cli/src/market/join.ts";
-import { formatTime, plural } from "../../../cli/src/output/format.ts";
-import type { Handler } from "../../../cli/src/run.ts";
+import {
+  type CommandContext,
+  formatTime,
+  type Handler,
+  plural,
+  validateMarketName,
+} from "../../../cli/src/plugin-api.ts";
 import { gethProcess, prepareChain } from "../chain/geth.ts";
 import { importChain } from "../chain/transfer.ts";
 import { revokeOpenInvitations } from "../membership/invitations.ts";

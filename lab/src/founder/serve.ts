@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { useProxy } from "@dekuper/protocol/node";
-import type { Handler } from "../../../cli/src/run.ts";
+import type { Handler } from "../../../cli/src/plugin-api.ts";
 import { findLab, readSettings } from "./lab-folder.ts";
 import { labRoutes } from "./routes.ts";
 import { startServer } from "./server.ts";

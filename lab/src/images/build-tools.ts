@@ -1,7 +1,7 @@
 import { fileURLToPath } from "node:url";
 import { DekuperError } from "@dekuper/protocol";
-import { findExecutable } from "../../../devnet/kubernetes/src/machine/command.ts";
-import { installSystemPackages } from "../../../devnet/machine/apt.mjs";
+import { findExecutable } from "../../../packages/kubernetes/src/machine/command.ts";
+import { installSystemPackages } from "../../../packages/machine/apt.mjs";
 
 const PACKAGE_LIST = fileURLToPath(new URL("debian-packages.txt", import.meta.url));
 

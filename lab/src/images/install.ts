@@ -5,9 +5,9 @@ import { dirname } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { type ClusterImage, ensureImage, type ImageName, KubernetesError } from "@dekuper/kubernetes";
 import { LAB_REGISTRY } from "@dekuper/protocol/internal";
-import type { CacheOptions } from "../../../devnet/kubernetes/src/build/make-once.ts";
-import { digestOf, readBlobs } from "../../../devnet/kubernetes/src/images/oci-archive.ts";
-import { bundleCommand } from "../../../devnet/market/src/command-image.ts";
+import { bundleCommand } from "@dekuper/provision/checkout";
+import type { CacheOptions } from "../../../packages/kubernetes/src/build/make-once.ts";
+import { digestOf, readBlobs } from "../../../packages/kubernetes/src/images/oci-archive.ts";
 import { contentPath } from "./image-folder.ts";
 
 /** torch comes first, because its build asks the most of the machine. */

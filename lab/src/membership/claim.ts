@@ -1,7 +1,7 @@
 /** Decides whether a key may redeem an invitation, and records that it has. */
 
 import type { Address } from "viem";
-import { type JoinRefusal, type JoinRequest, NAME_PATTERN } from "../../../cli/src/market/join-protocol.ts";
+import { type JoinRefusal, type JoinRequest, NAME_PATTERN } from "../../../cli/src/plugin-api.ts";
 import { hashOfSecret, openInvitationsFor, stateOf } from "./invitations.ts";
 import { type Entry, findEntry, type Roster, type StoredInvitation } from "./roster.ts";
 import { type Endorsed, isAdmitted } from "./status.ts";

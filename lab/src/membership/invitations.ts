@@ -3,8 +3,12 @@
 import { hash, randomBytes } from "node:crypto";
 import { DekuperError } from "@dekuper/protocol";
 import { certificateFingerprint } from "@dekuper/protocol/internal";
-import { encodeInvitation, type InvitationKind, SECRET_BYTES } from "../../../cli/src/market/invitation.ts";
-import { NAME_PATTERN } from "../../../cli/src/market/join-protocol.ts";
+import {
+  encodeInvitation,
+  type InvitationKind,
+  NAME_PATTERN,
+  SECRET_BYTES,
+} from "../../../cli/src/plugin-api.ts";
 import type { Lab } from "../founder/lab-folder.ts";
 import { editRoster, findEntry, isSameName, type Roster, type StoredInvitation, unixNow } from "./roster.ts";
 

@@ -8,7 +8,7 @@ import {
   type JoinRefusal,
   type JoinRequest,
   joinRequestSchema,
-} from "../../../cli/src/market/join-protocol.ts";
+} from "../../../cli/src/plugin-api.ts";
 import { Refused } from "./claim.ts";
 
 const MAX_REQUEST_BYTES = 2_048;

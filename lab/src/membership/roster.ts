@@ -9,7 +9,7 @@ import type { RecordFormat } from "@dekuper/client/internal";
 import { readRecord, withFileLock, writeRecord } from "@dekuper/client/node/internal";
 import { DekuperError } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import type { InvitationKind } from "../../../cli/src/market/invitation.ts";
+import type { InvitationKind } from "../../../cli/src/plugin-api.ts";
 
 export interface StoredInvitation {
   /** The SHA-256 of the secret. */

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { chainError, readNodes } from "@dekuper/client/internal";
 import { type Address, verifyMessage, zeroAddress } from "viem";
-import { type JoinAnswer, type JoinRequest, joinStatement } from "../../../cli/src/market/join-protocol.ts";
+import { type JoinAnswer, type JoinRequest, joinStatement } from "../../../cli/src/plugin-api.ts";
 import type { Lab } from "../founder/lab-folder.ts";
 import { claim, Refused, requireInvitation } from "./claim.ts";
 import { serverOf } from "./invitations.ts";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { fileURLToPath } from "node:url";
-import { runCommand } from "../../../devnet/kubernetes/src/machine/command.ts";
+import { runCommand } from "../../../packages/kubernetes/src/machine/command.ts";
 
 const KNOCK = fileURLToPath(new URL("knock.sh", import.meta.url));
 /** Unlike `ufw status`, any account can read it. */

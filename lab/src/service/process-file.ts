@@ -1,8 +1,8 @@
 import { rmSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
-import { identify, isAlive, signalProcess } from "@dekuper/kubernetes/processes";
-import { writeFileAtomically } from "../../../cli/src/write-whole.ts";
-import { lockHolder } from "../../../devnet/kubernetes/src/machine/file-lock.ts";
+import { identify, isAlive } from "@dekuper/kubernetes/processes";
+import { terminate } from "@dekuper/protocol/node/internal";
+import { writePrivateFile } from "../../../cli/src/plugin-api.ts";
+import { lockHolder } from "../../../packages/kubernetes/src/machine/file-lock.ts";
 
 /** A pid file that never mistakes a later process with the same pid for its own. */
 export class ProcessFile {
@@ -19,7 +19,7 @@ export class ProcessFile {
 
   remember(pid: number | undefined): void {
     const identity = pid === undefined ? undefined : identify(pid);
-    if (identity !== undefined) writeFileAtomically(this.#path, JSON.stringify(identity));
+    if (identity !== undefined) writePrivateFile(this.#path, JSON.stringify(identity));
   }
 
   isRunning(): boolean {
@@ -29,11 +29,7 @@ export class ProcessFile {
   /** Ends the process with SIGTERM, and with SIGKILL after `graceMs`. */
   async stop(graceMs: number): Promise<void> {
     const identity = lockHolder(this.#path);
-    if (identity !== undefined) {
-      signalProcess(identity.pid, "SIGTERM");
-      for (const deadline = Date.now() + graceMs; isAlive(identity); await sleep(20))
-        if (Date.now() > deadline) signalProcess(identity.pid, "SIGKILL");
-    }
+    if (identity !== undefined) await terminate(identity.pid, () => isAlive(identity), graceMs);
     rmSync(this.#path, { force: true });
   }
 }

@@ -10,9 +10,7 @@ import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { DekuperError } from "@dekuper/protocol";
-import { configFolder } from "../../../cli/src/folders.ts";
-import { shellQuote } from "../../../cli/src/invocation.ts";
-import { writeFileAtomically } from "../../../cli/src/write-whole.ts";
+import { configFolder, shellQuote, writePrivateFile } from "../../../cli/src/plugin-api.ts";
 import { ProcessFile } from "./process-file.ts";
 import { parseUnit, renderUnit, type Scope, type Unit } from "./unit.ts";
 
@@ -79,7 +77,7 @@ export class Service {
     const text = renderUnit(unit, this.#scope);
     if (!existsSync(file) || readFileSync(file, "utf8") !== text) {
       await this.stop();
-      writeFileAtomically(file, text);
+      writePrivateFile(file, text);
     }
     chmodSync(file, 0o644);
     const warnings = await this.#enable();

@@ -15,16 +15,16 @@ import {
   stopCluster,
 } from "@dekuper/kubernetes";
 import { DekuperError, type Network } from "@dekuper/protocol";
-import type { WorkstationFiles } from "../../../cli/src/node/workstation.ts";
-import { runCommand } from "../../../devnet/kubernetes/src/machine/command.ts";
-import { lockHolder } from "../../../devnet/kubernetes/src/machine/file-lock.ts";
-import { hasDefaultRoute } from "../../../devnet/kubernetes/src/network/network.ts";
+import type { WorkstationFiles } from "../../../cli/src/plugin-api.ts";
+import { runCommand } from "../../../packages/kubernetes/src/machine/command.ts";
+import { lockHolder } from "../../../packages/kubernetes/src/machine/file-lock.ts";
+import { hasDefaultRoute } from "../../../packages/kubernetes/src/network/network.ts";
 import {
   type ClusterSettings,
   type ImageRegistry,
   readJson,
   type SupervisorStatus,
-} from "../../../devnet/kubernetes/src/settings.ts";
+} from "../../../packages/kubernetes/src/settings.ts";
 import type { Programs } from "./config.ts";
 import type { WorkstationRecord } from "./record.ts";
 import { UNIT_FILE_NAME } from "./systemd.ts";

@@ -1,15 +1,25 @@
 /** A workstation's node.yaml. It is the owner's to edit, so later joins and boots change only single settings. */
+
 import { existsSync, readFileSync } from "node:fs";
 import { isIP } from "node:net";
-import { loadConfig, type OracleConfig, type OracleConfigInput, parseConfig } from "@dekuper/node";
+import {
+  loadConfig,
+  type OracleConfig,
+  type OracleConfigInput,
+  oracleConfigSchema,
+  parseConfig,
+} from "@dekuper/node";
 import { DekuperError } from "@dekuper/protocol";
 import { decimalPrices } from "@dekuper/protocol/internal";
 import { type Address, zeroAddress } from "viem";
 import { parseDocument } from "yaml";
-import { announceAddressesOf, configText } from "../../../cli/src/node/config-text.ts";
-import { readRate } from "../../../cli/src/node/rates.ts";
-import type { WorkstationFiles } from "../../../cli/src/node/workstation.ts";
-import { writeFileAtomically } from "../../../cli/src/write-whole.ts";
+import {
+  announceAddressesOf,
+  configText,
+  readRate,
+  type WorkstationFiles,
+  writePrivateFile,
+} from "../../../cli/src/plugin-api.ts";
 import type { SettingFlags, WorkstationRecord } from "./record.ts";
 
 /** A credit buys about a GPU hour. */
@@ -44,13 +54,13 @@ export function writeConfig(
   identity: Identity,
   programs: Programs,
 ): void {
-  writeFileAtomically(files.config, withPrograms(renderConfig(files, record, identity), programs));
+  writePrivateFile(files.config, withPrograms(renderConfig(files, record, identity), programs));
 }
 
 export function updatePrograms({ config }: WorkstationFiles, programs: Programs): void {
   const before = readFileSync(config, "utf8");
   const after = withPrograms(before, programs);
-  if (after !== before) writeFileAtomically(config, after);
+  if (after !== before) writePrivateFile(config, after);
 }
 
 function renderConfig(
@@ -77,7 +87,9 @@ function renderConfig(
   };
   const isNew = !existsSync(files.config);
   const { rates } = isNew ? parseConfig(initial) : loadConfig(files.config, {});
-  const document = parseDocument(isNew ? configText(initial) : readFileSync(files.config, "utf8"));
+  const document = parseDocument(
+    isNew ? configText(oracleConfigSchema, initial) : readFileSync(files.config, "utf8"),
+  );
   if (name !== undefined) document.set("provider", name);
   if (flags.address !== undefined) document.set("announce", announceAddressesOf(readHost(flags.address)));
   if ((flags.gpuRate ?? flags.cpuRate) !== undefined)

@@ -8,16 +8,18 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { acquireLock, clusterLayout, patienceWith, stopCluster } from "@dekuper/kubernetes";
 import { loadConfig, type NodeStatus, statusUrlOf } from "@dekuper/node";
 import { DekuperError } from "@dekuper/protocol";
-import type { CommandContext } from "../../../cli/src/context.ts";
-import { redeemInvitation } from "../../../cli/src/market/redeem.ts";
-import { tryFetchJson } from "../../../cli/src/node/own-node.ts";
-import { askText } from "../../../cli/src/output/prompt.ts";
-import type { Handler } from "../../../cli/src/run.ts";
-import { writeFileAtomically } from "../../../cli/src/write-whole.ts";
-import { writeRegistryHosts } from "../../../devnet/kubernetes/src/images/pull.ts";
-import { installSystemPackages } from "../../../devnet/machine/apt.mjs";
-import { kubernetesBlockers } from "../../../devnet/machine/check.mjs";
-import { tryCluster } from "../../../devnet/market/src/trial.ts";
+import { tryCluster } from "@dekuper/provision/trial";
+import {
+  askText,
+  type CommandContext,
+  type Handler,
+  redeemInvitation,
+  tryFetchJson,
+  writePrivateFile,
+} from "../../../cli/src/plugin-api.ts";
+import { writeRegistryHosts } from "../../../packages/kubernetes/src/images/pull.ts";
+import { installSystemPackages } from "../../../packages/machine/apt.mjs";
+import { kubernetesBlockers } from "../../../packages/machine/check.mjs";
 import { installPrograms, openCluster, registryOf } from "./cluster.ts";
 import { writeConfig } from "./config.ts";
 import { ensureKeys } from "./keys.ts";
@@ -91,7 +93,7 @@ async function setUp(context: CommandContext, plan: JoinPlan): Promise<void> {
   };
   const stopEmbedded = async () => existsSync(files.cluster) && stopCluster(files.cluster);
   writeRecord(files, record);
-  writeFileAtomically(files.network, plan.networkText);
+  writePrivateFile(files.network, plan.networkText);
   mkdirSync(files.state, { recursive: true, mode: 0o700 });
   installLauncher(env);
   const keys = await ensureKeys(files);

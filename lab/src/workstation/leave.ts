@@ -4,13 +4,17 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { acquireLock, defaultCacheDir, stopCluster } from "@dekuper/kubernetes";
 import { type Holdings, readDrain, readHoldings, writeDrain } from "@dekuper/node";
 import { DekuperError, formatBytes } from "@dekuper/protocol";
-import type { CommandContext } from "../../../cli/src/context.ts";
-import { loadOwnNode, type OwnNode } from "../../../cli/src/node/own-node.ts";
-import { type WorkstationFiles, workstationFiles } from "../../../cli/src/node/workstation.ts";
-import { plural } from "../../../cli/src/output/format.ts";
-import { printTable } from "../../../cli/src/output/table.ts";
-import type { Terminal } from "../../../cli/src/output/terminal.ts";
-import type { Handler } from "../../../cli/src/run.ts";
+import {
+  type CommandContext,
+  type Handler,
+  loadOwnNode,
+  type OwnNode,
+  plural,
+  printTable,
+  type Terminal,
+  type WorkstationFiles,
+  workstationFiles,
+} from "../../../cli/src/plugin-api.ts";
 import { requireRoot } from "./machine.ts";
 import { notJoined } from "./record.ts";
 import { removeLauncher, serviceOf, setupLockOf, stopService } from "./unit.ts";

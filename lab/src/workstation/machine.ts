@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import type { OwnerReserve } from "@dekuper/kubernetes";
 import type { OracleConfig } from "@dekuper/node";
 import { DekuperError, formatBytes } from "@dekuper/protocol";
-import { needsSudo, type WorkstationFiles } from "../../../cli/src/node/workstation.ts";
+import { needsSudo, type WorkstationFiles } from "../../../cli/src/plugin-api.ts";
 
 const GIB = 2 ** 30;
 /** Kubernetes, the lab's images, and a first task. */
@@ -33,7 +33,7 @@ export function requireRoot(command: string): void {
   if (process.getuid?.() !== 0) throw needsSudo(command);
 }
 
-/** `blockers`: see devnet/machine/check.mjs. */
+/** `blockers`: see packages/machine/check.mjs. */
 export function refuseBlockers(blockers: readonly string[]): void {
   if (blockers.length === 0) return;
   throw new DekuperError("PART_MISSING", `The embedded Kubernetes needs ${blockers.join(", ")}.`, {

@@ -3,25 +3,29 @@ import { existsSync, readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { clusterLayout, defaultCacheDir } from "@dekuper/kubernetes";
+import { clusterLayout, defaultCacheDir, describeGpus } from "@dekuper/kubernetes";
 import { nodeAddressOf, type OracleConfig, readHoldings } from "@dekuper/node";
 import { DekuperError, type Network, networkSchema } from "@dekuper/protocol";
-import type { CommandContext } from "../../../cli/src/context.ts";
-import { encodeInvitation, type Invitation, readInvitation } from "../../../cli/src/market/invitation.ts";
-import { checkInvitation, fetchLabNetwork } from "../../../cli/src/market/redeem.ts";
-import { measureCluster } from "../../../cli/src/node/cluster.ts";
-import { describeRates } from "../../../cli/src/node/rates.ts";
 import {
+  type CommandContext,
+  checkInvitation,
+  describeRates,
+  encodeInvitation,
+  fetchLabNetwork,
+  formatMiB,
+  formatResources,
+  type Invitation,
+  measureCluster,
+  plural,
+  printFields,
+  readInvitation,
   WORKSTATION_UNIT,
   type WorkstationFiles,
   workstationFiles,
-} from "../../../cli/src/node/workstation.ts";
-import { formatMiB, formatResources, plural } from "../../../cli/src/output/format.ts";
-import { printFields } from "../../../cli/src/output/table.ts";
-import { lockHolder } from "../../../devnet/kubernetes/src/machine/file-lock.ts";
-import { missingSystemPackages } from "../../../devnet/machine/apt.mjs";
-import { kubernetesBlockers } from "../../../devnet/machine/check.mjs";
-import { describeGpus } from "../../../devnet/market/src/gpus.ts";
+} from "../../../cli/src/plugin-api.ts";
+import { lockHolder } from "../../../packages/kubernetes/src/machine/file-lock.ts";
+import { missingSystemPackages } from "../../../packages/machine/apt.mjs";
+import { kubernetesBlockers } from "../../../packages/machine/check.mjs";
 import { firewallWarning } from "../service/firewall.ts";
 import { findHardware, registryOf, type Workstation } from "./cluster.ts";
 import { previewConfig } from "./config.ts";
@@ -46,7 +50,7 @@ import { commandWarning, launcherPath, serviceLockOf, serviceOf } from "./unit.t
 
 const CLONE = resolve(import.meta.dirname, "../../..");
 export const PACKAGE_LIST = fileURLToPath(
-  new URL("../../../devnet/kubernetes/debian-packages.txt", import.meta.url),
+  new URL("../../../packages/kubernetes/debian-packages.txt", import.meta.url),
 );
 
 export interface JoinOptions extends SettingFlags {

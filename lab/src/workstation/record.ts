@@ -2,8 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { DekuperError, tryParseJson } from "@dekuper/protocol";
 import { z } from "zod";
-import type { WorkstationFiles } from "../../../cli/src/node/workstation.ts";
-import { writeFileAtomically } from "../../../cli/src/write-whole.ts";
+import { type WorkstationFiles, writePrivateFile } from "../../../cli/src/plugin-api.ts";
 
 const flagsSchema = z
   .object({ name: z.string(), address: z.string(), gpuRate: z.string(), cpuRate: z.string() })
@@ -46,7 +45,7 @@ export function readRecord({ record: path }: WorkstationFiles): WorkstationRecor
 }
 
 export function writeRecord(files: WorkstationFiles, record: WorkstationRecord): void {
-  writeFileAtomically(files.record, `${JSON.stringify(record, undefined, 2)}\n`);
+  writePrivateFile(files.record, `${JSON.stringify(record, undefined, 2)}\n`);
 }
 
 export const notJoined = (): DekuperError =>

@@ -1,7 +1,7 @@
 /** What a workstation's service asks of systemd: why it is being stopped, and that the machine stays awake. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { WORKSTATION_UNIT } from "../../../cli/src/node/workstation.ts";
-import { runCommand } from "../../../devnet/kubernetes/src/machine/command.ts";
+import { WORKSTATION_UNIT } from "../../../cli/src/plugin-api.ts";
+import { runCommand } from "../../../packages/kubernetes/src/machine/command.ts";
 
 export const UNIT_FILE_NAME = `${WORKSTATION_UNIT}.service`;
 

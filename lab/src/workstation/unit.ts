@@ -2,13 +2,13 @@
 import { chmodSync, existsSync, lstatSync, readFileSync, realpathSync, rmSync } from "node:fs";
 import { delimiter, isAbsolute, join, resolve } from "node:path";
 import { SLICE } from "@dekuper/kubernetes";
-import { shellQuote } from "../../../cli/src/invocation.ts";
 import {
+  shellQuote,
   WORKSTATION_UNIT,
   type WorkstationFiles,
   workstationFiles,
-} from "../../../cli/src/node/workstation.ts";
-import { writeFileAtomically } from "../../../cli/src/write-whole.ts";
+  writePrivateFile,
+} from "../../../cli/src/plugin-api.ts";
 import { ProcessFile } from "../service/process-file.ts";
 import { dekuperCommand, inheritedEnv, Service } from "../service/service.ts";
 import type { Unit } from "../service/unit.ts";
@@ -84,7 +84,7 @@ export function installLauncher(env: NodeJS.ProcessEnv): void {
   const path = launcherPath(env);
   if (path === undefined) return;
   const [node, command] = dekuperCommand().map(shellQuote);
-  writeFileAtomically(
+  writePrivateFile(
     path,
     `${LAUNCHER_HEAD}[ -n "$DEKUPER_NODE_DIR" ] || export DEKUPER_NODE_DIR=${shellQuote(workstationFiles(env).folder)}
 node=${node}

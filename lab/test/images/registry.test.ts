@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { it, type TestContext } from "node:test";
 import { parseImage } from "@dekuper/protocol";
 import { labFetch } from "@dekuper/protocol/internal";
-import { writeOciArchive } from "../../../devnet/kubernetes/src/images/oci-archive.ts";
+import { writeOciArchive } from "../../../packages/kubernetes/src/images/oci-archive.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { serveSelfSigned } from "../../../packages/protocol/test/tls-server.ts";
 import { addImage } from "../../src/images/install.ts";

@@ -10,9 +10,9 @@ import {
   taskRegistryAbi,
 } from "@dekuper/protocol";
 import { keccak256 } from "viem";
-import { stateFolder } from "../../../cli/src/folders.ts";
-import { decodeInvitation } from "../../../cli/src/market/invitation.ts";
-import { redeemInvitation, untilEndorsed } from "../../../cli/src/market/redeem.ts";
+import { stateFolder } from "../../../cli/src/base/folders.ts";
+import { decodeInvitation } from "../../../cli/src/commands/market/invitation.ts";
+import { redeemInvitation, untilEndorsed } from "../../../cli/src/commands/market/redeem.ts";
 import { sendAs } from "../../../packages/client/test/chain.ts";
 import { jsonHere, outputHere } from "../../../test/kit/in-process.ts";
 import { until } from "../../../test/kit/until.ts";

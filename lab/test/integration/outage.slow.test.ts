@@ -4,7 +4,7 @@ import { it } from "node:test";
 import { createMarket, walletClientOf } from "@dekuper/client/internal";
 import { labFetch } from "@dekuper/protocol/internal";
 import { bytesToHex } from "viem";
-import { stateFolder } from "../../../cli/src/folders.ts";
+import { stateFolder } from "../../../cli/src/base/folders.ts";
 import { FINALITY_DEPTH_BLOCKS } from "../../../oracle/src/chain/transactions.ts";
 import { restartDaemon } from "../../../test/kit/faults.ts";
 import { jsonHere, outputHere } from "../../../test/kit/in-process.ts";

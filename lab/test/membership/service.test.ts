@@ -5,8 +5,8 @@ import { createMarket, newSpendingKey, walletClientOf } from "@dekuper/client/in
 import { nodeRegistryAbi } from "@dekuper/protocol";
 import { labFetch } from "@dekuper/protocol/internal";
 import { type Address, parseEther, slice } from "viem";
-import { decodeInvitation } from "../../../cli/src/market/invitation.ts";
-import { checkInvitation, redeemInvitation, untilEndorsed } from "../../../cli/src/market/redeem.ts";
+import { decodeInvitation } from "../../../cli/src/commands/market/invitation.ts";
+import { checkInvitation, redeemInvitation, untilEndorsed } from "../../../cli/src/commands/market/redeem.ts";
 import { sendAs } from "../../../packages/client/test/chain.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { askHere, jsonHere, outputHere, type RunOptions, runHere } from "../../../test/kit/in-process.ts";

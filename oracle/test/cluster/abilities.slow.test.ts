@@ -8,11 +8,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { defaultCacheDir } from "@dekuper/kubernetes";
+import { stopChild } from "@dekuper/protocol/node/internal";
 import { KubeConfig } from "@kubernetes/client-node";
-import { ensureCondaPrograms, findConda } from "../../../devnet/kubernetes/src/build/conda.ts";
-import { endingWithUs } from "../../../devnet/kubernetes/src/machine/command.ts";
-import { stopChild } from "../../../devnet/kubernetes/src/machine/processes.ts";
-import { eventually } from "../../../devnet/kubernetes/test/processes.ts";
+import { ensureCondaPrograms, findConda } from "../../../packages/kubernetes/src/build/conda.ts";
+import { endingWithUs } from "../../../packages/kubernetes/src/machine/command.ts";
+import { eventually } from "../../../packages/kubernetes/test/processes.ts";
 import { supportsUserNamespaces } from "../../src/cluster/abilities.ts";
 import { KubernetesApi } from "../../src/cluster/api/kubernetes-api.ts";
 

@@ -8,7 +8,7 @@ import { after } from "node:test";
 import { fileURLToPath } from "node:url";
 import { clusterStatus, defaultCacheDir, type RunningCluster, startCluster } from "@dekuper/kubernetes";
 import { CoreV1Api, KubeConfig } from "@kubernetes/client-node";
-import { kubectl as runKubectl } from "../../../devnet/kubernetes/test/integration/cluster-fixture.ts";
+import { kubectl as runKubectl } from "../../../packages/kubernetes/test/integration/cluster-fixture.ts";
 import { KubernetesApi } from "../../src/cluster/api/kubernetes-api.ts";
 import { clusterOptions } from "./cluster-options.ts";
 

@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
-import { openInternet, SITE, type TestInternet } from "../../../devnet/kubernetes/test/internet/internet.ts";
+import {
+  openInternet,
+  SITE,
+  type TestInternet,
+} from "../../../packages/kubernetes/test/internet/internet.ts";
 import { namespaceOf } from "../../src/cluster/objects/names.ts";
 import { cluster, kubectl } from "./embedded-cluster.ts";
 import { inPod, logOf, openDriver, runToEnd, sh, start, untilStage } from "./leases.ts";

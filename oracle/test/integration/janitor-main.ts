@@ -1,4 +1,4 @@
-import { stopCluster } from "../../../devnet/kubernetes/src/stop.ts";
+import { stopCluster } from "../../../packages/kubernetes/src/stop.ts";
 
 /**
  * Runs beside an embedded cluster, in a session of its own. When the process that holds its standard input has ended, also by

@@ -1,7 +1,7 @@
-import { clusterLayout } from "../../../devnet/kubernetes/src/layout.ts";
-import { lockHolder } from "../../../devnet/kubernetes/src/machine/file-lock.ts";
-import { signalProcess } from "../../../devnet/kubernetes/src/machine/processes.ts";
-import { withoutFilter } from "../../../devnet/kubernetes/test/integration/isolation.ts";
+import { signalProcess } from "@dekuper/protocol/node/internal";
+import { clusterLayout } from "../../../packages/kubernetes/src/layout.ts";
+import { lockHolder } from "../../../packages/kubernetes/src/machine/file-lock.ts";
+import { withoutFilter } from "../../../packages/kubernetes/test/integration/isolation.ts";
 import { cluster } from "./embedded-cluster.ts";
 
 /**

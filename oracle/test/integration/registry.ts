@@ -2,16 +2,16 @@ import { execFileSync } from "node:child_process";
 import { cp, mkdir, mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { RegistryLogin } from "@dekuper/protocol";
-import { ensureBusybox, writeBusyboxLayer } from "../../../devnet/kubernetes/src/images/busybox-layer.ts";
-import { writeOciArchive } from "../../../devnet/kubernetes/src/images/oci-archive.ts";
-import { clusterLayout, defaultCacheDir } from "../../../devnet/kubernetes/src/layout.ts";
+import { ensureBusybox, writeBusyboxLayer } from "../../../packages/kubernetes/src/images/busybox-layer.ts";
+import { writeOciArchive } from "../../../packages/kubernetes/src/images/oci-archive.ts";
+import { clusterLayout, defaultCacheDir } from "../../../packages/kubernetes/src/layout.ts";
 import {
   introduceRegistry,
   LOGIN,
   prepareRegistry,
   REGISTRY_NAME,
   serveRegistry,
-} from "../../../devnet/kubernetes/test/internet/docker-registry.ts";
+} from "../../../packages/kubernetes/test/internet/docker-registry.ts";
 
 export const REGISTRY = `${REGISTRY_NAME}:5000`;
 const NAME = "private";

@@ -25,10 +25,10 @@ import {
   toHex,
 } from "viem";
 import { type PrivateKeyAccount, privateKeyToAccount } from "viem/accounts";
-import { endorsementRegistryBytecode } from "../../../devnet/market/src/bytecode.ts";
 import { anvil, DEV_DEPLOYER, rpc } from "../../../devnet/market/src/chain.ts";
 import { freePort } from "../../../devnet/market/src/processes.ts";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
+import { endorsementRegistryBytecode } from "../../provision/src/bytecode.ts";
 import { aNetwork } from "./builders.ts";
 import released from "./fixtures/contracts-0.1.0.json" with { type: "json" };
 

@@ -3,8 +3,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { runCommand } from "../../../devnet/kubernetes/src/machine/command.ts";
 import { DRIVER_SOURCE } from "../../../oracle/test/monitoring/doctor/cuda-driver.ts";
+import { runCommand } from "../../../packages/kubernetes/src/machine/command.ts";
 import { type StandInCard, uuidOf } from "./cards.ts";
 import { DRIVER_VERSION, ensureNvmlHeader } from "./programs.ts";
 

@@ -3,10 +3,10 @@ import { hash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { defaultCacheDir, printProgress } from "@dekuper/kubernetes";
-import { makeOnce } from "../../../devnet/kubernetes/src/build/make-once.ts";
-import { runCommand } from "../../../devnet/kubernetes/src/machine/command.ts";
-import { type DebianPin, ensureDebianPackage } from "../../../devnet/kubernetes/src/tools/debian.ts";
-import { goEnvironment } from "../../../devnet/kubernetes/src/tools/go.ts";
+import { makeOnce } from "../../../packages/kubernetes/src/build/make-once.ts";
+import { runCommand } from "../../../packages/kubernetes/src/machine/command.ts";
+import { type DebianPin, ensureDebianPackage } from "../../../packages/kubernetes/src/tools/debian.ts";
+import { goEnvironment } from "../../../packages/kubernetes/src/tools/go.ts";
 
 /** `nvidia-smi` refuses a library of another version. */
 export const DRIVER_VERSION = "550.163.01";

@@ -5,7 +5,7 @@
 import { cpSync, existsSync, globSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { defaultCacheDir } from "@dekuper/kubernetes";
-import { runCommand } from "../../../devnet/kubernetes/src/machine/command.ts";
+import { runCommand } from "../../../packages/kubernetes/src/machine/command.ts";
 import { RTX_4090, type StandInCard } from "./cards.ts";
 import { buildLibraries } from "./libraries.ts";
 import { ensureNvidiaSmi, ensureToolkit } from "./programs.ts";

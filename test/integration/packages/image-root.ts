@@ -4,9 +4,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { defaultCacheDir, ensureImage } from "@dekuper/kubernetes";
-import { readArchive } from "../../../devnet/kubernetes/src/images/oci-archive.ts";
-import { runCommand } from "../../../devnet/kubernetes/src/machine/command.ts";
 import { freePort } from "../../../devnet/market/src/processes.ts";
+import { readArchive } from "../../../packages/kubernetes/src/images/oci-archive.ts";
+import { runCommand } from "../../../packages/kubernetes/src/machine/command.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 
 const run = promisify(execFile);

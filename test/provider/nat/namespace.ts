@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect, type Server } from "node:net";
-import { endingWithUs, runCommand } from "../../../devnet/kubernetes/src/machine/command.ts";
+import { endingWithUs, runCommand } from "../../../packages/kubernetes/src/machine/command.ts";
 
 /** A network namespace without a way out. It ends with this process. */
 export class Namespace implements Disposable {

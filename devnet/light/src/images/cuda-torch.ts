@@ -2,9 +2,13 @@
 import { hash } from "node:crypto";
 import { globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type CacheOptions, makeOnce } from "../../../kubernetes/src/build/make-once.ts";
-import type { TorchBuild } from "../../../kubernetes/src/cuda-torch/builds.ts";
-import { ensureWheels, linkInto, TORCH_ENTRIES } from "../../../kubernetes/src/cuda-torch/wheels.ts";
+import { type CacheOptions, makeOnce } from "../../../../packages/kubernetes/src/build/make-once.ts";
+import type { TorchBuild } from "../../../../packages/kubernetes/src/cuda-torch/builds.ts";
+import {
+  ensureWheels,
+  linkInto,
+  TORCH_ENTRIES,
+} from "../../../../packages/kubernetes/src/cuda-torch/wheels.ts";
 import type { LightImage } from "../settings.ts";
 import { imageOf } from "./images.ts";
 

@@ -1,10 +1,10 @@
 import { hash } from "node:crypto";
 import { chmod, symlink } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { type CacheOptions, makeOnce } from "../../../kubernetes/src/build/make-once.ts";
-import { commandFiles } from "../../../kubernetes/src/images/command-layer.ts";
-import type { TaskImageName } from "../../../kubernetes/src/images/ensure-image.ts";
-import { ensureTool } from "../../../kubernetes/src/tools/install.ts";
+import { type CacheOptions, makeOnce } from "../../../../packages/kubernetes/src/build/make-once.ts";
+import { commandFiles } from "../../../../packages/kubernetes/src/images/command-layer.ts";
+import type { TaskImageName } from "../../../../packages/kubernetes/src/images/ensure-image.ts";
+import { ensureTool } from "../../../../packages/kubernetes/src/tools/install.ts";
 import { writeWithParents } from "../pods/files.ts";
 import type { LightImage } from "../settings.ts";
 import TORCH from "./torch.conda.json" with { type: "json" };

@@ -1,5 +1,5 @@
-import { CudaTorchGate, TEST_POD_LABEL } from "../../../kubernetes/src/cuda-torch/gate.ts";
-import { defaultCacheDir } from "../../../kubernetes/src/layout.ts";
+import { CudaTorchGate, TEST_POD_LABEL } from "../../../../packages/kubernetes/src/cuda-torch/gate.ts";
+import { defaultCacheDir } from "../../../../packages/kubernetes/src/layout.ts";
 import type { ObjectStore, Pod } from "../api/objects.ts";
 import { gpuCountOf } from "../pods/files.ts";
 import type { ClusterSettings, LightImage } from "../settings.ts";

@@ -1,7 +1,7 @@
 /** Runs a worker's containers as plain processes. The agent's package `unconfined` reads the variables that this file sets. */
 import { join } from "node:path";
 import type { V1Container } from "@kubernetes/client-node";
-import { hasNvidiaDevices } from "../../../kubernetes/src/devices/driver-files.ts";
+import { hasNvidiaDevices } from "../../../../packages/kubernetes/src/devices/driver-files.ts";
 import { linkPython } from "../images/python.ts";
 import { newSecret } from "../secret.ts";
 import type { Launch } from "./container.ts";

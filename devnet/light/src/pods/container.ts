@@ -2,8 +2,8 @@ import { spawn } from "node:child_process";
 import { constants } from "node:os";
 import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
-import { endingWithUs } from "../../../kubernetes/src/machine/command.ts";
-import { signalProcess } from "../../../kubernetes/src/machine/processes.ts";
+import { endingWithUs } from "../../../../packages/kubernetes/src/machine/command.ts";
+import { signalProcess } from "../../../../packages/protocol/src/node/host/index.ts";
 
 /** How to start one container of a pod. */
 export interface Launch {

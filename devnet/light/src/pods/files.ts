@@ -2,9 +2,9 @@
 import { mkdir, symlink, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { V1Container } from "@kubernetes/client-node";
-import { GPU_RESOURCE, simulatedDevice } from "../../../kubernetes/src/devices/gpus.ts";
-import { pythonFiles } from "../../../kubernetes/src/images/agent-layer.ts";
-import { runCommand } from "../../../kubernetes/src/machine/command.ts";
+import { GPU_RESOURCE, simulatedDevice } from "../../../../packages/kubernetes/src/devices/gpus.ts";
+import { pythonFiles } from "../../../../packages/kubernetes/src/images/agent-layer.ts";
+import { runCommand } from "../../../../packages/kubernetes/src/machine/command.ts";
 import type { ClusterSettings, LightImage } from "../settings.ts";
 import type { PodGpus } from "./gpus.ts";
 

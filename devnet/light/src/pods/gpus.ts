@@ -1,5 +1,5 @@
 /** Gives each pod its own real cards. */
-import type { RealGpus } from "../../../kubernetes/src/settings.ts";
+import type { RealGpus } from "../../../../packages/kubernetes/src/settings.ts";
 
 /** A pod's real cards. It has none if it asked for none, or if its GPUs are simulated. */
 export interface PodGpus {

@@ -2,7 +2,7 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { V1Container } from "@kubernetes/client-node";
-import { WSL_DEVICE } from "../../../kubernetes/src/devices/driver-files.ts";
+import { WSL_DEVICE } from "../../../../packages/kubernetes/src/devices/driver-files.ts";
 import type { Launch } from "./container.ts";
 import { HOME, imageVariables, type PodFiles, variablesOf, type Worker, writeWithParents } from "./files.ts";
 import type { PodGpus } from "./gpus.ts";

@@ -6,7 +6,7 @@ import { connect, createServer, type ListenOptions, type NetConnectOpts, type Se
 import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { text } from "node:stream/consumers";
-import { systemErrorCode } from "../../../kubernetes/src/errors.ts";
+import { systemErrorCode } from "../../../../packages/kubernetes/src/errors.ts";
 import type { Toolchain } from "../settings.ts";
 
 export const PORTS = { claim: 29_396, gateway: 29_397, proxy: 29_398, agent: 29_399 } as const;

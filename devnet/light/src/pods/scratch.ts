@@ -1,7 +1,7 @@
 import { access, constants, mkdtemp, realpath, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { KubernetesError } from "../../../kubernetes/src/errors.ts";
-import { defaultCacheDir } from "../../../kubernetes/src/layout.ts";
+import { KubernetesError } from "../../../../packages/kubernetes/src/errors.ts";
+import { defaultCacheDir } from "../../../../packages/kubernetes/src/layout.ts";
 
 /** Short enough for the pods' Unix sockets, and safe to paste into a shell command. Not every state folder or TMPDIR is. */
 const USABLE_PATH = /^[\w./-]{1,48}$/;

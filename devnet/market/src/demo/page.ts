@@ -1,8 +1,13 @@
 import { formatAmount } from "@dekuper/protocol";
-import { type MetricCurves, printMetrics } from "../../../../cli/src/output/figures.ts";
-import { formatCount, shortAddress } from "../../../../cli/src/output/format.ts";
-import { printFields, printTable } from "../../../../cli/src/output/table.ts";
-import type { Terminal } from "../../../../cli/src/output/terminal.ts";
+import {
+  formatCount,
+  type MetricCurves,
+  printFields,
+  printMetrics,
+  printTable,
+  shortAddress,
+  type Terminal,
+} from "../../../../cli/src/plugin-api.ts";
 import type { DemoResult } from "./result.ts";
 
 const DOLLAR = { symbol: "dUSD", decimals: 6 };

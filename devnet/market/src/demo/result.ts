@@ -10,7 +10,7 @@ import {
 } from "@dekuper/client/internal";
 import { DekuperError, METRICS_FILE, type Order, resultTypedData, worth } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import { tryFetchJson } from "../../../../cli/src/node/own-node.ts";
+import { tryFetchJson } from "../../../../cli/src/plugin-api.ts";
 import type { LocalProvider, StartedNetwork } from "../state.ts";
 import type { ClusterPod } from "./pod.ts";
 

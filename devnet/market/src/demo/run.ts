@@ -11,11 +11,10 @@ import {
 } from "@dekuper/client/internal";
 import { connect, type NodeDekuper } from "@dekuper/client/node";
 import { DekuperError } from "@dekuper/protocol";
+import { repositoryRoot } from "@dekuper/provision/checkout";
+import type { Progress } from "@dekuper/provision/progress";
 import type { Hex } from "viem";
-import { plural, shortId } from "../../../../cli/src/output/format.ts";
-import { MergedLog } from "../../../../cli/src/output/merged-log.ts";
-import { repositoryRoot } from "../deploy.ts";
-import type { Progress } from "../progress.ts";
+import { MergedLog, plural, shortId } from "../../../../cli/src/plugin-api.ts";
 import type { NetworkState } from "../state.ts";
 import { giveTo, type SudoUser } from "../sudo.ts";
 import { podOf } from "./pod.ts";

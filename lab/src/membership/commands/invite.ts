@@ -1,9 +1,13 @@
 import { createMarket } from "@dekuper/client/internal";
 import { DekuperError, parseAmount, parseSeconds, TOKEN_DECIMALS } from "@dekuper/protocol";
-import { parseFlagValue } from "../../../../cli/src/arguments.ts";
-import { formatAmount, formatTime } from "../../../../cli/src/output/format.ts";
-import { printTable } from "../../../../cli/src/output/table.ts";
-import type { CommandResult, Handler } from "../../../../cli/src/run.ts";
+import {
+  type CommandResult,
+  formatAmount,
+  formatTime,
+  type Handler,
+  parseFlagValue,
+  printTable,
+} from "../../../../cli/src/plugin-api.ts";
 import { findLab, type Lab } from "../../founder/lab-folder.ts";
 import { createInvitation, idOf, openInvitationsFor, revokeInvitation, stateOf } from "../invitations.ts";
 import { findEntry, readRoster, requireEntry, unixNow } from "../roster.ts";

@@ -1,8 +1,6 @@
 import { DekuperError } from "@dekuper/protocol";
 import { isAddress } from "viem";
-import { readAddress } from "../../../../cli/src/arguments.ts";
-import { giveCredits, type IssueOptions } from "../../../../cli/src/market/issue.ts";
-import type { Handler } from "../../../../cli/src/run.ts";
+import { giveCredits, type Handler, type IssueOptions, readAddress } from "../../../../cli/src/plugin-api.ts";
 import { findLab } from "../../founder/lab-folder.ts";
 import { findEntry, requireEntry } from "../roster.ts";
 import { isAdmitted, readMembership } from "../status.ts";

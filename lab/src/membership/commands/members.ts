@@ -1,11 +1,16 @@
 import { createMarket } from "@dekuper/client/internal";
 import { formatNumber, type Token } from "@dekuper/protocol";
-import { stateFolder } from "../../../../cli/src/folders.ts";
-import { formatCoin, formatCount, plural } from "../../../../cli/src/output/format.ts";
-import { type Column, printTable } from "../../../../cli/src/output/table.ts";
-import type { Terminal } from "../../../../cli/src/output/terminal.ts";
-import type { Handler } from "../../../../cli/src/run.ts";
-import { logStoreOf } from "../../../../cli/src/session.ts";
+import {
+  type Column,
+  formatCoin,
+  formatCount,
+  type Handler,
+  logStoreOf,
+  plural,
+  printTable,
+  stateFolder,
+  type Terminal,
+} from "../../../../cli/src/plugin-api.ts";
 import { findLab } from "../../founder/lab-folder.ts";
 import { MIN_FOUNDER_ORDERS } from "../gas-policy.ts";
 import { stateOf } from "../invitations.ts";

@@ -1,6 +1,6 @@
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { isAddress } from "viem";
-import type { Handler } from "../../../../cli/src/run.ts";
+import type { Handler } from "../../../../cli/src/plugin-api.ts";
 import { findLab } from "../../founder/lab-folder.ts";
 import { openInvitationsFor } from "../invitations.ts";
 import { reconcile } from "../reconcile.ts";

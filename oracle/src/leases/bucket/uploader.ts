@@ -185,6 +185,7 @@ export class Uploader {
     const draft = `${this.file}.draft`;
     const plain = text.map((piece) => (typeof piece === "string" ? Buffer.from(piece) : piece));
     await writeFile(draft, await encryptInPieces(this.key.reveal(), plain), { flush: true });
+    // `writeFileAtomicallyAsync` could bring back a file that was deleted during the write.
     if (this.isClosed) rmSync(draft, { force: true });
     else renameSync(draft, this.file);
     this.state = state;

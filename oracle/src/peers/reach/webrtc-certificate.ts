@@ -1,7 +1,8 @@
 import "reflect-metadata";
 import { createHash, KeyObject, X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
-import { readFile, rename, writeFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
+import { writeFileAtomically } from "@dekuper/protocol/node/internal";
 import type { TransportCertificate } from "@libp2p/webrtc";
 import { X509CertificateGenerator } from "@peculiar/x509";
 
@@ -15,10 +16,7 @@ const NO_EXPIRY_DATE = new Date("9999-12-31T23:59:59Z");
  * node's on-chain address. It does not authenticate the node: the libp2p handshake does.
  */
 export async function webRtcCertificateIn(file: string): Promise<TransportCertificate> {
-  if (!existsSync(file)) {
-    await writeFile(`${file}.draft`, await generateCertificatePem(), { mode: 0o600, flush: true });
-    await rename(`${file}.draft`, file);
-  }
+  if (!existsSync(file)) writeFileAtomically(file, await generateCertificatePem());
   const text = await readFile(file, "utf8");
   const certificate = new X509Certificate(text);
   const digest = createHash("sha256").update(certificate.raw).digest();

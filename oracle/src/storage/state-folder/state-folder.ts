@@ -1,9 +1,10 @@
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { DekuperError, type Deployment } from "@dekuper/protocol";
+import { writeFileAtomically } from "@dekuper/protocol/node/internal";
 import { sweepBackups } from "../journal/backups.ts";
 import { pendingMigrations } from "../journal/migrations.ts";
 import { databasesIn } from "./databases.ts";
@@ -87,9 +88,6 @@ function deleteExpiredBackups(dir: string): void {
 
 function instanceIdOf(dir: string): string {
   const path = join(dir, "instance-id");
-  if (!existsSync(path)) {
-    writeFileSync(`${path}.draft`, randomBytes(16).toString("hex"), { mode: 0o600 });
-    renameSync(`${path}.draft`, path);
-  }
+  if (!existsSync(path)) writeFileAtomically(path, randomBytes(16).toString("hex"));
   return readFileSync(path, "utf8");
 }

@@ -1,6 +1,7 @@
 import { link, mkdir, readdir, readFile, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { type Digest, inParallel, isDekuperError } from "@dekuper/protocol";
+import { writeFileAtomicallyAsync } from "@dekuper/protocol/node/internal";
 import type { CheckpointStore, StoredCheckpoint } from "../data/checkpoint.ts";
 import type { RecordFormat } from "../model/record-format.ts";
 import {
@@ -12,7 +13,6 @@ import {
   translateDiskError,
 } from "./disk.ts";
 import { readRecord, writeRecord } from "./record-file.ts";
-import { writeFileAtomically } from "./write-whole.ts";
 
 const MANIFEST_FORMAT: RecordFormat<StoredCheckpoint> = {
   name: "list of a checkpoint",
@@ -94,7 +94,7 @@ export function openCheckpointStore(
     save: async (part, bytes) => {
       try {
         await mkdir(folder, { recursive: true, mode: 0o700 });
-        await writeFileAtomically(pathOf(part), bytes);
+        await writeFileAtomicallyAsync(pathOf(part), bytes);
       } catch (error) {
         if (isDiskFullError(error)) await retain(); // free the space taken by the incomplete checkpoint
         throw translateDiskError(error, need(Math.max(expected, bytes.length)));

@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { bootId, readOfProcess, startTicksOf, stateOf } from "@dekuper/protocol/node/internal";
 
 /** Identifies a process permanently. The system reuses process ids, so the start time is part of it. */
 export interface ProcessIdentity {
@@ -49,15 +49,8 @@ const startTimeOf = (pid: number, platform: NodeJS.Platform, zone: Zone): string
 
 /** Returns the boot id and the process's start time in clock ticks since boot. A zombie counts as ended. */
 function startTimeOnLinux(pid: number): string | undefined {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-    // The command name is in parentheses, and may itself contain spaces and parentheses.
-    const [state, ...fields] = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-    const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
-    return state === "Z" ? undefined : `${boot} ${fields[18]}`;
-  } catch {
-    return undefined; // the process no longer exists
-  }
+  const stat = readOfProcess(pid, "stat");
+  return stat === "" || stateOf(stat) === "Z" ? undefined : `${bootId()} ${startTicksOf(stat)}`;
 }
 
 function startTimeFromCommand(pid: number, platform: NodeJS.Platform, zone: Zone): string | undefined {

@@ -4,10 +4,10 @@
  * or the new one.
  */
 
-import { randomUUID } from "node:crypto";
-import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import type { DekuperError } from "@dekuper/protocol";
+import { writeFileAtomically } from "@dekuper/protocol/node/internal";
 import {
   damagedRecordError,
   decodeRecord,
@@ -68,18 +68,15 @@ const BLOCK_BYTES = 4_096;
 
 /** Atomically writes a file that only this user can read, creating its folder. Throws `DISK_FULL`. */
 export function replaceFile(path: string, content: string | Uint8Array, isFlushed = true): void {
-  const [folder, draft] = [dirname(path), `${path}.${randomUUID()}.part`];
+  const folder = dirname(path);
   try {
     mkdirSync(folder, { recursive: true, mode: 0o700 });
-    writeFileSync(draft, content, { flag: "wx", mode: 0o600, flush: isFlushed });
-    renameSync(draft, path);
+    writeFileAtomically(path, content, { flush: isFlushed });
   } catch (error) {
     throw translateDiskError(error, {
       folder,
       what: "A record",
       bytes: Math.max(content.length, BLOCK_BYTES),
     });
-  } finally {
-    rmSync(draft, { force: true });
   }
 }

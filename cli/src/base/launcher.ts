@@ -1,0 +1,4 @@
+import { fileURLToPath } from "node:url";
+
+/** The command's executable. The bundle lies as deep as this file. */
+export const CLI_ENTRY_PATH: string = fileURLToPath(new URL("../../bin/dekuper.mjs", import.meta.url));

@@ -1,0 +1,74 @@
+import {
+  describeRetirementLoss,
+  type Market,
+  openOwnerConsole,
+  type SpendingKey,
+} from "@dekuper/client/internal";
+import { createNodeConnections } from "@dekuper/client/node/internal";
+import { DekuperError } from "@dekuper/protocol";
+import type { OwnerStatus } from "@dekuper/protocol/internal";
+import type { Address } from "viem";
+import { readAddress } from "../../base/arguments.ts";
+import type { Handler } from "../../context/handler.ts";
+
+/** The daemon may be gone, or in a thief's hands. */
+const DAEMON_TIMEOUT_MS = 10_000;
+
+/**
+ * `dekuper node retire NODE`: removes a node from the market permanently. Requires the owner's key. Without `--yes`, it
+ * refuses while consumers would lose runs or results.
+ */
+export const retire: Handler = async (context, [text = ""]) => {
+  const { market, owner } = await context.ownersMarket();
+  const node = readAddress(text, "node");
+  context.progress.step("asking the node what it still holds");
+  const status = await readStatus(market, owner, node, context.signal)
+    .finally(() => context.progress.clear())
+    .catch((error: Error): undefined => {
+      context.signal.throwIfAborted();
+      context.out.warn(`The daemon did not say what it holds. ${error.message}`);
+    });
+  const loss = status && describeRetirementLoss(status);
+  if (loss !== undefined && !context.options.yes)
+    throw new DekuperError("WRONG_STATE", loss, {
+      hint: "Run `dekuper node drain`, and try again later. If its key is stolen, add --yes to retire it now.",
+    });
+  if (loss !== undefined) context.out.warn(loss);
+  else if (status?.unfetched !== undefined)
+    context.out.note("It has no runs and no unfetched results. Consumers lose any volumes that it stores.");
+  else
+    context.out.warn(
+      "Consumers cannot connect to a retired node, so they lose its current runs and any results that they have not fetched. " +
+        "Unless its key is stolen, run `dekuper node drain` first, and give them time.",
+    );
+  await context.confirm(`Remove ${node} from the market for ever?`);
+  context.progress.step("retiring the node");
+  const sent = await market.retire(node);
+  return {
+    json: { ...sent, node },
+    print: (out) => {
+      out.paragraph(`${out.bold(node)} is retired. Nobody can rent it any more.`);
+      out.next("dekuper node withdraw all");
+    },
+  };
+};
+
+async function readStatus(
+  { network, directory }: Market,
+  owner: SpendingKey,
+  node: Address,
+  signal: AbortSignal,
+): Promise<OwnerStatus> {
+  const links = createNodeConnections({ network, directory });
+  try {
+    const access = await openOwnerConsole({
+      links,
+      deployment: network.deployment,
+      nodes: [node],
+      sign: owner.account.signTypedData,
+    });
+    return await access.status(node, AbortSignal.any([signal, AbortSignal.timeout(DAEMON_TIMEOUT_MS)]));
+  } finally {
+    await links.stop();
+  }
+}

@@ -1,0 +1,43 @@
+import type { RunHandle } from "@dekuper/client";
+import { goalOf } from "@dekuper/client/internal";
+import type { Hex } from "viem";
+import { SUPERVISOR_LOG_ENV_VAR } from "../../base/interrupt.ts";
+import type { Handler } from "../../context/handler.ts";
+import { superviseInForeground } from "../../runs/background.ts";
+import { withBoundedLog } from "../../runs/background-log.ts";
+import { findRuns, unambiguousRunName } from "../../runs/find-run.ts";
+import { providerPrompts } from "../../runs/questions.ts";
+import { Reporter } from "../../runs/reporter.ts";
+import { detachAndReport, followToEnd } from "./follow.ts";
+import { detachTrials, followTrials } from "./sweep.ts";
+
+/** `dekuper attach [RUN...]`: follows existing runs to their end, and supervises those that have no supervisor. */
+export const attach: Handler<{ detach?: boolean; metric?: string }> = async (context, texts, flags) => {
+  if (flags.metric !== undefined) goalOf(flags.metric);
+  const dekuper = await context.dekuper();
+  const reporter = new Reporter(context);
+  let isOne = true;
+  const options = { ...providerPrompts(context), signal: context.signal, by: "command" };
+  const logFile = context.env[SUPERVISOR_LOG_ENV_VAR];
+  const show = logFile === undefined ? reporter.show : withBoundedLog(reporter.show, logFile);
+  const onEvent: Reporter["show"] = async (event) => (isOne ? show(event) : undefined);
+  // A background supervisor is given the ids of local run records, so it can start even while the chain is unreachable.
+  const runs: RunHandle[] =
+    logFile === undefined
+      ? await Promise.all(
+          (await findRuns(await context.session(), texts, true)).map((run) =>
+            dekuper.attach(run, { ...options, onEvent }),
+          ),
+        )
+      : await Promise.all(texts.map((id) => dekuper.open(id as Hex, { ...options, onEvent })));
+  const [run] = runs as [RunHandle];
+  isOne = runs.length === 1;
+  if (flags.detach)
+    return isOne ? detachAndReport(context, run) : detachTrials(context, runs, texts.join(" "), flags.metric);
+  const name = async () =>
+    isOne ? unambiguousRunName(await context.session(), await run.overview()) : texts.join(" ");
+  return superviseInForeground(context, { runs, name }, (onFollowing) => {
+    onFollowing();
+    return isOne ? followToEnd(context, run, reporter) : followTrials(context, runs, flags.metric);
+  });
+};

@@ -1,0 +1,116 @@
+import { homedir } from "node:os";
+import { formatPathList } from "@dekuper/client/internal";
+import type { LocalCopy } from "@dekuper/client/node/internal";
+import { DekuperError } from "@dekuper/protocol";
+import type { CommandContext } from "../../context/context.ts";
+import type { CommandResult, Handler } from "../../context/handler.ts";
+import { formatBytes, formatTime, plural } from "../../output/format.ts";
+import { printTable } from "../../output/table.ts";
+import { shortRunId } from "../../runs/find-run.ts";
+
+const totalBytes = (copies: readonly LocalCopy[]): number =>
+  copies.reduce((sum, { bytes }) => sum + bytes, 0);
+const formatDay = (time: number): string => formatTime(time).slice(0, 10);
+const formatRunNames = (copies: readonly LocalCopy[]): string =>
+  formatPathList(
+    copies.map((copy) => (copy.name === null ? shortRunId(copy) : `${copy.name} (${shortRunId(copy)})`)),
+  );
+const describeCheckpoints = (copies: readonly LocalCopy[]): string =>
+  `the ${copies.length === 1 ? "checkpoint" : "checkpoints"} of ${formatRunNames(copies)}`;
+
+/** `dekuper copies`: lists the checkpoints, inputs and logs stored on this machine, and when they expire. */
+export const list: Handler = async (context) => {
+  const { copies: kept, folder } = await context.dekuper();
+  await kept.expire(() => undefined); // no expiry warning is needed, because the table shows the dates
+  const copies = await kept.list();
+  const [saved, others] = [true, false].map((has) =>
+    copies.filter(({ hasCheckpoint }) => hasCheckpoint === has),
+  ) as [LocalCopy[], LocalCopy[]];
+  return {
+    json: { folder, bytes: totalBytes(copies), copies },
+    print: (out) => {
+      if (copies.length === 0) return out.line("This machine keeps no copies of your runs.");
+      const columns = [{ title: "CHECKPOINT OF" }, { title: "ID" }, { title: "RUN", spare: 1 }];
+      const rows = saved.map((copy) => [
+        copy.name ?? "-",
+        shortRunId(copy),
+        copy.state.replace("-", " "),
+        formatBytes(copy.bytes),
+        copy.keptUntil === null ? (copy.state === "in-use" ? "-" : "cleared") : formatDay(copy.keptUntil),
+      ]);
+      if (rows.length > 0) {
+        printTable(out, [...columns, { title: "SIZE", right: true }, { title: "KEPT UNTIL" }], rows);
+        out.line();
+      }
+      if (others.length > 0)
+        out.paragraph(
+          `Logs and inputs of ${plural(others.length, rows.length > 0 ? "other run" : "run")} take ${formatBytes(totalBytes(others))}, until 30 days after the end.`,
+        );
+      out.paragraph(`Total: ${formatBytes(totalBytes(copies))}, in ${folder.replace(homedir(), "~")}`);
+      const ended = saved.find(({ state }) => state === "done" || state === "unfinished");
+      if (ended !== undefined)
+        out.paragraph("Providers keep a run for 7 days at most. After that, these are the only copies.");
+      out.next(
+        ...(ended === undefined ? [] : [`dekuper fetch ${shortRunId(ended)} --checkpoint`]),
+        ...(copies.some(({ state }) => state !== "in-use") ? ["dekuper copies clear"] : []),
+      );
+    },
+  };
+};
+
+/** `dekuper copies clear [RUN...]`: deletes this machine's copies of ended runs. */
+export const clear: Handler = async (context, texts) => {
+  const { copies: kept } = await context.dekuper();
+  const copies = await kept.list();
+  const isMeant = (copy: LocalCopy, text: string) =>
+    copy.name === text ||
+    shortRunId(copy) === text ||
+    (/^0x[0-9a-f]{4,}/.test(text) && copy.id.startsWith(text));
+  const unknown = texts.find((text) => !copies.some((copy) => isMeant(copy, text)));
+  if (unknown !== undefined)
+    throw new DekuperError("NOT_FOUND", `This machine keeps no copies of ${unknown}.`, {
+      hint: "`dekuper copies` shows them.",
+    });
+  const meant = copies.filter((copy) => texts.length === 0 || texts.some((text) => isMeant(copy, text)));
+  const [cleared, inUse] = [
+    meant.filter(({ state }) => state !== "in-use"),
+    meant.filter(({ state }) => state === "in-use"),
+  ];
+  if (texts.length > 0 && cleared.length === 0) await kept.clear(inUse); // throws, because the copies are in use
+  const saved = cleared.filter(({ hasCheckpoint }) => hasCheckpoint);
+  if (saved.length > 0)
+    await context.confirm(
+      `Delete ${describeCheckpoints(saved)}, with ${formatBytes(totalBytes(saved))}? There may be no other copy.`,
+    );
+  await kept.clear(cleared);
+  return {
+    json: { cleared, bytes: totalBytes(cleared), inUse },
+    print: (out) => {
+      const among = saved.length > 0 ? `, with ${describeCheckpoints(saved)}` : "";
+      out.paragraph(
+        `Deleted ${formatBytes(totalBytes(cleared))} of ${plural(cleared.length, "run")}${among}.`,
+      );
+      if (inUse.length > 0) out.paragraph(`In use, and kept: ${formatRunNames(inUse)}.`);
+    },
+  };
+};
+
+/** Deletes expired local copies after a run. Warns about checkpoints that expire soon, on stderr and in the JSON result. */
+export async function expireLocalCopies(
+  context: CommandContext,
+  answer: CommandResult,
+): Promise<CommandResult> {
+  let expiring: string | undefined;
+  const tell = (copies: readonly LocalCopy[]): void => {
+    const day = formatDay(Math.min(...copies.map(({ keptUntil }) => keptUntil ?? 0)));
+    const run = copies.length === 1 ? shortRunId(copies[0] as LocalCopy) : "RUN";
+    expiring =
+      `On ${day}, this machine deletes ${describeCheckpoints(copies)}, with ${formatBytes(totalBytes(copies))}. No other copy is left by then. ` +
+      `\`dekuper fetch ${run} --checkpoint\` saves one, and \`dekuper copies\` lists all.`;
+    context.progress.clear();
+    context.out.warn(expiring);
+  };
+  const { copies } = await context.dekuper();
+  await copies.expire(tell).catch(() => undefined);
+  return expiring === undefined ? answer : { ...answer, json: { ...(answer.json as object), expiring } };
+}

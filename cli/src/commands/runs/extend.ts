@@ -1,0 +1,88 @@
+import { describeShortfall, type ExtensionProposal } from "@dekuper/client/internal";
+import { DekuperError, MAX_RUN_SECONDS, parseSeconds } from "@dekuper/protocol";
+import type { CommandContext } from "../../context/context.ts";
+import type { Handler } from "../../context/handler.ts";
+import { formatCost, formatSeconds, formatTime, withGpus } from "../../output/format.ts";
+import { FOREGROUND_RETRY_TIMEOUT_MS, withBackgroundRetry } from "../../runs/background.ts";
+import { findRun, runNameOrId, unambiguousRunName } from "../../runs/find-run.ts";
+import { rentedGpusOf } from "../../runs/rented-gpus.ts";
+
+/** `dekuper extend RUN TIME`: raises a run's time limit at the same hourly price. */
+export const extend: Handler = async (context, [text = "", time = ""]) => {
+  const seconds = parseSeconds(time);
+  if (seconds < 1 || seconds > MAX_RUN_SECONDS)
+    throw new DekuperError(
+      "USAGE",
+      `Got ${time}, expected a time from 1s to ${formatSeconds(MAX_RUN_SECONDS)}.`,
+    );
+  const session = await context.session();
+  const { token } = session;
+  const found = await findRun(session, text);
+  const name = runNameOrId(found);
+  const subject = withGpus(name, await rentedGpusOf(session, found));
+  const handle = await session.dekuper.attach(found, { signal: context.signal });
+  let proposed: ExtensionProposal | undefined;
+  const confirm = async (proposal: ExtensionProposal): Promise<void> => {
+    proposed = proposal;
+    await confirmExtension(context, `${subject} by ${formatSeconds(seconds)}`, subject, proposal);
+    context.progress.step(`extending ${name}`);
+  };
+  const extended = await withBackgroundRetry(context, [handle], () =>
+    handle.extend(seconds, { confirm, patienceMs: FOREGROUND_RETRY_TIMEOUT_MS }),
+  );
+  const run = await handle.overview();
+  const { taskId, timeLimitAt, atMost } = run;
+  const { more = extended?.more, shortfall = null } = proposed ?? {};
+  const typed = await unambiguousRunName(session, run);
+  return {
+    json: {
+      taskId,
+      name: run.name,
+      seconds,
+      more,
+      atMost,
+      ...extended,
+      timeLimitAt: timeLimitAt ?? null,
+      shortfall,
+    },
+    print: (out) => {
+      const until = timeLimitAt === undefined ? "" : `, until about ${formatTime(timeLimitAt)}`;
+      out.paragraph(`${subject} has ${formatSeconds(seconds)} more${until}.`);
+      if (more !== undefined)
+        out.paragraph(
+          `That costs ${formatCost(more, token)} at most, and the whole run ${formatCost(atMost, token)}.`,
+        );
+      if (extended?.isConfirmed === false)
+        out.warn("The provider has not yet confirmed the command's new time limit.");
+      out.next(`dekuper show ${typed}`);
+    },
+  };
+};
+
+/**
+ * Asks the user to confirm the cost of an extension. Without a terminal, `--yes` is required only if the run could exceed
+ * its budget, or if this machine does not know the budget.
+ */
+async function confirmExtension(
+  context: CommandContext,
+  what: string,
+  name: string,
+  { more, atMost, budget, shortfall }: ExtensionProposal,
+): Promise<void> {
+  const { out } = context;
+  const { token } = await context.session();
+  const money = (amount: bigint) => formatCost(amount, token);
+  if (shortfall !== undefined) out.warn(describeShortfall(shortfall, token));
+  if (budget === null || (budget !== undefined && atMost > budget)) {
+    const limit =
+      budget === null ? "this machine does not know its budget" : `its budget is ${money(budget)}`;
+    const words = `${name} could then cost ${money(atMost)}, and ${limit}.`;
+    if (out.isInteractive || context.options.yes === true) return context.confirm(`${words}\nExtend it?`);
+    throw new DekuperError("USAGE", words, {
+      details: { more, atMost, budget: budget ?? undefined },
+      hint: "Add --yes to extend it all the same.",
+    });
+  }
+  if (out.isInteractive)
+    await context.confirm(`Extend ${what} for ${money(more)}, ${money(atMost)} at most in total?`);
+}

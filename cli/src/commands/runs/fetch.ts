@@ -1,0 +1,233 @@
+import { join } from "node:path";
+import type { Delivery, RunHandle, RunOverview } from "@dekuper/client";
+import {
+  bucketOf,
+  describeEnd,
+  fetchCheckpoint,
+  fetchEarlier,
+  fetchFilesAfterSnapshot,
+  formatPathList,
+} from "@dekuper/client/internal";
+import { folderSink, resultName } from "@dekuper/client/node/internal";
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import type { CommandContext } from "../../context/context.ts";
+import type { CommandResult, Handler } from "../../context/handler.ts";
+import type { Session } from "../../context/session.ts";
+import { formatBytes, plural } from "../../output/format.ts";
+import { printFields } from "../../output/table.ts";
+import { displayPath, findLaunchedRun, runNameOrId, shortRunId } from "../../runs/find-run.ts";
+import { Reporter } from "../../runs/reporter.ts";
+import {
+  incompleteResultError,
+  printFiles,
+  printResult,
+  printSkipped,
+  resultJson,
+  skippedJson,
+} from "./result.ts";
+import { tunedModelOf } from "./tune/result.ts";
+
+/** `dekuper fetch [RUN]`: downloads a run's result, or one of its checkpoints or snapshots. */
+export const fetch: Handler<{
+  to?: string;
+  checkpoint?: boolean;
+  previous?: boolean;
+  earlier?: boolean;
+  newer?: boolean;
+}> = async (context, [text = ""], { to, checkpoint, previous = false, earlier, newer }) => {
+  if (newer && (earlier || checkpoint || previous))
+    throw new DekuperError(
+      "USAGE",
+      "--newer has the checkpoint too, and excludes --checkpoint, --previous and --earlier.",
+    );
+  if (earlier && (checkpoint || previous))
+    throw new DekuperError(
+      "USAGE",
+      "--earlier has the checkpoint too, and excludes --checkpoint and --previous.",
+    );
+  const { run, session } = await findLaunchedRun(context, text);
+  if (earlier || newer) return saveSnapshot(context, session, run, to, newer ? "newer" : "earlier");
+  if (checkpoint === true || previous)
+    return saveCheckpoint(context, session, run, to, previous).catch((error: unknown) => {
+      if (!previous || !isDekuperError(error, "NOT_FOUND")) throw error;
+      // A script that saves into its working folder has no previous checkpoint, so try the snapshot from before a restart.
+      return saveSnapshot(context, session, run, to, "earlier").catch((other: unknown) =>
+        Promise.reject(isDekuperError(other, "NOT_FOUND") ? error : other),
+      );
+    });
+  const handle = await session.dekuper.attach(run, {
+    signal: context.signal,
+    onEvent: new Reporter(context).show,
+  });
+  try {
+    const result = (await handle.fetch(to)) as Delivery;
+    const model = await tunedModelOf(result);
+    return {
+      json: {
+        ...runIdentityJson(run),
+        ...resultJson(result, session.market.network),
+        ...(model && { model: model.json }),
+      },
+      exitCode: incompleteResultError(result) === undefined ? 0 : 1,
+      print: (out) => {
+        printResult(out, result, shortRunId(run));
+        model?.print(out);
+        out.next(`dekuper show ${runNameOrId(run)}`);
+      },
+    };
+  } catch (error) {
+    const hasNoResult =
+      run.controller !== undefined ||
+      run.leases.every(({ state }) => state === "left" || state === "stopped");
+    const isRefused = isDekuperError(error, "WRONG_STATE") && !error.retryable;
+    if (!isDekuperError(error) || !(isRefused || (hasNoResult && RUN_UNAVAILABLE_CODES.has(error.code))))
+      throw error;
+    const answer = await saveLastOutput(
+      context,
+      run,
+      handle,
+      to,
+      isRefused ? error.message : describeEnd(undefined),
+    );
+    if (answer === undefined) throw error;
+    return answer;
+  }
+};
+
+/** Error codes that mean the node is unreachable or no longer knows the run. */
+const RUN_UNAVAILABLE_CODES: ReadonlySet<string> = new Set(["PEER_UNREACHABLE", "TIMED_OUT", "NOT_FOUND"]);
+
+const runIdentityJson = ({ taskId, id, name, leases }: RunOverview) => ({
+  taskId,
+  id,
+  name,
+  node: leases[0]?.node,
+});
+
+async function saveCheckpoint(
+  context: CommandContext,
+  session: Session,
+  run: RunOverview,
+  to: string | undefined,
+  previous: boolean,
+): Promise<CommandResult> {
+  const { files: host } = session.dekuper.account.host;
+  const own = run.record?.run;
+  const sink = await folderSink(to ?? `${resultName(run)}${previous ? "-previous" : ""}-checkpoint`);
+  const from = {
+    run: own ?? run,
+    checkpoints: run.record && own && host.checkpoints(run.record),
+    bucket: run.record && own && bucketOf(host, run.record),
+    previous,
+  };
+  context.progress.step("fetching the checkpoint");
+  const fetching = () => fetchCheckpoint({ ...session, ...from, sink, signal: context.signal });
+  const fetched = await fetching().catch(async (error: unknown) => {
+    const handle = run.controller && (await session.dekuper.attach(run, { signal: context.signal }));
+    return (await handle?.inherit()) ? fetching() : Promise.reject(error);
+  });
+  const { files, unfinished } = fetched;
+  const path = join(sink.folder, "output");
+  return {
+    json: { path, files, unfinished, skipped: skippedJson(fetched) },
+    print: (out) => {
+      out.paragraph(`${plural(files.length, "file")} in ${displayPath(path)}`);
+      printSkipped(out, fetched);
+      if (unfinished === undefined) return;
+      out.warningParagraph(`Still being written, so perhaps incomplete: ${formatPathList(unfinished)}.`);
+      if (!previous) out.next(`dekuper fetch ${runNameOrId(run)} --previous`);
+    },
+  };
+}
+
+const SNAPSHOT_DOWNLOADS = {
+  earlier: { download: fetchEarlier, json: { isEarlier: true }, when: "before a restart" },
+  newer: { download: fetchFilesAfterSnapshot, json: { isNewer: true }, when: "after the last good snapshot" },
+} as const;
+
+async function saveSnapshot(
+  context: CommandContext,
+  session: Session,
+  run: RunOverview,
+  to: string | undefined,
+  pick: keyof typeof SNAPSHOT_DOWNLOADS,
+): Promise<CommandResult> {
+  const { record } = run;
+  const { download, json, when } = SNAPSHOT_DOWNLOADS[pick];
+  const sink = await folderSink(to ?? `${resultName(run)}-${pick}`);
+  const doing = `fetching the ${pick} save`;
+  context.progress.step(doing);
+  const { step, output, checkpoint } = await download({
+    ...session,
+    run: record?.run ?? run,
+    checkpoints: record?.run && session.dekuper.account.host.files.checkpoints(record),
+    sink,
+    onProgress: (done, total) =>
+      context.progress.step(doing, `${formatBytes(done)} of ${formatBytes(total)}`),
+    signal: context.signal,
+  });
+  const [path, checkpointPath] = [join(sink.folder, "output"), join(sink.folder, "checkpoint")];
+  const skipped = [...(output?.skipped ?? []), ...(checkpoint?.skipped ?? [])];
+  return {
+    json: {
+      ...json,
+      step: step ?? null,
+      path,
+      files: output?.files ?? [],
+      checkpoint: checkpoint ? { path: checkpointPath, files: checkpoint.files } : null,
+      skipped: skippedJson({ skipped }),
+    },
+    print: (out) => {
+      printFields(out, [
+        ["saved", `${when}${step === undefined ? "" : `, when the log had reached step ${step}`}`],
+        ["output", output && `${plural(output.files.length, "file")} in ${path}`],
+        ["checkpoint", checkpoint && `${plural(checkpoint.files.length, "file")} in ${checkpointPath}`],
+      ]);
+      printSkipped(out, { skipped });
+    },
+  };
+}
+
+/**
+ * Downloads the last copy of the output of a run that ended without a result. `ended` is the message that explains how the
+ * run ended. Returns undefined if no copy exists.
+ */
+async function saveLastOutput(
+  context: CommandContext,
+  run: RunOverview,
+  handle: RunHandle,
+  to: string | undefined,
+  ended: string,
+): Promise<CommandResult | undefined> {
+  context.progress.step("fetching the last copy of the output");
+  const copy = await handle.fetchLastOutput(to);
+  if (copy === undefined) return undefined;
+  const outputPath = join(copy.folder ?? "", "output");
+  const [{ files }, skipped] = [copy, skippedJson(copy)];
+  const problem = incompleteResultError(copy);
+  return {
+    json: {
+      ...runIdentityJson(run),
+      outcome: null,
+      exitCode: null,
+      isLastCopy: true,
+      outputPath,
+      files,
+      skipped,
+      ...(problem && { problem: problem.toJSON() }),
+    },
+    exitCode: problem === undefined ? 0 : 1,
+    print: (out) => {
+      printFields(out, [
+        ["outcome", out.paint("red", ended)],
+        ["output", out.bold(outputPath)],
+        [
+          "copy",
+          `${plural(files.length, "file")} as last copied from the pods. No provider has signed them.`,
+        ],
+      ]);
+      printFiles(out, copy);
+      out.next(`dekuper show ${runNameOrId(run)}`);
+    },
+  };
+}

@@ -1,0 +1,65 @@
+import type { RunOverview } from "@dekuper/client";
+import { describeGoodput, type Goodput, goodputOf, type Run } from "@dekuper/client/internal";
+import type { RunStatus } from "@dekuper/protocol";
+import { formatBytes, formatTime } from "../../output/format.ts";
+
+export interface TimelineEntry {
+  /** When the event happened, in Unix seconds. */
+  readonly time: number;
+  readonly words: string;
+}
+
+/** The part of `dekuper show` that covers a run's whole life, across all of its providers. */
+export interface RunHistory {
+  readonly goodput: Goodput | undefined;
+  /** One timeline entry for each time the run changed providers. */
+  readonly moments: readonly TimelineEntry[];
+  readonly fields: readonly (readonly [string, string | undefined])[];
+}
+
+export function historyOf(run: RunOverview, statuses: readonly (RunStatus | undefined)[]): RunHistory {
+  const { tasks } = run;
+  const record = run.record?.run;
+  const { former = [], leases = [] } = record ?? {};
+  const goodput = goodputOf({ run: record ?? run, tasks, statuses, now: Math.floor(Date.now() / 1000) });
+  const words = goodput && isWorthShowing(goodput) ? describeGoodput(goodput) : undefined;
+  const moments = former.flatMap(({ site, provider, isMoved }, at) => {
+    const next = former.slice(at + 1).find((lease) => lease.site === site) ?? leases[site];
+    const time = tasks.find(({ taskId }) => taskId === next?.taskId)?.orderedAt;
+    const words = isMoved
+      ? `Moved from ${provider} to ${next?.provider}`
+      : `Replaced ${provider}, which was lost, by ${next?.provider}`;
+    return time === undefined ? [] : { time, words };
+  });
+  return {
+    goodput,
+    moments,
+    fields: [
+      ["goodput", words?.share],
+      ["overhead", words?.rest.map(([use, time]) => `${time} ${use}`).join(", ") || undefined],
+      ["checkpoints", describeCheckpointBucket(record, statuses)],
+    ],
+  };
+}
+
+/** A shorter run consists mostly of its start and the minimum charge, so its goodput says nothing about the training. */
+const MIN_GOODPUT_SECONDS = 600;
+
+function isWorthShowing({ seconds }: Goodput): boolean {
+  const paid = Object.values(seconds).reduce((sum, time) => sum + time);
+  return paid >= MIN_GOODPUT_SECONDS || seconds.restarts + seconds.moving > 0;
+}
+
+function describeCheckpointBucket(
+  record: Run | undefined,
+  statuses: readonly (RunStatus | undefined)[],
+): string | undefined {
+  const states = statuses.flatMap((status) => {
+    const { checkpoint, problem } = status?.bucket ?? {};
+    if (problem !== undefined) return `not written: ${problem}`;
+    return checkpoint === undefined
+      ? []
+      : `${formatBytes(checkpoint.size)} of ${formatTime(checkpoint.takenAt)}`;
+  });
+  return record?.spec.checkpoints && [record.spec.checkpoints, ...states].join("\n");
+}

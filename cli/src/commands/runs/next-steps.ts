@@ -1,0 +1,75 @@
+/** Decides what `next:` says after a run. It never offers a command that would fail in the same way as a cure. */
+import type { EndKind } from "@dekuper/client";
+import type { TokenInfo } from "@dekuper/client/internal";
+import { costOf, leaseSeconds, MAX_RUN_SECONDS, parseSeconds, type TaskSpec } from "@dekuper/protocol";
+import { formatUnits } from "viem";
+import { durationArgument, withFlag, withScript } from "../../base/command-line.ts";
+import type { NextStep } from "../../output/terminal.ts";
+import { describeFileEdit, REMEDY_SETTINGS, type Remedy, type Rerun } from "./advice.ts";
+
+/** Long enough to look around and try a fix. */
+const DEBUG_KEEP_SECONDS = 900;
+/** The ends that a task brings about itself, and so would meet again. */
+const REPEATING_ENDS: readonly EndKind[] = ["failed", "idle", "no-gpu", "partner-ended", "unknown"];
+
+export interface EndedRun extends Rerun {
+  readonly kind: EndKind;
+  /** The name that the next run will have too. */
+  readonly name: string;
+  readonly spec: TaskSpec;
+  /** `again` with `--resume`, if the run has saved work that is worth it. */
+  readonly resume: string | undefined;
+  readonly extendedSeconds: number;
+  readonly machine: "kept" | "keepable" | "unkeepable";
+  /** In token base units. */
+  readonly budget: bigint | undefined;
+  readonly ratePerHour: bigint;
+  readonly token: Pick<TokenInfo, "decimals">;
+}
+
+export function nextStepsOf(run: EndedRun, remedy: Remedy | undefined): NextStep[] {
+  const { kind, name, spec, machine } = run;
+  const { step, command, setting, more = [], script } = remedy ?? {};
+  if (kind === "succeeded" && remedy === undefined) return machine === "kept" ? [run.again] : [];
+  const isUncured = (setting ?? command ?? script) === undefined && REPEATING_ENDS.includes(kind);
+  const isDebugged = isUncured && kind === "failed" && machine === "keepable";
+
+  let line = run.resume ?? run.again;
+  const duration =
+    setting?.name === "duration"
+      ? parseSeconds(setting.value)
+      : Math.min(spec.duration + run.extendedSeconds, MAX_RUN_SECONDS);
+  const keep = spec.keep ?? (isDebugged ? DEBUG_KEEP_SECONDS : undefined);
+  if (duration !== spec.duration) line = withFlag(line, "--duration", durationArgument(duration));
+  if (isDebugged && keep !== undefined) line = withFlag(line, "--keep", durationArgument(keep));
+  if (script !== undefined) line = withScript(line, script);
+  for (const one of setting ? [setting, ...more] : []) {
+    const known = REMEDY_SETTINGS[one.name];
+    line = withFlag(line, known.flag, one.value, "isList" in known);
+  }
+  const budget = setting?.name === "budget" ? undefined : raisedBudgetFor({ ...spec, duration, keep }, run);
+  if (budget !== undefined) line = withFlag(line, "--budget", budget);
+
+  const edit = setting && more.length === 0 && describeFileEdit(setting, run);
+  const unknown = isDebugged
+    ? "to debug it, keep the machine after the failure and open a shell there"
+    : "fix the cause, then";
+  const instructions = [
+    step ? `${step}, then` : edit ? `${edit}, or for one run` : isUncured && unknown,
+    budget && "(the longer time needs a larger budget)",
+  ].filter(Boolean);
+  return [
+    ...(instructions.length > 0 ? [{ text: instructions.join(" ") }] : []),
+    ...(command === undefined ? [] : [command]),
+    line,
+    ...(isDebugged ? [`dekuper shell ${name}`] : []),
+  ];
+}
+
+/** Returns the budget that a longer lease needs, rounded up to a hundredth, if the run's own would refuse it. */
+function raisedBudgetFor(next: TaskSpec, { spec, budget, ratePerHour, token }: EndedRun): string | undefined {
+  const needed = costOf(ratePerHour, leaseSeconds(next));
+  if (budget === undefined || needed <= budget || leaseSeconds(next) <= leaseSeconds(spec)) return undefined;
+  const cent = 10n ** BigInt(Math.max(0, token.decimals - 2));
+  return formatUnits((needed / cent + 1n) * cent, token.decimals);
+}

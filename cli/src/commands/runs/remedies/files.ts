@@ -1,0 +1,156 @@
+/** Remedies for paths that the task could not use. They come from a look at this machine and at earlier runs. */
+import { existsSync, globSync, type Stats, statSync } from "node:fs";
+import { basename, dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
+import { isKeyPath } from "@dekuper/client/internal";
+import { shellQuote } from "../../../base/invocation.ts";
+import type { Remedy } from "../advice.ts";
+import type { Failure } from "./failure.ts";
+
+const POD_FOLDER = /^\/(input|workspace)\//;
+/** Both machines have these, and an error names them for other reasons. */
+const SYSTEM_PATH =
+  /^\/(bin|sbin|usr|lib\w*|etc|proc|sys|dev|run|opt|output)(\/|$)|^\/(tmp|var|home|root)?\/?$/;
+const MISSING_PARENT = /Parent directory (.+) does not exist|non-existent directory: '(.+)'/;
+const WRITE = /open\(.*["'][wax][bt+]*["']|\.(write_(text|bytes)|save\w*)\(|cannot create/;
+const MAX_CANDIDATES = 12;
+
+const isWithin = (path: string, folder: string): boolean => `${path}${sep}`.startsWith(`${folder}${sep}`);
+const statOf = (path: string): Stats | undefined => (existsSync(path) ? statSync(path) : undefined);
+
+/** Returns the local folders that a relative path of the log may start from. */
+function foldersOf({ record: { origin } }: Failure): string[] {
+  return [...new Set([origin.startedIn, origin.project, origin.root])].filter(
+    (folder) => folder !== undefined,
+  );
+}
+
+/** Offers to upload a local path that was excluded. */
+function uploadRemedy(local: string, { record: { origin, task }, folder }: Failure): Remedy | undefined {
+  const excluded = [origin.project, origin.root]
+    .flatMap((base) => (base && task?.leftOut?.map((path) => join(base, path))) || [])
+    .find((one) => isWithin(local, one));
+  if (excluded === undefined) return undefined;
+  const value = relative(folder, excluded);
+  return isKeyPath(relative(folder, local), false)
+    ? { cause: `${value} holds keys, so it was not uploaded.`, step: "pass the keys as variables" }
+    : { cause: `${value} was excluded from the upload.`, setting: { name: "inputs", value } };
+}
+
+/** `words` are those of the error, any of which may be the missing path. */
+export async function fileRemedy(words: readonly string[], failure: Failure): Promise<Remedy | undefined> {
+  const message = failure.error?.message ?? "";
+  // The first word of `run.sh: line 2: …` is who complains, and not what is missing.
+  const paths = [...new Set(words)].filter((word) => /\w/.test(word) && !message.startsWith(`${word}: `));
+  const likely = paths
+    .filter((word) => /[./]/.test(word) || message.includes(`'${word}'`))
+    .slice(0, MAX_CANDIDATES);
+  const unwritable = outputFolderRemedy(likely[0], failure);
+  if (unwritable !== undefined) return unwritable;
+  for (const word of paths) {
+    const found = localFileRemedy(word.replace(POD_FOLDER, ""), likely.includes(word), failure);
+    if (found !== undefined) return found;
+  }
+  for (const word of likely) {
+    const writer = await failure.findWriter(word);
+    if (writer !== undefined)
+      return {
+        cause: `${writer.path} is in the result of ${writer.name}, which this run did not get.`,
+        setting: { name: "after", value: writer.name },
+      };
+  }
+  return undefined;
+}
+
+function localFileRemedy(path: string, isLikely: boolean, failure: Failure): Remedy | undefined {
+  const { folder, file, record } = failure;
+  const { root = folder } = record.origin;
+  const local = foldersOf(failure)
+    .map((base) => resolve(base, path))
+    .find(existsSync);
+  if (local === undefined) return undefined;
+  const value = relative(folder, local) || ".";
+  const isInside = isWithin(local, root);
+  if (isAbsolute(path) && isInside)
+    return {
+      ...uploadRemedy(local, failure),
+      cause: `${path} is a path of this machine.`,
+      step: `make the code read ${value} instead`,
+    };
+  const excluded = uploadRemedy(local, failure);
+  if (
+    excluded !== undefined ||
+    !isLikely ||
+    SYSTEM_PATH.test(path) ||
+    isKeyPath(path, false) ||
+    isWithin(root, local)
+  )
+    return excluded;
+  if (!isInside)
+    return {
+      cause: `${path} is outside the project.`,
+      step: `make the code read ${relative(folder, join(root, basename(local)))} instead`,
+      setting: { name: "inputs", value: isAbsolute(path) ? path : value },
+    };
+  // Without a task file a whole repository is uploaded, so the file was there, and the code looked in another folder.
+  if (file === undefined && existsSync(join(root, ".git"))) return undefined;
+  return { cause: `The task did not find ${path}, which you have.`, setting: { name: "inputs", value } };
+}
+
+/** Recognizes a write into a folder that does not exist. */
+function outputFolderRemedy(path: string | undefined, { error, folder, file }: Failure): Remedy | undefined {
+  const named = MISSING_PARENT.exec(error?.message ?? "")
+    ?.slice(1)
+    .find(Boolean);
+  const parent = named ?? (path && error?.lines.some((line) => WRITE.test(line)) ? dirname(path) : ".");
+  if (parent === ".") return undefined;
+  const cause = `The folder ${parent} does not exist.`;
+  const wouldBeUploaded = file === undefined && /^\w/.test(parent) && !existsSync(join(folder, parent));
+  return wouldBeUploaded
+    ? { cause, command: `mkdir -p ${shellQuote(parent)}` }
+    : { cause, step: "make the code create it" };
+}
+
+/** Handles a module of the project itself, which must never be looked for on an index. */
+export function projectModuleRemedy(module: string, failure: Failure): Remedy | undefined {
+  const { folder, file, spec, error, record } = failure;
+  const { root = folder } = record.origin;
+  const scripts = (error?.lines ?? []).flatMap(
+    (line) => /^ *File "\/(?:input|workspace)\/(.+)\/[^/]+"/.exec(line)?.[1] ?? [],
+  );
+  const local = [...foldersOf(failure), ...[...scripts, "src", "lib"].map((path) => join(root, path))]
+    .flatMap((base) => [join(base, `${module}.py`), join(base, module)])
+    .find(holdsCode);
+  const lacks = `Python lacks ${module}.`;
+  if (local === undefined) return undefined;
+  const excluded = uploadRemedy(local, failure);
+  if (excluded !== undefined) return { ...excluded, cause: `${lacks} ${excluded.cause}` };
+  const path = relative(folder, local);
+  if (file !== undefined && !file.endsWith(".task.yaml"))
+    return { cause: `${lacks} You have it in ${path}.`, setting: { name: "inputs", value: path } };
+  const value = `PYTHONPATH=${[...new Set([dirname(path), ...(spec.env.PYTHONPATH?.split(":") ?? [])])].join(":")}`;
+  return {
+    cause: `${lacks} Your project has ${path}, but not where Python looks.`,
+    setting: { name: "env", value },
+  };
+}
+
+/** A folder such as `wandb` or `datasets` may have the name of a module and hold only data, or that module's whole project. */
+const holdsCode = (path: string): boolean =>
+  path.endsWith(".py")
+    ? existsSync(path)
+    : globSync("*.py", { cwd: path }).some((name) => name !== "setup.py") &&
+      !existsSync(join(path, "pyproject.toml"));
+
+/** Recognizes a script of the project that is not executable. */
+export function permissionRemedy({ error, incidents, folder }: Failure): Remedy | undefined {
+  const logged = /([^\s:"']+)"?: [Pp]ermission denied|Permission denied: '(.+)'/.exec(error?.message ?? "");
+  const observed = incidents.flatMap(
+    (one) => (one.kind === "not-run" && one.reason === "not-executable" && one.program) || [],
+  );
+  const path = logged?.slice(1).find(Boolean) ?? observed[0];
+  if (path === undefined || !/^(\.\/)?\w/.test(path) || !isWithin(resolve(folder, path), folder))
+    return undefined;
+  const facts = statOf(resolve(folder, path));
+  if (!facts?.isFile() || (facts.mode & 0o100) !== 0) return undefined;
+  return { cause: `${path} is not executable.`, command: `chmod +x ${shellQuote(path)}` };
+}

@@ -1,0 +1,220 @@
+import { join } from "node:path";
+import type { Delivery } from "@dekuper/client";
+import {
+  type DownloadSummary,
+  describeIncidents,
+  describeSkippedFile,
+  endKindOf,
+  endMessage,
+  type FetchedRun,
+  formatPathList,
+} from "@dekuper/client/internal";
+import { DekuperError, type Network, resultTypedData } from "@dekuper/protocol";
+import { renderForCaller } from "../../output/caller-messages.ts";
+import { formatBytes, plural } from "../../output/format.ts";
+import { type Field, printFields } from "../../output/table.ts";
+import type { Terminal } from "../../output/terminal.ts";
+import { displayWidth, padEnd } from "../../output/width.ts";
+import { displayPath } from "../../runs/find-run.ts";
+
+/** Maximum number of files to list on a terminal. */
+const MAX_LISTED_FILES = 20;
+
+export function resultJson(result: Delivery, { deployment }: Network) {
+  const { statement, signature, results, outputPath, logPath, copiedTo, files, skipped } = result;
+  const problem = incompleteResultError(result);
+  return {
+    outcome: statement.outcome,
+    exitCode: statement.exitCode,
+    outputPath,
+    logPath,
+    ...(result.earlierLogsPath && { earlierLogsPath: result.earlierLogsPath }),
+    ...(result.receiptPath && { receiptPath: result.receiptPath }),
+    ...(result.receiptProblem && { receiptProblem: result.receiptProblem }),
+    ...(copiedTo && { copiedTo }),
+    ...(result.isLogWithheld && { logWithheld: true }),
+    ...(result.incidents && { incidents: result.incidents }),
+    ...(result.ended && { ended: result.ended }),
+    ...(result.earlier && { earlierSave: { step: result.earlier.step ?? null } }),
+    ...(result.snapshot && {
+      snapshot: {
+        isCut: result.snapshot.isCut,
+        step: result.snapshot.step ?? null,
+        path: snapshotPathOf(result) ?? null,
+      },
+    }),
+    files,
+    ...(result.privateFiles && {
+      privateFiles: { ...result.privateFiles, path: join(outputPath, "../private") },
+    }),
+    skipped: skippedJson({ skipped }),
+    ...(problem && { problem: problem.toJSON() }),
+    ...(result.missing.length > 0 && { missing: result.missing }),
+    ...(result.unconfirmed && { unconfirmed: result.unconfirmed }),
+    ...(result.keepsUntil && { machineKeptUntil: result.keepsUntil }),
+    ...(result.round && { round: result.round }),
+    statement: resultTypedData(deployment, statement),
+    signature,
+    ...(results.length > 1 && {
+      results: results.map(({ node, statement, signature }) => ({
+        node,
+        outcome: statement.outcome,
+        exitCode: statement.exitCode,
+        signature,
+        statement: resultTypedData(deployment, statement),
+      })),
+    }),
+  };
+}
+
+const snapshotPathOf = ({ snapshot, outputPath }: Delivery): string | undefined =>
+  snapshot?.hasOutput ? join(outputPath, "../snapshot") : undefined;
+
+export const skippedJson = ({ skipped }: Pick<DownloadSummary, "skipped">) =>
+  skipped.map((one) => ({ ...one, words: describeSkippedFile(one) }));
+
+export function printSkipped(out: Terminal, { skipped }: Pick<DownloadSummary, "skipped">): void {
+  for (const one of skipped) out.warningParagraph(`Left out ${one.path}: ${describeSkippedFile(one)}.`);
+}
+
+/** Prints a run's result in full. */
+export function printResult(out: Terminal, result: Delivery, id: string): void {
+  printFields(out, [["outcome", describeOutcome(out, result)], ...resultFields(out, result, id)]);
+  printResultWarnings(out, result);
+  printFiles(out, result);
+}
+
+/** `words` describes how the run ended, for when the local record knows more than the provider. */
+export function describeOutcome(out: Terminal, { statement, ended }: Delivery, words?: string): string {
+  const facts = { result: { statement }, ended };
+  const text = renderForCaller(out.caller, (endKindOf(facts) !== "disk-full" && words) || endMessage(facts));
+  return out.paint(statement.outcome === "Success" ? "green" : "red", text);
+}
+
+export function describeFolder(out: Terminal, { outputPath, files, privateFiles }: Delivery): string {
+  const contents = [
+    files.length > 0 && `${plural(files.length, "file")} in output/`,
+    privateFiles && `${plural(privateFiles.count, "file")} in private/`,
+  ].filter(Boolean);
+  return `${out.bold(displayPath(join(outputPath, "..")))} (${contents.join(", ") || "no output files"})`;
+}
+
+/** Returns the rows that say where each part of a result is, and how it was checked. */
+export function resultFields(out: Terminal, result: Delivery, id: string): Field[] {
+  const { results, outputPath, logPath, copiedTo, files, missing } = result;
+  const count = files.length + (result.privateFiles?.count ?? 0);
+  return [
+    ["output", out.bold(displayPath(outputPath))],
+    ["snapshot", snapshotPathOf(result)],
+    ["log", displayPath(logPath)],
+    ["receipt", describeReceipt(result)],
+    ["earlier", result.earlierLogsPath],
+    [
+      "previous checkpoint",
+      result.earlier && !result.isEarlierPassed ? describeEarlierSave(out, result.earlier, id) : undefined,
+    ],
+    ["copy", copiedTo],
+    ["missing", missing.length > 0 ? `the result of ${plural(missing.length, "provider")}` : undefined],
+    [
+      "checked",
+      `${count === 0 ? "" : `${plural(count, "file")} and `}the log, as the ${results.length === 1 ? "provider" : "providers"} signed ${count === 0 ? "it" : "them"}`,
+    ],
+  ];
+}
+
+/** Prints what the short ending must not hide of `resultFields` and `printFiles`: all that the folder lacks. */
+export function printGaps(out: Terminal, result: Delivery, id: string): void {
+  const { missing, receiptPath, receiptProblem, earlier, isEarlierPassed } = result;
+  if (missing.length > 0)
+    out.warningParagraph(`The result of ${plural(missing.length, "provider")} is missing.`);
+  if (receiptProblem)
+    out.warningParagraph(
+      `${receiptPath ? "The receipt is incomplete" : "There is no receipt"}: ${receiptProblem}`,
+    );
+  if (earlier && !isEarlierPassed)
+    out.noteParagraph(`\`dekuper fetch ${id} --earlier\` gets the checkpoint from before the restart.`);
+  printLeftOut(out, result);
+}
+
+export function printResultWarnings(out: Terminal, result: Delivery, workers?: number): void {
+  const isKept = result.keepsUntil !== undefined;
+  for (const text of describeIncidents(result.incidents ?? [], { workers, isKept }))
+    out.warningParagraph(text);
+  if (result.unconfirmed !== undefined && result.keepsUntil === undefined)
+    out.warningParagraph("The provider has signed this result, but has not recorded it on the chain.");
+  if (result.snapshot?.isCut || result.snapshot?.hasOutput) {
+    const { step, isCut } = result.snapshot;
+    const at = step === undefined ? "" : `, taken at step ${step}`;
+    out.warningParagraph(
+      `${isCut ? "A save was cut short. " : ""}The output is as the command left it, and --resume takes the last good snapshot${at}.`,
+    );
+  }
+  if (result.isLogWithheld)
+    out.noteParagraph("The copy is public, so the log was excluded. To copy it too: output.publicLog.");
+}
+
+function describeReceipt({ receiptPath, receiptProblem }: Delivery): string | undefined {
+  if (receiptPath === undefined) return receiptProblem && `none: ${receiptProblem}`;
+  return displayPath(receiptPath) + (receiptProblem ? `\nincomplete: ${receiptProblem}` : "");
+}
+
+/** Describes the snapshot from before a restart, which stays at the provider, and how to fetch it. */
+export function describeEarlierSave(
+  out: Terminal,
+  { step }: NonNullable<FetchedRun["earlier"]>,
+  run: string,
+): string {
+  const at = step === undefined ? "" : `, when the log had reached step ${step}`;
+  return `from before the restart${at}\n${out.typed(`dekuper fetch ${run} --earlier`)}`;
+}
+
+/** Lists the files of an output, and those that were left out. */
+export function printFiles(out: Terminal, { files, skipped, privateFiles }: DownloadSummary): void {
+  const width = Math.max(0, ...files.slice(0, MAX_LISTED_FILES).map(({ path }) => displayWidth(path)));
+  if (files.length > 0) out.line();
+  for (const { path, size } of files.slice(0, MAX_LISTED_FILES))
+    out.line(`  ${padEnd(path, width)}  ${out.dim(formatBytes(size))}`);
+  if (files.length > MAX_LISTED_FILES) out.line(out.dim(`  and ${files.length - MAX_LISTED_FILES} more`));
+  if (privateFiles !== undefined) {
+    const { count, bytes, largest } = privateFiles;
+    const more = count > 1 ? ` and ${plural(count - 1, "more file")}` : "";
+    out.line();
+    out.paragraph(
+      `From the pod's home and temporary folders, next to the output: private/${largest}${more} (${formatBytes(bytes)}).`,
+    );
+  }
+  printLeftOut(out, { skipped });
+}
+
+function printLeftOut(out: Terminal, { skipped }: Pick<DownloadSummary, "skipped">): void {
+  printSkipped(out, { skipped });
+  const problem = incompleteResultError({ skipped });
+  if (problem === undefined) return;
+  out.line();
+  out.paragraph(`${out.paint(["red", "bold"], "error:")} ${problem.message}`);
+  out.paragraph(`${out.paint("cyan", "hint:")}  ${problem.hint}`);
+}
+
+/** Returns the error for files that did not fit into `output.maxSize`, if there are any. */
+export function incompleteResultError({
+  skipped,
+}: Pick<DownloadSummary, "skipped">): DekuperError | undefined {
+  const paths = skipped.flatMap(({ path, reason }) => (reason === "too-large" ? path : []));
+  if (paths.length === 0) return undefined;
+  return new DekuperError(
+    "RESULT_INCOMPLETE",
+    `The result is incomplete: ${formatPathList(paths)} did not fit into output.maxSize.`,
+    { details: { field: "output.maxSize", files: paths.length } },
+  );
+}
+
+/** The exit code of `run`: that of the task's command, or 1 if it succeeded but files were left out. */
+export function resultExitCode(result: Pick<FetchedRun, "statement" | "skipped">): number {
+  return exitCodeOf(result.statement) || (incompleteResultError(result) === undefined ? 0 : 1);
+}
+
+/** Returns the exit code for a `dekuper` command that followed the task to its end. */
+export function exitCodeOf({ outcome, exitCode }: FetchedRun["statement"]): number {
+  if (outcome === "Success") return 0;
+  return exitCode > 0 ? exitCode : 1;
+}

@@ -1,0 +1,78 @@
+import type { RunHandle } from "@dekuper/client";
+import { DekuperError } from "@dekuper/protocol";
+import type { Handler } from "../../context/handler.ts";
+import { superviseInForeground } from "../../runs/background.ts";
+import { unambiguousRunName } from "../../runs/find-run.ts";
+import { planSummaryJson } from "../../runs/plan/briefing.ts";
+import { explainRunExistsError, launchPrompts, type NameConflictFlags } from "../../runs/questions.ts";
+import { Reporter } from "../../runs/reporter.ts";
+import { saveTask } from "../../task/generated-file.ts";
+import { taskOptionsOf } from "../../task/launch-options.ts";
+import { normalizeResumeFlags, type ResumeFlags } from "../../task/resume-flag.ts";
+import { sweepWithArray } from "../../task/slurm-script.ts";
+import { taskFlagsOf } from "../../task/task-flags.ts";
+import { type TaskCommandLineFlags, taskFromCommandLine } from "../../task/typed-task.ts";
+import { expireLocalCopies } from "./copies.ts";
+import { detachAndReport, followToEnd } from "./follow.ts";
+import { plan } from "./plan.ts";
+import { sweep } from "./sweep.ts";
+
+export interface RunFlags extends TaskCommandLineFlags, NameConflictFlags, ResumeFlags {
+  readonly to?: string | undefined;
+  readonly wait?: boolean | undefined;
+  readonly dryRun?: boolean;
+  readonly detach?: boolean;
+  readonly stopOnExit?: boolean;
+  readonly metric?: string;
+  readonly keep?: string | undefined;
+}
+
+/** `dekuper run FILE`: launches a task, follows its log and downloads the result. */
+export const run: Handler<RunFlags> = async (context, args, flags) =>
+  flags.dryRun === true
+    ? plan(context, args, flags)
+    : expireLocalCopies(context, await submit(context, args, flags));
+
+const submit: Handler<RunFlags> = async (context, args, flags) => {
+  if (flags.detach && flags.stopOnExit)
+    throw new DekuperError("USAGE", "--detach and --stop-on-exit exclude each other.");
+  const wanted = await taskFromCommandLine(context, args, flags);
+  (await context.dekuper()).expectTask();
+  const session = await context.session();
+  const save = () =>
+    saveTask(wanted, (line) => {
+      context.progress.clear();
+      context.out.note(line);
+    });
+  const swept = sweepWithArray(wanted.array, { ...taskFlagsOf(context), ...flags });
+  if (swept !== undefined)
+    return sweep(context, wanted, save, { ...flags, ...normalizeResumeFlags(flags), sweep: swept });
+  const { to, wait } = flags;
+  const reporter = new Reporter(context);
+  const options = {
+    ...launchPrompts(context, session, flags, reporter),
+    ...(await taskOptionsOf(context, wanted)),
+    to,
+    wait,
+    ...normalizeResumeFlags(flags),
+  };
+  const runs: RunHandle[] = [];
+  const name = async () => unambiguousRunName(session, await (runs[0] as RunHandle).overview());
+  return superviseInForeground(
+    context,
+    { runs, name, stopsOnExit: flags.stopOnExit },
+    async (onFollowing) => {
+      const started = await session.dekuper
+        .run(wanted.path, { ...options, onSubmitted: (run) => runs.splice(0, 1, run) })
+        .catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));
+      const { task, proposal } = started.admission;
+      if (task !== undefined) await save();
+      const record = await started.record();
+      const known = task ?? record.run;
+      const told = known && planSummaryJson(context.out.caller, known, proposal, record);
+      if (flags.detach) return detachAndReport(context, started, told);
+      onFollowing();
+      return followToEnd(context, started, reporter, { again: wanted.again, told });
+    },
+  );
+};

@@ -1,0 +1,116 @@
+import type { RunOverview } from "@dekuper/client";
+import { type DekuperError, isDekuperError, type Token } from "@dekuper/protocol";
+import { stateFolder } from "../../base/folders.ts";
+import { isInstalled } from "../../base/optional-packages.ts";
+import type { CommandContext } from "../../context/context.ts";
+import type { CommandResult, Handler } from "../../context/handler.ts";
+import { knownMarkets, LOCAL_MARKET_NAME, readDefaultMarket } from "../../context/known-markets.ts";
+import { formatCost } from "../../output/format.ts";
+import { printTable } from "../../output/table.ts";
+import type { Terminal } from "../../output/terminal.ts";
+import { shortRunId, withAllowancePrefix } from "../../runs/find-run.ts";
+import { rentedGpusOf } from "../../runs/rented-gpus.ts";
+import { formatRunState, printConditions, runJson } from "../../runs/run-view.ts";
+import { localMarketHandlerLoader } from "../plugins.ts";
+
+type ActiveRun = RunOverview & { readonly gpu: string | undefined };
+
+interface ActiveRuns {
+  readonly runs: readonly ActiveRun[];
+  readonly token?: Token;
+  /** Set if the market could not be read, so that runs may be billed although none is listed. */
+  readonly problem?: DekuperError;
+}
+
+const NO_LOCAL_MARKET = { isRunning: false, providers: [], parts: [] };
+
+/** `dekuper status`: shows the local market, if there is one, and the active runs. The exit code is about the local market only. */
+export const status: Handler<{ state?: string }> = async (context, args, options) => {
+  const [local, { runs, token, problem }] = await Promise.all([
+    readLocalMarket(context, args, options),
+    readActiveRuns(context),
+  ]);
+  const market = (local?.json ?? NO_LOCAL_MARKET) as object;
+  return {
+    json: { ...market, runs: problem ? null : runs.map(runJson), problem: problem?.toJSON() ?? null },
+    exitCode: local?.exitCode ?? 0,
+    print: (out) => {
+      const hasLocalMarket = "network" in market;
+      if (hasLocalMarket) {
+        local?.print(out);
+        out.line();
+      }
+      if (problem !== undefined)
+        out.warningParagraph(`Could not check whether runs are being billed. ${problem.message}`);
+      else if (token !== undefined && runs.length > 0) printActiveRuns(out, runs, token);
+      else if (hasLocalMarket) out.line("No runs are being billed.");
+      else if (token === undefined && local !== undefined) local.print(out);
+      else out.line("Nothing runs.");
+      if (knownMarkets(stateFolder(context.env)).length > 1)
+        out.paragraph("You have joined several markets. --market NAME shows your runs on another.");
+      if (runs[0] !== undefined) out.next(`dekuper stop ${shortRunId(runs[0])}`, "dekuper list");
+    },
+  };
+};
+
+/** Returns undefined for an installed command, which lacks the local market's package. */
+async function readLocalMarket(...call: Parameters<typeof status>): Promise<CommandResult | undefined> {
+  if (!isInstalled("@dekuper/devnet")) return undefined;
+  const handler = await localMarketHandlerLoader("status")();
+  return (handler as typeof status)(...call);
+}
+
+async function readActiveRuns(context: CommandContext): Promise<ActiveRuns> {
+  const { options, env } = context;
+  try {
+    const session = await context.session();
+    const active = (await session.dekuper.listSelected({})).filter(
+      ({ isActive, phase, conditions }) => isActive || (phase === "delivering" && conditions.length > 0),
+    );
+    const runs = active.map(async (run) => ({ ...run, gpu: (await rentedGpusOf(session, run)).gpu }));
+    return { runs: await Promise.all(runs), token: session.token };
+  } catch (problem) {
+    if (!isDekuperError(problem) || context.signal.aborted) throw problem;
+    const hasNoMarket =
+      problem.code === "NETWORK_UNKNOWN" &&
+      (options.network || env.DEKUPER_NETWORK || readDefaultMarket(stateFolder(env)) || LOCAL_MARKET_NAME) ===
+        LOCAL_MARKET_NAME;
+    return hasNoMarket ? { runs: [] } : { runs: [], problem };
+  }
+}
+
+export function printActiveRuns(out: Terminal, runs: readonly ActiveRun[], token: Token): void {
+  const rateOf = ({ leases }: RunOverview): bigint =>
+    leases.reduce((sum, { state, ratePerHour }) => (state === "running" ? sum + ratePerHour : sum), 0n);
+  printTable(
+    out,
+    [
+      { title: "RUN" },
+      { title: "ID", spare: 3 },
+      { title: "STATE" },
+      { title: "GPU", spare: 1 },
+      { title: "PER HOUR", right: true },
+      { title: "SO FAR", right: true, spare: 2 },
+    ],
+    runs.map((run) => [
+      withAllowancePrefix(run),
+      shortRunId(run),
+      formatRunState(out, run),
+      run.gpu ?? "-",
+      formatCost(rateOf(run), token),
+      formatCost(run.cost, token),
+    ]),
+  );
+  // The trials of a managed sweep share one controller.
+  const controllers = new Map(
+    runs.flatMap(({ controller }) =>
+      controller && !controller.isGone ? [[controller.taskId, controller.ratePerHour] as const] : [],
+    ),
+  );
+  const total = [...runs.map(rateOf), ...controllers.values()].reduce((sum, rate) => sum + rate, 0n);
+  out.line();
+  out.line(
+    `You are paying ${out.bold(formatCost(total, token))} an hour${controllers.size > 0 ? ", including controllers" : ""}.`,
+  );
+  for (const run of runs) printConditions(out, run, withAllowancePrefix(run));
+}

@@ -1,0 +1,251 @@
+import type { RunHandle, RunOverview } from "@dekuper/client";
+import { type RunRecord, rotationWarningsOf, stopRequestOf, stopRun } from "@dekuper/client/internal";
+import { originOf } from "@dekuper/client/node/internal";
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { endedBecause, formatExactAmount } from "@dekuper/protocol/internal";
+import type { CommandContext } from "../../context/context.ts";
+import type { CommandResult, Handler } from "../../context/handler.ts";
+import { type Session, sessionForConsumer } from "../../context/session.ts";
+import { plural } from "../../output/format.ts";
+import { FOREGROUND_RETRY_TIMEOUT_MS, withBackgroundRetry } from "../../runs/background.ts";
+import {
+  describeActiveRun,
+  findRun,
+  findRuns,
+  runNameOrId,
+  shortRunId,
+  unambiguousRunName,
+} from "../../runs/find-run.ts";
+import { type Explanation, explainEnd } from "./explain-end.ts";
+
+const STATUS_TIMEOUT_MS = 2_000;
+
+interface Flags {
+  readonly now?: boolean;
+  readonly all?: boolean;
+}
+
+/** `dekuper stop [RUN...]`: stops runs. The name may be omitted if exactly one run is active. */
+export const stop: Handler<Flags> = async (context, texts, flags) => {
+  const { now = false, all = false } = flags;
+  if (all && texts.length > 0) throw new DekuperError("USAGE", "--all goes without a name.");
+  const { allowances } = (await context.dekuper()).account.controllers;
+  const { session, runs, early } = await allowances
+    .deferringRefunds(() => findRunsToStop(context, texts, flags))
+    .catch(async (error: unknown) => {
+      // If the chain is unreachable, still try to stop the runs that this machine's records identify.
+      const known = isDekuperError(error, "RPC_UNAVAILABLE")
+        ? await matchLocalRecords(context, texts, all)
+        : [];
+      await stopAll(context, await runHandlesOf(context, known), { now, patienceMs: 0 });
+      throw error;
+    });
+  const isOver = (run: RunOverview) =>
+    run.id !== early && !mayCostMore(run) && run.state !== "stopped" && run.state !== "running";
+  const stopping = runs.filter((run) => !isOver(run) && run.id !== early);
+  const [first] = runs;
+  const name = runs.length === 1 ? runNameOrId(first as RunOverview) : plural(stopping.length, "run");
+  if (stopping.length > 0)
+    context.progress.step(now ? `stopping the billing of ${name}` : `ending ${name} and saving the output`);
+  const handles = await Promise.all(stopping.map((run) => attachOrStopDirectly(context, session, run, now)));
+  await stopAll(context, handles.flat(), { now, patienceMs: FOREGROUND_RETRY_TIMEOUT_MS });
+  const listed = await session.dekuper.account.listAll({
+    texts: [...runs.map(({ record, taskId }) => record?.id ?? taskId), ...runs.slice(0, 1).map(runNameOrId)],
+  });
+  const after = runs.map(
+    (run) =>
+      listed.find(({ id, record }) => id === run.id || (record && record.id === run.record?.id)) ?? run,
+  );
+  context.progress.clear();
+  const rotations = await Promise.all(after.map((run) => rotationWarningsOf(session.dekuper.account, run)));
+  for (const warning of new Set(rotations.flat())) context.out.warn(warning);
+  const isOne = !all && texts.length <= 1 && first !== undefined && first.sweep !== texts[0];
+  if (isOne || (texts.length === 0 && !all))
+    return reportStoppedRun(context, after[0] as RunOverview, listed, isOver(first as RunOverview));
+  return {
+    json: { stopped: after.map(stoppedRunJson) },
+    print: (out) => {
+      if (runs.length === 0) out.line(describeNothingToStop(listed));
+      for (const [at, run] of runs.entries())
+        out.paragraph(describeStoppedRun(session, after[at] ?? run, isOver(run)));
+      const total = after.reduce((sum, { cost }) => sum + cost, 0n);
+      if (after.length > 1 && total > 0n) out.line(`Total: ${formatExactAmount(total, session.token)}`);
+      if (all && runs.length > 0 && hasActiveAllowanceRuns(listed))
+        out.line("Runs of your allowances keep running.");
+      out.next("dekuper list");
+    },
+  };
+};
+
+/** A run whose controller is gone may look ended here, while the machine that started it searches for a provider. */
+const mayCostMore = ({ isActive, controller, record }: RunOverview): boolean =>
+  isActive ||
+  (controller?.isGone === true &&
+    record !== undefined &&
+    (record.task ?? record.end?.outcome ?? stopRequestOf(record)) === undefined);
+
+const hasActiveAllowanceRuns = (listed: readonly RunOverview[]): boolean =>
+  listed.some(({ isActive, allowance }) => isActive && allowance !== undefined);
+
+const describeNothingToStop = (listed: readonly RunOverview[]): string =>
+  hasActiveAllowanceRuns(listed)
+    ? "Only runs of your allowances are active. Name those to stop."
+    : "Nothing runs.";
+
+function describeStoppedRun({ token }: Session, run: RunOverview, wasOver: boolean): string {
+  const cost = run.cost > 0n ? ` It cost ${formatExactAmount(run.cost, token)}.` : "";
+  return `${runNameOrId(run)} ${wasOver ? "has ended already" : "is stopped"}.${cost}`;
+}
+
+const stoppedRunJson = ({ taskId, id, name, state, phase, paid, cost }: RunOverview) => ({
+  taskId,
+  id,
+  name,
+  state,
+  phase,
+  paid,
+  cost,
+});
+
+async function reportStoppedRun(
+  context: CommandContext,
+  run: RunOverview,
+  listed: readonly RunOverview[],
+  wasOver: boolean,
+): Promise<CommandResult> {
+  const session = await context.session();
+  const { steps } = context.out.json ? { steps: [] } : await resumeStepsOf(context, run);
+  const others = listed.filter(({ id, name, isActive }) => isActive && name === run.name && id !== run.id);
+  const handle = await unambiguousRunName(session, run, listed);
+  return {
+    json: stoppedRunJson(run),
+    print: (out) => {
+      out.paragraph(describeStoppedRun(session, run, wasOver));
+      if (others.length > 0) out.warningParagraph("Still running under this name:");
+      for (const other of others) out.paragraph(describeActiveRun(session, other));
+      out.next(
+        ...steps,
+        run.state === "left" || run.record?.isDelivered
+          ? `dekuper show ${handle}`
+          : `dekuper fetch ${handle}`,
+      );
+    },
+  };
+}
+
+/** Offers to resume if the run has saved anything. The stop has succeeded, so a silent provider must not delay its report. */
+async function resumeStepsOf(context: CommandContext, run: RunOverview): Promise<Explanation> {
+  const reader = (await context.dekuper()).read(run, AbortSignal.timeout(STATUS_TIMEOUT_MS));
+  const { endKind: kind, canResume } = await reader.details();
+  return canResume && kind !== "failed" ? explainEnd(context, run, { kind, canResume }) : { steps: [] };
+}
+
+/**
+ * Finds the runs to stop. If the search would be slow, `--now` first stops the billing of a locally known run, whose id is
+ * returned as `early`.
+ */
+async function findRunsToStop(context: CommandContext, texts: readonly string[], { now, all }: Flags) {
+  const session = await context.session();
+  // With the 0.1.0 contracts, finding a run means scanning event logs, which can take a long time.
+  const isSlow = now && texts.length === 1 && (await session.market.revision()) === 1;
+  const [known, other] = isSlow
+    ? await filterStillBilled(session, await matchLocalRecords(context, texts, false))
+    : [];
+  if (known !== undefined && other === undefined) {
+    await stopAll(context, await runHandlesOf(context, [known]), {
+      now: true,
+      patienceMs: FOREGROUND_RETRY_TIMEOUT_MS,
+    });
+    context.out.note(`The billing of ${known.name} is stopped.`);
+    const run = await findRun(session, known.id);
+    return { session, runs: [run], early: run.id };
+  }
+  if (texts.length > 0) return { session, runs: await findRuns(session, texts, false) };
+  const listed = await session.dekuper.account.listAll({});
+  const runs = listed.filter((run) => run.allowance === undefined && (all ? mayCostMore(run) : run.isActive));
+  if (all || runs.length === 1) return { session, runs };
+  if (runs.length === 0)
+    throw new DekuperError("USAGE", describeNothingToStop(listed), {
+      hint: "`dekuper list` shows your runs.",
+    });
+  const lines = [`${runs.length} runs are active.`, ...runs.map((run) => `${shortRunId(run)} ${run.name}`)];
+  throw new DekuperError("USAGE", lines.join("\n"), { hint: "Name those to stop, or give --all." });
+}
+
+/** Returns the local records of the unfinished runs that the arguments identify unambiguously. */
+async function matchLocalRecords(
+  context: CommandContext,
+  texts: readonly string[],
+  all: boolean,
+): Promise<RunRecord[]> {
+  const open = (await (await context.dekuper()).account.recent()).filter(({ phase }) => phase !== "ended");
+  if (texts.length === 0) return all || open.length === 1 ? open : [];
+  return texts.flatMap((text) => {
+    const isId = (id = "") => /^0x[0-9a-f]{8}/i.test(text) && id.startsWith(text.toLowerCase());
+    const byId = open.filter(({ id, run, trial }) => isId(id) || isId(run?.taskId) || trial?.sweep === text);
+    const called = open.filter(({ name }) => name === text);
+    const own =
+      called.length === 1
+        ? called
+        : called.filter(({ origin }) => origin.project === originOf(".").startedIn);
+    return own.length === 1 ? own : byId;
+  });
+}
+
+async function filterStillBilled({ market }: Session, records: readonly RunRecord[]): Promise<RunRecord[]> {
+  const { timestamp } = await market.head();
+  const leases = await Promise.all(
+    records.map(({ run }) =>
+      Promise.all(run?.leases.map(({ taskId, index }) => market.lease(taskId, index)) ?? []),
+    ),
+  );
+  return records.filter((_, at) => leases[at]?.some((lease) => (lease?.endsAt ?? 0) > timestamp));
+}
+
+const runHandleOptions = ({ signal }: CommandContext) => ({ by: "command", signal });
+
+async function runHandlesOf(context: CommandContext, records: readonly RunRecord[]): Promise<RunHandle[]> {
+  const dekuper = await context.dekuper();
+  return records.map(({ id }) => dekuper.handle(id, runHandleOptions(context)));
+}
+
+/**
+ * Returns a handle for stopping a run. If the run's record cannot be written, because a newer Dekuper version wrote it or
+ * the disk is full, stops the run directly and returns no handle.
+ */
+async function attachOrStopDirectly(
+  context: CommandContext,
+  session: Session,
+  run: RunOverview,
+  now: boolean,
+): Promise<RunHandle[]> {
+  try {
+    const handle = await session.dekuper.attach(run, {
+      ...runHandleOptions(context),
+      // A managed run's stop can take minutes after its billing has ended.
+      onEvent: (event) =>
+        run.controller &&
+        event.kind === "activity" &&
+        context.progress.step(`${runNameOrId(run)}: ${event.doing}`),
+    });
+    await session.dekuper.account.update(handle.id, (record) => ({ ...record }));
+    return [handle];
+  } catch {
+    const why = endedBecause("requested", "command");
+    await stopRun({ ...sessionForConsumer(session, run.consumer), run, now, why, signal: context.signal });
+    return [];
+  }
+}
+
+/** Stops runs in parallel. A failure is thrown only after all the other stops have finished. */
+function stopAll(
+  context: CommandContext,
+  runs: readonly RunHandle[],
+  how: Parameters<RunHandle["stop"]>[0],
+): Promise<void> {
+  return withBackgroundRetry(context, runs, async () => {
+    const stops = runs.map((run) => run.stop(how));
+    await Promise.allSettled(stops);
+    await Promise.all(stops);
+  });
+}

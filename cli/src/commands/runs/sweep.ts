@@ -1,0 +1,216 @@
+import { join } from "node:path";
+import type { RunHandle } from "@dekuper/client";
+import {
+  describeTrial,
+  formatProviderNames,
+  goalOf,
+  maskTrialValues,
+  type TrialValues,
+  trialsOf,
+} from "@dekuper/client/internal";
+import { metricsOnDisk } from "@dekuper/client/node/internal";
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { msg, option } from "@dekuper/protocol/internal";
+import { shellQuote } from "../../base/invocation.ts";
+import type { CommandContext } from "../../context/context.ts";
+import type { CommandResult } from "../../context/handler.ts";
+import { plural } from "../../output/format.ts";
+import { detach, superviseInForeground } from "../../runs/background.ts";
+import { displayPath } from "../../runs/find-run.ts";
+import { planSummaryJson } from "../../runs/plan/briefing.ts";
+import { explainRunExistsError, launchPrompts } from "../../runs/questions.ts";
+import { Reporter, WARNING_NOTICES } from "../../runs/reporter.ts";
+import { taskOptionsOf } from "../../task/launch-options.ts";
+import type { ResolvedTask } from "../../task/task-flags.ts";
+import { resultExitCode } from "./result.ts";
+import { reportSweep, type TrialResult } from "./sweep-answer.ts";
+import { describeSweep } from "./sweep-messages.ts";
+import { explainFailedTrial } from "./sweep-remedy.ts";
+
+interface SweepFlags
+  extends Readonly<Partial<Record<"detach" | "stopOnExit" | "replace" | "new", boolean | undefined>>> {
+  readonly sweep: readonly string[];
+  readonly to?: string | undefined;
+  readonly resume?: boolean | string | undefined;
+  readonly keep?: string | undefined;
+  readonly metric?: string | undefined;
+}
+
+/**
+ * Runs a task once for each combination of values, with as many trials in parallel as providers have capacity for, and
+ * compares their metrics. Calls `save` once the trials are submitted.
+ */
+export async function sweep(
+  context: CommandContext,
+  wanted: ResolvedTask & { readonly again: string },
+  save: () => Promise<void>,
+  flags: SweepFlags,
+): Promise<CommandResult> {
+  if (flags.keep !== undefined)
+    throw new DekuperError("USAGE", "--keep goes with one run, and not with --sweep.");
+  if (flags.resume)
+    throw new DekuperError("USAGE", "--resume goes with a single run, not with --sweep.", {
+      hint: msg`The same command without ${option("resume")} follows the trials that run, and starts the missing ones.`,
+    });
+  if (flags.metric !== undefined) goalOf(flags.metric);
+  const session = await context.session();
+  const reporter = new Reporter(context);
+  const values = trialsOf(flags.sweep).map(maskTrialValues);
+  let isSubmitted = false;
+  const runs = await session.dekuper
+    .sweep(wanted.path, flags.sweep, {
+      ...launchPrompts(context, session, flags, reporter, describeSweep),
+      ...(await taskOptionsOf(context, wanted)),
+      to: flags.to,
+      maxParallel: wanted.array?.maxParallel,
+      onEvent: (event) => (isSubmitted ? undefined : reporter.show(event)),
+    })
+    .catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));
+  isSubmitted = true;
+  const first = runs.find(({ admission }) => admission.isNew) ?? (runs[0] as RunHandle);
+  const { task, proposal } = first.admission;
+  const told = task && planSummaryJson(context.out.caller, task, proposal, await first.record());
+  const { name, trial } = await first.record();
+  const sweepName = trial?.sweep ?? name;
+  return superviseInForeground(
+    context,
+    { runs, name: async () => sweepName, stopsOnExit: flags.stopOnExit },
+    async (onFollowing) => {
+      await save();
+      if (proposal?.controller) await first.start();
+      if (flags.detach) return detachTrials(context, runs, sweepName, flags.metric, told);
+      onFollowing();
+      return followTrials(context, runs, flags.metric, { told, values, again: wanted.again });
+    },
+  );
+}
+
+/** Hands several runs to one background supervisor. `name` identifies them in the suggested commands. */
+export async function detachTrials(
+  context: CommandContext,
+  runs: readonly RunHandle[],
+  name: string,
+  metric: string | undefined,
+  told?: object,
+): Promise<CommandResult> {
+  const { pid, logFile } = await detach(context, runs);
+  const records = await Promise.all(runs.map((run) => run.record()));
+  const trials = records.map(({ id, name, run, trial, folder }) => ({
+    name,
+    taskId: run?.taskId ?? id,
+    id: run?.taskId ?? id,
+    values: trial?.values ?? {},
+    folder,
+  }));
+  return {
+    json: { name, trials, pid: pid ?? null, log: logFile ?? null, ...told },
+    print: (out) => {
+      const isManaged = records.every(({ controller }) => controller && !controller.goneAt);
+      const folder =
+        records[0]?.trial &&
+        records[0].folder &&
+        ` Their results will be in ${displayPath(join(records[0].folder, ".."))}.`;
+      const where = isManaged
+        ? "under a controller, so this machine can be off."
+        : `in the background.${folder ?? ""}`;
+      out.paragraph(`${name}: ${plural(runs.length, "run")} ${where}`);
+      const flag = metric === undefined ? "" : ` --metric ${shellQuote(metric)}`;
+      out.next("dekuper list", `dekuper attach ${name}${flag}`, `dekuper stop ${name}`);
+    },
+  };
+}
+
+interface SubmittedSweep {
+  readonly told?: object | undefined;
+  readonly values?: readonly TrialValues[];
+  readonly again?: string | undefined;
+}
+
+/**
+ * Follows several runs to their end without printing their logs, then ranks them. `values` supplies each trial's swept
+ * values, which the records of older Dekuper versions lack.
+ */
+export async function followTrials(
+  context: CommandContext,
+  runs: readonly RunHandle[],
+  metric: string | undefined,
+  { told, values, again }: SubmittedSweep = {},
+): Promise<CommandResult> {
+  const { progress } = context;
+  const wanted = metric === undefined ? [] : [goalOf(metric).metric];
+  let ended = 0;
+  const showProgress = () =>
+    progress.step("running the trials", `${ended} of ${runs.length} have ended`, { mayFail: true });
+  const trials = runs.map(async (run, at) => {
+    const trial = await followTrial(context, run, values?.[at], wanted, showProgress);
+    ended++;
+    showProgress();
+    return trial;
+  });
+  showProgress();
+  await Promise.allSettled(trials);
+  const records = await Promise.all(runs.map((run) => run.record()));
+  const names = new Set(records.map(({ name, trial }) => trial?.sweep ?? name));
+  const results = await Promise.all(trials);
+  const failed = runs[results.findIndex(({ endKind }) => endKind !== "succeeded" && endKind !== "stopped")];
+  // Advice is optional, and must not hide results that have been paid for.
+  const failure = failed && (await explainFailedTrial(context, failed, again).catch(() => undefined));
+  return reportSweep([...names].join(" "), results, metric, told ?? {}, failure);
+}
+
+async function followTrial(
+  context: CommandContext,
+  run: RunHandle,
+  given: TrialValues | undefined,
+  wanted: readonly string[],
+  showProgress: () => void,
+): Promise<TrialResult> {
+  const { out, progress, signal } = context;
+  const { name, trial, folder = "", end: before } = await run.record();
+  const values = given ?? trial?.values ?? {};
+  const known = { name, values, folder, figures: new Map(), endKind: "unknown" };
+  if (run.admission.isDone) {
+    const problem = `It did not succeed last time, and was not repeated. ${before?.words ?? ""}`.trim();
+    return {
+      ...known,
+      figures: await metricsOnDisk(join(folder, "output"), wanted),
+      endKind: before?.kind ?? known.endKind,
+      ...(before?.kind !== "succeeded" && { problem }),
+    };
+  }
+  const say = (words: string, isWarning: boolean): void => {
+    progress.clear();
+    if (isWarning) out.warn(`${name}: ${words}`);
+    else out.note(`${name}: ${words}`);
+    showProgress();
+  };
+  try {
+    let isBegun = false;
+    for await (const event of run.events()) {
+      if (event.kind === "message") say(event.words, event.isWarning);
+      if (event.kind === "notice" && WARNING_NOTICES.includes(event.notice)) say(event.words, true);
+      if (isBegun || event.kind !== "phase" || event.phase !== "running") continue;
+      isBegun = true;
+      const { run: own } = await run.record();
+      say(`${describeTrial(values)}${own ? ` at ${formatProviderNames(own)}` : ""}`.trim(), false);
+    }
+    const { end, delivery } = await run.result();
+    if (delivery === undefined) return { ...known, endKind: end.kind, problem: end.words };
+    const { isLogWithheld, outputPath, incidents } = delivery;
+    const measured = {
+      ...known,
+      folder: delivery.folder,
+      figures: await metricsOnDisk(outputPath, wanted),
+      endKind: end.kind,
+      ...(incidents && { incidents }),
+      ...(isLogWithheld && { isLogWithheld }),
+    };
+    if (end.kind !== "succeeded") return { ...measured, problem: end.words };
+    return resultExitCode(delivery) === 0
+      ? measured
+      : { ...measured, problem: "Files of its output were left out. Raise `output.maxSize`." };
+  } catch (error) {
+    if (signal.aborted || !isDekuperError(error)) throw error;
+    return { ...known, problem: error.message };
+  }
+}

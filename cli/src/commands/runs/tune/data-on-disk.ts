@@ -1,0 +1,75 @@
+import { appendFileSync, createReadStream, mkdirSync, openAsBlob } from "node:fs";
+import { readdir, realpath, stat } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { type CheckedData, checkData, type DataSource } from "@dekuper/client/internal";
+import { DekuperError } from "@dekuper/protocol";
+import type { CommandContext } from "../../../context/context.ts";
+import { formatCount } from "../../../output/format.ts";
+import { dataOptionsOf, type TuneFlags } from "./flags.ts";
+
+/** Follows links, except those to a folder that it is already in. */
+async function* filesBelow(root: string, folder = "", above: readonly string[] = []): AsyncGenerator<string> {
+  const real = await realpath(join(root, folder));
+  if (above.includes(real)) return;
+  for (const entry of await readdir(real, { withFileTypes: true })) {
+    if (entry.name.startsWith(".")) continue;
+    const facts = entry.isSymbolicLink() ? await stat(join(real, entry.name)).catch(() => entry) : entry;
+    if (facts.isDirectory()) yield* filesBelow(root, `${folder}${entry.name}/`, [...above, real]);
+    else if (facts.isFile() || facts.isSymbolicLink()) yield folder + entry.name;
+  }
+}
+
+async function sourceAt(path: string, isFolder: boolean): Promise<DataSource> {
+  if (!isFolder)
+    return {
+      name: basename(path),
+      content: ReadableStream.from(createReadStream(path, { highWaterMark: 2 ** 18 })),
+    };
+  const files = [];
+  for await (const file of filesBelow(path))
+    files.push({ path: file, open: () => openAsBlob(join(path, file)) });
+  return { files };
+}
+
+/** Checks the data at `path`, and writes its rows into the task folder, if there is one. */
+export async function checkDataAt(
+  { progress, signal }: CommandContext,
+  path: string,
+  flags: TuneFlags,
+  taskFolder?: string,
+): Promise<CheckedData> {
+  const append = (name: string, content: string | Uint8Array): void => {
+    if (taskFolder === undefined) return;
+    try {
+      mkdirSync(dirname(join(taskFolder, name)), { recursive: true });
+      appendFileSync(join(taskFolder, name), content);
+    } catch (cause) {
+      const message = `The checked rows cannot be written to ${taskFolder}: ${(cause as NodeJS.ErrnoException).code}.`;
+      throw new DekuperError("DISK_FULL", message, {
+        cause,
+        hint: "Free some space, or use another disk with --eject.",
+      });
+    }
+  };
+  const onProgress = (rows: number): void =>
+    progress.step("checking the data", `${formatCount(rows)} rows`, { mayBeLong: true });
+  try {
+    const isFolder = (await stat(path)).isDirectory();
+    const options = { ...dataOptionsOf(flags, isFolder), append, onProgress, signal };
+    return await checkData(await sourceAt(path, isFolder), options);
+  } catch (cause) {
+    const { code, syscall } = cause as NodeJS.ErrnoException;
+    if (syscall === undefined) throw cause;
+    throw new DekuperError(
+      "INPUT_MISSING",
+      code === "ENOENT" ? `There is no file or folder ${path}.` : `${path} cannot be read: ${code}.`,
+      {
+        cause,
+        details: { path },
+        hint: "Give the path of a data file on this machine, or of a folder of images.",
+      },
+    );
+  } finally {
+    progress.clear();
+  }
+}

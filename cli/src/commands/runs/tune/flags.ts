@@ -1,0 +1,86 @@
+/** The flags of `dekuper tune`, and their way into and out of the command line in a run's record. */
+import {
+  type DataOptions,
+  PARAMETER_NAMES,
+  type ParameterName,
+  RECIPE_PARAMETERS,
+  RECIPES,
+  type RunRecord,
+} from "@dekuper/client/internal";
+import { DekuperError } from "@dekuper/protocol";
+import { shellQuote } from "../../../base/invocation.ts";
+import { QUOTED_PART, splitLine } from "../../../task/resumed-flags.ts";
+import type { Shell } from "../../../task/secret-references.ts";
+import { formatRunCommand } from "../../../task/typed-task.ts";
+import type { RunFlags } from "../run.ts";
+import { recipeOptions } from "./options.ts";
+
+type ValueFlag =
+  | ParameterName
+  | "model"
+  | "recipe"
+  | "text"
+  | "label"
+  | "prompt"
+  | "answer"
+  | "messages"
+  | "encoding";
+
+export interface TuneFlags extends RunFlags, Readonly<Partial<Record<ValueFlag, string>>> {
+  readonly skipBadRows?: boolean;
+  readonly check?: boolean;
+  readonly eject?: string;
+}
+
+const OWN_FLAGS = recipeOptions.flatMap((option) => {
+  if (typeof option === "string") return [];
+  const [flag = ""] = option[0].split(" ");
+  const key = flag.slice(2).replace(/-(.)/g, (_, letter: string) => letter.toUpperCase());
+  return { flag, key: key as ValueFlag | "skipBadRows" };
+});
+
+export function dataOptionsOf(flags: TuneFlags, isFolder: boolean): DataOptions {
+  const { recipe, text, label, prompt, answer, messages, encoding } = flags;
+  const columns = { text, label, prompt, answer, messages };
+  const possible = Object.values(RECIPES).filter(
+    ({ kinds }) => kinds.includes("labelled-images") === isFolder,
+  );
+  const kinds = possible.find(({ name }) => name === recipe)?.kinds;
+  if (recipe !== undefined && kinds === undefined)
+    throw new DekuperError(
+      "USAGE",
+      `--recipe: got ${recipe}, expected ${possible.map(({ name }) => name).join(" or ")} for a ${isFolder ? "folder" : "file"}.`,
+    );
+  const [misplaced] = Object.entries({ ...columns, encoding }).find(([, value]) => value !== undefined) ?? [];
+  if (isFolder && misplaced)
+    throw new DekuperError("USAGE", `--${misplaced} goes with a file, not a folder.`);
+  return { columns, kinds, encoding };
+}
+
+export function formatTuneCommand(data: string, flags: TuneFlags, shell: Shell): string {
+  const own = OWN_FLAGS.flatMap(({ flag, key }) => {
+    const value = flags[key];
+    return typeof value === "string" ? [flag, shellQuote(value)] : value ? flag : [];
+  });
+  const shared = formatRunCommand([], { ...flags, afterDashes: undefined }, true, shell);
+  return shared.replace("dekuper run", () => ["dekuper tune", shellQuote(data), ...own].join(" "));
+}
+
+/** Returns the recipe's flags as they were typed for an earlier run. */
+export function recipeFlagsOf({ origin }: Pick<RunRecord, "origin">): TuneFlags {
+  const words = splitLine(origin.again ?? "").options.map((word) => word.replace(QUOTED_PART, "$1$2"));
+  return Object.fromEntries(
+    OWN_FLAGS.filter(({ flag }) => words.includes(flag)).map(({ flag, key }) => [
+      key,
+      key === "skipBadRows" || words[words.indexOf(flag) + 1],
+    ]),
+  );
+}
+
+/** Returns the parameters among a run's variables. */
+export const parametersIn = (env: Readonly<Record<string, string>>): TuneFlags =>
+  Object.fromEntries(
+    PARAMETER_NAMES.map((name) => [name, env[RECIPE_PARAMETERS[name].variable]]).filter(
+      ([, value]) => value !== undefined,
+    ),
+  );

@@ -1,0 +1,98 @@
+/** Checks the data, chooses the model and the machine, says what it has found, and writes the recipe's files. */
+import { writeFile } from "node:fs/promises";
+import { join, parse, resolve } from "node:path";
+import {
+  type CheckedData,
+  counted,
+  describeBadRows,
+  objectionTo,
+  planRecipe,
+  type RecipeTask,
+  recipeTaskOf,
+} from "@dekuper/client/internal";
+import { indexHostsOf, readHubLoginForInputs } from "@dekuper/client/node/internal";
+import { isDekuperError } from "@dekuper/protocol";
+import { slugify } from "@dekuper/protocol/internal";
+import type { CommandContext } from "../../../context/context.ts";
+import { type Field, formatFields } from "../../../output/table.ts";
+import type { Terminal } from "../../../output/terminal.ts";
+import { gpuListingsOf } from "../gpus.ts";
+import { checkDataAt } from "./data-on-disk.ts";
+import type { TuneFlags } from "./flags.ts";
+import { dataFields } from "./preview.ts";
+
+const MAX_NAME_LENGTH = 30;
+
+export const runNameFor = (path: string): string =>
+  slugify(slugify(parse(resolve(path)).name).slice(0, MAX_NAME_LENGTH)) || "tune";
+
+function noteFields(out: Terminal, fields: readonly Field[]): void {
+  const { isTTY, columns } = out.streams.stderr;
+  const aligned = fields.map(([name, value]): Field => [name.padEnd("settings".length), value]);
+  out.note(
+    formatFields(aligned, isTTY ? columns : undefined, (name) => out.paintNote("gray", name)).join("\n"),
+  );
+}
+
+/** Throws `DATA_INVALID`, after showing how the data was read. */
+export async function requireGoodData(
+  context: CommandContext,
+  path: string,
+  flags: TuneFlags,
+  folder?: string,
+): Promise<CheckedData> {
+  const { out } = context;
+  const data = await checkDataAt(context, path, flags, folder);
+  const objection = objectionTo(data, flags.skipBadRows);
+  if (!flags.check || objection) noteFields(out, dataFields(data));
+  for (const warning of data.warnings) out.warn(warning);
+  if (objection) throw objection;
+  if (data.rows.bad > 0) out.warn(`Skipping ${counted(data.rows.bad, "row")}:\n${describeBadRows(data)}`);
+  return data;
+}
+
+export async function prepareRecipe(
+  context: CommandContext,
+  path: string,
+  flags: TuneFlags,
+  folder: string,
+): Promise<Pick<RecipeTask, "task"> & { readonly data: CheckedData }> {
+  const { out, env, signal } = context;
+  const data = await requireGoodData(context, path, flags, folder);
+  const market = await context.readMarket().catch((error: unknown) => {
+    // The code can be had without a market.
+    if (flags.eject === undefined || !isDekuperError(error, "NETWORK_UNKNOWN")) throw error;
+    return undefined;
+  });
+  const offered = market && gpuListingsOf(await market.allNodes());
+  const { recipe, model, parameters, resources, warnings, isSmallDefault } = await planRecipe(
+    { data, typed: flags, model: flags.model, gpu: flags.gpu, offered },
+    { login: await readHubLoginForInputs(env), signal },
+  );
+
+  const size = new Intl.NumberFormat("en", { notation: "compact" }).format(model.weights);
+  const settings = Object.entries(parameters).map(
+    ([name, value]) => `--${name.replace(/[A-Z]/, "-$&").toLowerCase()}=${value}`,
+  );
+  noteFields(out, [
+    ["recipe", `${recipe.name}: ${recipe.about}`],
+    [
+      "model",
+      `${model.id} (${size} parameters)${isSmallDefault ? "\nA small default, because the run has no real GPU for a larger one." : ""}`,
+    ],
+    ["settings", settings.join(" ")],
+  ]);
+  for (const warning of warnings) out.warn(warning);
+  out.note("");
+
+  const { task, files } = await recipeTaskOf({
+    name: runNameFor(path),
+    data,
+    model,
+    parameters,
+    resources,
+    indexHosts: await indexHostsOf(env),
+  });
+  for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text);
+  return { task, data };
+}

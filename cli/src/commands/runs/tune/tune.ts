@@ -1,0 +1,107 @@
+import { join, resolve } from "node:path";
+import { changesSince, type RunRecord } from "@dekuper/client/internal";
+import { DekuperError, isRemote, parseGpu } from "@dekuper/protocol";
+import { parseFlagValue } from "../../../base/arguments.ts";
+import type { CommandContext } from "../../../context/context.ts";
+import type { CommandResult, Handler } from "../../../context/handler.ts";
+import { printFields } from "../../../output/table.ts";
+import { resolveNodeFlags } from "../../../task/provider-flags.ts";
+import { normalizeResumeFlags } from "../../../task/resume-flag.ts";
+import { findResumedRecord, flagsToKeep } from "../../../task/resumed-flags.ts";
+import { withEnvFlags } from "../../../task/task-flags.ts";
+import { variableNamesOf } from "../../../task/typed-task.ts";
+import { run } from "../run.ts";
+import { eject } from "./eject.ts";
+import { formatTuneCommand, parametersIn, recipeFlagsOf, type TuneFlags } from "./flags.ts";
+import { prepareRecipe, requireGoodData } from "./prepare.ts";
+import { dataFields } from "./preview.ts";
+import { clearStagingFolders, createStagingFolder } from "./staging.ts";
+
+/** Such a file is never written. Its path makes the data's folder the run's project, and ties `--resume` to the data. */
+const taskPathFor = (path: string): string => `${resolve(path)}.task.yaml`;
+
+/** `dekuper tune DATA`: turns the data into a recipe's task folder, and runs that like any other task. */
+export const tune: Handler<TuneFlags> = async (context, [path = ""], flags) => {
+  parseFlagValue("--gpu", () => parseGpu(flags.gpu ?? 0));
+  if (flags.check) {
+    const data = await requireGoodData(context, path, flags);
+    return {
+      json: { data },
+      print: (out) => {
+        printFields(out, dataFields(data));
+        out.next(formatTuneCommand(path, flags, context.env));
+      },
+    };
+  }
+  if (flags.eject !== undefined) return eject(context, path, flags, flags.eject);
+  const folder = await createStagingFolder(context, taskPathFor(path));
+  try {
+    return await launch(context, path, flags, folder);
+  } finally {
+    await clearStagingFolders(context, folder);
+  }
+};
+
+async function launch(
+  context: CommandContext,
+  path: string,
+  typed: TuneFlags,
+  folder: string,
+): Promise<CommandResult> {
+  const { resume } = normalizeResumeFlags(typed);
+  const taskPath = taskPathFor(path);
+  const resumed = resume
+    ? await findResumedRecord(context, { path: taskPath }, { resume, name: typed.name, line: "" })
+    : undefined;
+  const flags = resumed ? withFlagsOf(resumed, typed, context) : { ...typed };
+  const earlier = resumed?.run?.spec.env;
+  // Defaults may have changed since that run, and so may the model's main branch.
+  const isSameModel = earlier?.MODEL !== undefined && (flags.model ?? earlier.MODEL) === earlier.MODEL;
+  const pinned = {
+    ...parametersIn(earlier ?? {}),
+    ...flags,
+    ...(isSameModel && { model: `${earlier.MODEL}@${earlier.MODEL_REVISION}` }),
+  };
+  const { task, data } = await prepareRecipe(context, path, pinned, folder);
+  const changes = earlier
+    ? changesSince(earlier, withEnvFlags(task, flags.env ?? [], context.env).env as typeof task.env)
+    : [];
+  if (changes.length > 0)
+    throw new DekuperError(
+      "USAGE",
+      `The run cannot be resumed after a change of its ${new Intl.ListFormat("en").format(changes)}.`,
+      {
+        hint: "Undo the change, or leave out --resume to start from the base model.",
+      },
+    );
+
+  const nodes = await resolveNodeFlags(context);
+  const inputs = (task.inputs ?? []).map((input) =>
+    isRemote(input.from) ? input : { from: join(folder, input.from), to: input.from },
+  );
+  const prepared = {
+    path: taskPath,
+    file: { ...task, inputs },
+    nodes,
+    again: formatTuneCommand(path, { ...flags, ...nodes }, context.env),
+    recorded: formatTuneCommand(path, { ...flags, ...nodes, env: variableNamesOf(flags) }, context.env),
+  };
+  // The task has `--gpu` already, along with the memory that the model needs.
+  Object.assign(context.options, flags, { gpu: undefined });
+  context.out.caller = { ...context.out.caller, hasFile: false };
+  const result = await run(context, [], { ...flags, prepared });
+  return { ...result, json: { ...(result.json as object), data } };
+}
+
+function withFlagsOf(resumed: RunRecord, typed: TuneFlags, { env, out }: CommandContext): TuneFlags {
+  const kept = flagsToKeep(resumed, typed, env);
+  const flags = {
+    ...recipeFlagsOf(resumed),
+    ...typed,
+    ...kept,
+    env: [...(kept.env ?? []), ...(typed.env ?? [])],
+  };
+  if (formatTuneCommand("", flags, env) !== formatTuneCommand("", typed, env))
+    out.remark("Keeping the resumed run's other settings.");
+  return flags;
+}

@@ -1,0 +1,232 @@
+/**
+ * Keeps runs supervised after the foreground command exits, whether through `--detach`, Ctrl-C or a closed terminal. The
+ * background supervisor is `dekuper attach` in a detached process, and reads everything it needs from the runs' records.
+ * Requests to stop, extend or move a run are recorded there too, so it can finish those that a command leaves pending.
+ */
+
+import { join } from "node:path";
+import type { RunHandle } from "@dekuper/client";
+import { poll, type RunRecord } from "@dekuper/client/internal";
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { bytesToHex, type Hex } from "viem";
+import { Interrupt, STANDBY_ENV_VAR, SUPERVISOR_LOG_ENV_VAR } from "../base/interrupt.ts";
+import { CLI_ENTRY_PATH } from "../base/launcher.ts";
+import { type DetachedProcess, isAlive, startDetached } from "../base/processes.ts";
+import type { CommandContext } from "../context/context.ts";
+import { TASK_FLAGS_ENV_VAR } from "../task/task-flags.ts";
+import { displayPath } from "./find-run.ts";
+
+const POLL_INTERVAL_MS = 50;
+/** How long a command retries an unanswered stop, extend or move before a background supervisor takes over, in milliseconds. */
+export const FOREGROUND_RETRY_TIMEOUT_MS = 15_000;
+
+/** The process that supervises detached runs. Both fields are undefined if the runs have already ended. */
+export interface SupervisorProcess {
+  readonly pid: number | undefined;
+  readonly logFile: string | undefined;
+}
+
+/** Starts `dekuper` in a detached process with this command's market and key. `log` is the base name of its log file. */
+async function startInBackground(
+  context: CommandContext,
+  args: readonly string[],
+  log: string,
+): Promise<DetachedProcess> {
+  const { folder, account } = await context.dekuper();
+  const { network, key } = context.options;
+  const logFile = join(folder, "supervisors", `${log}.log`);
+  // The child cannot prompt for a keystore password, so pass the key in its environment, which only this user can read.
+  const own = (key ?? context.env.DEKUPER_KEY) && {
+    DEKUPER_KEY: bytesToHex(account.signers[0].key.reveal()),
+  };
+  const command = [...args, ...(network ? ["--network", network] : [])];
+  return startDetached({
+    name: "The background supervisor",
+    file: process.execPath,
+    args: ["--disable-warning=ExperimentalWarning", CLI_ENTRY_PATH, ...command],
+    logFile,
+    env: {
+      ...(context.env as Record<string, string>),
+      ...own,
+      ...(context.standby && { [STANDBY_ENV_VAR]: JSON.stringify(context.standby) }),
+      [SUPERVISOR_LOG_ENV_VAR]: logFile,
+      [TASK_FLAGS_ENV_VAR]: "{}",
+    },
+  });
+}
+
+const startSupervisor = (context: CommandContext, runs: readonly RunHandle[]): Promise<DetachedProcess> =>
+  startInBackground(context, ["attach", ...runs.map(({ id }) => id), "--yes"], `${runs[0]?.id}`);
+
+/** Leaves a standby process running to speed up the next run on a kept machine. Errors are ignored, as it is optional. */
+export async function ensureStandbyProcess(
+  context: CommandContext,
+  { id, admission }: RunHandle,
+): Promise<void> {
+  // Skip tasks with `git+ssh:` dependencies: ssh may prompt for a passphrase, and a standby process has no terminal.
+  if (admission.task?.inputFacts?.commits.some((address) => address.startsWith("git+ssh:"))) return;
+  if (context.held !== undefined) context.held.kept = id;
+  else if (context.standby !== undefined)
+    await startInBackground(context, ["standby", id], "standby").catch(() => undefined);
+}
+
+/** Returns true if a run is unfinished, or still has a pending request such as a stop. */
+export const needsSupervisor = (record: RunRecord): boolean => !record.isClosed || hasOpenRequest(record);
+
+const hasOpenRequest = ({ wishes }: RunRecord): boolean =>
+  wishes.some(({ settledAt }) => settledAt === undefined);
+
+/** Hands unsupervised runs to a background supervisor, and waits until it has taken them all. Throws if it exits first. */
+export async function detach(
+  context: CommandContext,
+  runs: readonly RunHandle[],
+  started?: DetachedProcess,
+): Promise<SupervisorProcess> {
+  const { account } = await context.dekuper();
+  /** Returns a run's supervisor, `{}` if the run needs none, or undefined if it needs one and has none. */
+  const holderOf = async ({ id }: RunHandle) => {
+    const record = await account.load(id);
+    return (await account.host.locks.supervisorOf(record)) ?? (needsSupervisor(record) ? undefined : {});
+  };
+  await Promise.all(runs.map((run) => run.release()));
+  const before = await Promise.all(runs.map(holderOf));
+  const records = await Promise.all(runs.map(({ id }) => account.load(id)));
+  // A managed run also needs a local process while a pending request has to be delivered to its controller.
+  const orphans = runs.filter(
+    (_, at) =>
+      before[at] === undefined || (before[at].isController && hasOpenRequest(records[at] as RunRecord)),
+  );
+  const child = started ?? (orphans.length > 0 ? await startSupervisor(context, orphans) : undefined);
+  const look = async () => {
+    const isRunning = child !== undefined && isAlive(child.identity);
+    const holders = await Promise.all(runs.map(holderOf));
+    if (holders.every(Boolean)) return holders.find((holder) => holder?.pid !== undefined) ?? {};
+    if (isRunning) return undefined;
+    (await account.host.locks.take("room"))(); // reports a full disk, which the child could not log
+    throw new DekuperError(
+      "COMPONENT_FAILED",
+      "The background supervisor has ended, but the run continues.",
+      {
+        details: { log: child?.logFile },
+        hint: `\`dekuper attach ${runs[0]?.id.slice(0, 10)}\` supervises it here, and \`dekuper stop\` ends it.`,
+      },
+    );
+  };
+  const { pid = child?.identity.pid, logFile = child?.logFile } =
+    (await poll(look, { everyMs: POLL_INTERVAL_MS })) ?? {};
+  return { pid, logFile };
+}
+
+/** Starts a background supervisor for runs whose controller was lost. Any command that notices the loss does this. */
+export async function takeOver(context: CommandContext, ids: readonly Hex[]): Promise<void> {
+  const dekuper = await context.dekuper();
+  const runs = ids.map((id) => dekuper.handle(id));
+  await detach(context, runs).catch(({ message, hint }: DekuperError) =>
+    context.out.warn(`${message} ${hint}`),
+  );
+}
+
+/** Stops runs even though the command's signal has aborted. A background supervisor retries any stop that gets no response. */
+async function stopRunsAfterInterrupt(context: CommandContext, runs: readonly RunHandle[]): Promise<void> {
+  const dekuper = await context.dekuper();
+  context.progress.step("stopping");
+  const own = runs.map(({ id }) => dekuper.handle(id, { by: "command" }));
+  await Promise.all(runs.map((run) => run.release()));
+  await withBackgroundRetry(context, own, () =>
+    Promise.all(own.map((run) => run.stop({ patienceMs: FOREGROUND_RETRY_TIMEOUT_MS }))),
+  );
+  context.progress.clear();
+}
+
+/**
+ * Runs `work`, which supervises runs in the foreground. On Ctrl-C, SIGTERM or a closed terminal, hands the runs to a
+ * background supervisor, or stops them if `stopsOnExit` is set. `work` may add to `runs` as it submits them. `name`
+ * returns the name to use in suggested commands.
+ */
+export async function superviseInForeground<Result>(
+  context: CommandContext,
+  {
+    runs,
+    name,
+    stopsOnExit,
+  }: {
+    readonly runs: readonly RunHandle[];
+    name(): Promise<string>;
+    readonly stopsOnExit?: boolean | undefined;
+  },
+  work: (onFollowing: () => void) => Promise<Result>,
+): Promise<Result> {
+  const { out, progress, signal, env } = context;
+  const isInterrupted = () => signal.reason instanceof Interrupt && env[SUPERVISOR_LOG_ENV_VAR] === undefined;
+  let started: Promise<DetachedProcess | undefined> | undefined;
+  // Start the background supervisor on the first Ctrl-C, because a second one exits this process immediately.
+  const handOver = (): void => {
+    const isManaged = runs.every(({ admission }) => admission.proposal?.controller);
+    if (isInterrupted() && !stopsOnExit && !isManaged)
+      started = startSupervisor(context, runs).catch(() => undefined);
+  };
+  context.holdRuns?.();
+  try {
+    return await work(() => signal.addEventListener("abort", handOver, { once: true }));
+  } catch (error) {
+    const { account } = await context.dekuper();
+    const records = await Promise.all(runs.map(({ id }) => account.load(id)));
+    const open = runs.filter((_, at) => !records[at]?.isClosed);
+    if (!isInterrupted() || open.length === 0) throw error;
+    progress.clear();
+    out.note("");
+    if (stopsOnExit) await stopRunsAfterInterrupt(context, open);
+    else
+      await detach(context, open, await started).catch((failure: DekuperError) => {
+        out.warn(`The run continues, but nobody supervises it. ${failure.message} ${failure.hint}`);
+        throw failure;
+      });
+    const typed = await name();
+    if (stopsOnExit) {
+      out.tell(`${typed} is stopped.`);
+      if (runs.length === 1 && records[0]?.run) out.note(`its files: ${out.typed(`dekuper fetch ${typed}`)}`);
+    } else {
+      const isManaged = records.every(({ controller }) => controller && !controller.goneAt);
+      const folder = runs.length === 1 && !isManaged ? records[0]?.folder : undefined;
+      const isWaiting = records.some(({ phase }) => phase === "waiting");
+      out.tell(
+        `${typed} keeps running ${isManaged ? "under its controller" : "in the background"}${isWaiting ? ", and launches when a provider is free" : ""}.`,
+      );
+      if (folder !== undefined) out.note(`result: ${displayPath(folder)}`);
+      out.note(
+        `follow: ${out.typed(`dekuper attach ${typed}`)}\nstop:   ${out.typed(`dekuper stop ${typed}`)}`,
+      );
+    }
+    throw error;
+  } finally {
+    signal.removeEventListener("abort", handOver);
+  }
+}
+
+/**
+ * Runs `work`, which records requests to stop, extend or move runs. If a request gets no response, or the user interrupts,
+ * a background supervisor finishes it.
+ */
+export async function withBackgroundRetry<Result>(
+  context: CommandContext,
+  runs: readonly RunHandle[],
+  work: () => Promise<Result>,
+): Promise<Result> {
+  context.holdRuns?.();
+  try {
+    return await work();
+  } catch (error) {
+    const { account } = await context.dekuper();
+    const records = await Promise.all(runs.map(({ id }) => account.load(id)));
+    const open = runs.filter(
+      (_, at) => records[at]?.wishes.some(({ settledAt }) => settledAt === undefined) || records[at]?.pending,
+    );
+    const isLeft =
+      context.signal.reason instanceof Interrupt || (isDekuperError(error) && error.details.isRecorded);
+    if (!isLeft || open.length === 0) throw error;
+    await detach(context, open);
+    context.progress.clear();
+    if (context.signal.aborted) context.out.remark("That is recorded, and continues in the background.");
+    throw error;
+  }
+}

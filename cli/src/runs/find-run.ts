@@ -1,0 +1,228 @@
+/**
+ * Resolves command-line arguments to runs, and formats runs as arguments for suggested commands. Run names are not unique,
+ * so a name prefers active runs, and then the project nearest to the working directory. If several active runs still
+ * match, the command fails instead of guessing.
+ */
+
+import { isAbsolute, relative, resolve, sep } from "node:path";
+import type { RunOverview } from "@dekuper/client";
+import {
+  findRunByNameOrId,
+  type Namesake,
+  offlineOverviewOf,
+  poll,
+  type RunRecord,
+  requireNotSuperseded,
+} from "@dekuper/client/internal";
+import { originOf } from "@dekuper/client/node/internal";
+import { DekuperError, isDekuperError, TOKEN_DECIMALS } from "@dekuper/protocol";
+import type { CommandContext } from "../context/context.ts";
+import { type Session, sessionForConsumer } from "../context/session.ts";
+import { formatCost, formatTime } from "../output/format.ts";
+
+/**
+ * Finds a run by its name or an id prefix, or the newest run if `text` is empty. A name prefers active runs to ended ones,
+ * and this project's runs to others. Throws `USAGE` if several active runs match. Pass `runs` if the account's runs are
+ * already loaded.
+ */
+export function findRun(session: Session, text: string, runs?: readonly RunOverview[]): Promise<RunOverview> {
+  const among = (called: readonly RunOverview[]): RunOverview | undefined => {
+    const { startedIn: here = "" } = originOf(".");
+    const scores = called.map(({ record }) => folderMatchScore(record?.origin ?? {}, here));
+    const best = called.filter((_, at) => scores[at] === Math.max(...scores));
+    if (!best[1]?.isActive) return best[0];
+    const lines = [
+      `${best.length} runs called ${text} are running:`,
+      ...best.map((run) => describeActiveRun(session, run)),
+    ];
+    throw new DekuperError("USAGE", lines.join("\n"), {
+      details: { run: text },
+      hint: "Nothing was done. Give the id of the one that you mean.",
+    });
+  };
+  return session.dekuper.find(text, { among, runs });
+}
+
+/**
+ * Like `findRun`, for several arguments. A sweep's name selects its active trials, or with `isWhole` all trials of its
+ * last submission.
+ */
+export async function findRuns(
+  session: Session,
+  texts: readonly string[],
+  isWhole: boolean,
+): Promise<RunOverview[]> {
+  const runs = await session.dekuper.account.listAll({ texts: texts.length === 0 ? [""] : texts });
+  const found = (texts.length === 0 ? [""] : texts).map(async (text) => {
+    const trials = runs.filter(
+      (run) => run.sweep !== undefined && withAllowancePrefix(run, run.sweep) === text,
+    );
+    const newest = trials.filter((trial) => trials.find(({ name }) => name === trial.name) === trial);
+    const active = trials.filter(({ isActive }) => isActive);
+    const named = runs.filter(({ name }) => name === text);
+    if (
+      trials.length === 0 ||
+      named.some(({ isActive }) => isActive) ||
+      (named.length > 0 && active.length === 0)
+    )
+      return [await findRun(session, text, runs)];
+    const meant = isWhole || active.length === 0 ? [...active, ...newest] : active;
+    return meant.sort((one, other) => (one.record?.trial?.number ?? 0) - (other.record?.trial?.number ?? 0));
+  });
+  return [...new Set((await Promise.all(found)).flat())];
+}
+
+const POLL_INTERVAL_MS = 250;
+
+interface LaunchedRunOptions {
+  readonly waits?: boolean;
+  readonly prefersActive?: boolean;
+}
+
+interface LaunchedRun {
+  readonly run: RunOverview;
+  readonly session: Session;
+}
+
+/**
+ * Finds a run that has providers, and returns it with the session of the key that ordered it. With `waits`, waits for a
+ * queued run to get a provider. With `prefersActive`, an empty `text` means the newest active run, if there is one.
+ * While a lab's chain is down, this machine's records take its place.
+ */
+export async function findLaunchedRun(
+  context: CommandContext,
+  text: string,
+  options: LaunchedRunOptions = {},
+): Promise<LaunchedRun> {
+  try {
+    return await findOnChain(context, text, options);
+  } catch (error) {
+    const isLabDown =
+      isDekuperError(error, "RPC_UNAVAILABLE") && (await context.findNetwork()).network.lab !== undefined;
+    const found = isLabDown ? await findInRecords(context, text) : undefined;
+    if (found === undefined) throw error;
+    context.progress.clear();
+    context.out.warn(`The lab's chain is down. Using this machine's record of ${shortRunId(found.run)}.`);
+    return found;
+  }
+}
+
+/** Considers only active runs: a later run may have taken the machine of an ended one. */
+async function findInRecords(context: CommandContext, text: string): Promise<LaunchedRun | undefined> {
+  const dekuper = await context.dekuper();
+  const { account } = dekuper;
+  const runs = (await account.records())
+    .map((record) => offlineOverviewOf(account.access(record.consumer).key, record, account.now()))
+    .filter(({ state }) => state === "running");
+  try {
+    const run = findRunByNameOrId(runs, text);
+    const { key, market, links } = account.access(run.consumer);
+    const token = { address: market.network.deployment.token, symbol: "", decimals: TOKEN_DECIMALS };
+    return { run, session: { dekuper, key, market, links, token } };
+  } catch (error) {
+    if (isDekuperError(error, "NOT_FOUND")) return undefined;
+    throw error;
+  }
+}
+
+async function findOnChain(
+  context: CommandContext,
+  text: string,
+  { waits = false, prefersActive = false }: LaunchedRunOptions,
+): Promise<LaunchedRun> {
+  const session = await context.session();
+  const candidates = prefersActive && text === "" ? await session.dekuper.listSelected({}) : [];
+  const active = candidates.filter(({ isActive, allowance }) => isActive && allowance === undefined);
+  let run = active.find(({ state }) => state === "running") ?? active[0] ?? (await findRun(session, text));
+  const { record } = run;
+  const isOrdered = (): boolean => run.leases.length > 0 || !run.isActive;
+  if (waits && record !== undefined && !isOrdered()) {
+    context.progress.step("waiting for a free provider");
+    const handle = session.dekuper.handle(record.id);
+    const look = async (): Promise<boolean> => {
+      run = await handle.overview();
+      return isOrdered();
+    };
+    await poll(look, { everyMs: POLL_INTERVAL_MS, signal: context.signal });
+  }
+  const name = runNameOrId(run);
+  if (run.leases.length === 0)
+    throw new DekuperError(
+      "WRONG_STATE",
+      run.isActive ? `${name} has no provider yet.` : `${name} was never ordered.`,
+      {
+        hint: `\`dekuper show ${name}\` says why.`,
+      },
+    );
+  requireNotSuperseded(run);
+  return { run, session: sessionForConsumer(session, run.consumer) };
+}
+
+/** Returns an argument that selects exactly this run: its name if that currently resolves to the run, or else its short id. */
+export async function unambiguousRunName(
+  session: Session,
+  run: RunOverview,
+  runs?: readonly RunOverview[],
+): Promise<string> {
+  const meant = await findRun(session, runNameOrId(run), runs).catch(() => undefined);
+  return meant?.id === run.id ? runNameOrId(run) : shortRunId(run);
+}
+
+/** Returns a run's name if it is valid as a command-line argument, or else its short id. */
+export const runNameOrId = (run: Pick<RunOverview, "name" | "id" | "allowance">): string =>
+  /^[a-z0-9][a-z0-9-]*$/.test(run.name) ? withAllowancePrefix(run) : shortRunId(run);
+
+/** Prefixes the name of a run or sweep with its allowance, if it has one, as in `ALLOWANCE/NAME`. */
+export const withAllowancePrefix = (run: Pick<RunOverview, "name" | "allowance">, name = run.name): string =>
+  run.allowance === undefined ? name : `${run.allowance}/${name}`;
+
+/** Shortens a run's id, preserving the suffix that numbers successive runs on a kept machine. */
+export const shortRunId = ({ id }: Pick<RunOverview, "id">): string => id.slice(0, 10) + id.slice(66);
+
+/**
+ * Scores how closely a run is related to the working directory `here`, or returns 0 if it is unrelated. The run's project
+ * folder scores highest, then the folder it was started in. Elsewhere inside its project or repository, the deeper of two
+ * enclosing folders scores higher.
+ */
+export function folderMatchScore({ project, root, startedIn }: RunRecord["origin"], here: string): number {
+  if (project === here) return here.length + 2;
+  if (startedIn === here) return here.length + 1;
+  return [project, root].find((folder) => folder !== undefined && isInsideFolder(here, folder))?.length ?? 0;
+}
+
+/** Makes a path relative if it is inside the working directory, and otherwise returns it unchanged. */
+export function displayPath(path: string): string {
+  return isInsideFolder(path, resolve(".")) ? relative(".", path) || "." : path;
+}
+
+function isInsideFolder(path: string, folder: string): boolean {
+  const way = relative(folder, path);
+  return way.split(sep)[0] !== ".." && !isAbsolute(way);
+}
+
+/** Describes an active run in one line, so that the user can tell it apart from other runs with the same name. */
+export function describeActiveRun({ token }: Session, run: RunOverview): string {
+  const { project, startedIn } = run.record?.origin ?? {};
+  const folder = run.record?.foreign ? undefined : (project ?? startedIn);
+  const path = folder && displayPath(folder);
+  const from =
+    path === "." ? "this folder" : (path ?? (run.record?.run ? "this machine" : "another machine"));
+  const whose = run.allowance === undefined ? "" : `, of ${run.allowance}`;
+  const price = run.state === "running" ? `${formatCost(run.ratePerHour, token)} an hour` : run.phase;
+  return `${run.taskId.slice(0, 10)} since ${formatTime(run.startedAt)}, ${price}, from ${from}${whose}`;
+}
+
+/** Describes the active runs that have the same name as a new run, with one line for each. */
+export function describeSameNameRuns(session: Session, namesakes: readonly Namesake[]): string {
+  const texts = [...Map.groupBy(namesakes, ({ run }) => run.name)].map(([name, found]) => {
+    const heads = {
+      same: `${name} is running already, and the task has not changed:`,
+      changed: `${name} is still running, and the task has changed since it began:`,
+      unknown: `${name} is running already. Only the machine that started it can tell whether it is the same task:`,
+    };
+    const head =
+      found.length > 1 ? `${found.length} runs called ${name} are running:` : heads[found[0]?.work ?? "same"];
+    return [head, ...found.map(({ run }) => describeActiveRun(session, run))].join("\n");
+  });
+  return texts.join("\n");
+}

@@ -1,0 +1,50 @@
+import type { Proposal } from "@dekuper/client";
+import {
+  describeCommand,
+  describeSetup,
+  exposureWarningsOf,
+  type RunRecord,
+  warningsOf,
+} from "@dekuper/client/internal";
+import { type Caller, renderForCaller } from "../../output/caller-messages.ts";
+import { formatFields } from "../../output/table.ts";
+import type { Terminal } from "../../output/terminal.ts";
+import { controllerJson } from "../../task/managed.ts";
+import { balanceShortfallOf, chosenOffersOf } from "./offers.ts";
+import { proposalMessages, taskFields } from "./print-plan.ts";
+import { planTitleOf, shortPlanFields } from "./short-plan.ts";
+
+/** Returns the command, setup and warnings that the user should see before a launch. See docs/reference/json.md for the fields. */
+export function planSummaryJson(
+  caller: Caller,
+  task: Parameters<typeof warningsOf>[0],
+  found?: Proposal,
+  record?: RunRecord,
+) {
+  const warnings = warningsOf(task, (found && chosenOffersOf(found)?.chosen) ?? []);
+  warnings.push(...exposureWarningsOf(record).map((message) => ({ kind: "secrets-exposed", message })));
+  return {
+    command: describeCommand(task),
+    setup: describeSetup(task) ?? null,
+    warnings: warnings.map(({ kind, message, parts }) => ({
+      kind,
+      message: renderForCaller(caller, parts ?? message),
+    })),
+    shortfall: (found && balanceShortfallOf(found)) ?? null,
+    resume: found?.resume ?? null,
+    ...(found && controllerJson(found)),
+  };
+}
+
+/** Prints the plan on stderr, even with `--json`. It omits the provider and the price, which the launch message gives next. */
+export function printPlanSummary(out: Terminal, found: Proposal): void {
+  if (out.isQuiet) return;
+  const { stderr } = out.streams;
+  const columns = stderr.isTTY ? stderr.columns : undefined;
+  out.tell(`${found.task.spec.name}: ${planTitleOf(found)}`);
+  const fields = out.isVerbose ? taskFields(found) : shortPlanFields(found, [], { columns });
+  for (const line of formatFields(fields, columns, (name) => out.paintNote("gray", name))) out.tell(line);
+  const { warnings, notes } = proposalMessages(out, found);
+  for (const warning of warnings) out.warn(warning);
+  for (const note of notes) out.remark(note);
+}

@@ -1,0 +1,62 @@
+import type { Proposal } from "@dekuper/client";
+import { describeInheritance, formatPathList, type ResumeSummary } from "@dekuper/client/internal";
+import { type Message, msg, option } from "@dekuper/protocol/internal";
+import { formatBytes, formatSeconds, plural } from "../../output/format.ts";
+import type { ResumeFlags } from "../../task/resume-flag.ts";
+import { shortRunId } from "../find-run.ts";
+
+/** The maximum number of changed inputs that the plan lists. The `--json` output includes all of them. */
+const MAX_LISTED_CHANGED_INPUTS = 20;
+/** The maximum number of replaced files that the plan lists. It is so high that only a whole data set exceeds it. */
+const MAX_LISTED_REPLACED_FILES = 200;
+
+/** Returns the plan's lines about what a run resumes from, and which files have changed since. */
+export function resumeFields(facts: ResumeSummary | undefined): (readonly [string, string])[] {
+  if (facts === undefined) return [];
+  const { from, savedAt, checkpointFiles, files, bytes, changedInputs, replacedFiles = [], notes } = facts;
+  const what = [
+    checkpointFiles > 0 && "the checkpoint",
+    (files > 0 || !checkpointFiles) && plural(files, "saved file"),
+  ]
+    .filter(Boolean)
+    .join(" and ");
+  const age =
+    savedAt === undefined
+      ? ""
+      : `, saved ${formatSeconds(Math.max(1, Math.round(Date.now() / 1000 - savedAt)))} ago`;
+  const start =
+    from === null
+      ? "from the beginning"
+      : `from ${what} of run ${from.slice(0, 10)} (${formatBytes(bytes)})${age}`;
+  const replaced = `the saved ${formatPathList(replacedFiles, MAX_LISTED_REPLACED_FILES)}`;
+  return [
+    ["resume", [start, ...notes].join("\n")],
+    ...(changedInputs.length > 0
+      ? [["changed", formatPathList(changedInputs, MAX_LISTED_CHANGED_INPUTS)] as const]
+      : []),
+    ...(replacedFiles.length > 0 ? [["replaces", replaced] as const] : []),
+  ];
+}
+
+/** Returns the plan's line about the run that the task follows. */
+export function afterFields({ task }: Pick<Proposal, "task">): (readonly [string, string])[] {
+  const text = describeInheritance(task);
+  return text === undefined ? [] : [["after", text]];
+}
+
+/** Returns a hint about `--resume` if the run starts from scratch although an earlier run has saved work. */
+export const describeResumableWork = ({ unused }: Pick<Proposal, "unused">): Message | undefined =>
+  unused &&
+  msg`This starts from the beginning. With ${option("resume")} it continues from what run ${shortRunId(unused)} has saved.`;
+
+/** Adds --resume to a `dekuper run` command line, before the arguments of a script. */
+export const addResumeFlag = (
+  command: string,
+  from: boolean | string = true,
+  { earlier, previous }: ResumeFlags = {},
+): string =>
+  command.replace(
+    /^dekuper (?:run|tune)( (?!--)('[^']*'|\\.|[^\s'\\])+)?/,
+    (start) =>
+      `${start} --resume${from === true ? "" : ` ${from}`}${earlier ? " --earlier" : ""}${previous ? " --previous" : ""}`,
+  );

@@ -1,0 +1,231 @@
+/**
+ * Turns the arguments of `dekuper run` into a task. They may name a task file, a script, or any command after `--`. For
+ * scripts and commands, the task is inferred from the project, unless the script has a task file that the user has edited.
+ * Nothing is written to disk here.
+ */
+
+import { open, stat } from "node:fs/promises";
+import { basename, dirname, join, parse, relative, resolve } from "node:path";
+import { inferTask } from "@dekuper/client";
+import {
+  inferSlurmTask,
+  SCRIPT_EXTENSION,
+  type SetupAdditions,
+  splitAtArguments,
+  type TaskRequest,
+} from "@dekuper/client/internal";
+import { projectFiles } from "@dekuper/client/node";
+import { isSharedFolder, projectRootOf } from "@dekuper/client/node/internal";
+import { DekuperError, parseGpu, parseWorkers, type TaskFile } from "@dekuper/protocol";
+import { parseFlagValue } from "../base/arguments.ts";
+import { shellQuote } from "../base/invocation.ts";
+import { applyScriptInvocation, commandTextOf, containsPath, relativePosixPath } from "./edited-task.ts";
+import { readGeneratedTaskFile, renderGeneratedTaskFile } from "./generated-file.ts";
+import { requestedPackagesOf } from "./package-flags.ts";
+import { type Shell, withSecretsFromShell, withShellVariables } from "./secret-references.ts";
+import { slurmCommandOf } from "./slurm-script.ts";
+import type { ResolvedTask, TaskFlags } from "./task-flags.ts";
+
+/** The flags that decide how a script starts. */
+export interface ScriptOptions extends SetupAdditions, Pick<TaskFlags, "slurm" | "duration" | "memory"> {
+  /** The GPUs of each worker, such as `H100` or `8x H100`. */
+  readonly gpu?: string | undefined;
+  readonly workers?: string | undefined;
+  /** The values of the `--sweep` flags, such as `lr=1e-3,1e-4`. */
+  readonly sweep?: readonly string[] | undefined;
+  /** How many arguments follow `--`, or undefined if the command line has no `--`. */
+  readonly afterDashes?: number | undefined;
+  /** The names of the market's images. */
+  readonly images?: readonly string[] | undefined;
+  /** The user's environment. */
+  readonly shell?: Shell | undefined;
+}
+
+/** Resolves arguments to a task, relative to the working directory `here`. Throws `USAGE` if arguments follow a task file. */
+export async function findTask(
+  words: readonly string[],
+  options: ScriptOptions,
+  here = process.cwd(),
+): Promise<ResolvedTask> {
+  const [named = "", argument] = words;
+  parseFlagValue("--gpu", () => parseGpu(options.gpu ?? 0));
+  const batch = slurmCommandOf(words, options.slurm);
+  if (batch !== undefined) return taskForSlurmScript(batch, options, here);
+  const mayBeCommand = options.afterDashes === words.length;
+  const facts = await stat(resolve(here, named)).catch(() => undefined);
+  if (SCRIPT_EXTENSION.test(named) && (facts !== undefined || !mayBeCommand || !/\s/.test(named)))
+    return taskForScript(words, options, here);
+  const isFile =
+    facts !== undefined &&
+    !facts.isDirectory() &&
+    !(facts.isFile() && (await hasExecutableHeader(resolve(here, named))));
+  if (mayBeCommand && !isFile && !/^\S*\.(ya?ml|json)$/i.test(named))
+    return taskForCommand(words, options, here);
+  if (argument === undefined) return { path: named };
+  throw new DekuperError(
+    "USAGE",
+    facts === undefined
+      ? `${named} is no script and no task file.`
+      : `${argument} goes with a script, such as train.py.`,
+    {
+      hint:
+        facts === undefined
+          ? `Put -- before a command: dekuper run -- ${words.map(shellQuote).join(" ")}`
+          : `Write all arguments into \`command\` of ${named}.`,
+    },
+  );
+}
+
+async function hasExecutableHeader(path: string): Promise<boolean> {
+  await using file = await open(path);
+  const { buffer } = await file.read({ buffer: Buffer.alloc(4) });
+  return /^(#!|.ELF)/.test(buffer.toString("latin1"));
+}
+
+/**
+ * Returns the project that contains the folder `here`. Outside any project, `here` is the root, and `isLoose` is set if it
+ * is a general-purpose folder that holds unrelated files.
+ */
+export function projectAt(
+  here: string,
+): { root: string } & Pick<TaskRequest, "files" | "folder" | "isLoose"> {
+  const project = projectRootOf(here);
+  const root = project ?? here;
+  const isLoose = project === undefined && isSharedFolder(here);
+  return { root, files: projectFiles(root), folder: relativePosixPath(root, here), isLoose };
+}
+
+const sweepVariableNames = ({ sweep = [] }: ScriptOptions): string[] =>
+  sweep.map((one) => one.replace(/=.*/s, ""));
+
+/** Infers a task for an arbitrary command. No task file is written at the returned `path`. */
+export async function taskForCommand(
+  command: readonly string[],
+  options: ScriptOptions & Pick<TaskRequest, "name">,
+  here: string,
+): Promise<ResolvedTask> {
+  const { root, ...place } = projectAt(here);
+  const { gpu, workers, name } = options;
+  const { file, unseenProgram } = await inferTask({
+    ...place,
+    command,
+    gpu,
+    workers,
+    name,
+    variables: sweepVariableNames(options),
+    requested: requestedPackagesOf(options),
+  });
+  return { path: join(root, "dekuper.task.yaml"), file, inference: { root, unseenProgram } };
+}
+
+/** Infers a task for a batch script. As with sbatch, it starts in the user's folder, if that is in the script's project. */
+async function taskForSlurmScript(
+  [named = "", ...args]: readonly string[],
+  options: ScriptOptions,
+  here: string,
+): Promise<ResolvedTask> {
+  const script = resolve(here, named);
+  const start =
+    containsPath(projectRootOf(dirname(script)) ?? here, here) && containsPath(projectAt(here).root, script)
+      ? here
+      : dirname(script);
+  const { root, ...place } = projectAt(start);
+  const { gpu, workers, duration, memory, images } = options;
+  parseFlagValue("--workers", () => parseWorkers(workers ?? 1));
+  const { file, unseenProgram, array } = await inferSlurmTask({
+    ...place,
+    command: [relativePosixPath(start, script), ...args],
+    gpu,
+    workers,
+    duration,
+    memory,
+    images,
+    requested: start === here ? requestedPackagesOf(options) : undefined,
+    variables: sweepVariableNames(options),
+  });
+  return { path: join(root, "dekuper.task.yaml"), file, inference: { root, unseenProgram }, array };
+}
+
+/** Returns the task for a script. The task file of `train.py` is `train.task.yaml` in the same folder. */
+async function taskForScript(
+  [named = "", ...args]: readonly string[],
+  options: ScriptOptions,
+  here: string,
+): Promise<ResolvedTask> {
+  const script = resolve(here, named);
+  const project = projectRootOf(dirname(script));
+  const isNearby =
+    containsPath(here, script) && !isSharedFolder(here) && relative(here, script) === join(named);
+  const root = project ?? (isNearby ? here : dirname(script));
+  // If the user is outside the script's project, the script starts in its own folder.
+  const start = containsPath(root, here) ? here : dirname(script);
+  const path = join(dirname(named), `${parse(named).name}.task.yaml`);
+  const files = projectFiles(root);
+  if ((await files.read(relativePosixPath(root, script), 0)) === undefined)
+    throw new DekuperError("INPUT_MISSING", `There is no script ${named}.`, {
+      details: { path: named },
+      hint: "Correct the path; it is relative to the folder in which you are.",
+    });
+  const saved = await readGeneratedTaskFile(resolve(here, path));
+  const hasArguments = args.length > 0 || options.afterDashes === 0;
+  const variables = sweepVariableNames(options);
+  if (saved?.isEdited) {
+    const typed = { path: resolve(here, path), script, here, variables };
+    const file = await applyScriptInvocation(saved.file, { ...typed, args: hasArguments ? args : undefined });
+    return file === saved.file ? { path } : { path, file };
+  }
+  const request = {
+    files,
+    command: [relativePosixPath(start, script), ...args],
+    folder: relativePosixPath(root, start),
+    taskFolder: relativePosixPath(root, dirname(script)),
+    isLoose: project === undefined,
+    gpu: options.gpu ?? saved?.file.resources.gpu?.toString(),
+    workers: options.workers,
+    images: options.images,
+    variables,
+  };
+  const { file: made, unseenProgram } = await inferTask(request);
+  const withArguments = (task: TaskFile) =>
+    hasArguments || saved === undefined ? task : withLastArguments(task, saved.file, named);
+  // Packages that flags add are for one run, so the saved task lacks them.
+  const requested = start === here ? requestedPackagesOf(options) : undefined;
+  const file = withArguments(requested ? (await inferTask({ ...request, requested })).file : made);
+  const stored = withSecretsFromShell(withArguments(made), options.shell ?? {});
+  const text = renderGeneratedTaskFile(stored.file, `dekuper run ${shellQuote(basename(named))}`);
+  const message = `${path} will not store the secret in the arguments. To reuse them, set ${stored.names.join(", ")}.`;
+  const isNews = stored.names.length > 0 && text !== saved?.text;
+  const warnings = [
+    ...(file.inferred?.warnings ?? []),
+    ...(isNews ? [{ kind: "secret-not-saved", message }] : []),
+  ];
+  const inferred = { warnings, hasFile: true, ...(requested && { hasRequestedPackages: true }) };
+  return {
+    path,
+    file: { ...file, inferred },
+    inference: { root, unseenProgram },
+    ...(text !== saved?.text && { text, isNew: saved === undefined }),
+  };
+}
+
+/** Reuses the arguments of a script's last run when none are given, provided that both runs start in the same folder. */
+function withLastArguments(made: TaskFile, saved: TaskFile, script: string): TaskFile {
+  const [now, last] = [made, saved].map((file) => splitAtArguments(commandTextOf(file), script));
+  const folderOf = (before: string): string | undefined => /^cd .* && /.exec(before)?.[0];
+  if (!now || !last?.args || folderOf(now.before) !== folderOf(last.before)) return made;
+  const message = `${basename(script)} gets the arguments of its last run:${last.args}. For none, end the line with --.`;
+  const secrets = Array.isArray(saved.env)
+    ? saved.env.filter((name) => last.args.includes(`{${name}:?}`))
+    : [];
+  return {
+    ...withShellVariables(made, secrets),
+    command: now.before + last.args,
+    inputs: [
+      ...new Map([made, saved].flatMap(({ inputs = [] }) => inputs).map((one) => [one.from, one])).values(),
+    ],
+    inferred: {
+      hasFile: true,
+      warnings: [...(made.inferred?.warnings ?? []), { kind: "last-arguments", message }],
+    },
+  };
+}

@@ -1,0 +1,33 @@
+import { checkedTrustOption } from "@dekuper/client/internal";
+import type { TaskOptions } from "@dekuper/client/node";
+import type { CommandContext } from "../context/context.ts";
+import { isManaged, type ManagedFlags } from "./managed.ts";
+import { withNetworkAccess } from "./network-access.ts";
+import { type ProviderFlags, resolveNodeFlags } from "./provider-flags.ts";
+import { type ResolvedTask, type TaskFlags, taskFlagsOf, withTaskFlags } from "./task-flags.ts";
+
+/** Converts the command-line flags to the SDK's task options. `overrides` replace flags, and a plan sets `isLaunch` to false. */
+export async function taskOptionsOf(
+  context: CommandContext,
+  task: ResolvedTask,
+  { overrides, isLaunch = true }: { readonly overrides?: TaskFlags; readonly isLaunch?: boolean } = {},
+): Promise<Pick<TaskOptions, "file" | "again" | "choice" | "trust" | keyof ManagedFlags>> {
+  const options: CommandContext["options"] & ManagedFlags & ProviderFlags = {
+    ...context.options,
+    ...overrides,
+  };
+  const file = await withTaskFlags({ env: context.env, options }, task.path, task.file);
+  const typed = taskFlagsOf({ env: context.env, options });
+  context.out.caller = { ...context.out.caller, typed, isInferred: task.inference !== undefined };
+  const { only, never, controller } = task.nodes ?? (await resolveNodeFlags(context));
+  return {
+    again: task.recorded,
+    managed: isManaged(options),
+    trust: checkedTrustOption(options.trust),
+    controller,
+    controllerDisk: options.controllerDisk,
+    shareBucketLogin: options.shareBucketLogin,
+    choice: { only, never, region: options.region, interruptible: options.interruptible },
+    file: await withNetworkAccess(context, { ...task, file }, isLaunch),
+  };
+}

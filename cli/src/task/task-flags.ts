@@ -1,0 +1,135 @@
+import { type JobArray, type SetupAdditions, withRebuild } from "@dekuper/client/internal";
+import { readTaskFile } from "@dekuper/client/node";
+import {
+  DekuperError,
+  formatSeconds,
+  isVariableName,
+  MAX_KEEP_SECONDS,
+  parseSeconds,
+  type TaskFile,
+} from "@dekuper/protocol";
+import { parseFlagValue } from "../base/arguments.ts";
+import { shellQuote } from "../base/invocation.ts";
+import type { CommandContext } from "../context/context.ts";
+import { applyPackageFlags, packageFlagsToArgs } from "./package-flags.ts";
+import type { ResolvedNodes } from "./provider-flags.ts";
+import { applySettingFlags, type SettingFlags, settingFlagsToArgs } from "./setting-flags.ts";
+
+/**
+ * The environment variable in which the Python package passes task flags as JSON. As command-line arguments, the values of
+ * `--env` would be visible to every user of the machine.
+ */
+export const TASK_FLAGS_ENV_VAR = "DEKUPER_TASK_FLAGS";
+
+const PACKAGE_INDEX_VARIABLE = /^(PIP_(EXTRA_)?INDEX_URL|UV_(DEFAULT_)?INDEX)(=|$)/;
+
+/** Flags that change a task for one run. They are not saved. */
+export interface TaskFlags extends SettingFlags, SetupAdditions {
+  /** The `--env` flags: each is `NAME=VALUE`, or a bare `NAME` whose value comes from the user's environment. */
+  readonly env?: readonly string[] | undefined;
+  readonly duration?: string | undefined;
+  readonly keep?: string | undefined;
+  readonly rebuild?: boolean | undefined;
+  readonly askNetwork?: boolean | undefined;
+  readonly slurm?: boolean | undefined;
+}
+
+/** The task that the command-line arguments resolve to. */
+export interface ResolvedTask {
+  /** The path of the task file, which may not exist if the task was inferred. */
+  readonly path: string;
+  /** New text for the task file, or undefined if it need not change. */
+  readonly text?: string;
+  readonly isNew?: boolean;
+  /** The task to use instead of reading the file at `path`. */
+  readonly file?: TaskFile;
+  /** Set only if the whole task was inferred from the project in the folder `root`, without a file that the user wrote or edited. */
+  readonly inference?: { readonly root: string; readonly unseenProgram: string | undefined };
+  /** The job array of a Slurm script. */
+  readonly array?: JobArray | undefined;
+  /** The nodes that the flags name, if they have been looked up already. */
+  readonly nodes?: ResolvedNodes;
+  /** The command line for the run's record. */
+  readonly recorded?: string;
+}
+
+type FlagSources = Pick<CommandContext, "options" | "env">;
+
+export function taskFlagsOf({ options, env: own }: FlagSources): TaskFlags {
+  const { keep, ...flags }: TaskFlags = { ...JSON.parse(own[TASK_FLAGS_ENV_VAR] ?? "{}"), ...options };
+  // Ignore a boolean `keep`, which comes from the unrelated flag `dekuper demo --keep`.
+  return { ...flags, keep: typeof keep === "string" ? keep : undefined };
+}
+
+export function taskFlagsToArgs({ env = [], duration, keep, ...settings }: TaskFlags): string[] {
+  return [
+    ...settingFlagsToArgs(settings),
+    ...packageFlagsToArgs(settings),
+    ...env.flatMap((flag) => ["--env", shellQuote(flag)]),
+    ...(duration === undefined ? [] : ["--duration", shellQuote(duration)]),
+    ...(keep === undefined ? [] : ["--keep", shellQuote(keep)]),
+    ...(settings.slurm ? ["--slurm"] : []),
+  ];
+}
+
+/** Applies the flags to the task `known`, or else to the task file at `path`. Returns `known` if no flag is set. */
+export async function withTaskFlags(
+  context: FlagSources,
+  path: string,
+  known?: TaskFile,
+): Promise<TaskFile | undefined> {
+  const flags = taskFlagsOf(context);
+  const { env = [], duration, keep } = flags;
+  if (taskFlagsToArgs(flags).length === 0 && !flags.rebuild) return known;
+  if (keep !== undefined && keep !== "0" && !isValidKeepDuration(keep))
+    throw new DekuperError(
+      "USAGE",
+      `--keep: got ${keep}, expected a time such as 15m, at most ${formatSeconds(MAX_KEEP_SECONDS)}, or 0.`,
+    );
+  if (duration !== undefined) parseFlagValue("--duration", () => parseSeconds(duration));
+  const values = env.map((flag) => /^([^=]*)=(.*)$/s.exec(flag)?.slice(1) ?? [flag, context.env[flag] ?? ""]);
+  const written = known ?? (await readTaskFile(path, { duration, env: Object.fromEntries(values) }));
+  const read = await applyPackageFlags(written, flags, path);
+  const file = {
+    ...applySettingFlags(env.length > 0 ? withEnvFlags(read, env, context.env) : read, flags, path),
+    // A custom package index may redirect to hosts that are not known in advance, so allow all hosts.
+    ...(read.inferred &&
+      read.setup &&
+      env.some((flag) => PACKAGE_INDEX_VARIABLE.test(flag)) && { network: ["*"] }),
+    ...(flags.rebuild && { setup: withRebuild(read).setup }),
+    ...(keep !== undefined && { keep: keep === "0" ? undefined : keep }),
+  };
+  return duration === undefined ? file : { ...file, resources: { ...file.resources, duration } };
+}
+
+function isValidKeepDuration(text: string): boolean {
+  try {
+    return parseSeconds(text) <= MAX_KEEP_SECONDS;
+  } catch {
+    return false;
+  }
+}
+
+/** Adds `--env` flags to a task's variables. Throws `USAGE` or `ENV_MISSING`. */
+export function withEnvFlags(file: TaskFile, flags: readonly string[], own: CommandContext["env"]): TaskFile {
+  const entries = flags.map((flag) => {
+    const [name = "", ...value] = flag.split("=");
+    if (!isVariableName(name))
+      throw new DekuperError("USAGE", "--env: expected NAME=VALUE, or the NAME of one of your variables.");
+    return [name, value.length > 0 ? value.join("=") : null] as const;
+  });
+  const unset = entries.flatMap(([name, value]) => (value === null && own[name] === undefined ? name : []));
+  if (unset.length > 0)
+    throw new DekuperError(
+      "ENV_MISSING",
+      unset.map((name) => `--env ${name}: it is not set in your environment.`).join("\n"),
+      {
+        details: { field: `env.${unset[0]}` },
+      },
+    );
+  const isKept = (item: string) => !entries.some(([name]) => item.split("=")[0] === name);
+  const env = Array.isArray(file.env)
+    ? [...file.env.filter(isKept), ...flags]
+    : { ...file.env, ...Object.fromEntries(entries) };
+  return { ...file, env };
+}

@@ -1,0 +1,143 @@
+/** Resolves the task of `dekuper plan` or `dekuper run`, and rebuilds the command line that would run it again. */
+
+import { existsSync } from "node:fs";
+import { secretsIn } from "@dekuper/client/internal";
+import { readTaskFile } from "@dekuper/client/node";
+import { shellQuote } from "../base/invocation.ts";
+import type { CommandContext } from "../context/context.ts";
+import { callerOf } from "../output/caller-messages.ts";
+import { findTask, type ScriptOptions } from "./find-task.ts";
+import { saveTaskAs } from "./generated-file.ts";
+import { type ManagedFlags, managedFlagsToArgs } from "./managed.ts";
+import { type ProviderFlags, providerFlagsToArgs, resolveNodeFlags } from "./provider-flags.ts";
+import { normalizeResumeFlags, type ResumeFlags } from "./resume-flag.ts";
+import { findResumedRecord, flagsToKeep } from "./resumed-flags.ts";
+import {
+  referToSecrets,
+  type Shell,
+  secretOfEnvFlag,
+  secretsOfSweep,
+  withSecretsFromShell,
+} from "./secret-references.ts";
+import {
+  type ResolvedTask,
+  type TaskFlags,
+  taskFlagsOf,
+  taskFlagsToArgs,
+  withTaskFlags,
+} from "./task-flags.ts";
+
+export interface TaskCommandLineFlags
+  extends ScriptOptions,
+    ProviderFlags,
+    TaskFlags,
+    ManagedFlags,
+    ResumeFlags {
+  readonly wait?: boolean | undefined;
+  readonly stopOnExit?: boolean | undefined;
+  readonly metric?: string | undefined;
+  readonly save?: string | undefined;
+  /** A task that another command has built, in place of the arguments. */
+  readonly prepared?: ResolvedTask & { readonly again: string };
+}
+
+/** Resolves the arguments to a task, and writes it to a file with `--save`. `again` is the `dekuper run` command that runs it. */
+export async function taskFromCommandLine(
+  context: CommandContext,
+  args: readonly string[],
+  given: TaskCommandLineFlags,
+): Promise<ResolvedTask & { readonly again: string }> {
+  if (given.prepared !== undefined) return given.prepared;
+  const typed = await withResumedFlags(context, args, given);
+  const { network } = await context.findNetwork();
+  const task = await findTask(args, { ...typed, images: Object.keys(network.images), shell: context.env });
+  const nodes = await resolveNodeFlags(context);
+  const found = { ...task, nodes };
+  const flags = { ...typed, ...nodes };
+  if (found.file !== undefined)
+    context.out.caller = { ...context.out.caller, hasFile: existsSync(found.path) };
+  const env = variableNamesOf(flags);
+  if (flags.save !== undefined) {
+    const options = { ...flags, env: [] } as CommandContext["options"];
+    const file =
+      (await withTaskFlags({ env: {}, options }, found.path, found.file)) ?? (await readTaskFile(found.path));
+    const stored = withSecretsFromShell(env && file.env === undefined ? { ...file, env } : file, context.env);
+    await saveTaskAs(flags.save, stored.file, found.path);
+    const names = [...new Set([...(env ?? []), ...stored.names])].join(", ");
+    context.out.note(
+      `Saved ${flags.save}.${names && ` It takes ${names} from your environment, or from --env.`}`,
+    );
+  }
+  const { file } = found;
+  const isCommand = file?.inferred?.hasFile === false;
+  const again = formatRunCommand(args, flags, isCommand, context.env);
+  const recorded = formatRunCommand(
+    args,
+    { ...flags, env: variableNamesOf(taskFlagsOf(context)) },
+    isCommand,
+    context.env,
+  );
+  return { ...found, again, recorded };
+}
+
+/** Values of `--env` may be secrets, so only the names go into task files and run records. */
+export const variableNamesOf = ({ env }: TaskFlags): string[] | undefined =>
+  env?.map((flag) => flag.replace(/=.*/s, ""));
+
+/** With `--resume`, adds the resumed run's settings to the flags and to the context's options, and says so. */
+async function withResumedFlags(
+  context: CommandContext,
+  args: readonly string[],
+  given: TaskCommandLineFlags,
+): Promise<TaskCommandLineFlags> {
+  const { resume } = normalizeResumeFlags(given);
+  if (!resume || given.sweep) return given;
+  const task = await findTask(args, { ...given, shell: context.env });
+  const isCommand = task.file?.inferred?.hasFile === false;
+  const line = formatRunCommand(args, {}, isCommand, context.env);
+  const record = await findResumedRecord(context, task, { resume, name: given.name, line });
+  const own = taskFlagsOf(context);
+  const kept = record ? flagsToKeep(record, own, context.env) : {};
+  if (Object.keys(kept).length === 0) return given;
+  const shown = formatRunCommand([], { ...kept, env: variableNamesOf(kept) }, true, context.env);
+  context.out.remark(`Keeping the resumed run's settings:${shown.replace("dekuper run", "")}`);
+  const added = { ...kept, ...(kept.env && { env: [...kept.env, ...(own.env ?? [])] }) };
+  Object.assign(context.options, added);
+  context.out.caller = callerOf(context.env, context.options);
+  return { ...given, ...added };
+}
+
+/** Builds a `dekuper run` command line without secrets. `isCommand` means that `args` are a plain command, not a script or task file. */
+export function formatRunCommand(
+  args: readonly string[],
+  flags: TaskCommandLineFlags,
+  isCommand: boolean,
+  shell: Shell = {},
+): string {
+  const words = args.map(shellQuote);
+  const named = words.splice(0, isCommand ? 0 : 1);
+  const env = (flags.env ?? []).map((flag) => {
+    const [name = ""] = flag.split("=");
+    const secret = secretOfEnvFlag(flag);
+    return secret !== undefined && shell[name] === secret ? name : flag;
+  });
+  const options = [
+    ...taskFlagsToArgs({ ...flags, env }),
+    ...(flags.sweep ?? []).flatMap((values) => ["--sweep", shellQuote(values)]),
+    ...providerFlagsToArgs(flags),
+    ...managedFlagsToArgs(flags),
+    ...(flags.metric === undefined ? [] : ["--metric", shellQuote(flags.metric)]),
+    ...(flags.wait ? ["--wait"] : []),
+    ...(flags.stopOnExit ? ["--stop-on-exit"] : []),
+  ];
+  const rest = words.length > 0 || flags.afterDashes === 0 ? ["--", ...words] : [];
+  const line = ["dekuper run", ...named, ...options, ...rest].join(" ");
+  const secrets = [
+    ...(flags.env ?? []).flatMap(
+      (flag) => secretOfEnvFlag(flag in shell ? `${flag}=${shell[flag]}` : flag) ?? [],
+    ),
+    ...(flags.sweep ?? []).flatMap(secretsOfSweep),
+    ...[line, ...args].flatMap(secretsIn),
+  ];
+  return referToSecrets(line, secrets, shell).text;
+}

@@ -1,0 +1,289 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { diagnose, findPackageRemedy, lastErrorIn, networkMessage } from "@dekuper/client/internal";
+import { DekuperError } from "@dekuper/protocol";
+import {
+  inTaskFile,
+  msg,
+  option,
+  plainText,
+  refusalMessage,
+  setting,
+  subject,
+} from "@dekuper/protocol/internal";
+import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
+import { renderAdvice } from "../../../src/commands/runs/advice.ts";
+import type { Failure } from "../../../src/commands/runs/remedies/failure.ts";
+import { findRemedy } from "../../../src/commands/runs/remedies/remedy.ts";
+import { callerOf, renderErrorForCaller, renderForCaller } from "../../../src/output/caller-messages.ts";
+
+const COMMAND = callerOf({}, {});
+const NO_FILE = { ...COMMAND, hasFile: false };
+const PYTHON = callerOf({ DEKUPER_CALLER: "python" }, {});
+
+const FILES = [
+  "data/train/a.csv",
+  "conf.yaml",
+  ".env",
+  "own.py",
+  "src/kit/__init__.py",
+  "wandb/run.log",
+  "go.sh",
+  "../corpus.txt",
+];
+const root = join(
+  scratchFolder(Object.fromEntries(FILES.map((path) => [join("project", path), ""]))),
+  "project",
+);
+
+type Changes = Partial<Omit<Failure, "spec">> & { readonly spec?: object; readonly details?: object };
+
+/** Returns the cause and the change. */
+async function advice(kind: string, log = "", { spec: own, details = {}, ...changes }: Changes = {}) {
+  const spec = {
+    resources: { gpus: 0, memoryMiB: 1024, storageMiB: 1536 },
+    duration: 2700,
+    env: {},
+    ...own,
+  } as never;
+  const record = {
+    origin: { project: root, root, startedIn: root },
+    run: { spec, budget: 2_500_000n },
+    task: { leftOut: ["data", ".env", "own.py", "wandb"] },
+    retries: { replace: { error: { details } } },
+    end: { incidents: changes.incidents },
+  } as never;
+  const failure: Failure = {
+    ...{
+      record,
+      spec,
+      again: "dekuper run",
+      folder: root,
+      file: undefined,
+      isPython: false,
+      shell: {},
+      incidents: [],
+    },
+    token: { symbol: "dUSD", decimals: 6 },
+    advice: diagnose({ kind, spec, log, record } as never),
+    error: kind === "failed" ? lastErrorIn(log) : undefined,
+    machines: async () => [],
+    findPackage: (lack) => findPackageRemedy(lack),
+    findWriter: async (path) => (path === "out/model.pt" ? { name: "train", path } : undefined),
+    ...changes,
+  };
+  const remedy = await findRemedy(failure);
+  return remedy && `${remedy.cause} ${renderAdvice(remedy, failure).change}`;
+}
+
+describe("the advice after a failure", () => {
+  it("names the limit and a value to try, as a field, a flag or an argument", async () => {
+    const cause = "It needs more than 1Gi of memory.";
+    assert.equal(
+      await advice("out-of-memory", "", { file: "task.yaml" }),
+      `${cause} set \`resources.memory\` to 2Gi in task.yaml`,
+    );
+    for (const how of [{}, { file: "task.yaml", again: "dekuper run task.yaml --memory 1Gi" }])
+      assert.equal(await advice("out-of-memory", "", how), `${cause} give \`--memory 2Gi\``);
+    const python = { isPython: true };
+    assert.equal(await advice("out-of-memory", "", python), `${cause} give \`memory="2Gi"\``);
+    assert.match((await advice("disk-full", "", python)) ?? "", /1536Mi of disk.* `storage="3Gi"`$/);
+    assert.match((await advice("time-limit", "", python)) ?? "", /45m\. give `duration="1h30m"`$/);
+    const details = { limit: "budget" };
+    assert.match((await advice("lost", "", { ...python, details })) ?? "", /2\.50? dUSD.* `budget=5`$/);
+    assert.match((await advice("out-of-money")) ?? "", /dekuper account deposit/);
+  });
+
+  it("names a missing login, unless the task has its variable", async () => {
+    for (const [variable, logs] of Object.entries({
+      WANDB_API_KEY: [
+        "wandb.errors.UsageError: api_key not configured (no-tty). call wandb.login(key=[your_api_key])",
+        "wandb.errors.errors.UsageError: No API key configured. Use `wandb login` to log in.",
+      ],
+      HF_TOKEN: [
+        "OSError: You are trying to access a gated repo.",
+        "huggingface_hub.errors.LocalTokenNotFoundError: Token is required (`token=True`), but no token found.",
+        "DatasetNotFoundError: Dataset 'a/b' is a gated dataset on the Hub. You must be authenticated to access it.",
+        "RepositoryNotFoundError: 401 Client Error.\n\nRepository Not Found for url: https://huggingface.co/a/b.",
+      ],
+    }))
+      for (const log of logs) {
+        assert.ok((await advice("failed", log))?.endsWith(`\`--env ${variable}\``), log);
+        assert.match((await advice("failed", log, { isPython: true })) ?? "", /`env=\{"/);
+        assert.equal(await advice("failed", log, { spec: { env: { [variable]: "1" } } }), undefined);
+        assert.equal(await advice("failed", `${log}\nTypeError: later`), undefined);
+      }
+  });
+
+  it("finds in the log what the command has lacked", async () => {
+    const refused = "dekuper: network: cdn.example.org is not in the task's network\n";
+    const proxy = "urllib.error.URLError: <urlopen error Tunnel connection failed: 403 Forbidden>\n";
+    const setup = "dekuper: setup failed, so the command did not start: exit status 1\n";
+    const spec = { network: ["huggingface"], setup: "set -e\n# Installs requirements.txt\nuv pip install" };
+    for (const [log, expected] of [
+      [
+        "ModuleNotFoundError: No module named 'cv2'",
+        /^Python lacks cv2\. give `--with opencv-python-headless`$/,
+      ],
+      ["ModuleNotFoundError: No module named 'own'", /own\.py was excluded.* `--input own\.py`$/],
+      [refused + proxy, /may not reach cdn\.example\.org\. give `--allow-host cdn\.example\.org`$/],
+      [refused + proxy + setup, /--allow-host cdn\.example\.org/],
+      [`error: no such version\n${setup}`, /^The setup has failed.*correct requirements\.txt$/],
+      [
+        "FileNotFoundError: [Errno 2] No such file or directory: 'data/train/a.csv'",
+        /^data was excluded.* `--input data`$/,
+      ],
+      ["FileNotFoundError: Couldn't find any class folder in /input/data/train.", /`--input data`$/],
+      ["cat: conf.yaml: No such file or directory", /did not find conf\.yaml, which you have/],
+      ["ModuleNotFoundError: No module named 'kit'", /`--env PYTHONPATH=src`$/],
+      ["ModuleNotFoundError: No module named 'nmupy'", /misspelling of numpy\. correct the import$/],
+      ["ModuleNotFoundError: No module named 'wandb'", /`--with wandb`$/],
+      ["ModuleNotFoundError: No module named 'labkit'", /check that the public package labkit/],
+      ["FileNotFoundError: [Errno 2] No such file or directory: 'out/model.pt'", /`--after train`$/],
+      [
+        "FileNotFoundError: [Errno 2] No such file or directory: '../corpus.txt'",
+        /read corpus\.txt instead.*`--input \.\.\/corpus\.txt`$/,
+      ],
+      ["RuntimeError: Parent directory runs/a does not exist.", /`mkdir -p runs\/a`$/],
+      ["go.sh: line 2: ffmpeg: command not found", /`--apt ffmpeg`$/],
+      ["sh: 1: ./go.sh: Permission denied", /`chmod \+x \.\/go\.sh`$/],
+      ["go.sh: line 2: SEED: unbound variable", /export SEED, and give `--env SEED`$/],
+      [`  File "<frozen os>", line 679, in __getitem__\nKeyError: 'SEED'`, /`--env SEED`$/],
+      [`  File "<frozen os>", line 679, in __getitem__\nKeyError: 'LOCAL_RANK'`, /torchrun/],
+      ["AttributeError: `np.Inf` was removed in the NumPy 2.0 release.", /`--with 'numpy<2\.0'`$/],
+      [
+        `dekuper: network: a.org leads to 10.0.0.1. Name it in \`internet.privateHosts\`.\nE: Failed to fetch http://a.org/b\n${setup}`,
+        /--private-host a\.org:80`/,
+      ],
+      ["sh: can't open .env", /holds keys.* variables$/],
+      ["torch.OutOfMemoryError: CUDA out of memory.", /batch size.*`--gpu`$/],
+      ["AssertionError: Torch not compiled with CUDA enabled", /needs a GPU.*`--gpu 1`$/],
+    ] as const)
+      assert.match((await advice("failed", log, { spec })) ?? "", expected);
+  });
+
+  it("asks apt for any program that this machine's system has", async () => {
+    const shell = { PATH: "/usr/bin:/bin" };
+    assert.match((await advice("failed", "sh: 1: sort: not found", { shell })) ?? "", /`--apt bin\/sort`$/);
+    assert.equal(await advice("failed", "sh: 1: srot: not found", { shell }), undefined);
+  });
+
+  it("blames nothing that the command has survived, or that this machine lacks too", async () => {
+    for (const log of [
+      "No module named 'wandb', so nothing is logged\nZeroDivisionError: division by zero",
+      "dekuper: network: stats.example.org is not in the task's network\nloss is nan",
+      "FileNotFoundError: [Errno 2] No such file or directory: 'typo.csv'",
+      "KeyError: 'SEED'",
+      "go.sh: line 2: trian: command not found",
+      "No module named 'wandb'\nTraceback (most recent call last):\n  File\nValueError: bad shape",
+      "step 403\nRuntimeError: shapes differ",
+    ])
+      assert.equal(await advice("failed", log), undefined, log);
+    assert.equal(await advice("succeeded", "No module named 'a'"), undefined);
+  });
+
+  it("falls back on the plan's fixes, and prefers its folder to one file", async () => {
+    const warning = (name: "env" | "inputs", value: string, step?: string) => ({
+      kind: "",
+      message: "",
+      fix: { missing: value, step, settings: [{ name, value }] },
+    });
+    const warnings = [warning("env", "SEED"), warning("inputs", "data")];
+    assert.match(
+      `${await advice("failed", "TypeError: x", { warnings })}`,
+      /^Likely.*--env SEED.*--input data`$/,
+    );
+    assert.match(`${await advice("failed", "No module named 'timm'", { warnings })}`, /^Python lacks timm/);
+    assert.match(
+      `${await advice("failed", "cat: ../corpus.txt: No such file", { warnings: [warning("inputs", "..", "rename it")] })}`,
+      /outside the project\. rename it, and give `--input \.\.`$/,
+    );
+  });
+
+  it("pipes an answer into a plain command that asks a question", async () => {
+    const asked = async (words: string) =>
+      `${await advice("failed", "EOFError: EOF when reading a line", { again: `dekuper run ${words}` })}`;
+    assert.match(await asked("--gpu 1 -- python a.py"), /`echo y \| python a\.py`$/);
+    for (const words of ["a.py -- fit x", "task.yaml", "-- 'echo y | python a.py'"])
+      assert.match(await asked(words), /in the code/);
+  });
+
+  it("never offers what the run already had", async () => {
+    assert.equal(
+      await advice("failed", "No module named 'timm'", { again: "dekuper run --with timm -- a" }),
+      undefined,
+    );
+  });
+
+  it("asks for more memory if the kernel killed any process, but not for more than the market has", async () => {
+    const killed = (memoryMiB: number) =>
+      advice("failed", "RuntimeError: DataLoader worker exited unexpectedly", {
+        spec: { resources: { memoryMiB } },
+        incidents: [{ kind: "memory-kill", rank: 0, count: 1 }],
+        machines: async () => [{ memoryMiB: 12_000 }] as never,
+      });
+    assert.match((await killed(64)) ?? "", /`--memory 1Gi`$/);
+    assert.match((await killed(8_192)) ?? "", /`--memory 11Gi`$/);
+    assert.match((await killed(11_264)) ?? "", /use less memory$/);
+  });
+
+  it("does not offer a simulated GPU to code that needs a real one", async () => {
+    const machines = async () => [{ gpus: 8, isSimulated: true }] as never;
+    assert.match(
+      (await advice("failed", "RuntimeError: No CUDA GPUs are available", { machines })) ?? "",
+      /use the CPU$/,
+    );
+  });
+});
+
+describe("a message that names a field", () => {
+  it("names the flag if the task has no file, and the argument in Python", () => {
+    for (const [text, flag, argument] of [
+      [
+        msg`Raise ${setting("storage", "`storage` below `resources` in the task file")}.`,
+        "Raise `--storage`.",
+        "Raise `storage=`.",
+      ],
+      [msg`Write ${setting("cpu", "`cpu: 16`", ["16"])}.`, "Write `--cpu 16`.", "Write `cpu=16`."],
+      [
+        networkMessage({ place: "a.py", sign: "x", add: ["wandb", "*.a.org"] }),
+        "a.py: `x` needs the Internet. Add `--allow-host wandb --allow-host '*.a.org'`.",
+        'a.py: `x` needs the Internet. Add `allow_host=["wandb", "*.a.org"]`.',
+      ],
+    ] as const)
+      assert.deepEqual(
+        [COMMAND, NO_FILE, PYTHON].map((caller) => renderForCaller(caller, text)),
+        [plainText(text), flag, argument],
+      );
+    assert.equal(
+      renderForCaller(NO_FILE, msg`Write ${inTaskFile("`project: a`")}.`),
+      "Write `project: a`. `--save FILE` writes a task file.",
+    );
+  });
+
+  it("gives a size that no machine has in the unit that the user typed", () => {
+    const message = refusalMessage({ reason: "memory", needs: "65536 MiB", has: "11900 MiB" });
+    assert.equal(plainText(message), "needs 64Gi of memory, its largest machine has 11.6Gi");
+    assert.match(renderForCaller({ ...COMMAND, typed: { memory: "64G" } }, message), /^needs 64G of/);
+  });
+
+  it("leaves a user's text alone, even if it looks like a setting", () => {
+    const path = "my `cpu` --to plots";
+    assert.equal(
+      renderForCaller(PYTHON, msg`${path} is full. Give ${option("to")}.`),
+      `${path} is full. Give \`to=\`.`,
+    );
+  });
+
+  it("blames the flag only if the value came from there, and keeps an error's code", () => {
+    const message = msg`${subject("resources.storage")}got 1Gi, expected more.`;
+    const error = new DekuperError("TASK_FILE_INVALID", message, { details: { field: "resources.storage" } });
+    assert.equal(renderErrorForCaller(PYTHON, error), error);
+    assert.partialDeepStrictEqual(renderErrorForCaller(callerOf({}, { storage: "1Gi" }), error).toJSON(), {
+      code: "TASK_FILE_INVALID",
+      message: "--storage: got 1Gi, expected more.",
+      details: { field: "resources.storage" },
+    });
+  });
+});

@@ -1,0 +1,49 @@
+/** The image with the `dekuper` command has two layers: Node, which all clusters share, and the command, which changes with its sources. */
+import { createReadStream, createWriteStream, globSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { fileURLToPath } from "node:url";
+import { pack } from "tar-stream";
+import { runCommand } from "../machine/command.ts";
+import { addBusybox } from "./busybox-layer.ts";
+import { header } from "./oci-archive.ts";
+
+const CLI = fileURLToPath(new URL("../../../../cli", import.meta.url));
+const HOME = "opt/dekuper";
+const BUNDLE = "dist/bundle";
+
+/** Writes a layer with busybox, and with this process's Node and its libraries. */
+export async function writeNodeLayer(busybox: string, output: string): Promise<void> {
+  const libraries = new Set((await runCommand("ldd", [process.execPath])).match(/\/\S+/g));
+  const layer = pack();
+  const written = pipeline(layer, createWriteStream(output));
+  await addBusybox(busybox, layer);
+  layer.entry(header("usr/bin/env", { type: "symlink", linkname: "/bin/busybox" }));
+  for (const from of [...libraries, process.execPath]) {
+    const name = from === process.execPath ? "bin/node" : from.slice(1);
+    const entry = layer.entry(header(name, { mode: 0o755, size: statSync(from).size }));
+    await pipeline(createReadStream(from, { highWaterMark: 1 << 20 }), entry);
+  }
+  layer.finalize();
+  await written;
+}
+
+/** Returns the launcher and a consumer's part of the newest bundle, by their paths in `cli`. */
+export function commandFiles(): (readonly [path: string, text: string])[] {
+  const read = (path: string): string => readFileSync(join(CLI, path), "utf8");
+  const bundled: string[] = JSON.parse(read(`${BUNDLE}/consumer-files.json`));
+  const paths = [
+    ...globSync("bin/**/*.mjs", { cwd: CLI }).sort(),
+    ...bundled.map((name) => `${BUNDLE}/${name}`),
+  ];
+  return [["package.json", '{ "type": "module" }'], ...paths.map((path) => [path, read(path)] as const)];
+}
+
+export async function writeCommandLayer(output: string): Promise<void> {
+  const layer = pack();
+  const written = pipeline(layer, createWriteStream(output));
+  for (const [path, text] of commandFiles()) layer.entry(header(`${HOME}/${path}`, { mode: 0o755 }), text);
+  layer.entry(header("bin/dekuper", { type: "symlink", linkname: `/${HOME}/bin/dekuper.mjs` }));
+  layer.finalize();
+  await written;
+}

@@ -1,0 +1,4 @@
+// Internal: files and processes, for all of our programs on Node. Set-up loads this before `npm ci`, so it imports no package.
+export { writeFileAtomically, writeFileAtomicallyAsync } from "./atomic-write.ts";
+export { bootId, readOfProcess, startTicksOf, stateOf } from "./proc.ts";
+export { signalProcess, stopChild, terminate } from "./signals.ts";
