@@ -32,10 +32,11 @@ const KERNEL_ARGUMENTS = [
   "systemd.default_device_timeout_sec=900",
 ];
 
+/** A virtual machine may offer a paravirtual KVM without the processor's support, under which a stock kernel hangs. */
 export function hasKvm(): boolean {
   try {
     accessSync("/dev/kvm", constants.W_OK);
-    return true;
+    return /^flags.* (vmx|svm)\b/m.test(readFileSync("/proc/cpuinfo", "utf8"));
   } catch {
     return false;
   }
