@@ -2,6 +2,8 @@
 
 export type { ClusterCapacity, ClusterDriver, LeaseObservation } from "./cluster/driver.ts";
 export { createKubernetesDriver } from "./cluster/kubernetes-driver.ts";
+/** @internal */
+export { includesThisMachine } from "./cluster/this-machine.ts";
 export { loadConfig, networkOf, parseConfig } from "./config/load.ts";
 /** @internal */
 export { nodeAddressOf, statusUrlOf } from "./config/node-access.ts";
@@ -19,11 +21,14 @@ export { type Drain, readDrain, writeDrain } from "./offers/availability/drain.t
 /** @internal */
 export { readConsolePrices, writeConsolePrices } from "./offers/console-prices.ts";
 /** @internal */
-export type { NodeRuns } from "./oracle.ts";
-export { type OracleHandle, type OracleOptions, runOracle } from "./oracle.ts";
+export { type NodeRuns, saveWithoutChain } from "./oracle.ts";
 export { type Earning, readEarnings, readRequests } from "./storage/sales/reports.ts";
 export { writeBackup } from "./storage/state-folder/backup.ts";
 /** @internal */
 export { type Holdings, readHoldings } from "./storage/state-folder/holdings.ts";
 /** @internal */
 export { stageBackup } from "./storage/state-folder/restore.ts";
+
+// The daemon itself
+
+export { type OracleHandle, type OracleOptions, runOracle } from "./oracle.ts";

@@ -17,8 +17,8 @@ import type { NewTimeLimit } from "./monitoring/doctor/time-limit.ts";
 import { Health } from "./offers/availability/health.ts";
 import { watchHealth } from "./offers/availability/watch-health.ts";
 import { ConfigWatcher } from "./offers/config-watcher.ts";
-import { connectChain } from "./startup/chain.ts";
-import { connectCluster } from "./startup/cluster.ts";
+import { connectChain, withoutChain } from "./startup/chain.ts";
+import { connectCluster, kubernetesDriver } from "./startup/cluster.ts";
 import type { DaemonContext } from "./startup/components.ts";
 import { openDialPolicy } from "./startup/dial-policy.ts";
 import { runLeases } from "./startup/leases.ts";
@@ -66,7 +66,72 @@ export interface OracleHandle {
 }
 
 /** Starts a provider's daemon. Its components start in the order below, and stop in reverse. */
-export async function runOracle(options: OracleOptions): Promise<OracleHandle> {
+export function runOracle(options: OracleOptions): Promise<OracleHandle> {
+  return startDaemon(options, async (base, followed) => {
+    const { config, node, state, health, life, log } = base;
+    const chain = await connectChain(base);
+    const cluster = await connectCluster(base, chain, options);
+    const dialPolicy = await openDialPolicy(base, chain, cluster);
+    const links = await openMesh(base, chain, cluster, dialPolicy);
+    const market = createMarketServices(base, chain, cluster, links, dialPolicy);
+    const runs = runLeases(base, chain, cluster, market, links);
+    options.onRuns?.({
+      exist: () => activeLeasesOf(state.leases).length > 0,
+      saveForShutdown: (shutdown) => {
+        health.isStopping = true;
+        return runs.saveForShutdown(shutdown);
+      },
+    });
+    const watched = { ...base, stateDir: config.stateDir, room: market.room, pollMs: config.pollInterval };
+    life.run(watchHealth(watched, life.signal));
+    const owner = createOwnerService(base, chain, cluster, market, followed);
+    const peer = await startPeerService(base, chain, cluster, market, runs, links, owner, dialPolicy);
+    const url = await serveMonitoring(base, chain, cluster, market, peer);
+    life.signal.throwIfAborted();
+    await registerAndAnnounce(base, chain, cluster, market, peer, links);
+    await owner.prefetchOwner();
+    life.signal.throwIfAborted();
+    const { peerId, multiaddrs } = peer;
+    log.info({ node, peerId, multiaddrs, url }, "oracle-started");
+    return url;
+  });
+}
+
+/**
+ * @internal Lets the runs save before their machines go down, in place of a daemon that has not started, as when it waited for its
+ * chain. Without the chain their billing cannot end, so they are paused, and the next daemon restarts them.
+ */
+export async function saveWithoutChain(options: OracleOptions): Promise<void> {
+  const daemon = await startDaemon(options, async (base) => {
+    const { signal } = base.life;
+    const chain = withoutChain(base);
+    // A cluster gets no self-test if its driver is given.
+    const cluster = await connectCluster(base, chain, {
+      driver: options.driver ?? kubernetesDriver(base, undefined),
+    });
+    await cluster.view.look(signal);
+    const stages = activeLeasesOf(base.state.leases).map((lease) => cluster.view.find(lease)?.stage);
+    // After a boot there is nothing to save, and only a daemon with a chain can restart the runs.
+    if (stages.includes("running") || stages.includes("ended")) {
+      const market = createMarketServices(
+        base,
+        chain,
+        cluster,
+        undefined,
+        await openDialPolicy(base, chain, cluster),
+      );
+      await runLeases(base, chain, cluster, market, undefined).saveForShutdown({ isReboot: true, signal });
+    }
+    return "";
+  });
+  await daemon.stop();
+}
+
+/** Opens the state, and stops everything if a component fails. `startComponents` returns the URL of the status server. */
+async function startDaemon(
+  options: OracleOptions,
+  startComponents: (base: DaemonContext, followed: ConfigWatcher) => Promise<string>,
+): Promise<OracleHandle> {
   const { config, signal, onStep } = options;
   const network = networkOf(config);
   const log = options.log ?? pino({ level: config.logLevel, base: null });
@@ -111,30 +176,7 @@ export async function runOracle(options: OracleOptions): Promise<OracleHandle> {
       onStep,
     };
     if (options.reload !== undefined) life.run(followed.follow(options.reload, life.signal));
-    const chain = await connectChain(base);
-    const cluster = await connectCluster(base, chain, options);
-    const dialPolicy = await openDialPolicy(base, chain, cluster);
-    const links = await openMesh(base, chain, cluster, dialPolicy);
-    const market = createMarketServices(base, chain, cluster, links, dialPolicy);
-    const runs = runLeases(base, chain, cluster, market, links);
-    options.onRuns?.({
-      exist: () => activeLeasesOf(state.leases).length > 0,
-      saveForShutdown: (shutdown) => {
-        health.isStopping = true;
-        return runs.saveForShutdown(shutdown);
-      },
-    });
-    const watched = { ...base, stateDir: config.stateDir, room: market.room, pollMs: config.pollInterval };
-    life.run(watchHealth(watched, life.signal));
-    const owner = createOwnerService(base, chain, cluster, market, followed);
-    const peer = await startPeerService(base, chain, cluster, market, runs, links, owner, dialPolicy);
-    const url = await serveMonitoring(base, chain, cluster, market, peer);
-    life.signal.throwIfAborted();
-    await registerAndAnnounce(base, chain, cluster, market, peer, links);
-    await owner.prefetchOwner();
-    life.signal.throwIfAborted();
-    const { peerId, multiaddrs } = peer;
-    log.info({ node, peerId, multiaddrs, url }, "oracle-started");
+    const url = await startComponents(base, followed);
     return { url, ended: ended.promise, stop };
   } catch (error) {
     await stopAndLog();

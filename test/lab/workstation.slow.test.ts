@@ -38,6 +38,12 @@ const TASK = {
   volumes: { notes: "/notes" },
   resources: { gpu: 1, cpu: 1, memory: "256Mi", storage: "256Mi", duration: "1h" },
 };
+const SAVER = {
+  name: "saver",
+  image: "busybox",
+  command: `cd "$CHECKPOINT_DIR"; cat note && exit; trap 'echo saved at $((6 * 7)) > note; exit 1' TERM; echo begun; sleep 3000 & wait`,
+  resources: { cpu: 1, memory: "256Mi", storage: "256Mi", duration: "1h" },
+};
 
 it("a workstation", { timeout: 1_800_000 }, async (t) => {
   await using lan = new Lan();
@@ -178,31 +184,57 @@ it("a workstation", { timeout: 1_800_000 }, async (t) => {
     assert.deepEqual(readdirSync(founder.unitDir), ["dekuper-market-lab.service"]);
   });
 
-  await step("joins again as the same node on its owner's cluster, which a leave spares", async () => {
-    const { stateDir, kubeconfig } = clusterLayout(join(machine.home, "own"));
-    try {
-      await machine.run(
-        calling("src/index.ts", "startCluster", {
-          name: "own",
-          stateDir,
-          cacheDir: defaultCacheDir(),
-          images: [],
-          registry,
-        }),
-      );
-      const joining = machine.start(
-        `dekuper --json node join ${invitation} --kubeconfig ${kubeconfig} --yes`,
-      );
-      assert.equal((await joining.json()).node, node);
-      assert.match(joining.stderr(), /copy \S+certs\.d\/lab\.dekuper\.internal/);
-      assert.equal(existsSync(files.cluster), false);
-      await machine.run("dekuper node withdraw all --yes");
-      await founder.cutPower();
-      assert.match(await machine.run("dekuper node status", 1), /waits for it.*runs 0 active/);
-      await machine.run("dekuper node leave --yes");
-      assert.equal((await clusterStatus(stateDir)).phase, "ready");
-    } finally {
-      await machine.run(calling("src/index.ts", "stopCluster", stateDir));
-    }
-  });
+  /** The daemon restarts during an outage of the chain, and is stopped while it waits. */
+  const saveWhileFounderIsOff = async (): Promise<void> => {
+    writeFileSync(join(member.home, "project/saver.yaml"), JSON.stringify(SAVER));
+    await member.run("dekuper run saver.yaml --yes --wait --to saved --detach");
+    await until("the command", async () => /begun/.test(await member.run("dekuper logs saver || true")));
+    await member.cutPower();
+    await founder.cutPower();
+    process.kill(lockHolder(serviceLockOf(files))?.pid ?? assert.fail(), "SIGKILL");
+    const waiting = startUnit();
+    await waiting.until(/RPC_UNAVAILABLE/);
+    process.kill(lockHolder(serviceLockOf(files))?.pid ?? assert.fail(), "SIGTERM");
+    assert.match(await waiting.said(), /snapshot-taken.*The runs have saved/);
+
+    await founder.boot();
+    founder.start("exec dekuper market serve");
+    await startUnit().until(/oracle-started/);
+    await member.boot();
+    assert.match(await member.run("dekuper attach saver"), /saved at 42/);
+    await until("the end of the lease", () => readHoldings(files.state).runs.length === 0);
+  };
+
+  await step(
+    "joins again on its owner's cluster, lets its runs save without the chain, and spares it at a leave",
+    async () => {
+      const { stateDir, kubeconfig } = clusterLayout(join(machine.home, "own"));
+      try {
+        await machine.run(
+          calling("src/index.ts", "startCluster", {
+            name: "own",
+            stateDir,
+            cacheDir: defaultCacheDir(),
+            images: [],
+            registry,
+          }),
+        );
+        const joining = machine.start(
+          `dekuper --json node join ${invitation} --kubeconfig ${kubeconfig} --yes`,
+        );
+        assert.equal((await joining.json()).node, node);
+        assert.match(joining.stderr(), /copy \S+certs\.d\/lab\.dekuper\.internal/);
+        assert.equal(existsSync(files.cluster), false);
+        await machine.run("dekuper node withdraw all --yes");
+        assert.match(readFileSync(serviceOf(machine.env).file, "utf8"), /^After=multi-user.target$/m);
+        await saveWhileFounderIsOff();
+        await founder.cutPower();
+        assert.match(await machine.run("dekuper node status", 1), /waits for it.*runs 0 active/);
+        await machine.run("dekuper node leave --yes");
+        assert.equal((await clusterStatus(stateDir)).phase, "ready");
+      } finally {
+        await machine.run(calling("src/index.ts", "stopCluster", stateDir));
+      }
+    },
+  );
 });

@@ -11,6 +11,8 @@ export interface Unit {
   readonly env?: Readonly<Record<string, string>>;
   /** A unit that starts after this one, and stops before it. */
   readonly before?: string;
+  /** A unit that starts before this one, and stops after it. */
+  readonly after?: string;
   /** More lines of `[Service]`, verbatim. They override the defaults. */
   readonly settings?: Readonly<Record<string, string>>;
 }
@@ -21,7 +23,10 @@ export type Scope = "system" | "user";
 /** `mixed` sends SIGTERM to the main process alone, which then stops its children in order. */
 const DEFAULT_SETTINGS = { Type: "exec", Restart: "always", RestartSec: "5", KillMode: "mixed" };
 
-export function renderUnit({ description, command, env = {}, before, settings }: Unit, scope: Scope): string {
+export function renderUnit(
+  { description, command, env = {}, before, after, settings }: Unit,
+  scope: Scope,
+): string {
   const [program = "", ...args] = command;
   if (!/^\/[^\p{Cc}"'\\]+$/u.test(program))
     throw new DekuperError("PATH_INVALID", `systemd cannot start ${JSON.stringify(program)}.`, {
@@ -36,6 +41,7 @@ export function renderUnit({ description, command, env = {}, before, settings }:
       ? ["Wants=network-online.target", "After=network-online.target time-sync.target"]
       : []),
     ...(before === undefined ? [] : [`Before=${before}`]),
+    ...(after === undefined ? [] : [`After=${after}`]),
     "StartLimitIntervalSec=0",
     "",
     "[Service]",

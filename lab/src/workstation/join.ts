@@ -124,7 +124,7 @@ async function setUp(context: CommandContext, plan: JoinPlan): Promise<void> {
     }
     writeConfig(files, record, { name, owner: keys.owner }, programs);
     writeRecord(files, { ...record, invitation: undefined, flags: undefined });
-    const { warnings } = await serviceOf(env).install(unitOf(env));
+    const { warnings } = await serviceOf(env).install(unitOf(env, record.kubeconfig !== undefined));
     progress.done();
     for (const line of [...warnings, ...(warning ? [warning] : [])]) out.warn(line);
   } catch (error) {

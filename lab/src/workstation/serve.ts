@@ -5,6 +5,7 @@
  * The cluster has its own cgroups. After a crash, and after a restart during a run, it keeps running, and the next process adopts
  * it. Any other stop lets the runs save, and then stops both.
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { acquireLock, clusterLayout, type Progress, patienceWith, stopCluster } from "@dekuper/kubernetes";
 import { loadConfig, type NodeRuns, networkOf, readHoldings, runOracle } from "@dekuper/node";
@@ -14,8 +15,9 @@ import { findHardware, gainOfRestart, openCluster, type Workstation, workingClus
 import { updatePrograms } from "./config.ts";
 import { requireRoot } from "./machine.ts";
 import { notJoined, readRecord } from "./record.ts";
-import { SleepInhibitor, type StopKind, whyStopping } from "./systemd.ts";
-import { SAVE_TIMEOUT_MS, serviceLockOf } from "./unit.ts";
+import { Shutdown } from "./shutdown.ts";
+import { SleepInhibitor } from "./systemd.ts";
+import { serviceLockOf } from "./unit.ts";
 
 const POLL_MS = 2_000;
 /** How long a boot waits for the driver and the network, and how often the service looks for them afterwards. */
@@ -29,26 +31,23 @@ export const serve: Handler = async ({ env, out, signal }) => {
   if (record === undefined) throw notJoined();
   Object.assign(process.env, record.env);
   useProxy();
-  const lock = await acquireLock(serviceLockOf(files));
   const isEmbedded = record.kubeconfig === undefined;
   const onProgress = (line: string): void => out.tell(line);
-  let stopKind: Promise<StopKind> | undefined;
-  const whyStopped = () => (stopKind ??= whyStopping(env));
-  let stateDir = files.state;
+  const config = loadConfig(files.config);
+  const workstation = { files, record, network: networkOf(config) };
+  const shutdown = new Shutdown(workstation, config, onProgress);
+  const lock = await acquireLock(serviceLockOf(files));
   try {
-    const config = loadConfig(files.config);
-    const workstation = { files, record, network: networkOf(config) };
-    stateDir = config.stateDir;
     if (isEmbedded && workingCluster(files) === undefined)
       await awaitHardware(workstation, onProgress, signal);
     updatePrograms(files, await openCluster(workstation, { onProgress, signal }));
-    onProgress(`Restarting, because ${await runDaemon(workstation, { onProgress, signal, whyStopped })}.`);
+    onProgress(`Restarting, because ${await runDaemon(workstation, { onProgress, signal, shutdown })}.`);
     await stopCluster(files.cluster);
     signal.throwIfAborted();
   } catch (error) {
     if (!signal.aborted) throw error;
-    const keepsPods = (await whyStopped()) === "restart" && readHoldings(stateDir).runs.length > 0;
-    if (isEmbedded && !keepsPods) await stopCluster(files.cluster);
+    await shutdown.saveRuns();
+    if (isEmbedded && !(await shutdown.keepsPods())) await stopCluster(files.cluster);
     return { json: { stopped: true }, print: () => undefined };
   } finally {
     lock.release();
@@ -76,7 +75,7 @@ interface Serving {
   readonly onProgress: Progress;
   /** Fires at SIGTERM. */
   readonly signal: AbortSignal;
-  readonly whyStopped: () => Promise<StopKind>;
+  readonly shutdown: Shutdown;
 }
 
 /** Runs the daemon until the cluster must restart, and returns why. */
@@ -105,21 +104,10 @@ async function runDaemon(workstation: Workstation, serving: Serving): Promise<st
     const signal = AbortSignal.any([serving.signal, over.signal]);
     return await Promise.race([ended, untilRestart(workstation, hasRuns, inhibitor, signal)]);
   } finally {
-    if (serving.signal.aborted && isEmbedded && runs?.exist()) await saveRuns(runs, serving);
+    if (serving.signal.aborted && runs !== undefined) await serving.shutdown.saveRuns(runs);
     over.abort();
     await (await starting.catch(() => undefined))?.stop();
   }
-}
-
-async function saveRuns(runs: NodeRuns, { onProgress, whyStopped }: Serving): Promise<void> {
-  const kind = await whyStopped();
-  if (kind === "restart") return onProgress("The runs continue while the daemon restarts.");
-  onProgress("Waiting until the runs have saved.");
-  const signal = AbortSignal.timeout(SAVE_TIMEOUT_MS);
-  await runs.saveForShutdown({ isReboot: kind === "reboot", signal });
-  onProgress(
-    signal.aborted ? "The time is up, so some runs have only their last snapshot." : "The runs have saved.",
-  );
 }
 
 async function untilRestart(

@@ -28,12 +28,14 @@ export const serviceLockOf = (files: WorkstationFiles): string => join(files.ser
 /** Lets only one join or leave work at a time. */
 export const setupLockOf = (files: WorkstationFiles): string => join(files.service, "setup.lock");
 
-export function unitOf(env: NodeJS.ProcessEnv): Unit {
+export function unitOf(env: NodeJS.ProcessEnv, hasOwnCluster = false): Unit {
   return {
     name: WORKSTATION_UNIT,
     description: "Dekuper: this machine's node in its lab",
     command: dekuperCommand("node", "serve"),
     env: { ...inheritedEnv(env), PATH: rootPath(env), DEKUPER_NODE_DIR: workstationFiles(env).folder },
+    // Runs can save only while the owner's Kubernetes is up, whatever its units are called.
+    ...(hasOwnCluster && { after: "multi-user.target" }),
     settings: {
       Slice: SLICE,
       TasksMax: "infinity",

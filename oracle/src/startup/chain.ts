@@ -11,7 +11,7 @@ import { followLabRoster } from "./lab-roster.ts";
 
 /** Waits for an RPC server on the expected chain, then creates the services that read from and write to that chain. */
 export async function connectChain(base: DaemonContext): Promise<ChainServices> {
-  const { config, network, state, clock, log, life, onStep } = base;
+  const { config, network, clock, log, life } = base;
   const { deployment } = network;
   const reader = new ChainReader({ rpcUrls: config.rpcUrls ?? network.rpcUrls, lab: network.lab, clock });
   await retryUntilReachable(() => checkNetwork(reader, deployment), log, life);
@@ -21,6 +21,20 @@ export async function connectChain(base: DaemonContext): Promise<ChainServices> 
     log,
     life,
   );
+  const services = createChainServices(base, reader, revision);
+  await services.gas.look();
+  life.run(services.gas.run(life.signal));
+  return { ...services, roster: await followLabRoster(base, services) };
+}
+
+/** Returns services without an RPC, which act as in an outage. They never use the contracts' revision. */
+export function withoutChain(base: DaemonContext): ChainServices {
+  return createChainServices(base, new ChainReader({ rpcUrls: [], clock: base.clock }), 0);
+}
+
+function createChainServices(base: DaemonContext, reader: ChainReader, revision: number): ChainServices {
+  const { config, network, state, clock, log, onStep } = base;
+  const { deployment } = network;
   const maxFeePerGas = BigInt(config.gas.maxFeePerGas);
   const gas = new GasWatch({
     ...base,
@@ -30,8 +44,6 @@ export async function connectChain(base: DaemonContext): Promise<ChainServices> 
     leases: () => state.leases.live(),
     onReserve: (wei) => base.metrics.gasReserve.set(Number(formatEther(wei))),
   });
-  await gas.look();
-  life.run(gas.run(life.signal));
   const queue = new TransactionQueue({
     deployment,
     account: state.account,
@@ -49,6 +61,5 @@ export async function connectChain(base: DaemonContext): Promise<ChainServices> 
     ...(onStep === undefined ? {} : { onStep }),
   });
   const directory = new NodeDirectory({ reader, deployment, clock, log });
-  const roster = await followLabRoster(base, { reader, directory });
-  return { reader, revision, queue, gas, directory, roster };
+  return { reader, revision, queue, gas, directory, roster: undefined };
 }

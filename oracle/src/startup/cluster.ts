@@ -102,7 +102,7 @@ function startSelfTest(
   return selfTest;
 }
 
-function kubernetesDriver(
+export function kubernetesDriver(
   { config, settings, network, node, metrics }: DaemonContext,
   gpuVerdicts: GpuVerdicts | undefined,
 ): ClusterDriver {

@@ -10,8 +10,8 @@ import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
 import { freePort } from "../../../devnet/market/src/processes.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import type { ClusterDriver } from "../../src/cluster/driver.ts";
-import { type OracleConfigInput, oracleConfigSchema } from "../../src/config/schema.ts";
-import { type NodeRuns, type OracleHandle, runOracle } from "../../src/oracle.ts";
+import { type OracleConfig, type OracleConfigInput, oracleConfigSchema } from "../../src/config/schema.ts";
+import { type NodeRuns, type OracleHandle, runOracle, saveWithoutChain } from "../../src/oracle.ts";
 import { RpcServer } from "../chain/rpc-server.ts";
 import { storeProgram } from "../stores.ts";
 import { growingPauses } from "../until.ts";
@@ -29,6 +29,7 @@ const say = (fields: object, event: string) => {
   const line = `${event} ${inspect(fields, { breakLength: Number.POSITIVE_INFINITY })}`;
   if (said.at(-1) !== line) said.push(line);
 };
+const log = { debug: say, info: say, warn: say, error: say };
 
 export interface OracleChange {
   readonly rpcs?: number;
@@ -44,6 +45,7 @@ export interface OracleChange {
 /** A daemon from its start until it is killed. */
 interface Life {
   readonly oracle: OracleHandle;
+  readonly config: OracleConfig;
   readonly runs: NodeRuns;
   readonly rpc: RpcServer;
   readonly rpcs: readonly RpcServer[];
@@ -117,7 +119,7 @@ export async function startOracle(t: Pick<TestContext, "after">, change: OracleC
       reload,
       driver: severable(cluster, () => killed.signal.aborted),
       signal: killed.signal,
-      log: { debug: say, info: say, warn: say, error: say },
+      log,
       onRuns: (given) => (runs = given),
       onStep: (step) => {
         if (!killed.signal.aborted && killAt.delete(step)) kill();
@@ -128,7 +130,7 @@ export async function startOracle(t: Pick<TestContext, "after">, change: OracleC
     });
     if (oracle === undefined) return start(); // it took a step, and was killed, while it started
     running.push(oracle);
-    return { oracle, runs: runs ?? assert.fail(), rpc, rpcs, kill, killed: killed.signal };
+    return { oracle, config: reload(), runs: runs ?? assert.fail(), rpc, rpcs, kill, killed: killed.signal };
   };
 
   const daemon = {
@@ -144,6 +146,16 @@ export async function startOracle(t: Pick<TestContext, "after">, change: OracleC
     revive: async (): Promise<void> => {
       await daemon.oracle.stop().catch(() => undefined);
       Object.assign(daemon, await start());
+    },
+    /** Kills the daemon, and lets its runs save as if the next one had found no chain. */
+    saveWithoutChain: async (): Promise<void> => {
+      if (!daemon.killed.aborted) daemon.kill();
+      await daemon.oracle.stop().catch(() => undefined);
+      await saveWithoutChain({
+        config: { ...daemon.config, stateDir: daemon.stateDir() },
+        driver: cluster,
+        log,
+      });
     },
     /** Starts the daemon again after each kill, until it has been killed at all steps of `killAt`. */
     outliveKills: async (): Promise<void> => {

@@ -23,6 +23,21 @@ describe("a node whose machine goes down", () => {
     assert.deepEqual([cluster.running, (await status()).pause], [1, undefined]);
   });
 
+  it("lets a run save although no daemon has reached the chain, and restarts it after the boot", async (t) => {
+    const { daemon, cluster, status } = await startRun(t, { checkpoint, config: { snapshotInterval: 600 } });
+    await daemon.saveWithoutChain();
+    assert.equal(cluster.running, 0);
+
+    cluster.lose();
+    cluster.checkpoint = {};
+    // The machine goes down again before the chain is back.
+    await daemon.saveWithoutChain();
+    await daemon.revive();
+    await until("the run has restarted", async () => cluster.running === 1);
+    const { attempt, checkpoint: saved, result } = await status();
+    assert.deepEqual([attempt, saved !== undefined, result], [2, true, undefined]);
+  });
+
   for (const isReboot of [true, false])
     it(`ends a followed run as drained at a ${isReboot ? "reboot" : "power-off"}, and waits for its supervisor's copy`, async (t) => {
       const { daemon, node, consumer, taskId, status } = await startRun(t, { checkpoint });
