@@ -1,15 +1,19 @@
 /** Runs a tier of tests, and ends with "N passed, N failed, N skipped". */
+
 import { setMaxListeners } from "node:events";
 import { parseArgs } from "node:util";
 import { type ChangedPlan, planFor } from "./lib/changed-plan.ts";
 import { remainingReport } from "./lib/changed-report.ts";
 import { changesIn } from "./lib/changes.ts";
-import { Checkout } from "./lib/checkout.ts";
+import { Checkout, RECORD_FILE } from "./lib/checkout.ts";
 import { Dependencies } from "./lib/dependencies.ts";
-import { parallelismFor } from "./lib/parallelism.ts";
+import { listingOf, stalenessOf } from "./lib/listing.ts";
+import { machineResources, parallelismFor } from "./lib/parallelism.ts";
 import { Passes, passesFolder } from "./lib/passes.ts";
+import { estimateOf, parseBudget, shardOf, stalestWithin } from "./lib/portions.ts";
 import { progress } from "./lib/progress.ts";
-import { root } from "./lib/run-suite.ts";
+import { TestRecord } from "./lib/record.ts";
+import { root, type SuiteResult } from "./lib/run-suite.ts";
 import { preparationsFor, select } from "./lib/selection.ts";
 import { startBusyLoop, underStress } from "./lib/stress.ts";
 import type { Suite, Tier } from "./lib/suite.ts";
@@ -25,7 +29,10 @@ const USAGE = `npm test -- [options]
                run types, lint and the light tests near uncommitted changes;
                with BASE, such as main, also near this branch's commits
   --only A,B   run these groups or suites
-  --list       name the suites with their tiers, and run nothing
+  --list       show when each suite passed and what it cost, and run nothing
+  --budget 40m run the stalest suites first, and stop within that time
+  --shard 1/2  run one of several parts of about equal cost
+  --record     write all tiers into test/record.json, not only the slow one
   --ci         add the CI tier, reuse no pass, and fail what cannot run here
   --slow       run the slow tier, as npm run test:slow does
   --full       use full sizes
@@ -45,6 +52,9 @@ const { values, positionals } = orExit(() =>
       changed: flag,
       only: { type: "string", multiple: true },
       list: flag,
+      budget: { type: "string" },
+      shard: { type: "string" },
+      record: flag,
       ci: flag,
       slow: flag,
       full: flag,
@@ -56,6 +66,9 @@ const { values, positionals } = orExit(() =>
   }),
 );
 
+const record = orExit(() => new TestRecord(root));
+const budgetSeconds = orExit(() => (values.budget === undefined ? undefined : parseBudget(values.budget)));
+
 if (values.help) console.log(USAGE);
 else process.exitCode = await main();
 
@@ -65,9 +78,10 @@ async function main(): Promise<number> {
   if (values.changed && plan === undefined) return 0;
   const only = values.only?.flatMap((names) => names.split(","));
   const selected = plan ? [...plan.tests, ...plan.checks] : orExit(() => select(suites, chooseTiers(), only));
-  const chosen = values.stress ? underStress(selected, Number(values.stress), Number(values.seed)) : selected;
+  const portion = orExit(() => portionOf(selected));
+  const chosen = values.stress ? underStress(portion, Number(values.stress), Number(values.seed)) : portion;
   if (!values.list) return run(chosen, plan);
-  list(chosen);
+  console.log(listingOf([...preparationsFor(chosen, preparations), ...chosen], record));
   if (plan) printRemaining(plan);
   return 0;
 }
@@ -132,12 +146,41 @@ function printRemaining({ remaining }: ChangedPlan): void {
   if (remaining.length > 0) console.log(`\n${remainingReport(remaining, suites)}`);
 }
 
-function list(chosen: readonly Suite[]): void {
-  for (const { group, name, tier = "quick", prepares } of [
-    ...preparationsFor(chosen, preparations),
-    ...chosen,
-  ])
-    console.log(`${group.padEnd(12)} ${prepares ? name : `${name.padEnd(40)} ${tier}`}`);
+function portionOf(selected: readonly Suite[]): readonly Suite[] {
+  // All shards must divide by the same costs, although each writes new ones.
+  const own =
+    values.shard === undefined
+      ? selected
+      : shardOf(selected, values.shard, new TestRecord(root, { isCommitted: true }));
+  if (own.length === 0) throw new Error(`Shard ${values.shard} is empty: there are fewer suites than parts.`);
+  if (budgetSeconds === undefined) return own;
+  const fitting = stalestWithin(own, { ...machineResources(), seconds: budgetSeconds }, record);
+  if (fitting.length === 0)
+    throw new Error(`No suite fits into ${values.budget}. Without --budget, --list shows their times.`);
+  const tooLong = own.filter(
+    (suite) => record.isStale(suite) && (record.entryOf(suite)?.wallSeconds ?? 0) > budgetSeconds,
+  );
+  if (tooLong.length > 0)
+    console.log(
+      `${wrap(`Stale, but longer than ${values.budget}: ${tooLong.map(({ name }) => name).join(", ")}.`)}\n`,
+    );
+  return fitting;
+}
+
+/** Returns what records each result, and what says at the end whether that worked. */
+function recorder(): { add(result: SuiteResult): void; note(): string | false } {
+  const wasAtCommit = record.isAtCommit();
+  let note: string | false = false;
+  return {
+    add(result) {
+      const { suite } = result;
+      if (!suites.includes(suite) || !(values.record || suite.tier === "slow")) return;
+      if (wasAtCommit && record.isAtCommit()) record.add(result, suites);
+      else
+        note = `${RECORD_FILE} takes only the results of a commit. Commit your changes, and repeat this command: passes are reused.`;
+    },
+    note: () => note,
+  };
 }
 
 /** Returns the exit code: 1 after a failure, and 130 if the user interrupted a run that had none. */
@@ -146,7 +189,12 @@ async function run(chosen: readonly Suite[], plan?: ChangedPlan): Promise<number
   const interrupted = new AbortController();
   for (const name of ["SIGINT", "SIGTERM"] as const) process.on(name, () => interrupted.abort());
   const limit = isCi && !values.slow ? AbortSignal.timeout(CI_LIMIT_MINUTES * 60_000) : undefined;
-  const signal = AbortSignal.any([interrupted.signal, ...(limit ? [limit] : [])]);
+  const secondsLeft = (): number => (budgetSeconds ?? Infinity) - performance.now() / 1000;
+  const budget =
+    budgetSeconds === undefined
+      ? undefined
+      : AbortSignal.timeout(Math.max(0, Math.floor(secondsLeft() * 1000)));
+  const signal = AbortSignal.any([interrupted.signal, limit, budget].filter((each) => each !== undefined));
   setMaxListeners(0, signal);
   if (values.full) process.env.DEKUPER_TEST_FULL = "1";
   if (values.stress) startBusyLoop();
@@ -154,6 +202,7 @@ async function run(chosen: readonly Suite[], plan?: ChangedPlan): Promise<number
     console.log(`Ended what a killed test run left running in ${folder}.`);
 
   const { jobs, clusters } = parallelismFor();
+  const [recording, printing] = [recorder(), progress({ isVerbose: values.verbose, showsFailures: !isCi })];
   console.log(HEADER);
   const results = await runSuites(chosen, {
     preparations,
@@ -162,8 +211,15 @@ async function run(chosen: readonly Suite[], plan?: ChangedPlan): Promise<number
     isStrict: values.ci,
     jobs: values.stress ? 2 * jobs : jobs,
     clusters,
+    memoryBytes: machineResources().memoryBytes,
+    costOf: (suite) => record.entryOf(suite),
+    isTooLate: (suite) => !suite.prepares && estimateOf(suite, record).wallSeconds > secondsLeft(),
     signal,
-    ...progress({ isVerbose: values.verbose, showsFailures: !isCi }),
+    ...printing,
+    onResult(result) {
+      printing.onResult(result);
+      recording.add(result);
+    },
   });
   // A CI log is read from its end.
   if (isCi) for (const result of results) if (result.report !== "") console.log(reportOf(result));
@@ -180,6 +236,12 @@ async function run(chosen: readonly Suite[], plan?: ChangedPlan): Promise<number
       `The run failed: it reached its limit of ${CI_LIMIT_MINUTES} minutes with ${unfinished}.`,
     interrupted.signal.aborted &&
       `Interrupted with ${unfinished}.${isCi ? "" : " The same command resumes."}`,
+    budget &&
+      finished.length < chosen.length &&
+      !interrupted.signal.aborted &&
+      `The budget left ${unfinished}.`,
+    recording.note(),
+    chosen.some(({ tier }) => tier === "slow") && stalenessOf(suites, record),
     `The run took ${(performance.now() / 60_000).toFixed(1)} minutes.`,
     plan?.tests.length === 0 &&
       "No test ran: the change has no light tests. The total counts only static checks.",

@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { listFiles } from "./checkout.ts";
+import { listFiles, RECORD_FILE } from "./checkout.ts";
 
 /** A renamed file is in both lists, under its new and its old path. */
 export interface Changes {
@@ -29,7 +29,9 @@ export function changesIn(root: string, base = "HEAD"): Changes {
   const commit = git("merge-base", "--end-of-options", base, "HEAD").trim();
   const tracked = git("diff", "-z", "--name-only", "--no-renames", "--relative", commit, "--");
   const untracked = git("ls-files", "-z", "--others", "--exclude-standard");
-  const files = [...new Set(`${tracked}${untracked}`.split("\0"))].filter(Boolean).sort();
+  const files = [...new Set(`${tracked}${untracked}`.split("\0"))]
+    .filter((file) => file !== "" && file !== RECORD_FILE)
+    .sort();
   const { present = [], deleted = [] } = Object.groupBy(files, (file) =>
     existsSync(join(root, file)) ? "present" : "deleted",
   );

@@ -30,6 +30,9 @@ export function listFiles(root: string): string[] | undefined {
 export const foldersOf = (path: string): string[] =>
   path === "." ? [] : [posix.dirname(path), ...foldersOf(posix.dirname(path))];
 
+/** The runner writes this file, so it counts neither as a change nor as an input. */
+export const RECORD_FILE = "test/record.json";
+
 export const isWithin = (path: string, folder: string): boolean =>
   folder === "." || path === folder || path.startsWith(`${folder}/`);
 

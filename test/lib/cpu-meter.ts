@@ -5,7 +5,8 @@
 import { allProcesses } from "@dekuper/kubernetes/processes";
 import { readOfProcess } from "@dekuper/protocol/node/internal";
 
-const SAMPLE_MS = 250;
+const SAMPLE_MS = 1_000;
+const PAGES_PER_MIB = 256;
 /** Linux's USER_HZ, the unit of the times in /proc. */
 const TICKS_PER_SECOND = 100;
 
@@ -36,6 +37,9 @@ export const timed = (command: readonly string[]): [string, string[]] => [
 ];
 
 export class CpuMeter {
+  /** The most resident memory of any sample. It counts shared pages once for each process. */
+  peakMiB = 0;
+  #pages = 0;
   readonly #marker: string;
   readonly #all: Usage[] = [];
   /** Every living process; undefined for those that are not the suite's. */
@@ -74,7 +78,9 @@ export class CpuMeter {
       if (usage) usage.hasEnded = true;
       this.#living.delete(pid);
     }
+    this.#pages = 0;
     for (const pid of pids) if (!this.#living.has(pid) || this.#living.get(pid)) this.#read(pid);
+    this.peakMiB = Math.max(this.peakMiB, Math.ceil(this.#pages / PAGES_PER_MIB));
   }
 
   #read(pid: number): void {
@@ -93,6 +99,7 @@ export class CpuMeter {
       this.#living.set(pid, parent || isMarked("environ") || isMarked("cmdline") ? this.#add() : undefined);
     const usage = this.#living.get(pid);
     if (usage === undefined) return;
+    this.#pages += field(24);
     usage.parent = parent;
     usage.ownSeconds = (field(14) + field(15)) / TICKS_PER_SECOND;
     usage.reapedSeconds = (field(16) + field(17)) / TICKS_PER_SECOND;

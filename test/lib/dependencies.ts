@@ -6,7 +6,7 @@
  */
 import { readFileSync } from "node:fs";
 import { join, posix } from "node:path";
-import { type Checkout, type FileState, foldersOf, isWithin } from "./checkout.ts";
+import { type Checkout, type FileState, foldersOf, isWithin, RECORD_FILE } from "./checkout.ts";
 import { isModule } from "./references.ts";
 import { type Suite, startsClusters } from "./suite.ts";
 
@@ -54,7 +54,9 @@ export class Dependencies {
     const mayReadAnything = (file: string) => !this.isProduct(file) && this.#pathsOf(file).includes(".");
     const isUnbounded =
       suite.files === undefined || [...this.#reachedFrom(suite.files)].some(mayReadAnything);
-    return this.#filesIn(".").filter((file) => isUnbounded || known.has(file) || isWithin(file, "test/lib"));
+    return this.#filesIn(".").filter(
+      (file) => file !== RECORD_FILE && (isUnbounded || known.has(file) || isWithin(file, "test/lib")),
+    );
   }
 
   /** The inputs that the suite is seen to use, without those that a test might find under a computed name. */

@@ -1,17 +1,17 @@
 import { availableParallelism, totalmem } from "node:os";
 
 export interface Parallelism {
-  /** Suites that run at a time. */
+  /** Busy suites that run at a time. */
   readonly jobs: number;
   /** How many of them may have clusters. */
   readonly clusters: number;
 }
 
 const GIB = 2 ** 30;
-const BYTES_PER_JOB = 2 * GIB;
-const BYTES_PER_CLUSTER = 3.5 * GIB;
+export const BYTES_PER_JOB = 2 * GIB;
+export const BYTES_PER_CLUSTER = 3.5 * GIB;
 /** Clusters also share the disk and the kernel's inotify limits, which do not grow with the cores. */
-const MAX_CLUSTERS = 4;
+export const MAX_CLUSTERS = 4;
 
 /** The cores and the memory that this process may use. Node takes its CPU affinity and its cgroup's limits into account. */
 export const machineResources = () => ({

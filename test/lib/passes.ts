@@ -24,7 +24,7 @@ export interface Fingerprint {
 }
 
 type Settings = Pick<Suite, "command" | "env" | "files" | "needs" | "prepares" | "alwaysRuns">;
-type Pass = Pick<SuiteResult, "passed" | "skipped" | "tests">;
+type Pass = Pick<SuiteResult, "passed" | "skipped" | "tests" | "cost">;
 
 /** Remembers which suites have passed, by the content of the files on which they depend. */
 export class Passes {
@@ -71,9 +71,9 @@ export class Passes {
   }
 
   /** Remembers a pass, and forgets those that are older than 30 days. */
-  async remember(digest: string, { passed, skipped, tests }: Pass): Promise<void> {
+  async remember(digest: string, { passed, skipped, tests, cost }: Pass): Promise<void> {
     await mkdir(this.#folder, { recursive: true });
-    const pass: Pass = { passed, skipped, tests: tests.filter(({ state }) => state === "skipped") };
+    const pass: Pass = { passed, skipped, cost, tests: tests.filter(({ state }) => state === "skipped") };
     await writeFile(join(this.#folder, digest), JSON.stringify(pass));
     for (const name of await readdir(this.#folder)) {
       const file = join(this.#folder, name);

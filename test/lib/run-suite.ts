@@ -16,7 +16,7 @@ import {
   nodeOutcomes,
   type TestOutcome,
 } from "./outcomes.ts";
-import type { Suite } from "./suite.ts";
+import type { Cost, Suite } from "./suite.ts";
 import { TemporaryFolder } from "./temporary-folder.ts";
 
 export const root = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
@@ -31,6 +31,8 @@ export interface SuiteResult extends Counts {
   readonly tests: readonly TestOutcome[];
   readonly seconds: number;
   readonly cpuSeconds: number;
+  /** The rounded figures for the record. For `unchanged`, they are those of the earlier pass. */
+  readonly cost?: Cost | undefined;
   /** What the suite said of its failures; empty if it has none. */
   readonly report: string;
   /** What the suite left behind, in words. */
@@ -76,7 +78,12 @@ export async function runSuite(suite: Suite, write: Write, signal: AbortSignal):
     atInterrupt = read();
   });
   try {
-    const { code, cpuSeconds } = await runCommand(suite, { folder, outcomes, write: collect, signal });
+    const { code, cpuSeconds, memoryMiB } = await runCommand(suite, {
+      folder,
+      outcomes,
+      write: collect,
+      signal,
+    });
     const seconds = (performance.now() - started) / 1000;
     const { tests, output: printed } = atInterrupt ?? read();
     const counts = atInterrupt ? countsOf(tests) : totalsOf(suite, code, printed, tests);
@@ -90,6 +97,7 @@ export async function runSuite(suite: Suite, write: Write, signal: AbortSignal):
       tests,
       seconds,
       cpuSeconds,
+      cost: { wallSeconds: Math.ceil(seconds), cpuSeconds: Math.ceil(cpuSeconds), memoryMiB },
       report,
       leftovers: atInterrupt ? [] : left,
     };
@@ -115,7 +123,7 @@ interface Surroundings {
 async function runCommand(
   suite: Suite,
   { folder, outcomes, write, signal }: Surroundings,
-): Promise<{ code: number | null; cpuSeconds: number }> {
+): Promise<{ code: number | null; cpuSeconds: number; memoryMiB: number }> {
   const [file, ...args] = suite.command;
   const reporters = suite.counts === "node-test" ? reportTo(outcomes) : [];
   const child = spawn(...timed([file === "node" ? process.execPath : file, ...reporters, ...args]), {
@@ -162,7 +170,7 @@ async function runCommand(
   const [code] = await once(child, "close");
   clearTimeout(silence);
   clearTimeout(killTimer);
-  return { code, cpuSeconds: meter.stop(times) };
+  return { code, cpuSeconds: meter.stop(times), memoryMiB: meter.peakMiB };
 }
 
 /** Has Node's test runner write for people on stdout, and for us into `file`. */

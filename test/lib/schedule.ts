@@ -1,10 +1,23 @@
-import type { Parallelism } from "./parallelism.ts";
-import { preparationsOf, type Suite, startsClusters } from "./suite.ts";
+import { BYTES_PER_CLUSTER, BYTES_PER_JOB, MAX_CLUSTERS, type Parallelism } from "./parallelism.ts";
+import { type Cost, preparationsOf, type Suite, startsClusters } from "./suite.ts";
 
-/** Keeps up to `jobs` suites running, always starting the first that may run. Starts no more once `signal` aborts. */
+export interface ScheduleOptions extends Parallelism {
+  readonly memoryBytes?: number;
+  /** Returns what the suite took at its last pass. */
+  readonly costOf?: (suite: Suite) => Cost | undefined;
+  /** A suite is dropped if this is true when its turn comes. */
+  readonly isTooLate?: (suite: Suite) => boolean;
+}
+
+/** A busy suite gets little more than this share of a core on a full machine. A higher value would admit more suites with each record. */
+const BUSY_SHARE = 0.5;
+/** Even a suite that mostly waits is busy at its start. */
+const MIN_SLOT = 0.25;
+
+/** Always starts the first suite that has room. Starts no more once `signal` aborts. */
 export async function schedule(
   suites: readonly Suite[],
-  { jobs, clusters }: Parallelism,
+  options: ScheduleOptions,
   run: (suite: Suite) => Promise<void>,
   signal: AbortSignal,
 ): Promise<void> {
@@ -12,20 +25,20 @@ export async function schedule(
   const running = new Map<Suite, Promise<void>>();
   const mayRun = (suite: Suite): boolean => {
     const unfinished = [...waiting, ...running.keys()];
-    if (!startsClusters(suite)) return preparationsOf(suite, unfinished).length === 0;
     // Clusters wait for every preparation: next to a compiler, they would spend much of the processor on idling.
-    if (unfinished.some(({ prepares }) => prepares)) return false;
-    const others = [...running.keys()].filter(startsClusters);
-    const load = [suite, ...others].reduce((sum, { isHeavy }) => sum + (isHeavy ? 2 : 1), 0);
-    return others.length === 0 || load <= clusters;
+    const awaited = startsClusters(suite)
+      ? unfinished.filter(({ prepares }) => prepares)
+      : preparationsOf(suite, unfinished);
+    return awaited.length === 0 && (running.size === 0 || fitTogether([suite, ...running.keys()], options));
   };
   while (waiting.length > 0 && !signal.aborted) {
-    const next = running.size < jobs ? waiting.find(mayRun) : undefined;
+    const next = waiting.find(mayRun);
     if (next === undefined) {
       await Promise.race(running.values());
       continue;
     }
     waiting.splice(waiting.indexOf(next), 1);
+    if (options.isTooLate?.(next)) continue;
     running.set(
       next,
       run(next).finally(() => running.delete(next)),
@@ -33,3 +46,27 @@ export async function schedule(
   }
   await Promise.all(running.values());
 }
+
+/** A suite that mostly waits takes only a part of a slot, and less than half a slot is free. */
+function fitTogether(
+  suites: readonly Suite[],
+  { jobs, clusters, memoryBytes = Infinity, costOf }: ScheduleOptions,
+): boolean {
+  const slotOf = (suite: Suite): number => {
+    const { cpuSeconds = 1, wallSeconds = 1 } = costOf?.(suite) ?? {};
+    return Math.min(1, Math.max(MIN_SLOT, cpuSeconds / wallSeconds / BUSY_SHARE));
+  };
+  const bytesOf = (suite: Suite): number =>
+    (costOf?.(suite)?.memoryMiB ?? 0) * 2 ** 20 ||
+    (startsClusters(suite) ? BYTES_PER_CLUSTER : BYTES_PER_JOB);
+  const withClusters = suites.filter(startsClusters);
+  const clusterSlots = sum(withClusters.map((suite) => (suite.isHeavy ? 2 : slotOf(suite))));
+  return (
+    Math.round(sum(suites.map(slotOf))) <= jobs &&
+    sum(suites.map(bytesOf)) <= memoryBytes &&
+    (withClusters.length <= 1 ||
+      (withClusters.length <= MAX_CLUSTERS && Math.round(clusterSlots) <= clusters))
+  );
+}
+
+const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0);

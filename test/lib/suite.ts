@@ -19,6 +19,14 @@ export type Prepared =
 /** `git-history` stands for the commits of all releases. */
 export type Need = MachineNeed | Prepared | "git-history";
 
+/** What one run of a suite took. */
+export interface Cost {
+  readonly wallSeconds: number;
+  readonly cpuSeconds: number;
+  /** The peak of its processes' resident memory together. */
+  readonly memoryMiB: number;
+}
+
 /** One command of the test run. */
 export interface Suite {
   readonly group: string;

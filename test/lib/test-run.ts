@@ -1,13 +1,12 @@
 import { isDeepStrictEqual } from "node:util";
 import { lacksSomething } from "./outcomes.ts";
-import type { Parallelism } from "./parallelism.ts";
 import type { Fingerprint, Passes } from "./passes.ts";
 import { runSuite, type SuiteResult } from "./run-suite.ts";
-import { schedule } from "./schedule.ts";
+import { type ScheduleOptions, schedule } from "./schedule.ts";
 import { preparationsFor, whyBlocked } from "./selection.ts";
 import { preparationsOf, type Suite } from "./suite.ts";
 
-export interface TestRunOptions extends Parallelism {
+export interface TestRunOptions extends ScheduleOptions {
   readonly preparations: readonly Suite[];
   readonly passes: Passes;
   /** Whether an earlier pass with the same files stands in for a suite. */

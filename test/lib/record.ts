@@ -1,0 +1,107 @@
+/** Keeps test/record.json, which has each suite's latest pass and its cost. */
+import { spawnSync } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { writeFileAtomically } from "@dekuper/protocol/node/internal";
+import { changesIn } from "./changes.ts";
+import { RECORD_FILE } from "./checkout.ts";
+import type { SuiteResult } from "./run-suite.ts";
+import type { Cost, Suite } from "./suite.ts";
+
+export interface Entry extends Cost {
+  readonly commit: string;
+  readonly passedAt: string;
+  /** True if the suite has failed since. */
+  readonly hasFailed?: boolean;
+}
+
+type Entries = Readonly<Record<string, Entry>>;
+
+/** A pass is stale after this many commits. */
+export const MAX_AGE = 100;
+
+const keyOf = ({ tier = "quick", name }: Suite): string => `${tier}: ${name}`;
+
+export class TestRecord {
+  readonly #root: string;
+  /** Newest first. */
+  readonly #history: readonly { readonly commit: string; readonly seconds: number }[];
+  #entries: Entries;
+
+  /** With `isCommitted`, it ignores changes to the file since the last commit. */
+  constructor(root: string, { isCommitted = false } = {}) {
+    this.#root = root;
+    this.#history = [...this.#git("log", "--format=%H %ct").matchAll(/(\w+) (\d+)/g)].map(
+      ([, commit = "", seconds]) => ({ commit, seconds: Number(seconds) }),
+    );
+    const committed = isCommitted && this.#git("show", `HEAD:./${RECORD_FILE}`);
+    this.#entries = committed ? JSON.parse(committed) : this.#read();
+  }
+
+  entryOf(suite: Suite): Entry | undefined {
+    return this.#entries[keyOf(suite)];
+  }
+
+  /** Counts the commits since the suite passed. It is infinite if the suite has never passed, or has failed since. */
+  ageOf(suite: Suite): number {
+    const entry = this.entryOf(suite);
+    if (entry === undefined || entry.hasFailed) return Infinity;
+    const age = this.#history.findIndex(({ commit }) => commit.startsWith(entry.commit));
+    // A rebase or a shallow clone may have lost that commit.
+    return age >= 0
+      ? age
+      : this.#history.filter(({ seconds }) => seconds * 1000 > Date.parse(entry.passedAt)).length;
+  }
+
+  isStale(suite: Suite): boolean {
+    return this.ageOf(suite) > MAX_AGE;
+  }
+
+  /** Tells whether the checkout is exactly the commit that it had when this was opened, so that results can bear its name. */
+  isAtCommit(): boolean {
+    if (this.#git("rev-parse", "HEAD").trim() !== this.#history[0]?.commit) return false;
+    const { present, deleted } = changesIn(this.#root);
+    return present.length + deleted.length === 0;
+  }
+
+  /** Writes a pass or a failure at once, and drops the suites that are no longer `declared`. */
+  add(
+    { suite, state, cost }: Pick<SuiteResult, "suite" | "state" | "cost">,
+    declared: readonly Suite[],
+  ): void {
+    // Another run in this checkout may have added its own.
+    const entries = { ...this.#read() };
+    const [key, commit = ""] = [keyOf(suite), this.#history[0]?.commit.slice(0, 8)];
+    const passedAt = new Date().toISOString().replace(/\.\d+/, "");
+    if (state === "failed" && entries[key]) entries[key] = { ...entries[key], hasFailed: true };
+    else if ((state === "passed" || state === "unchanged") && cost)
+      entries[key] = { commit, passedAt, ...cost };
+    else return;
+    // One line for each suite keeps merges simple.
+    const lines = declared
+      .map(keyOf)
+      .sort()
+      .flatMap((each) =>
+        entries[each] ? `  ${JSON.stringify(each)}: ${JSON.stringify(entries[each])}` : [],
+      );
+    writeFileAtomically(join(this.#root, RECORD_FILE), `{\n${lines.join(",\n")}\n}\n`, { mode: 0o644 });
+    this.#entries = entries;
+  }
+
+  #read(): Entries {
+    const path = join(this.#root, RECORD_FILE);
+    try {
+      return existsSync(path) ? JSON.parse(readFileSync(path, "utf8")) : {};
+    } catch (cause) {
+      throw new Error(
+        `${RECORD_FILE} is damaged: ${(cause as Error).message}. After a merge, keep each suite's later line.`,
+        { cause },
+      );
+    }
+  }
+
+  /** Returns nothing outside of a git repository. */
+  #git(...args: string[]): string {
+    return spawnSync("git", args, { cwd: this.#root, encoding: "utf8", maxBuffer: Infinity }).stdout ?? "";
+  }
+}
