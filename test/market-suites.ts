@@ -1,7 +1,6 @@
 /** The suites that start markets or clusters, and what is prepared for them. */
 
 import { basename } from "node:path";
-import { unless } from "./lib/needs.ts";
 import type { Need, Prepared, Suite } from "./lib/suite.ts";
 import { filesOf, type NodeTests, nodeTests } from "./lib/test-files.ts";
 
@@ -57,8 +56,6 @@ const lightPods: readonly Need[] = ["contracts", "light"];
 /** For tasks that use fixed paths in their files, or that span providers. */
 const isolatedLightPods: readonly Need[] = [...lightPods, "user-namespaces"];
 const ownHub: readonly Need[] = [...isolatedLightPods, "root", "program:ip", "program:openssl"];
-/** The kind that `npm start` picks on this machine. */
-const defaultPods: readonly Need[] = unless("kubernetes") ? ["contracts", "light-torch"] : realPods;
 const standInDriver: readonly Need[] = ["root", "gcc", "program:mmdebstrap"];
 
 /** The longest come first, so that short ones fill the end. */
@@ -69,8 +66,15 @@ export const marketSuites: readonly Suite[] = [
   ),
   eachFile(
     { group: "end-to-end", files: ["test/end-to-end/*.test.ts"], needs: realPods },
-    { start: { name: "npm start", needs: [...defaultPods, "program:script"] } },
+    { start: { name: "npm start on Kubernetes", tier: "ci", needs: [...realPods, "program:script"] } },
   ),
+  nodeTests({
+    group: "end-to-end",
+    name: "npm start",
+    files: ["test/end-to-end/start.test.ts"],
+    env: { DEKUPER_TEST_PODS: "light" },
+    needs: ["contracts", "light-torch", "program:script"],
+  }),
   eachFile(
     { group: "light", files: ["test/light/*.test.ts"], needs: lightPods },
     {

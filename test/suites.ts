@@ -200,7 +200,11 @@ const units: readonly Suite[] = [
     files: ["devnet/{light,market}/test/**/*.test.ts"],
     needs: ["contracts"],
   }),
-  isolated({ name: "lab's parts", files: ["lab/test/{,!(integration)/**/}*.test.ts"], needs: ["contracts"] }),
+  inOneProcess({
+    name: "lab's parts",
+    files: ["lab/test/{,!(integration)/**/}*.test.ts"],
+    needs: ["contracts"],
+  }),
   inOneProcess({ name: "benchmarks", files: ["bench/test/!(*.slow).test.ts"], needs: ["contracts"] }),
   inOneProcess({ name: "the judge's savers", files: ["test/saves/saver.test.ts"] }),
   inOneProcess({ name: "kubernetes", files: ["packages/kubernetes/test/{,!(integration)/**/}*.test.ts"] }),

@@ -19,9 +19,12 @@ import { Program } from "../kit/program.ts";
 import { leftOf } from "../lib/leftovers.ts";
 import { unless } from "../lib/needs.ts";
 
+/** Where Kubernetes cannot run, `npm start` must choose the light market by itself. */
+const flags = process.env.DEKUPER_TEST_PODS === "light" && !unless("kubernetes") ? ["--light"] : [];
+
 it("npm start trains the sample, serves the app, and Ctrl-C stops everything", async () => {
   const state = await mkdtemp(join(tmpdir(), "dekuper-start-"));
-  const command = new Program("npm", ["start", "--", "--state", state], { hasTerminal: true });
+  const command = new Program("npm", ["start", "--", "--state", state, ...flags], { hasTerminal: true });
   const results = () => /files +(\S*dekuper-demo-\w+)/.exec(command.stdout())?.[1];
   try {
     await command.until(/Ctrl-C stops everything/);
@@ -30,7 +33,11 @@ it("npm start trains the sample, serves the app, and Ctrl-C stops everything", a
       assert.match(shown, part);
     const { stdout, stderr } = await runHere(["logs", "train-ddp", "--worker", "2"], { stateDir: state });
     const { light } = new NetworkState(state).require().network;
-    assert.equal(light === undefined, !unless("kubernetes"), "Kubernetes is the default wherever it can run");
+    assert.equal(
+      light === undefined,
+      flags.length === 0 && !unless("kubernetes"),
+      "Kubernetes is the default wherever it can run",
+    );
     assert.equal(
       /^rank 2 of 4 on (.*)$/m.exec(stdout)?.[1],
       light === "processes" ? hostname() : "worker-2",

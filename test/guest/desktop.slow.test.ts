@@ -43,7 +43,7 @@ it("a desktop", { timeout: 3_600_000 }, async (t) => {
 
   await t.test("bills a task whose parent survives a child that exceeds the memory limit", async () => {
     assert.match(
-      await guest.run("root", "dekuper run ~owner/task.yaml --yes --wait"),
+      await guest.run("root", "dekuper run ~owner/task.yaml --yes"),
       /parent alive after 42, as user 0/,
     );
     const [{ paid }] = JSON.parse(await guest.read("dekuper list --json"));
@@ -82,7 +82,7 @@ it("a desktop", { timeout: 3_600_000 }, async (t) => {
       const [setState] = /export DEKUPER_STATE=\S+/.exec(started) ?? assert.fail(started);
       const said = await guest.run(
         "owner",
-        `${setState}; dekuper run task.yaml --yes --wait --to result && stat -c %U result`,
+        `${setState}; dekuper run task.yaml --yes --to result && stat -c %U result`,
       );
       assert.match(said, /parent alive after 42, as user 1000.* owner /);
       assert.match(await guest.run("owner", `${setState}; dekuper down`), /sudo dekuper down/);

@@ -7,11 +7,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { placeOf, type Run, workersOf } from "@dekuper/client";
 import { clusterStatus } from "@dekuper/kubernetes";
 import { signalProcess } from "@dekuper/protocol/node/internal";
-import { CoreV1Api, KubeConfig } from "@kubernetes/client-node";
+import type { CoreV1Api } from "@kubernetes/client-node";
 import type { DetachedProcess } from "../../cli/src/base/processes.ts";
 import { isAlive } from "../../cli/src/base/processes.ts";
 import { rpc } from "../../devnet/market/src/chain.ts";
 import { stopLocalCluster } from "../../devnet/market/src/clusters.ts";
+import { coreOf } from "../../devnet/market/src/core-api.ts";
 import { podOf } from "../../devnet/market/src/demo/pod.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
@@ -171,12 +172,6 @@ export async function killComponent(
   await until(`an answer of ${name}`, () =>
     core.connectGetNodeProxyWithPath({ name: node, path: "healthz" }).catch(() => undefined),
   );
-}
-
-export function coreOf(kubeconfig: string): CoreV1Api {
-  const config = new KubeConfig();
-  config.loadFromFile(kubeconfig);
-  return config.makeApiClient(CoreV1Api);
 }
 
 async function nodeOf(core: CoreV1Api): Promise<string> {

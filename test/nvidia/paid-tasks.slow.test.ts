@@ -1,13 +1,14 @@
 /** Paid tasks on NVIDIA's own device plugin, runtime, CDI files and nvidia-smi, behind kube-router. Only the driver's libraries are ours. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { coreOf } from "../../devnet/market/src/core-api.ts";
 import { reloadingKubeconfig } from "../../oracle/src/cluster/api/kubeconfig.ts";
 import { KubernetesApi } from "../../oracle/src/cluster/api/kubernetes-api.ts";
 import { testCluster } from "../../oracle/src/monitoring/doctor/doctor.ts";
 import type { NodeStatus } from "../../oracle/src/monitoring/status.ts";
 import { RTX_4090, T400, uuidOf } from "../gpu/driver/cards.ts";
 import { NVIDIA_RUNTIME, useStandInDriver } from "../gpu/driver/stand-in.ts";
-import { coreOf, restartDaemon } from "../kit/faults.ts";
+import { restartDaemon } from "../kit/faults.ts";
 import { TestMarket } from "../kit/market.ts";
 import { sized } from "../kit/sizes.ts";
 import { HOLD } from "../kit/tasks.ts";

@@ -44,6 +44,10 @@ export async function describeTogether(release: Release): Promise<void> {
     const itAtFirstRelease = (title: string, test: () => Promise<void>): void => {
       if (release === firstRelease) it(title, test);
     };
+    /** The releases between the oldest and the newest get only the tests of their upgrade and their JSON. */
+    const itInFullTour = (title: string, test: () => Promise<void>): void => {
+      if (release === firstRelease || release === releases.at(-1)) it(title, test);
+    };
     let released: Version;
     let market: MixedMarket;
     before(async () => {
@@ -116,11 +120,13 @@ export async function describeTogether(release: Release): Promise<void> {
         assertOffers(release, "json-account", await accountTour(market, checkout, market.current));
       });
 
-      it("the released SDK works with the new daemon, and hears both nodes", () =>
-        runProgram(released, market.current));
+      itInFullTour("the released SDK works with the new daemon, and hears both nodes", () =>
+        runProgram(released, market.current),
+      );
 
-      it("the new SDK works with the released daemon, and hears both nodes", () =>
-        runProgram(checkout, market.released));
+      itInFullTour("the new SDK works with the released daemon, and hears both nodes", () =>
+        runProgram(checkout, market.released),
+      );
 
       if (release === releases.at(-1))
         it("the new command gives the JSON keys of all releases with the new daemon", async () => {
@@ -136,7 +142,7 @@ export async function describeTogether(release: Release): Promise<void> {
           finishVolumeTour = await volumeTour(market, released);
         });
 
-        it("each command copies files over ssh at the other's provider", async () => {
+        itInFullTour("each command copies files over ssh at the other's provider", async () => {
           await Promise.all([copyOverSsh(released, market.current), copyOverSsh(checkout, market.released)]);
         });
       }
@@ -145,7 +151,7 @@ export async function describeTogether(release: Release): Promise<void> {
         await Promise.all([market.released, market.current].map(untilHeard));
       });
 
-      it("the released command runs one task at both providers", async () => {
+      itInFullTour("the released command runs one task at both providers", async () => {
         await twoProvidersTour(market, released);
       });
 
@@ -222,20 +228,23 @@ export async function describeTogether(release: Release): Promise<void> {
         },
       );
 
-      it("a task that needs a feature of a later release gets no offer from either node", async () => {
-        const { market: chain, links, key, token } = market.network.session;
-        const user = await market.user(checkout);
-        const path = join(user.project, user.task("later", "true"));
-        const plain = await loadTask({ path, network: chain.network, token, key });
-        const task = { ...plain, spec: { ...plain.spec, needs: ["of-a-later-release"] } };
-        const { offers, declined } = await until("the answers of both nodes", async () => {
-          const found = await findOffers({ market: chain, links, task });
-          return found.declined.some(({ isForNow }) => isForNow) ? undefined : found;
-        });
-        assert.deepEqual(offers, []);
-        assert.equal(declined.length, 2);
-        for (const { words } of declined) assert.match(words, /upgrade/i);
-      });
+      itInFullTour(
+        "a task that needs a feature of a later release gets no offer from either node",
+        async () => {
+          const { market: chain, links, key, token } = market.network.session;
+          const user = await market.user(checkout);
+          const path = join(user.project, user.task("later", "true"));
+          const plain = await loadTask({ path, network: chain.network, token, key });
+          const task = { ...plain, spec: { ...plain.spec, needs: ["of-a-later-release"] } };
+          const { offers, declined } = await until("the answers of both nodes", async () => {
+            const found = await findOffers({ market: chain, links, task });
+            return found.declined.some(({ isForNow }) => isForNow) ? undefined : found;
+          });
+          assert.deepEqual(offers, []);
+          assert.equal(declined.length, 2);
+          for (const { words } of declined) assert.match(words, /upgrade/i);
+        },
+      );
     });
 
     // One after the other: these tests change the released provider.

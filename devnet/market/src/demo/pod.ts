@@ -1,6 +1,6 @@
 import { DekuperError } from "@dekuper/protocol";
-import { CoreV1Api, KubeConfig } from "@kubernetes/client-node";
 import type { Hex } from "viem";
+import { coreOf } from "../core-api.ts";
 
 /** A task's pod, as reported by its cluster. */
 export interface ClusterPod {
@@ -11,10 +11,8 @@ export interface ClusterPod {
 
 /** Finds the pod of a task's worker by asking the cluster, not the daemon. */
 export async function podOf(kubeconfig: string, taskId: Hex, rank = 0): Promise<ClusterPod> {
-  const config = new KubeConfig();
-  config.loadFromFile(kubeconfig);
   const labelSelector = `dekuper.io/task=${taskId.slice(2, 18)},batch.kubernetes.io/job-completion-index=${rank}`;
-  const { items } = await config.makeApiClient(CoreV1Api).listPodForAllNamespaces({ labelSelector });
+  const { items } = await coreOf(kubeconfig).listPodForAllNamespaces({ labelSelector });
   // A pod that is being deleted may still exist beside its replacement.
   const metadata = items.find((pod) => pod.metadata?.deletionTimestamp === undefined)?.metadata;
   if (metadata === undefined)
