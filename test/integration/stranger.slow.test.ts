@@ -102,10 +102,10 @@ const assertNoDeliveries = (): void =>
     [],
   );
 
-describe("the cheapest node, which nobody has endorsed, gets at most price requests", {
+describe("the cheapest node, which nobody has endorsed, gets no request", {
   concurrency: 3,
 }, () => {
-  afterEach(() => stranger.assertOnlyPriceRequests());
+  afterEach(() => stranger.assertNoRequests());
 
   it("from a run with --yes that is extended, moved, stopped and resumed", async () => {
     const user = await aUser();
@@ -185,7 +185,7 @@ describe("with --trust anyone", () => {
     assert.match(bodiesOf("start"), /"key":"0x.*WANDB_API_KEY.*"seed":"0x/);
     for (const channel of ["prepare", "grant"]) assert.match(bodiesOf(channel), /X-Amz-Credential/);
     assert.ok(stranger.channels().includes("chunk store"));
-    assert.throws(() => stranger.assertOnlyPriceRequests());
+    assert.throws(() => stranger.assertNoRequests());
     await jsonHere(user, "stop", "job");
 
     stranger.forget();
@@ -218,7 +218,7 @@ describe("once that node is endorsed", () => {
       assert.notEqual(code, 0);
       assert.match(stdout + stderr, /block/);
     }
-    stranger.assertOnlyPriceRequests();
+    stranger.assertNoRequests();
   });
 
   it("neither that nor --trust anyone qualifies it for a controller", async () => {
@@ -227,7 +227,12 @@ describe("once that node is endorsed", () => {
     const { code, stderr } = await runHere(["run", path, "--yes", "--managed", "--trust", "anyone"], user);
     assert.notEqual(code, 0);
     assert.match(stderr, /--controller/);
-    stranger.assertOnlyPriceRequests();
+    // It is trusted with the workers, so the plan may ask for their price.
+    assert.deepEqual(
+      stranger.channels().filter((channel) => channel !== "offer"),
+      [],
+    );
+    stranger.forget();
   });
 
   it("it gets no run while the registry is unreadable, unlike a node that the user has added", async (t) => {
@@ -242,7 +247,7 @@ describe("once that node is endorsed", () => {
     assert.match(await refused.said(1), /ENDORSEMENTS_UNREADABLE/);
     await jsonHere(user, "trust", "add", dearest.operator.address);
     assert.equal((await leaseOfRun(user, "during", SECRET)).node, dearest.operator.address);
-    stranger.assertOnlyPriceRequests();
+    stranger.assertNoRequests();
     rpc.limits.refusedContract = undefined;
     assert.equal((await leaseOfRun(user, "afterwards", SECRET)).node, stranger.address);
   });
@@ -280,9 +285,9 @@ describe("once that node is endorsed", () => {
   });
 });
 
-describe("without its endorsement, that node gets at most price requests", () => {
+describe("without its endorsement, that node gets no request", () => {
   before(() => stranger.forget());
-  afterEach(() => stranger.assertOnlyPriceRequests());
+  afterEach(() => stranger.assertNoRequests());
 
   it("when a run's provider drains", async () => {
     const user = await aUser();

@@ -57,10 +57,8 @@ export class Stranger {
     this.#forgotten += this.requests().length;
   }
 
-  assertOnlyPriceRequests(): void {
-    assert.deepEqual(
-      this.requests().filter(({ channel }) => channel !== "offer"),
-      [],
-    );
+  /** Fails even for a price request, which names the task's image, hosts and input URLs. */
+  assertNoRequests(): void {
+    assert.deepEqual(this.requests(), []);
   }
 }

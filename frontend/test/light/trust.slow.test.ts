@@ -45,7 +45,7 @@ it("the app sends a stranger nothing until the user admits it", async (t) => {
     await field(page, "HF_TOKEN").fill("correct horse battery");
   };
   const unseen = (name: string, step: () => Promise<void>): Promise<void> =>
-    t.test(name, () => step().then(() => stranger.assertOnlyPriceRequests()));
+    t.test(name, () => step().then(() => stranger.assertNoRequests()));
 
   await unseen("when a link preselects it", async () => {
     await open({ only: [stranger.address] });

@@ -25,13 +25,13 @@ export const OLD_FAULTS: Readonly<Record<string, Patch & { readonly breaks: Inva
     file: "client/src/model/trust.ts",
     from: "if (!policy.exists) return",
     to: "return",
-    breaks: "a node outside the policy gets only price requests",
+    breaks: "a node outside the policy is not even asked for a price",
   },
   "only the search chooses who gets the key": {
     file: "client/src/transport/trust-gate.ts",
     from: "!OPEN_CHANNELS.has(kind)",
     to: 'kind !== "start" && !OPEN_CHANNELS.has(kind)',
-    breaks: "a node outside the policy gets only price requests",
+    breaks: "a node outside the policy is not even asked for a price",
   },
   "only the runs of the current key are seen": {
     file: "client/src/run/account.ts",

@@ -1,5 +1,5 @@
 /**
- * The endorsement registry, the user's blocks, and the invariant that a node outside the policy gets only price requests.
+ * The endorsement registry, the user's blocks, and the invariant that a node outside the policy is not even asked for a price.
  * The invariant shares no code with the SDK's policy, and sees each request after the SDK's gate has let it pass.
  */
 
@@ -29,6 +29,8 @@ const RPC_LATENCY_MS = 300;
 const CACHE_MS: Readonly<Record<string, number>> = {
   ...{ prepare: 5_000, put: 5_000, copy: 5_000, quote: 5_000 },
   probe: 60_000,
+  // A waiting run repeats its last search's requests for five minutes without reading the chain. The search takes time too.
+  offer: 330_000,
 };
 
 /** One process's policy, and the check of each request that it sends. */
@@ -102,14 +104,14 @@ export class Trust {
     });
     const allowed = machine === this.away ? [...LEAVING, "extend"] : LEAVING;
     const onRequest = (provider: Provider, channel: string): void => {
-      if (!program.isAlive || channel === "offer") return;
+      if (!program.isAlive) return;
       const why = blocks().includes(provider.address) ? "blocked" : this.#whyUnendorsed(provider, channel);
       if (why === undefined) this.#onAdmitted(provider, channel);
       else if (allowed.includes(channel) && provider.pods.size > 0)
         this.#world.reached.add(`${channel} at a node that is ${why}`);
       else
         this.#world.fail(
-          "a node outside the policy gets only price requests",
+          "a node outside the policy is not even asked for a price",
           `Process ${program.pid} sends ${channel} to ${provider.name}, which is ${why}.`,
         );
     };

@@ -17,7 +17,7 @@ export type Invariant =
   | "every run comes to an end"
   | "a fault of five minutes is visible"
   | "a condition ends with its fault"
-  | "a node outside the policy gets only price requests"
+  | "a node outside the policy is not even asked for a price"
   | "no error is a surprise";
 
 /** What a process changes outside itself. Each completes "crashes before". */
