@@ -1,6 +1,6 @@
 // Package incidents records what went wrong in a pod that the command's exit code does not show.
 //
-// Arguments may hold secrets that nobody has declared, so an incident names only programs and files.
+// Arguments may hold secrets that nobody has declared, so an incident names only programs, files and hosts.
 package incidents
 
 import (
@@ -11,6 +11,7 @@ import (
 
 // These are the kinds of incidents.
 const (
+	HostRefused = "host-refused"
 	LeftRunning = "left-running"
 	MemoryKill  = "memory-kill"
 	NotRun      = "not-run"
@@ -41,6 +42,8 @@ type Incident struct {
 	Path    string `json:"path,omitempty"`
 	Script  string `json:"script,omitempty"`
 	Line    int    `json:"line,omitempty"`
+	Host    string `json:"host,omitempty"`
+	Port    int    `json:"port,omitempty"`
 }
 
 // List holds incidents of one kind.

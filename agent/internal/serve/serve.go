@@ -108,6 +108,8 @@ func Serve(root paths.Root, peers string) error {
 	s.addPrivate = sync.OnceFunc(func() { s.folders["output"].AddPrivate(main.Private...) })
 	s.saves.holds = map[string]heldFiles{}
 	s.tunnel.socket = root.DaemonSocket()
+	taskProxy := proxy.New(log, &s.Traffic)
+	taskProxy.OnRefusal = s.RecordRefusal
 	routes := http.NewServeMux()
 	for pattern, answer := range map[string]handler{
 		"GET /events":        s.events,
@@ -137,7 +139,7 @@ func Serve(root paths.Root, peers string) error {
 		"PUT /mesh":          s.joinMesh,
 		"GET /pipe":          s.mesh.Pipe,
 		"GET /wishes":        s.mesh.Wishes,
-		"PUT /gateway":       useGateway(proxy.New(log, &s.Traffic)),
+		"PUT /gateway":       useGateway(taskProxy),
 	} {
 		routes.Handle(pattern, answer)
 	}

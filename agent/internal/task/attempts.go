@@ -76,6 +76,7 @@ type Attempts struct {
 
 	// ShellErrors reads the masked output.
 	ShellErrors *incidents.ShellErrors
+	refusals    incidents.Refusals
 
 	hasSaved, isCommitting atomic.Bool
 	isInSetup              atomic.Bool
@@ -222,6 +223,7 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		kills := a.container.MemoryKills() - killsBefore
 		a.mask.Flush()
 		notRun := a.linesNotRun()
+		refused := a.refusedHosts(exitCode)
 		a.logIncidents(kills, leftovers)
 		torchFault := a.container.TorchFault(exitCode)
 		if told == evicted {
@@ -234,10 +236,10 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		a.change(func(state *State) {
 			state.Phase, state.EndedAt, state.ExitCode = Ended, endedAt.UnixMilli(), &exitCode
 			state.Reason = endReason(exitCode, err != nil, cmp.Or(told, torchFault), kills)
-			state.Incidents = slices.Concat(memoryKills(kills), notRun, leftovers)
+			state.Incidents = slices.Concat(memoryKills(kills), notRun, refused, leftovers)
 		})
 		if len(order.Workers) > 1 {
-			go a.refreshIncidents(order.Attempt, killsBefore, kills, notRun, leftovers)
+			go a.refreshIncidents(order.Attempt, killsBefore, kills, slices.Concat(notRun, refused), leftovers)
 		}
 	}()
 	return nil

@@ -23,11 +23,12 @@ const (
 	fileClockLag = 20 * time.Millisecond
 )
 
-// BeginCommand discards the shell errors so far. Those of a setup that succeeded come from build tools that
-// probe for programs.
+// BeginCommand discards the shell errors and refused hosts so far. Those of a setup that succeeded come from build
+// tools that probe for programs and mirrors.
 func (a *Attempts) BeginCommand() {
 	a.container.SettleOutput()
 	a.ShellErrors.Take()
+	a.refusals.Take(time.Now())
 	a.commandBeganAt.Store(time.Now().Add(-fileClockLag).UnixNano())
 }
 
@@ -60,6 +61,19 @@ func (a *Attempts) linesNotRun() incidents.List {
 	return a.ShellErrors.Take()
 }
 
+// RecordRefusal notes a connection that the gateway has refused.
+func (a *Attempts) RecordRefusal(host string, port int, reason string) {
+	a.refusals.Add(a.mask.Redact(host), port, reason, time.Now())
+}
+
+// refusedHosts returns none after a success, because the task's `network` has then done what the user wanted.
+func (a *Attempts) refusedHosts(exitCode int) incidents.List {
+	if exitCode == 0 {
+		return nil
+	}
+	return a.refusals.Take(time.Now())
+}
+
 func memoryKills(count int) incidents.List {
 	if count <= 0 {
 		return nil
@@ -83,14 +97,14 @@ func (a *Attempts) logIncidents(kills int, leftovers incidents.List) {
 
 // refreshIncidents keeps an ended attempt's incidents current while other workers may still be running. With MPI
 // or Ray, most workers do all their work after their own command has ended.
-func (a *Attempts) refreshIncidents(attempt, killsBefore, kills int, notRun, leftovers incidents.List) {
+func (a *Attempts) refreshIncidents(attempt, killsBefore, kills int, settled, leftovers incidents.List) {
 	for {
 		time.Sleep(incidentRefreshInterval)
 		if len(leftovers) > 0 {
 			leftovers = a.leftovers()
 		}
 		kills = max(kills, a.container.MemoryKills()-killsBefore)
-		current := slices.Concat(memoryKills(kills), notRun, leftovers)
+		current := slices.Concat(memoryKills(kills), settled, leftovers)
 		state, _ := a.Now()
 		if state.Attempt != attempt {
 			return

@@ -211,6 +211,7 @@ export { type Shortage, shortageInLog } from "./run/read/log-causes.ts";
 export { findMetrics, mayHoldMetrics, outputInMemory } from "./run/read/metrics.ts";
 export { describePace, type Pace, paceOf } from "./run/read/pace.ts";
 export { RunReader, requireNotSuperseded } from "./run/read/reader.ts";
+export { type RefusedHost, refusedHostsOf } from "./run/read/refused-hosts.ts";
 export { type RunRecord, stopRequestOf } from "./run/record.ts";
 export { recordText } from "./run/record-format.ts";
 export { belongsToProject } from "./run/saved-work.ts";

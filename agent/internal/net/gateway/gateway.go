@@ -127,11 +127,7 @@ func (s *Server) answer(near *net.TCPConn) {
 	near.SetDeadline(time.Time{})
 	far, err := s.open(target, s.Names)
 	if err != nil {
-		kind := failed
-		if refusal := Refusal(""); errors.As(err, &refusal) {
-			kind = refused
-		}
-		fmt.Fprintf(near, "%c%s", kind, err)
+		fmt.Fprint(near, encodeError(line, err))
 		return
 	}
 	defer far.Close()
@@ -154,7 +150,7 @@ func (s *Server) open(target string, names []string) (net.Conn, error) {
 		return nil, Refusal("port 25 is closed for all tasks")
 	}
 	if !covers(names, host) {
-		return nil, Refusal(fmt.Sprintf("%s is not in the task's network", host))
+		return nil, ReasonedRefusal{Refusal(fmt.Sprintf("%s is not in the task's network", host)), Unlisted}
 	}
 	addresses, dial := s.Private[fmt.Sprintf("%s:%d", plain(host), number)], s.Dial
 	if len(addresses) == 0 {
@@ -202,7 +198,7 @@ func (s *Server) lookUp(host string) ([]netip.Addr, error) {
 	if len(public) == 0 && len(found) > 0 {
 		why := fmt.Sprintf("%s leads to %s, which tasks may not reach", host, found[0])
 		if isName && found[0].IsGlobalUnicast() && !s.isOwn(found[0]) {
-			why += ". " + advice
+			return nil, ReasonedRefusal{Refusal(why + ". " + advice), PrivateHost}
 		}
 		return nil, Refusal(why)
 	}

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -41,10 +40,7 @@ func Dial(ctx context.Context, way func() Way, target string) (*net.TCPConn, err
 		return nil, fmt.Errorf("the gateway to the Internet gave no answer: %w", err)
 	}
 	why, _ := io.ReadAll(io.LimitReader(near, 1024))
-	if answer[0] == refused {
-		return nil, Refusal(why)
-	}
-	return nil, errors.New(string(why))
+	return nil, decodeError(answer[0], string(why))
 }
 
 func reach(ctx context.Context, way func() Way, target string) (*net.TCPConn, error) {
@@ -52,7 +48,7 @@ func reach(ctx context.Context, way func() Way, target string) (*net.TCPConn, er
 		to := way()
 		conn, err := (&net.Dialer{Timeout: 2 * time.Second}).DialContext(ctx, "tcp", net.JoinHostPort(to.Address, port))
 		if err == nil {
-			fmt.Fprintf(conn, "%s %s\n", to.Token, target) // If that fails, there is no answer.
+			fmt.Fprintf(conn, "%s %s%s", to.Token, target, asksForReason) // If that fails, there is no answer.
 			return conn.(*net.TCPConn), nil
 		}
 		if time.Now().After(deadline) || ctx.Err() != nil {

@@ -32,6 +32,9 @@ const (
 
 // Proxy begins without a gateway.
 type Proxy struct {
+	// OnRefusal is called for each refusal whose reason the gateway gives. Set it before Use.
+	OnRefusal func(host string, port int, reason string)
+
 	log     io.Writer // The task's.
 	traffic *Traffic
 	plain   *httputil.ReverseProxy
@@ -52,7 +55,7 @@ func New(taskLog io.Writer, traffic *Traffic) *Proxy {
 			DisableCompression: true,
 			IdleConnTimeout:    idleFor,
 			DialContext: func(ctx context.Context, _, target string) (net.Conn, error) {
-				conn, err := gateway.Dial(ctx, p.current, target)
+				conn, err := p.dial(ctx, target)
 				if err != nil {
 					return nil, err
 				}
@@ -110,7 +113,7 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (p *Proxy) tunnel(w http.ResponseWriter, r *http.Request) {
-	far, err := gateway.Dial(r.Context(), p.current, r.Host)
+	far, err := p.dial(r.Context(), r.Host)
 	if err != nil {
 		p.refuse(w, r, err)
 		return

@@ -163,6 +163,20 @@ describe("the advice after a failure", () => {
       assert.match((await advice("failed", log, { spec })) ?? "", expected);
   });
 
+  it("takes a refused host from the incidents, however the log words it", async () => {
+    const setup = "E: Failed to fetch\ndekuper: setup failed, so the command did not start: exit status 1\n";
+    for (const [reason, port, log, expected] of [
+      ["unlisted", 443, "OSError: Tunnel connection failed: 403", /`--allow-host a\.org`$/],
+      ["unlisted", 443, "TypeError: unrelated", /^$/],
+      ["private", 443, setup, /--private-host a\.org`/],
+      ["private", 8080, setup, /--private-host a\.org:8080`/],
+      ["unreachable", 443, setup, /could not reach a host/],
+    ] as const) {
+      const incidents = [{ kind: "host-refused", rank: 0, count: 1, host: "a.org", port, reason }] as const;
+      assert.match((await advice("failed", log, { spec: { network: ["pypi"] }, incidents })) ?? "", expected);
+    }
+  });
+
   it("asks apt for any program that this machine's system has", async () => {
     const shell = { PATH: "/usr/bin:/bin" };
     assert.match((await advice("failed", "sh: 1: sort: not found", { shell })) ?? "", /`--apt bin\/sort`$/);

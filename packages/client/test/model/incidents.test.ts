@@ -4,6 +4,12 @@ import { incidentsSchema } from "@dekuper/protocol/internal";
 import { describeIncidents, type Incident } from "../../src/model/incidents.ts";
 
 describe("a run's incidents", () => {
+  it("name a refused host only if it is safe to suggest in a command", () => {
+    const refusal = { kind: "host-refused", count: 2, reason: "private", host: "a.example", port: 80 };
+    const others = ["a b", "--yes", "***.example"].map((host) => ({ ...refusal, host }));
+    assert.deepEqual(incidentsSchema.parse([refusal, ...others]), [refusal]);
+  });
+
   it("are described once for all workers", () => {
     const incidents = [0, 2].flatMap((rank): Incident[] => [
       { rank, count: 2, kind: "memory-kill" },

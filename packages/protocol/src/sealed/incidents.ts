@@ -27,6 +27,16 @@ const incidentSchema = z.discriminatedUnion("kind", [
     script: name,
     line: times.optional(),
   }),
+  /** Connections that the gateway refused shortly before the command failed. The latest comes last. */
+  z.object({
+    kind: z.literal("host-refused"),
+    count: times,
+    /** `unlisted` if the task's `network` lacks the host, `private` if the provider could allow it, or `unreachable`. */
+    reason: name,
+    /** Clients put it into commands that they suggest. */
+    host: z.string().regex(/^\w[\w.-]{0,127}$/),
+    port: count(65_535),
+  }),
 ]);
 export type WorkerIncident = z.output<typeof incidentSchema>;
 

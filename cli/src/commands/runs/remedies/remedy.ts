@@ -5,7 +5,12 @@
 import { existsSync } from "node:fs";
 import { delimiter, isAbsolute, join } from "node:path";
 import type { Advice } from "@dekuper/client";
-import { distributionOf, isWellKnownPackage } from "@dekuper/client/internal";
+import {
+  distributionOf,
+  isWellKnownPackage,
+  type RefusedHost,
+  refusedHostsOf,
+} from "@dekuper/client/internal";
 import { RESERVED_ENV } from "@dekuper/protocol";
 import { formatUnits } from "viem";
 import { durationArgument, hasFlag, plainCommandOf } from "../../../base/command-line.ts";
@@ -18,6 +23,7 @@ import { foreseenRemedy, widenedToPlan } from "./foreseen.ts";
 
 /** Shorter names of modules are often one letter apart. */
 const MIN_MISSPELLED_LENGTH = 5;
+const HTTPS_PORT = 443;
 
 export async function findRemedy(failure: Failure): Promise<Remedy | undefined> {
   const found = (await diagnosedRemedy(failure)) ?? (await remedyFromError(failure));
@@ -109,21 +115,12 @@ async function gpuRemedy({ spec, machines }: Failure): Promise<Remedy | undefine
 
 const CONNECTION_FAILURE =
   /unable to access|resolve host|tunnel|dns error|timed out|Connection (refused|reset)/i;
-/** The pod agent's note on a host that the task may use, but that the provider cannot reach. */
-const UNREACHABLE_NOTE = /^dekuper: network: (?!.* is not in the task's network)/;
 
-const PRIVATE_HOST_NOTE = /^dekuper: network: (\w[\w.-]*) leads to .*`internet\.privateHosts`/m;
-
-/** The note has no port, but the program's own error has the URL. */
-function privateHostRemedy({ error }: Failure): Remedy | undefined {
-  const log = error?.lines.join("\n") ?? "";
-  const host = PRIVATE_HOST_NOTE.exec(log)?.[1];
-  if (host === undefined) return undefined;
-  const [, scheme, , port = scheme === "http" ? ":80" : ""] =
-    [...log.matchAll(/\b(https?):\/\/([\w.-]+)(:\d+)?/g)].findLast((url) => url[2] === host) ?? [];
+function privateHostRemedy({ host, port }: RefusedHost): Remedy {
+  const entry = port === HTTPS_PORT ? host : `${host}:${port}`;
   return {
     cause: `The setup could not reach ${host}, which has a private address at this provider.`,
-    step: `ask the provider to add ${host}${port} to \`internet.privateHosts\` (restart a local market with \`--private-host ${host}${port}\`)`,
+    step: `ask the provider to add ${entry} to \`internet.privateHosts\` (restart a local market with \`--private-host ${entry}\`)`,
   };
 }
 
@@ -135,16 +132,14 @@ async function setupRemedy(failure: Failure): Promise<Remedy> {
     (error && (await packageRemedy({ error: error.lines.join("\n") }, cause, failure)));
   // One more Python package does not help an installation that fails.
   if (found?.setting?.name === "apt") return found;
-  if (
-    CONNECTION_FAILURE.test(error?.message ?? "") ||
-    error?.lines.some((line) => UNREACHABLE_NOTE.test(line))
-  )
-    return (
-      privateHostRemedy(failure) ?? {
-        cause: "The setup could not reach a host, so the command did not start.",
-        step: "look up the host in the log, and correct it or choose another provider",
-      }
-    );
+  const refused = refusedHostsOf(failure.incidents, error?.lines.join("\n") ?? "");
+  const privateHost = refused.find(({ reason }) => reason === "private");
+  if (privateHost !== undefined) return privateHostRemedy(privateHost);
+  if (CONNECTION_FAILURE.test(error?.message ?? "") || refused.some(({ reason }) => reason !== "unlisted"))
+    return {
+      cause: "The setup could not reach a host, so the command did not start.",
+      step: "look up the host in the log, and correct it or choose another provider",
+    };
   if (record.run?.round !== undefined && /\b(already|File) exists\b/.test(error?.lines.join("\n") ?? ""))
     return {
       cause: "The setup ran again on the kept machine, and found its own earlier files there.",

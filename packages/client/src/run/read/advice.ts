@@ -3,7 +3,7 @@
 import { MAX_RUN_SECONDS, type TaskSpec } from "@dekuper/protocol";
 import { type EndKind, endRuleOf } from "../../model/ends.ts";
 import type { RunRecord } from "../record.ts";
-import { type Shortage, shortageInLog } from "./log-causes.ts";
+import { findShortage, type Shortage } from "./log-causes.ts";
 
 /**
  * What a failed run was short of. Memory and storage are in MiB, the duration in seconds, and the budget in the token's base units.
@@ -47,10 +47,11 @@ export function diagnose({ kind, spec, log, record, extendedSeconds = 0 }: Failu
   if (kind === "disk-full") return doubled("storage", spec.resources.storageMiB);
   if (kind === "time-limit") return doubled("duration", spec.duration + extendedSeconds);
   if (kind === "out-of-money") return { kind: "balance" };
+  const incidents = record?.end?.incidents ?? [];
   if (kind === "failed")
-    return record?.end?.incidents?.some((incident) => incident.kind === "memory-kill")
+    return incidents.some((incident) => incident.kind === "memory-kill")
       ? doubled("memory", spec.resources.memoryMiB)
-      : shortageInLog(log, spec);
+      : findShortage(log, spec, incidents);
   const budget = record?.run?.budget;
   const isOverBudget = Object.values(record?.retries ?? {}).some(
     ({ error }) => error.details.limit === "budget",

@@ -1,8 +1,10 @@
 import { closedTo, type TaskSpec } from "@dekuper/protocol";
+import type { Incident } from "../../model/incidents.ts";
 import { missingLoginIn } from "../../task/command/missing-logins.ts";
 import { allowlistEntryFor } from "../../task/command/network-signs.ts";
 import { distributionOf } from "../../task/project/packages/import-names.ts";
 import { lastErrorIn, SETUP_FAILED } from "./last-error.ts";
+import { refusedHostsOf } from "./refused-hosts.ts";
 
 /** What a failed command was missing, according to its log. */
 export type Shortage =
@@ -19,7 +21,6 @@ export type Shortage =
 
 const CONNECTION_ERROR =
   /name resolution|not resolve host|Name or service not known|bad address|Network is unreachable|tunnel (connection )?failed|ProxyError|dns error|(?<!^dekuper: .*)is not in the task's network|couldn't connect to|tunnel error|\b403\b/i;
-const BLOCKED_HOST_PATTERN = /^.{0,40}dekuper: network: ([\w.-]+) is not in the task's network/gm;
 const HOST_PATTERN = /(?:https?:\/\/|host='|resolve host: |bad address ')((?:[a-z0-9-]+\.)+[a-z]{2,})/g;
 const MISSING_FILE_ERROR =
   /No such file|FileNotFoundError|does not exist|non-?existent|not found|can(no|')t (open|find)/i;
@@ -36,7 +37,16 @@ const MISSING_MODULE_ERROR = /No module named '?([A-Za-z]\w{0,40})(?:'?["')]*$|'
 /** Searches the end of a failed run's log for the cause. The last error counts. */
 export function shortageInLog(
   log: string,
-  { network = [], env = {} }: Pick<TaskSpec, "network"> & Partial<Pick<TaskSpec, "env">>,
+  spec: Pick<TaskSpec, "network"> & Partial<Pick<TaskSpec, "env">>,
+): Shortage | undefined {
+  return findShortage(log, spec, []);
+}
+
+/** Like `shortageInLog`, whose signature is public, but also uses what the pods have reported. */
+export function findShortage(
+  log: string,
+  { network = [], env = {} }: Parameters<typeof shortageInLog>[1],
+  incidents: readonly Incident[],
 ): Shortage | undefined {
   const lines = lastErrorIn(log)?.lines ?? [];
   const isClosed = (host: string): boolean => closedTo([host], network) !== undefined;
@@ -50,8 +60,8 @@ export function shortageInLog(
     const login = missingLoginIn(line, env);
     if (login !== undefined) return { kind: "login", ...login };
     if (CONNECTION_ERROR.test(line) && !network.includes("*")) {
-      const refused = [...log.matchAll(BLOCKED_HOST_PATTERN)].at(-1)?.[1];
-      // If the task has a `network` allowlist, every blocked connection is logged, so this failure has another cause.
+      const refused = refusedHostsOf(incidents, log).findLast(({ reason }) => reason === "unlisted")?.host;
+      // If the task has a `network` allowlist, every blocked connection is reported, so this failure has another cause.
       if (refused === undefined && (network.length > 0 || /\b403\b/.test(line))) continue;
       const named = [line, log].map((text) => [...text.matchAll(HOST_PATTERN)].at(-1)?.[1]).find(Boolean);
       const isPackage = /\bpip\b|\/simple\//.test(log) && refused === undefined;
