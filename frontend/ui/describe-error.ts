@@ -2,6 +2,7 @@ import { chainError } from "@dekuper/client/internal";
 import { DekuperError, type ErrorCode, isDekuperError } from "@dekuper/protocol";
 import { type Message, plainText } from "@dekuper/protocol/internal";
 import { BaseError, UserRejectedRequestError } from "viem";
+import { withoutFlags } from "./plain-advice.ts";
 
 /** Tells whether the user declined in the wallet, which is not an error. */
 export function isRejectedByUser(error: unknown): boolean {
@@ -40,13 +41,6 @@ function trustHintOf(error: DekuperError): string | undefined {
   return details.reason === "unreadable-policy" || details.reason === "secrets-refused" ? hint : undefined;
 }
 
-/** Removes the sentences that advise a command-line flag, which the app's users cannot pass. */
-export const withoutFlags = (advice: string): string =>
-  advice
-    .split(/(?<=\.)\s/)
-    .filter((sentence) => !/(^|[\s`(])--[a-z]/.test(sentence))
-    .join(" ");
-
 /** Words a message of the SDK for people who have no command line. */
 export const wordForApp = (message: Message): string =>
   plainText(message, (mention) => {
@@ -57,6 +51,12 @@ export const wordForApp = (message: Message): string =>
     return `\`${[mention.name, mention.values.join(", ")].filter(Boolean).join(": ")}\``;
   });
 
+/** Words an error's hint. One that advises an option is dropped, because the app has none of them. */
+export function hintForApp(hint: Message): string {
+  if (typeof hint === "string") return withoutFlags(hint);
+  return hint.some((part) => typeof part !== "string" && part.kind === "option") ? "" : wordForApp(hint);
+}
+
 /** Turns any thrown value into sentence, hint and code. */
 export function describeError(thrown: unknown) {
   const error = chainError(thrown, "do this");
@@ -65,7 +65,7 @@ export function describeError(thrown: unknown) {
   return {
     message: wordForApp(parts.message),
     isAboutTrust: trustHint !== undefined,
-    hint: trustHint ?? PAGE_HINTS[code] ?? withoutFlags(wordForApp(parts.hint)),
+    hint: trustHint ?? PAGE_HINTS[code] ?? hintForApp(parts.hint),
     code,
   };
 }

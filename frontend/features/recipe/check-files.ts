@@ -2,6 +2,7 @@
 import type { PickedFile } from "@dekuper/client";
 import { type CheckedData, checkData, type DataSource } from "@dekuper/client/internal";
 import { isDekuperError } from "@dekuper/protocol";
+import type { Message } from "@dekuper/protocol/internal";
 import type { ReadOptions } from "./choices.ts";
 import { RowFiles } from "./row-files.ts";
 
@@ -23,7 +24,7 @@ export interface DataProblem {
   /** The SDK's kind of fault, or `browser` if another try may help. */
   readonly fault: string;
   readonly message: string;
-  readonly hint: string;
+  readonly hint: Message;
 }
 
 export interface CheckOutcome {
@@ -60,7 +61,7 @@ export async function checkFiles(
 
 function problemOf(error: unknown): DataProblem {
   if (isDekuperError(error))
-    return { fault: String(error.details.fault), message: error.message, hint: error.hint };
+    return { fault: String(error.details.fault), message: error.message, hint: error.parts.hint };
   const { name, message } = error as Error;
   if (name === "NotReadableError" || name === "NotFoundError")
     return { fault: "format", message: "The file has changed since you added it.", hint: "Add it again." };

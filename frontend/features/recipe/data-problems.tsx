@@ -1,7 +1,7 @@
 import { type CheckedData, describeBadRows, objectionTo } from "@dekuper/client/internal";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
-import { withoutFlags } from "../../ui/describe-error.ts";
+import { hintForApp } from "../../ui/describe-error.ts";
 import { SelectField } from "../../ui/field.tsx";
 import { InlineCode } from "../../ui/inline-code.tsx";
 import { Notice } from "../../ui/notice.tsx";
@@ -54,7 +54,7 @@ export function EncodingField({ choices, choose }: ChoiceProps) {
 export function ProblemNotice({ fault, message, hint, onRetry }: DataProblem & { onRetry?: () => void }) {
   const advice =
     HINTS[fault] ??
-    (withoutFlags(hint) || (fault === "labels" ? "Check which column or folders hold the labels." : ""));
+    (hintForApp(hint) || (fault === "labels" ? "Check which column or folders hold the labels." : ""));
   return (
     <Notice tone={fault === "columns" ? "info" : "bad"} alert>
       <p>
@@ -93,7 +93,7 @@ export function Objections({ data, choices: { skipsBadRows }, choose }: ChoicePr
         </Notice>
       )}
       {other && other.details.fault !== "bad-rows" && (
-        <ProblemNotice fault={String(other.details.fault)} message={other.message} hint={other.hint} />
+        <ProblemNotice fault={String(other.details.fault)} message={other.message} hint={other.parts.hint} />
       )}
     </>
   );

@@ -1,6 +1,8 @@
 /** The SDK words its advice for the command line. A run's page offers a button in place of each command. */
 import type { RunOverview } from "@dekuper/client";
-import { withoutFlags } from "../../ui/describe-error.ts";
+import { remedyMessageOf } from "@dekuper/client/internal";
+import { wordForApp } from "../../ui/describe-error.ts";
+import { withoutCommands } from "../../ui/plain-advice.ts";
 
 type Condition = RunOverview["conditions"][number];
 type Action = "trust" | "gas" | "money" | "move" | "stop" | "files";
@@ -27,9 +29,9 @@ export function actionFor({ type, code }: Pick<Condition, "type" | "code">): Act
   return action === "move" && code === "WRONG_STATE" ? "stop" : action;
 }
 
-/** Removes the sentences that name a command or a flag. */
-export const withoutCommands = (advice: string): string =>
-  withoutFlags(advice)
-    .split(/(?<=\.) /)
-    .filter((sentence) => !sentence.includes("`dekuper "))
-    .join(" ");
+/** Returns the advice that stands beside the button. */
+export function adviceFor(condition: Pick<Condition, "type" | "code" | "remedy">): string {
+  if (actionFor(condition) === "trust") return "";
+  const remedy = remedyMessageOf(condition);
+  return typeof remedy === "string" ? withoutCommands(remedy) : wordForApp(remedy);
+}

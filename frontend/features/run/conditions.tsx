@@ -15,7 +15,7 @@ import { usePolledQuery } from "../market/market-queries.ts";
 import { useAccess, useSupervision } from "../supervisor/supervision-provider.tsx";
 import { useUserTrust } from "../trust/use-trust.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
-import { actionFor, withoutCommands } from "./advice.ts";
+import { actionFor, adviceFor } from "./advice.ts";
 import { StopButton } from "./stop-button.tsx";
 
 type Conditions = RunOverview["conditions"];
@@ -97,7 +97,7 @@ function ConditionText(props: ConditionProps) {
         </div>
       </>
     );
-  const advice = actionFor(condition) === "trust" ? "" : withoutCommands(condition.remedy);
+  const advice = adviceFor(condition);
   return (
     <div className="row spread">
       <p>

@@ -138,7 +138,12 @@ export { formatPathList, type ResumeSummary } from "./lease/resume/resume-task.t
 export { type LogEvent, MAX_FOLLOWED_LOGS } from "./lease/watch/logs.ts";
 export { throttledGpuWarnings, UNUSED_GPU_WARNING, warningsOfSites } from "./lease/watch/warnings.ts";
 export { watchRun } from "./lease/watch/watch.ts";
-export { type Condition, describeCondition, describeConditionAge } from "./model/conditions.ts";
+export {
+  type Condition,
+  describeCondition,
+  describeConditionAge,
+  remedyMessageOf,
+} from "./model/conditions.ts";
 export { describeEnd, describeMove, describeStop, endMessage } from "./model/end-messages.ts";
 export { endKindOf, endRuleOf } from "./model/ends.ts";
 export { describeExposure, type Exposure } from "./model/exposure.ts";

@@ -37,7 +37,7 @@ describe("the app's data check", () => {
   });
 
   it("refuses several files instead of ignoring one", async () => {
-    assert.match((await check({ "a.csv": "", "b.csv": "" })).problem?.hint ?? "", /one data file/);
+    assert.match(String((await check({ "a.csv": "", "b.csv": "" })).problem?.hint), /one data file/);
   });
 
   it("swaps two columns' roles, and asks again before it skips rows", () => {

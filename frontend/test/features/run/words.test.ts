@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { RunStatus } from "@dekuper/protocol";
 import { formatCost, formatMoney } from "@dekuper/protocol";
-import { actionFor, withoutCommands } from "../../../features/run/advice.ts";
+import { actionFor, adviceFor } from "../../../features/run/advice.ts";
 import { providerConnectionsOf } from "../../../features/run/site-links.ts";
 import { uniqueLabelsOf } from "../../../features/runs/labels.ts";
 import { runHeadline } from "../../../features/watch/run-headline.ts";
@@ -45,7 +45,17 @@ describe("words that people read", () => {
   it("offers a button in place of a condition's command", () => {
     assert.equal(actionFor({ type: "provider-status", code: "PEER_UNREACHABLE" }), "stop");
     assert.equal(actionFor({ type: "move", code: "INSUFFICIENT_FUNDS" }), "money");
-    assert.equal(withoutCommands("Check it. Leave with `dekuper move 0x1`. Or use --resume."), "Check it.");
+  });
+
+  it("keeps the rest of a remedy's sentence, and filters the text of another release", () => {
+    const advice = (remedy: string, type = "key-delivery") =>
+      adviceFor({ type: type as never, code: "TIMED_OUT", remedy });
+    assert.equal(
+      advice("Check this machine's connection, or end the billing with `dekuper stop 0x1 --now`."),
+      "Check this machine's connection.",
+    );
+    for (const type of ["key-delivery", "newer-duty"])
+      assert.equal(advice("Check it. Leave with `dekuper move 0x1`. Or use --resume.", type), "Check it.");
   });
 
   it("says who stopped a run only if that is known", () => {

@@ -3,7 +3,7 @@
  * prevents it. Every step reads the chain before it acts, so closing again resumes whatever is left.
  */
 import { DekuperError, inParallel, isDekuperError, MIN_SECONDS } from "@dekuper/protocol";
-import { endedBecause } from "@dekuper/protocol/internal";
+import { endedBecause, msg, onCommandLine } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
 import { untilNextBlock } from "../chain/confirmation.ts";
 import { lockedForRuns, type RunSummary } from "../chain/runs.ts";
@@ -105,7 +105,7 @@ export class Closing {
           "WRONG_STATE",
           "The allowance's holder has started more runs, which are still being billed.",
           {
-            hint: "Close it again, with --now.",
+            hint: msg`Close it again${onCommandLine(", with --now")}.`,
           },
         )
       );

@@ -7,7 +7,7 @@
  * closing key has an entry.
  */
 import { DekuperError, demoDollarAbi, readNumbers, voucherOf } from "@dekuper/protocol";
-import { readNumbersOrZeros } from "@dekuper/protocol/internal";
+import { msg, onCommandLine, readNumbersOrZeros } from "@dekuper/protocol/internal";
 import { type Address, bytesToBigInt, numberToBytes, numberToHex } from "viem";
 import { failedTo } from "../chain/errors.ts";
 import type { Market } from "../chain/market.ts";
@@ -147,7 +147,7 @@ export class TokenLedger implements Ledger {
         "VERSION_UNSUPPORTED",
         "This market has no allowance registry, and its token has no permits (ERC-2612).",
         {
-          hint: "Ask its founder to run `npm run deploy` with --add-allowance-registry.",
+          hint: msg`Ask its founder to ${onCommandLine("run `npm run deploy` with --add-allowance-registry", "add an allowance registry")}.`,
         },
       );
     const args = [account.address, spender, value, permit.deadline, permit.v, permit.r, permit.s] as const;

@@ -4,7 +4,7 @@
  */
 
 import { DekuperError, type Network } from "@dekuper/protocol";
-import { endorsementRegistryAbi } from "@dekuper/protocol/internal";
+import { endorsementRegistryAbi, msg, onCommandLine } from "@dekuper/protocol/internal";
 import {
   type Address,
   BaseError,
@@ -204,7 +204,7 @@ function registryOf({ deployment }: Network): { address: Address; abi: typeof en
   if (address !== undefined) return { address, abi: endorsementRegistryAbi };
   throw new DekuperError("VERSION_UNSUPPORTED", "This market's network file names no endorsement registry.", {
     details: { upgrade: "market" },
-    hint: "Its founder adds one with `npm run deploy -- --name NAME --add-endorsement-registry`. Then join with the new file.",
+    hint: msg`Its founder adds one${onCommandLine(" with `npm run deploy -- --name NAME --add-endorsement-registry`. Then join with the new file")}.`,
   });
 }
 

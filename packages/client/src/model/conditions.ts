@@ -4,20 +4,19 @@
  */
 
 import { type DekuperError, type ErrorCode, formatSeconds } from "@dekuper/protocol";
+import { type Message, msg, onCommandLine, plainText } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import type { TrustVerdict } from "./trust.ts";
 
 interface DutyWording {
   readonly title: string;
   /** What to do if the error has no remedy of its own. `RUN` stands for the run's id. */
-  readonly remedy: string;
+  readonly remedy: Message;
 }
 
 const CHECK_RPC = "Check this machine's connection and the market's RPC.";
-const READ_LOG = "`dekuper logs RUN --supervisor` shows what was tried.";
-const RESTORE_COPIES =
-  "A lost provider would cost all work since the last copy. Check this machine's connection and disk, " +
-  "or change providers with `dekuper move RUN`.";
+const READ_LOG = msg`${onCommandLine("`dekuper logs RUN --supervisor` shows what was tried.")}`;
+const RESTORE_COPIES = msg`A lost provider would cost all work since the last copy. Check this machine's connection and disk${onCommandLine(", or change providers with `dekuper move RUN`")}.`;
 const CHECK_BUCKET =
   "Check the bucket and its login. Checkpoints go to the supervisor while the bucket gets none.";
 
@@ -31,27 +30,33 @@ const DUTIES = {
   },
   "input-copy": {
     title: "The inputs were not copied, so the run cannot change providers",
-    remedy: "If its provider is lost, run the task again with --resume.",
+    remedy: msg`If its provider is lost, ${onCommandLine("run the task again with --resume", "resume the run")}.`,
   },
   "key-delivery": {
     title: "The provider does not accept the task's key",
-    remedy: "Check this machine's connection, or end the billing with `dekuper stop RUN --now`.",
+    remedy: msg`Check this machine's connection${onCommandLine(", or end the billing with `dekuper stop RUN --now`")}.`,
   },
   "bucket-grant": { title: "The provider got no new presigned URLs for the bucket", remedy: CHECK_BUCKET },
   "bucket-upload": { title: "The provider cannot write to the bucket", remedy: CHECK_BUCKET },
   webhook: { title: "The webhook was not told", remedy: "Check the URL in the task's `notify`." },
   "provider-status": {
     title: "The provider gives no status, so nothing is copied",
-    remedy: "Check this machine's connection. `dekuper stop RUN --now` ends the billing.",
+    remedy: msg`Check this machine's connection.${onCommandLine(" `dekuper stop RUN --now` ends the billing.")}`,
   },
   chain: { title: "The run's balance and orders cannot be checked", remedy: CHECK_RPC },
-  trust: { title: "The provider has lost trust", remedy: "Leave it with `dekuper move RUN`." },
+  trust: {
+    title: "The provider has lost trust",
+    remedy: msg`${onCommandLine("Leave it with `dekuper move RUN`.")}`,
+  },
   "trust-check": { title: "The provider cannot be checked against your trust policy", remedy: CHECK_RPC },
   launch: { title: "The run cannot be launched", remedy: READ_LOG },
   replacement: { title: "The provider cannot be replaced", remedy: READ_LOG },
   move: { title: "The run cannot move", remedy: READ_LOG },
   extension: { title: "The run cannot be extended", remedy: READ_LOG },
-  delivery: { title: "The result cannot be delivered", remedy: "`dekuper fetch RUN` tries again." },
+  delivery: {
+    title: "The result cannot be delivered",
+    remedy: msg`${onCommandLine("`dekuper fetch RUN` tries again.")}`,
+  },
   bookkeeping: { title: "The run's record cannot be brought up to date", remedy: READ_LOG },
 } as const satisfies Record<string, DutyWording>;
 
@@ -141,8 +146,22 @@ export function conditionOf(
     ...state,
     code,
     message: `${title}: ${cause}${/[.?!]$/.test(cause) ? "" : "."}`,
-    remedy: isHintBetter ? hint : remedy.replace("RUN", runId.slice(0, 10)),
+    remedy: isHintBetter ? hint : plainText(remedy).replace("RUN", runId.slice(0, 10)),
   };
+}
+
+/**
+ * Returns a remedy in structured form, so that the app can leave out its commands. Records store only text, so an error's
+ * hint, or another release's wording, stays a string.
+ */
+export function remedyMessageOf({ type, remedy }: Pick<Condition, "type" | "remedy">): Message {
+  if (!Object.hasOwn(DUTIES, type)) return remedy;
+  const own = DUTIES[type].remedy;
+  return plainText(own)
+    .split("RUN")
+    .every((part) => remedy.includes(part))
+    ? own
+    : remedy;
 }
 
 export const describeCondition = ({ message, remedy }: Condition): string => `${message} ${remedy}`;

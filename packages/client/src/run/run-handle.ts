@@ -1,5 +1,5 @@
 import { DekuperError } from "@dekuper/protocol";
-import { msg, setting } from "@dekuper/protocol/internal";
+import { msg, onCommandLine, setting } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
 import { EventQueue } from "../base/event-queue.ts";
 import { poll } from "../base/polling.ts";
@@ -326,7 +326,7 @@ export class RunHandle {
         {
           hint: run.isActive
             ? msg`Stop it, and submit it with a longer ${setting("duration")}.`
-            : "`dekuper run --resume` continues from any work that it has saved.",
+            : msg`${onCommandLine("`dekuper run --resume`", "Resuming")} continues from any work that it has saved.`,
         },
       );
     // A user who repeats an unanswered request wants the time added only once.

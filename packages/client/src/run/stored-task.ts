@@ -1,4 +1,5 @@
 import { DekuperError, needsLinks, PREPAID_SECONDS, type TaskFile } from "@dekuper/protocol";
+import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import type { Run } from "../model/run.ts";
 import { pickClientSettings } from "../task/client-settings.ts";
@@ -136,7 +137,7 @@ export async function restoreTask(
     spec.runInputs?.find(({ tree }) => !versions.has(tree));
   if (changed !== undefined)
     throw new DekuperError("INPUT_CHANGED", `The input ${changed.to} has changed since the run began.`, {
-      hint: "Put it back as it was, or resume with the new one: `dekuper run --resume`.",
+      hint: msg`Put it back as it was, or resume with the new one${onCommandLine(": `dekuper run --resume`")}.`,
     });
   const { hubLogin } = stored;
   const current = hubLogin && (await files.hubLogin?.());
@@ -158,5 +159,5 @@ export async function restoreTask(
 
 const inputMissingError = (what: string): DekuperError =>
   new DekuperError("INPUT_MISSING", `The run cannot go to another provider: this machine lacks ${what}.`, {
-    hint: "Do it on the machine that started the run. Or stop the run, and resume with `dekuper run TASK --resume`.",
+    hint: msg`Do it on the machine that started the run. Or stop the run, and resume ${onCommandLine("with `dekuper run TASK --resume`", "it")}.`,
   });

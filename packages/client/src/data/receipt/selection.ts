@@ -6,6 +6,7 @@
  */
 
 import { DekuperError } from "@dekuper/protocol";
+import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import { baseNameOf, parentsOf } from "../../base/paths.ts";
 import { printable } from "../layout.ts";
 import { RECEIPT_PATH } from "../sink.ts";
@@ -86,7 +87,7 @@ export async function selectArchive(
       "RECEIPT_MISSING",
       `${printable(archive.path)} has no ${RECEIPT_PATH} of Dekuper.`,
       {
-        hint: "Logs, checkpoints and unfinished runs have none. If it came separately, name it with `--receipt FILE`.",
+        hint: msg`Logs, checkpoints and unfinished runs have none.${onCommandLine(" If it came separately, name it with `--receipt FILE`.")}`,
       },
     );
   return {

@@ -1,6 +1,7 @@
 /** Decides whether a verification has passed, and words it for both the command and the app. */
 
 import { DekuperError, formatBytes, type ResultStatement } from "@dekuper/protocol";
+import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import { type Address, isAddressEqual } from "viem";
 import { printable } from "../layout.ts";
 import { RECEIPT_PATH } from "../sink.ts";
@@ -132,7 +133,7 @@ export const describeSignedOutcome = ({ outcome, exitCode }: ResultStatement): s
 export function missingReceiptError(siblings: readonly string[] | undefined): DekuperError {
   if (siblings === undefined)
     return new DekuperError("RECEIPT_MISSING", `No ${RECEIPT_PATH} of Dekuper came with these files.`, {
-      hint: "Name the receipt with `dekuper verify PATH --receipt FILE`.",
+      hint: msg`${onCommandLine("Name the receipt with `dekuper verify PATH --receipt FILE`.")}`,
     });
   // Only a signed result comes with a log.
   const cause = siblings.includes("log")

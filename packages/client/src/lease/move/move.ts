@@ -10,7 +10,7 @@ import {
   ranksOfSite,
   savingSeconds,
 } from "@dekuper/protocol";
-import { endedBecause, inTaskFile, msg, restartOutputOf } from "@dekuper/protocol/internal";
+import { endedBecause, inTaskFile, msg, onCommandLine, restartOutputOf } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
@@ -177,9 +177,9 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
     if (!isDekuperError(error)) throw error;
     const next = given.mayEndFirst
       ? "The run continues from its save at the next free provider."
-      : "`dekuper run --resume` continues from its save.";
+      : msg`${onCommandLine("`dekuper run --resume`", "Resuming")} continues from its save.`;
     const hint = isEnded
-      ? `The lease at ${old.provider} was ended to pay for the move. ${next}`
+      ? msg`The lease at ${old.provider} was ended to pay for the move. ${next}`
       : error.code === "WRONG_STATE"
         ? error.parts.hint
         : msg`${error.parts.hint}${error.hint && " "}The run stays at ${old.provider}.`;

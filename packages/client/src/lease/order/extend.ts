@@ -1,4 +1,5 @@
 import { costOf, DekuperError, type LeaseRef, refusalWords } from "@dekuper/protocol";
+import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import type { Market } from "../../chain/market.ts";
@@ -96,7 +97,7 @@ async function requestSignedExtension(options: ExtendOptions, { node, taskId, in
   if ("refused" in answer) {
     throw new DekuperError("WRONG_STATE", `The provider declines: ${refusalWords(answer.refused)}.`, {
       details: { node, reason: answer.refused.reason },
-      hint: "Nothing has changed. After the run's end, `dekuper run --resume` continues from any work that it has saved.",
+      hint: msg`Nothing has changed. After the run's end, ${onCommandLine("`dekuper run --resume`", "resuming")} continues from any work that it has saved.`,
     });
   }
   // If the node signed a different end time, the contract rejects the signature.
@@ -124,5 +125,5 @@ const isSameLease = (one: LeaseRef, other: LeaseRef) =>
 const runEndedError = (words: string, isTooLate = false) =>
   new DekuperError("WRONG_STATE", `${words}.`, {
     ...(isTooLate && { details: { isTooLate } }),
-    hint: "`dekuper run --resume` continues from any work that it has saved.",
+    hint: msg`${onCommandLine("`dekuper run --resume`", "Resuming")} continues from any work that it has saved.`,
   });

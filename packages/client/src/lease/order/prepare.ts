@@ -20,6 +20,7 @@ import {
   locationPrefix,
   type Message,
   msg,
+  onCommandLine,
   refusalMessage,
   toleratedAbsenceSeconds,
   withoutSubject,
@@ -110,7 +111,7 @@ function hubSupplierFor({ task, offer, signal }: PrepareNodeOptions): HubLinkSup
   if (task.hubLogin !== undefined)
     return new HubLinkSupplier(task.spec.remoteInputs ?? [], task.hubLogin, { signal });
   throw new DekuperError("INPUT_MISSING", "The run's private inputs need your login for Hugging Face.", {
-    hint: "Use the machine that started the run, or resume with `dekuper run TASK --resume`.",
+    hint: msg`Use the machine that started the run, or resume ${onCommandLine("with `dekuper run TASK --resume`", "it")}.`,
   });
 }
 

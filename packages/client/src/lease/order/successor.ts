@@ -4,7 +4,7 @@
  */
 
 import { costOf, DekuperError, MAX_RUN_SECONDS, needsLinks, type TaskSpec } from "@dekuper/protocol";
-import { inTaskFile, msg, setting } from "@dekuper/protocol/internal";
+import { inTaskFile, msg, onCommandLine, setting } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
 import { maxOrderCostOf, type RunSummary, readMinedOrders } from "../../chain/runs.ts";
 import { allowedSecondsOf, commandDeadlineOf } from "../../chain/time-limit.ts";
@@ -81,7 +81,7 @@ export async function requireUnchangedTask(
     "The task's files, `volumes` or `checkpoints` have changed since the run began.",
     {
       details: { taskId: run.taskId },
-      hint: "The next provider gets them from this machine. Put them back as they were, or resume with the new ones: `dekuper run --resume`.",
+      hint: msg`The next provider gets them from this machine. Put them back as they were, or resume with the new ones${onCommandLine(": `dekuper run --resume`")}.`,
     },
   );
 }

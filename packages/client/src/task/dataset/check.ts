@@ -3,6 +3,7 @@
  * a pod never parses the user's file, and trains on exactly what was checked. Memory use does not grow with a file's size.
  */
 import type { DekuperError } from "@dekuper/protocol";
+import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import { hashOf } from "./hash.ts";
 import { copyOf, HoldOut, keyOf } from "./hold-out.ts";
 import type { DataFolder } from "./images.ts";
@@ -134,7 +135,7 @@ const tooManyLabelsError = (labels: string): DekuperError =>
   dataError(
     "labels",
     `The data has ${labels}, too many for a classifier.`,
-    "Choose another column with --label. For free answers, use --prompt and --answer.",
+    msg`${onCommandLine("Choose another column with --label. For free answers, use --prompt and --answer.")}`,
   );
 
 /** Names all lines of a rare label, and the first line of any other. */
@@ -189,7 +190,7 @@ export function objectionTo(data: CheckedData, skipsBadRows = false): DekuperErr
       `${counted(rows.bad, "row")} cannot be used:\n${describeBadRows(data)}`,
       good < MIN_ROWS
         ? "Correct the data."
-        : "Correct the data, or train on the other rows with --skip-bad-rows.",
+        : msg`Correct the data${onCommandLine(", or train on the other rows with --skip-bad-rows")}.`,
     );
   const advice = "Add more examples. A few hundred are a good start.";
   if (good < MIN_ROWS)

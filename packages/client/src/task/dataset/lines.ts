@@ -1,5 +1,5 @@
 /** Decodes a stream into lines, in bounded memory. Bytes that the encoding does not allow are an error, never replaced. */
-import { detectEncoding } from "@dekuper/protocol/internal";
+import { detectEncoding, msg, onCommandLine } from "@dekuper/protocol/internal";
 import { concatBytes } from "viem";
 import { dataError, quoted } from "./problems.ts";
 
@@ -69,7 +69,7 @@ export async function* linesOf(bytes: Bytes, encoding?: string): AsyncGenerator<
       throw dataError(
         "encoding",
         `Line ${line} is not text in the encoding ${decoder.encoding.toUpperCase()}.`,
-        "Save the file as UTF-8, or name its encoding. For Excel in Western languages: --encoding windows-1252",
+        msg`Save the file as UTF-8, or name its encoding.${onCommandLine(" For Excel in Western languages: --encoding windows-1252")}`,
       );
     }
     // The next chunk may complete a line ending.

@@ -1,5 +1,6 @@
 /** How the data check reports faults. Only hints name flags, so that the app can show each message as it is. */
 import { DekuperError } from "@dekuper/protocol";
+import type { Message } from "@dekuper/protocol/internal";
 
 export interface BadRow {
   /** The line on which the row begins, or an image's path. */
@@ -9,7 +10,7 @@ export interface BadRow {
 
 export type DataFault = "format" | "encoding" | "columns" | "labels" | "bad-rows" | "too-few-rows";
 
-export const dataError = (fault: DataFault, message: string, hint: string): DekuperError =>
+export const dataError = (fault: DataFault, message: string, hint: Message): DekuperError =>
   new DekuperError("DATA_INVALID", message, { hint, details: { fault } });
 
 /** Shortens somebody's text to one line that cannot steer a terminal or reorder its neighbours. */

@@ -1,6 +1,6 @@
 /** Looks a model up on Hugging Face, so that one which a recipe cannot train is refused before payment. */
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { HUGGING_FACE_URL } from "@dekuper/protocol/internal";
+import { HUGGING_FACE_URL, type Message, msg, onCommandLine } from "@dekuper/protocol/internal";
 import { quoted } from "../dataset/problems.ts";
 import { describeHubRefusal, type HubLogin } from "../sources/hub-files.ts";
 import type { Recipe } from "./recipes.ts";
@@ -79,7 +79,7 @@ async function fetchInfo(
 ): Promise<ModelInfo> {
   const url = `${login?.endpoint ?? HUGGING_FACE_URL}/api/models/${id}/revision/${encodeURIComponent(revision)}`;
   const until = AbortSignal.any([AbortSignal.timeout(REQUEST_TIMEOUT_MS), ...(signal ? [signal] : [])]);
-  const refuse = (why: string, hint: string, retryable = false): Error =>
+  const refuse = (why: string, hint: Message, retryable = false): Error =>
     new DekuperError("INPUT_MISSING", `The model ${id}: ${why}.`, {
       hint,
       retryable,
@@ -99,7 +99,7 @@ async function fetchInfo(
   if (!answer.ok)
     throw refuse(
       `${describeHubRefusal(answer, Boolean(login?.token))}. Check the name's spelling`,
-      "Choose another with --model, or log in with `hf auth login`.",
+      msg`Choose another${onCommandLine(" with --model, or log in with `hf auth login`", " model")}.`,
     );
   const info = (await answer.json().catch(unreachable)) as ModelInfo;
   return /^[0-9a-f]{40}$/.test(info.sha ?? "") ? info : unreachable();
