@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
-import { freePort } from "../devnet/market/src/processes.ts";
+import { freePort } from "../devnet/market/src/ports.ts";
 import { Program } from "../test/kit/program.ts";
 
 /** An sshd on loopback, and the words that reach it. */

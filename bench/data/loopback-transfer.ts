@@ -20,7 +20,7 @@ import {
 } from "@dekuper/protocol";
 import { openInThread, threadSealer } from "@dekuper/protocol/node";
 import { bytesToHex, zeroHash } from "viem";
-import { freePort } from "../../devnet/market/src/processes.ts";
+import { freePort } from "../../devnet/market/src/ports.ts";
 import { download } from "../../packages/client/src/data/download.ts";
 import { uploadChunks } from "../../packages/client/src/lease/upload/inputs.ts";
 import { taskKeyOf } from "../../packages/client/src/model/keys.ts";

@@ -7,7 +7,7 @@ import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { it } from "node:test";
-import { freePort } from "../../devnet/market/src/processes.ts";
+import { freePort } from "../../devnet/market/src/ports.ts";
 import { followGuide } from "../end-to-end/guides.ts";
 import { until } from "../kit/until.ts";
 import { root } from "../lib/run-suite.ts";

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
 import { clusterLayout, startCluster, stopCluster } from "@dekuper/kubernetes";
-import { freePort } from "../../devnet/market/src/processes.ts";
+import { freePort } from "../../devnet/market/src/ports.ts";
 import { runCommand } from "../../packages/kubernetes/src/machine/command.ts";
 import { binDir, cacheDir } from "../../packages/kubernetes/test/integration/cluster-fixture.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";

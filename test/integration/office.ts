@@ -7,7 +7,7 @@ import { connect, type Server } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { LOCAL_MARKET } from "@dekuper/protocol";
-import { freePort } from "../../devnet/market/src/processes.ts";
+import { freePort } from "../../devnet/market/src/ports.ts";
 import { Program } from "../kit/program.ts";
 import { until } from "../kit/until.ts";
 import { installTinyproxy } from "../provider/programs.ts";

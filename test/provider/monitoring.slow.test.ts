@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { envelopeOf } from "@dekuper/protocol";
 import { parse } from "yaml";
-import { freePort } from "../../devnet/market/src/processes.ts";
+import { freePort } from "../../devnet/market/src/ports.ts";
 import { chain } from "../../oracle/test/life/chain.ts";
 import { startConsumer } from "../../oracle/test/life/consumer.ts";
 import { startOracle } from "../../oracle/test/life/running-oracle.ts";

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { clusterLayout } from "@dekuper/kubernetes";
-import { freePort } from "../../devnet/market/src/processes.ts";
+import { freePort } from "../../devnet/market/src/ports.ts";
 import {
   introduceRegistry,
   LOGIN,

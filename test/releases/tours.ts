@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import type { Hex } from "viem";
-import { freePort } from "../../devnet/market/src/processes.ts";
+import { freePort } from "../../devnet/market/src/ports.ts";
 import { until } from "../kit/until.ts";
 import type { MixedMarket, Provider } from "./mixed-market.ts";
 import { SECRET } from "./tour-user.ts";

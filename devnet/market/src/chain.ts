@@ -4,8 +4,9 @@ import { dirname, join, resolve } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
 import { type DetachedProcess, startDetached } from "../../../cli/src/plugin-api.ts";
 import { newSecret } from "../../light/src/secret.ts";
+import { freePort, hiddenEndpoint } from "./ports.ts";
 import { IPC_SOCKET } from "./private-rpc.ts";
-import { freePort, hiddenEndpoint, untilReady } from "./processes.ts";
+import { untilReady } from "./processes.ts";
 import type { LocalAccount } from "./state.ts";
 
 /** Anvil's first account: a dev key that everybody knows, good for local chains only. */

@@ -4,7 +4,8 @@ import { buildDapp, dappFolder } from "@dekuper/provision/app";
 import type { Progress } from "@dekuper/provision/progress";
 import { isAlive, startDetached } from "../../../cli/src/plugin-api.ts";
 import { admitConsumers, appAccounts } from "./admission.ts";
-import { freePort, untilReady } from "./processes.ts";
+import { freePort } from "./ports.ts";
+import { untilReady } from "./processes.ts";
 import type { NetworkState } from "./state.ts";
 
 /** Longest time until the server answers, milliseconds. */

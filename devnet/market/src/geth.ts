@@ -8,7 +8,8 @@ import { ensureGeth } from "@dekuper/provision/geth";
 import { type Address, toHex } from "viem";
 import { type DetachedProcess, startDetached } from "../../../cli/src/plugin-api.ts";
 import { rpc } from "./chain.ts";
-import { freePort, stopProcess, untilReady } from "./processes.ts";
+import { freePort } from "./ports.ts";
+import { stopProcess, untilReady } from "./processes.ts";
 
 /** Ethereum's rules before new state became dearer (EIP-8037), and after. */
 export const RULES = ["osaka", "amsterdam"] as const;

@@ -9,8 +9,9 @@ import type { Progress } from "@dekuper/provision/progress";
 import { bytesToHex } from "viem";
 import { startDetached, writePrivateFile } from "../../../cli/src/plugin-api.ts";
 import type { ClusterSource } from "./clusters.ts";
+import { freePort } from "./ports.ts";
 import type { PrivateHosts } from "./private-hosts.ts";
-import { freePort, untilReady } from "./processes.ts";
+import { untilReady } from "./processes.ts";
 import { findingsOf, hasFailedTest, statusAt } from "./self-test.ts";
 import type { LocalAccount, LocalProvider, NetworkState } from "./state.ts";
 

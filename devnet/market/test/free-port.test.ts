@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { freePort } from "../src/processes.ts";
+import { freePort } from "../src/ports.ts";
 
 it("two parts that ask for a free port at once get different ones", async () => {
   const ports = await Promise.all(Array.from({ length: 8 }, freePort));

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Network } from "@dekuper/protocol";
-import { freePort } from "../../../devnet/market/src/processes.ts";
+import { freePort } from "../../../devnet/market/src/ports.ts";
 import { ensureGeth } from "../../../packages/provision/src/geth.ts";
 import { foundLab, markPublished } from "../../src/founder/found.ts";
 import { type Lab, labsFolder } from "../../src/founder/lab-folder.ts";

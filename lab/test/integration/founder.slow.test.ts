@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { it, type TestContext } from "node:test";
 import { createMarket } from "@dekuper/client/internal";
 import { type Address, parseEther } from "viem";
-import { freePort } from "../../../devnet/market/src/processes.ts";
+import { freePort } from "../../../devnet/market/src/ports.ts";
 import { RpcServer } from "../../../oracle/test/chain/rpc-server.ts";
 import { startTestChain } from "../../../packages/client/test/chain.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";

@@ -17,7 +17,7 @@ import type { Network } from "@dekuper/protocol";
 import { loadOwnNode } from "../../../cli/src/commands/node/own-node.ts";
 import { workstationFiles } from "../../../cli/src/commands/node/workstation.ts";
 import type { CommandContext } from "../../../cli/src/context/context.ts";
-import { freePort } from "../../../devnet/market/src/processes.ts";
+import { freePort } from "../../../devnet/market/src/ports.ts";
 import { checkGpuPrice } from "../../../oracle/src/monitoring/doctor/cluster-facts.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { outputHere, runHere } from "../../../test/kit/in-process.ts";

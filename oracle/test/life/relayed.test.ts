@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { findOffers, warningsOf } from "@dekuper/client";
-import { freePort } from "../../../devnet/market/src/processes.ts";
+import { freePort } from "../../../devnet/market/src/ports.ts";
 import { chain } from "./chain.ts";
 import { startConsumer } from "./consumer.ts";
 import { startOracle, until } from "./running-oracle.ts";

@@ -7,7 +7,7 @@ import { DekuperError } from "@dekuper/protocol";
 import { encryptKeystore, Secret, writeKeystore } from "@dekuper/protocol/node";
 import { parseEther } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
-import { freePort } from "../../../devnet/market/src/processes.ts";
+import { freePort } from "../../../devnet/market/src/ports.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import type { ClusterDriver } from "../../src/cluster/driver.ts";
 import { type OracleConfig, type OracleConfigInput, oracleConfigSchema } from "../../src/config/schema.ts";

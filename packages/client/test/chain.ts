@@ -26,7 +26,7 @@ import {
 } from "viem";
 import { type PrivateKeyAccount, privateKeyToAccount } from "viem/accounts";
 import { anvil, DEV_DEPLOYER, rpc } from "../../../devnet/market/src/chain.ts";
-import { freePort } from "../../../devnet/market/src/processes.ts";
+import { freePort } from "../../../devnet/market/src/ports.ts";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { endorsementRegistryBytecode } from "../../provision/src/bytecode.ts";
 import { aNetwork } from "./builders.ts";

@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
-import { freePort } from "../../../devnet/market/src/processes.ts";
+import { freePort } from "../../../devnet/market/src/ports.ts";
 import { pythonPrograms } from "../../../scripts/python-programs.ts";
 
 /** An S3 on this machine. */

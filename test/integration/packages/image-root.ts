@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { defaultCacheDir, ensureImage } from "@dekuper/kubernetes";
-import { freePort } from "../../../devnet/market/src/processes.ts";
+import { freePort } from "../../../devnet/market/src/ports.ts";
 import { readArchive } from "../../../packages/kubernetes/src/images/oci-archive.ts";
 import { runCommand } from "../../../packages/kubernetes/src/machine/command.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";

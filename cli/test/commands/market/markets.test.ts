@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { checkNode, loadConfig } from "@dekuper/node";
 import { bytesToHex, parseEther } from "viem";
-import { freePort } from "../../../../devnet/market/src/processes.ts";
+import { freePort } from "../../../../devnet/market/src/ports.ts";
 import { deployMarket, type TestAccount } from "../../../../packages/client/test/chain.ts";
 import { scratchFolder, writeFiles } from "../../../../packages/protocol/test/scratch.ts";
 import { runHere } from "../../../../test/kit/in-process.ts";

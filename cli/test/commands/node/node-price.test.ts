@@ -9,7 +9,7 @@ import {
   readDrain,
   writeConsolePrices,
 } from "@dekuper/node";
-import { freePort } from "../../../../devnet/market/src/processes.ts";
+import { freePort } from "../../../../devnet/market/src/ports.ts";
 import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
 import { runHere } from "../../../../test/kit/in-process.ts";
 import { configText } from "../../../src/commands/node/config-text.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { before, describe, it } from "node:test";
 import { envelopeOf } from "@dekuper/protocol";
-import { freePort } from "../../../../devnet/market/src/processes.ts";
+import { freePort } from "../../../../devnet/market/src/ports.ts";
 import { Database } from "../../../../oracle/src/storage/journal/database.ts";
 import { Ledger } from "../../../../oracle/src/storage/sales/ledger.ts";
 import { salesTables } from "../../../../oracle/src/storage/sales/tables.ts";

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer, get, type IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
-import { freePort } from "../../../../devnet/market/src/processes.ts";
+import { freePort } from "../../../../devnet/market/src/ports.ts";
 import { until } from "../../../../oracle/test/until.ts";
 import { MarketFixture } from "../../market-fixture.ts";
 

@@ -136,7 +136,7 @@ export class MeshRelay {
       "--listen",
       `${address}:${this.port}`,
     ];
-    const child = spawn(program, words, { env: {} }); // the daemon's own environment may hold secrets
+    const child = spawn(program, words, { env: {} as NodeJS.ProcessEnv }); // the daemon's own environment may hold secrets
     this.process = child;
     let lastWords = "";
     child.once("error", (error) => {

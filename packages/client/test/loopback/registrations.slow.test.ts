@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { createMarket, findOffers } from "@dekuper/client";
 import { createNodeLinks } from "@dekuper/client/node";
 import { registerNodes } from "../../../../bench/registered-nodes.ts";
-import { freePort } from "../../../../devnet/market/src/processes.ts";
+import { freePort } from "../../../../devnet/market/src/ports.ts";
 import { startSimulatedNode } from "../../../../frontend/test/simulated-node.ts";
 import { aSpec } from "../builders.ts";
 import { startTestChain } from "../chain.ts";
