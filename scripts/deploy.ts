@@ -21,7 +21,7 @@ const folder = await mkdtemp(join(tmpdir(), "dekuper-deploy-"));
 try {
   const terms = { token, feeRecipient, feeBps: fee ? Number(fee) : undefined };
   // A chain with a demo token is a test chain.
-  const wish = {
+  const options = {
     ...terms,
     provider,
     founder,
@@ -29,7 +29,7 @@ try {
     isQuiet: token === undefined,
     tokenSetting: "DEKUPER_TOKEN",
   };
-  process.stdout.write(`${JSON.stringify(await ignite(wish))}\n`);
+  process.stdout.write(`${JSON.stringify(await ignite(options))}\n`);
 } finally {
   await rm(folder, { recursive: true, force: true });
 }

@@ -50,12 +50,12 @@ try {
   process.exitCode = exitCodeOf(error);
 }
 
-async function found(wish: Founding): Promise<void> {
-  const { name, folder } = wish;
+async function found(options: Founding): Promise<void> {
+  const { name, folder } = options;
   const file = join(folder, "network.json");
   const before = existsSync(file) ? await readNetworkFile(file) : undefined;
-  const rpcUrls = wish.rpcUrls.length > 0 ? [...wish.rpcUrls] : (before?.network.rpcUrls ?? []);
-  if (before === undefined && (wish.addsAllowanceRegistry || wish.addsEndorsementRegistry))
+  const rpcUrls = options.rpcUrls.length > 0 ? [...options.rpcUrls] : (before?.network.rpcUrls ?? []);
+  if (before === undefined && (options.addsAllowanceRegistry || options.addsEndorsementRegistry))
     throw usage(
       `${relative(cwd, file)} does not exist. Correct --name, or put the market's network file there.`,
     );
@@ -63,44 +63,44 @@ async function found(wish: Founding): Promise<void> {
     throw usage(
       `${relative(cwd, folder) || "."} has no market yet. Correct --name, or give --rpc-url to found one.`,
     );
-  const endorsers = mergeEndorsers([...(before?.network.endorsers ?? []), ...wish.endorsers]);
+  const endorsers = mergeEndorsers([...(before?.network.endorsers ?? []), ...options.endorsers]);
   const lacksEndorsements =
     before !== undefined && before.network.deployment.endorsementRegistry === undefined;
-  if (lacksEndorsements && endorsers.length > 0 && !wish.addsEndorsementRegistry)
+  if (lacksEndorsements && endorsers.length > 0 && !options.addsEndorsementRegistry)
     throw usage(`${name} has no endorsement registry, which endorsers need. Add --add-endorsement-registry.`);
   const own = ownRpcUrls(env) ?? rpcUrls;
-  const deployment = before?.network.deployment ?? (await deployMarket(wish, own));
-  const chain = namesOf(deployment.chainId, wish.chain, before?.network.chain);
-  const providers = [...new Set([...(before?.network.providers ?? []), ...wish.providers])];
-  const images = { ...(before?.network.images ?? DEFAULT_IMAGES), ...wish.images };
+  const deployment = before?.network.deployment ?? (await deployMarket(options, own));
+  const chain = namesOf(deployment.chainId, options.chain, before?.network.chain);
+  const providers = [...new Set([...(before?.network.providers ?? []), ...options.providers])];
+  const images = { ...(before?.network.images ?? DEFAULT_IMAGES), ...options.images };
   const { torch } = DEFAULT_IMAGES;
-  const known = Object.entries(before?.network.imageCuda ?? {}).filter(([name]) => !(name in wish.images));
+  const known = Object.entries(before?.network.imageCuda ?? {}).filter(([name]) => !(name in options.images));
   const imageCuda = { ...(images.torch === torch && { torch: DEFAULT_CUDA }), ...Object.fromEntries(known) };
   const network: Network = {
     name,
-    local: before?.network.local ?? wish.isLocal,
+    local: before?.network.local ?? options.isLocal,
     rpcUrls,
     ...(chain && { chain }),
     deployment,
     images,
     ...(Object.keys(imageCuda).length > 0 && { imageCuda }),
-    ...(wish.chart?.startsWith("oci://") && { chart: wish.chart }),
+    ...(options.chart?.startsWith("oci://") && { chart: options.chart }),
     ...(providers.length > 0 && { providers }),
     ...(endorsers.length > 0 && { endorsers }),
   };
   const market = createMarket({ network: { ...network, rpcUrls: own } });
   const facts = await market.inspect();
-  requireTerms(wish, facts);
-  const addsAllowances = wish.addsAllowanceRegistry && deployment.allowanceRegistry === undefined;
+  requireTerms(options, facts);
+  const addsAllowances = options.addsAllowanceRegistry && deployment.allowanceRegistry === undefined;
   if (addsAllowances) {
     await market.requireRevision(2, "have allowances");
-    network.deployment = { ...deployment, ...(await deploy(wish, own, allowanceRegistryPlan())) };
+    network.deployment = { ...deployment, ...(await deploy(options, own, allowanceRegistryPlan())) };
   }
-  const addsEndorsements = lacksEndorsements && wish.addsEndorsementRegistry;
+  const addsEndorsements = lacksEndorsements && options.addsEndorsementRegistry;
   if (addsEndorsements)
     network.deployment = {
       ...network.deployment,
-      ...(await deploy(wish, own, endorsementRegistryPlan(deployment))),
+      ...(await deploy(options, own, endorsementRegistryPlan(deployment))),
     };
   const { allowanceRegistry, endorsementRegistry, nodeRegistry } = network.deployment;
   if (before === undefined) await writeVerification(join(folder, "verification"), deployment, facts);
@@ -130,18 +130,18 @@ async function found(wish: Founding): Promise<void> {
   ]);
   if (!("agent" in images))
     out.warn("The file has no pod agent, so each provider must name one. --images adds it.");
-  if (wish.endorsers.length > 0 && providers.length > 0)
+  if (options.endorsers.length > 0 && providers.length > 0)
     out.warn(
       `Members trust exactly the listed nodes, endorsed or not, until you delete \`providers\` in ${typed(file)}.`,
     );
   // A node registers only after it has got coin, but it never has a balance.
-  for (const node of wish.providers)
+  for (const node of options.providers)
     if ((await market.funds(node)).free > 0n && !(await market.node(node).catch(() => undefined)))
       out.warn(
         `${node} has a balance and is no node. If it is an account, delete it from \`providers\` in ${typed(file)}.`,
       );
   out.line();
-  if (wish.endorsers.length > 0 && providers.length === 0) {
+  if (options.endorsers.length > 0 && providers.length === 0) {
     out.line("With this file, members order only from nodes that they trust. Endorse each:");
     out.line("  dekuper endorsement add NODE --key ENDORSER_KEY");
   }
@@ -179,8 +179,8 @@ function endorsementRegistryPlan({ nodeRegistry }: Deployment): DeploymentPlan<R
   };
 }
 
-function deployMarket(wish: Founding, rpcUrls: readonly string[]): Promise<Deployment> {
-  const { token, feeBps = token === "Credits" ? 0 : 100 } = wish.terms;
+function deployMarket(options: Founding, rpcUrls: readonly string[]): Promise<Deployment> {
+  const { token, feeBps = token === "Credits" ? 0 : 100 } = options.terms;
   if (token === undefined)
     throw usage("Give --token ADDRESS of the payment token, or --credits for a new one.");
   const market = [
@@ -188,20 +188,20 @@ function deployMarket(wish: Founding, rpcUrls: readonly string[]): Promise<Deplo
     ["AllowanceRegistry"],
     ["EndorsementRegistry"],
   ];
-  return deploy(wish, rpcUrls, {
+  return deploy(options, rpcUrls, {
     what: "found a market",
     journal: "chain",
     transactions: token.startsWith("0x") ? market : [[token], ...market],
-    ignite: (run) => ignite({ ...wish.terms, feeBps, ...run }),
+    ignite: (run) => ignite({ ...options.terms, feeBps, ...run }),
   });
 }
 
 async function deploy<Result>(
-  wish: Founding,
+  options: Founding,
   rpcUrls: readonly string[],
   plan: DeploymentPlan<Result>,
 ): Promise<Result> {
-  const key = await keyOf(wish);
+  const key = await keyOf(options);
   const { address } = key.account;
   const transport = rpcTransport(rpcUrls, { timeoutMs: 15_000, patienceMs: 30_000, tries: 2 });
   const client = createPublicClient({ transport });
@@ -209,10 +209,10 @@ async function deploy<Result>(
     throw chainError(cause, "read the chain");
   };
   const chainId = await client.getChainId().catch(unread);
-  if (wish.isLocal && !LOCAL_CHAIN_IDS.has(chainId))
+  if (options.isLocal && !LOCAL_CHAIN_IDS.has(chainId))
     throw usage(`--local needs a development chain, not chain ${chainId}.`);
-  const named = { chain: namesOf(chainId, wish.chain), deployment: { chainId } };
-  const folder = join(wish.folder, "deployments", `${plan.journal}-${chainId}`);
+  const named = { chain: namesOf(chainId, options.chain), deployment: { chainId } };
+  const folder = join(options.folder, "deployments", `${plan.journal}-${chainId}`);
   await build();
   const budget = new FoundingGas(
     client,

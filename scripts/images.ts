@@ -10,7 +10,7 @@ import { Terminal } from "../cli/src/output/terminal.ts";
 import { writeArchive, writeChart, writeImages, writeLayers } from "./images/build.ts";
 import { type ImagesFile, readImagesFile } from "./images/images-file.ts";
 import { buildOci, type Oci, RegistryError } from "./images/oci.ts";
-import { type ImagesWish, readImagesWish } from "./images/options.ts";
+import { type ImagesOptions, readImagesOptions } from "./images/options.ts";
 import { requireApt } from "./images/system.ts";
 
 const OCI = "oci://";
@@ -25,32 +25,32 @@ process.once("exit", () => rmSync(scratch, { recursive: true, force: true, maxRe
 process.once("SIGINT", () => process.exit(exitCodes.interrupted));
 process.umask(0o022); // the files' modes go into the images
 try {
-  await publish(readImagesWish(process.argv.slice(2), cwd));
+  await publish(readImagesOptions(process.argv.slice(2), cwd));
 } catch (thrown) {
   const error = toDekuperError(thrown);
   printError(out, error, process.env.DEKUPER_DEBUG === "1");
   process.exitCode = exitCodeOf(error);
 }
 
-async function publish(wish: ImagesWish): Promise<void> {
-  const path = join(wish.folder, "images.json");
+async function publish(options: ImagesOptions): Promise<void> {
+  const path = join(options.folder, "images.json");
   const save = (file: ImagesFile) => writeFile(path, `${JSON.stringify(file, null, 2)}\n`);
-  const before = wish.isOnlyCheck ? readImagesFile(path) : undefined;
+  const before = options.isOnlyCheck ? readImagesFile(path) : undefined;
   if (before === undefined) requireApt();
   out.note("Preparing the tool for registries.");
   const oci = await buildOci();
-  const { node, agent, chart } = before ?? (await build(oci, wish));
+  const { node, agent, chart } = before ?? (await build(oci, options));
   // Without `access`, so that `--check` can go on from here, and `npm run deploy` cannot.
   await save({ node, agent, chart });
   const isPushed = chart.startsWith(OCI);
-  const access = isPushed ? await check(oci, [node, agent, chart.slice(OCI.length)], wish) : "archive";
+  const access = isPushed ? await check(oci, [node, agent, chart.slice(OCI.length)], options) : "archive";
   await save({ node, agent, chart, access });
 
-  const typed = (name: string) => shellQuote(relative(cwd, join(wish.folder, name)));
+  const typed = (name: string) => shellQuote(relative(cwd, join(options.folder, name)));
   out.line(`daemon   ${node}`);
   out.line(`agent    ${agent}`);
   out.line(`chart    ${isPushed ? chart : typed(chart)}`);
-  if (wish.hasArchive) out.line(`archive  ${typed("images.tar")}`);
+  if (options.hasArchive) out.line(`archive  ${typed("images.tar")}`);
   out.line();
   const how = {
     public: "Anybody can pull them.",
@@ -62,21 +62,21 @@ async function publish(wish: ImagesWish): Promise<void> {
 }
 
 /** Builds everything, and pushes it if there is a registry. */
-async function build(oci: Oci, wish: ImagesWish): Promise<ImagesFile> {
-  const { registry, version, folder } = wish;
+async function build(oci: Oci, options: ImagesOptions): Promise<ImagesFile> {
+  const { registry, version, folder } = options;
   const failed = (error: unknown) => {
     throw explained(error, `Cannot push to ${registry}`, LOG_IN);
   };
   const tags = ["node", "agent", "dekuper"].map((name) => `${registry}/${name}:${version}`);
   if (registry !== undefined) await oci(["may-push", ...tags]).catch(failed);
   await mkdir(folder, { recursive: true });
-  const layers = await writeLayers(scratch, wish.architectures, (step) => out.note(step));
+  const layers = await writeLayers(scratch, options.architectures, (step) => out.note(step));
   const layout = join(scratch, "layout");
   const images = await writeImages(oci, layers, { layout, prefix: registry ?? "localhost/dekuper", version });
   for (const name of ["images.json", "images.tar"]) await rm(join(folder, name), { force: true });
   const chartFile = `dekuper-${version}.tgz`;
   const metadata = await writeChart(join(folder, chartFile), images, { scratch, version });
-  if (wish.hasArchive) await writeArchive(layout, join(folder, "images.tar"));
+  if (options.hasArchive) await writeArchive(layout, join(folder, "images.tar"));
   const references = { node: images.node.reference, agent: images.agent.reference };
   if (registry === undefined) return { ...references, chart: chartFile };
   out.note(`Pushing to ${registry}.`);
@@ -91,7 +91,7 @@ async function build(oci: Oci, wish: ImagesWish): Promise<ImagesFile> {
 async function check(
   oci: Oci,
   references: readonly string[],
-  { isPrivate, folder }: ImagesWish,
+  { isPrivate, folder }: ImagesOptions,
 ): Promise<"public" | "private"> {
   if (!isPrivate) {
     const to =

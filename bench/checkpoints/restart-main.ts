@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readdir, readlink } from "node:fs/promises";
 import { networkInterfaces } from "node:os";
-import { AGENT_PORT } from "../../oracle/src/cluster/agents/direct-way.ts";
+import { AGENT_PORT } from "../../oracle/src/cluster/agents/direct-route.ts";
 import { runCommand } from "../../packages/kubernetes/src/machine/command.ts";
 import { HOLD } from "../../test/kit/tasks.ts";
 import { until } from "../../test/kit/until.ts";

@@ -69,9 +69,9 @@ async function ourStall(dir: string, chunks: number): Promise<number> {
   journal.prepare(lease);
   journal.recordKey(lease, { seed: bytes32(1), salt: bytes32(2), spec: bytes32(3) });
   journal.recordStart(lease, 1);
-  const snapshot: ClusterDriver["snapshot"] = async (_, __, wish, { plane }, signal) => {
-    if (wish.folder === "output") return undefined;
-    const tree = await plane?.receive(pod, wish, signal);
+  const snapshot: ClusterDriver["snapshot"] = async (_, __, request, { plane }, signal) => {
+    if (request.folder === "output") return undefined;
+    const tree = await plane?.receive(pod, request, signal);
     return tree && { ...tree, parts: [] };
   };
   const silent = (): undefined => undefined;

@@ -8,7 +8,7 @@ import { openStore } from "../../oracle/test/stores.ts";
 const [dir = "", consumer] = process.argv.slice(2) as [string, Address];
 const silent = () => undefined;
 const store = await openStore(dir);
-const desk = await startChunkServer({
+const chunkServer = await startChunkServer({
   host: "127.0.0.1",
   port: 0,
   store,
@@ -20,7 +20,7 @@ const desk = await startChunkServer({
   },
   count: silent,
 });
-process.send?.(await desk.access(consumer));
+process.send?.(await chunkServer.access(consumer));
 // A question is answered with the most memory that the store's process ever had, KiB.
 process.on("message", () =>
   process.send?.(Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${store.pid}/status`, "utf8"))?.[1])),

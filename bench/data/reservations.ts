@@ -71,13 +71,13 @@ async function measureOffers(leases: number): Promise<Record<"accepted" | "refus
         ...aLease({ taskId: toHex(task, { size: 32 }) }),
         envelope: envelopeOf(1),
       });
-      journal.recordHire(lease, 1);
+      journal.recordOrder(lease, 1);
       const prefix = savedPinPrefixOfKind(lease, "output").replaceAll("/", "_");
       for (let pin = 0; pin < PINS_PER_LEASE; pin++) writeFileSync(join(dir, "pins", prefix + pin), "");
     }
   });
   const blobs = stack.adopt(await openStore(dir), (store) => store.close());
-  const room = new DiskAllocator({
+  const allocator = new DiskAllocator({
     blobs,
     journal,
     overcommit: () => 1,
@@ -90,8 +90,8 @@ async function measureOffers(leases: number): Promise<Record<"accepted" | "refus
     const before = cpuMs();
     for (let count = 0; count < offers; count++) {
       change?.();
-      await room.refusalOf(envelope);
-      await room.spareStorageOf(envelope);
+      await allocator.refusalOf(envelope);
+      await allocator.spareStorageOf(envelope);
     }
     return (cpuMs() - before) / offers;
   };

@@ -82,7 +82,12 @@ export function runOracle(options: OracleOptions): Promise<OracleHandle> {
         return runs.saveForShutdown(shutdown);
       },
     });
-    const watched = { ...base, stateDir: config.stateDir, room: market.room, pollMs: config.pollInterval };
+    const watched = {
+      ...base,
+      stateDir: config.stateDir,
+      allocator: market.allocator,
+      pollMs: config.pollInterval,
+    };
     life.run(watchHealth(watched, life.signal));
     const owner = createOwnerService(base, chain, cluster, market, followed);
     const peer = await startPeerService(base, chain, cluster, market, runs, links, owner, dialPolicy);

@@ -46,11 +46,11 @@ export interface Ignition extends MarketTerms {
 }
 
 /** Deploys a market with the Ignition module. */
-export async function ignite(wish: Ignition): Promise<Deployment> {
-  const { token, feeRecipient, feeBps, provider } = wish;
+export async function ignite(options: Ignition): Promise<Deployment> {
+  const { token, feeRecipient, feeBps, provider } = options;
   const client = createPublicClient({ transport: custom(provider, { retryCount: 0 }) });
-  if (token?.startsWith("0x")) await checkToken(client, token as Address, wish.tokenSetting);
-  const result = await deployModule(wish, {
+  if (token?.startsWith("0x")) await checkToken(client, token as Address, options.tokenSetting);
+  const result = await deployModule(options, {
     ignitionModule: marketModule(token),
     deploymentParameters: {
       Market: { ...(feeRecipient && { feeRecipient }), ...(feeBps !== undefined && { feeBps }) },
@@ -60,7 +60,7 @@ export async function ignite(wish: Ignition): Promise<Deployment> {
   const taskRegistry = addressOf("TaskRegistry");
   const allowanceRegistry = addressOf("AllowanceRegistry");
   const endorsementRegistry = addressOf("EndorsementRegistry");
-  const block = await creationBlockOf(wish, taskRegistry);
+  const block = await creationBlockOf(options, taskRegistry);
   return deploymentSchema.parse({
     chainId: await client.getChainId(),
     nodeRegistry: addressOf("NodeRegistry"),
@@ -68,9 +68,9 @@ export async function ignite(wish: Ignition): Promise<Deployment> {
     paymentEscrow: addressOf("PaymentEscrow"),
     token: addressOf("Token") ?? addressOf(token ?? "DemoDollar"),
     allowanceRegistry,
-    allowanceRegistryBlock: (await creationBlockOf(wish, allowanceRegistry)).number,
+    allowanceRegistryBlock: (await creationBlockOf(options, allowanceRegistry)).number,
     endorsementRegistry,
-    endorsementRegistryBlock: (await creationBlockOf(wish, endorsementRegistry)).number,
+    endorsementRegistryBlock: (await creationBlockOf(options, endorsementRegistry)).number,
     deploymentBlock: block.number,
     deploymentBlockHash: block.hash,
   });

@@ -5,7 +5,7 @@ import manifest from "../../package.json" with { type: "json" };
 import { ARCHITECTURES, type Architecture } from "./system.ts";
 
 /** What the founder asks of `npm run images`. */
-export interface ImagesWish {
+export interface ImagesOptions {
   /** `HOST` or `HOST/PATH`. Undefined: nothing is pushed. */
   readonly registry: string | undefined;
   readonly isPrivate: boolean;
@@ -19,7 +19,7 @@ export interface ImagesWish {
 const collect = (value: string, before: readonly string[] = []) => [...before, value];
 
 /** Parses the command line. Paths count from the folder in which the user ran npm. */
-export function readImagesWish(args: readonly string[], cwd: string): ImagesWish {
+export function readImagesOptions(args: readonly string[], cwd: string): ImagesOptions {
   const command = new Command("npm run images --")
     .description(
       "Builds the images and the Helm chart, pushes them, and checks that a stranger can pull them.",

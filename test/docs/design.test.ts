@@ -1,7 +1,7 @@
 /** The numbers that the design pages state must be those of the code. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { AGENT_PORT } from "../../oracle/src/cluster/agents/direct-way.ts";
+import { AGENT_PORT } from "../../oracle/src/cluster/agents/direct-route.ts";
 import {
   DISCONNECTED_WORKER_TIMEOUT_MS,
   SILENT_WORKER_TIMEOUT_MS,

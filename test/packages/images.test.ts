@@ -3,18 +3,18 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { readFounding } from "../../scripts/founding/options.ts";
-import { readImagesWish } from "../../scripts/images/options.ts";
+import { readImagesOptions } from "../../scripts/images/options.ts";
 
 describe("npm run images", () => {
-  const read = (line: string) => readImagesWish(line.split(" ").filter(Boolean), "/home");
+  const read = (line: string) => readImagesOptions(line.split(" ").filter(Boolean), "/home");
 
   it("builds for both architectures, and needs no registry for an archive", () => {
-    const wish = {
+    const options = {
       registry: "ghcr.io/north",
       architectures: ["amd64", "arm64"],
       folder: "/home/dist/images",
     };
-    assert.partialDeepStrictEqual(read("ghcr.io/north/"), wish);
+    assert.partialDeepStrictEqual(read("ghcr.io/north/"), options);
     assert.equal(read("registry.example.org:5000").registry, "registry.example.org:5000");
     assert.deepEqual(read("--archive --arch arm64 --arch arm64").architectures, ["arm64"]);
   });

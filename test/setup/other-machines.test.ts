@@ -23,13 +23,13 @@ describe("set-up on a machine that is not Debian", { concurrency: true, timeout:
     assert.equal(project.asked("npm").length, 2);
   });
 
-  for (const [machine, wish, preload, needs] of [
+  for (const [machine, options, preload, needs] of [
     ["without git and flock", likeMac, "", "git and util-linux"],
     ["on another processor", {}, as("linux", "riscv64"), "an amd64 or arm64 processor"],
     ["on a Mac", {}, as("darwin", "arm64"), "Linux"],
   ] as const)
     it(`says in one sentence what the local market needs ${machine}, and installs nothing`, async (t) => {
-      const project = new Project(t, wish);
+      const project = new Project(t, options);
       const setUp = project.start(["--with-cluster", "--", "command.mjs"], { preload });
       await endsWith(setUp, failed);
       assert.match(

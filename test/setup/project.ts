@@ -69,7 +69,7 @@ export class Project {
   readonly #started: SetUp[] = [];
   readonly #path: string;
 
-  constructor(t: TestContext, wish: Wish = {}) {
+  constructor(t: TestContext, options: Wish = {}) {
     t.after(async () => {
       this.openGate();
       for (const { child } of this.#started) this.#killGroup(child);
@@ -83,18 +83,23 @@ export class Project {
     for (const part of ["cli/bin", "packages/machine", "packages/kubernetes/src/network/pasta.sh"])
       cpSync(join(root, part), this.path(part), { recursive: true });
     this.writeGoInstaller(`console.log('{"GOROOT":"pinned"}')`);
-    this.#path = [this.path("bin"), ...(wish.hasFlock === false ? [] : [process.env.PATH])].join(delimiter);
-    if (wish.hasFlock === false)
+    this.#path = [this.path("bin"), ...(options.hasFlock === false ? [] : [process.env.PATH])].join(
+      delimiter,
+    );
+    if (options.hasFlock === false)
       for (const name of ["cp", "mkdir", "rmdir", "sleep"])
         symlinkSync(findProgram(name), this.path("bin", name));
-    writeFileSync(this.path("packages/kubernetes", "debian-packages.txt"), (wish.packages ?? []).join("\n"));
+    writeFileSync(
+      this.path("packages/kubernetes", "debian-packages.txt"),
+      (options.packages ?? []).join("\n"),
+    );
     writeFileSync(
       this.path("package.json"),
       JSON.stringify({ name: "tiny", version: "1.0.0", private: true }),
     );
     this.writeLock("first");
     this.#write("node-24", `[ "$1" = --version ] && echo v24.21.0 || exec "${process.execPath}" "$@"`);
-    for (const name of wish.standIns ?? ["npm", "dpkg", "dpkg-query", "apt-get", "unshare"])
+    for (const name of options.standIns ?? ["npm", "dpkg", "dpkg-query", "apt-get", "unshare"])
       this.replace(name);
   }
 
@@ -154,14 +159,17 @@ export class Project {
   }
 
   /** Starts set-up, or another `file` of the project. `preload` is a line of JavaScript that runs before it. */
-  start(args: readonly string[] = [], wish: { node?: string; preload?: string; file?: string } = {}): SetUp {
+  start(
+    args: readonly string[] = [],
+    options: { node?: string; preload?: string; file?: string } = {},
+  ): SetUp {
     const preload =
-      wish.preload === undefined
+      options.preload === undefined
         ? []
-        : ["--import", `data:text/javascript,${encodeURIComponent(wish.preload)}`];
+        : ["--import", `data:text/javascript,${encodeURIComponent(options.preload)}`];
     const child = spawn(
-      wish.node ?? process.execPath,
-      [...preload, this.path(wish.file ?? "scripts/setup.mjs"), ...args],
+      options.node ?? process.execPath,
+      [...preload, this.path(options.file ?? "scripts/setup.mjs"), ...args],
       {
         cwd: tmpdir(),
         detached: true,

@@ -196,8 +196,8 @@ export function displayPath(path: string): string {
 }
 
 function isInsideFolder(path: string, folder: string): boolean {
-  const way = relative(folder, path);
-  return way.split(sep)[0] !== ".." && !isAbsolute(way);
+  const relativePath = relative(folder, path);
+  return relativePath.split(sep)[0] !== ".." && !isAbsolute(relativePath);
 }
 
 /** Describes an active run in one line, so that the user can tell it apart from other runs with the same name. */

@@ -48,7 +48,7 @@ export class Reporter {
   /** Number of the run's workers. Set it before the first log arrives. */
   workers = 1;
   /** Called when a queued run gets a provider, before its first log output. */
-  onHired: (() => Promise<void>) | undefined;
+  onOrdered: (() => Promise<void>) | undefined;
   readonly #context: CommandContext;
   readonly #shown: ReturnType<typeof createLogSanitizer>;
   readonly #asEvent: ReturnType<typeof createLogEventPrinter>;
@@ -78,7 +78,7 @@ export class Reporter {
       case "phase":
         this.#phase = event.phase;
         if (this.#isStarted || event.phase === "waiting") return out.event("phase", { phase: event.phase });
-        return this.onHired?.();
+        return this.onOrdered?.();
       case "progress":
         return this.#showProgress(event.progress);
       case "activity":

@@ -109,14 +109,14 @@ export const formatGpuField = ({ count, model }: GpuWish): string | number | und
 const CPU_ONLY_RESOURCES = { memory: "2Gi" };
 
 /** Sets the requested GPUs. vCPUs, memory and disk scale with the GPUs, so it resets any that the user did not set. */
-export function withGpu(draft: Draft, wish: GpuWish): Draft {
+export function withGpu(draft: Draft, request: GpuWish): Draft {
   const own = ["cpu", "memory", "storage"].filter((name) => {
     const written = fieldOf(draft, `resources.${name}`);
     return written === undefined || written === draft.fitted?.[name];
   });
-  const fitted: Draft["fitted"] = wish.count === 0 && own.includes("memory") ? CPU_ONLY_RESOURCES : {};
+  const fitted: Draft["fitted"] = request.count === 0 && own.includes("memory") ? CPU_ONLY_RESOURCES : {};
   const fields = Object.fromEntries(own.map((name) => [`resources.${name}`, fitted[name]]));
-  return { ...withFields(draft, { "resources.gpu": formatGpuField(wish), ...fields }), fitted };
+  return { ...withFields(draft, { "resources.gpu": formatGpuField(request), ...fields }), fitted };
 }
 
 /** Parses the `env` field, which may be a map or a list of `NAME=value`. The value of a secret is null. */

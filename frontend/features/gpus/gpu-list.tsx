@@ -82,10 +82,10 @@ export function GpuList() {
 }
 
 function ModelRow(props: GpuModel & { peers: PresenceState; token: Token }) {
-  const { model, memoryGb, wish, nodes, inOneMachine, from, peers, token } = props;
+  const { model, memoryGb, request, nodes, inOneMachine, from, peers, token } = props;
   const [isOpen, setOpen] = useState(false);
   const name = model || "No GPU";
-  const form = (more = {}) => ({ pathname: "/submit", query: { gpu: wish || "none", ...more } });
+  const form = (more = {}) => ({ pathname: "/submit", query: { gpu: request || "none", ...more } });
   return (
     <li>
       <div className={styles.model}>

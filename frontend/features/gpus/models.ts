@@ -12,7 +12,7 @@ export interface GpuModel {
   readonly memoryGb: number;
   readonly isSimulated: boolean;
   /** The value of `resources.gpu` that requests this model in a task file. */
-  readonly wish: string;
+  readonly request: string;
   readonly nodes: readonly MarketNode[];
   /** The number of online nodes with this model. `free` is the number of their free GPUs. */
   readonly online: number;
@@ -72,7 +72,7 @@ export function gpuModelsOf(
       model,
       memoryGb,
       isSimulated,
-      wish: hasSmaller ? `${model} ${memoryGb}GB+` : model,
+      request: hasSmaller ? `${model} ${memoryGb}GB+` : model,
       nodes: [...new Map([...heard, ...same].map(({ node }) => [node.address, node])).values()],
       online: byNode.length,
       free: byNode.reduce((sum, entry) => sum + freeAt(entry), 0),

@@ -2,7 +2,7 @@ import type { NodeLeaseRef } from "@dekuper/client/internal";
 import type { RunStatus } from "@dekuper/protocol";
 import { useNow } from "../../ui/use-now.ts";
 import { useProviderNames } from "../market/use-provider-names.ts";
-import { describeWorkerCounts } from "../workers/worker-words.ts";
+import { describeWorkerCounts } from "../workers/worker-messages.ts";
 import styles from "./run-map.module.css";
 import { type ProviderConnection, providerConnectionsOf } from "./site-links.ts";
 

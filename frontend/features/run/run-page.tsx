@@ -18,7 +18,7 @@ import { useAccess } from "../supervisor/supervision-provider.tsx";
 import { useRunView, useRunViewStore } from "../supervisor/use-watch.ts";
 import { idOf } from "../watch/run-states.ts";
 import { Log, LogTab } from "../workers/log.tsx";
-import { describeWorkerCounts } from "../workers/worker-words.ts";
+import { describeWorkerCounts } from "../workers/worker-messages.ts";
 import { Workers } from "../workers/workers.tsx";
 import { Details, RunEventList } from "./details.tsx";
 import styles from "./run.module.css";

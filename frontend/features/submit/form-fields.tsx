@@ -74,11 +74,11 @@ const NO_GPU_OPTION = "none";
 function GpuFields({ draft, onChange }: DraftEditorProps) {
   const { count, model } = gpuOf(draft);
   const models = gpuModelsOf(useNodes().data ?? [], new Map());
-  const offered = models.map(({ wish }) => wish);
+  const offered = models.map(({ request }) => request);
   const labelOf = (name: string): string =>
     markSimulated(
       name.replace(/^(\d+)GB\+$/, "Any with $1 GB+"),
-      models.find(({ wish }) => wish === name) ?? {},
+      models.find(({ request }) => request === name) ?? {},
     );
   const set = (count: number, model: string) => onChange(withGpu(draft, { count, model }));
   const typing = useRawInputText(`${count}`, (text) => /^\d{1,3}$/.test(text) && set(Number(text), model));

@@ -105,22 +105,22 @@ export function useDraft() {
   const follow = useEffectEvent(async (left: AbortSignal) => {
     const { gpu, only, start } = Object.fromEntries(new URLSearchParams(location.search));
     const linked = parseDraftLink(location.hash);
-    const wish = gpu === undefined ? undefined : undefinedIfInvalid(() => parseGpu(gpu));
+    const request = gpu === undefined ? undefined : undefinedIfInvalid(() => parseGpu(gpu));
     const asked = async (): Promise<readonly [DraftName, Draft]> => {
       if (linked) return [await saveImportedDraft(linked), linked];
       const last = await openDraft(
         Object.keys(STARTS).find((name) => name.toLowerCase() === start),
         key,
       );
-      if (wish === undefined) return last;
+      if (request === undefined) return last;
       const [name, before] = isFormEditable(last[1]) ? last : await openDraft("Script", key);
       fromUrl.current = (draft) =>
-        isFormEditable(draft) ? withPreselected(withGpu(draft, wish), only) : draft;
+        isFormEditable(draft) ? withPreselected(withGpu(draft, request), only) : draft;
       const draft = withEditsTracked(before, fromUrl.current(before));
       return [saveDraft(name, draft), draft];
     };
     await begin(asked());
-    if ((linked || wish || start) && !left.aborted) await clearUrlParams();
+    if ((linked || request || start) && !left.aborted) await clearUrlParams();
   });
   const refresh = useEffectEvent((change: DraftUpdate) => void apply(change).catch(() => undefined)); // clicking Run reports the error
   useEffect(() => {
@@ -139,18 +139,18 @@ export function useDraft() {
   /** Carries the GPU model that the user has picked over to a new draft. */
   const withPickedMachine = (next: Draft): Draft => {
     const generated = draft.recipe?.generated;
-    const wish = gpuOf(draft);
+    const request = gpuOf(draft);
     const isPicked =
-      wish.model !== "" && !(generated && gpuOf({ ...draft, yaml: generated }).model === wish.model);
-    return isPicked ? withGpu(next, wish) : next;
+      request.model !== "" && !(generated && gpuOf({ ...draft, yaml: generated }).model === request.model);
+    return isPicked ? withGpu(next, request) : next;
   };
   /** Opens another draft, after applying `change` to it. */
   const choose = (other: DraftName, change?: DraftUpdate): Promise<void> =>
     begin(
       openDraft(other, key).then(async ([name, stored]) => {
         const fitted = Object.values(EXAMPLES).includes(stored) ? withPickedMachine(stored) : stored;
-        const wished = (isStart(name) && fromUrl.current?.(fitted)) || fitted;
-        const next = (await change?.(wished)) ?? wished;
+        const requested = (isStart(name) && fromUrl.current?.(fitted)) || fitted;
+        const next = (await change?.(requested)) ?? requested;
         return [next === stored ? name : saveDraft(name, next), next];
       }),
     );

@@ -103,14 +103,14 @@ export function usePlan(typed: Draft): Plan {
   const task = canLoad ? loaded.data?.task : undefined;
   // Nodes measure the connections between them only for an account that has a balance.
   const hasBalance = Boolean(useCommitments().data?.free);
-  const wish =
+  const request =
     task && toJson([envelopeOf(task.spec), task.sizing, task.choice, task.rateCap, task.budget, user]);
   const managed = loaded.data?.draft.managed && loaded.data.draft;
   const asked = useQuery<PlannedOffers>({
     ...lasting,
     queryKey: [
       "offers",
-      wish,
+      request,
       account,
       hasBalance && task?.spec.workers !== 1,
       managed && loaded.dataUpdatedAt,
@@ -129,7 +129,7 @@ export function usePlan(typed: Draft): Plan {
   const budget =
     found?.hires === 0 && found.declined.some(({ exceedsLimit }) => exceedsLimit) ? task?.budget : undefined;
   const { data: unlimited } = useQuery({
-    queryKey: ["offers without a budget", wish, account],
+    queryKey: ["offers without a budget", request, account],
     queryFn:
       task && budget !== undefined
         ? ({ signal }) =>

@@ -2,7 +2,7 @@ import { findMetrics, mayHoldMetrics, outputInMemory } from "@dekuper/client/int
 import type { readMetrics } from "@dekuper/protocol";
 import { isCurveFile, METRICS_FILE } from "@dekuper/protocol";
 import { thinned, tidyCurves } from "@dekuper/protocol/internal";
-import { type LogBuffer, MAX_CHART_POINTS } from "./log-book.ts";
+import { type LogBuffer, MAX_CHART_POINTS } from "./log-buffer.ts";
 
 export type MetricCurves = ReturnType<typeof readMetrics>;
 type Files = ReadonlyMap<string, Uint8Array>;

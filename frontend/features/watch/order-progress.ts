@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import { describeExpectedRoom, formatProviderNames, type StartProgress } from "@dekuper/client/internal";
+import { describeExpectedCapacity, formatProviderNames, type StartProgress } from "@dekuper/client/internal";
 import { formatBytes } from "@dekuper/protocol";
 import { isAbandonedOrder } from "./run-states.ts";
 
@@ -10,7 +10,7 @@ export function describeOrder(run: RunOverview, doing?: string): string {
   if (run.supervisor?.isController) return "Its controller has not reported a machine yet.";
   if (pending) return "Waiting for the chain. After a reload, that can take two minutes.";
   if (phase === "waiting" && retries?.hire) {
-    const room = describeExpectedRoom(retries.hire.error, Date.now() / 1000);
+    const room = describeExpectedCapacity(retries.hire.error, Date.now() / 1000);
     return `Waiting for a free machine at this price. Waiting costs nothing.${room ? ` ${room}` : ""}`;
   }
   return `${doing ?? "Looking for a machine."} This step costs nothing.`;

@@ -12,7 +12,7 @@ import type { Usage } from "@dekuper/protocol/internal";
 import { browserStore } from "../storage/browser-store.ts";
 import type { MetricCurves } from "./figures.ts";
 import type { History, HistoryEvent } from "./history.ts";
-import { LogBuffer } from "./log-book.ts";
+import { LogBuffer } from "./log-buffer.ts";
 
 /** A downloaded and verified result. The browser caches it, because the node deletes its copy after some days. */
 export interface CachedResult {

@@ -10,7 +10,7 @@ import {
 import { isDekuperError, type RunStatus } from "@dekuper/protocol";
 import { browserStore } from "../storage/browser-store.ts";
 import { collectMetrics, downsampleMetrics, type MetricCurves } from "./figures.ts";
-import { LogBuffer } from "./log-book.ts";
+import { LogBuffer } from "./log-buffer.ts";
 import { failedRank } from "./run-view.ts";
 
 /** The metrics and last log line that this browser caches for a finished run, or for one of its orders. */

@@ -21,7 +21,7 @@ import { mayBeDeleted } from "./deletion.ts";
 import { entryOf, lastPointsOf, persistEntry, updateEntryInMemory } from "./entries.ts";
 import { collectMetrics, mainMetricName, withMissingMetrics } from "./figures.ts";
 import { updateHistory } from "./history.ts";
-import { LogBuffer } from "./log-book.ts";
+import { LogBuffer } from "./log-buffer.ts";
 import { showNotification } from "./notification.ts";
 import { describeProgress } from "./order-progress.ts";
 import { endHeadline } from "./run-headline.ts";

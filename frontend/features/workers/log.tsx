@@ -6,7 +6,7 @@ import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
 import { SearchField } from "../../ui/field.tsx";
 import { saveAs } from "../../ui/save-as.ts";
-import { type LogLine, withoutColours } from "../watch/log-book.ts";
+import { type LogLine, withoutColours } from "../watch/log-buffer.ts";
 import { isInstalling, type RunView } from "../watch/run-view.ts";
 import styles from "./log.module.css";
 import { WorkerSelect } from "./worker-select.tsx";

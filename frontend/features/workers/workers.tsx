@@ -2,8 +2,8 @@ import type { WorkerState } from "@dekuper/protocol";
 import type { ReactNode } from "react";
 import { Badge } from "../../ui/badge.tsx";
 import type { Tone } from "../../ui/notice.tsx";
-import type { LogBuffer } from "../watch/log-book.ts";
-import { WORKER_STATE_LABELS } from "./worker-words.ts";
+import type { LogBuffer } from "../watch/log-buffer.ts";
+import { WORKER_STATE_LABELS } from "./worker-messages.ts";
 import styles from "./workers.module.css";
 
 /** Maximum number of workers to show as rows. With more, the page shows a grid. */

@@ -98,7 +98,7 @@ export interface ChunkDataPlane {
   send(pod: PodEndpoint, names: readonly Digest[], signal: AbortSignal): Promise<void>;
   receive(
     pod: PodEndpoint,
-    wish: SnapshotRequest,
+    requested: SnapshotRequest,
     signal: AbortSignal,
   ): Promise<Omit<Snapshot, "parts"> | undefined>;
 }

@@ -88,7 +88,7 @@ class KubernetesDriver implements ClusterDriver {
   private readonly leases: LeaseStore;
   private readonly hosts: PrivateHostResolver;
   private readonly agents: AgentConnections;
-  private readonly keeper: WorkerController;
+  private readonly controller: WorkerController;
   private readonly canaries: Canaries;
   private readonly gate: PolicyGate;
   /** The namespaces that a doctor's driver has made. All doctors share one address, and so see each other's pods. */
@@ -110,7 +110,7 @@ class KubernetesDriver implements ClusterDriver {
     this.agents = new AgentConnections(
       api,
       (namespace) => {
-        this.keeper.tend(namespace);
+        this.controller.tend(namespace);
         this.informer.hint();
       },
       options,
@@ -124,7 +124,7 @@ class KubernetesDriver implements ClusterDriver {
       mode: options.policyGate ?? "strict",
       isOwn: ({ metadata }) => this.ownProbes?.has(metadata?.namespace ?? "") ?? true,
     });
-    this.keeper = new WorkerController(api, this.agents, this.gate);
+    this.controller = new WorkerController(api, this.agents, this.gate);
   }
 
   async start(signal: AbortSignal): Promise<void> {
@@ -136,11 +136,11 @@ class KubernetesDriver implements ClusterDriver {
         supportsUserNamespaces(api, options.agentImage, signal),
       );
     this.informer.start();
-    this.keeper.start();
+    this.controller.start();
   }
 
   async stop(): Promise<void> {
-    this.keeper.stop();
+    this.controller.stop();
     await Promise.all([this.informer.stop(), this.agents.stop(), this.canaries.stop()]);
   }
 
@@ -153,7 +153,7 @@ class KubernetesDriver implements ClusterDriver {
       const leases = await this.informer.list(signal, isCached);
       this.agents.followAll(leases);
       await this.agents.heard();
-      this.keeper.look(leases);
+      this.controller.look(leases);
       this.meter(leases);
       return leases.flatMap(
         (lease) => observationOf(lease, this.agents.stateOf, (podUid) => this.gate.problemOf(podUid)) ?? [],
@@ -248,11 +248,11 @@ class KubernetesDriver implements ClusterDriver {
   async snapshot(
     key: LeaseRef,
     rank: number,
-    wish: SnapshotRequest,
+    requested: SnapshotRequest,
     parts: ChunkStorage,
     signal: AbortSignal,
   ): Promise<Snapshot | undefined> {
-    return takeSnapshot(await this.worker(key, rank, signal), wish, parts, signal);
+    return takeSnapshot(await this.worker(key, rank, signal), requested, parts, signal);
   }
 
   freeze(
@@ -309,7 +309,7 @@ class KubernetesDriver implements ClusterDriver {
 
   dismissEvicted(key: LeaseRef, signal: AbortSignal): Promise<void> {
     return this.write(key, "delete the evicted pods", () =>
-      this.keeper.dismissEvicted(namespaceOf(key), signal),
+      this.controller.dismissEvicted(namespaceOf(key), signal),
     );
   }
 
@@ -398,10 +398,10 @@ class KubernetesDriver implements ClusterDriver {
     workers: readonly ReadyWorker[],
     signal: AbortSignal,
   ): Promise<void> {
-    const way = gatewayEndpointOf(await this.informer.pods(key, signal));
-    if (way === undefined)
+    const gateway = gatewayEndpointOf(await this.informer.pods(key, signal));
+    if (gateway === undefined)
       throw new DekuperError("CLUSTER_UNREACHABLE", "The gateway to the Internet is not ready.");
-    await Promise.all(workers.map(({ link }) => link.ask(setGatewayRequest(way), signal)));
+    await Promise.all(workers.map(({ link }) => link.ask(setGatewayRequest(gateway), signal)));
   }
 
   private meter(leases: readonly LeaseObjects[]): void {
@@ -422,7 +422,7 @@ class KubernetesDriver implements ClusterDriver {
     const address = pod?.status?.podIP;
     if (address !== undefined && (state.ready || state.attempt >= attempt))
       return { rank, address, link, state };
-    if (pod !== undefined && state.phase === "ended") this.keeper.replace(pod, 1); // the task's container has exited
+    if (pod !== undefined && state.phase === "ended") this.controller.replace(pod, 1); // the task's container has exited
     throw new DekuperError("CLUSTER_UNREACHABLE", `Worker ${rank} is not ready for a command.`, {
       details: { rank },
     });

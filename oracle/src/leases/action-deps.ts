@@ -23,7 +23,7 @@ export interface LeaseActionDeps {
   readonly journal: LeaseJournal;
   readonly blobs: BlobStore;
   readonly logs: LogCapture;
-  readonly material: TaskDataStore;
+  readonly taskData: TaskDataStore;
   readonly downloads: Pick<Downloads, "of" | "placed">;
   readonly snapshots: SnapshotScheduler;
   readonly progress: Pick<CopyProgress, "note">;

@@ -119,7 +119,7 @@ export class LeaseActions {
       restartedAt = 0,
     } = record;
     if (envelope.isPrivate && key === undefined) return; // the registry login cannot be decrypted without the key
-    const { login } = envelope.isPrivate && key ? await this.deps.material.spec(record, key) : {};
+    const { login } = envelope.isPrivate && key ? await this.deps.taskData.spec(record, key) : {};
     try {
       await this.deps.driver.prepare({ taskId, index, envelope, pools, isInterruptible, login }, signal);
     } catch (error) {
@@ -130,7 +130,7 @@ export class LeaseActions {
   }
 
   private async run({ record, terms, seen }: LeaseContext, limit: StallTimeout): Promise<void> {
-    const { driver, journal, material, downloads, logs, snapshots, volumes, blobs, clock, signal } =
+    const { driver, journal, taskData, downloads, logs, snapshots, volumes, blobs, clock, signal } =
       this.deps;
     const { key, attempt, envelope, round } = record;
     if (key === undefined || terms === undefined || seen === undefined) return;
@@ -146,18 +146,18 @@ export class LeaseActions {
         output: given.output,
       };
       try {
-        const spec = await material.spec(record, secrets);
+        const spec = await taskData.spec(record, secrets);
         if (!(await this.fetchPrivate(record, spec.env.HF_TOKEN, limit.signal))) return;
-        await material.requireTrees(secrets);
+        await taskData.requireTrees(secrets);
         const { checkpoint: bundle } = secrets;
         const checkpoint =
-          bundle && (await material.treesOf(bundle, secrets)).filter((root) => root !== undefined);
+          bundle && (await taskData.treesOf(bundle, secrets)).filter((root) => root !== undefined);
         const savedBy =
-          bundle && (await material.treesOf(bundle, secrets)).flatMap((root, place) => (root ? place : []));
+          bundle && (await taskData.treesOf(bundle, secrets)).flatMap((root, place) => (root ? place : []));
         const outputs = await this.outputsOf(saved, secrets);
         const hasSaved =
           spec.restartCommand !== undefined &&
-          (bundle !== undefined || (await material.haveSavedWork(outputs, secrets)));
+          (bundle !== undefined || (await taskData.haveSavedWork(outputs, secrets)));
         const inputs = await volumes.keepInputs(record);
         const run = {
           attempt,
@@ -230,8 +230,8 @@ export class LeaseActions {
 
   /** Returns the output tree to restore for each rank: that of an earlier attempt, or else the one that the consumer sent. */
   private async outputsOf(record: LeaseRecord, key: LeaseSecrets): Promise<readonly (Digest | undefined)[]> {
-    const { material } = this.deps;
-    const given = key.output === undefined ? [] : await material.treesOf(key.output, key);
+    const { taskData } = this.deps;
+    const given = key.output === undefined ? [] : await taskData.treesOf(key.output, key);
     const own = record.output?.trees ?? [];
     return Array.from({ length: record.envelope.workers }, (_, place) => own[place]?.root ?? given[place]);
   }

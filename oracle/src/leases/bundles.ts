@@ -35,7 +35,7 @@ export type SnapshotFolderName = (typeof SNAPSHOT_FOLDERS)[number];
 export interface BundleDeps {
   readonly driver: Pick<ClusterDriver, "snapshot">;
   readonly blobs: BlobStore;
-  readonly room?: Pick<DiskAllocator, "admitSnapshot">;
+  readonly allocator?: Pick<DiskAllocator, "admitSnapshot">;
   readonly journal: Pick<LeaseJournal, "find" | "recordSnapshot" | "recordGiven" | "recordSuperseded">;
   readonly progress: Pick<CopyProgress, "note">;
   readonly clock: Pick<Clock, "now">;
@@ -250,7 +250,7 @@ export class BundleCopier {
         progress.note(lease, moved, { rank: place, tree });
       },
     });
-    const wish = {
+    const request = {
       folder,
       maxBytes: maxSnapshotBytes(lease, folder),
       hold: frozen.hold,
@@ -259,7 +259,7 @@ export class BundleCopier {
       isFrozen: frozenFolderOf(frozen, folder, place) !== undefined,
       isCut: frozen.kind === "cut",
     };
-    const taken = await driver.snapshot(lease, rank, wish, parts, limit.signal);
+    const taken = await driver.snapshot(lease, rank, request, parts, limit.signal);
     limit.touch();
     if (taken === undefined) return null;
     await blobs.add(trees + taken.root, taken.parts);

@@ -1,8 +1,8 @@
 import type { Deployment, LeaseRef } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { leaseName } from "../base/lease-name.ts";
-import type { NewLeaseWatcher } from "../chain/hires.ts";
 import { type ActiveLease, type ChainLease, readLeases } from "../chain/leases.ts";
+import type { NewLeaseWatcher } from "../chain/new-leases.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { LeaseJournal } from "../storage/journal/leases.ts";
 
@@ -11,7 +11,7 @@ export interface ChainViewDeps {
   readonly revision: number;
   readonly node: Address;
   readonly reader: ChainReader;
-  readonly hires: Pick<NewLeaseWatcher, "look">;
+  readonly newLeases: Pick<NewLeaseWatcher, "look">;
   readonly journal: Pick<LeaseJournal, "live" | "find">;
 }
 
@@ -60,8 +60,8 @@ export class ChainView {
    * state folder was lost. With `isSearching`, it also scans the chain for new ones. Throws RPC errors.
    */
   async strangers(isSearching: boolean): Promise<readonly LeaseRef[]> {
-    const { journal, hires } = this.deps;
-    for (const lease of isSearching ? await hires.look() : [])
+    const { journal, newLeases } = this.deps;
+    for (const lease of isSearching ? await newLeases.look() : [])
       if (journal.find(lease) === undefined) this.strange.set(leaseName(lease), lease);
     for (const [key, lease] of this.strange) if (this.of(lease).kind === "over") this.strange.delete(key);
     return [...this.strange.values()].filter((lease) => this.of(lease).kind === "hired");

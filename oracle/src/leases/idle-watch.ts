@@ -9,7 +9,7 @@ import { IDLE_MARGIN_SECONDS, type LogSilence, logSilenceSeconds, secondsUntilId
 import type { TaskDataStore } from "./task-data.ts";
 
 export interface IdleWatchDeps {
-  readonly material: Pick<TaskDataStore, "spec">;
+  readonly taskData: Pick<TaskDataStore, "spec">;
   readonly logs: Pick<LogCapture, "isFollowing" | "lastWrite" | "knownWrite">;
   /** Asks another provider of the run for how many seconds its log has been silent. */
   readonly ask: (lease: LeaseRef, member: Member, signal: AbortSignal) => Promise<number | undefined>;
@@ -107,7 +107,7 @@ export class IdleWatch {
   /** Reads the idle timeout from the task spec, and the time of the last log line from the disk. */
   private async read(entry: AttemptIdleState, record: LeaseRecord): Promise<void> {
     if (record.key === undefined) return;
-    const { idle } = await this.deps.material.spec(record, record.key);
+    const { idle } = await this.deps.taskData.spec(record, record.key);
     await this.deps.logs.lastWrite(record, record.envelope.workers);
     entry.limit = idle;
   }

@@ -85,15 +85,15 @@ export class LeaseVolumes {
     const { volumes, journal, blobs } = this.deps;
     const { consumer, envelope, key } = lease;
     const orders: WorkerVolume[] = [];
-    let room = cacheBytesOf(envelope.resources);
+    let allocator = cacheBytesOf(envelope.resources);
     for (const volume of (features.includes("volumes") && key?.volumes) || []) {
       const { id, seed, folder } = volume;
       if (!isCacheVolume(volume) && !(isNamedVolume(volume) && envelope.mounts?.[Number(folder.at(-1))]))
         continue;
       const line = isNamedVolume(volume) ? this.lineOf(lease, volume, features.includes("saves")) : undefined;
       const { root, bytes = 0 } = line ?? volumes.find(consumer, id) ?? {};
-      if (isCacheVolume(volume) && bytes > room) continue;
-      if (isCacheVolume(volume)) room -= bytes;
+      if (isCacheVolume(volume) && bytes > allocator) continue;
+      if (isCacheVolume(volume)) allocator -= bytes;
       if (line || journal.find(lease)?.volumes?.[id] === undefined)
         journal.recordVolume(lease, id, root ?? null);
       volumes.keepUntil(consumer, id, this.until() + envelope.duration);
@@ -172,24 +172,24 @@ export class LeaseVolumes {
   private async copy(lease: LeaseRecord, rank: number, limit: StallTimeout, isLast: boolean): Promise<void> {
     const { volumes, trees, journal, blobs, clock } = this.deps;
     const { consumer, envelope, key } = lease;
-    let room = cacheBytesOf(envelope.resources);
+    let allocator = cacheBytesOf(envelope.resources);
     for (const volume of key?.volumes ?? []) {
       const { id, folder } = volume;
       const before = journal.find(lease)?.volumes?.[id];
       if (before === undefined) continue;
       const line = isNamedVolume(volume) ? this.lineOf(lease, volume, false) : undefined;
       const next = line && { ...line, number: line.number + 1 };
-      const wish = next
+      const request = next
         ? { folder, maxBytes: Number.MAX_SAFE_INTEGER, stamp: stampOf(next) }
-        : { folder, maxBytes: Math.max(0, room) };
-      const taken = await this.take(lease, volume, rank, wish, limit).catch((error: unknown) => {
+        : { folder, maxBytes: Math.max(0, allocator) };
+      const taken = await this.take(lease, volume, rank, request, limit).catch((error: unknown) => {
         if (isNamedVolume(volume) || limit.signal.aborted) throw error;
         this.warn(lease, error);
         return "failed" as const;
       });
       if (taken === "failed") continue;
       const { root, size: bytes = 0 } = taken ?? {};
-      if (isCacheVolume(volume)) room -= bytes;
+      if (isCacheVolume(volume)) allocator -= bytes;
       // A download cache may be in use, so earlier copies just reduce what the final one has to transfer. An environment is
       // complete once setup ends, and a restart or the next trial can take it at once.
       if (isCacheVolume(volume) && !isLast && folder !== `cache/${ENVIRONMENT_CACHE}`) continue;
@@ -222,7 +222,7 @@ export class LeaseVolumes {
     lease: LeaseRecord,
     { id, from, ...volume }: VolumeKey,
     rank: number,
-    wish: SnapshotRequest,
+    request: SnapshotRequest,
     limit: StallTimeout,
   ): Promise<Snapshot | undefined> {
     const { driver, blobs, progress } = this.deps;
@@ -242,7 +242,7 @@ export class LeaseVolumes {
         progress.note(lease, parts);
       },
     });
-    const taken = await driver.snapshot(lease, rank, wish, store, limit.signal);
+    const taken = await driver.snapshot(lease, rank, request, store, limit.signal);
     const [lost] = taken ? await blobs.add(copies + taken.root, taken.parts) : [];
     if (lost !== undefined)
       throw new DekuperError("OUTPUT_UNREADABLE", `The part ${lost} was deleted while the folder was read.`);

@@ -8,6 +8,6 @@ export type PodRanks = readonly (number | undefined)[];
  * replacement in which the attempt never ran.
  */
 export function podRanksOf(seen: Pick<LeaseObservation, "workers"> | undefined): PodRanks {
-  const crew = (seen?.workers ?? []).filter(({ place }) => place !== undefined);
-  return crew.map(({ rank, state }) => (state === "running" || state === "ended" ? rank : undefined));
+  const active = (seen?.workers ?? []).filter(({ place }) => place !== undefined);
+  return active.map(({ rank, state }) => (state === "running" || state === "ended" ? rank : undefined));
 }

@@ -18,7 +18,7 @@ import type { TaskDataStore } from "./task-data.ts";
 export interface RerunServiceDeps extends Pick<RunServiceDeps, "termsOf" | "hurry"> {
   readonly runs: Pick<RunService, "find" | "status">;
   readonly journal: Pick<LeaseJournal, "find" | "recordRound" | "recordNote">;
-  readonly material: Pick<TaskDataStore, "spec" | "keep">;
+  readonly taskData: Pick<TaskDataStore, "spec" | "keep">;
   readonly logs: Pick<LogCapture, "clear">;
   readonly reader: Pick<ChainReader, "now">;
   readonly health: Pick<Health, "drain">;
@@ -52,7 +52,7 @@ export class RerunService implements Pick<RequestHandlers, "rerun"> {
     record: LeaseRecord,
     request: Omit<RequestOf<"rerun">, "taskId" | "index">,
   ): Promise<Refusal | undefined> {
-    const { journal, material, logs, reader, health, termsOf, hurry, wake } = this.deps;
+    const { journal, taskData, logs, reader, health, termsOf, hurry, wake } = this.deps;
     const {
       round: number,
       specDigest,
@@ -71,13 +71,13 @@ export class RerunService implements Pick<RequestHandlers, "rerun"> {
     if (health.drain !== undefined) return { reason: "draining" };
     const key = { seed, salt, spec: sealed, inputs, masked, volumes };
     const [kept, spec] = await Promise.all([
-      material.spec(record, record.key),
-      material.spec({ ...record, round: { specDigest } }, key),
+      taskData.spec(record, record.key),
+      taskData.spec({ ...record, round: { specDigest } }, key),
     ]);
     const isTooLarge = spec.inputBytes > spec.resources.storageMiB * 2 ** 20;
     const difference = rerunProblem(kept, spec) ?? (isTooLarge ? "size" : undefined);
     if (difference !== undefined) return { reason: "other-pods", has: difference };
-    await material.keep(record, key);
+    await taskData.keep(record, key);
     const terms = termsOf(record);
     const left = (terms?.endsAt ?? 0) - reader.now() - leaseEndMarginSeconds(record);
     if (left < spec.duration) {

@@ -35,7 +35,7 @@ import { workerStatesOf } from "./worker-states.ts";
 
 export interface RunServiceDeps {
   readonly journal: LeaseJournal;
-  readonly material: Pick<TaskDataStore, "spec" | "keep">;
+  readonly taskData: Pick<TaskDataStore, "spec" | "keep">;
   readonly blobs: Pick<BlobStore, "pins">;
   readonly logs: Pick<LogCapture, "lastWrite">;
   /** Returns the lease's terms as last read from the chain. */
@@ -222,14 +222,14 @@ export class RunService
 
   /** Checks the decrypted spec and stores the key. Aborts the lease if the spec does not match the task that was prepared. */
   private async take(record: LeaseRecord, secrets: LeaseSecrets, members: readonly Member[]): Promise<void> {
-    const { journal, material } = this.deps;
+    const { journal, taskData } = this.deps;
     const { index, envelope } = record;
     const leave = (reason: string, has: string) => journal.recordLeft(record, { reason, has });
     try {
-      const spec = await material.spec(record, secrets);
+      const spec = await taskData.spec(record, secrets);
       const difference = findSpecMismatch(spec, envelope);
       if (difference !== undefined) return leave("spec-differs", difference);
-      await material.keep(record, secrets);
+      await taskData.keep(record, secrets);
       if (spec.providers !== undefined) journal.recordMembers(record, siteOf(spec, index), members);
     } catch (error) {
       if (!isDekuperError(error, "MESSAGE_INVALID")) throw error;

@@ -49,14 +49,14 @@ async function firstFilesOf(
   read: (name: Digest) => Promise<Uint8Array>,
 ): Promise<TreeFile[]> {
   const files: (readonly TreeFile[])[] = [];
-  let room = MAX_INDEX_BYTES;
+  let allocator = MAX_INDEX_BYTES;
   for (const tree of bundle?.trees.filter((one) => one !== null) ?? []) {
     const root = await openRoot(key, tree.root, read);
     const [name, ...more] = root.index;
     if (name === undefined || more.length > 0) break;
     const sealed = await read(name);
-    room -= sealed.length;
-    if (room < 0) break;
+    allocator -= sealed.length;
+    if (allocator < 0) break;
     const index = await openIndex(key, root, async () => sealed);
     files.push(index.files, index.shadowed?.files ?? []);
   }

@@ -18,10 +18,14 @@ type SessionDriver = Pick<ClusterDriver, "join" | "stats" | "admitSsh">;
 export class WorkerSessions implements SessionHandlers, Pick<RequestHandlers, "stats" | "ssh"> {
   private readonly driver: SessionDriver;
   private readonly runs: Pick<RunService, "find">;
-  private readonly desk: Pick<ChunkServer, "route">;
+  private readonly chunkServer: Pick<ChunkServer, "route">;
 
-  constructor(driver: SessionDriver, runs: Pick<RunService, "find">, desk: Pick<ChunkServer, "route">) {
-    this.desk = desk;
+  constructor(
+    driver: SessionDriver,
+    runs: Pick<RunService, "find">,
+    chunkServer: Pick<ChunkServer, "route">,
+  ) {
+    this.chunkServer = chunkServer;
     this.driver = driver;
     this.runs = runs;
   }
@@ -39,11 +43,11 @@ export class WorkerSessions implements SessionHandlers, Pick<RequestHandlers, "s
 
   async ssh({ rank, ...lease }: RequestOf<"ssh">, caller: Caller): Promise<AnswerOf<"ssh">> {
     const key = this.running(lease, rank, caller, "WRONG_STATE");
-    const way = await this.driver.admitSsh?.(key, rank, caller.signal);
-    if (way === undefined)
+    const route = await this.driver.admitSsh?.(key, rank, caller.signal);
+    if (route === undefined)
       throw new DekuperError("PORT_CLOSED", "The node has no direct way to this worker.");
-    const { address, ...keys } = way;
-    return { ...keys, ...(await this.desk.route(this.runs.find(lease, caller).consumer, address)) };
+    const { address, ...keys } = route;
+    return { ...keys, ...(await this.chunkServer.route(this.runs.find(lease, caller).consumer, address)) };
   }
 
   async stats({ rank, ...lease }: RequestOf<"stats">, caller: Caller): Promise<WorkerStats> {

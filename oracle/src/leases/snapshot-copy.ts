@@ -38,13 +38,13 @@ export async function copySnapshot(
   given: LeaseRecord,
   job: CopyJob,
   bundles: BundleCopier,
-  { journal, blobs, room, log }: Pick<BundleDeps, "journal" | "blobs" | "room" | "log">,
+  { journal, blobs, allocator, log }: Pick<BundleDeps, "journal" | "blobs" | "allocator" | "log">,
 ): Promise<StoredSnapshot | undefined> {
   const lease = journal.find(given) ?? given;
   const { taskId, index } = lease;
   const { frozen } = job;
   const { takenAt, steps } = frozen;
-  await room?.admitSnapshot(lease, frozenBytesOf(lease, frozen));
+  await allocator?.admitSnapshot(lease, frozenBytesOf(lease, frozen));
   const copyingCheckpoint = bundles.copy(lease, "checkpoint", job);
   // The scratch data comes at the end of the output, and must not compete with the checkpoint.
   if (job.scratchBytes === undefined && scratchBudgetsOf(frozen).length > 0)

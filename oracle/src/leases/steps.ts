@@ -130,7 +130,7 @@ export class LeaseReconciler {
     // Check the rate before recording the order, because the check would not be repeated after a crash.
     if (quote === undefined || lease.ratePerHour < quote.ratePerHour)
       journal.recordLeft(record, { reason: "unknown-quote" });
-    journal.recordHire(record, lease.startedAt);
+    journal.recordOrder(record, lease.startedAt);
     if (hiredAt === undefined) this.deps.ledger.hired(record.envelope);
     log.info({ taskId, index, ratePerHour: lease.ratePerHour.toString() }, "lease-hired");
     return journal.find(record) ?? record;

@@ -18,7 +18,7 @@ export interface GpuTestsDeps {
   /** Returns undefined if the test could not run. */
   readonly testGpus: (
     machine: GpuMachine,
-    wish: { readonly isQuick: boolean; readonly userNamespaces: boolean },
+    options: { readonly isQuick: boolean; readonly userNamespaces: boolean },
     signal: AbortSignal,
   ) => Promise<GpuFindings | undefined>;
   /** The test results, shared with the cluster driver, which only offers GPUs that have passed. */
@@ -148,9 +148,9 @@ export class GpuTests {
   private async test(machine: GpuMachine, known: GpuTestState, userNamespaces: boolean, signal: AbortSignal) {
     const { testGpus, gpuVerdicts, clock, log } = this.deps;
     const { id, host } = machine;
-    const wish = { isQuick: known.found === undefined && !this.deps.isLocalMarket, userNamespaces };
+    const options = { isQuick: known.found === undefined && !this.deps.isLocalMarket, userNamespaces };
     const earlier = known.found?.devices;
-    const found = await testGpus({ ...machine, earlier }, wish, signal).catch((error: unknown) => {
+    const found = await testGpus({ ...machine, earlier }, options, signal).catch((error: unknown) => {
       if (!signal.aborted) log.warn({ machine: host, error: errorFields(error) }, "gpus-not-tested");
       return undefined;
     });

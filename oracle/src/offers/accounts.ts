@@ -107,11 +107,11 @@ export class Accounts {
 export function createAccessPolicy(
   journal: Pick<LeaseJournal, "find" | "hasOrdered">,
   accounts: Accounts,
-  room: Pick<DiskAllocator, "grant">,
+  allocator: Pick<DiskAllocator, "grant">,
 ): AccessPolicy {
   return {
     consumerOf: (lease) => journal.find(lease)?.consumer,
     isCustomer: async (consumer) => journal.hasOrdered(consumer) || (await accounts.freeOf(consumer)) > 0n,
-    grant: (...upload) => room.grant(...upload),
+    grant: (...upload) => allocator.grant(...upload),
   };
 }

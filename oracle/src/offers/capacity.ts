@@ -2,9 +2,9 @@ import type { LeaseRef, Machine } from "@dekuper/protocol";
 import { leaseName } from "../base/lease-name.ts";
 import type { ClusterCapacity, ClusterDriver, LeaseObservation } from "../cluster/driver.ts";
 import type { LeaseJournal, LeaseRecord } from "../storage/journal/leases.ts";
-import type { LeaseExpiry } from "./plan/expected-room.ts";
+import type { ResourceDemand } from "./plan/demand.ts";
+import type { LeaseExpiry } from "./plan/expected-capacity.ts";
 import type { OfferContext } from "./plan/quote.ts";
-import type { ResourceDemand } from "./plan/room.ts";
 
 export interface CapacityDeps {
   readonly driver: Pick<ClusterDriver, "capacity">;

@@ -41,7 +41,7 @@ import type { HostCheck } from "./host-check.ts";
 import type { ImageChecker } from "./images.ts";
 import { ClusterOutageTolerance } from "./patience.ts";
 import { type ControllerSlots, getsControllerSlot } from "./plan/controller-slots.ts";
-import { expectedRoomAt } from "./plan/expected-room.ts";
+import { expectedCapacityAt } from "./plan/expected-capacity.ts";
 import { placementOptionsFor } from "./plan/prices.ts";
 import { checkOrderTerms, type Offer, type OfferContext, planOffer } from "./plan/quote.ts";
 import { planLeaseAdmission, type UnpaidLease } from "./plan/turns.ts";
@@ -54,7 +54,7 @@ export interface QuoteServiceDeps {
   readonly reader: Pick<ChainReader, "now">;
   readonly journal: Pick<LeaseJournal, "prepare" | "find" | "live" | "recordQuote">;
   readonly controllerSlots?: ControllerSlots | undefined;
-  readonly room: Pick<DiskAllocator, "refusalOf" | "spareStorageOf">;
+  readonly allocator: Pick<DiskAllocator, "refusalOf" | "spareStorageOf">;
   readonly gas: Pick<GasWatch, "refusalOf">;
   readonly accounts: Pick<Accounts, "freeOf" | "refusalOf">;
   readonly capacity: Pick<Capacity, "read">;
@@ -93,7 +93,7 @@ type PrepareProgress = Omit<Extract<AnswerOf<"prepare">, { isReady: boolean }>, 
 type RequestedLease = Parameters<LeaseJournal["prepare"]>[0];
 
 type OfferDecision =
-  | (Exclude<Offer, { readonly refused: Refusal }> & { readonly room: OfferContext })
+  | (Exclude<Offer, { readonly refused: Refusal }> & { readonly allocator: OfferContext })
   | { readonly refused: Refusal };
 
 /** Clients that do not know this reason show it together with `has`. */
@@ -125,8 +125,8 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
     const image = await this.deps.images.find(envelope.image, this.deps.signal);
     if ("refused" in image) return this.refuse(image.refused);
     const unreachable = hosts && (await this.deps.hosts.unreachable(hosts, envelope.network));
-    const { workers, ratePerHour, room } = judged;
-    const links = room.links === undefined ? {} : { links: room.links };
+    const { workers, ratePerHour, allocator } = judged;
+    const links = allocator.links === undefined ? {} : { links: allocator.links };
     return {
       workers,
       ratePerHour,
@@ -143,7 +143,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
   /** Reports the spare storage for a GPU task. Other tasks always ask for a fixed amount. */
   private async spareStorage(envelope: Envelope): Promise<{ spareStorageMiB?: number }> {
     const spareStorageMiB =
-      envelope.resources.gpus > 0 ? await this.deps.room.spareStorageOf(envelope) : undefined;
+      envelope.resources.gpus > 0 ? await this.deps.allocator.spareStorageOf(envelope) : undefined;
     return spareStorageMiB === undefined ? {} : { spareStorageMiB };
   }
 
@@ -174,15 +174,15 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
       return this.refuse(NOT_INTERRUPTIBLE);
     const judged = await this.judge(withAllWorkersRequired(envelope), consumer, known);
     if ("refused" in judged) return this.refuse(judged.refused);
-    const { ratePerHour, pools, room } = judged;
+    const { ratePerHour, pools, allocator } = judged;
     const wanted = { ...lease, consumer, order, envelope, pools, isInterruptible };
-    const balance = await this.freeFor(wanted, room);
+    const balance = await this.freeFor(wanted, allocator);
     const terms = checkOrderTerms(order, envelope, ratePerHour, balance);
     if (terms !== undefined) return this.refuse(terms);
     // The node has no credentials for a private image, so it does not query the registry.
     const image = await images[envelope.isPrivate ? "find" : "check"](envelope.image, signal);
     if ("refused" in image) return this.refuse(image.refused);
-    if (!this.takesTurn(wanted, room, balance))
+    if (!this.takesTurn(wanted, allocator, balance))
       return {
         isReady: false,
         doing: "waiting for another order of this account",
@@ -207,12 +207,13 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
     const { order, envelope } = record;
     const judged = await this.judge(withAllWorkersRequired(envelope), caller.consumer, record);
     if ("refused" in judged) return this.refuse(judged.refused);
-    const { ratePerHour, room } = judged;
+    const { ratePerHour, allocator } = judged;
     const refused =
-      checkOrderTerms(order, envelope, ratePerHour, await this.freeFor(record, room)) ?? this.doubtOf(record);
+      checkOrderTerms(order, envelope, ratePerHour, await this.freeFor(record, allocator)) ??
+      this.doubtOf(record);
     if (refused !== undefined) return this.refuse(refused);
     const expiry = reader.now() + QUOTE_SECONDS;
-    const nonce = await slots.choose(record, room, (nonce) => {
+    const nonce = await slots.choose(record, allocator, (nonce) => {
       journal.recordQuote(lease, { ratePerHour, expiry, nonce });
       return nonce;
     });
@@ -240,7 +241,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
     const blocked = problem();
     if (blocked !== undefined) return { refused: { reason: blocked } };
     try {
-      const room = {
+      const allocator = {
         ...(await capacity.read(signal)),
         ...settings,
         links: links(),
@@ -249,15 +250,15 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
           this.soldBeside(known),
         ),
       };
-      const offer = planOffer(envelope, room, known?.pools);
+      const offer = planOffer(envelope, allocator, known?.pools);
       if ("refused" in offer) {
-        const freeAt = offer.refused.reason === "busy" ? expectedRoomAt(envelope, room) : undefined;
+        const freeAt = offer.refused.reason === "busy" ? expectedCapacityAt(envelope, allocator) : undefined;
         return { refused: { ...offer.refused, ...(freeAt !== undefined && { freeAt }) } };
       }
       const refused =
-        (await this.deps.room.refusalOf({ ...envelope, workers: offer.workers })) ??
+        (await this.deps.allocator.refusalOf({ ...envelope, workers: offer.workers })) ??
         this.deps.gas.refusalOf(leaseSeconds(envelope));
-      return refused === undefined ? { ...offer, room } : { refused };
+      return refused === undefined ? { ...offer, allocator } : { refused };
     } catch (error) {
       if (isDekuperError(error, "CLUSTER_UNREACHABLE")) return { refused: { reason: "cluster-unreachable" } };
       throw error;
@@ -292,19 +293,19 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
   /** Returns the consumer's balance, less the prepayments for the task's other leases that are waiting on this node. */
   private async freeFor(
     lease: Pick<LeaseRecord, "taskId" | "index" | "consumer">,
-    room: OfferContext,
+    allocator: OfferContext,
   ): Promise<bigint> {
     const { accounts, pods } = this.deps;
     const others = pods
       .waiting()
       .filter(({ taskId, index }) => taskId === lease.taskId && index !== lease.index);
-    const costs = others.map((other) => prepaymentOf(other, room));
+    const costs = others.map((other) => prepaymentOf(other, allocator));
     const free = costs.reduce((left, cost) => left - cost, await accounts.freeOf(lease.consumer));
     return free > 0n ? free : 0n;
   }
 
   /** Tells whether to prepare this lease now or queue it behind the account's other orders. It may displace some of them. */
-  private takesTurn(wanted: RequestedLease, room: OfferContext, balance: bigint): boolean {
+  private takesTurn(wanted: RequestedLease, allocator: OfferContext, balance: bigint): boolean {
     const { pods, reader } = this.deps;
     const own = pods
       .waiting()
@@ -312,12 +313,12 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
     if (own.some(({ taskId, index }) => taskId === wanted.taskId && index === wanted.index)) return true;
     const unpaid = (lease: RequestedLease, askedAt: number): RequestedLease & UnpaidLease => {
       const { resources, workers } = lease.envelope;
-      return { ...lease, resources, workers, askedAt, cost: prepaymentOf(lease, room) };
+      return { ...lease, resources, workers, askedAt, cost: prepaymentOf(lease, allocator) };
     };
     const others = own
       .filter(({ taskId }) => taskId !== wanted.taskId)
       .map((lease) => unpaid(lease, pods.lastAsked(lease)));
-    const displaced = planLeaseAdmission(unpaid(wanted, reader.now()), others, { ...room, balance });
+    const displaced = planLeaseAdmission(unpaid(wanted, reader.now()), others, { ...allocator, balance });
     if (displaced === "wait") return false;
     for (const lease of displaced) pods.dismiss(lease);
     return true;
@@ -353,8 +354,8 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
 }
 
 /** Returns the amount that the order will lock in escrow for this lease. */
-function prepaymentOf({ order, envelope, pools }: RequestedLease, room: OfferContext): bigint {
-  const { rate = 0n } = placementOptionsFor(envelope.resources, room, pools)[0] ?? {};
+function prepaymentOf({ order, envelope, pools }: RequestedLease, allocator: OfferContext): bigint {
+  const { rate = 0n } = placementOptionsFor(envelope.resources, allocator, pools)[0] ?? {};
   return costOf(rate * BigInt(envelope.workers), Math.min(order.duration, order.prepaid));
 }
 

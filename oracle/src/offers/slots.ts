@@ -3,8 +3,8 @@ import type { Address } from "viem";
 import { leaseName } from "../base/lease-name.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { LeaseJournal, LeaseRecord } from "../storage/journal/leases.ts";
+import type { ResourceDemand } from "./plan/demand.ts";
 import { chooseNonceSlot, type LiveQuote, type OfferContext } from "./plan/quote.ts";
-import type { ResourceDemand } from "./plan/room.ts";
 
 /** A quote's nonce has a counter in this many low bits, and its slot in the bits above. */
 const NONCE_COUNTER_BITS = 64n;

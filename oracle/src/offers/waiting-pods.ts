@@ -37,7 +37,7 @@ export interface WaitingPodsDeps {
   readonly downloads: Pick<Downloads, "of" | "placed" | "tidy">;
   readonly journal: Pick<LeaseJournal, "live" | "find" | "forget" | "recordFetched">;
   /** Returns the capacity that active leases leave free. */
-  readonly room: (signal: AbortSignal) => Promise<Pick<OfferContext, "free" | "owed">>;
+  readonly freeCapacity: (signal: AbortSignal) => Promise<Pick<OfferContext, "free" | "owed">>;
   readonly gpuHolds?: Pick<GpuHolds, "look" | "claims" | "isCheckingFor">;
   /** Returns the chain's time, in Unix seconds. */
   readonly now: () => number;
@@ -203,8 +203,8 @@ export class WaitingPods {
     const isStuck = seen.some(
       (lease) => lease.reason === "Unschedulable" && journal.find(lease)?.steps.has("hired") === true,
     );
-    const room = await this.deps.room(signal);
-    for (const [{ record }, fate] of planWaitingLeases(leases, { ...room, isStuck }, now()))
+    const freeCapacity = await this.deps.freeCapacity(signal);
+    for (const [{ record }, fate] of planWaitingLeases(leases, { ...freeCapacity, isStuck }, now()))
       this.follow(record, fate, seenOf.get(leaseName(record)), signal);
   }
 

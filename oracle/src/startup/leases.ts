@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import type { LeaseRef } from "@dekuper/protocol";
 import { errorFields } from "../base/log.ts";
-import { NewLeaseWatcher } from "../chain/hires.ts";
+import { NewLeaseWatcher } from "../chain/new-leases.ts";
 import { LeaseActions } from "../leases/actions.ts";
 import { type BucketTransport, createBucketTransport } from "../leases/bucket/bucket-line.ts";
 import { Buckets } from "../leases/bucket/buckets.ts";
@@ -33,7 +33,7 @@ export function runLeases(
   base: DaemonContext,
   chain: ChainServices,
   cluster: ClusterServices,
-  { accounts, waiting, downloads, capacity, disk, room, volumeService, egress }: MarketServices,
+  { accounts, waiting, downloads, capacity, disk, allocator, volumeService, egress }: MarketServices,
   nodeLinks: NodeMesh | undefined,
 ): {
   readonly runs: RunService;
@@ -52,7 +52,7 @@ export function runLeases(
   const shared = {
     ...base,
     ...chain,
-    room,
+    allocator,
     progress,
     deployment,
     driver,
@@ -93,7 +93,7 @@ export function runLeases(
         slowCopyOf(copy, lease.envelope, lease.isInterruptible ? config.maxNotice : undefined),
       ),
   });
-  const material = new TaskDataStore(blobs);
+  const taskData = new TaskDataStore(blobs);
   const volumes = new LeaseVolumes({
     ...shared,
     volumes: state.volumes,
@@ -101,13 +101,13 @@ export function runLeases(
     settings: { keep: config.volumes.keep, maxBytes: disk.volumeBytes },
     intervalMs: 4 * config.snapshotInterval * 1000,
   });
-  const actions = new LeaseActions({ ...shared, logs, material, downloads, snapshots, volumes });
-  const hires = new NewLeaseWatcher(chain.reader, deployment, node);
-  const leases = new ChainView({ ...shared, hires });
+  const actions = new LeaseActions({ ...shared, logs, taskData, downloads, snapshots, volumes });
+  const newLeases = new NewLeaseWatcher(chain.reader, deployment, node);
+  const leases = new ChainView({ ...shared, newLeases });
   chain.gas.termsOf = (lease) => leases.termsOf(lease);
   const idle = new IdleWatch({
     ...shared,
-    material,
+    taskData,
     logs,
     ask: async (lease, member, until) => nodeLinks?.links.silenceAt(lease, member, until),
     onChange: () => loop.wake(),
@@ -138,7 +138,7 @@ export function runLeases(
   );
   const asked = {
     ...shared,
-    material,
+    taskData,
     logs,
     termsOf: (lease: LeaseRef) => leases.termsOf(lease),
     hurry: () => loop.hurry(),

@@ -64,7 +64,7 @@ export function createMarketServices(
     reserveBytes: disk.reserveBytes,
     now: clock.now,
   });
-  const room: DiskAllocator = new DiskAllocator({
+  const allocator: DiskAllocator = new DiskAllocator({
     blobs,
     journal,
     freeCaches: (bytes) => volumeService.free(bytes, Math.floor(clock.now() / 1000)),
@@ -78,7 +78,7 @@ export function createMarketServices(
   const openedHosts = async () => (await privateHosts()).filter(({ host }) => isHostAllowlisted(host, ["*"]));
   const closedSubnets = () => closedSubnetsOf(network);
   const downloads = new Downloads({
-    requireSpare: (size) => room.requireSpare(size),
+    requireSpare: (size) => allocator.requireSpare(size),
     blobs,
     dir: config.stateDir,
     secret: state.secretFor("downloads"),
@@ -95,7 +95,7 @@ export function createMarketServices(
     blobs,
     downloads,
     gpuHolds,
-    room: (signal) => capacity.read(signal),
+    freeCapacity: (signal) => capacity.read(signal),
     now: () => reader.now(),
     onFailure: ({ taskId, index }, reason, message) => {
       const hint =
@@ -111,10 +111,10 @@ export function createMarketServices(
     if (!ok) log.warn({ detail, hint }, "private-host-closed");
   };
   privateHosts().then(warnOfProblems, () => undefined); // an unreachable cluster is reported elsewhere
-  const desk = new QuoteService({
+  const quotes = new QuoteService({
     hosts: new HostCheck({ clock: systemClock, sets: config.internet.sets, privateHosts, closedSubnets }),
     volumes: volumeService,
-    room,
+    allocator,
     ...shared,
     accounts,
     gas,
@@ -143,5 +143,5 @@ export function createMarketServices(
     signal: life.signal,
   });
   const egress = { ownAddresses, closedSubnets, openedHosts };
-  return { accounts, capacity, downloads, waiting, desk, disk, room, volumeService, egress };
+  return { accounts, capacity, downloads, waiting, quotes, disk, allocator, volumeService, egress };
 }

@@ -40,26 +40,26 @@ export async function openMesh(
     return undefined;
   }
   const { deployment } = network;
-  const book = new ConnectionCache(clock.now, ({ sent, received }) => {
+  const connections = new ConnectionCache(clock.now, ({ sent, received }) => {
     metrics.linkBytes.inc({ direction: "sent" }, sent);
     metrics.linkBytes.inc({ direction: "received" }, received);
   });
-  const door = new MeshRelay({
+  const relay = new MeshRelay({
     program,
     host,
     port,
     dialPolicy,
     onLinks: (lease, links) => {
-      if (book.note(lease, links)) opened.onChange?.();
+      if (connections.note(lease, links)) opened.onChange?.();
     },
     onProblem: (fields) => log.warn(fields, "door-problem"),
   });
-  await door.start();
-  life.onStop(() => door.stop());
+  await relay.start();
+  life.onStop(() => relay.stop());
   const addresses = () =>
     relayAddresses({
       announce,
-      port: door.port,
+      port: relay.port,
       multiaddrs:
         [opened.peer?.reachability.announce ?? config.announce, opened.peer?.multiaddrs ?? []].find(
           (list) => list.length > 0,
@@ -67,13 +67,13 @@ export async function openMesh(
       isLocalNetwork: network.local,
       isLab: network.lab !== undefined,
     });
-  const measures = new BandwidthMeter({ door, nodes: directory, node, clock });
+  const measures = new BandwidthMeter({ relay, nodes: directory, node, clock });
   const links = new MeshService({
     journal: state.leases,
     driver,
-    door,
+    relay,
     keys: state.linkKeys,
-    book,
+    connections,
     readLease: async (other, lease) => {
       const [found] = await readLeases(reader, deployment, other, [lease]);
       return found ?? { kind: "unknown" };

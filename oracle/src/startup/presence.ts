@@ -18,9 +18,9 @@ import type { IncrementPeerCounter } from "../peers/options.ts";
 import type { RequestHandlers } from "../peers/peer.ts";
 import type { PeerNode } from "../peers/peer-node.ts";
 import { createPeerNode } from "../peers/peer-node.ts";
+import { PeerProber } from "../peers/peer-prober.ts";
 import { isLoopback } from "../peers/reach/addresses.ts";
 import { labAddressOf } from "../peers/reach/lab-address.ts";
-import { PeerProber } from "../peers/witness.ts";
 import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
 import type { runLeases } from "./leases.ts";
 import { egressAllowlistOf, type MarketServices } from "./market.ts";
@@ -39,9 +39,9 @@ export async function startPeerService(
 ): Promise<PeerNode> {
   const { config, network, state, clock, log, life, metrics, health, ledger } = base;
   const { deployment, lab } = network;
-  const { accounts, desk, volumeService } = market;
+  const { accounts, quotes, volumeService } = market;
   const { leases: journal, blobs } = state;
-  const readPolicy = createAccessPolicy(journal, accounts, market.room);
+  const readPolicy = createAccessPolicy(journal, accounts, market.allocator);
   const count: IncrementPeerCounter = (event, by = 1) => metrics.peer.inc({ event }, by);
   const { partsHost: host, partsPort: port } = config;
   const parts = await startChunkServer({ host, port, store: blobs, policy: readPolicy, count });
@@ -51,17 +51,17 @@ export async function startPeerService(
   const answers: RequestHandlers = {
     offer: async (request) => {
       const alive = [...peer.presence().keys()].slice(0, MAX_ALIVE);
-      const answer = await desk.offer(request);
+      const answer = await quotes.offer(request);
       ledger.answered(request.envelope, "refused" in answer ? answer.refused : undefined);
       metrics.requests.inc({ answer: "refused" in answer ? "refused" : "offered" });
       return { ...answer, ...(alive.length > 0 && { alive }) };
     },
     prepare: async (request, caller) => {
-      const answer = await desk.prepare(request, caller);
+      const answer = await quotes.prepare(request, caller);
       if ("refused" in answer) ledger.answered(request.envelope, answer.refused);
       return answer;
     },
-    quote: (request, caller) => desk.quote(request, caller),
+    quote: (request, caller) => quotes.quote(request, caller),
     start: (request, caller) => runs.start(request, caller),
     rerun: (request, caller) => reruns.rerun(request, caller),
     volumes: (request, caller) => volumeService.volumes(request, caller),

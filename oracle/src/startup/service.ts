@@ -81,7 +81,7 @@ async function refreshMetrics(
   metrics.diskFree.set(await state.blobs.freeBytes());
   metrics.diskSize.set(market.disk.sizeBytes);
   metrics.diskReserve.set(market.disk.reserveBytes);
-  metrics.diskAvailable.set(await market.room.availableBytes().catch(() => Number.NaN));
+  metrics.diskAvailable.set(await market.allocator.availableBytes().catch(() => Number.NaN));
   const gpus = gpuCountsOf(base, market);
   metrics.soldGpus.set(gpus.sold);
   metrics.freeGpus.set(gpus.free);

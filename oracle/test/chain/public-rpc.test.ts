@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { broadcast } from "../../src/chain/broadcast.ts";
-import { NewLeaseWatcher } from "../../src/chain/hires.ts";
+import { NewLeaseWatcher } from "../../src/chain/new-leases.ts";
 import { aDeployment, readerOf } from "./builders.ts";
 import { FakeChain } from "./fake-chain.ts";
 import { RpcFault } from "./rpc-server.ts";
@@ -39,11 +39,11 @@ describe("a daemon behind a public RPC", () => {
       if (blocks > 10) throw new RpcFault(-32600, "eth_getLogs takes at most 10 blocks");
       return [];
     });
-    const hires = new NewLeaseWatcher(reader, aDeployment(chain), `0x${"11".repeat(20)}`);
+    const newLeases = new NewLeaseWatcher(reader, aDeployment(chain), `0x${"11".repeat(20)}`);
     for (let looks = 0; looks < 2; looks++) {
       for (let blocks = 0; blocks < 25; blocks++) chain.mine();
       await reader.look();
-      assert.deepEqual(await hires.look(), []);
+      assert.deepEqual(await newLeases.look(), []);
     }
     assert.deepEqual(asked, [500, 100, 50, 10, 10]);
   });

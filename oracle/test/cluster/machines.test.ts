@@ -171,9 +171,9 @@ describe("the machines on which a worker may run", () => {
     operator === "DoesNotExist"
       ? !(key in labels)
       : values.includes(labels[key] ?? "") === (operator === "In");
-  const namesFor = (...wish: Parameters<typeof podOf>) => {
+  const namesFor = (...request: Parameters<typeof podOf>) => {
     const { nodeSelectorTerms = [] } =
-      podOf(...wish).spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution ?? {};
+      podOf(...request).spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution ?? {};
     return nodes
       .filter(({ metadata }) =>
         nodeSelectorTerms.some((term) => term.matchExpressions?.every((one) => holds(one, metadata?.labels))),
@@ -192,9 +192,9 @@ describe("the machines on which a worker may run", () => {
   });
 
   it("can have slices, under the name that the kubelet offers", () => {
-    const wish = { gpus: 1, gpuModel: "H100-MIG-1g.10gb" };
+    const request = { gpus: 1, gpuModel: "H100-MIG-1g.10gb" };
     assert.deepEqual(
-      [namesFor(wish), podOf(wish).main.resources?.limits?.["nvidia.com/mig-1g.10gb"]],
+      [namesFor(request), podOf(request).main.resources?.limits?.["nvidia.com/mig-1g.10gb"]],
       ["sliced", "1"],
     );
   });
@@ -206,8 +206,8 @@ describe("the machines on which a worker may run", () => {
   });
 
   it("are on one fabric if it asks for RDMA, and only then it gets device and network", () => {
-    const extrasOf = (wish: Partial<Resources>) => {
-      const { main, job } = podOf({ gpus: 8, ...wish }, "old", { rdma });
+    const extrasOf = (request: Partial<Resources>) => {
+      const { main, job } = podOf({ gpus: 8, ...request }, "old", { rdma });
       return [
         main.resources?.limits?.["rdma/ib"],
         job.template.metadata?.annotations?.["k8s.v1.cni.cncf.io/networks"],

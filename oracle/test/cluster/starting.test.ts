@@ -3,7 +3,7 @@ import { describe, it, type TestContext } from "node:test";
 import type { Digest } from "@dekuper/protocol";
 import { AgentConnection } from "../../src/cluster/agents/agent-link.ts";
 import { sendChunksToPod } from "../../src/cluster/agents/chunk-delivery.ts";
-import type { DirectPodRoute } from "../../src/cluster/agents/direct-way.ts";
+import type { DirectPodRoute } from "../../src/cluster/agents/direct-route.ts";
 import { connectToStartingPod } from "../../src/cluster/agents/early-link.ts";
 import type { PodJson } from "../../src/cluster/api/kubernetes-api.ts";
 import type { ChunkStorage } from "../../src/cluster/driver.ts";

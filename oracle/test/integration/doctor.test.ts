@@ -64,7 +64,7 @@ describe("the doctor", { concurrency: true }, () => {
     assert.match(details.get("API server") ?? "", /^A task cannot connect \(2 tried\)$/);
     assert.equal(details.get("gateway"), "A task's gateway to the Internet starts");
     assert.match(details.get("GPU pod") ?? "", /^A pod gets its H100$|all GPUs are in use/);
-    assert.match(details.get("room") ?? "", new RegExp(`has ${cpus().length} vCPUs`));
+    assert.match(details.get("allocator") ?? "", new RegExp(`has ${cpus().length} vCPUs`));
     assert.equal(details.get("DNS"), "A task resolves no names");
     assert.match(details.get("memory kills") ?? "", /dies alone/);
     assert.match(details.get("inotify") ?? "", /^Pods may use (only )?\d+ /);

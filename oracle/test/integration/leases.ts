@@ -86,32 +86,32 @@ export interface TestLease extends LeasePodsRequest, AsyncDisposable {
   readonly logFrom: readonly number[];
 }
 
-export async function aLease(wish: LeaseWish = {}): Promise<TestLease> {
+export async function aLease(request: LeaseWish = {}): Promise<TestLease> {
   const seed = randomBytes(32);
   const taskKey = new TaskKey(seed, bytesToHex(randomBytes(32)));
   const parts = new InMemoryChunkStorage();
   const change: Partial<TaskSpec> = {
     salt: taskKey.salt,
-    image: wish.image ?? imageOf("busybox"),
-    command: [...(wish.command ?? sh("sleep 600"))],
-    env: { ...wish.env },
-    workers: wish.workers ?? 1,
+    image: request.image ?? imageOf("busybox"),
+    command: [...(request.command ?? sh("sleep 600"))],
+    env: { ...request.env },
+    workers: request.workers ?? 1,
     duration: 600,
-    grace: wish.grace ?? 5,
-    ...(wish.network === undefined ? {} : { network: wish.network }),
-    ...(wish.login === undefined ? {} : { login: wish.login }),
-    inputBytes: wish.files === undefined ? 0 : 1,
+    grace: request.grace ?? 5,
+    ...(request.network === undefined ? {} : { network: request.network }),
+    ...(request.login === undefined ? {} : { login: request.login }),
+    inputBytes: request.files === undefined ? 0 : 1,
   };
   const small = { vCpus: 1, memoryMiB: 64, storageMiB: 64, isolation: "user-namespace" } as const;
-  const spec = aTaskSpec(change, { ...small, ...wish.resources });
+  const spec = aTaskSpec(change, { ...small, ...request.resources });
   return {
     taskId: bytesToHex(randomBytes(32)),
     index: 0,
     envelope: envelopeOf(spec),
     login: spec.login,
     run: {
-      ...{ attempt: 1, spec, seed: bytesToHex(seed), runSeconds: wish.runSeconds ?? 600 },
-      inputs: wish.files && (await storeTree(taskKey, wish.files, parts)).root,
+      ...{ attempt: 1, spec, seed: bytesToHex(seed), runSeconds: request.runSeconds ?? 600 },
+      inputs: request.files && (await storeTree(taskKey, request.files, parts)).root,
     },
     parts,
     taskKey,

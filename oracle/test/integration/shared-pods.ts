@@ -10,11 +10,11 @@ type AttemptWish = Pick<LeaseWish, "command" | "env" | "runSeconds" | "grace">;
  */
 export function sharedPods(
   driver: ClusterDriver,
-  wish: LeaseWish = {},
+  request: LeaseWish = {},
 ): (attempt?: AttemptWish) => Promise<TestLease> {
   let lease: TestLease;
   before(async () => {
-    lease = await aLease(wish);
+    lease = await aLease(request);
     await driver.prepare(lease, soon());
   });
   after(() => dismiss(lease));

@@ -112,8 +112,8 @@ line'; echo byte >"$(printf 'latin\\377')"; echo suid >suid; chmod 4755 suid
     const lease = await afresh(script);
     await start(driver, lease);
     await inPod(driver, lease, "while [ ! -e /tmp/.dekuper-done ]; do sleep 0.1; done");
-    const wish = { folder: "output", maxBytes: 2 ** 20 } as const;
-    assert.equal(await driver.snapshot(lease, 0, wish, lease.parts, soon()), undefined);
+    const request = { folder: "output", maxBytes: 2 ** 20 } as const;
+    assert.equal(await driver.snapshot(lease, 0, request, lease.parts, soon()), undefined);
     const first = await folderOf(driver, lease, "checkpoint");
     assert.equal(first.files.get("model")?.length, 5_000_000);
     await inPod(driver, lease, ": >/tmp/.dekuper-go; while [ ! -e /tmp/.dekuper-more ]; do sleep 0.1; done");

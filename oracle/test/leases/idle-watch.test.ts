@@ -38,7 +38,7 @@ function aRunAt(providers: number) {
   const watches: IdleWatch[] = sites.map(
     (own) =>
       new IdleWatch({
-        material: { spec: async () => own.spec },
+        taskData: { spec: async () => own.spec },
         logs: {
           isFollowing: () => own.isFollowing,
           lastWrite: async () => own.writtenAt,

@@ -23,14 +23,14 @@ async function start(t: TestContext, spec: TaskSpec = aTaskSpec(), announced: Ta
   const sealed = await new TaskKey(seed, spec.salt).seal(encodeSpec(spec));
   const blobs = await aStore(t);
   await blobs.put("given/all", sealed.name, sealed.bytes);
-  const material = new TaskDataStore(blobs);
+  const taskData = new TaskDataStore(blobs);
   const cluster: { seen?: LeaseObservation } = {};
   const hurry = t.mock.fn();
   const runs = new RunService({
     reader: { now: () => 1_000 },
     extensions: { sign: async () => ({ refused: { reason: "not-ready" } }) },
     journal,
-    material,
+    taskData,
     logs: { lastWrite: async () => 7 },
     blobs,
     termsOf: () => undefined,
@@ -111,7 +111,7 @@ describe("a run's status", () => {
   it("goes through its phases", async (t) => {
     const { journal, runs, caller, request } = await start(t);
     const phase = async () => (await runs.status(lease, caller)).phase;
-    journal.recordHire(lease, 1);
+    journal.recordOrder(lease, 1);
     assert.equal(await phase(), "waiting");
     await runs.start(request, caller);
     assert.equal(await phase(), "starting");

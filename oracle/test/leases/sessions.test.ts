@@ -10,7 +10,7 @@ function aHiredLease(t: TestContext) {
   const journal = new LeaseJournal(openDatabase(t).db, new Uint8Array(32), Date.now);
   const { taskId, index } = journal.prepare(aLease());
   const lease = { taskId, index };
-  journal.recordHire(lease, 1);
+  journal.recordOrder(lease, 1);
   journal.recordKey(lease, { seed: bytes32(1), salt: bytes32(2), spec: bytes32(3) });
   return { journal, lease, runs: new RunService({ journal } as RunServiceDeps) };
 }

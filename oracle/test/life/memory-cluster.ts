@@ -131,7 +131,7 @@ export class MemoryCluster implements ClusterDriver {
       const { taskId, index, attempt, finishedAt = 0, workers } = lease;
       const reason =
         lease.reason ?? (workers.some(({ state }) => state === "lost") ? "Unschedulable" : undefined);
-      const crew = workers.filter(({ isOut }) => isOut !== true);
+      const active = workers.filter(({ isOut }) => isOut !== true);
       const stage = stageOf(lease);
       const exitCode = workers.find((worker) => worker.exitCode !== 0)?.exitCode ?? 0;
       const end = { exitCode, finishedAt, outOfMemory: false, timeLimit: false, rank: 0 };
@@ -142,7 +142,7 @@ export class MemoryCluster implements ClusterDriver {
           rank,
           state: worker.state,
           podUid: worker.uid,
-          ...(attempt === 0 || worker.isOut ? {} : { place: crew.indexOf(worker) }),
+          ...(attempt === 0 || worker.isOut ? {} : { place: active.indexOf(worker) }),
         })),
         terminating: false,
         features: FEATURES,

@@ -45,7 +45,7 @@ const reader = new ChainReader({ rpcUrls: [chain.rpcUrl], clock: systemClock });
 await chain.deployer.market.deposit(0n, { to: account.address, coin: parseEther("1") });
 await reader.look();
 const blobs = await aStore({ after });
-const room = {
+const allocator = {
   refusalOf: async () => undefined,
   spareStorageOf: async () => undefined,
   grant: () => assert.fail("nothing is uploaded"),
@@ -53,7 +53,7 @@ const room = {
 /** Stands for a consumer's upload. */
 const give = (lease: LeaseRef) =>
   blobs.put(uploadPinOf(journal.find(lease) ?? assert.fail()), aPart("spec").name, Buffer.from("spec"));
-const base = { room, deployment, account, reader, journal, clock: systemClock, log, signal };
+const base = { allocator, deployment, account, reader, journal, clock: systemClock, log, signal };
 
 /** A node with one machine of 8 vCPUs that asks one token an hour for each. */
 function aNode() {
@@ -65,12 +65,12 @@ function aNode() {
     ...shared,
     blobs,
     downloads: { of: () => assert.fail("nothing is downloaded"), placed: () => [], tidy: () => undefined },
-    room: () => capacity.read(signal),
+    freeCapacity: () => capacity.read(signal),
     now: () => reader.now(),
   });
   const accounts = new Accounts(reader, deployment, { now: () => performance.now() * 1_000 }); // no cache
   const refusals: string[] = [];
-  const desk = new QuoteService({
+  const service = new QuoteService({
     ...base,
     gas: { refusalOf: () => undefined },
     accounts,
@@ -95,7 +95,7 @@ function aNode() {
     await waiting.settled();
     state.seen = await cluster.observe();
   };
-  return { desk, cluster, waiting, accounts, capacity, state, refusals, look };
+  return { desk: service, cluster, waiting, accounts, capacity, state, refusals, look };
 }
 
 function envelopeOf(vCpus: number, change: Partial<Envelope> = {}): Envelope {
@@ -328,7 +328,7 @@ describe("an order that comes", () => {
   });
 
   it("makes its consumer a customer only if that has money or a lease", async () => {
-    const policy = createAccessPolicy(journal, node.accounts, room);
+    const policy = createAccessPolicy(journal, node.accounts, allocator);
     assert.equal(await policy.isCustomer(alice.address), true);
     assert.equal(await policy.isCustomer(account.address), false);
   });

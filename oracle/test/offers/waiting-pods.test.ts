@@ -55,7 +55,7 @@ describe("pods that wait for a hire", () => {
         },
       },
       journal,
-      room: async () => ({ free: [aMachine()], owed: [] }),
+      freeCapacity: async () => ({ free: [aMachine()], owed: [] }),
       now: () => now,
       log: { info: () => undefined, warn: () => undefined },
     });
@@ -180,7 +180,7 @@ describe("pods that wait for a hire", () => {
     await pods.ask(waiting);
     await pods.ask(hired);
     await look();
-    journal.recordHire(hired, now);
+    journal.recordOrder(hired, now);
     seen = seen.map((lease) =>
       lease.taskId === hired.taskId ? { ...lease, stage: "pending", reason: "Unschedulable" } : lease,
     );

@@ -55,10 +55,10 @@ async function aPod(t: TestContext) {
 
 describe("ssh through the part server", { skip }, () => {
   let counted: number;
-  let desk: Awaited<ReturnType<typeof startChunkServer>>;
+  let chunkServer: Awaited<ReturnType<typeof startChunkServer>>;
   beforeEach(async (t) => {
     counted = 0;
-    desk = await startChunkServer({
+    chunkServer = await startChunkServer({
       host: "127.0.0.1",
       port: 0,
       store: await aStore(t as TestContext),
@@ -70,7 +70,7 @@ describe("ssh through the part server", { skip }, () => {
   });
   const wayTo = async (pod: { at: string }, consumer = address(1)) => ({
     ...keys,
-    ...(await desk.route(consumer, pod.at)),
+    ...(await chunkServer.route(consumer, pod.at)),
   });
   /** Connects a client whose bytes come over a socket, and which reads slowly. */
   const connect = async (t: TestContext, way: AnswerOf<"ssh">, bytes?: Buffer, host = "127.0.0.1") => {

@@ -1,6 +1,6 @@
 import { ensureBinaries } from "./build/binaries.ts";
 import { GPU_RECIPE } from "./build/binary-recipes.ts";
-import { chooseDistribution, type DistributionWish } from "./build/distribution.ts";
+import { chooseDistribution, type DistributionOptions } from "./build/distribution.ts";
 import type { CacheOptions } from "./build/make-once.ts";
 import { ensureImage, type ImageName, type TaskImageName } from "./images/ensure-image.ts";
 import { ensureImageStore } from "./images/image-store.ts";
@@ -8,7 +8,7 @@ import { cachedImages } from "./images/pull.ts";
 import { shareProgress, silent } from "./progress.ts";
 import type { ClusterSettings, ImageRegistry } from "./settings.ts";
 
-export interface PrepareOptions extends CacheOptions, DistributionWish {
+export interface PrepareOptions extends CacheOptions, DistributionOptions {
   /** What pods may run; `pause`, `agent` and `node` are always there. `dekuper` takes the bundle that `cli/dist` has. */
   images: readonly TaskImageName[];
   /** A lab's images, which the cluster pulls when it starts. */

@@ -35,7 +35,7 @@ export {
   type NamedChain,
   roundCoinUp,
   sendCoinWords,
-} from "./chain/chain-words.ts";
+} from "./chain/chain-messages.ts";
 export type { Endorser, Lab } from "./chain/deployment.ts";
 export { earningsCsv, groupEarnings, sumEarnings } from "./chain/earnings.ts";
 export { formatExactAmount } from "./chain/format-money.ts";

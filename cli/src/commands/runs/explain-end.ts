@@ -19,7 +19,7 @@ import { displayPath, shortRunId } from "../../runs/find-run.ts";
 import { addResumeFlag } from "../../runs/plan/resume-messages.ts";
 import { runSecondsOf } from "../../runs/run-view.ts";
 import { type RenderedAdvice, type Rerun, renderAdvice } from "./advice.ts";
-import { wayOutOfFailedResume } from "./failed-resume.ts";
+import { remedyForFailedResume } from "./failed-resume.ts";
 import { nextStepsOf } from "./next-steps.ts";
 import type { Failure } from "./remedies/failure.ts";
 import { findRemedy } from "./remedies/remedy.ts";
@@ -70,7 +70,7 @@ export async function explainEnd(context: CommandContext, run: RunOverview, end:
     warnings: kind === "failed" && record.resumes === undefined ? end.warnings : undefined,
     incidents: kind === "failed" || kind === "succeeded" ? (record.end?.incidents ?? []) : [],
   });
-  const wayOut = remedy ? undefined : await wayOutOfFailedResume(context, run, rerun.again);
+  const resumeRemedy = remedy ? undefined : await remedyForFailedResume(context, run, rerun.again);
   const isKept = run.warmUntil !== undefined;
   const isKeepable = (record.controller ?? record.trial ?? spec.checkpoints ?? spec.providers) === undefined;
   const resume =
@@ -84,17 +84,17 @@ export async function explainEnd(context: CommandContext, run: RunOverview, end:
       ...rerun,
       ...{ name, spec, token, extendedSeconds, ratePerHour },
       // Going back to another save is the cure, as resuming is after a stop.
-      kind: wayOut ? "stopped" : kind,
-      resume: wayOut?.command ?? (staysOnMachine ? undefined : resume),
+      kind: resumeRemedy ? "stopped" : kind,
+      resume: resumeRemedy?.command ?? (staysOnMachine ? undefined : resume),
       machine: isKept ? "kept" : isKeepable ? "keepable" : "unkeepable",
       // The command repeats the budget as it was submitted, before any extension raised it.
       budget: record.task?.budget && !record.controller ? BigInt(record.task.budget) : undefined,
     },
     remedy,
   );
-  if (staysOnMachine && resume !== undefined && wayOut === undefined) steps.push(resume);
+  if (staysOnMachine && resume !== undefined && resumeRemedy === undefined) steps.push(resume);
   if (steps.length > 0 && rerun.folder !== realpathSync(".")) steps.unshift(`cd ${shellQuote(rerun.folder)}`);
-  return { error, advice: remedy ? renderAdvice(remedy, rerun) : wayOut?.advice, steps };
+  return { error, advice: remedy ? renderAdvice(remedy, rerun) : resumeRemedy?.advice, steps };
 }
 
 function describeError({ message, isRecognized }: LastError): string {

@@ -7,18 +7,18 @@ import { shortRunId } from "../../runs/find-run.ts";
 import { addResumeFlag } from "../../runs/plan/resume-messages.ts";
 import type { RenderedAdvice } from "./advice.ts";
 
-export interface WayOut {
+export interface ResumeRemedy {
   readonly advice: RenderedAdvice;
   /** Resumes from the previous save, or starts from the beginning if there is none. */
   readonly command: string;
 }
 
 /** Returns undefined for any other end. `again` is the command that runs the task from the beginning. */
-export async function wayOutOfFailedResume(
+export async function remedyForFailedResume(
   context: CommandContext,
   run: RunOverview,
   again: string,
-): Promise<WayOut | undefined> {
+): Promise<ResumeRemedy | undefined> {
   const { account } = await context.dekuper();
   const { resumes, terms } = run.record ?? {};
   const newest = terms?.isPrevious && resumes ? await account.host.store.load(resumes) : undefined;
@@ -28,7 +28,7 @@ export async function wayOutOfFailedResume(
   const causeWith = (finding: string): string =>
     `The command failed right after it started with saved files. ${finding} ` +
     `If the error is in your code, fix it and use \`${resumeOf(newestId)}\`.`;
-  const goBack = (id: string, finding: string): WayOut => ({
+  const goBack = (id: string, finding: string): ResumeRemedy => ({
     advice: {
       cause: causeWith(finding),
       change: `give \`${resumeOf(id)}${isPython ? ", previous=True" : " --previous"}\``,

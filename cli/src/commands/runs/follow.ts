@@ -68,14 +68,14 @@ export async function followToEnd(
   reporter: Reporter,
   { again, told }: { readonly again?: string; readonly told?: object | undefined } = {},
 ): Promise<CommandResult> {
-  reporter.onHired = async () => {
+  reporter.onOrdered = async () => {
     const { name, run, foreign, pending } = await handle.record();
     const { taskId } = run ?? foreign ?? {};
     if (taskId === undefined || pending?.kind === "first") return;
     reporter.workers = run ? totalWorkersOf(run) : await fetchWorkerCount(context, handle);
     reporter.start({ name, taskId });
   };
-  await reporter.onHired();
+  await reporter.onOrdered();
   const { run, end, delivery, canResume } = await handle.result();
   const session = await context.session();
   const { market, token } = session;

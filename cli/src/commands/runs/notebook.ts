@@ -53,7 +53,7 @@ export const notebook: Handler<Options> = async (context, _args, options) => {
   const { node, rank, ...lease } = locateWorker(run, 0, run.leases.length);
   const ended = new AbortController();
   const signal = AbortSignal.any([context.signal, ended.signal]);
-  const way = {
+  const route = {
     links: session.links,
     node,
     lease,
@@ -62,9 +62,9 @@ export const notebook: Handler<Options> = async (context, _args, options) => {
     signal,
     onState: () => undefined,
   };
-  const forwarded = await forwardPort({ ...way, localPort }).catch((error: unknown) => {
+  const forwarded = await forwardPort({ ...route, localPort }).catch((error: unknown) => {
     if (!isDekuperError(error, "PORT_TAKEN") || options.port !== undefined) throw error;
-    return forwardPort({ ...way, localPort: 0 });
+    return forwardPort({ ...route, localPort: 0 });
   });
   const over = Promise.race([waitForRunEnd(session, { node, ...lease }, signal), forwarded.ended])
     .catch((error: unknown) => {

@@ -65,8 +65,8 @@ async function tryDirectConnection({ out, signal }: CommandContext, { session, n
     input: (options) => new Socket({ ...options, fd: 0, writable: false }),
     output: out.streams.stdout,
   };
-  const way = await session.links.askWay(node, "ssh", place).catch(() => undefined);
-  return way && connectSsh(way.host, way.access, streams, signal).catch(() => undefined);
+  const route = await session.links.askWay(node, "ssh", place).catch(() => undefined);
+  return route && connectSsh(route.host, route.access, streams, signal).catch(() => undefined);
 }
 
 /** `dekuper ssh-config`: writes `~/.ssh/dekuper.conf` and includes it from the user's ssh configuration. */

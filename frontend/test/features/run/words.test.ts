@@ -7,7 +7,7 @@ import { providerConnectionsOf } from "../../../features/run/site-links.ts";
 import { uniqueLabelsOf } from "../../../features/runs/labels.ts";
 import { runHeadline } from "../../../features/watch/run-headline.ts";
 import { endOf } from "../../../features/watch/run-view.ts";
-import { describeWorkerCounts } from "../../../features/workers/worker-words.ts";
+import { describeWorkerCounts } from "../../../features/workers/worker-messages.ts";
 
 const token = { symbol: "USDC", decimals: 6 };
 const running = { state: "running", phase: "running" } as const;

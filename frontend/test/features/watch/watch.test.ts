@@ -6,7 +6,7 @@ import { type FileSource, streamFile, streamZip } from "../../../features/files/
 import { describeDeletion, mayBeDeleted } from "../../../features/watch/deletion.ts";
 import { collectMetrics, joinMetrics } from "../../../features/watch/figures.ts";
 import { updateHistory } from "../../../features/watch/history.ts";
-import { LogBuffer } from "../../../features/watch/log-book.ts";
+import { LogBuffer } from "../../../features/watch/log-buffer.ts";
 import { idleSeconds } from "../../../features/watch/usage.ts";
 
 const bytes = (text: string) => new TextEncoder().encode(text);

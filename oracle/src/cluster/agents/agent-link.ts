@@ -14,7 +14,7 @@ import { tryParseJson } from "@dekuper/protocol";
 import { systemClock } from "../../base/clock.ts";
 import { AgentRefusal, type AgentRequest } from "./agent-request.ts";
 import { type AgentState, agentStateSchema } from "./agent-state.ts";
-import type { DirectPodRoute } from "./direct-way.ts";
+import type { DirectPodRoute } from "./direct-route.ts";
 
 /**
  * How long the agent may stay silent before the daemon reconnects. The agent sends an event every 2 s. Bytes of other

@@ -17,7 +17,7 @@ import type { LeaseObjects } from "../workers/observe.ts";
 import { hasRunningAgent, isStarting, rankOf } from "../workers/pods.ts";
 import { AgentConnection } from "./agent-link.ts";
 import type { AgentState } from "./agent-state.ts";
-import { DirectPodRoute, type PodNetworkState, wasRecentlyUnreachable } from "./direct-way.ts";
+import { DirectPodRoute, type PodNetworkState, wasRecentlyUnreachable } from "./direct-route.ts";
 import { connectToStartingPod } from "./early-link.ts";
 import { AGENT_PATH } from "./environment.ts";
 import { SessionConnection } from "./session-link.ts";

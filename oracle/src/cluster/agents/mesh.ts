@@ -4,7 +4,7 @@ import type { Hex } from "viem";
 import type { WorkerMeshConfig } from "../driver.ts";
 import { multiProviderJobName } from "../objects/names.ts";
 import type { AgentConnection } from "./agent-link.ts";
-import { AGENT_PORT } from "./direct-way.ts";
+import { AGENT_PORT } from "./direct-route.ts";
 
 /** A pod with a running agent. `place` is its index among the lease's workers. */
 export interface ConnectedPod {

@@ -12,17 +12,17 @@ const MAX_CONCURRENT_WRITES = 3;
 /** Copies a worker's folder into the chunk store. If the store cannot reach the pod directly, this thread relays the chunks. */
 export async function takeSnapshot(
   link: AgentConnection,
-  { have = [], ...wish }: SnapshotRequest,
+  { have = [], ...requested }: SnapshotRequest,
   parts: ChunkStorage,
   signal: AbortSignal,
 ): Promise<Snapshot | undefined> {
   const { plane } = parts;
-  const direct = plane && (await link.direct?.transfer(link, (pod) => plane.receive(pod, wish, signal)));
+  const direct = plane && (await link.direct?.transfer(link, (pod) => plane.receive(pod, requested, signal)));
   if (direct !== undefined) return direct.result && { ...direct.result, parts: [] };
   const held = new Set(await plane?.known());
   for (const name of have) if (await parts.has(name)) held.add(name);
   try {
-    const body = { ...wish, have: [...held] };
+    const body = { ...requested, have: [...held] };
     const { bytes } = await link.request({ method: "POST", path: "/snapshot", body }, signal);
     return await receiveSnapshot(bytes, parts, held);
   } catch (cause) {

@@ -166,8 +166,8 @@ export function gatewayEndpointOf(pods: readonly PodJson[]): GatewayEndpoint | u
 }
 
 /** Builds the request that points an agent's proxy at the gateway. */
-export const setGatewayRequest = (way: GatewayEndpoint | undefined) =>
-  ({ method: "PUT", path: "/gateway", body: way }) as const;
+export const setGatewayRequest = (gateway: GatewayEndpoint | undefined) =>
+  ({ method: "PUT", path: "/gateway", body: gateway }) as const;
 
 /** Finds the live gateway pod among a lease's pods. */
 export function findGatewayPod(pods: readonly PodJson[]): PodJson | undefined {

@@ -7,7 +7,7 @@ import type {
   V1ServiceAccount,
 } from "@kubernetes/client-node";
 import type { Address } from "viem";
-import { AGENT_PORT } from "../agents/direct-way.ts";
+import { AGENT_PORT } from "../agents/direct-route.ts";
 import { annotations, leaseLabels, names, namespaceOf } from "./names.ts";
 
 /**

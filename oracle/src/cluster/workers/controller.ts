@@ -24,7 +24,7 @@ const REQUEST_TIMEOUT_MS = 10_000;
 export class WorkerController {
   private readonly api: KubernetesApi;
   private readonly agents: AgentConnections;
-  private readonly pulse: WorkerLivenessMonitor;
+  private readonly liveness: WorkerLivenessMonitor;
   private readonly gate: PolicyGate;
   private leases = new Map<string, LeaseObjects>();
   private listedAt = Number.NEGATIVE_INFINITY;
@@ -37,7 +37,7 @@ export class WorkerController {
     this.gate = gate;
     this.api = api;
     this.agents = agents;
-    this.pulse = new WorkerLivenessMonitor(agents, () => performance.now());
+    this.liveness = new WorkerLivenessMonitor(agents, () => performance.now());
   }
 
   start(): void {
@@ -60,7 +60,7 @@ export class WorkerController {
     this.leases = new Map(leases.map((lease) => [lease.namespace.metadata?.name ?? "", lease]));
     this.listedAt = performance.now();
     const uids = new Set(leases.flatMap(({ pods }) => pods.map(uidOf)));
-    this.pulse.keep(uids);
+    this.liveness.keep(uids);
     this.gate.keep(uids);
     for (const uid of this.begun.keys()) if (!uids.has(uid)) this.begun.delete(uid);
     for (const namespace of this.leases.keys()) this.tend(namespace);
@@ -89,10 +89,12 @@ export class WorkerController {
       this.once(pod, "replace", () =>
         this.api.delete(podApiPath(pod), uidOf(pod), AbortSignal.timeout(REQUEST_TIMEOUT_MS), 1),
       );
-    const way = gatewayEndpointOf(lease.pods);
-    for (const pod of way === undefined ? [] : lease.pods.filter(hasRunningAgent))
-      this.once(pod, `lead to ${way?.address}`, async () =>
-        this.agents.linkTo(uidOf(pod))?.ask(setGatewayRequest(way), AbortSignal.timeout(REQUEST_TIMEOUT_MS)),
+    const gateway = gatewayEndpointOf(lease.pods);
+    for (const pod of gateway === undefined ? [] : lease.pods.filter(hasRunningAgent))
+      this.once(pod, `lead to ${gateway?.address}`, async () =>
+        this.agents
+          .linkTo(uidOf(pod))
+          ?.ask(setGatewayRequest(gateway), AbortSignal.timeout(REQUEST_TIMEOUT_MS)),
       );
     for (const pod of toTrust) this.once(pod, "trust", () => this.trust(pod));
   }
@@ -129,7 +131,7 @@ export class WorkerController {
   private async beat(): Promise<void> {
     const isReachable = performance.now() - this.listedAt < MAX_LEASE_LIST_AGE_MS;
     const look = async (lease: LeaseObjects) => {
-      const lost = await this.pulse.lost(workersOf(lease, this.agents.stateOf), isReachable);
+      const lost = await this.liveness.lost(workersOf(lease, this.agents.stateOf), isReachable);
       // With a grace period of 0, the API server does not wait for the machine, which may be lost.
       for (const pod of lost) this.replace(pod, 0);
     };

@@ -5,7 +5,7 @@
  */
 
 import type { AgentConnections } from "../agents/agents.ts";
-import type { AgentReachability } from "../agents/direct-way.ts";
+import type { AgentReachability } from "../agents/direct-route.ts";
 import type { PodJson } from "../api/kubernetes-api.ts";
 import type { Worker } from "./active-ranks.ts";
 

@@ -62,13 +62,13 @@ export function observationOf(
   if (key === undefined || metadata?.name === undefined) return undefined;
   const workers = workersOf(lease, stateOf);
   const attempt = newestAttempt(workers);
-  const crew = activeWorkersOf(workers);
-  const seen = workers.map((worker) => observeWorker(worker, crew.indexOf(worker)));
+  const active = activeWorkersOf(workers);
+  const seen = workers.map((worker) => observeWorker(worker, active.indexOf(worker)));
   const wasMade = metadata.annotations?.[annotations.jobUid] !== undefined;
   const gone = (lease.job || wasMade ? whyJobEnded(lease.job) : undefined) ?? findStorageEviction(lease.pods);
   const gateway = attempt === 0 ? findGatewayPod(lease.pods) : undefined;
   const isClosed = gateway !== undefined && gatewayEndpointOf([gateway]) === undefined;
-  const stage = gone ? "gone" : isClosed ? "pending" : stageOf(seen, crew, attempt);
+  const stage = gone ? "gone" : isClosed ? "pending" : stageOf(seen, active, attempt);
   const states = workers.map(({ pod, state }) =>
     pod !== undefined && isStarting(pod) ? checkedStateOf(pod, stateOf) : state,
   );
@@ -83,16 +83,16 @@ export function observationOf(
     isReadyEarly: (stage === "pending" && !isClosed && areWaiting) || undefined,
     attempt,
     workers: seen,
-    end: stage === "ended" ? attemptOutcomeOf(crew) : undefined,
+    end: stage === "ended" ? attemptOutcomeOf(active) : undefined,
     ...(gone ??
       (isClosed ? whyPodPending(gateway) : isShort ? whyWorkersMissing(workers, seen, policyProblemOf) : {})),
-    ...(crew.some(({ state }) => state?.reason === "disk-full") ? { diskFull: true } : {}),
+    ...(active.some(({ state }) => state?.reason === "disk-full") ? { diskFull: true } : {}),
     isPreempted: lease.pods.some(isPreempted) || undefined,
     gpusInUseOn: gpusInUseOn.length > 0 ? [...new Set(gpusInUseOn)] : undefined,
     hardware: first?.gpus && { gpus: first.gpus, architecture: first.architecture },
-    news: stage === "running" ? earlySnapshotReason(crew) : undefined,
-    isInSetup: crew.some(({ state }) => state?.isInSetup) || undefined,
-    extendedSeconds: extendedSecondsOf(crew),
+    news: stage === "running" ? earlySnapshotReason(active) : undefined,
+    isInSetup: active.some(({ state }) => state?.isInSetup) || undefined,
+    extendedSeconds: extendedSecondsOf(active),
     features: commonFeaturesOf(states),
     traffic: trafficOf(workers.map(({ state }) => state)),
     imageDigest: lease.pods.map(imageDigestOf).find((digest) => digest !== undefined),
@@ -142,11 +142,11 @@ export function isWorkerLost({ pod, state }: Worker): boolean {
 }
 
 /** Derives the lease's stage from its workers. An elastic run counts as running even while some workers are missing. */
-function stageOf(seen: readonly WorkerObservation[], crew: readonly Worker[], attempt: number): LeaseStage {
-  const crewSeen = seen.filter(({ place }) => place !== undefined);
-  const isWhole = crew.every(({ state }) => state?.attempt === attempt) && !crewSeen.some(isAbsent);
-  if (crew.length > 0 && isWhole)
-    return crewSeen.some(({ state }) => state === "running") ? "running" : "ended";
+function stageOf(seen: readonly WorkerObservation[], active: readonly Worker[], attempt: number): LeaseStage {
+  const activeSeen = seen.filter(({ place }) => place !== undefined);
+  const isWhole = active.every(({ state }) => state?.attempt === attempt) && !activeSeen.some(isAbsent);
+  if (active.length > 0 && isWhole)
+    return activeSeen.some(({ state }) => state === "running") ? "running" : "ended";
   return seen.length === 0 || seen.some(isAbsent) ? "pending" : "ready";
 }
 
@@ -189,14 +189,16 @@ function attemptOutcomeOf(workers: readonly Worker[]): LeaseEnd {
 }
 
 /** Returns the seconds by which every running command has been extended, or undefined if there is no such extension. */
-function extendedSecondsOf(crew: readonly Worker[]): number | undefined {
-  const times = crew.flatMap(({ state }) => (state?.phase === "running" ? (state.extendedSeconds ?? 0) : []));
+function extendedSecondsOf(active: readonly Worker[]): number | undefined {
+  const times = active.flatMap(({ state }) =>
+    state?.phase === "running" ? (state.extendedSeconds ?? 0) : [],
+  );
   return (times.length > 0 && Math.min(...times)) || undefined;
 }
 
-function earlySnapshotReason(crew: readonly Worker[]): LeaseObservation["news"] {
-  if (crew.some(({ state }) => state?.isCommitting)) return "commit";
-  return crew.some(({ state }) => state?.hasSaved) ? "save" : undefined;
+function earlySnapshotReason(active: readonly Worker[]): LeaseObservation["news"] {
+  if (active.some(({ state }) => state?.isCommitting)) return "commit";
+  return active.some(({ state }) => state?.hasSaved) ? "save" : undefined;
 }
 
 const endedAt = ({ state }: { readonly state: AgentState }): number => state.endedAt ?? 0;

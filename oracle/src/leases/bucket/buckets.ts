@@ -33,7 +33,7 @@ export interface BucketsDeps {
   /** The folder for the uploaders' state files. */
   readonly dir: string;
   readonly journal: Pick<LeaseJournal, "find" | "live" | "recordKept">;
-  readonly room: Pick<DiskAllocator, "grant">;
+  readonly allocator: Pick<DiskAllocator, "grant">;
   readonly blobs: BlobStore;
   readonly line: () => Promise<BucketTransport>;
   readonly metrics: Pick<Metrics, "peer">;
@@ -96,10 +96,10 @@ export class Buckets {
     { digest, url, offset, size, rank, more = [] }: RequestOf<"pull">,
     signal: AbortSignal,
   ): Promise<AnswerOf<"pull">> {
-    const { blobs, room, line } = this.deps;
+    const { blobs, allocator, line } = this.deps;
     requireOrderedBucketHost(record, url);
     if (record.isClosed) throw new DekuperError("WRONG_STATE", "The lease is over.");
-    const grant = (bytes: number) => room.grant(record.consumer, { ...record, rank }, bytes);
+    const grant = (bytes: number) => allocator.grant(record.consumer, { ...record, rank }, bytes);
     const { pin } = await grant(0);
     const turn = new AbortController();
     const endTurn = () =>

@@ -62,21 +62,21 @@ export async function planPacks(
     .filter((slot) => !taken.has(slot))
     .sort((one, other) => Number(replaced.has(one)) - Number(replaced.has(other)));
   const fresh: Pack[] = [];
-  let room = 0;
+  let allocator = 0;
   for (const [name, size] of sizes) {
     if (there.has(name)) continue;
-    if (size > room) {
+    if (size > allocator) {
       const slot = free.shift();
       if (slot === undefined)
         throw new RangeError(
           `the checkpoint has ${formatBytes(total)}, and the links are for ${formatBytes(bucketBytesOf(slots))}`,
         );
       fresh.push({ slot, writtenAt: now, parts: [] });
-      room = packBytes;
+      allocator = packBytes;
       await setImmediate();
     }
     fresh.at(-1)?.parts.push([name, size]);
-    room -= size;
+    allocator -= size;
   }
   return { kept, fresh };
 }

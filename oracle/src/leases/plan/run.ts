@@ -58,14 +58,14 @@ export function planRun(facts: LeaseFacts, now: ChainTimeSeconds): Plan {
   if (paused !== undefined) return paused;
   if (stage === "pending" && !lease.terminating) {
     if (cause !== undefined) return planStopWithMissingWorker(facts, lease, cause, now);
-    const hasRoom = reason === undefined;
+    const hasCapacity = reason === undefined;
     if (
-      pendingFor >= (hasRoom ? SCALE_DOWN_DELAY_SECONDS : FAST_SCALE_DOWN_DELAY_SECONDS) &&
+      pendingFor >= (hasCapacity ? SCALE_DOWN_DELAY_SECONDS : FAST_SCALE_DOWN_DELAY_SECONDS) &&
       canRunWithFewerWorkers(record, lease) &&
       mayRestart(record)
     )
       return actionPlan(record.savedAttempt === record.attempt ? "restart" : "save"); // save first, as the remaining workers get new ranks
-    return pendingFor < (hasRoom ? POD_REPLACEMENT_WAIT_SECONDS : UNSCHEDULABLE_WAIT_SECONDS)
+    return pendingFor < (hasCapacity ? POD_REPLACEMENT_WAIT_SECONDS : UNSCHEDULABLE_WAIT_SECONDS)
       ? waitPlan("workers")
       : abortForLostPod(reason);
   }

@@ -96,17 +96,17 @@ async function sealForReceipt(
 /** Regroups a byte stream into full-size chunks. Only the last chunk may be smaller. */
 async function* splitIntoChunks(log: WorkerResult["log"]): AsyncGenerator<Uint8Array, void, undefined> {
   let pieces: Uint8Array[] = [];
-  let room = MAX_PART_BYTES;
+  let allocator = MAX_PART_BYTES;
   for await (let piece of log) {
     while (piece.length > 0) {
-      const fitting = piece.subarray(0, room);
+      const fitting = piece.subarray(0, allocator);
       pieces.push(fitting);
-      room -= fitting.length;
+      allocator -= fitting.length;
       piece = piece.subarray(fitting.length);
-      if (room > 0) continue;
+      if (allocator > 0) continue;
       yield Buffer.concat(pieces);
       pieces = [];
-      room = MAX_PART_BYTES;
+      allocator = MAX_PART_BYTES;
     }
   }
   if (pieces.length > 0) yield Buffer.concat(pieces);

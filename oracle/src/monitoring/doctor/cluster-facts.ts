@@ -47,15 +47,19 @@ export function checkTaskCapacity({ machines }: ClusterCapacity): DoctorCheck {
   const [largest] = machines;
   if (largest === undefined)
     return failed(
-      "room",
+      "allocator",
       "No machine takes pods",
       "Add a machine, or uncordon one: `kubectl get nodes` shows taints and states.",
     );
   const { vCpus, memoryMiB, storageMiB } = largest;
   const detail = `The largest machine has ${vCpus} vCPUs, ${memoryMiB} MiB memory and ${storageMiB} MiB storage for tasks`;
   return vCpus > 0 && memoryMiB > 0 && storageMiB > 0
-    ? passed("room", detail)
-    : failed("room", detail, "A task needs all three. `kubectl describe node` shows which pods use them.");
+    ? passed("allocator", detail)
+    : failed(
+        "allocator",
+        detail,
+        "A task needs all three. `kubectl describe node` shows which pods use them.",
+      );
 }
 
 /** Checks that at least one machine is for sale, and lists the others with the reason why they are not. */

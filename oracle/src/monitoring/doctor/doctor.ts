@@ -169,7 +169,7 @@ async function runProbes(
       api.list<KubeNodeJson>("/api/v1/nodes", {}, signal),
     ]);
     await deleteStaleProbeNamespaces(api, { node: PROBE_OPERATOR_ADDRESS, olderThanSeconds }, signal);
-    const wish = {
+    const settings = {
       node: PROBE_OPERATOR_ADDRESS,
       owners,
       image: agentImage,
@@ -180,7 +180,7 @@ async function runProbes(
       startSeconds,
       newTimeLimit: options.newTimeLimit,
     };
-    return await probe(api, { usual, plain }, wish, signal);
+    return await probe(api, { usual, plain }, settings, signal);
   } finally {
     await Promise.all([usual.stop(), plain.stop()]);
   }

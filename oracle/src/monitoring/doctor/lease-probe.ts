@@ -67,22 +67,22 @@ export class LeaseProbe {
   hardware: LeaseObservation["hardware"];
   private readonly driver: ClusterDriver;
   private readonly key: LeaseRef = { taskId: bytesToHex(randomBytes(32)), index: 0 };
-  private readonly wish: LeaseProbeOptions;
+  private readonly options: LeaseProbeOptions;
   private readonly input = randomBytes(64 * 1024);
   private readonly parts = new InMemoryChunkStorage();
   private readonly seed = randomBytes(32);
   private readonly salt: Hex = bytesToHex(randomBytes(32));
   private readonly taskKey = new TaskKey(this.seed, this.salt);
 
-  constructor(driver: ClusterDriver, wish: LeaseProbeOptions) {
+  constructor(driver: ClusterDriver, options: LeaseProbeOptions) {
     this.driver = driver;
-    this.wish = wish;
+    this.options = options;
   }
 
   /** Creates the pod, and waits until it is ready for a command. */
   async start(signal: AbortSignal): Promise<void> {
     await this.driver.prepare(
-      { ...this.key, envelope: envelopeOf(this.spec), host: this.wish.gpus?.host },
+      { ...this.key, envelope: envelopeOf(this.spec), host: this.options.gpus?.host },
       signal,
     );
     await this.until("ready", signal);
@@ -129,8 +129,8 @@ export class LeaseProbe {
     const { driver, key, parts, taskKey } = this;
     await driver.stopMain(key, signal);
     await this.until("ended", signal);
-    const wish = { folder: "output", maxBytes: 2 ** 20 } as const;
-    const snapshot = await driver.snapshot(key, 0, wish, parts, signal);
+    const options = { folder: "output", maxBytes: 2 ** 20 } as const;
+    const snapshot = await driver.snapshot(key, 0, options, parts, signal);
     if (snapshot === undefined) return false;
     const read = (name: Hex) => parts.read(name);
     const index = await openIndex(taskKey, await openRoot(taskKey, snapshot.root, read), read);
@@ -151,7 +151,7 @@ export class LeaseProbe {
   }
 
   private get spec(): TaskSpec {
-    return probeSpec(this.wish, this.salt, this.input.length);
+    return probeSpec(this.options, this.salt, this.input.length);
   }
 
   private async sealInput(): Promise<Hex> {
@@ -164,7 +164,7 @@ export class LeaseProbe {
   }
 
   private async until(stage: LeaseStage, signal: AbortSignal): Promise<LeaseObservation> {
-    const { startSeconds, program, newTimeLimit = limitByClock, whyStuck } = this.wish;
+    const { startSeconds, program, newTimeLimit = limitByClock, whyStuck } = this.options;
     const limit = newTimeLimit(startSeconds * 1000);
     const began = Date.now();
     for (;;) {
@@ -194,10 +194,10 @@ export class LeaseProbe {
   }
 }
 
-function probeSpec(wish: LeaseProbeOptions, salt: Hex, inputBytes: number): TaskSpec {
-  const { image, isolation = "container", hasGateway, program } = wish;
-  const { dns, targets = [] } = wish.tries ?? {};
-  const { gpus = 0, gpuModel = "" } = wish.gpus ?? {};
+function probeSpec(options: LeaseProbeOptions, salt: Hex, inputBytes: number): TaskSpec {
+  const { image, isolation = "container", hasGateway, program } = options;
+  const { dns, targets = [] } = options.tries ?? {};
+  const { gpus = 0, gpuModel = "" } = options.gpus ?? {};
   const [memoryMiB, storageMiB] = program ? [program.memoryMiB, 256] : [64, 16];
   const { status, users, limits, inotifyWatches, inotifyInstances, oomGroup, token, connect, resolve } =
     probeArguments;

@@ -28,7 +28,7 @@ export const PROBE_PORT = 18_080;
 export class NeighbourPods {
   readonly namespace = `dkp-probe-${randomBytes(4).toString("hex")}`;
   private readonly api: KubernetesApi;
-  private readonly wish: {
+  private readonly options: {
     readonly node: Address;
     readonly owners?: V1OwnerReference[];
     readonly sale: MachineSelection & AgentImage;
@@ -36,9 +36,9 @@ export class NeighbourPods {
     readonly newTimeLimit?: NewTimeLimit | undefined;
   };
 
-  constructor(api: KubernetesApi, wish: NeighbourPods["wish"]) {
+  constructor(api: KubernetesApi, options: NeighbourPods["options"]) {
     this.api = api;
-    this.wish = wish;
+    this.options = options;
   }
 
   /** Creates both pods and waits until they run. Returns the IP addresses of the listener and of both pods' machines. */
@@ -51,10 +51,10 @@ export class NeighbourPods {
     await this.api.create({ apiVersion: "v1", kind: "ServiceAccount", metadata }, signal).catch((error) => {
       if (!isConflict(error)) throw error;
     });
-    await applyAgentPullSecret(this.api, this.namespace, this.wish.sale, signal);
+    await applyAgentPullSecret(this.api, this.namespace, this.options.sale, signal);
     await this.api.create(this.renderPod("listener"), signal);
     await this.api.create(this.renderPod("client"), signal);
-    const { startSeconds, newTimeLimit = limitByClock } = this.wish;
+    const { startSeconds, newTimeLimit = limitByClock } = this.options;
     const limit = newTimeLimit(startSeconds * 1000);
     for (;;) {
       const path = `/api/v1/namespaces/${this.namespace}/pods`;
@@ -94,10 +94,10 @@ export class NeighbourPods {
       kind: "Namespace",
       metadata: {
         name: this.namespace,
-        ownerReferences: this.wish.owners ?? [],
+        ownerReferences: this.options.owners ?? [],
         labels: {
           [labels.managedBy]: MANAGED_BY,
-          [labels.node]: this.wish.node,
+          [labels.node]: this.options.node,
           [labels.probe]: "neighbour",
           "pod-security.kubernetes.io/enforce": "restricted",
         },
@@ -109,10 +109,10 @@ export class NeighbourPods {
     return {
       apiVersion: "v1",
       kind: "Pod",
-      metadata: { name, namespace: this.namespace, annotations: guestAnnotations(this.wish.sale) },
+      metadata: { name, namespace: this.namespace, annotations: guestAnnotations(this.options.sale) },
       spec: {
-        ...podSchedulingFields(this.wish.sale),
-        ...pullSecretsOf(this.wish.sale),
+        ...podSchedulingFields(this.options.sale),
+        ...pullSecretsOf(this.options.sale),
         automountServiceAccountToken: false,
         restartPolicy: "Always",
         terminationGracePeriodSeconds: 1,
@@ -120,7 +120,7 @@ export class NeighbourPods {
         containers: [
           {
             name: "main",
-            image: this.wish.sale.agentImage,
+            image: this.options.sale.agentImage,
             imagePullPolicy: "IfNotPresent",
             command: ["/internet", "probe", `listen=${PROBE_PORT}`],
             securityContext: restrictedSecurityContext,

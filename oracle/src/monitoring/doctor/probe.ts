@@ -82,19 +82,19 @@ type Removable = Pick<LeaseProbe, "remove">;
 export async function probe(
   api: KubernetesApi,
   drivers: ProbeDrivers,
-  wish: ProbeOptions,
+  options: ProbeOptions,
   signal: AbortSignal,
 ): Promise<ProbeFindings> {
-  const neighbour = new NeighbourPods(api, wish);
+  const neighbour = new NeighbourPods(api, options);
   const made: Removable[] = [{ remove: (until) => removeNamespace(api, neighbour.namespace, until) }];
   const checks: DoctorCheck[] = [];
   const begin: CreateTestLease = (driver, more) => {
-    const lease = new LeaseProbe(driver, { ...wish, ...more });
+    const lease = new LeaseProbe(driver, { ...options, ...more });
     made.push(lease);
     return lease;
   };
   try {
-    await runPodChecks(api, drivers, wish, { neighbour, begin, checks }, signal);
+    await runPodChecks(api, drivers, options, { neighbour, begin, checks }, signal);
     const broken = checks.find(({ check, ok }) => check === "user namespace" && !ok);
     return { checks, withoutUserNamespaces: broken };
   } catch (error) {
@@ -106,7 +106,7 @@ export async function probe(
     checks.push(...missing.map((check) => failed(check, detail, String(hint))));
     return { checks, withoutUserNamespaces: undefined };
   } finally {
-    checks.push(await removeAll(made, wish.startSeconds));
+    checks.push(await removeAll(made, options.startSeconds));
   }
 }
 
@@ -116,11 +116,11 @@ type CreateTestLease = (driver: ClusterDriver, more: TestLeaseOptions) => LeaseP
 async function runPodChecks(
   api: KubernetesApi,
   drivers: ProbeDrivers,
-  wish: ProbeOptions,
+  options: ProbeOptions,
   { neighbour, begin, checks }: { neighbour: NeighbourPods; begin: CreateTestLease; checks: DoctorCheck[] },
   signal: AbortSignal,
 ): Promise<void> {
-  const { image, nodes, outside, capacity } = wish;
+  const { image, nodes, outside, capacity } = options;
   const { listener, hosts } = await neighbour.start(signal);
   const { dnsServer, dnsName, resolves, apiService } = await discoverClusterServices(neighbour, signal);
   const targets = [
@@ -152,7 +152,7 @@ async function runPodChecks(
     checkConfinement(facts),
     ...checkInotify(facts),
     checkMemoryKills(facts),
-    ...(wish.sale.rdma ? [checkLockedMemory(facts)] : []),
+    ...(options.sale.rdma ? [checkLockedMemory(facts)] : []),
     ...checkNetwork({ facts, targets, controlReached, leaseReached, controlResolved: resolves }),
     (await lease.returnsItsInput(signal))
       ? passed("data", "Inputs and outputs arrive byte for byte")

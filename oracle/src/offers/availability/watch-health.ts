@@ -7,7 +7,7 @@ import type { Health, NotSellingReason } from "./health.ts";
 export interface HealthWatchDeps {
   readonly health: Health;
   readonly stateDir: string;
-  readonly room: Pick<DiskAllocator, "make">;
+  readonly allocator: Pick<DiskAllocator, "make">;
   /** Interval between health checks, in milliseconds. */
   readonly pollMs: number;
   readonly clock: Pick<Clock, "sleep">;
@@ -24,11 +24,11 @@ const ROUTINE_NOT_SELLING_REASONS: ReadonlySet<NotSellingReason> = new Set([
 
 /** Polls the drain file and the disk until `signal` fires. Logs each new reason why the node is not selling, with its fix. */
 export async function watchHealth(deps: HealthWatchDeps, signal: AbortSignal): Promise<void> {
-  const { health, stateDir, room, clock, log } = deps;
+  const { health, stateDir, allocator, clock, log } = deps;
   let told: ReadonlySet<NotSellingReason> = new Set();
   while (!signal.aborted) {
     health.drain = readDrain(stateDir);
-    health.isDiskLow = (await room.make(0).catch(() => 0)) < 0;
+    health.isDiskLow = (await allocator.make(0).catch(() => 0)) < 0;
     await clock.sleep(deps.pollMs, signal);
     const { problems } = health;
     for (const { reason, hint } of problems)

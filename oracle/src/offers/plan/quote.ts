@@ -23,8 +23,8 @@ import {
 } from "@dekuper/protocol";
 import { type ClusterMachine, machinePoolOf } from "../../cluster/pools.ts";
 import { usesIncompatibleImage } from "../../cluster/unfit-image.ts";
+import { hasCapacityForAll, type ResourceDemand } from "./demand.ts";
 import { type PriceList, placementOptionsFor, withGpuPrices } from "./prices.ts";
-import { hasCapacityForAll, type ResourceDemand } from "./room.ts";
 
 /** The node's prices, limits and capacity, from which it computes an offer. */
 export interface OfferContext {

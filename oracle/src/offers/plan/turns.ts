@@ -1,5 +1,5 @@
+import { hasCapacityForAll, type ResourceDemand } from "./demand.ts";
 import type { OfferContext } from "./quote.ts";
-import { hasCapacityForAll, type ResourceDemand } from "./room.ts";
 
 /**
  * The most orders that a node prepares at once for one account, since each may download inputs and pull an image before

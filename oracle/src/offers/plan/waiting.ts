@@ -1,7 +1,7 @@
 import { PREPARED_SECONDS } from "@dekuper/protocol";
 import { toleratedAbsenceSeconds } from "@dekuper/protocol/internal";
+import { hasCapacityForAll, type ResourceDemand } from "./demand.ts";
 import type { OfferContext } from "./quote.ts";
-import { hasCapacityForAll, type ResourceDemand } from "./room.ts";
 
 /** How long a lease is remembered after its last quote expires, in case a chain reorganization brings back its order. */
 const EXPIRED_QUOTE_RETENTION_SECONDS = 600;

@@ -26,7 +26,7 @@ import type { Address } from "viem";
 import { TokenBuckets } from "../limits/token-buckets.ts";
 import type { PeerContext } from "../options.ts";
 import { addressOfPeer } from "../remote.ts";
-import { DaemonInstanceTracker } from "./instance-witness.ts";
+import { DaemonInstanceTracker } from "./instance-tracker.ts";
 import { HeartbeatThrottle } from "./pace.ts";
 import { HeartbeatCache } from "./roster.ts";
 import { createRouter, forwardAfterDelay, sendToPeers, subscribersOf } from "./router.ts";
@@ -66,14 +66,14 @@ export class HeartbeatGossip {
   private held = 0;
   /** Rate limit for heartbeats of unknown nodes: twice the usual rate of both topics. */
   private readonly unknown = new TokenBuckets({ burst: 16, perSecond: 2 });
-  readonly witness: DaemonInstanceTracker;
+  readonly instances: DaemonInstanceTracker;
 
   constructor(context: GossipContext) {
     const { directory, deployment, clock } = context;
     this.context = context;
     this.books = { paced: new HeartbeatBook(directory), released: new HeartbeatBook(directory) };
     this.topics = heartbeatTopics(deployment);
-    this.witness = new DaemonInstanceTracker(this.topics.released, clock);
+    this.instances = new DaemonInstanceTracker(this.topics.released, clock);
   }
 
   service() {
@@ -200,7 +200,7 @@ export class HeartbeatGossip {
     if (verdict.kind !== "accepted") return this.drop(verdict.kind);
     const { heartbeat } = verdict;
     const signed = copyHeartbeat(message);
-    this.witness.remember(heartbeat, signed);
+    this.instances.remember(heartbeat, signed);
     if (isPaced) this.roster.set(heartbeat.node, signed);
     else if (this.isLarge && this.isPacing(heartbeat)) return this.drop("ignored");
     this.received++;

@@ -83,8 +83,8 @@ export class PeerExchange {
     const request = requestSchema.safeParse(parseJson(frame, "peers request"));
     if (!request.success) throw new DekuperError("MESSAGE_INVALID", "The peers request is not valid.");
     const own = request.data.heartbeat;
-    if (own !== undefined) await this.gossip.witness.take(peer, own);
-    const heartbeat = this.gossip.witness.tell(asking.node, own);
+    if (own !== undefined) await this.gossip.instances.take(peer, own);
+    const heartbeat = this.gossip.instances.tell(asking.node, own);
     const peers = (await this.peersSeen(libp2p)).filter(({ node }) => node !== asking.node);
     const answer = {
       peers: peers.slice(0, MAX_PEERS),

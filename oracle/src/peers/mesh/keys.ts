@@ -33,7 +33,7 @@ export class MeshKeys {
   }
 
   /** Returns the token that the relay of `other`, another lease of the same run, presents to reach the workers of `lease`. */
-  doorTokenOf(lease: LeaseRef, other: LeaseRef): Hex {
+  relayTokenOf(lease: LeaseRef, other: LeaseRef): Hex {
     return this.derive(`door for ${leaseName(other)}`, lease);
   }
 

@@ -8,7 +8,7 @@ import type { MeshRelay } from "./relay.ts";
 type MeasureResponse = AnswerOf<"measure">;
 
 export interface BandwidthMeterDeps {
-  readonly door: Pick<MeshRelay, "measure">;
+  readonly relay: Pick<MeshRelay, "measure">;
   /** The other nodes of the market. */
   readonly nodes: Pick<NodeDirectory, "lookUp" | "all">;
   readonly node: Address;
@@ -95,7 +95,7 @@ export class BandwidthMeter {
   private async measure(node: Address, door: readonly string[]): Promise<MeasureResponse> {
     const { clock } = this.deps;
     try {
-      const { bytesPerSecond, uploadBytesPerSecond, roundTripMs } = await this.deps.door.measure(door);
+      const { bytesPerSecond, uploadBytesPerSecond, roundTripMs } = await this.deps.relay.measure(door);
       const since = clock.now() - UPLOAD_RATE_WINDOW_MS;
       const now = { at: clock.now(), bytesPerSecond: uploadBytesPerSecond ?? bytesPerSecond };
       this.uploads = [...this.uploads.filter(({ at }) => at > since), now];

@@ -38,9 +38,9 @@ export type RequestConnectionDetails = (
 export interface MeshDeps {
   readonly journal: Pick<LeaseJournal, "find">;
   readonly driver: Pick<ClusterDriver, "connect">;
-  readonly door: Pick<MeshRelay, "set" | "close">;
+  readonly relay: Pick<MeshRelay, "set" | "close">;
   readonly keys: MeshKeys;
-  readonly book: ConnectionCache;
+  readonly connections: ConnectionCache;
   /** Reads the current state of another node's lease from the chain. */
   readonly readLease: (node: Address, lease: LeaseRef) => Promise<ChainLease>;
   /** Returns the addresses at which other nodes can reach this node's mesh relay. */
@@ -69,7 +69,7 @@ const WAIT_FOR_PEERS_SECONDS = 15;
 interface MeshPeer {
   readonly member: Member;
   /** The peer's relay addresses, token and public key. Undefined until its node has answered. */
-  way?: Omit<AnswerOf<"link">, "hasFinished" | "silentSeconds">;
+  route?: Omit<AnswerOf<"link">, "hasFinished" | "silentSeconds">;
   /** Whether the peer's lease was being paid for at the last chain read. */
   isPaid?: boolean | undefined;
   hasFinished?: boolean;
@@ -154,7 +154,7 @@ export class MeshService {
   }
 
   statusOf(record: LeaseRef): readonly SiteLink[] {
-    return this.deps.book.of(leaseName(record));
+    return this.deps.connections.of(leaseName(record));
   }
 
   /** Gives a lease's connection details to another node of the same run. Throws `NOT_ALLOWED` for any other caller. */
@@ -173,7 +173,7 @@ export class MeshService {
     return {
       key: keys.publicKeyOf(lease),
       door: [...addresses()],
-      token: keys.doorTokenOf(lease, member),
+      token: keys.relayTokenOf(lease, member),
       hasFinished: record.result?.statement.outcome === "Success",
       ...(silentSeconds === undefined ? {} : { silentSeconds }),
     };
@@ -186,7 +186,7 @@ export class MeshService {
 
   /** Discards the connection statistics of a lease that has ended. */
   forget(lease: LeaseRef): void {
-    this.deps.book.forget(leaseName(lease));
+    this.deps.connections.forget(leaseName(lease));
   }
 
   async settled(): Promise<void> {
@@ -207,8 +207,8 @@ export class MeshService {
   }
 
   private close(name: string): void {
-    this.deps.door.close(name);
-    this.deps.book.note(name, []);
+    this.deps.relay.close(name);
+    this.deps.connections.note(name, []);
   }
 
   private isOpen({ result, left }: LeaseRecord, { endsAt }: ActiveLease): boolean {
@@ -257,7 +257,7 @@ export class MeshService {
     const neighbours = [...entry.neighbours.values()];
     const due = neighbours.filter(({ dueAt }) => this.deps.now() >= dueAt);
     const asked = await Promise.allSettled(due.map((neighbour) => this.meet(record, neighbour, signal)));
-    const isWhole = neighbours.every(({ way }) => way !== undefined);
+    const isWhole = neighbours.every(({ route }) => route !== undefined);
     if (isWhole || this.deps.now() >= entry.since + WAIT_FOR_PEERS_SECONDS)
       await this.connect(entry, record, seen, signal);
     const failed = asked.find((one) => one.status === "rejected");
@@ -270,13 +270,13 @@ export class MeshService {
     const { site } = neighbour.member;
     neighbour.isPaid = (await this.isPaid(record, neighbour.member)) ?? neighbour.isPaid;
     if (neighbour.isPaid === undefined) return;
-    const isNew = neighbour.isPaid && neighbour.way === undefined;
+    const isNew = neighbour.isPaid && neighbour.route === undefined;
     if (!isNew) neighbour.dueAt = now() + PEER_RECHECK_SECONDS;
     if (!isNew && (neighbour.hasFinished || this.isUp(record, site))) return;
     const { hasFinished, key, door, token } = await this.ask(record, neighbour.member, signal);
     neighbour.hasFinished = hasFinished;
     neighbour.dueAt = now() + PEER_RECHECK_SECONDS;
-    if (neighbour.isPaid) neighbour.way = { key, door, token };
+    if (neighbour.isPaid) neighbour.route = { key, door, token };
   }
 
   /** Sends the connection details of the known peers to the agents and the relay. */
@@ -286,15 +286,15 @@ export class MeshService {
     seen: LeaseObservation,
     signal: AbortSignal,
   ): Promise<void> {
-    const { driver, door, keys, onChange } = this.deps;
+    const { driver, relay, keys, onChange } = this.deps;
     const { taskId, index, site = index, envelope } = record;
     const { providers = 1 } = envelope;
     const pods = topologyFingerprint(seen, entry);
     if (entry.connected === pods || !seen.workers.some((worker) => !isAbsent(worker))) return;
     const run = { workers: envelope.workers * providers, providers };
-    const far = [...entry.neighbours.values()].flatMap(({ member, way, isPaid }) => {
-      const own = keys.doorTokenOf(record, member);
-      return way ? [{ ...member, ...way, own, isPaid, ranks: ranksOfSite(run, member.site) }] : [];
+    const far = [...entry.neighbours.values()].flatMap(({ member, route, isPaid }) => {
+      const own = keys.relayTokenOf(record, member);
+      return route ? [{ ...member, ...route, own, isPaid, ranks: ranksOfSite(run, member.site) }] : [];
     });
     const token = keys.podTokenOf(record);
     const agents = await driver.connect(
@@ -308,7 +308,7 @@ export class MeshService {
       },
       signal,
     );
-    door.set(leaseName(record), {
+    relay.set(leaseName(record), {
       pods: Object.fromEntries([...agents].map(([rank, address]) => [rank, { address, token }])),
       // Only the relay drops a peer that has ended. The agents keep it so that the task can still read its last bytes.
       far: far.flatMap(({ isPaid, site, door, token, own, ranks }) =>
@@ -325,6 +325,6 @@ function topologyFingerprint(
   { workers }: Pick<LeaseObservation, "workers">,
   { neighbours }: LeaseMeshState,
 ): string {
-  const ways = [...neighbours.values()].map(({ member, way, isPaid }) => [member.site, way, isPaid]);
+  const ways = [...neighbours.values()].map(({ member, route, isPaid }) => [member.site, route, isPaid]);
   return JSON.stringify([workers.map(({ podUid, state }) => (isAbsent({ state }) ? "" : podUid)), ways]);
 }

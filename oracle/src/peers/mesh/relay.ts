@@ -138,17 +138,17 @@ export class MeshRelay {
     ];
     const child = spawn(program, words, { env: {} as NodeJS.ProcessEnv }); // the daemon's own environment may hold secrets
     this.process = child;
-    let lastWords = "";
+    let lastError = "";
     child.once("error", (error) => {
-      lastWords = error.message;
+      lastError = error.message;
     });
     child.stdin.on("error", () => undefined); // the process has already exited
     child.stderr.setEncoding("utf8").on("data", (text: string) => {
-      lastWords = (lastWords + text).slice(-MAX_ERROR_LENGTH);
+      lastError = (lastError + text).slice(-MAX_ERROR_LENGTH);
     });
     createInterface({ input: child.stdout }).on("line", (line) => this.hear(line, onListening));
     await once(child, "close").catch(() => undefined);
-    return lastWords.trim();
+    return lastError.trim();
   }
 
   private hear(text: string, onListening: (features: readonly string[]) => void): void {

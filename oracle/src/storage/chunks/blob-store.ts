@@ -235,8 +235,10 @@ export class BlobStore {
             this.work.send({ transfer, pod, names: page }, signal).then(() => []),
           );
         }),
-      receive: (pod, wish, signal) =>
-        reported((transfer) => this.work.receive({ transfer, pod, wish, known, arriving, trees }, signal)),
+      receive: (pod, requested, signal) =>
+        reported((transfer) =>
+          this.work.receive({ transfer, pod, wish: requested, known, arriving, trees }, signal),
+        ),
     };
     return {
       plane,

@@ -78,7 +78,7 @@ export class DiskAllocator {
   private lastOwed:
     | { readonly live: readonly LeaseRecord[]; readonly overcommit: number; readonly bytes: number }
     | undefined;
-  private lastRoom:
+  private lastCapacity:
     | { readonly at: number; readonly owed: number; readonly bytes: Promise<number> }
     | undefined;
 
@@ -97,7 +97,7 @@ export class DiskAllocator {
     if (needs <= free - owed || needs <= (await this.availableBytes()) - owed) return undefined;
     const withoutInputs =
       free + (await blobs.bytesOf([TEMPORARY_PIN_PREFIX, CACHE_PIN_PREFIX, "given/"], true));
-    if (needs <= withoutInputs - owed && needs <= (await this.roomWithoutUnpaid(owed)) - owed)
+    if (needs <= withoutInputs - owed && needs <= (await this.capacityWithoutUnpaid(owed)) - owed)
       return undefined;
     if (needs <= withoutInputs) return { reason: "disk-reserved" };
     const [wanted, has] = [needs, Math.max(0, withoutInputs)].map((bytes) =>
@@ -112,7 +112,8 @@ export class DiskAllocator {
    */
   async spareStorageOf(envelope: Envelope): Promise<number | undefined> {
     const { blobs, overcommit } = this.deps;
-    const storageIn = (room: number): number => storageMiBWithin(room * overcommit(), envelope, this.copies);
+    const storageIn = (freeBytes: number): number =>
+      storageMiBWithin(freeBytes * overcommit(), envelope, this.copies);
     const free = (await blobs.freeBytes()) - this.minFreeBytes - this.owed();
     if (storageIn(free) >= envelope.resources.storageMiB) return undefined;
     const spare = storageIn(free + (await blobs.bytesOf([TEMPORARY_PIN_PREFIX, CACHE_PIN_PREFIX], true)));
@@ -143,9 +144,9 @@ export class DiskAllocator {
     if (has + size > most)
       throw new DekuperError("BLOB_QUOTA", `The node takes at most ${formatBytes(most)} for this order.`);
     const spoken = isLeaseOrdered(record) ? 0 : this.owed();
-    const room = await this.make(spoken + size, isLeaseOrdered(record) ? undefined : consumer);
-    if (room < spoken + size) throw new DekuperError("DISK_FULL", "The node's disk is nearly full.");
-    return { pin, bytes: Math.min(MAX_UPLOAD_GRANT_BYTES, room - spoken, most - has) };
+    const freeBytes = await this.make(spoken + size, isLeaseOrdered(record) ? undefined : consumer);
+    if (freeBytes < spoken + size) throw new DekuperError("DISK_FULL", "The node's disk is nearly full.");
+    return { pin, bytes: Math.min(MAX_UPLOAD_GRANT_BYTES, freeBytes - spoken, most - has) };
   }
 
   /**
@@ -175,12 +176,12 @@ export class DiskAllocator {
       .filter((other) => canStillSaveFiles(other) && leaseName(other) !== name)
       .reduce((sum, other) => sum + this.unusedBy(other, 0), 0);
     const needs = sold + bytes - saved;
-    const room = await this.takeBack(needs, [() => this.dropGreediestOrders(undefined)]);
+    const freeBytes = await this.takeBack(needs, [() => this.dropGreediestOrders(undefined)]);
     // With nobody to protect, try anyway: workers' equal files are stored once.
-    if (room < needs && sold > 0)
+    if (freeBytes < needs && sold > 0)
       throw new DekuperError(
         "DISK_FULL",
-        `The run has replaced inputs, and the node's disk lacks ${formatBytes(Math.ceil(needs - room))} to save its files.`,
+        `The run has replaced inputs, and the node's disk lacks ${formatBytes(Math.ceil(needs - freeBytes))} to save its files.`,
         { details: { lease: name } },
       );
   }
@@ -218,9 +219,9 @@ export class DiskAllocator {
       ...further,
     ];
     for (let at = 0; ; at++) {
-      const room = (await blobs.freeBytes()) - this.minFreeBytes;
-      if (room >= bytes || at === steps.length) return room;
-      await steps[at]?.(bytes - room);
+      const freeBytes = (await blobs.freeBytes()) - this.minFreeBytes;
+      if (freeBytes >= bytes || at === steps.length) return freeBytes;
+      await steps[at]?.(bytes - freeBytes);
     }
   }
 
@@ -243,21 +244,21 @@ export class DiskAllocator {
   }
 
   /** Like `availableBytes`, plus the uploads for unpaid orders. No counter has those, so this scans the store's pins. */
-  private roomWithoutUnpaid(owed: number): Promise<number> {
+  private capacityWithoutUnpaid(owed: number): Promise<number> {
     const { blobs, journal, now } = this.deps;
-    if (this.lastRoom?.owed === owed && now() - this.lastRoom.at <= UNPAID_UPLOADS_TTL_MS)
-      return this.lastRoom.bytes;
+    if (this.lastCapacity?.owed === owed && now() - this.lastCapacity.at <= UNPAID_UPLOADS_TTL_MS)
+      return this.lastCapacity.bytes;
     const measure = async (): Promise<number> => {
       const paid = new Set(journal.live().filter(isLeaseOrdered).map(leaseName));
       const unpaid = (await blobs.pins("given/")).filter((pin) => {
         const { lease } = ownerOfPin(pin.name);
-        return !(lease && paid.has(leaseName(lease))) && !this.isOfHired(pin);
+        return !(lease && paid.has(leaseName(lease))) && !this.isOfOrdered(pin);
       });
       const prefixes = [TEMPORARY_PIN_PREFIX, CACHE_PIN_PREFIX, ...unpaid.map(({ name }) => name)];
       return (await blobs.freeBytes()) - this.minFreeBytes + (await blobs.bytesOf(prefixes, true));
     };
-    this.lastRoom = { at: now(), owed, bytes: measure() };
-    return this.lastRoom.bytes;
+    this.lastCapacity = { at: now(), owed, bytes: measure() };
+    return this.lastCapacity.bytes;
   }
 
   private recordOf({ name }: Pin): LeaseRecord | undefined {
@@ -265,7 +266,7 @@ export class DiskAllocator {
     return lease && this.deps.journal.find(lease);
   }
 
-  private isOfHired(pin: Pin): boolean {
+  private isOfOrdered(pin: Pin): boolean {
     const record = this.recordOf(pin);
     return record !== undefined && isLeaseOrdered(record);
   }

@@ -133,7 +133,7 @@ export class LeaseJournal {
   }
 
   /** Records that the order has appeared on the chain. `hiredAt` is the timestamp of its block, in Unix seconds. */
-  recordHire(lease: LeaseRef, hiredAt: number): void {
+  recordOrder(lease: LeaseRef, hiredAt: number): void {
     this.change(lease, (facts) => ({ ...withMilestone(facts, "hired"), hiredAt }));
     this.did("hired");
   }

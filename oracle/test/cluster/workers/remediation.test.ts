@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { AgentConnection } from "../../../src/cluster/agents/agent-link.ts";
-import type { AgentReachability } from "../../../src/cluster/agents/direct-way.ts";
+import type { AgentReachability } from "../../../src/cluster/agents/direct-route.ts";
 import {
   DISCONNECTED_WORKER_TIMEOUT_MS,
   SILENT_WORKER_TIMEOUT_MS,
@@ -83,10 +83,10 @@ describe("a worker that the daemon does not reach", () => {
       ["pod-0", { isConnected: true, heardAt: Number.POSITIVE_INFINITY, ask: answer }],
       ["pod-1", { isConnected: false, heardAt: 0, direct: { reach: async () => direct } }],
     ]) as unknown as Map<string, AgentConnection>;
-    const pulse = new WorkerLivenessMonitor({ linkTo: (uid) => links.get(uid) }, () => now);
+    const liveness = new WorkerLivenessMonitor({ linkTo: (uid) => links.get(uid) }, () => now);
     const workers = workersOf(aLease([aPod(0), aPod(1)]), saying(atWork(), atWork()));
     for (; now < 600_000; now += 1000)
-      if ((await pulse.lost(workers, isClusterReachable)).length > 0) return now / 1000;
+      if ((await liveness.lost(workers, isClusterReachable)).length > 0) return now / 1000;
     return Number.POSITIVE_INFINITY;
   }
 

@@ -50,7 +50,7 @@ function leaves(given: Partial<LeaseFacts>, reason: string, now = T0 + 20, has?:
 }
 
 /** Workers of the newest attempt, by rank. */
-const crew = (...states: WorkerObservation["state"][]): WorkerObservation[] =>
+const active = (...states: WorkerObservation["state"][]): WorkerObservation[] =>
   states.map((state, rank) => ({ rank, place: rank, state }));
 
 const result = {} as SignedResult;
@@ -188,11 +188,11 @@ describe("a lost worker", () => {
   it("leaves a run that was stopped a result: what the others have written", () => {
     const record = aRun({ stopCause: "consumer", stopSentAt: T0 + 10 });
     const lost = (state: WorkerObservation["state"], pendingFor: number) =>
-      pending({ workers: crew(state, "lost"), pendingFor });
+      pending({ workers: active(state, "lost"), pendingFor });
     waits({ record, cluster: lost("running", 99) }, "workers");
     waits({ record, cluster: lost("ended", AGENT_REPORT_TIMEOUT_SECONDS - 1) }, "workers");
     acts({ record, cluster: lost("ended", AGENT_REPORT_TIMEOUT_SECONDS) }, "seal");
-    acts({ record, cluster: workers("ready", { attempt: 1, workers: crew("ended", "waiting") }) }, "seal");
+    acts({ record, cluster: workers("ready", { attempt: 1, workers: active("ended", "waiting") }) }, "seal");
     const restarting = aRecord({ attempt: 2, stopCause: "consumer" });
     acts({ record: restarting, cluster: lost("ended", AGENT_REPORT_TIMEOUT_SECONDS) }, "seal");
   });
@@ -232,7 +232,7 @@ describe("a lost worker", () => {
 
   it("delivers the last copies if it has filled its own storage", () => {
     for (const stage of ["gone", "pending", "ended"] as const) {
-      const full = { workers: crew(stage === "ended" ? "ended" : "lost"), diskFull: true };
+      const full = { workers: active(stage === "ended" ? "ended" : "lost"), diskFull: true };
       const cluster = workers(stage, { ...full, pendingFor: UNSCHEDULABLE_WAIT_SECONDS });
       const actionOf = (record: LeaseFacts["record"]) => planLease(facts({ record, cluster }), T0 + 20);
       assert.deepEqual(actionOf(aRun({ checkpoint })), {
@@ -248,10 +248,10 @@ describe("a lost worker", () => {
 describe("a run that can do with fewer workers", () => {
   const envelope = { ...aRun().envelope, workers: 3, minWorkers: 2 };
   const short = (pendingFor: number, change: Partial<ObservedLease> = {}) =>
-    workers("pending", { attempt: 1, workers: crew("ended", "lost", "ended"), pendingFor, ...change });
+    workers("pending", { attempt: 1, workers: active("ended", "lost", "ended"), pendingFor, ...change });
   /** Two of three go on, and the third is missing, or back. */
   const onTwo = (state: WorkerObservation["state"], pendingFor = 0) =>
-    workers("running", { workers: [...crew("running", "running"), { rank: 2, state }], pendingFor });
+    workers("running", { workers: [...active("running", "running"), { rank: 2, state }], pendingFor });
 
   it("goes on without a lost one if there is no room for another, or none comes soon", () => {
     acts({ record: aRun({ envelope }), cluster: short(SCALE_DOWN_DELAY_SECONDS) }, "save");

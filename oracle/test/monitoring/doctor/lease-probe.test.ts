@@ -28,8 +28,8 @@ describe("the doctor's test lease", () => {
         observe: async () => [{ ...order, stage: "pending", ...states.shift() }],
       };
       const program = { command: ["true"], memoryMiB: 64, pullSeconds: 3_600 };
-      const wish = { image: `localhost/torch@sha256:${"ab".repeat(32)}`, startSeconds: 0, program };
-      return new LeaseProbe(driver as unknown as ClusterDriver, wish).start(t.signal);
+      const options = { image: `localhost/torch@sha256:${"ab".repeat(32)}`, startSeconds: 0, program };
+      return new LeaseProbe(driver as unknown as ClusterDriver, options).start(t.signal);
     };
     await startThrough({}, {}, { stage: "ready" });
     await assert.rejects(startThrough({}, { reason: "ErrImagePull" }), {

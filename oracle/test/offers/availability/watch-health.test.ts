@@ -26,7 +26,7 @@ it("a disk without room stops the sale and no lease, with one warning that names
     info: (_: object, event: string) => logged.push(event),
   };
   await watchHealth(
-    { health, stateDir: scratchFolder(), room: { make }, pollMs: 1, clock: { sleep }, log },
+    { health, stateDir: scratchFolder(), allocator: { make }, pollMs: 1, clock: { sleep }, log },
     stop.signal,
   );
   assert.deepEqual(seen, [

@@ -125,12 +125,12 @@ describe("a task's other wishes", () => {
 
   it("get RDMA only with whole machines of one fabric", () => {
     const on = (fabric: string, count = 1) => ({ ...h100, interconnect: "rdma", fabric, count });
-    const wish = { gpus: 8, interconnect: "rdma", workers: 2 };
-    assert.deepEqual(answer(wish, [on("a"), on("b", 2)]), [16_002, machinePoolOf(on("b"))]);
-    assert.equal(answer(wish, [on("a"), on("b")]), "workers");
-    assert.equal(answer(wish, [on("a", 2)], { owed: [{ resources: tiny(1), workers: 1 }] }), "busy");
-    assert.equal(answer({ ...wish, gpus: 4 }, [on("a", 2)]), "whole-machine");
-    assert.equal(answer(wish, [{ ...h100, count: 2 }]), "interconnect");
+    const request = { gpus: 8, interconnect: "rdma", workers: 2 };
+    assert.deepEqual(answer(request, [on("a"), on("b", 2)]), [16_002, machinePoolOf(on("b"))]);
+    assert.equal(answer(request, [on("a"), on("b")]), "workers");
+    assert.equal(answer(request, [on("a", 2)], { owed: [{ resources: tiny(1), workers: 1 }] }), "busy");
+    assert.equal(answer({ ...request, gpus: 4 }, [on("a", 2)]), "whole-machine");
+    assert.equal(answer(request, [{ ...h100, count: 2 }]), "interconnect");
   });
 
   it("last no longer than the owner allows", () => {

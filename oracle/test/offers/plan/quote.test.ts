@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type Envelope, envelopeOf, isPassing } from "@dekuper/protocol";
 import fc from "fast-check";
-import { expectedRoomAt } from "../../../src/offers/plan/expected-room.ts";
+import { hasCapacityForAll, type ResourceDemand } from "../../../src/offers/plan/demand.ts";
+import { expectedCapacityAt } from "../../../src/offers/plan/expected-capacity.ts";
 import {
   checkOrderTerms,
   chooseNonceSlot,
@@ -10,7 +11,6 @@ import {
   type OfferContext,
   planOffer,
 } from "../../../src/offers/plan/quote.ts";
-import { hasCapacityForAll, type ResourceDemand } from "../../../src/offers/plan/room.ts";
 import { aMachine, aTaskSpec, tiny } from "../../task-spec.ts";
 
 const need = (gpus: number, workers = 1): ResourceDemand => ({ resources: tiny(gpus), workers });
@@ -35,7 +35,7 @@ it("a busy node expects room when enough leases have ended, and not if the owner
   const free = (gpus: number) => [{ ...aMachine(), gpus }];
   const expiries = [1, 3, 7].map((gpus, at) => ({ at: 100 * (at + 1), free: () => free(gpus) }));
   const roomAt = (gpus: number) =>
-    expectedRoomAt(envelope(need(gpus)), { ...node({ free: free(0) }), expiries });
+    expectedCapacityAt(envelope(need(gpus)), { ...node({ free: free(0) }), expiries });
   assert.deepEqual([1, 2, 3, 4, 8].map(roomAt), [100, 200, 200, 300, undefined]);
 });
 

@@ -9,27 +9,27 @@ describe("the state of a link", () => {
   it("counts all bytes, also when the door starts again", () => {
     let now = 0;
     const moved: number[] = [];
-    const book = new ConnectionCache(
+    const connections = new ConnectionCache(
       () => now,
       ({ sent, received }) => moved.push(sent + received),
     );
     const report = (at: number, links: Parameters<ConnectionCache["note"]>[1]) => {
       now = at;
-      return book.note("lease", links);
+      return connections.note("lease", links);
     };
     assert.equal(report(1_000, [{ ...link, sent: 100, received: 10 }]), true); // it is up
     assert.equal(report(2_000, [{ ...link, sent: 300, received: 10 }]), false);
-    assert.equal(book.of("lease")[0]?.bytesPerSecond, 200);
+    assert.equal(connections.of("lease")[0]?.bytesPerSecond, 200);
     report(5_000, []);
-    assert.deepEqual([book.of("lease")[0]?.isUp, book.of("lease")[0]?.since], [false, 5]);
+    assert.deepEqual([connections.of("lease")[0]?.isUp, connections.of("lease")[0]?.since], [false, 5]);
     report(6_000, [{ ...link, sent: 50 }]);
-    assert.equal(book.of("lease")[0]?.sent, 350);
+    assert.equal(connections.of("lease")[0]?.sent, 350);
     assert.equal(
       moved.reduce((sum, bytes) => sum + bytes, 0),
       360,
     );
     now = 60_000;
-    assert.equal(book.of("lease")[0]?.bytesPerSecond, 50, "of the last exchange");
+    assert.equal(connections.of("lease")[0]?.bytesPerSecond, 50, "of the last exchange");
   });
 });
 

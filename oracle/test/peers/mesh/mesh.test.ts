@@ -48,7 +48,7 @@ function twoNodes(t: TestContext, more: { minProviders?: number } = {}) {
     );
     const told: WorkerMeshConfig[] = [];
     const doors = new Map<string, RelayLease>();
-    const book = new ConnectionCache(
+    const connections = new ConnectionCache(
       () => clock.now * 1_000,
       () => undefined,
     );
@@ -60,9 +60,9 @@ function twoNodes(t: TestContext, more: { minProviders?: number } = {}) {
           return new Map(mesh.ranks.map((rank) => [rank, `10.0.${site}.${rank}:29399`]));
         },
       },
-      door: { set: (name, lease) => void doors.set(name, lease), close: (name) => void doors.delete(name) },
+      relay: { set: (name, lease) => void doors.set(name, lease), close: (name) => void doors.delete(name) },
       keys: new MeshKeys(new Uint8Array(32).fill(site)),
-      book,
+      connections,
       readLease: async (other) => chain.get(other) ?? { kind: "unknown" },
       addresses: () => [`203.0.113.${site}:4004`],
       ask: (other, request) =>
@@ -78,7 +78,7 @@ function twoNodes(t: TestContext, more: { minProviders?: number } = {}) {
       await links.settled();
     };
     const linkUp = (up: boolean) =>
-      book.note(`${taskId}:${site}`, [{ site: 1 - site, up, since: 0, sent: 0, received: 0 }]);
+      connections.note(`${taskId}:${site}`, [{ site: 1 - site, up, since: 0, sent: 0, received: 0 }]);
     return { journal, links, told, doors, record, round, linkUp };
   });
   const [one, other] = sides;

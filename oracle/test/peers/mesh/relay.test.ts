@@ -83,7 +83,7 @@ describe("a door", () => {
       return door && { node, publicKey: "0x", multiaddrs: [], links: { door } };
     };
     const nodes = { lookUp, all: () => [] };
-    const measures = new BandwidthMeter({ door: one.door, nodes, node: address(9), clock: systemClock });
+    const measures = new BandwidthMeter({ relay: one.door, nodes, node: address(9), clock: systemClock });
     const answers = await Promise.all([measures.to(far), measures.to(far), measures.to(mute)]);
     assert.ok("bytesPerSecond" in answers[0] && answers[0].bytesPerSecond > 1_000_000);
     assert.equal(answers[1], answers[0]);

@@ -28,7 +28,7 @@ async function aNode(t: TestContext, overcommit = 1, more: Partial<DiskAllocator
   const journal = new LeaseJournal(openDatabase(t).db, new Uint8Array(32), Date.now);
   const evicted: string[] = [];
   let now = 0;
-  const room = new DiskAllocator({
+  const allocator = new DiskAllocator({
     ...{ blobs, journal, minFreeBytes: 0, overcommit: () => overcommit, ...more },
     freeCaches: async () => undefined,
     onEvicted: ({ taskId }) => void evicted.push(taskId),
@@ -49,79 +49,82 @@ async function aNode(t: TestContext, overcommit = 1, more: Partial<DiskAllocator
       await blobs.put(pin, name, bytes);
     }
   };
-  const hire = (lease: LeaseRecord) => journal.recordHire(lease, 1);
-  return { disk, blobs, journal, room, evicted, envelopeOf, order, fill, hire };
+  const hire = (lease: LeaseRecord) => journal.recordOrder(lease, 1);
+  return { disk, blobs, journal, allocator, evicted, envelopeOf, order, fill, hire };
 }
 
 // A small disk is a mount: that takes root, as the embedded cluster does.
 describe("a node's disk", { skip: unless("root") }, () => {
   it("can spare half of what is not reserved, for a task that leaves its storage open", async (t) => {
-    const { room, envelopeOf, order, hire } = await aNode(t);
-    const spare = (await room.spareStorageOf(envelopeOf(100))) ?? 0;
+    const { allocator, envelopeOf, order, hire } = await aNode(t);
+    const spare = (await allocator.spareStorageOf(envelopeOf(100))) ?? 0;
     assert.ok(spare === 9 || spare === 10, `${spare} MiB`);
-    assert.equal(await room.spareStorageOf(envelopeOf(spare)), undefined);
+    assert.equal(await allocator.spareStorageOf(envelopeOf(spare)), undefined);
     hire(order(1, spare));
-    assert.equal(await room.spareStorageOf(envelopeOf(100, 2)), 2);
+    assert.equal(await allocator.spareStorageOf(envelopeOf(100, 2)), 2);
   });
 
   it("holds an order only with two copies of what all its workers can save", async (t) => {
-    const { room, envelopeOf } = await aNode(t);
-    assert.equal(await room.refusalOf(envelopeOf(9, 2)), undefined);
-    assert.deepEqual(await room.refusalOf(envelopeOf(11, 2)), {
+    const { allocator, envelopeOf } = await aNode(t);
+    assert.equal(await allocator.refusalOf(envelopeOf(9, 2)), undefined);
+    assert.deepEqual(await allocator.refusalOf(envelopeOf(11, 2)), {
       reason: "disk",
       needs: "44.0 MiB",
       has: "40.0 MiB",
     });
-    assert.equal(await (await aNode(t, 2)).room.refusalOf(envelopeOf(11, 2)), undefined);
+    assert.equal(await (await aNode(t, 2)).allocator.refusalOf(envelopeOf(11, 2)), undefined);
   });
 
   it("is reserved from the hire to the result, whether or not the lease has used it", async (t) => {
-    const { room, journal, envelopeOf, order, hire, fill } = await aNode(t);
+    const { allocator, journal, envelopeOf, order, hire, fill } = await aNode(t);
     const lease = order(1, 15);
-    assert.equal(await room.refusalOf(envelopeOf(15)), undefined);
+    assert.equal(await allocator.refusalOf(envelopeOf(15)), undefined);
     hire(lease);
-    assert.equal((await room.refusalOf(envelopeOf(6)))?.reason, "disk-reserved");
+    assert.equal((await allocator.refusalOf(envelopeOf(6)))?.reason, "disk-reserved");
     await fill(savedPinPrefixOfKind(lease, "checkpoint") + bytes32(1), 8);
     const checkpoint = { digest: bytes32(1), size: 8 * MIB, takenAt: 1, trees: [] };
     journal.recordSnapshot(lease, { kind: "preferred", takenAt: 1, checkpoint });
     assert.deepEqual(
-      [await room.refusalOf(envelopeOf(4)), (await room.refusalOf(envelopeOf(6)))?.reason],
+      [await allocator.refusalOf(envelopeOf(4)), (await allocator.refusalOf(envelopeOf(6)))?.reason],
       [undefined, "disk-reserved"],
     );
     journal.recordResult(lease, aResult());
-    assert.equal(await room.refusalOf(envelopeOf(15)), undefined);
+    assert.equal(await allocator.refusalOf(envelopeOf(15)), undefined);
   });
 
   it("counts the uploads of an unpaid order as free, and those of a paid one as reserved", async (t) => {
-    const { room, envelopeOf, order, hire, fill } = await aNode(t);
+    const { allocator, envelopeOf, order, hire, fill } = await aNode(t);
     const lease = order(1, 1);
     await fill(uploadPinOf(lease), 16);
-    assert.equal(await room.refusalOf(envelopeOf(15)), undefined);
+    assert.equal(await allocator.refusalOf(envelopeOf(15)), undefined);
     hire(lease);
-    assert.equal((await room.refusalOf(envelopeOf(15)))?.reason, "disk-reserved");
+    assert.equal((await allocator.refusalOf(envelopeOf(15)))?.reason, "disk-reserved");
   });
 
   it("counts caches as free, and gives uploads no room that a lease has reserved", async (t) => {
-    const { room, blobs, envelopeOf, order, hire, fill } = await aNode(t);
+    const { allocator, blobs, envelopeOf, order, hire, fill } = await aNode(t);
     await fill(DOWNLOAD_CACHE_PIN, 32);
-    assert.equal(await room.refusalOf(envelopeOf(15)), undefined);
+    assert.equal(await allocator.refusalOf(envelopeOf(15)), undefined);
     hire(order(1, 15));
     const other = order(2, 15);
-    assert.equal((await room.grant(other.consumer, other, 8 * MIB)).pin, uploadPinOf(other));
+    assert.equal((await allocator.grant(other.consumer, other, 8 * MIB)).pin, uploadPinOf(other));
     assert.deepEqual(await blobs.pins(DOWNLOAD_CACHE_PIN), []);
-    await assert.rejects(room.grant(other.consumer, other, 12 * MIB), { code: "DISK_FULL" });
-    await assert.rejects(room.grant(address(9), other, 1), { code: "NOT_FOUND" });
+    await assert.rejects(allocator.grant(other.consumer, other, 12 * MIB), { code: "DISK_FULL" });
+    await assert.rejects(allocator.grant(address(9), other, 1), { code: "NOT_FOUND" });
   });
 
   it("gives up unpaid data when a pod's own files reach the reserve, and keeps what is paid", async (t) => {
-    const { room, blobs, disk, order, hire, fill } = await aNode(t, 1, { minFreeBytes: 8 * MIB, copies: 3 });
+    const { allocator, blobs, disk, order, hire, fill } = await aNode(t, 1, {
+      minFreeBytes: 8 * MIB,
+      copies: 3,
+    });
     const paid = order(1, 8);
     hire(paid);
     await fill(savedPinPrefixOfKind(paid, "checkpoint") + bytes32(1), 8);
     await fill(DOWNLOAD_CACHE_PIN, 20);
-    assert.ok((await room.availableBytes()) > 23 * MIB);
+    assert.ok((await allocator.availableBytes()) > 23 * MIB);
     writeFileSync(join(disk, "of-a-pod"), randomBytes(8 * MIB));
-    assert.ok((await room.make(0)) > 0);
+    assert.ok((await allocator.make(0)) > 0);
     assert.deepEqual(
       (await blobs.pins("")).map(({ name }) => name),
       [savedPinPrefixOfKind(paid, "checkpoint") + bytes32(1)],
@@ -129,9 +132,9 @@ describe("a node's disk", { skip: unless("root") }, () => {
   });
 
   it("sells neither its reserve nor the room for pods' own files", async (t) => {
-    const { room, envelopeOf } = await aNode(t, 1, { minFreeBytes: 8 * MIB, copies: 3 });
-    assert.equal(await room.refusalOf(envelopeOf(10)), undefined);
-    assert.deepEqual(await room.refusalOf(envelopeOf(11)), {
+    const { allocator, envelopeOf } = await aNode(t, 1, { minFreeBytes: 8 * MIB, copies: 3 });
+    assert.equal(await allocator.refusalOf(envelopeOf(10)), undefined);
+    assert.deepEqual(await allocator.refusalOf(envelopeOf(11)), {
       reason: "disk",
       needs: "33.0 MiB",
       has: "32.0 MiB",
@@ -139,28 +142,28 @@ describe("a node's disk", { skip: unless("root") }, () => {
   });
 
   it("lets a download displace older ones, but no order", async (t) => {
-    const { room, blobs, evicted, order, fill } = await aNode(t, 1, { minFreeBytes: 8 * MIB });
+    const { allocator, blobs, evicted, order, fill } = await aNode(t, 1, { minFreeBytes: 8 * MIB });
     await fill(uploadPinOf(order(1, 4)), 8);
     await fill(DOWNLOAD_CACHE_PIN, 20);
-    await room.requireSpare(8 * MIB);
+    await allocator.requireSpare(8 * MIB);
     assert.deepEqual(await blobs.pins(DOWNLOAD_CACHE_PIN), []);
-    await assert.rejects(room.requireSpare(28 * MIB), { code: "DISK_FULL" });
+    await assert.rejects(allocator.requireSpare(28 * MIB), { code: "DISK_FULL" });
     assert.deepEqual(evicted, []);
   });
 
   it("takes room from the unpaid orders of the consumer who holds most, and refuses those orders", async (t) => {
-    const { room, evicted, order, fill } = await aNode(t);
+    const { allocator, evicted, order, fill } = await aNode(t);
     const [greedy, modest] = [order(1, 20), order(2, 20, address(4))];
     await fill(uploadPinOf(greedy), 28);
     await fill(uploadPinOf(modest), 8);
-    await assert.rejects(room.grant(greedy.consumer, greedy, 8 * MIB), { code: "DISK_FULL" });
-    await room.grant(modest.consumer, modest, 8 * MIB);
+    await assert.rejects(allocator.grant(greedy.consumer, greedy, 8 * MIB), { code: "DISK_FULL" });
+    await allocator.grant(modest.consumer, modest, 8 * MIB);
     assert.deepEqual(evicted, [greedy.taskId]);
   });
 
   for (const folder of ["checkpoint", "output"] as const)
     it(`gives up the ${folder} before the last when it is full, and never the last`, async (t) => {
-      const { room, journal, blobs, order, hire, fill } = await aNode(t);
+      const { allocator, journal, blobs, order, hire, fill } = await aNode(t);
       const lease = order(1, 16);
       hire(lease);
       for (const root of [bytes32(1), bytes32(2)]) {
@@ -176,8 +179,8 @@ describe("a node's disk", { skip: unless("root") }, () => {
           },
         });
       }
-      assert.ok((await room.make(16 * MIB)) >= 16 * MIB);
-      assert.ok((await room.make(32 * MIB)) < 32 * MIB);
+      assert.ok((await allocator.make(16 * MIB)) >= 16 * MIB);
+      assert.ok((await allocator.make(32 * MIB)) < 32 * MIB);
       assert.deepEqual(
         (await blobs.pins("")).map(({ name }) => name),
         [savedPinPrefixOfKind(lease, folder) + bytes32(2)],

@@ -41,10 +41,10 @@ function aNode(t: TestContext, freeGiB: number) {
     });
   const hire = (task: number, envelope: Envelope) => {
     const lease = journal.prepare({ ...aLease({ taskId: bytes32(task) }), envelope });
-    journal.recordHire(lease, 1);
+    journal.recordOrder(lease, 1);
     return lease;
   };
-  return { blobs, journal, room: start(), start, hire };
+  return { blobs, journal, allocator: start(), start, hire };
 }
 
 it("unchanged inputs count once, however many workers read them", () => {
@@ -58,38 +58,38 @@ it("each pod's copy of the inputs counts if the pods share the node's disk", () 
 });
 
 it("a task that leaves its storage open gets half of what its inputs leave", async (t) => {
-  assert.equal(await aNode(t, 1_000).room.spareStorageOf(envelopeOf(680, 2_000, 8)), 690 * 1024);
+  assert.equal(await aNode(t, 1_000).allocator.spareStorageOf(envelopeOf(680, 2_000, 8)), 690 * 1024);
 });
 
 it("a script that rewrites its inputs gets a larger reservation, which outlasts the daemon", async (t) => {
-  const { room, journal, start, hire } = aNode(t, 300);
+  const { allocator, journal, start, hire } = aNode(t, 300);
   const lease = hire(1, envelopeOf(100, 110));
   const next = envelopeOf(0, 120);
-  assert.equal(await room.refusalOf(next), undefined);
-  await room.admitSnapshot(lease, 100 * GIB);
-  assert.deepEqual(await room.refusalOf(next), { reason: "disk-reserved" });
+  assert.equal(await allocator.refusalOf(next), undefined);
+  await allocator.admitSnapshot(lease, 100 * GIB);
+  assert.deepEqual(await allocator.refusalOf(next), { reason: "disk-reserved" });
   const output = { digest: bytes32(1), size: 100 * GIB, takenAt: 1, trees: [] };
   journal.recordSnapshot(lease, { kind: "preferred", takenAt: 1, output });
   assert.deepEqual(await start().refusalOf(next), { reason: "disk-reserved" });
 });
 
 it("rewritten inputs wait for the space that another lease was sold, and get it before any new order", async (t) => {
-  const { room, journal, hire } = aNode(t, 150);
+  const { allocator, journal, hire } = aNode(t, 150);
   const [lease, neighbour] = [hire(1, envelopeOf(100, 110)), hire(2, envelopeOf(0, 40))];
-  await room.admitSnapshot(lease, 70 * GIB);
-  await assert.rejects(room.admitSnapshot(lease, 100 * GIB), { code: "DISK_FULL", message: /lacks 30/ });
-  await room.admitSnapshot(neighbour, 41 * GIB);
+  await allocator.admitSnapshot(lease, 70 * GIB);
+  await assert.rejects(allocator.admitSnapshot(lease, 100 * GIB), { code: "DISK_FULL", message: /lacks 30/ });
+  await allocator.admitSnapshot(neighbour, 41 * GIB);
   journal.recordResult(neighbour, aResult());
-  assert.deepEqual(await room.refusalOf(envelopeOf(0, 1)), { reason: "disk-reserved" });
-  await room.admitSnapshot(lease, 100 * GIB);
+  assert.deepEqual(await allocator.refusalOf(envelopeOf(0, 1)), { reason: "disk-reserved" });
+  await allocator.admitSnapshot(lease, 100 * GIB);
 });
 
 it("the disk counts as full only for the lease that has outgrown its reservation", async (t) => {
-  const { room, hire } = aNode(t, 150);
+  const { allocator, hire } = aNode(t, 150);
   const [lease, neighbour] = [hire(1, envelopeOf(100, 110)), hire(2, envelopeOf(0, 40))];
   let now = 0;
   const health = new Health({ now: () => now });
-  await room.admitSnapshot(lease, 100 * GIB).catch((error) => health.note(error));
+  await allocator.admitSnapshot(lease, 100 * GIB).catch((error) => health.note(error));
   assert.equal(health.isDiskFullFor(lease), true);
   assert.equal(health.isDiskFullFor(neighbour), false);
   now += 60_000;
@@ -97,19 +97,19 @@ it("the disk counts as full only for the lease that has outgrown its reservation
 });
 
 it("rewritten inputs are saved on a sold-out disk if the storage holds both versions", async (t) => {
-  const { room, hire } = aNode(t, 280);
+  const { allocator, hire } = aNode(t, 280);
   const lease = hire(1, envelopeOf(100, 200));
   hire(2, envelopeOf(0, 40));
-  assert.deepEqual(await room.refusalOf(envelopeOf(0, 1)), { reason: "disk-reserved" });
-  await assert.doesNotReject(room.admitSnapshot(lease, 100 * GIB));
+  assert.deepEqual(await allocator.refusalOf(envelopeOf(0, 1)), { reason: "disk-reserved" });
+  await assert.doesNotReject(allocator.admitSnapshot(lease, 100 * GIB));
 });
 
 it("an offer reads only the store's totals, whether it is accepted, reduced or refused", async (t) => {
-  const { room, blobs, hire } = aNode(t, 100);
+  const { allocator, blobs, hire } = aNode(t, 100);
   for (const task of [1, 2, 3]) hire(task, envelopeOf(0, 10));
   for (const [storage, reason] of [[1], [20], [21, "disk-reserved"], [51, "disk"]] as const) {
-    assert.equal((await room.refusalOf(envelopeOf(0, storage)))?.reason, reason);
-    await room.spareStorageOf(envelopeOf(0, storage));
+    assert.equal((await allocator.refusalOf(envelopeOf(0, storage)))?.reason, reason);
+    await allocator.spareStorageOf(envelopeOf(0, storage));
   }
   const prefixes = new Set(blobs.bytesOf.mock.calls.flatMap((call) => call.arguments[0]));
   assert.deepEqual([blobs.pins.mock.callCount(), [...prefixes]], [0, ["spare/", "cache/", "given/"]]);

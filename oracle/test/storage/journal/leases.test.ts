@@ -46,7 +46,7 @@ describe("the journal of leases", () => {
     const { journal, afterCrash } = open(t);
     const quote = { ratePerHour: 5n, expiry: 60, nonce: 2n ** 64n };
     journal.recordQuote(LEASE, quote);
-    journal.recordHire(LEASE, 50);
+    journal.recordOrder(LEASE, 50);
     journal.recordKey(LEASE, KEY);
     journal.recordStart(LEASE, 55);
     journal.recordRun(LEASE, aRun);

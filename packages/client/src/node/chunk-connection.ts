@@ -15,8 +15,8 @@ export async function openChunkConnection(
   access: AnswerOf<"parts">,
   signal?: AbortSignal,
 ): Promise<ChunkConnection> {
-  const way = { ...access, host };
-  const agent = new ChunkServerAgent(way);
+  const route = { ...access, host };
+  const agent = new ChunkServerAgent(route);
   try {
     const late = AbortSignal.timeout(CONNECT_TIMEOUT_MS);
     const { isFine } = await agent.ask({
@@ -30,7 +30,7 @@ export async function openChunkConnection(
     throw error;
   }
   const script = new URL(`./get-thread${extname(import.meta.url)}`, import.meta.url);
-  const threads = new Threads<ChunkDownloadRequest, ChunkDownloadResult>(script, way, PARALLEL_TRANSFERS);
+  const threads = new Threads<ChunkDownloadRequest, ChunkDownloadResult>(script, route, PARALLEL_TRANSFERS);
   return {
     async put({ digest, taskId, index, size, rank }, read, signal, onSent) {
       const path = `/parts/${digest}?${new URLSearchParams({ taskId, index: `${index}`, size: `${size}`, ...(rank !== undefined && { rank: `${rank}` }) })}`;

@@ -43,11 +43,11 @@ export class ChunkServerAgent {
   private readonly server: { readonly host: string; readonly port: number };
   private readonly ticket: Readonly<Record<string, string>>;
 
-  constructor(way: PartServerWay) {
-    this.ticket = authHeadersOf(way);
-    this.server = { host: way.host, port: way.port };
+  constructor(route: PartServerWay) {
+    this.ticket = authHeadersOf(route);
+    this.server = { host: route.host, port: route.port };
     this.agent = new TunnellingAgent({
-      ...tlsOptionsOf(way),
+      ...tlsOptionsOf(route),
       keepAlive: true,
       maxSockets: PARALLEL_TRANSFERS,
       maxCachedSessions: 0, // a resumed session does not identify the client
@@ -93,8 +93,8 @@ export class ChunkServerAgent {
 }
 
 /** Returns TLS options that accept only the server's own certificate, under any host name. Older servers have no certificate. */
-export function tlsOptionsOf({ certificate, ...way }: PartServerWay): ConnectionOptions {
-  if (certificate === undefined) return partServerTls(way);
+export function tlsOptionsOf({ certificate, ...route }: PartServerWay): ConnectionOptions {
+  if (certificate === undefined) return partServerTls(route);
   return {
     minVersion: "TLSv1.3",
     ca: `-----BEGIN CERTIFICATE-----\n${certificate.replace(/.{64}(?!$)/g, "$&\n")}\n-----END CERTIFICATE-----\n`,

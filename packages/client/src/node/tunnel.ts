@@ -72,8 +72,8 @@ async function raceProxyAndDirect(
   );
   try {
     const socket = await Promise.any([proxied, direct]);
-    for (const way of [proxied, direct])
-      way.then(
+    for (const route of [proxied, direct])
+      route.then(
         (other) => other === socket || other.destroy(),
         () => undefined,
       );

@@ -264,7 +264,7 @@ async function admitAll(
       }
     }
     const ids = handles.flatMap(({ id, admission }) => (admission.isNew ? id : []));
-    await delegation?.hire(ids, (start as StartingPoint).task);
+    await delegation?.launch(ids, (start as StartingPoint).task);
   } finally {
     delegation?.release();
   }

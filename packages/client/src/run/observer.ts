@@ -152,7 +152,7 @@ export class RunObserver {
     const { files, clock } = account.host;
     const placed = isCopying ? await assignResultFolder(account, record) : record;
     const { checkpoints, bucket } = isCopying ? copiesOf(account, placed) : {};
-    const canHire = record.run !== undefined;
+    const canOrder = record.run !== undefined;
     const { duties } = this.#health;
     duties.runId = run.taskId;
     this.watch = new RunWatch({
@@ -174,8 +174,8 @@ export class RunObserver {
             .catch((error: unknown) => void duties.failed({ type: "output-copy" }, error, true))
         : undefined,
       noteFor: (own, site) => encryptNote(account, record, own, site),
-      canReplace: canHire,
-      canMove: canHire,
+      canReplace: canOrder,
+      canMove: canOrder,
       onEvent: async (event) => {
         if (event.kind === "status") files.onStatus?.(record, event.sites);
         await onWatched?.(event);

@@ -17,7 +17,7 @@ export function describeAwaited(record: RunRecord | undefined): string {
 }
 
 /** Says when a failed search expects room, if its providers know. `now` is Unix time. */
-export function describeExpectedRoom({ details }: StoredError, now: number): string | undefined {
+export function describeExpectedCapacity({ details }: StoredError, now: number): string | undefined {
   const minutes = Math.ceil((Number(details.freeAt) - now) / 60);
   return minutes > 0
     ? `Room is expected within ${formatSeconds(60 * minutes)}, unless others come first.`
@@ -26,7 +26,7 @@ export function describeExpectedRoom({ details }: StoredError, now: number): str
 
 /** Says why a step is waiting for its next try. */
 export function describeWait(error: StoredError, now: number): string {
-  const [reason, room] = [`${error.details.busy ?? error.message}`, describeExpectedRoom(error, now)];
+  const [reason, room] = [`${error.details.busy ?? error.message}`, describeExpectedCapacity(error, now)];
   return room === undefined ? reason : `${reason.replace(/\.?$/, ".")} ${room}`;
 }
 

@@ -73,10 +73,10 @@ export class ChunkConnections {
   }
 
   private async connect(node: Address): Promise<ChunkConnection | undefined> {
-    const way = await this.ask(node).catch(() => undefined);
-    if (way === undefined) return undefined;
+    const route = await this.ask(node).catch(() => undefined);
+    if (route === undefined) return undefined;
     try {
-      return await this.open(way.host, way.access, this.closed.signal);
+      return await this.open(route.host, route.access, this.closed.signal);
     } catch {
       this.closedAt.set(node, Date.now());
       return undefined;

@@ -216,7 +216,7 @@ class History {
     const open = entries.filter(
       ({ record }) =>
         !record.isClosed ||
-        (record.phase !== "warm" && record.wishes.some((wish) => wish.settledAt === undefined)),
+        (record.phase !== "warm" && record.wishes.some((request) => request.settledAt === undefined)),
     );
     if (this.#user.programs.size === 0 || world.now > calmSince + 60)
       for (const entry of open)

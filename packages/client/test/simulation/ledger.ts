@@ -108,6 +108,7 @@ export function leasesOf(entry: Entry): Lease[] {
 /** Returns the seconds that a run's record confirms as added. */
 export const confirmedSeconds = ({ wishes }: RunRecord): number =>
   wishes.reduce(
-    (sum, wish) => sum + (wish.kind === "extend" && !isOpenRequest(wish) && !wish.refusal ? wish.seconds : 0),
+    (sum, request) =>
+      sum + (request.kind === "extend" && !isOpenRequest(request) && !request.refusal ? request.seconds : 0),
     0,
   );

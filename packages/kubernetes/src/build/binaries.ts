@@ -8,11 +8,11 @@ import { BINARY_RECIPES, type BinaryRecipe, buildArguments, CONTAINERD_RECIPE } 
 import { BuildProgress } from "./build-progress.ts";
 import { ensureCondaPrograms } from "./conda.ts";
 import { ensureContainerd } from "./containerd.ts";
-import { chooseDistribution, type DistributionWish } from "./distribution.ts";
+import { chooseDistribution, type DistributionOptions } from "./distribution.ts";
 import { buildPrograms, type GoOptions, listPackages, readGoVersion } from "./go-build.ts";
 import { type CacheOptions, makeOnce } from "./make-once.ts";
 
-export interface EnsureBinariesOptions extends CondaOptions, DistributionWish {
+export interface EnsureBinariesOptions extends CondaOptions, DistributionOptions {
   /** Default: every program of the cluster. */
   recipes?: readonly BinaryRecipe[];
 }

@@ -1,7 +1,7 @@
 import { KubernetesError } from "../errors.ts";
 import type { Distribution } from "../settings.ts";
 
-export interface DistributionWish {
+export interface DistributionOptions {
   /** Default: `DEKUPER_KUBERNETES`, else `conda` on x86-64, else `source`. */
   distribution?: Distribution | undefined;
   /** Whether to have the PodGroup API, by which pods start together or not at all. Implies `source`. Default: false. */
@@ -21,7 +21,7 @@ export interface DistributionFacts {
  * versions. Throws `SETTING_INVALID`.
  */
 export function chooseDistribution(
-  { distribution, gang = false }: DistributionWish,
+  { distribution, gang = false }: DistributionOptions,
   { env = process.env, arch = process.arch, existing }: DistributionFacts = {},
 ): Distribution {
   if (gang && distribution === "conda")

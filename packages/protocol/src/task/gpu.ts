@@ -42,16 +42,16 @@ const GPU_MEMORY_PATTERN = /(^|[-_\s:(])(\d{1,4})\s*gi?b?(?:\+|\.\.)?\)?(?=$|[-_
  * Reads `8`, `H100`, `8x H100`, `H100:8`, `24GB+`, `A100 80GB`, and several kinds as a list or with `or` between them. Kinds can also
  * be product labels, such as `NVIDIA-H100-80GB-HBM3`. Throws `UNIT_INVALID`.
  */
-export function parseGpu(wish: string | number | readonly string[]): GpuWish {
-  if (String(wish).length > MAX_GPU_REQUEST_LENGTH)
-    throw unreadable(`${String(wish).slice(0, 57)}...`, EXPECTED_GPU_TEXT);
-  const kinds = typeof wish === "object" ? wish : String(wish).split(/\s*(?:,|\||\bor\b)\s*/i);
+export function parseGpu(request: string | number | readonly string[]): GpuWish {
+  if (String(request).length > MAX_GPU_REQUEST_LENGTH)
+    throw unreadable(`${String(request).slice(0, 57)}...`, EXPECTED_GPU_TEXT);
+  const kinds = typeof request === "object" ? request : String(request).split(/\s*(?:,|\||\bor\b)\s*/i);
   const read = kinds.map((kind) => parseGpuAlternative(kind.trim()));
   const [count = 1, ...others] = new Set(read.flatMap((kind) => kind?.count ?? []));
   const models = read.flatMap((kind) => (kind?.model ? [kind.model] : []));
   const isAny = models.length < read.length;
   if (read.includes(undefined) || others.length > 0 || count > MAX_GPUS || (isAny && read.length > 1))
-    throw unreadable(String(wish), others.length > 0 ? "the same number of each kind" : EXPECTED_GPU_TEXT);
+    throw unreadable(String(request), others.length > 0 ? "the same number of each kind" : EXPECTED_GPU_TEXT);
   return { count, model: count === 0 ? "" : [...new Set(models)].join(MODEL_SEPARATOR) };
 }
 

@@ -60,7 +60,7 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   const restore = await chooseRestoreData(task, saved);
   const hasFiles = restore !== undefined && ranksOfSite(spec, site).some((rank) => restore.outputs[rank]);
   /** `refusal` is the error from a first attempt, in which no provider accepted the run with its files. */
-  const hire = async (refusal?: DekuperError): Promise<Run> => {
+  const order = async (refusal?: DekuperError): Promise<Run> => {
     const sendsFiles = hasFiles && refusal === undefined;
     const work = await encryptSpecForOrder(
       key,
@@ -89,9 +89,9 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
       withSuccessor({ ...run, ...(limits.choice && { choice: limits.choice }) }, site, lease),
     );
   };
-  const replaced = await hire().catch((error: unknown) => {
+  const replaced = await order().catch((error: unknown) => {
     if (!hasFiles || !isDekuperError(error, "NO_NODE_FITS")) throw error;
-    return hire(error);
+    return order(error);
   });
   await distributeTaskKey({ ...options, run: replaced }, [site]);
   return replaced;

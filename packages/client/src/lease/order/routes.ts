@@ -84,13 +84,13 @@ async function buildConnectedGroup(
         measureRoute(connectionsFor(links, task.choice), [offer.node, node], isQuote, signal),
       ),
     );
-    const problem = found.find((way) => typeof way === "string");
+    const problem = found.find((route) => typeof route === "string");
     if (problem !== undefined) {
       apart.push({ offer, reason: { words: problem, isForNow: false } });
       continue;
     }
     chosen.push(offer);
-    ways.push(...found.filter((way) => typeof way === "object"));
+    ways.push(...found.filter((route) => typeof route === "object"));
   }
   return { chosen, ways, apart };
 }

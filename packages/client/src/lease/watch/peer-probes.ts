@@ -41,15 +41,17 @@ export class PeerProbes {
     this.askedAt = now;
     const { links, node } = this;
     const verdicts = await Promise.all(
-      [...new Set([...neighbours, ...partners])].map(async (witness) => {
+      [...new Set([...neighbours, ...partners])].map(async (peer) => {
         const answer = await links
-          .ask(witness, "probe", { node }, timeoutSignal(PROBE_TIMEOUT_MS))
+          .ask(peer, "probe", { node }, timeoutSignal(PROBE_TIMEOUT_MS))
           .catch(() => undefined); // a silent or untrusted peer has no vote
-        return { witness, isGone: answer?.isGone };
+        return { witness: peer, isGone: answer?.isGone };
       }),
     );
     const isHeard = verdicts.some(({ isGone }) => isGone === false);
-    const isMissed = verdicts.some(({ witness, isGone }) => isGone === true && neighbours.includes(witness));
+    const isMissed = verdicts.some(
+      ({ witness: peer, isGone }) => isGone === true && neighbours.includes(peer),
+    );
     this.goneSince = isMissed && !isHeard ? (this.goneSince ?? now) : undefined;
     this.isAgreed = this.goneSince !== undefined && Date.now() >= this.goneSince + GONE_AFTER_MS;
     return this.isAgreed;

@@ -52,12 +52,12 @@ export async function* watchRun(options: WatchOptions): AsyncGenerator<RunEvent,
 async function reconcileSites(watch: RunWatch, { replace, move }: WatchOptions): Promise<void> {
   const failures = new Map<string, { readonly words: string; readonly againAt: number }>();
   const keyOf = ({ kind, site }: SiteChange) => `${kind} ${leaseKey(leaseAt(watch.run, site))}`;
-  const hireFor = ({ kind }: SiteChange) => (kind === "replace" ? replace : move);
+  const orderFor = ({ kind }: SiteChange) => (kind === "replace" ? replace : move);
   const may = (change: SiteChange) => {
     const { againAt = 0 } = failures.get(keyOf(change)) ?? {};
     const { wasLive, end } = watch.sites[change.site] ?? {};
     const isStale = (end?.kind === "drained" || end?.kind === "preempted") && !wasLive; // it ended before this watch
-    if (!hireFor(change) || !isOwnRun(watch.run) || isStale || againAt === Number.POSITIVE_INFINITY)
+    if (!orderFor(change) || !isOwnRun(watch.run) || isStale || againAt === Number.POSITIVE_INFINITY)
       return "never";
     return againAt > Date.now() ? "later" : "now";
   };
@@ -73,7 +73,7 @@ async function reconcileSites(watch: RunWatch, { replace, move }: WatchOptions):
     }
     try {
       if (step.kind === "replace") await watch.copies.preserve();
-      const hire = hireFor(step);
+      const hire = orderFor(step);
       if (hire && isOwnRun(watch.run))
         await watch.update(await hire(watch.withProgress(watch.run, step.site), step.site));
     } catch (error) {

@@ -124,14 +124,14 @@ export class Controllers {
    * Forwards a recorded extension or move to the run's controller. Returns the record once the request is settled or the controller
    * is gone. It also returns after `until` (Unix time in milliseconds), unless the controller is working on the request.
    */
-  async forward(id: Hex, wishId: string, until: number, signal: AbortSignal): Promise<RunRecord> {
+  async forward(id: Hex, requestId: string, until: number, signal: AbortSignal): Promise<RunRecord> {
     const { clock } = this.#owner.host;
     for (; ; await clock.sleep(POLL_INTERVAL_MS, signal)) {
       const record = await this.refresh(await this.#owner.load(id), true);
-      const request = record.wishes.find((one) => one.id === wishId);
+      const request = record.wishes.find((one) => one.id === requestId);
       if (!hasRemoteController(record) || request === undefined || !isOpenRequest(request)) return record;
       const isHeard = record.controller?.lease && !this.#deafSince.has(record.controller.lease.taskId);
-      const isBusy = isHeard && !record.retries[`wish ${wishId}`];
+      const isBusy = isHeard && !record.retries[`wish ${requestId}`];
       const isAwaited = isBusy && !unassignedSitesOf(record).some(Boolean);
       if (!isAwaited && clock.now() >= until) return record;
     }

@@ -32,7 +32,7 @@ export interface Delegation {
   /** Prepares a task to start under the allowance's key, and returns it with the extra fields for its record. */
   startOf(start: StartingPoint): Promise<StartingPoint & { readonly managed: Partial<RunRecord> }>;
   /** Funds the allowance and launches the controller for the stored records. On failure, the money is refunded. */
-  hire(ids: readonly Hex[], task: PreparedTask): Promise<void>;
+  launch(ids: readonly Hex[], task: PreparedTask): Promise<void>;
   readonly release: ReleaseLock;
 }
 
@@ -78,7 +78,7 @@ export async function beginDelegation(
         managedBucket: bucket && { until },
       },
     }),
-    hire: async (ids, task) => {
+    launch: async (ids, task) => {
       try {
         await reportActivity(options, "funding the run's allowance");
         await allowances.give(name, proposal.allowance, { coin: proposal.coin });

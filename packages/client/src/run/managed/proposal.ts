@@ -261,7 +261,7 @@ export async function proposeManaged<Proposal extends BaseProposal>(
     : { ...first, task: { ...first.task, choice: apart.choice } };
   const { node, provider, ratePerHour } = offer;
   const allowance = (task.budget ?? 0n) * BigInt(trials);
-  const { roomMiB, memoryMiB, storageMiB } = found;
+  const { roomMiB: freeMiB, memoryMiB, storageMiB } = found;
   const { free } = run.account;
   const margin = budgetMarginOf(run.task, run, token);
   // Overtime never makes a launch unaffordable, nor takes what the account's other runs are going to need.
@@ -272,7 +272,7 @@ export async function proposeManaged<Proposal extends BaseProposal>(
       ? planOvertime(time.seconds, ratePerHour, [margin.spare * BigInt(trials), spareBalance])
       : 0,
     async (more) => {
-      const search = { seconds: time.seconds + more, diskMiB: roomMiB, choice: { only: [node] }, signal };
+      const search = { seconds: time.seconds + more, diskMiB: freeMiB, choice: { only: [node] }, signal };
       return (await findController(signer, first, search)).offers.some(
         (one) => one.ratePerHour <= ratePerHour,
       );
@@ -282,10 +282,10 @@ export async function proposeManaged<Proposal extends BaseProposal>(
   const bySetting = {
     budget: run.offers.length > 0 && margin.warning,
     controller:
-      roomMiB < Math.min(wantedMiB, DEFAULT_COPY_SPACE_MIB) &&
+      freeMiB < Math.min(wantedMiB, DEFAULT_COPY_SPACE_MIB) &&
       diskMiB === undefined &&
       bucket === undefined &&
-      `The controller can keep checkpoints and files of about ${formatBytes(Math.floor((roomMiB * MIB) / trials / 2))}${trials > 1 ? " from each trial" : ""}. For larger ones, choose a provider with more disk for it.`,
+      `The controller can keep checkpoints and files of about ${formatBytes(Math.floor((freeMiB * MIB) / trials / 2))}${trials > 1 ? " from each trial" : ""}. For larger ones, choose a provider with more disk for it.`,
     gas:
       gas.has >= gas.needs &&
       gas.has < gas.wants &&
@@ -304,7 +304,7 @@ export async function proposeManaged<Proposal extends BaseProposal>(
     overtimeSeconds,
     memoryMiB,
     storageMiB,
-    roomBytes: roomMiB * MIB,
+    roomBytes: freeMiB * MIB,
     node,
     provider,
     ratePerHour,
@@ -374,8 +374,8 @@ async function findController(
   const memoryMiB = BASE_MEMORY_MIB + Math.floor((files.length * MEMORY_BYTES_PER_FILE) / MIB);
   const savedMiB = spec.workers * (spec.resources.storageMiB - Math.floor(spec.inputBytes / MIB));
   const wantedMiB = Math.max(MIN_COPY_SPACE_MIB, 2 * trials * savedMiB);
-  const ask = async (roomMiB: number) => {
-    const size = { seconds, memoryMiB, storageMiB: inputMiB + RESERVED_DISK_MIB + roomMiB };
+  const ask = async (freeMiB: number) => {
+    const size = { seconds, memoryMiB, storageMiB: inputMiB + RESERVED_DISK_MIB + freeMiB };
     const task = await prepareTask({
       file: controllerTaskFile(network, "controller", size),
       network,
@@ -385,7 +385,7 @@ async function findController(
     // The node also needs space for the inputs on its own disk.
     const asked = { ...task, choice, spec: { ...task.spec, inputBytes: inputMiB * MIB } };
     const found = await findOffers({ ...signer, task: asked, signal });
-    return { ...found, ...size, roomMiB, wantedMiB, orderSeconds: task.order.duration };
+    return { ...found, ...size, roomMiB: freeMiB, wantedMiB, orderSeconds: task.order.duration };
   };
   if (diskMiB !== undefined) return ask(diskMiB);
   let small = await ask(Math.min(wantedMiB, DEFAULT_COPY_SPACE_MIB));

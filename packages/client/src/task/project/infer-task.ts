@@ -87,7 +87,7 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
   const { files, folder = "", gpu, extra = [], variables = [] } = request;
   const [first = ""] = request.command;
   if (first.trim() === "") throw new DekuperError("USAGE", "The command is empty.");
-  const wish = parseGpu(gpu ?? 0);
+  const requested = parseGpu(gpu ?? 0);
   const script = request.launcher || SCRIPT_EXTENSION.test(first) ? await resolveScript(request) : undefined;
   const typed =
     script === undefined ? request.command : request.command.with(0, relativePathFrom(folder, script));
@@ -96,7 +96,7 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
   const sources = await findReachableSources(files, text, folder, script === undefined ? [] : [script]);
   const main = sources[0]?.path;
   const command =
-    script === undefined ? text : startCommandOf(script, paths.words, sources, wish.count, request);
+    script === undefined ? text : startCommandOf(script, paths.words, sources, requested.count, request);
   const starts = [main === undefined ? folder : folderOf(main), folder];
   const isBare =
     request.images?.includes("torch") === false && script !== undefined && isShellSource({ path: script });
@@ -109,7 +109,7 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
     sources: isBare ? [] : sources,
     command,
     extra: [...extra, ...(script?.endsWith(".ipynb") ? ["papermill", "ipykernel"] : [])],
-    gpus: wish.count,
+    gpus: requested.count,
     indexHosts: files.indexHosts,
     requested: request.requested,
     folder,
@@ -132,7 +132,7 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
     command: folder === "" ? command : prefixWithCd(folder, command),
     inputs: inferInputs(request, uploaded, sources, installation.paths?.filter(isOutside) ?? []),
     network: network.length > 0 ? network : undefined,
-    resources: wish.count > 0 ? { gpu, cuda, duration: "1h" } : suggestResources(wish, []),
+    resources: requested.count > 0 ? { gpu, cuda, duration: "1h" } : suggestResources(requested, []),
   };
   const warnings = [
     ...paths.warnings,

@@ -14,7 +14,7 @@ export const SEND_TOKEN_HINT = msg`With \`env: [HF_TOKEN]\` ${inTaskFile("in the
 
 type Variables = Readonly<Record<string, string>>;
 type HubTask = { readonly spec: TaskSpec; readonly hubLogin?: object | undefined };
-type HiredNode = Pick<FoundOffer, "provider" | "features">;
+type ChosenNode = Pick<FoundOffer, "provider" | "features">;
 
 /** Applies `sendHubToken: false` to the variables of a task's `envFile`. Throws if its `env` asks for the token. */
 export function withholdHubToken<Files extends { readonly values: Variables }>(
@@ -47,11 +47,11 @@ export const needsHubLinks = ({ needs }: Pick<TaskSpec, "needs">): boolean =>
 /** Tells whether a node will download a task's private inputs through links, before the order. */
 export const usesHubLinks = (
   { spec, hubLogin }: HubTask,
-  { features }: Pick<HiredNode, "features">,
+  { features }: Pick<ChosenNode, "features">,
 ): boolean => needsHubLinks(spec) || (hubLogin !== undefined && features?.includes("hub-links") === true);
 
 /** Warns if a provider gets the token for a task's inputs. */
-export function hubTokenWarnings(task: HubTask, hired: readonly HiredNode[]): TaskWarning[] {
+export function hubTokenWarnings(task: HubTask, hired: readonly ChosenNode[]): TaskWarning[] {
   const { remoteInputs, env, network } = task.spec;
   if (!remoteInputs?.some(needsToken) || !env.HF_TOKEN) return [];
   const unlinked = hired.filter((offer) => !usesHubLinks(task, offer)).map(({ provider }) => provider);

@@ -271,7 +271,7 @@ describe("a managed run's plan", () => {
       { id: "b", kind: "stop", now: true, why: { reason: "requested" } },
     ];
     deepEqual(
-      wishes.map((wish) => planRequest({ ...record, run }, wish, NOW - 1).kind),
+      wishes.map((request) => planRequest({ ...record, run }, request, NOW - 1).kind),
       ["wait", "stop"],
     );
   });

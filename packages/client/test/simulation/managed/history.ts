@@ -433,7 +433,7 @@ class ManagedHistory {
     const open = records.filter(
       ({ id, isClosed, wishes, isDelivered }) =>
         !isClosed ||
-        wishes.some((wish) => isOpenRequest(wish) && !("isRelayed" in wish)) ||
+        wishes.some((request) => isOpenRequest(request) && !("isRelayed" in request)) ||
         (invariants.hasSucceeded(id) && !isDelivered),
     );
     // While a controller works, the user need not be there.

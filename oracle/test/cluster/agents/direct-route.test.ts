@@ -4,7 +4,7 @@ import { createServer, type Server } from "node:http";
 import { text } from "node:stream/consumers";
 import { after, before, beforeEach, describe, it, type TestContext } from "node:test";
 import { type AgentCaller, AgentRefusal } from "../../../src/cluster/agents/agent-request.ts";
-import { AGENT_PORT, DirectPodRoute } from "../../../src/cluster/agents/direct-way.ts";
+import { AGENT_PORT, DirectPodRoute } from "../../../src/cluster/agents/direct-route.ts";
 import { aPart } from "../../peers/network.ts";
 import { aStore } from "../../stores.ts";
 

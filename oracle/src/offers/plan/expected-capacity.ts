@@ -13,7 +13,7 @@ export interface LeaseExpiry {
  * Returns the Unix time by which enough leases have reached their limits for a task to fit. `expiries` are in
  * chronological order. Returns undefined if the task also has to wait for the owner's work, whose end nobody knows.
  */
-export function expectedRoomAt(
+export function expectedCapacityAt(
   envelope: Envelope,
   { expiries = [], ...node }: OfferContext & { readonly expiries?: readonly LeaseExpiry[] },
 ): number | undefined {

@@ -35,10 +35,10 @@ export class NewLeaseWatcher {
       const first = Math.max(this.next ?? 0, oldest, this.deployment.deploymentBlock);
       const blocks = head.number + 1 - first;
       try {
-        const hires = await this.read(first, head.number);
+        const newLeases = await this.read(first, head.number);
         this.range.served(blocks);
         this.next = head.number + 1;
-        return hires;
+        return newLeases;
       } catch (error) {
         if (blocks <= 1 || rpcFaultOf(error) !== "refused") throw error;
         this.range.refused(blocks);
