@@ -51,40 +51,64 @@ func sealInputs(t *testing.T) *folderCopy {
 }
 
 type resultFile struct {
-	Path  string
-	Work  bool
-	Mode  uint32
-	Parts [][3]int
+	Path, By string
+	Work     bool
+	Mode     uint32
+	Size     int64
+	Parts    [][3]int
+}
+
+// clientIndex is the index of a tree, as far as the test reads it.
+type clientIndex struct {
+	Parts        []string
+	Files, Links []resultFile
+	Skipped      []struct{ Path, Reason string }
+	Shadowed     struct{ Files []resultFile }
+
+	open func(chunk string) []byte
+}
+
+func readIndex(t *testing.T, copied *folderCopy) *clientIndex {
+	key, opened := modelKey(t), map[string][]byte{}
+	index := &clientIndex{open: func(name string) []byte {
+		if opened[name] == nil {
+			plain, err := key.Open(slices.Clone(copied.chunks[name]))
+			must(t, err)
+			opened[name] = plain
+		}
+		return opened[name]
+	}}
+	for _, name := range copied.roots {
+		var root struct{ Index []string }
+		must(t, json.Unmarshal(index.open(name), &root))
+		must(t, json.Unmarshal(index.open(root.Index[0]), index))
+	}
+	return index
+}
+
+func (c *clientIndex) read(piece [3]int) []byte {
+	return c.open(c.Parts[piece[0]])[piece[1]:][:piece[2]]
+}
+
+// skips reports whether the index names a path or one of its parents as skipped, for one of the reasons.
+func (c *clientIndex) skips(name string, reasons ...string) bool {
+	for _, entry := range c.Skipped {
+		if slices.Contains(reasons, entry.Reason) && strings.HasPrefix(strings.ToValidUTF8(name, "\ufffd")+"/", entry.Path+"/") {
+			return true
+		}
+	}
+	return false
 }
 
 // readResult returns the files and symlinks that a client would write, by their paths in the pod, and the
 // paths that the result names as skipped.
 func readResult(t *testing.T, output *folderCopy) (delivered filetest.Tree, skipped []string) {
-	key, opened := modelKey(t), map[string][]byte{}
-	open := func(name string) []byte {
-		if opened[name] == nil {
-			plain, err := key.Open(slices.Clone(output.chunks[name]))
-			must(t, err)
-			opened[name] = plain
-		}
-		return opened[name]
-	}
-	var index struct {
-		Parts        []string
-		Files, Links []resultFile
-		Skipped      []struct{ Path string }
-		Shadowed     struct{ Files []resultFile }
-	}
-	for _, name := range output.roots {
-		var root struct{ Index []string }
-		must(t, json.Unmarshal(open(name), &root))
-		must(t, json.Unmarshal(open(root.Index[0]), &index))
-	}
+	index := readIndex(t, output)
 	delivered = filetest.Tree{}
 	add := func(name string, file resultFile) {
 		var pieces []io.Reader
 		for _, piece := range file.Parts {
-			pieces = append(pieces, bytes.NewReader(open(index.Parts[piece[0]])[piece[1]:][:piece[2]]))
+			pieces = append(pieces, bytes.NewReader(index.read(piece)))
 		}
 		content, err := filetest.Content(io.MultiReader(pieces...))
 		must(t, err)

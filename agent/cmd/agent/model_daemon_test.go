@@ -16,6 +16,9 @@ import (
 	"dekuper.io/agent/internal/task"
 )
 
+// noLimit is a size limit that no history reaches.
+const noLimit = 1 << 30
+
 var snapshotFolders = []string{"checkpoint", "output"}
 
 // modelSnapshot is a snapshot, with what a restore of it must give.
@@ -159,11 +162,25 @@ func (h *history) breakOffCopy(s *modelSnapshot) {
 
 func (h *history) requestCopy(s *modelSnapshot, folder string) io.ReadCloser {
 	h.note("copy %s of %s", folder, s.id)
-	have := slices.Collect(maps.Keys(h.stored[folder]))
-	request := h.naming(s, fields{"folder": folder, "isFrozen": true, "maxBytes": 1 << 30, "have": have})
+	request := h.naming(s, fields{"isFrozen": true, "maxBytes": noLimit})
 	if h.namesHolds {
 		request["isResult"] = s.isResult
 	}
+	return h.requestSnapshot(folder, request)
+}
+
+// copyFolder reads a whole snapshot of one folder, and retains its chunks.
+func (h *history) copyFolder(folder string, request fields) *folderCopy {
+	h.note("copy %s with %v", folder, request)
+	stream, copied := h.requestSnapshot(folder, request), &folderCopy{roots: []string{}, chunks: map[string][]byte{}}
+	for h.readFrame(stream, folder, copied) {
+	}
+	maps.Copy(h.stored[folder], copied.chunks)
+	return copied
+}
+
+func (h *history) requestSnapshot(folder string, request fields) io.ReadCloser {
+	request["folder"], request["have"] = folder, slices.Collect(maps.Keys(h.stored[folder]))
 	response := h.pod.request("POST", "/snapshot", request)
 	equal(h.t, "status of /snapshot", response.StatusCode, 200)
 	return response.Body
@@ -202,6 +219,11 @@ func (h *history) open(copies map[string]*folderCopy) {
 		order[folder], h.stored[folder] = copied.roots, maps.Clone(copied.chunks)
 		maps.Copy(chunks, copied.chunks)
 	}
+	h.sendOrder(order, chunks)
+}
+
+// sendOrder repeats `POST /open`, and uploads the missing chunks, until the agent has them all.
+func (h *history) sendOrder(order fields, chunks map[string][]byte) {
 	for range 32 {
 		var response struct{ Missing []string }
 		if h.post("/open", order, &response); len(response.Missing) == 0 {

@@ -173,7 +173,7 @@ func killAndReap(commands ...*exec.Cmd) {
 // and file modes bind the agent even if it is root.
 func startConfinedPod(t *testing.T, root, inotify string) *pod {
 	// Copying the agent is a third of a pod's cost, so what `agent init` has installed stays.
-	for _, pattern := range []string{"*", "dekuper/private/*", "dekuper/link/*.sock"} {
+	for _, pattern := range []string{"*", "dekuper/private/*", modelVolumePath, "dekuper/link/*.sock"} {
 		names, err := filepath.Glob(filepath.Join(root, pattern))
 		must(t, err)
 		for _, name := range names {

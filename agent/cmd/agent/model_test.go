@@ -6,6 +6,8 @@ package main
 // The model is a plain folder in which a second process executes the same operations, without an agent. Each
 // operation must give the same error in both, and leave the same files. Each snapshot is then restored, and
 // must equal the pod's files at the time of its hold.
+//
+// The first quarter of the seeds also play a shorter history with size limits, and one with a volume.
 
 import (
 	"cmp"
@@ -80,8 +82,8 @@ func playSeeds(t *testing.T, flagName, seeds, parent string) {
 		equal(t, "hardly any snapshot is discarded", voids <= 1+holds/200, true)
 		equal(t, "many histories include a pause", pauses > 0 || holds < 200, true)
 	})
-	for number := first; number <= last; number++ {
-		t.Run(fmt.Sprint("seed ", number), func(t *testing.T) {
+	run := func(title string, number int, play func(*history)) {
+		t.Run(fmt.Sprint(title, " ", number), func(t *testing.T) {
 			t.Parallel()
 			h := newHistory(t, number, parent)
 			h.totals = totals
@@ -91,8 +93,15 @@ func playSeeds(t *testing.T, flagName, seeds, parent string) {
 						flagName, number, strings.Join(h.steps, "\n"))
 				}
 			}()
-			h.play()
+			play(h)
 		})
+	}
+	for number := first; number <= last; number++ {
+		run("seed", number, (*history).play)
+		if number <= first+(last-first)/4 {
+			run("size limits with seed", number, (*history).playSizeLimits)
+			run("volume with seed", number, (*history).playVolume)
+		}
 	}
 }
 

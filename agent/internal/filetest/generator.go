@@ -86,6 +86,9 @@ func NewGenerator(random *rand.Rand, reference, podRoot string) *Generator {
 	return g
 }
 
+// UseFolders replaces the generator's own choice of the folders in which operations happen.
+func (g *Generator) UseFolders(folders ...string) { g.folders = folders }
+
 // Next returns a few operations that belong together. Skip the rest of them if one fails.
 func (g *Generator) Next() ([]Operation, error) {
 	g.folder, g.paths, g.types = Pick(g.random, g.folders...), nil, map[string]fs.FileMode{}

@@ -21,6 +21,8 @@ type Entry struct {
 	Mode uint32
 	// Content is a file's size and checksum, or a symlink's target.
 	Content string
+	// Size is 0 except for a file.
+	Size int64
 	// FirstName is the first path in the tree that is a hard link to the same file.
 	FirstName string
 	Inode     uint64
@@ -33,6 +35,41 @@ type Tree map[string]Entry
 
 // Paths returns the tree's paths in order.
 func (t Tree) Paths() []string { return slices.Sorted(maps.Keys(t)) }
+
+// Files returns the paths of the regular files below a folder, in order.
+func (t Tree) Files(folder string) []string {
+	return slices.DeleteFunc(t.Paths(), func(name string) bool {
+		return t[name].Type != 0 || !strings.HasPrefix(name, folder+"/")
+	})
+}
+
+// Size returns the total size of the files below some folders.
+func (t Tree) Size(folders ...string) (size int64) {
+	for _, folder := range folders {
+		for _, name := range t.Files(folder) {
+			size += t[name].Size
+		}
+	}
+	return size
+}
+
+// Filter returns the tree as a scan would find it if it had only the entries to keep.
+func (t Tree) Filter(keep func(name string) bool) Tree {
+	kept, firstNames := Tree{}, map[uint64]string{}
+	for _, name := range t.Paths() {
+		if entry := t[name]; keep(name) {
+			entry.FirstName = cmp.Or(firstNames[entry.Inode], name)
+			kept[name], firstNames[entry.Inode] = entry, entry.FirstName
+		}
+	}
+	return kept
+}
+
+// IsBlocked reports whether a file or symlink is at a path, or at one of its parents.
+func (t Tree) IsBlocked(name string) bool {
+	entry, exists := t[name]
+	return name != "." && (exists && !entry.Type.IsDir() || t.IsBlocked(filepath.Dir(name)))
+}
 
 // walk visits the entries below a saved folder, except for those of the agent and the busy writer.
 func walk(root, folder string, visit func(name string, entry fs.DirEntry) error) error {
@@ -50,7 +87,10 @@ func walk(root, folder string, visit func(name string, entry fs.DirEntry) error)
 }
 
 // Scan reads the saved folders below root. It leaves out special files, which snapshots do not cover.
-func Scan(root string) (tree Tree, err error) {
+func Scan(root string) (Tree, error) { return ScanFolders(root, Folders...) }
+
+// ScanFolders is like Scan, but reads the given folders.
+func ScanFolders(root string, folders ...string) (tree Tree, err error) {
 	tree = Tree{}
 	firstNames := map[uint64]string{}
 	visit := func(name string, found fs.DirEntry) (err error) {
@@ -66,6 +106,7 @@ func Scan(root string) (tree Tree, err error) {
 		}
 		switch entry.Type {
 		case 0:
+			entry.Size = stat.Size
 			entry.Content, err = FileContent(absolute)
 		case fs.ModeSymlink:
 			entry.Content, err = os.Readlink(absolute)
@@ -76,7 +117,7 @@ func Scan(root string) (tree Tree, err error) {
 		tree[name] = entry
 		return err
 	}
-	for _, folder := range Folders {
+	for _, folder := range folders {
 		err = cmp.Or(err, walk(root, folder, visit))
 	}
 	return tree, err
