@@ -139,7 +139,7 @@ func (f *Folder) resetPrivateForNextRun() {
 
 // removeNewerPrivate deletes the files that commands have added to the home or temporary folder since the
 // snapshot described by desired. It also deletes any folders that become empty.
-func (f *Folder) removeNewerPrivate(desired *union, skipped map[string]bool) error {
+func (f *Folder) removeNewerPrivate(desired *union, skipped skippedPaths) error {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	f.thaw()
@@ -152,12 +152,12 @@ func (f *Folder) removeNewerPrivate(desired *union, skipped map[string]bool) err
 		root := listed.sources[len(listed.sources)-1].root
 		// Nothing could bring back the files of a renamed folder, or of one that the snapshot has left out.
 		if info, err := root.Lstat(entry.path); err != nil || !changedAt(info).After(f.filled) ||
-			skipped[path.Join(f.area.Place, topVisibleFolder(entry.path))] {
+			skipped.has(path.Join(f.area.Place, topVisibleFolder(entry.path))) {
 			continue
 		}
 		for name := entry.path; name != "."; name = path.Dir(name) {
 			_, isWanted := desired.places[name]
-			if isWanted || f.start.has(name) || skipped[path.Join(f.area.Place, name)] || root.Remove(name) != nil {
+			if isWanted || f.start.has(name) || skipped.has(path.Join(f.area.Place, name)) || root.Remove(name) != nil {
 				break
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
 // CanRollBack reports whether a command has started in this pod, and no restored files are still staged.
@@ -137,10 +138,15 @@ func (f *Folder) restoreLost(
 	return nil, nil
 }
 
+// skippedPaths is a set of paths as tree.Skipped spells them, with U+FFFD in place of invalid UTF-8.
+type skippedPaths map[string]bool
+
+func (s skippedPaths) has(name string) bool { return s[strings.ToValidUTF8(name, "\ufffd")] }
+
 // removeEntriesNotInSnapshot deletes the entries that commands or an earlier restore have written, except for
 // those that the snapshot contains or lists as skipped.
 func (f *Folder) removeEntriesNotInSnapshot(trees []*tree, unions map[bool]*union, private []*union) error {
-	skipped := map[string]bool{}
+	skipped := skippedPaths{}
 	for _, index := range trees {
 		lost, isComplete := index.lost()
 		// The snapshot's list of skipped entries is incomplete, so no entry is known to be safe to delete.
@@ -174,7 +180,7 @@ func (f *Folder) removeEntriesNotInSnapshot(trees []*tree, unions map[bool]*unio
 		info, err := root.Lstat(entry.path)
 		_, isWanted := unions[entry.isWork].places[entry.path]
 		_, wasRestored := f.restoredPlaces[entry.isWork][entry.path]
-		if err != nil || isWanted || skipped[entry.path] {
+		if err != nil || isWanted || skipped.has(entry.path) {
 			continue
 		}
 		wasMoved := entry.isWork && listed.wasMoved(entry.path, info)
