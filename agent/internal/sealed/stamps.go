@@ -18,6 +18,8 @@ type stamped struct {
 	mtime int64
 	// version identifies the file on disk that the snapshot read. It is 0 for a restored file.
 	version uint64
+	// restoredFrom is the entryHash of a restored file.
+	restoredFrom uint64
 	// savedBy is the ID of the snapshot that last changed the entry.
 	savedBy  string
 	checksum string
@@ -47,7 +49,7 @@ func (t *tree) forEachEntry(visit func(name string, current stamped, by *string,
 			mode:      file.attributes().exactMode(),
 			size:      file.Size,
 		}
-		visit(file.Path, stamped{attributes, file.MTime, 0, file.By, file.Sum}, &file.By, file)
+		visit(file.Path, stamped{entryAttributes: attributes, mtime: file.MTime, savedBy: file.By, checksum: file.Sum}, &file.By, file)
 	}
 	for i, link := range t.Links {
 		visit(
@@ -80,9 +82,11 @@ func (f *Folder) stamp(index *tree, stamp string) *tree {
 		isUntouched := true
 		if file != nil && file.earlier == nil {
 			current.version = hashOf(file.listed, file.variant)
-			isUntouched = current.version == last.version || last.version == 0 && f.provenance.isAsRestored(file.listed)
+			// Renaming a folder can bring another restored file to this path without changing its ctime.
+			isUntouched = current.version == last.version ||
+				last.version == 0 && f.provenance.isMatch(file.listed, last.restoredFrom)
 		} else if file != nil {
-			current.version = last.version
+			current.version, current.restoredFrom = last.version, last.restoredFrom
 			isUntouched = last.mtime == current.mtime
 		}
 		if isKnown && isUntouched {
@@ -162,7 +166,10 @@ func (f *Folder) RestoreVolume(
 	defer f.lock.Unlock()
 	f.root, f.entries = root, map[string]stamped{}
 	for _, index := range trees {
-		index.forEachEntry(func(name string, entry stamped, _ *string, _ *treeFile) {
+		index.forEachEntry(func(name string, entry stamped, _ *string, file *treeFile) {
+			if file != nil {
+				entry.restoredFrom = file.entryHash(index.Parts)
+			}
 			entry.savedBy = cmp.Or(entry.savedBy, defaultStamp)
 			f.entries[name] = entry
 		})

@@ -80,6 +80,19 @@ func TestAFileThatReturnsToAnEmptiedVolumeIsNew(t *testing.T) {
 	b.expectStamps(b.snapshotWithStamp(volume, "three"), map[string]string{"a": "three"})
 }
 
+func TestRestoredFileGetsNewStampWhenItsFolderReplacesAnother(t *testing.T) {
+	b := newBox(t)
+	b.write("best/weights", "1")
+	b.write("latest/weights", "2")
+	saved := b.snapshotWithStamp(NewVolume(b.dir), "one")
+	next := b.withEmptyFolder()
+	volume := NewVolume(next.dir)
+	next.restoreVolume(volume, b.key, saved.root, "")
+	must(t, os.RemoveAll(next.path("best")))
+	must(t, os.Rename(next.path("latest"), next.path("best")))
+	next.expectStamps(next.snapshotWithStamp(volume, "two", saved.tree...), map[string]string{"best/weights": "two"})
+}
+
 func TestUnchangedVolumeKeepsItsRoot(t *testing.T) {
 	b := newBox(t)
 	b.write("deep/a", "1")
