@@ -63,7 +63,7 @@ type sent struct {
 func (b *box) snapshot(folder *Folder, maxBytes int64, have ...string) sent {
 	b.t.Helper()
 	var out bytes.Buffer
-	_, err := folder.Snapshot(b.t.Context(), b.key, &out, Wish{MaxBytes: maxBytes, Have: have})
+	_, err := folder.Capturer.Snapshot(b.t.Context(), b.key, &out, Wish{MaxBytes: maxBytes, Have: have})
 	must(b.t, err)
 	return b.receive(&out, have...)
 }
@@ -158,7 +158,7 @@ func (b *box) snapshotWith(folder *Folder, wish Wish) (sent, Report) {
 	b.t.Helper()
 	var out bytes.Buffer
 	wish.MaxBytes = 1 << 30
-	report, err := folder.Snapshot(b.t.Context(), b.key, &out, wish)
+	report, err := folder.Capturer.Snapshot(b.t.Context(), b.key, &out, wish)
 	must(b.t, err)
 	return b.receive(&out, wish.Have...), report
 }

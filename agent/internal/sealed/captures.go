@@ -5,18 +5,16 @@ import (
 	"sync"
 )
 
-// captures holds what Freeze has captured of a folder. A commit is captured while an earlier snapshot is still
-// being sent, so both only take a read lock on the Folder.
-type captures struct {
-	// sending allows one snapshot at a time, and guards what the Folder remembers of the last one.
-	sending sync.Mutex
-	// These two are guarded by sending. See rememberRestoredScratch.
-	savedScratch    []*savedScratch
-	restoreWarnings []string
-	// listLock allows one listing at a time, and guards Folder.written.
-	listLock sync.Mutex
+// Capturer lists a Folder's files, holds them for Freeze, and sends them as snapshots. A commit is captured while
+// an earlier snapshot is still being sent, so both only take a read lock on the Folder.
+type Capturer struct {
+	folder *Folder
 
-	// frozenLock guards frozen and Folder.parts, whose map is replaced but never modified.
+	// listLock allows one listing at a time, and guards written.
+	listLock sync.Mutex
+	// written is nil if the changes to the working folder are unknown.
+	written *written
+
 	frozenLock sync.Mutex
 	// frozen holds the captures by Wish.Hold.
 	frozen map[string]*capture
@@ -59,39 +57,27 @@ func (t Task) warn(format string, values ...any) {
 	}
 }
 
-func (f *Folder) knownChunks() map[identity]sealedPart {
-	f.frozenLock.Lock()
-	defer f.frozenLock.Unlock()
-	return f.parts
-}
-
-func (f *Folder) setKnownChunks(chunks map[identity]sealedPart) {
-	f.frozenLock.Lock()
-	defer f.frozenLock.Unlock()
-	f.parts = chunks
-}
-
-func (f *Folder) storeCapture(hold string, captured *capture) {
-	f.thawWhere(func(other string) bool { return other == hold })
-	f.frozenLock.Lock()
-	defer f.frozenLock.Unlock()
-	if f.frozen == nil {
-		f.frozen = map[string]*capture{}
+func (c *Capturer) storeCapture(hold string, captured *capture) {
+	c.thawWhere(func(other string) bool { return other == hold })
+	c.frozenLock.Lock()
+	defer c.frozenLock.Unlock()
+	if c.frozen == nil {
+		c.frozen = map[string]*capture{}
 	}
-	f.frozen[hold] = captured
+	c.frozen[hold] = captured
 }
 
 // takeCapture returns a capture that the caller may modify, and must end with finish. The capture is empty if
 // the hold is unknown.
-func (f *Folder) takeCapture(hold string) *capture {
-	f.frozenLock.Lock()
-	defer f.frozenLock.Unlock()
-	captured := f.frozen[hold]
+func (c *Capturer) takeCapture(hold string) *capture {
+	c.frozenLock.Lock()
+	defer c.frozenLock.Unlock()
+	captured := c.frozen[hold]
 	if captured == nil {
 		return &capture{listing: &listing{}}
 	}
 	if !captured.isReusable {
-		delete(f.frozen, hold)
+		delete(c.frozen, hold)
 		return captured
 	}
 	clone := *captured
@@ -111,54 +97,47 @@ func (c *capture) finish() {
 }
 
 // Confirm records that a commit has returned, so that the files of its hold must be preserved at any cost.
-func (f *Folder) Confirm(hold string) {
-	for _, folder := range f.withScratch() {
-		folder.frozenLock.Lock()
-		if captured := folder.frozen[hold]; captured != nil {
+func (c *Capturer) Confirm(hold string) {
+	for _, folder := range c.folder.withScratch() {
+		folder.Capturer.frozenLock.Lock()
+		if captured := folder.Capturer.frozen[hold]; captured != nil {
 			for _, held := range captured.held {
 				held.isCommitted.Store(true)
 			}
 		}
-		folder.frozenLock.Unlock()
+		folder.Capturer.frozenLock.Unlock()
 	}
 }
 
 // Thaw releases the files of one hold.
-func (f *Folder) Thaw(hold string) {
-	for _, folder := range f.withScratch() {
-		folder.thawWhere(func(other string) bool { return other == hold })
+func (c *Capturer) Thaw(hold string) {
+	for _, folder := range c.folder.withScratch() {
+		folder.Capturer.thawWhere(func(other string) bool { return other == hold })
 	}
 }
 
 // ThawExcept releases the files of all holds but the given ones.
-func (f *Folder) ThawExcept(holds ...string) {
-	for _, folder := range f.withScratch() {
-		folder.thawWhere(func(hold string) bool { return !slices.Contains(holds, hold) })
+func (c *Capturer) ThawExcept(holds ...string) {
+	for _, folder := range c.folder.withScratch() {
+		folder.Capturer.thawWhere(func(hold string) bool { return !slices.Contains(holds, hold) })
 	}
 }
 
-// withScratch returns f, followed by the home and temporary folders that are saved with it.
-func (f *Folder) withScratch() []*Folder {
-	f.lock.RLock()
-	defer f.lock.RUnlock()
-	return append([]*Folder{f}, f.private...)
-}
-
-// thaw releases all holds before the folder's files are replaced. The caller must hold f.lock.
-func (f *Folder) thaw() {
-	f.thawWhere(func(string) bool { return true })
-	for _, private := range f.private {
-		private.thaw()
+// thaw releases all holds before the folder's files are replaced. The caller must hold Folder.lock.
+func (c *Capturer) thaw() {
+	c.thawWhere(func(string) bool { return true })
+	for _, private := range c.folder.private {
+		private.Capturer.thaw()
 	}
 }
 
-func (f *Folder) thawWhere(isReleased func(hold string) bool) {
-	f.frozenLock.Lock()
-	defer f.frozenLock.Unlock()
-	for hold, captured := range f.frozen {
+func (c *Capturer) thawWhere(isReleased func(hold string) bool) {
+	c.frozenLock.Lock()
+	defer c.frozenLock.Unlock()
+	for hold, captured := range c.frozen {
 		if isReleased(hold) {
 			captured.close()
-			delete(f.frozen, hold)
+			delete(c.frozen, hold)
 		}
 	}
 }

@@ -64,44 +64,47 @@ func (f *Folder) affectedEntries(paths map[string]bool) map[location]bool {
 	return entries
 }
 
-// recordChanges adds paths to f.written, the set of changed entries. If the watcher missed events, the set is
+// recordChanges adds paths to c.written, the set of changed entries. If the watcher missed events, the set is
 // discarded instead, so that the next snapshot walks the whole folder.
-func (f *Folder) recordChanges(paths map[string]bool, isComplete bool) {
-	if f.written == nil || !isComplete || len(f.written.names) > maxTrackedChanges {
-		f.written = nil
+func (c *Capturer) recordChanges(paths map[string]bool, isComplete bool) {
+	if c.written == nil || !isComplete || len(c.written.names) > maxTrackedChanges {
+		c.forgetChanges()
 		return
 	}
-	for entry := range f.affectedEntries(paths) {
+	for entry := range c.folder.affectedEntries(paths) {
 		if entry.isWork {
-			f.written.names[entry.path] = true
+			c.written.names[entry.path] = true
 		}
 	}
 }
 
-func (f *Folder) newListing(options Wish) *listing {
+// forgetChanges makes the next listing walk the whole working folder.
+func (c *Capturer) forgetChanges() { c.written = nil }
+
+func (c *Capturer) newListing(options Wish) *listing {
 	l := &listing{
 		opens:           options.Ended,
 		seen:            map[location]bool{},
 		filled:          map[location]bool{},
 		isLeftover:      map[location]bool{},
-		isOutdated:      f.isOutdated,
-		dropBorrowed:    f.dropBorrowed,
-		excluded:        f.excluded.Load(),
-		provenance:      f.provenance,
-		isVolume:        f.isVolume,
-		start:           f.start,
-		inheritedOutput: f.inherited.output,
+		isOutdated:      c.folder.isOutdated,
+		dropBorrowed:    c.folder.Restorer.dropBorrowed,
+		excluded:        c.folder.excluded.Load(),
+		provenance:      c.folder.provenance,
+		isVolume:        c.folder.isVolume,
+		start:           c.folder.start,
+		inheritedOutput: c.folder.inherited.output,
 		foreignFolders:  map[string]bool{},
 		changedFolders:  map[string]bool{".": true},
 	}
-	if began := f.commandBegan.Load(); began != nil {
+	if began := c.folder.commandBegan.Load(); began != nil {
 		l.setupEnded = *began
 	}
 	if options.WithLeftovers {
-		l.leftovers = f.leftovers
+		l.leftovers = c.folder.leftovers
 	}
-	if f.pending != nil {
-		for _, name := range f.pending.deleted {
+	if c.folder.Restorer.state.pending != nil {
+		for _, name := range c.folder.Restorer.state.pending.deleted {
 			l.deleted = append(l.deleted, location{name, true})
 		}
 	}
@@ -109,53 +112,53 @@ func (f *Folder) newListing(options Wish) *listing {
 }
 
 // list collects the entries that a snapshot would include. The caller must close the listing.
-func (f *Folder) list(options Wish) (*listing, error) {
-	l := f.newListing(options)
-	if f.area != nil {
-		return f.listPrivate(l, options)
+func (c *Capturer) list(options Wish) (*listing, error) {
+	l := c.newListing(options)
+	if c.folder.area != nil {
+		return c.listPrivate(l, options)
 	}
-	err := l.add(f.dir, false, time.Time{})
-	if err == nil && f.work != "" {
+	err := l.add(c.folder.dir, false, time.Time{})
+	if err == nil && c.folder.work != "" {
 		// Include restored files that are still in the staging folder. The error is ignored because the
 		// staging folder exists only until the command starts.
-		_ = l.add(filepath.Join(f.work, staging), true, time.Time{})
-		err = f.listWorkingFolder(l, options)
+		_ = l.add(filepath.Join(c.folder.work, staging), true, time.Time{})
+		err = c.listWorkingFolder(l, options)
 	}
 	if err != nil {
 		l.close()
 		return nil, err
 	}
 	l.addDeletedOutput(slices.Collect(maps.Keys(l.inheritedOutput))...)
-	f.dropBorrowed(l)
+	c.folder.Restorer.dropBorrowed(l)
 	return l, nil
 }
 
 // listPrivate lists the home or temporary folder. If a command has deleted the folder, the listing is empty.
-func (f *Folder) listPrivate(l *listing, options Wish) (*listing, error) {
-	l.area = f.area
-	_ = l.add(filepath.Join(f.work, staging), true, time.Time{})
-	if !f.filled.IsZero() {
-		_ = f.listWorkingFolder(l, options)
+func (c *Capturer) listPrivate(l *listing, options Wish) (*listing, error) {
+	l.area = c.folder.area
+	_ = l.add(filepath.Join(c.folder.work, staging), true, time.Time{})
+	if !c.folder.filled.IsZero() {
+		_ = c.listWorkingFolder(l, options)
 	}
 	if l.isCrowded() {
-		f.area.excludeFolderWithMostFiles(l)
+		c.folder.area.excludeFolderWithMostFiles(l)
 		l.close()
-		f.written = nil
-		return f.list(options)
+		c.forgetChanges()
+		return c.list(options)
 	}
-	for folder := range f.area.oversizedFolders.Range {
+	for folder := range c.folder.area.oversizedFolders.Range {
 		l.skip(folder.(string), tooManyFiles)
 	}
 	return l, nil
 }
 
-// listWorkingFolder lists what commands have written to the working folder. While f.written is valid, only
-// the paths in that set are checked. Otherwise the whole folder is walked, and f.written is rebuilt.
-func (f *Folder) listWorkingFolder(l *listing, options Wish) error {
-	known, withLeftovers := f.written, l.leftovers != nil
+// listWorkingFolder lists what commands have written to the working folder. While c.written is valid, only
+// the paths in that set are checked. Otherwise the whole folder is walked, and c.written is rebuilt.
+func (c *Capturer) listWorkingFolder(l *listing, options Wish) error {
+	known, withLeftovers := c.written, l.leftovers != nil
 	if known != nil && !options.Ended && known.includesEarlierRuns == withLeftovers &&
 		time.Now().Before(known.expiresAt) {
-		from, err := l.open(f.work, true, f.filled)
+		from, err := l.open(c.folder.work, true, c.folder.filled)
 		if err != nil {
 			return err
 		}
@@ -163,7 +166,7 @@ func (f *Folder) listWorkingFolder(l *listing, options Wish) error {
 		for _, name := range slices.Sorted(maps.Keys(known.names)) {
 			switch isPresent := l.visitEntry(from, name); {
 			case isPresent && l.start[name] != nil && isAtOrBelow(name, known.deleted):
-				l.addDeletions(f.work, name)
+				l.addDeletions(c.folder.work, name)
 			case !isPresent && l.start.has(name):
 				if !isAtOrBelow(path.Dir(name), known.deleted) {
 					l.addIfDeleted(from, name)
@@ -180,11 +183,11 @@ func (f *Folder) listWorkingFolder(l *listing, options Wish) error {
 		l.tree, l.pathBytes = before, pathBytes
 	}
 	startedAt := time.Now()
-	if err := l.add(f.work, true, f.filled); err != nil {
+	if err := l.add(c.folder.work, true, c.folder.filled); err != nil {
 		return err
 	}
-	l.addDeletions(f.work, slices.Collect(maps.Keys(l.changedFolders))...)
-	f.written = nil
+	l.addDeletions(c.folder.work, slices.Collect(maps.Keys(l.changedFolders))...)
+	c.forgetChanges()
 	if len(l.Files)+len(l.deleted) < maxTrackedChanges && l.Unnamed == 0 {
 		names, deleted, hardLinked := map[string]bool{}, map[string]bool{}, map[fileID]bool{}
 		for _, entry := range l.deleted {
@@ -204,7 +207,7 @@ func (f *Folder) listWorkingFolder(l *listing, options Wish) error {
 			names[entry.Path] = true
 		}
 		expiresAt := startedAt.Add(rescanIntervalFactor * time.Since(startedAt))
-		f.written = &written{names, expiresAt, withLeftovers, hardLinked, deleted}
+		c.written = &written{names, expiresAt, withLeftovers, hardLinked, deleted}
 	}
 	return nil
 }

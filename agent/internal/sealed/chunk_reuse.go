@@ -8,33 +8,33 @@ import (
 
 // Adopt records which chunks hold the files that were just restored, so that the next snapshot can reuse
 // those chunks instead of reading unchanged files again. roots holds the hashes of the restored snapshots.
-func (f *Folder) Adopt(key *Key, store *Store, roots ...string) error {
-	f.lock.Lock()
-	defer f.lock.Unlock()
+func (r *Restorer) Adopt(key *Key, store *Store, roots ...string) error {
+	r.folder.lock.Lock()
+	defer r.folder.lock.Unlock()
 	trees, missing, err := store.readTrees(key, roots)
 	if err != nil || len(missing) > 0 {
 		return err
 	}
-	root, err := os.OpenRoot(f.dir)
+	root, err := os.OpenRoot(r.folder.dir)
 	if err != nil {
 		return err
 	}
 	defer root.Close()
-	f.parts = map[identity]sealedPart{}
+	r.folder.saved.chunks = map[identity]sealedPart{}
 	for _, index := range trees {
-		f.reuseChunksOf(index, root)
+		r.reuseChunksOf(index, root)
 	}
 	return nil
 }
 
-func (f *Folder) reuseChunksOf(index *tree, root *os.Root) {
+func (r *Restorer) reuseChunksOf(index *tree, root *os.Root) {
 	add := func(number int64, pieces []piece) {
 		chunk := sealedPart{identity: identityOf(pieces), name: index.Parts[number], size: headBytes + tagBytes}
 		for _, piece := range pieces {
 			chunk.lengths = append(chunk.lengths, piece.length)
 			chunk.size += int(piece.length)
 		}
-		f.parts[chunk.identity] = chunk
+		r.folder.saved.chunks[chunk.identity] = chunk
 	}
 	type positionedPiece struct {
 		piece
@@ -43,7 +43,7 @@ func (f *Folder) reuseChunksOf(index *tree, root *os.Root) {
 	shared := map[int64][]positionedPiece{}
 	for _, saved := range index.all().Files {
 		info, err := root.Lstat(saved.Path)
-		if err != nil || saved.Unfinished || !f.provenance.isMatch(stampOf(info), saved.entryHash(index.Parts)) {
+		if err != nil || saved.Unfinished || !r.folder.provenance.isMatch(stampOf(info), saved.entryHash(index.Parts)) {
 			continue
 		}
 		file := fileOf(root, saved.location(), info)

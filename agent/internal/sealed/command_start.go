@@ -9,65 +9,54 @@ import (
 	"time"
 )
 
-// pendingRestore is what remains of a restore or rollback until the command starts. It has to wait for the
-// setup script, which may need deleted inputs, and which changes the dates of folders.
-type pendingRestore struct {
-	entries []*restoredEntry
-	// folders and deleted describe the Folder's working folder.
-	folders map[string]treeFolder
-	deleted []string
-	// lostInputs holds the paths that RestoreInputs must bring back, and reopened the trees that it has done.
-	lostInputs, reopened map[string]bool
-}
-
-// deferFinishing dates the unpacked entries, and leaves the rest to RecordCommandStart. work has one union
-// for the working folder, and then one for each private folder. The caller must hold f.lock.
-func (f *Folder) deferFinishing(output []*restoredEntry, work []*union, isStaged bool) error {
+// deferFinishing dates the unpacked entries, and leaves the rest to RecordCommandStart.
+// The caller must hold Folder.lock.
+func (r *Restorer) deferFinishing(output []*restoredEntry, target restoreTarget, isStaged bool) error {
 	var all []*restoredEntry
-	for i, desired := range work {
+	for i, desired := range target.overlays() {
 		pending := &pendingRestore{
 			entries: desired.restoredEntries(isStaged), folders: desired.folders, deleted: desired.deletions(),
 		}
 		if i == 0 {
 			pending.entries = append(pending.entries, output...)
-			f.pending = pending
+			r.state.setPending(pending)
 		} else {
-			private := f.private[i-1]
+			private := r.folder.private[i-1]
 			private.lock.Lock()
-			private.pending = pending
+			private.Restorer.state.setPending(pending)
 			private.lock.Unlock()
 		}
 		all = append(all, pending.entries...)
 	}
-	return f.provenance.finish(all, finishDates)
+	return r.folder.provenance.finish(all, finishDates)
 }
 
 // RecordCommandStart marks the end of the task's setup script in this pod, and completes the last restore or
 // rollback. RollBack never removes files that the setup script wrote.
 //
 // The error is a PrivateError if only the home or temporary folder is incomplete.
-func (f *Folder) RecordCommandStart() error {
+func (r *Restorer) RecordCommandStart() error {
 	now := time.Now()
-	isFirst := f.commandBegan.CompareAndSwap(nil, &now)
+	isFirst := r.folder.commandBegan.CompareAndSwap(nil, &now)
 	if isFirst {
 		time.Sleep(clockTick)
 	}
 	var all []*restoredEntry
 	var privateErr error
-	for _, folder := range f.withScratch() {
+	for _, folder := range r.folder.withScratch() {
 		folder.lock.Lock()
 		defer folder.lock.Unlock()
 		if isFirst && folder.area != nil {
 			folder.filled, folder.start = now, nil
 		}
-		entries, err := folder.applyPending()
+		entries, err := folder.Restorer.applyPending()
 		if err != nil && folder.area == nil {
 			return err
 		}
 		all, privateErr = append(all, entries...), errors.Join(privateErr, err)
 	}
 	if len(all) > 0 {
-		if err := f.provenance.finish(all, finishExactly); err != nil {
+		if err := r.folder.provenance.finish(all, finishExactly); err != nil {
 			return err
 		}
 	}
@@ -83,38 +72,38 @@ type PrivateError struct{ error }
 // CommandStartedAt returns when the run's first command started in this pod, or nil if none has.
 func (f *Folder) CommandStartedAt() *time.Time { return f.commandBegan.Load() }
 
-// applyPending moves the staged entries into f.work, and repeats the snapshot's deletions. It returns the
+// applyPending moves the staged entries into Folder.work, and repeats the snapshot's deletions. It returns the
 // entries that need their modes and dates.
-func (f *Folder) applyPending() ([]*restoredEntry, error) {
-	root, err := os.OpenRoot(f.work)
+func (r *Restorer) applyPending() ([]*restoredEntry, error) {
+	root, err := os.OpenRoot(r.folder.work)
 	if err != nil {
 		return nil, err
 	}
 	defer root.Close()
-	f.written = nil
-	if f.start == nil {
-		if err := f.placeInherited(root); err != nil {
+	r.folder.Capturer.forgetChanges()
+	if r.folder.start == nil {
+		if err := r.placeInherited(root); err != nil {
 			return nil, err
 		}
-		f.start = scanLayout(source{root, true, f.filled, f.area})
+		r.folder.start = scanLayout(source{root, true, r.folder.filled, r.folder.area})
 	}
-	if f.area != nil {
+	if r.folder.area != nil {
 		touchStaged(root)
 	}
-	if err := Unstage(f.work); err != nil || f.pending == nil {
+	if err := Unstage(r.folder.work); err != nil || r.state.pending == nil {
 		return nil, err
 	}
-	pending := f.pending
+	pending := r.state.pending
 	if err := repeatDeletions(root, pending.deleted); err != nil {
 		return nil, err
 	}
-	f.pending = nil
+	r.state.dropPending()
 	for _, entry := range pending.entries {
 		if entry.isStaged {
-			entry.top = f.work
+			entry.top = r.folder.work
 		}
 	}
-	return append(pending.entries, f.start.entriesToReset(f.work, pending.folders, f.filled)...), nil
+	return append(pending.entries, r.folder.start.entriesToReset(r.folder.work, pending.folders, r.folder.filled)...), nil
 }
 
 // repeatDeletions removes paths without following symlinks.

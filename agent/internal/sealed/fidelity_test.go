@@ -88,13 +88,15 @@ func (p *scriptPod) openInputs() {
 }
 
 func (p *scriptPod) restore(folder *Folder, roots []string) {
-	p.supply(func() ([]string, error) { return folder.Restore(p.t.Context(), p.key, p.store, roots) })
+	p.supply(func() ([]string, error) { return folder.Restorer.Restore(p.t.Context(), p.key, p.store, roots) })
 }
 
 func (p *scriptPod) inherit() {
 	for _, root := range p.inherited {
-		p.supply(func() ([]string, error) { return p.output.RestoreInherited(p.t.Context(), p.key, p.store, root, 0) })
-		p.supply(func() ([]string, error) { return p.output.Inherit(p.t.Context(), p.key, p.store, root, 0) })
+		p.supply(func() ([]string, error) {
+			return p.output.Restorer.RestoreInherited(p.t.Context(), p.key, p.store, root, 0)
+		})
+		p.supply(func() ([]string, error) { return p.output.Restorer.Inherit(p.t.Context(), p.key, p.store, root, 0) })
 	}
 }
 
@@ -110,17 +112,17 @@ func (p *scriptPod) replace(saved podRoots) {
 	p.restore(p.output, saved.output)
 	p.inherit()
 	p.run(p.setup, "work")
-	must(p.t, p.output.RecordCommandStart())
+	must(p.t, p.output.Restorer.RecordCommandStart())
 }
 
 // rollBack starts the command again in the same pod.
 func (p *scriptPod) rollBack(saved podRoots) {
 	ctx := p.t.Context()
 	p.restore(p.checkpoint, saved.checkpoint)
-	p.supply(func() ([]string, error) { return p.output.RollBack(ctx, p.key, p.store, saved.output) })
-	p.supply(func() ([]string, error) { return p.output.RestoreInputs(ctx, p.key, p.store, p.inputsRoot, 0) })
+	p.supply(func() ([]string, error) { return p.output.Restorer.RollBack(ctx, p.key, p.store, saved.output) })
+	p.supply(func() ([]string, error) { return p.output.Restorer.RestoreInputs(ctx, p.key, p.store, p.inputsRoot, 0) })
 	p.inherit()
-	must(p.t, p.output.RecordCommandStart())
+	must(p.t, p.output.Restorer.RecordCommandStart())
 }
 
 // observe describes what a script can see, including the ctime order of the entries named step*.
@@ -252,7 +254,7 @@ func TestAKeptPodResetsEditedInputsAndSavesAllLeftovers(t *testing.T) {
 	p.run(`cp -p data/b a; mv data moved; mkdir empty; ln -s /absent link`, "work")
 	p.openInputs()
 	p.output.NextRun(&p.inputs)
-	must(t, p.output.RecordCommandStart())
+	must(t, p.output.Restorer.RecordCommandStart())
 	p.run(`grep -q 1 a`, "work")
 	want, saved := p.observe(), p.save()
 	if index := p.node.index(saved.output[0]); len(slices.Collect(index.locations()))+len(index.Skipped) > 0 {
@@ -270,7 +272,7 @@ func TestWorkersShareFolderDatesAndNoticeEditsOfBorrowedShards(t *testing.T) {
 		roots = append(roots, p.save().checkpoint...)
 	}
 	p.supply(func() ([]string, error) {
-		missing, _, err := p.checkpoint.RestoreShare(t.Context(), p.key, p.store, roots, Share{IsOwn: []bool{true, false}})
+		missing, _, err := p.checkpoint.Restorer.RestoreShare(t.Context(), p.key, p.store, roots, Share{IsOwn: []bool{true, false}})
 		return missing, err
 	})
 	if p.save().checkpoint[0] != roots[0] {
@@ -318,7 +320,7 @@ func TestOnlyWhatARestartLosesIsReportedAsLost(t *testing.T) {
 	p := newScriptPod(t, "", "")
 	p.run(`ln -s /absent link; touch "$(printf 'a\tb')"`, "checkpoint")
 	must(t, syscall.Mkfifo(p.path("checkpoint/pipe"), 0o644))
-	listed, err := p.checkpoint.list(Wish{})
+	listed, err := p.checkpoint.Capturer.list(Wish{})
 	must(t, err)
 	defer listed.close()
 	if !slices.Equal(listed.Skipped, []treeSkip{{"pipe", special}}) {

@@ -31,48 +31,40 @@ type Folder struct {
 	area    *Area
 
 	commandBegan atomic.Pointer[time.Time]
-	borrowed     atomic.Pointer[borrowedFiles]
 	excluded     atomic.Pointer[exclusions]
 	provenance   *provenance // An output shares it with its private folders.
 
-	captures
+	lock      sync.RWMutex // Guards the fields below. Snapshots share it: see Capturer.
+	filled    time.Time    // When `work` got its inputs.
+	start     startLayout  // Of `work`.
+	leftovers *leftovers   // nil in a pod's first run.
 
-	lock    sync.RWMutex // Guards the fields below. Snapshots share it: see captures.
-	filled  time.Time    // When `work` got its inputs.
-	start   startLayout  // Of `work`.
-	pending *pendingRestore
-	// restored is when `dir` got the files of a snapshot that does not say which of them are of the working folder.
-	restored time.Time
-	parts    map[identity]sealedPart
-	// restoredPlaces has the paths of that snapshot, by whether they are in the working folder.
-	restoredPlaces map[bool]places
-	copies         map[location]*savedCopy // The last saved version of each file. The output needs none.
-	written        *written                // nil: unknown.
-	leftovers      *leftovers              // nil in a pod's first run.
-	isFilling      bool                    // Restore has begun, and lacks parts.
-	filling        string                  // What it restores.
-	noRoomFor      int64                   // See Restored.
-	root           string                  // Of a volume's last tree, which was filled in or sent.
-	entries        map[string]stamped      // Of that tree.
+	inherited inheritance
 
-	inherited      inheritance
-	inheritedFiles matches    // Of all runs in this pod.
-	savedOutput    savedPaths // Of the last restore or rollback.
+	saved    saveRecord
+	Capturer Capturer
+	Restorer Restorer
+}
+
+// assemble connects a new Folder with its Capturer and Restorer.
+func assemble(f *Folder) *Folder {
+	f.Capturer.folder, f.Restorer.folder = f, f
+	return f
 }
 
 // NewFolder makes a Folder. A snapshot of a steady folder is void if a file changes under it, even without Freeze.
 func NewFolder(dir string, steady bool) *Folder {
-	return &Folder{dir: dir, steady: steady, provenance: newProvenance()}
+	return assemble(&Folder{dir: dir, steady: steady, provenance: newProvenance()})
 }
 
 // NewVolume makes a Folder that outlives the run.
 func NewVolume(dir string) *Folder {
-	return &Folder{dir: dir, isVolume: true, provenance: newProvenance()}
+	return assemble(&Folder{dir: dir, isVolume: true, provenance: newProvenance()})
 }
 
 // NewOutput makes a Folder whose snapshots also include files that commands wrote into `work`, the folder of their inputs.
 func NewOutput(dir, work string) *Folder {
-	f := &Folder{dir: dir, work: work, hasManifest: true, provenance: newProvenance()}
+	f := assemble(&Folder{dir: dir, work: work, hasManifest: true, provenance: newProvenance()})
 	f.WorkIsFilled()
 	return f
 }
@@ -81,7 +73,8 @@ func NewOutput(dir, work string) *Folder {
 func (f *Folder) WorkIsFilled() {
 	f.lock.Lock()
 	defer f.lock.Unlock()
-	f.filled, f.written, f.start = time.Now(), nil, nil
+	f.filled, f.start = time.Now(), nil
+	f.Capturer.forgetChanges()
 	f.inherited = newInheritance()
 	f.commandBegan.Store(nil)
 	time.Sleep(clockTick)
@@ -89,9 +82,9 @@ func (f *Folder) WorkIsFilled() {
 
 // isOutdated tells whether a file was only restored, and a command has since written one of that name into the working folder.
 func (f *Folder) isOutdated(name string, info os.FileInfo) bool {
-	if f.work == "" || info.IsDir() || changedAt(info).After(f.restored) {
+	if f.work == "" || info.IsDir() || changedAt(info).After(f.Restorer.legacyRestoredAt) {
 		return false
 	}
 	newer, err := os.Lstat(path.Join(f.work, name))
-	return err == nil && changedAt(newer).After(f.restored)
+	return err == nil && changedAt(newer).After(f.Restorer.legacyRestoredAt)
 }

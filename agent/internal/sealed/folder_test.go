@@ -60,7 +60,7 @@ func TestASnapshotThatBrokeOffIsSentAgain(t *testing.T) {
 		b.write(fmt.Sprint(number), strings.Repeat(fmt.Sprint(number), 3<<20))
 	}
 	folder := NewFolder(b.dir, false)
-	_, err := folder.Snapshot(t.Context(), b.key, &brokenWriter{10 << 20}, Wish{MaxBytes: 1 << 30})
+	_, err := folder.Capturer.Snapshot(t.Context(), b.key, &brokenWriter{10 << 20}, Wish{MaxBytes: 1 << 30})
 	if !errors.Is(err, io.ErrClosedPipe) {
 		t.Fatalf("got %v", err)
 	}
@@ -127,7 +127,7 @@ func TestClosedFilesAreDeliveredOnceTheCommandHasEnded(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 	var out bytes.Buffer
-	_, err := folder.Snapshot(t.Context(), b.key, &out, Wish{MaxBytes: 100, Ended: true})
+	_, err := folder.Capturer.Snapshot(t.Context(), b.key, &out, Wish{MaxBytes: 100, Ended: true})
 	must(t, err)
 	if index := b.index(b.receive(&out).root); len(index.Files) != 2 || len(index.Skipped) != 0 {
 		t.Errorf("got %v", index)
@@ -161,7 +161,7 @@ func TestALogThatGrowsVoidsNoSnapshot(t *testing.T) {
 		}}
 		folder := NewFolder(b.dir, steady)
 		folder.Spare = t.TempDir()
-		_, err := folder.Snapshot(t.Context(), b.key, out, Wish{MaxBytes: 1 << 30})
+		_, err := folder.Capturer.Snapshot(t.Context(), b.key, out, Wish{MaxBytes: 1 << 30})
 		must(t, err)
 		if index := b.index(b.receive(out).root); len(index.Files) != 1 {
 			t.Errorf("steady %v: the snapshot has %v", steady, index.Files)

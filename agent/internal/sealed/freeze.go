@@ -51,9 +51,9 @@ func Freeze(watcher *activity.Watcher, options Wish, ordinary ...*Folder) (*Free
 	for _, f := range folders {
 		f.lock.RLock()
 		defer f.lock.RUnlock()
-		f.listLock.Lock()
-		defer f.listLock.Unlock()
-		if f.isFilling {
+		f.Capturer.listLock.Lock()
+		defer f.Capturer.listLock.Unlock()
+		if f.Restorer.state.isUnpacking() {
 			return nil, nil
 		}
 	}
@@ -81,7 +81,7 @@ func Freeze(watcher *activity.Watcher, options Wish, ordinary ...*Folder) (*Free
 	result.Paused = paused
 	for i, f := range folders {
 		watcher.NoteEmpty(found.listings[i].emptyFiles())
-		f.storeCapture(options.Hold, &capture{
+		f.Capturer.storeCapture(options.Hold, &capture{
 			listing:    found.listings[i],
 			isCommit:   options.IsCommit,
 			isReusable: options.IsCommit || options.HasPeers || result.ScratchBytes > firstScratchBytes,

@@ -91,7 +91,7 @@ func TestATruncationCountsAsASaveBeforeItsEventArrives(t *testing.T) {
 	b.write("empty", "")
 	must(t, os.Link(b.path("last.pt"), unwatched))
 	output := NewOutput(b.dir, t.TempDir())
-	defer output.ThawExcept()
+	defer output.Capturer.ThawExcept()
 	watcher := startWatcher(t, output)
 	freeze(t, watcher, output)
 	if watcher.Estimate(nil).Phase != activity.Calm {
@@ -123,8 +123,8 @@ func TestEventsGiveTheSameTreeAsAWalk(t *testing.T) {
 		func() { must(t, os.RemoveAll(b.path("other"))); b.link("other", "moved") },
 	} {
 		change()
-		if output.written != nil {
-			output.written.expiresAt = time.Now().Add(time.Hour)
+		if output.Capturer.written != nil {
+			output.Capturer.written.expiresAt = time.Now().Add(time.Hour)
 		}
 		freeze(t, watcher, output)
 		byEvents, _ := b.snapshotWith(output, Wish{IsFrozen: true})
@@ -146,7 +146,7 @@ func TestARescanFindsWritesThroughMmap(t *testing.T) {
 	memory, err := syscall.Mmap(int(file.Fd()), 0, 1, syscall.PROT_WRITE, syscall.MAP_SHARED)
 	must(t, err)
 	defer syscall.Munmap(memory)
-	output.written.expiresAt = time.Time{}
+	output.Capturer.written.expiresAt = time.Time{}
 	// The second write through the mapping does not change the file's modification time.
 	for _, value := range []string{"1", "2"} {
 		copy(memory, value)
@@ -178,7 +178,7 @@ func TestRestoreNeverSkipsFilesBecauseOfTheirNames(t *testing.T) {
 	open, err := os.OpenFile(b.path("step_9/open.pt"), os.O_WRONLY, 0)
 	must(t, err)
 	defer open.Close()
-	_, err = NewFolder(b.to, true).Restore(t.Context(), b.key, b.store, []string{b.snapshot(NewFolder(b.dir, true), 1<<30).root})
+	_, err = NewFolder(b.to, true).Restorer.Restore(t.Context(), b.key, b.store, []string{b.snapshot(NewFolder(b.dir, true), 1<<30).root})
 	must(t, err)
 	sameFolders(t, b.dir, b.to)
 }
@@ -240,7 +240,7 @@ func TestTreeWithoutWorkFlagsRestoresToOutputAndYieldsToNewFiles(t *testing.T) {
 	first := sent{root: b.put(*released)}
 	work := t.TempDir()
 	folder := NewOutput(b.to, work)
-	_, err := folder.Restore(t.Context(), b.key, b.store, []string{first.root})
+	_, err := folder.Restorer.Restore(t.Context(), b.key, b.store, []string{first.root})
 	must(t, err)
 	sameFolders(t, b.dir, b.to)
 	must(t, os.WriteFile(work+"/model", []byte("newer"), 0o644))

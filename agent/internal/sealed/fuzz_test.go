@@ -72,7 +72,7 @@ func FuzzTreeRestore(f *testing.F) {
 				index := put(encode(choices.tree(put([]byte(fuzzContent)), b.path(pod))))
 				roots = append(roots, put(encode(treeRoot{Version: version, Index: []string{index}})))
 			}
-			missing, err := NewOutput(output, work).Restore(t.Context(), b.key, b.store, roots)
+			missing, err := NewOutput(output, work).Restorer.Restore(t.Context(), b.key, b.store, roots)
 			if len(missing) > 0 {
 				t.Fatalf("the restore asks for %v, which it has", missing)
 			}

@@ -19,7 +19,7 @@ func snapshotDuringNextSave(t *testing.T, scratchDir string, next func(b *box)) 
 	folder := NewFolder(b.dir, true)
 	folder.Spare = scratchDir
 	out := &growing{change: func() { next(b) }}
-	_, err := folder.Snapshot(t.Context(), b.key, out, Wish{MaxBytes: 1 << 30})
+	_, err := folder.Capturer.Snapshot(t.Context(), b.key, out, Wish{MaxBytes: 1 << 30})
 	must(t, err)
 	return b, b.receive(out)
 }

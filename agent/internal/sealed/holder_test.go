@@ -12,10 +12,10 @@ import (
 func (b *box) commit(spare string, task Task) (*Folder, *FreezeResult) {
 	folder := NewFolder(b.dir, true)
 	folder.Spare = spare
-	b.t.Cleanup(func() { folder.ThawExcept() })
+	b.t.Cleanup(func() { folder.Capturer.ThawExcept() })
 	result, err := Freeze(nil, Wish{IsCommit: true, Task: task}, folder)
 	must(b.t, err)
-	folder.Confirm("")
+	folder.Capturer.Confirm("")
 	return folder, result
 }
 
@@ -47,7 +47,7 @@ func TestOnlyOverwrittenFilesAreCopiedAndHolesStayHoles(t *testing.T) {
 	b.write("rows", "first")
 	must(t, os.Truncate(b.path("rows"), 1<<30))
 	folder, _ := b.commit(t.TempDir(), Task{})
-	held := folder.frozen[""].Files[0].held
+	held := folder.Capturer.frozen[""].Files[0].held
 	localBytes := func() int64 {
 		held.lock.RLock()
 		defer held.lock.RUnlock()
@@ -108,7 +108,7 @@ func TestAWriterIsPausedBeforeItsLeaseExpires(t *testing.T) {
 	if got := len(b.frozenFiles(folder)["model"]); got != ownParts {
 		t.Errorf("got %d bytes", got)
 	}
-	folder.Thaw("")
+	folder.Capturer.Thaw("")
 	<-resumed
 	must(t, <-written)
 }
@@ -125,7 +125,7 @@ func TestEveryWriteThroughMmapReachesTheNextSnapshot(t *testing.T) {
 	defer syscall.Munmap(memory)
 	var last sent
 	for _, value := range []string{"1", "2", "3"} {
-		output.written.expiresAt = time.Now().Add(time.Hour)
+		output.Capturer.written.expiresAt = time.Now().Add(time.Hour)
 		copy(memory, value)
 		_, err := Freeze(watcher, Wish{Task: Task{MappedFiles: func() []string { return []string{b.path("table")} }}}, output)
 		must(t, err)

@@ -34,19 +34,19 @@ func newInheritance() inheritance {
 // Inherit unpacks an earlier run's output, or returns the chunks that are still missing. Call it for each tree
 // in turn after every Restore or RollBack. A later tree replaces the entries of an earlier one. rank is as in
 // Inputs.
-func (f *Folder) Inherit(ctx context.Context, key *Key, store *Store, root string, rank int) (missing []string, err error) {
-	f.lock.Lock()
-	defer f.lock.Unlock()
+func (r *Restorer) Inherit(ctx context.Context, key *Key, store *Store, root string, rank int) (missing []string, err error) {
+	r.folder.lock.Lock()
+	defer r.folder.lock.Unlock()
 	index, missing, err := store.readTree(key, root)
 	if err != nil || len(missing) > 0 {
 		return missing, err
 	}
 	index = index.all()
 	index.filterByRank(rank)
-	unions := []*union{f.outputToInherit(index.only(func(entry location) bool { return !entry.isWork }))}
-	mustStage := f.start == nil && f.inherited.staged[root] == nil
+	unions := []*union{r.outputToInherit(index.only(func(entry location) bool { return !entry.isWork }))}
+	mustStage := r.folder.start == nil && r.folder.inherited.staged[root] == nil
 	if mustStage {
-		work := f.workToInherit(index.only(func(entry location) bool { return entry.isWork }))
+		work := r.workToInherit(index.only(func(entry location) bool { return entry.isWork }))
 		if err := os.MkdirAll(work.dir, plainFolder); err != nil {
 			return nil, err
 		}
@@ -56,60 +56,60 @@ func (f *Folder) Inherit(ctx context.Context, key *Key, store *Store, root strin
 		return missing, err
 	}
 	if mustStage {
-		f.inherited.staged[root] = unions[1]
+		r.folder.inherited.staged[root] = unions[1]
 	}
-	return nil, f.finishInherited(f.dir, unions[0])
+	return nil, r.finishInherited(r.folder.dir, unions[0])
 }
 
-// outputToInherit selects the entries of f.dir that the restored snapshot has neither replaced nor deleted.
-func (f *Folder) outputToInherit(index *tree) *union {
-	maps.Copy(f.inherited.output, unionOf([]*tree{index}, f.dir).places)
-	index = index.only(func(entry location) bool { return !f.savedOutput.overrides(entry.path) })
-	index.Files = slices.DeleteFunc(index.Files, func(file *treeFile) bool { return f.hasInherited(f.dir, file, index) })
-	desired := unionOf([]*tree{index}, f.dir)
+// outputToInherit selects the entries of Folder.dir that the restored snapshot has neither replaced nor deleted.
+func (r *Restorer) outputToInherit(index *tree) *union {
+	maps.Copy(r.folder.inherited.output, unionOf([]*tree{index}, r.folder.dir).places)
+	index = index.only(func(entry location) bool { return !r.savedOutput.overrides(entry.path) })
+	index.Files = slices.DeleteFunc(index.Files, func(file *treeFile) bool { return r.hasInherited(r.folder.dir, file, index) })
+	desired := unionOf([]*tree{index}, r.folder.dir)
 	desired.former = places{}
 	return desired
 }
 
 // workToInherit selects the entries to stage. A kept pod may still have some from its last run.
-func (f *Folder) workToInherit(index *tree) *union {
+func (r *Restorer) workToInherit(index *tree) *union {
 	for _, entry := range index.deleted {
-		f.inherited.deleted[entry.path] = true
+		r.folder.inherited.deleted[entry.path] = true
 	}
-	maps.Copy(f.inherited.work, unionOf([]*tree{index}, f.work).places)
+	maps.Copy(r.folder.inherited.work, unionOf([]*tree{index}, r.folder.work).places)
 	index.Files = slices.DeleteFunc(index.Files, func(file *treeFile) bool {
-		return file.Rank == nil && !isAtOrBelow(file.Path, f.inherited.deleted) && f.hasInherited(f.work, file, index)
+		return file.Rank == nil && !isAtOrBelow(file.Path, r.folder.inherited.deleted) && r.hasInherited(r.folder.work, file, index)
 	})
-	desired := unionOf([]*tree{index}, filepath.Join(f.work, InheritedFolder))
-	desired.former, desired.place = places{}, f.work
+	desired := unionOf([]*tree{index}, filepath.Join(r.folder.work, InheritedFolder))
+	desired.former, desired.place = places{}, r.folder.work
 	return desired
 }
 
 // hasInherited reports whether a file of the index is in dir, as this pod has unpacked it.
-func (f *Folder) hasInherited(dir string, file *treeFile, index *tree) bool {
-	if len(f.inheritedFiles) == 0 {
+func (r *Restorer) hasInherited(dir string, file *treeFile, index *tree) bool {
+	if len(r.inheritedFiles) == 0 {
 		return false
 	}
 	info, err := os.Lstat(filepath.Join(dir, file.Path))
-	return err == nil && f.inheritedFiles.has(stampOf(info), file.entryHash(index.Parts))
+	return err == nil && r.inheritedFiles.has(stampOf(info), file.entryHash(index.Parts))
 }
 
 // placeInherited repeats the earlier runs' deletions in the working folder, and moves their files there. A file
 // that their setup script wrote gives way to the one that this run's script has built.
-func (f *Folder) placeInherited(root *os.Root) error {
-	if len(f.inherited.staged) == 0 {
+func (r *Restorer) placeInherited(root *os.Root) error {
+	if len(r.folder.inherited.staged) == 0 {
 		return nil
 	}
-	if err := repeatDeletions(root, slices.Sorted(maps.Keys(f.inherited.deleted))); err != nil {
+	if err := repeatDeletions(root, slices.Sorted(maps.Keys(r.folder.inherited.deleted))); err != nil {
 		return err
 	}
-	staged := slices.Collect(maps.Values(f.inherited.staged))
+	staged := slices.Collect(maps.Values(r.folder.inherited.staged))
 	for _, desired := range staged {
 		for name, file := range desired.files {
 			if !file.BySetup {
 				continue
 			}
-			if info, err := root.Lstat(name); err == nil && changedAt(info).After(f.filled) {
+			if info, err := root.Lstat(name); err == nil && changedAt(info).After(r.folder.filled) {
 				if err := root.RemoveAll(path.Join(InheritedFolder, name)); err != nil {
 					return err
 				}
@@ -120,12 +120,12 @@ func (f *Folder) placeInherited(root *os.Root) error {
 	if err := moveInto(root, InheritedFolder, "."); err != nil {
 		return fmt.Errorf("cannot put the files of the earlier run in place: %w", err)
 	}
-	clear(f.inherited.staged)
-	return f.finishInherited(f.work, staged...)
+	clear(r.folder.inherited.staged)
+	return r.finishInherited(r.folder.work, staged...)
 }
 
 // finishInherited gives the entries in dir their modes and dates, and makes them count as unchanged.
-func (f *Folder) finishInherited(dir string, unions ...*union) error {
+func (r *Restorer) finishInherited(dir string, unions ...*union) error {
 	var entries []*restoredEntry
 	for _, desired := range unions {
 		for _, entry := range desired.restoredEntries(true) {
@@ -138,14 +138,14 @@ func (f *Folder) finishInherited(dir string, unions ...*union) error {
 	if err := finished.finish(entries, finishExactly); err != nil {
 		return err
 	}
-	f.inheritedFiles = append(f.inheritedFiles, finished.restored...)
-	slices.Sort(f.inheritedFiles)
-	f.provenance.lock.Lock()
-	defer f.provenance.lock.Unlock()
+	r.inheritedFiles = append(r.inheritedFiles, finished.restored...)
+	slices.Sort(r.inheritedFiles)
+	r.folder.provenance.lock.Lock()
+	defer r.folder.provenance.lock.Unlock()
 	for _, desired := range unions {
 		for name := range desired.places {
 			if info, err := os.Lstat(filepath.Join(dir, name)); err == nil {
-				f.provenance.pristine[hashOf(name, stampOf(info))] = true
+				r.folder.provenance.pristine[hashOf(name, stampOf(info))] = true
 			}
 		}
 	}

@@ -58,7 +58,7 @@ func TestAListingEndsWhereItsPathsWouldNotFitIntoAnIndex(t *testing.T) {
 	b := newBox(t)
 	b.write("fits", "1")
 	b.write("too-long", "1")
-	l := NewFolder(b.dir, false).newListing(Wish{})
+	l := NewFolder(b.dir, false).Capturer.newListing(Wish{})
 	l.pathBytes = maxAllPathBytes - 9
 	defer l.close()
 	must(t, l.add(b.dir, false, day))

@@ -38,18 +38,18 @@ func (s *search) run() (isConsistent bool, err error) {
 	mapped := s.statMappedFiles()
 	changed, isComplete := s.watcher.Changes()
 	for _, f := range s.folders {
-		f.recordChanges(changed, isComplete)
+		f.Capturer.recordChanges(changed, isComplete)
 		for path := range mapped {
-			f.recordChanges(map[string]bool{path: true}, true)
+			f.Capturer.recordChanges(map[string]bool{path: true}, true)
 		}
 	}
 	for _, f := range s.folders {
-		listed, err := f.list(s.options)
+		listed, err := f.Capturer.list(s.options)
 		if err != nil {
 			return false, err
 		}
 		s.listings = append(s.listings, listed)
-		s.unsentBytes = append(s.unsentBytes, s.holder.holdUnsent(listed, f.knownChunks()))
+		s.unsentBytes = append(s.unsentBytes, s.holder.holdUnsent(listed, f.saved.knownChunks()))
 	}
 	if s.options.IsCommit {
 		// The node may not have kept the last snapshot, so a commit holds unchanged files too.
@@ -94,7 +94,7 @@ func (s *search) statMappedFiles() map[string]stamp {
 	versions := map[string]stamp{}
 	// Asking costs time for each process, and is needless if every file will be listed and read anyway.
 	reliesOnEvents := func(f *Folder) bool {
-		return f.written != nil && time.Now().Before(f.written.expiresAt) || len(f.knownChunks()) > 0
+		return f.Capturer.written != nil && time.Now().Before(f.Capturer.written.expiresAt) || len(f.saved.knownChunks()) > 0
 	}
 	if s.options.Task.MappedFiles != nil && slices.ContainsFunc(s.folders, reliesOnEvents) {
 		for _, path := range s.options.Task.MappedFiles() {
@@ -130,7 +130,7 @@ func (s *search) catchUp() (isConsistent bool) {
 		changed, isComplete = s.watcher.Changes()
 		isConsistent = isComplete
 		for i, f := range s.folders {
-			f.recordChanges(changed, isComplete)
+			f.Capturer.recordChanges(changed, isComplete)
 			// The home and temporary folders are not covered until the command starts.
 			if !isComplete || f.area != nil && (f.filled.IsZero() || len(s.listings[i].sources) == 0) {
 				continue
@@ -150,7 +150,7 @@ func (s *search) catchUp() (isConsistent bool) {
 	for i, f := range s.folders {
 		if len(patches[i]) > 0 && isConsistent {
 			// Small files share chunks, so a change can make the snapshot read unchanged files too.
-			s.unsentBytes[i] = s.holder.holdUnsent(s.listings[i], f.knownChunks())
+			s.unsentBytes[i] = s.holder.holdUnsent(s.listings[i], f.saved.knownChunks())
 			isConsistent = s.hardLinksAgree(patches[i])
 		}
 	}
@@ -176,8 +176,8 @@ func (s *search) hardLinksAgree(patches map[location]*listing) bool {
 // matchesNewListings stands in for catchUp where inotify is unavailable.
 func (s *search) matchesNewListings() bool {
 	for i, f := range s.folders {
-		f.written = nil
-		now, err := f.list(s.options)
+		f.Capturer.forgetChanges()
+		now, err := f.Capturer.list(s.options)
 		if err != nil {
 			return false
 		}

@@ -28,7 +28,8 @@ func (f *Folder) NextRun(inputs *Inputs) {
 	}
 	f.leftovers.inputs = inputs.paths
 	// The remembered chunks are encrypted with the previous run's key, so they cannot be reused.
-	f.parts, f.copies, f.pending = nil, nil, nil
+	f.saved.chunks, f.saved.copies = nil, nil
+	f.Restorer.state.dropPending()
 	f.lock.Unlock()
 	for _, private := range f.private {
 		private.resetPrivateForNextRun()

@@ -122,7 +122,7 @@ func BenchmarkManifest(b *testing.B) {
 					for _, seconds := range []map[bool][]float64{first, next} {
 						runtime.GC()
 						began := cpuSeconds()
-						_, err := output.Snapshot(b.Context(), box.key, &sent, Wish{MaxBytes: 1 << 40, Have: sent})
+						_, err := output.Capturer.Snapshot(b.Context(), box.key, &sent, Wish{MaxBytes: 1 << 40, Have: sent})
 						must(b, err)
 						seconds[hasManifest] = append(seconds[hasManifest], cpuSeconds()-began)
 					}

@@ -47,13 +47,13 @@ func TestRestoredVolumeIsNotReadAgain(t *testing.T) {
 	b.write("small/b", "bbb")
 	before := b.snapshot(NewFolder(b.dir, false), 1<<30)
 	volume := NewFolder(b.to, false)
-	_, err := volume.Restore(t.Context(), b.key, b.store, []string{before.root})
+	_, err := volume.Restorer.Restore(t.Context(), b.key, b.store, []string{before.root})
 	must(t, err)
-	must(t, volume.Adopt(b.key, b.store, before.root))
-	listed, err := volume.list(Wish{})
+	must(t, volume.Restorer.Adopt(b.key, b.store, before.root))
+	listed, err := volume.Capturer.list(Wish{})
 	must(t, err)
 	defer listed.close()
-	if unread := unsentPieces(listed.Files, func(id identity) bool { return volume.parts[id].name != "" }); len(unread) > 0 {
+	if unread := unsentPieces(listed.Files, func(id identity) bool { return volume.saved.chunks[id].name != "" }); len(unread) > 0 {
 		t.Errorf("it would read %s again", unread[0].file.Path)
 	}
 	if same := b.snapshot(volume, 1<<30, before.tree...); same.root != before.root {
@@ -70,7 +70,7 @@ func TestACacheIsKeptWholeOrNotAtAll(t *testing.T) {
 	b.write("a", "small")
 	b.write("b", strings.Repeat("large", 100))
 	var out bytes.Buffer
-	_, err := NewFolder(b.dir, false).Snapshot(t.Context(), b.key, &out, Wish{MaxBytes: 100, IsWhole: true})
+	_, err := NewFolder(b.dir, false).Capturer.Snapshot(t.Context(), b.key, &out, Wish{MaxBytes: 100, IsWhole: true})
 	must(t, err)
 	if got := b.receive(&out); got.root != nothing || len(got.tree) > 0 {
 		t.Fatalf("it has sent %+v", got)

@@ -46,31 +46,31 @@ func warnAbout(skipped []treeSkip) map[string]string {
 }
 
 // rememberRestoredScratch records what a restore has brought back, and what its snapshot lacked. The caller
-// must hold f.lock.
-func (f *Folder) rememberRestoredScratch(trees []*tree) {
-	f.savedScratch, f.restoreWarnings = nil, nil
+// must hold Folder.lock.
+func (r *Restorer) rememberRestoredScratch(trees []*tree) {
+	r.folder.saved.scratch, r.warnings = nil, nil
 	for _, index := range trees {
-		if len(f.private) > 0 {
-			f.rememberScratch(index, nil)
+		if len(r.folder.private) > 0 {
+			r.folder.saved.rememberScratch(index.only(r.folder.isPrivate), nil)
 			lost, _ := index.lost()
 			lost = slices.Clone(lost)
 			for _, entry := range index.all().deleted {
-				if !f.isPrivate(entry) {
+				if !r.folder.isPrivate(entry) {
 					lost = append(lost, treeSkip{entry.path, staysDeleted})
 				}
 			}
 			warnings := warnAbout(lost)
 			// Releases up to 0.4.0 also give this reason for shadowed files, which are restored.
 			delete(warnings, badName)
-			f.restoreWarnings = slices.Sorted(maps.Values(warnings))
+			r.warnings = slices.Sorted(maps.Values(warnings))
 		}
 	}
 }
 
 // TakeRestoreWarnings returns the warnings about what the last restore could not bring back, only once.
-func (f *Folder) TakeRestoreWarnings() (warnings []string) {
-	f.sending.Lock()
-	defer f.sending.Unlock()
-	warnings, f.restoreWarnings = f.restoreWarnings, nil
+func (r *Restorer) TakeRestoreWarnings() (warnings []string) {
+	r.folder.saved.sending.Lock()
+	defer r.folder.saved.sending.Unlock()
+	warnings, r.warnings = r.warnings, nil
 	return warnings
 }

@@ -47,8 +47,15 @@ func (f *Folder) AddPrivate(areas ...*Area) {
 	defer f.lock.Unlock()
 	for _, area := range areas {
 		area.baseline = area.scanBaseline()
-		f.private = append(f.private, &Folder{work: area.Dir, area: area, Spare: f.Spare, provenance: f.provenance})
+		f.private = append(f.private, assemble(&Folder{work: area.Dir, area: area, Spare: f.Spare, provenance: f.provenance}))
 	}
+}
+
+// withScratch returns f, followed by the home and temporary folders that are saved with it.
+func (f *Folder) withScratch() []*Folder {
+	f.lock.RLock()
+	defer f.lock.RUnlock()
+	return append([]*Folder{f}, f.private...)
 }
 
 // skips reports whether snapshots exclude a subfolder of the area.
@@ -134,16 +141,17 @@ func (f *Folder) resetPrivateForNextRun() {
 	if f.leftovers == nil && !f.filled.IsZero() {
 		f.leftovers = &leftovers{since: f.filled, firstStart: f.start}
 	}
-	f.parts, f.pending, f.filled = nil, nil, time.Time{}
+	f.saved.chunks, f.filled = nil, time.Time{}
+	f.Restorer.state.dropPending()
 }
 
 // removeNewerPrivate deletes the files that commands have added to the home or temporary folder since the
 // snapshot described by desired. It also deletes any folders that become empty.
-func (f *Folder) removeNewerPrivate(desired *union, skipped skippedPaths) error {
-	f.lock.Lock()
-	defer f.lock.Unlock()
-	f.thaw()
-	listed, err := f.list(Wish{Ended: true})
+func (r *Restorer) removeNewerPrivate(desired *union, skipped skippedPaths) error {
+	r.folder.lock.Lock()
+	defer r.folder.lock.Unlock()
+	r.folder.Capturer.thaw()
+	listed, err := r.folder.Capturer.list(Wish{Ended: true})
 	if err != nil {
 		return err
 	}
@@ -151,13 +159,13 @@ func (f *Folder) removeNewerPrivate(desired *union, skipped skippedPaths) error 
 	for _, entry := range slices.AppendSeq(listed.specials, listed.locations()) {
 		root := listed.sources[len(listed.sources)-1].root
 		// Nothing could bring back the files of a renamed folder, or of one that the snapshot has left out.
-		if info, err := root.Lstat(entry.path); err != nil || !changedAt(info).After(f.filled) ||
-			skipped.has(path.Join(f.area.Place, topVisibleFolder(entry.path))) {
+		if info, err := root.Lstat(entry.path); err != nil || !changedAt(info).After(r.folder.filled) ||
+			skipped.has(path.Join(r.folder.area.Place, topVisibleFolder(entry.path))) {
 			continue
 		}
 		for name := entry.path; name != "."; name = path.Dir(name) {
 			_, isWanted := desired.places[name]
-			if isWanted || f.start.has(name) || skipped.has(path.Join(f.area.Place, name)) || root.Remove(name) != nil {
+			if isWanted || r.folder.start.has(name) || skipped.has(path.Join(r.folder.area.Place, name)) || root.Remove(name) != nil {
 				break
 			}
 		}

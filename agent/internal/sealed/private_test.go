@@ -10,11 +10,11 @@ import (
 func TestHomeSubfolderWithTooManyFilesIsSkippedAndReported(t *testing.T) {
 	home, output := t.TempDir(), NewOutput(t.TempDir(), t.TempDir())
 	output.AddPrivate(&Area{Name: "home", Dir: home, Place: "/root", maxFiles: 3})
-	err := errors.Join(output.RecordCommandStart(), os.MkdirAll(home+"/.cache/data/train", 0o755), os.Mkdir(home+"/.cache/run", 0o755))
+	err := errors.Join(output.Restorer.RecordCommandStart(), os.MkdirAll(home+"/.cache/data/train", 0o755), os.Mkdir(home+"/.cache/run", 0o755))
 	for _, name := range []string{"data/labels", "data/train/1", "data/train/2", "data/train/3", "run/model"} {
 		err = errors.Join(err, os.WriteFile(home+"/.cache/"+name, []byte("x"), 0o644))
 	}
-	listed, failure := output.private[0].list(Wish{})
+	listed, failure := output.private[0].Capturer.list(Wish{})
 	if err := errors.Join(err, failure); err != nil {
 		t.Fatal(err)
 	}

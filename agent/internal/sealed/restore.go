@@ -10,6 +10,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -17,6 +18,26 @@ import (
 
 // staging is the subfolder in which restored files wait until Unstage moves them to their final paths.
 const staging = ".dekuper-restore"
+
+// Restorer fills a Folder from snapshots, rolls it back, and adds the outputs of earlier runs. Each step takes the
+// Folder's write lock, so no snapshot runs at the same time.
+type Restorer struct {
+	folder *Folder
+	state  restoreState
+
+	// restoredPaths has the paths that the last Restore of an output brought back.
+	restoredPaths outputPaths
+	// legacyRestoredAt is the time of that restore if its snapshot did not mark the entries of the working folder,
+	// and zero otherwise. See isOutdated.
+	legacyRestoredAt time.Time
+	// savedOutput describes the snapshot of the last restore or rollback, and warnings says what it lacked.
+	savedOutput savedPaths
+	warnings    []string
+	// inheritedFiles covers all runs in this pod.
+	inheritedFiles matches
+	// borrowed has the checkpoint files of other workers. It is read without the lock.
+	borrowed atomic.Pointer[borrowedFiles]
+}
 
 // Restored describes what a restore had to leave out.
 type Restored struct {
@@ -31,45 +52,44 @@ type Restored struct {
 
 // Restore unpacks the snapshots whose hashes are in roots, or returns the chunks that are still missing.
 // Files that belong in the working folder stay in a staging folder until Unstage is called.
-func (f *Folder) Restore(ctx context.Context, key *Key, store *Store, roots []string) (missing []string, err error) {
-	missing, _, err = f.RestoreShare(ctx, key, store, roots, Share{})
+func (r *Restorer) Restore(ctx context.Context, key *Key, store *Store, roots []string) (missing []string, err error) {
+	missing, _, err = r.RestoreShare(ctx, key, store, roots, Share{})
 	return missing, err
 }
 
 // RestoreShare is like Restore, but for a checkpoint that several workers wrote. share selects the files that
 // this worker gets.
-func (f *Folder) RestoreShare(
+func (r *Restorer) RestoreShare(
 	ctx context.Context,
 	key *Key,
 	store *Store,
 	roots []string,
 	share Share,
 ) (missing []string, report Restored, err error) {
-	f.lock.Lock()
-	defer f.lock.Unlock()
-	f.thaw()
+	r.folder.lock.Lock()
+	defer r.folder.lock.Unlock()
+	r.folder.Capturer.thaw()
 	indexes, missing, err := store.readTrees(key, roots)
 	if err != nil || len(missing) > 0 {
 		return missing, report, err
 	}
 	sizes := chunkSizes(indexes)
 	trees := withoutLegacyPartialFiles(indexes)
-	name := fmt.Sprint(f.dir, roots, share)
+	name := fmt.Sprint(r.folder.dir, roots, share)
 	// When resuming a restore, do not check again whether the other workers' shards fit on the disk. The
 	// chunks received since the first check have reduced the free space.
-	isResumed := f.isFilling && f.filling == name
+	isResumed := r.state.isResuming(name)
+	r.state.beginUnpacking(name)
 	report = share.selectShards(trees, func() int64 {
 		if !isResumed {
-			f.noRoomFor = bytesWithoutRoom(trees, f.dir)
+			r.state.noRoomFor = bytesWithoutRoom(trees, r.folder.dir)
 		}
-		return f.noRoomFor
+		return r.state.noRoomFor
 	})
-	f.isFilling = true
-	f.filling = name
-	own, staged := f.unionsOf(trees, staging)
-	own.former = f.lastTreePaths()
-	unions := []*union{own}
-	for _, desired := range staged {
+	target := r.targetOf(trees, staging)
+	target.own.former = r.folder.saved.lastTreePaths()
+	unions := []*union{target.own}
+	for _, desired := range target.overlays() {
 		if len(desired.places) > 0 {
 			unions = append(unions, desired)
 			err = os.MkdirAll(desired.dir, plainFolder)
@@ -84,41 +104,74 @@ func (f *Folder) RestoreShare(
 	if missing, err = unpack(ctx, name, key, store, unions...); err != nil || len(missing) > 0 {
 		return missing, report, err
 	}
-	if f.work == "" {
-		err = f.finishRestore(own, share.ownFolders(trees), sizes)
+	if r.folder.work == "" {
+		err = r.finishRestore(target.own, share.ownFolders(trees), sizes)
 	} else {
-		f.rememberRestoredScratch(indexes)
-		err = f.finishOutputRestore(own, staged)
+		r.rememberRestoredScratch(indexes)
+		err = r.finishOutputRestore(target)
 	}
-	f.isFilling = err != nil
+	if err == nil {
+		r.state.finishUnpacking()
+	}
 	return nil, report, err
 }
 
-// unionsOf divides trees among f.dir and, for an output, the given subfolder of the working folder and of
+// restoreTarget has the entries that a restore or rollback must put into each directory.
+type restoreTarget struct {
+	// own is for Folder.dir.
+	own *union
+	// Only an output has these: one union for the working folder, and one for each of Folder.private.
+	work    *union
+	private []*union
+}
+
+// overlays returns the unions that go on top of the inputs or the image, that of the working folder first.
+func (t restoreTarget) overlays() []*union {
+	if t.work == nil {
+		return nil
+	}
+	return append([]*union{t.work}, t.private...)
+}
+
+func (t restoreTarget) outputPaths() outputPaths { return outputPaths{t.own.places, t.work.places} }
+
+// outputPaths has a snapshot's paths in the output folder and in the working folder.
+type outputPaths struct{ output, work places }
+
+func (p outputPaths) has(entry location) bool {
+	paths := p.output
+	if entry.isWork {
+		paths = p.work
+	}
+	_, found := paths[entry.path]
+	return found
+}
+
+// targetOf divides trees among Folder.dir and, for an output, the given subfolder of the working folder and of
 // each private folder.
-func (f *Folder) unionsOf(trees []*tree, subfolder string) (own *union, work []*union) {
+func (r *Restorer) targetOf(trees []*tree, subfolder string) (target restoreTarget) {
 	combine := func(trees []*tree, dir, place string) *union {
 		desired := unionOf(trees, dir)
-		desired.place, desired.isMatch = place, f.provenance.isMatch
+		desired.place, desired.isMatch = place, r.folder.provenance.isMatch
 		return desired
 	}
-	own = combine(filterTrees(trees, func(loc location) bool { return !f.isInWorkingFolder(loc) }), f.dir, f.dir)
-	if f.work == "" {
-		return own, nil
+	target.own = combine(filterTrees(trees, func(loc location) bool { return !r.folder.isInWorkingFolder(loc) }), r.folder.dir, r.folder.dir)
+	if r.folder.work == "" {
+		return target
 	}
-	isWorkingEntry := func(loc location) bool { return loc.isWork && !f.isPrivate(loc) }
-	work = []*union{combine(filterTrees(trees, isWorkingEntry), filepath.Join(f.work, subfolder), f.work)}
-	for _, private := range f.private {
+	isWorkingEntry := func(loc location) bool { return loc.isWork && !r.folder.isPrivate(loc) }
+	target.work = combine(filterTrees(trees, isWorkingEntry), filepath.Join(r.folder.work, subfolder), r.folder.work)
+	for _, private := range r.folder.private {
 		area := private.area
-		work = append(work, combine(area.extractEntries(trees), filepath.Join(area.Dir, subfolder), area.Place))
+		target.private = append(target.private, combine(area.extractEntries(trees), filepath.Join(area.Dir, subfolder), area.Place))
 	}
-	return own, work
+	return target
 }
 
 // finishRestore completes an unpacked checkpoint or volume.
-func (f *Folder) finishRestore(own *union, ownFolders map[string]*attributes, sizes map[string]int) error {
+func (r *Restorer) finishRestore(own *union, ownFolders map[string]*attributes, sizes map[string]int) error {
 	entries, mode := own.restoredEntries(false), finishExactly
-	if f.isVolume {
+	if r.folder.isVolume {
 		mode = finishWithoutWaiting
 	}
 	for _, entry := range entries {
@@ -126,26 +179,27 @@ func (f *Folder) finishRestore(own *union, ownFolders map[string]*attributes, si
 			entry.listedAs = ownFolders[entry.name]
 		}
 	}
-	if err := f.provenance.finish(entries, mode); err != nil {
+	if err := r.folder.provenance.finish(entries, mode); err != nil {
 		return err
 	}
-	f.copies = map[location]*savedCopy{}
-	f.rememberRestored(f.dir, slices.Collect(maps.Values(own.files)), sizes)
-	f.borrowed.Store(borrowedFilesOf(own))
+	r.folder.saved.copies = map[location]*savedCopy{}
+	r.rememberRestored(r.folder.dir, slices.Collect(maps.Values(own.files)), sizes)
+	r.borrowed.Store(borrowedFilesOf(own))
 	return nil
 }
 
-func (f *Folder) finishOutputRestore(own *union, staged []*union) error {
-	f.restoredPlaces = map[bool]places{false: own.places, true: staged[0].places}
-	f.restored, f.savedOutput = time.Time{}, savedPathsOf(own)
+func (r *Restorer) finishOutputRestore(target restoreTarget) error {
+	own := target.own
+	r.restoredPaths = target.outputPaths()
+	r.legacyRestoredAt, r.savedOutput = time.Time{}, savedPathsOf(own)
 	entries := own.restoredEntries(false)
 	// Release 0.1.0 did not mark the entries of the working folder. See isOutdated.
 	isExact := func(entry *restoredEntry) bool { return entry.exact != exact{} }
-	if len(own.places) > 0 && len(staged[0].places) == 0 && !slices.ContainsFunc(entries, isExact) {
-		f.restored, entries = time.Now(), nil
+	if len(own.places) > 0 && len(target.work.places) == 0 && !slices.ContainsFunc(entries, isExact) {
+		r.legacyRestoredAt, entries = time.Now(), nil
 		time.Sleep(clockTick)
 	}
-	return f.deferFinishing(entries, staged, true)
+	return r.deferFinishing(entries, target, true)
 }
 
 // Unstage moves the files that Restore staged in dir to their final paths, replacing existing ones. It runs

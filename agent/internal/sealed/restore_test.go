@@ -15,7 +15,7 @@ func (b *box) writeWithPreciseMtime(name, content string, after time.Duration) {
 
 func (b *box) restoreAndRead(folder *Folder, name string, roots ...string) string {
 	b.t.Helper()
-	if missing, err := folder.Restore(b.t.Context(), b.key, b.store, roots); err != nil || len(missing) > 0 {
+	if missing, err := folder.Restorer.Restore(b.t.Context(), b.key, b.store, roots); err != nil || len(missing) > 0 {
 		b.t.Fatal(missing, err)
 	}
 	content, err := os.ReadFile(b.path(name))

@@ -12,62 +12,64 @@ import (
 )
 
 // CanRollBack reports whether a command has started in this pod, and no restored files are still staged.
-func (f *Folder) CanRollBack() bool {
-	_, err := os.Lstat(filepath.Join(f.work, staging))
-	return f.commandBegan.Load() != nil && err != nil
+func (r *Restorer) CanRollBack() bool {
+	_, err := os.Lstat(filepath.Join(r.folder.work, staging))
+	return r.folder.commandBegan.Load() != nil && err != nil
 }
 
 // RollBack undoes what commands in this pod have written since a snapshot of the output, or returns the
 // chunks that are still missing. Data that snapshots leave out stays as it is. Modified input files
 // are deleted, so call RestoreInputs afterwards.
-func (f *Folder) RollBack(ctx context.Context, key *Key, store *Store, roots []string) (missing []string, err error) {
-	f.lock.Lock()
-	defer f.lock.Unlock()
-	f.thaw()
+func (r *Restorer) RollBack(ctx context.Context, key *Key, store *Store, roots []string) (missing []string, err error) {
+	r.folder.lock.Lock()
+	defer r.folder.lock.Unlock()
+	r.folder.Capturer.thaw()
 	trees, missing, err := store.readTrees(key, roots)
 	if err != nil || len(missing) > 0 {
 		return missing, err
 	}
-	own, work := f.unionsOf(withoutLegacyPartialFiles(trees), ".")
-	unions := append([]*union{own}, work...)
+	target := r.targetOf(withoutLegacyPartialFiles(trees), ".")
+	unions := append([]*union{target.own}, target.overlays()...)
 	for _, desired := range unions {
 		desired.former = places{}
 	}
-	name := fmt.Sprint("back ", f.dir, roots)
-	if !f.isFilling || f.filling != name {
-		if err := f.removeEntriesNotInSnapshot(trees, map[bool]*union{false: own, true: work[0]}, work[1:]); err != nil {
+	name := fmt.Sprint("back ", r.folder.dir, roots)
+	if !r.state.isResuming(name) {
+		if err := r.removeEntriesNotInSnapshot(trees, target); err != nil {
 			return nil, err
 		}
 	}
-	f.isFilling, f.filling = true, name
+	r.state.beginUnpacking(name)
 	if missing, err = unpack(ctx, name, key, store, unions...); err != nil || len(missing) > 0 {
 		return missing, err
 	}
 	var reopened []*restoredEntry
-	if f.pending != nil {
+	if r.state.pending != nil {
 		// No command has started since the last rollback.
-		reopened = slices.DeleteFunc(f.pending.entries, func(entry *restoredEntry) bool { return !entry.isPristine })
+		reopened = slices.DeleteFunc(r.state.pending.entries, func(entry *restoredEntry) bool { return !entry.isPristine })
 	}
-	if err := f.deferFinishing(append(own.restoredEntries(false), reopened...), work, false); err != nil {
+	if err := r.deferFinishing(append(target.own.restoredEntries(false), reopened...), target, false); err != nil {
 		return nil, err
 	}
-	f.pending.lostInputs, f.pending.reopened = f.findLostInputs(), map[string]bool{}
-	f.rememberRestoredScratch(trees)
-	f.isFilling, f.written, f.savedOutput = false, nil, savedPathsOf(own)
+	r.state.pending.lostInputs, r.state.pending.reopened = r.findLostInputs(), map[string]bool{}
+	r.rememberRestoredScratch(trees)
+	r.folder.Capturer.forgetChanges()
+	r.savedOutput = savedPathsOf(target.own)
+	r.state.finishUnpacking()
 	return nil, nil
 }
 
 // findLostInputs returns the entries of the start layout that are gone, although the snapshot has not deleted
 // them.
-func (f *Folder) findLostInputs() map[string]bool {
+func (r *Restorer) findLostInputs() map[string]bool {
 	lost, handles := map[string]bool{}, folderHandles{}
 	defer handles.close()
-	for folder := range f.start {
-		for _, name := range f.start.missingIn(f.work, folder, handles) {
+	for folder := range r.folder.start {
+		for _, name := range r.folder.start.missingIn(r.folder.work, folder, handles) {
 			lost[name] = true
 		}
 	}
-	for _, name := range f.pending.deleted {
+	for _, name := range r.state.pending.deleted {
 		delete(lost, name)
 	}
 	return lost
@@ -75,24 +77,24 @@ func (f *Folder) findLostInputs() map[string]bool {
 
 // RestoreInputs unpacks the entries of one tree of inputs that are absent after RollBack, or returns the
 // chunks that are still missing. rank is as in Inputs.
-func (f *Folder) RestoreInputs(
+func (r *Restorer) RestoreInputs(
 	ctx context.Context,
 	key *Key,
 	store *Store,
 	root string,
 	rank int,
 ) (missing []string, err error) {
-	return f.restoreLost(ctx, key, store, root, rank, func(entry location) bool {
-		return !f.inherited.work[entry.path] && !isAtOrBelow(entry.path, f.inherited.deleted)
+	return r.restoreLost(ctx, key, store, root, rank, func(entry location) bool {
+		return !r.folder.inherited.work[entry.path] && !isAtOrBelow(entry.path, r.folder.inherited.deleted)
 	})
 }
 
 // RestoreInherited is RestoreInputs for a tree that was given to Inherit.
-func (f *Folder) RestoreInherited(ctx context.Context, key *Key, store *Store, root string, rank int) (missing []string, err error) {
-	return f.restoreLost(ctx, key, store, root, rank, func(entry location) bool { return entry.isWork })
+func (r *Restorer) RestoreInherited(ctx context.Context, key *Key, store *Store, root string, rank int) (missing []string, err error) {
+	return r.restoreLost(ctx, key, store, root, rank, func(entry location) bool { return entry.isWork })
 }
 
-func (f *Folder) restoreLost(
+func (r *Restorer) restoreLost(
 	ctx context.Context,
 	key *Key,
 	store *Store,
@@ -100,9 +102,9 @@ func (f *Folder) restoreLost(
 	rank int,
 	isWanted func(location) bool,
 ) (missing []string, err error) {
-	f.lock.Lock()
-	defer f.lock.Unlock()
-	pending := f.pending
+	r.folder.lock.Lock()
+	defer r.folder.lock.Unlock()
+	pending := r.state.pending
 	if root == "" || pending == nil || len(pending.lostInputs) == 0 || pending.reopened[root] {
 		return nil, nil
 	}
@@ -115,9 +117,9 @@ func (f *Folder) restoreLost(
 	for _, name := range index.filterByRank(rank) {
 		index.Folders = append(index.Folders, treeFolder{Path: name, Mode: plainFolder})
 	}
-	desired := unionOf([]*tree{index.only(isLost)}, f.work)
+	desired := unionOf([]*tree{index.only(isLost)}, r.folder.work)
 	desired.former = places{}
-	if missing, err = unpack(ctx, fmt.Sprint("again ", f.work, root), key, store, desired); err != nil || len(missing) > 0 {
+	if missing, err = unpack(ctx, fmt.Sprint("again ", r.folder.work, root), key, store, desired); err != nil || len(missing) > 0 {
 		return missing, err
 	}
 	// Folders get their attributes from the start layout or the snapshot. For symlinks, see setDefaultDates.
@@ -145,7 +147,7 @@ func (s skippedPaths) has(name string) bool { return s[strings.ToValidUTF8(name,
 
 // removeEntriesNotInSnapshot deletes the entries that commands or an earlier restore have written, except for
 // those that the snapshot contains or lists as skipped.
-func (f *Folder) removeEntriesNotInSnapshot(trees []*tree, unions map[bool]*union, private []*union) error {
+func (r *Restorer) removeEntriesNotInSnapshot(trees []*tree, target restoreTarget) error {
 	skipped := skippedPaths{}
 	for _, index := range trees {
 		lost, isComplete := index.lost()
@@ -161,12 +163,12 @@ func (f *Folder) removeEntriesNotInSnapshot(trees []*tree, unions map[bool]*unio
 			}
 		}
 	}
-	for i, folder := range f.private {
-		if err := folder.removeNewerPrivate(private[i], skipped); err != nil {
+	for i, folder := range r.folder.private {
+		if err := folder.Restorer.removeNewerPrivate(target.private[i], skipped); err != nil {
 			return err
 		}
 	}
-	listed, err := f.list(Wish{Ended: true})
+	listed, err := r.folder.Capturer.list(Wish{Ended: true})
 	if err != nil {
 		return err
 	}
@@ -178,14 +180,14 @@ func (f *Folder) removeEntriesNotInSnapshot(trees []*tree, unions map[bool]*unio
 			root = listed.sources[len(listed.sources)-1].root
 		}
 		info, err := root.Lstat(entry.path)
-		_, isWanted := unions[entry.isWork].places[entry.path]
-		_, wasRestored := f.restoredPlaces[entry.isWork][entry.path]
+		isWanted := target.outputPaths().has(entry)
+		wasRestored := r.restoredPaths.has(entry)
 		if err != nil || isWanted || skipped.has(entry.path) {
 			continue
 		}
 		wasMoved := entry.isWork && listed.wasMoved(entry.path, info)
-		predatesCommand := !wasRestored && !wasMoved && !changedAt(info).After(*f.commandBegan.Load())
-		if predatesCommand || entry.isWork && info.IsDir() && f.start[entry.path] != nil {
+		predatesCommand := !wasRestored && !wasMoved && !changedAt(info).After(*r.folder.commandBegan.Load())
+		if predatesCommand || entry.isWork && info.IsDir() && r.folder.start[entry.path] != nil {
 			continue
 		}
 		if err := root.Remove(entry.path); err != nil && !info.IsDir() {

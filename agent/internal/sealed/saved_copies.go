@@ -108,7 +108,7 @@ func checksumEnds(file io.ReaderAt, size int64) (sample uint32) {
 }
 
 // rememberRestored records each restored file as the last saved version of its path.
-func (f *Folder) rememberRestored(dir string, files []*treeFile, sizes map[string]int) {
+func (r *Restorer) rememberRestored(dir string, files []*treeFile, sizes map[string]int) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return
@@ -123,7 +123,7 @@ func (f *Folder) rememberRestored(dir string, files []*treeFile, sizes map[strin
 		if err != nil {
 			continue
 		}
-		loc := location{file.Path, f.isInWorkingFolder(file.location())}
+		loc := location{file.Path, r.folder.isInWorkingFolder(file.location())}
 		if file.Unfinished {
 			continue
 		}
@@ -131,16 +131,16 @@ func (f *Folder) rememberRestored(dir string, files []*treeFile, sizes map[strin
 		file.measure(info)
 		saved := newSavedCopy(file, file.names, sizes)
 		saved.endsChecksum = checksumFileEnds(root, file.Path, file.Size)
-		f.copies[loc] = saved
+		r.folder.saved.copies[loc] = saved
 	}
 }
 
 // remember records the complete files of a snapshot that was just sent as their last saved versions.
-func (f *Folder) remember(files []*treeFile, s *snapshot) {
+func (r *saveRecord) remember(files []*treeFile, s *snapshot) {
 	copies := map[location]*savedCopy{}
 	markBulk(files)
 	for _, file := range files {
-		last := f.copies[file.location()]
+		last := r.copies[file.location()]
 		switch {
 		case file.earlier != nil:
 			copies[file.location()] = file.earlier
@@ -163,7 +163,7 @@ func (f *Folder) remember(files []*treeFile, s *snapshot) {
 			copies[file.location()] = saved
 		}
 	}
-	f.copies = copies
+	r.copies = copies
 }
 
 // sendEarlier makes a file's entry that of its last saved version, and names the parts of that.

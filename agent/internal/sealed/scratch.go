@@ -52,17 +52,17 @@ func (g *scratchGroup) contains(entry string) bool {
 }
 
 // groupScratch returns the groups in the listing of a home or temporary folder, by name.
-func (f *Folder) groupScratch(listed *listing, s *snapshot) map[string]*scratchGroup {
+func (c *Capturer) groupScratch(listed *listing, s *snapshot) map[string]*scratchGroup {
 	groups := map[string]*scratchGroup{}
 	for _, file := range listed.Files {
 		name, shown := groupOf(file.Path)
 		if groups[name] == nil {
-			groups[name] = &scratchGroup{folder: f, name: name, paths: map[string]bool{}}
+			groups[name] = &scratchGroup{folder: c.folder, name: name, paths: map[string]bool{}}
 		}
 		groups[name].paths[shown] = true
 		groups[name].diskBytes += file.room
 	}
-	known := f.knownChunks()
+	known := c.folder.saved.knownChunks()
 	for _, piece := range unsentPieces(listed.Files, func(id identity) bool { return s.has[known[id].name] }) {
 		name, _ := groupOf(piece.file.Path)
 		groups[name].unsentBytes = min(groups[name].unsentBytes+piece.length, groups[name].diskBytes)
@@ -90,7 +90,7 @@ func omitLargest(groups []*scratchGroup, budget int64, reason string, bytesOf fu
 
 // sendScratch sends the home and temporary folders, and adds their entries to the output's listing. Their
 // files never share a chunk with ordinary files. It returns the groups that it has omitted.
-func (f *Folder) sendScratch(
+func (c *Capturer) sendScratch(
 	ctx context.Context,
 	s *snapshot,
 	scratch []*capture,
@@ -99,8 +99,8 @@ func (f *Folder) sendScratch(
 ) (omitted []*scratchGroup, err error) {
 	var all []*scratchGroup
 	groups := make([]map[string]*scratchGroup, len(scratch))
-	for i, private := range f.private {
-		groups[i] = private.groupScratch(scratch[i].listing, s)
+	for i, private := range c.folder.private {
+		groups[i] = private.Capturer.groupScratch(scratch[i].listing, s)
 		all = slices.AppendSeq(all, maps.Values(groups[i]))
 	}
 	// A result keeps every file that fits, even if the rest of the file's folder does not.
@@ -110,7 +110,7 @@ func (f *Folder) sendScratch(
 	if options.ScratchBytes > 0 {
 		omitLargest(all, options.ScratchBytes, noTime, func(g *scratchGroup) int64 { return g.unsentBytes })
 	}
-	for i, private := range f.private {
+	for i, private := range c.folder.private {
 		listed := scratch[i]
 		isOmitted := func(entry location) bool {
 			name, _ := groupOf(entry.path)
@@ -119,7 +119,7 @@ func (f *Folder) sendScratch(
 		}
 		listed.remove(isOmitted)
 		listed.fit(options.MaxBytes - output.diskBytes())
-		spoiled, err := private.send(ctx, s, listed, options.ScratchBytes > 0)
+		spoiled, err := private.Capturer.send(ctx, s, listed, options.ScratchBytes > 0)
 		if err != nil {
 			return nil, err
 		}
@@ -152,8 +152,8 @@ func (s *savedScratch) isStored(storedChunks map[string]bool) bool {
 }
 
 // storedScratch returns the scratch entries of the newest snapshot that the receiver has kept, or nil.
-func (f *Folder) storedScratch(storedChunks map[string]bool) *savedScratch {
-	for _, saved := range f.savedScratch {
+func (r *saveRecord) storedScratch(storedChunks map[string]bool) *savedScratch {
+	for _, saved := range r.scratch {
 		if saved != nil && saved.isStored(storedChunks) {
 			return saved
 		}
@@ -162,15 +162,14 @@ func (f *Folder) storedScratch(storedChunks map[string]bool) *savedScratch {
 }
 
 // rememberScratch records the scratch entries of a snapshot that was just sent or restored.
-func (f *Folder) rememberScratch(index *tree, storedChunks map[string]bool) {
-	entries := index.only(f.isPrivate)
-	f.savedScratch = []*savedScratch{{entries, chunkSizes([]*tree{entries})}, f.storedScratch(storedChunks)}
+func (r *saveRecord) rememberScratch(entries *tree, storedChunks map[string]bool) {
+	r.scratch = []*savedScratch{{entries, chunkSizes([]*tree{entries})}, r.storedScratch(storedChunks)}
 }
 
 // nameOmitted lists omitted groups in a snapshot's index. With keepsEarlier, a group keeps the version of the
 // last snapshot, because the group may be the script's only save.
-func (f *Folder) nameOmitted(s *snapshot, index *tree, omitted []*scratchGroup, keepsEarlier bool) error {
-	saved := f.storedScratch(s.has)
+func (c *Capturer) nameOmitted(s *snapshot, index *tree, omitted []*scratchGroup, keepsEarlier bool) error {
+	saved := c.folder.saved.storedScratch(s.has)
 	for _, group := range omitted {
 		reason, area := group.omittedFor, group.folder.area
 		if keepsEarlier && saved != nil && reason != noRoom {

@@ -61,23 +61,23 @@ type Report struct {
 
 // Snapshot writes the parts of the folder's tree as frames, the root last. A part that the receiver has is only named. The last
 // frame is empty and has the root's name, or zeros if there is nothing to keep.
-func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wish) (Report, error) {
-	f.lock.RLock()
-	defer f.lock.RUnlock()
-	f.sending.Lock()
-	defer f.sending.Unlock()
+func (c *Capturer) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wish) (Report, error) {
+	c.folder.lock.RLock()
+	defer c.folder.lock.RUnlock()
+	c.folder.saved.sending.Lock()
+	defer c.folder.saved.sending.Unlock()
 	s := newSnapshot(key, out, wish.Have, nil)
-	s.withSums, s.withManifest = wish.Stamp != "", f.hasManifest
-	found, err := f.takeListing(wish)
+	s.withSums, s.withManifest = wish.Stamp != "", c.folder.hasManifest
+	found, err := c.takeListing(wish)
 	if err != nil {
 		return Report{}, err
 	}
 	defer found.finish()
-	isEmpty, scratch := found.isEmpty(), make([]*capture, len(f.private))
-	for at, one := range f.private {
+	isEmpty, scratch := found.isEmpty(), make([]*capture, len(c.folder.private))
+	for at, one := range c.folder.private {
 		one.lock.RLock()
 		defer one.lock.RUnlock()
-		if scratch[at], err = one.takeListing(wish); err != nil {
+		if scratch[at], err = one.Capturer.takeListing(wish); err != nil {
 			return Report{}, err
 		}
 		defer scratch[at].finish()
@@ -86,9 +86,9 @@ func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wis
 	if wish.IsFrozen {
 		wish.Ended = found.hasEnded
 	}
-	isResult := f.work != "" && wish.Ended
+	isResult := c.folder.work != "" && wish.Ended
 	if len(found.sources) == 0 || isEmpty && (!isResult || len(wish.LeftBehind) == 0) {
-		return Report{}, f.sendNothing(out)
+		return Report{}, c.sendNothing(out)
 	}
 	if isResult {
 		found.addLinkTargets(wish.MaxBytes)
@@ -100,27 +100,27 @@ func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wis
 	isPartial := func(file *treeFile) bool {
 		return len(wish.Partial) > 0 && slices.Contains(wish.Partial, filepath.Join(file.root.Name(), file.Path))
 	}
-	if f.isVolume {
+	if c.folder.isVolume {
 		if !wish.Ended {
 			wish.Watcher.NoteEmpty(found.emptyFiles())
 			wish.Partial = slices.Concat(wish.Partial, wish.Watcher.Estimate(nil).Partial)
 		}
-		report.HalfWritten = f.keepLastVersions(found.listing, isPartial, s.has)
+		report.HalfWritten = c.keepLastVersions(found.listing, isPartial, s.has)
 	}
 	if report.LeftOut = found.fit(wish.MaxBytes); wish.IsWhole && report.LeftOut > 0 {
 		return report, writeFrame(out, nothing, 0, nil)
 	}
-	spoiled, err := f.send(ctx, s, found, false)
+	spoiled, err := c.send(ctx, s, found, false)
 	if err != nil {
 		return Report{}, err
 	}
 	for file, cause := range spoiled {
-		if (f.steady || wish.IsFrozen) && !wish.Ended {
+		if (c.folder.steady || wish.IsFrozen) && !wish.Ended {
 			return Report{Discarded: fmt.Sprintf("%q: %v", file.Path, cause)}, writeFrame(out, nothing, 0, nil)
 		}
 	}
-	if f.isVolume {
-		f.keepLastVersions(found.listing, func(file *treeFile) bool { return spoiled[file] != nil }, s.has)
+	if c.folder.isVolume {
+		c.keepLastVersions(found.listing, func(file *treeFile) bool { return spoiled[file] != nil }, s.has)
 	}
 	report.LeftOut += found.fit(wish.MaxBytes) // A file may have been unreadable, or have given way to a larger version.
 	for _, entry := range found.Skipped {
@@ -136,19 +136,19 @@ func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wis
 			file.Path, file.Work = file.copyAt.path, file.copyAt.isWork
 		}
 	}
-	omitted, err := f.sendScratch(ctx, s, scratch, found.listing, wish)
+	omitted, err := c.sendScratch(ctx, s, scratch, found.listing, wish)
 	if err != nil {
 		return Report{}, err
 	}
-	if f.work == "" {
-		f.remember(found.Files, s)
+	if c.folder.work == "" {
+		c.folder.saved.remember(found.Files, s)
 	}
-	index := f.stamp(found.index(s.names), wish.Stamp)
+	index := c.stamp(found.index(s.names), wish.Stamp)
 	if len(scratch) > 0 {
-		if err := f.nameOmitted(s, index, omitted, wish.KeepsEarlierScratch); err != nil {
+		if err := c.nameOmitted(s, index, omitted, wish.KeepsEarlierScratch); err != nil {
 			return Report{}, err
 		}
-		f.rememberScratch(index, s.has)
+		c.folder.saved.rememberScratch(index.only(c.folder.isPrivate), s.has)
 	}
 	report.Warnings = warnAbout(index.Skipped)
 	index.complete()
@@ -156,33 +156,33 @@ func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wis
 	if err != nil {
 		return Report{}, err
 	}
-	f.root = root
+	c.folder.saved.root = root
 	return report, writeFrame(out, root, 0, nil)
 }
 
 // takeListing returns the frozen listing if the wish asks for it, and otherwise a new one. It is empty if
 // nothing must be kept.
-func (f *Folder) takeListing(wish Wish) (*capture, error) {
+func (c *Capturer) takeListing(wish Wish) (*capture, error) {
 	if wish.IsFrozen {
-		return f.takeCapture(wish.Hold), nil
+		return c.takeCapture(wish.Hold), nil
 	}
-	if f.isFilling && f.steady {
+	if c.folder.Restorer.state.isUnpacking() && c.folder.steady {
 		return &capture{listing: &listing{}}, nil
 	}
-	f.listLock.Lock()
-	defer f.listLock.Unlock()
+	c.listLock.Lock()
+	defer c.listLock.Unlock()
 	time.Sleep(clockTick)
-	f.written = nil
-	listed, err := f.list(wish)
+	c.forgetChanges()
+	listed, err := c.list(wish)
 	if err != nil {
 		return nil, err
 	}
-	holding := newHolder(f.Spare, wish)
+	holding := newHolder(c.folder.Spare, wish)
 	defer holding.close()
-	if f.isVolume {
+	if c.folder.isVolume {
 		holding.uncopied = wish.Partial
 	}
-	holding.holdUnsent(listed, f.knownChunks())
+	holding.holdUnsent(listed, c.folder.saved.knownChunks())
 	torn := map[*treeFile]bool{}
 	for _, file := range listed.Files {
 		if !holding.verify(file) {
@@ -194,9 +194,9 @@ func (f *Folder) takeListing(wish Wish) (*capture, error) {
 
 // send sends the contents of the captured files. It returns those whose bytes may not be the listed version,
 // each with the cause. isPartial says that the same capture will be sent again, with more files.
-func (f *Folder) send(ctx context.Context, s *snapshot, found *capture, isPartial bool) (map[*treeFile]error, error) {
+func (c *Capturer) send(ctx context.Context, s *snapshot, found *capture, isPartial bool) (map[*treeFile]error, error) {
 	files := slices.DeleteFunc(slices.Clone(found.Files), func(file *treeFile) bool { return file.earlier != nil })
-	s.before, s.parts, s.releases = f.knownChunks(), map[identity]sealedPart{}, !found.isCommit
+	s.before, s.parts, s.releases = c.folder.saved.knownChunks(), map[identity]sealedPart{}, !found.isCommit
 	if found.isCommit && !isPartial {
 		s.releaseSent(files)
 	}
@@ -216,7 +216,7 @@ func (f *Folder) send(ctx context.Context, s *snapshot, found *capture, isPartia
 	if err != nil || isPartial {
 		maps.Copy(s.parts, s.before)
 	}
-	f.setKnownChunks(s.parts)
+	c.folder.saved.setKnownChunks(s.parts)
 	return spoiled, err
 }
 

@@ -162,10 +162,10 @@ var usableDiskBytes = func(dir string) int64 {
 
 // BorrowedBytes returns the disk space used by unchanged checkpoint files that were restored from other
 // workers.
-func (f *Folder) BorrowedBytes() (bytes int64) {
-	if borrowed := f.borrowed.Load(); borrowed != nil {
+func (r *Restorer) BorrowedBytes() (bytes int64) {
+	if borrowed := r.borrowed.Load(); borrowed != nil {
 		for name, version := range *borrowed {
-			if info, err := os.Lstat(f.dir + "/" + name); err == nil && stampOf(info) == version {
+			if info, err := os.Lstat(r.folder.dir + "/" + name); err == nil && stampOf(info) == version {
 				bytes += info.Sys().(*syscall.Stat_t).Blocks * 512
 			}
 		}
@@ -174,8 +174,8 @@ func (f *Folder) BorrowedBytes() (bytes int64) {
 }
 
 // dropBorrowed removes the other workers' files from a listing, and the folders that hold nothing else.
-func (f *Folder) dropBorrowed(l *listing) {
-	borrowed := f.borrowed.Load()
+func (r *Restorer) dropBorrowed(l *listing) {
+	borrowed := r.borrowed.Load()
 	if borrowed == nil || len(*borrowed) == 0 {
 		return
 	}

@@ -20,7 +20,7 @@ func restoreAsSecondWorker(t *testing.T, ownShards bool) (b *box, folder *Folder
 	}
 	b.dir = b.to
 	folder = NewFolder(b.dir, true)
-	missing, _, err := folder.RestoreShare(t.Context(), b.key, b.store, roots, Share{IsOwn: []bool{false, true}, OwnShards: ownShards})
+	missing, _, err := folder.Restorer.RestoreShare(t.Context(), b.key, b.store, roots, Share{IsOwn: []bool{false, true}, OwnShards: ownShards})
 	must(t, err)
 	if len(missing) > 0 {
 		t.Fatalf("missing %v", missing)
@@ -37,12 +37,12 @@ func TestOtherWorkersShardsTakeNoStorageAndAreNotSavedAgain(t *testing.T) {
 	if !slices.Equal(found, []string{"meta.json", "shard0.pt", "shard1.pt"}) {
 		t.Errorf("got %v", found)
 	}
-	borrowed := folder.BorrowedBytes()
+	borrowed := folder.Restorer.BorrowedBytes()
 	if files := b.index(b.snapshot(folder, 10).root).Files; len(files) != 1 || files[0].Path != "shard1.pt" {
 		t.Errorf("the next checkpoint has %v", files)
 	}
 	b.rewrite("meta.json", "new")
-	if files := b.index(b.snapshot(folder, 100).root).Files; len(files) != 2 || folder.BorrowedBytes() >= borrowed {
+	if files := b.index(b.snapshot(folder, 100).root).Files; len(files) != 2 || folder.Restorer.BorrowedBytes() >= borrowed {
 		t.Errorf("a file that it has rewritten is not its own: %v", files)
 	}
 }
@@ -113,7 +113,7 @@ func TestChunksArrivingDuringRestoreGoStraightIntoFiles(t *testing.T) {
 	root := from.snapshot(NewFolder(from.dir, true), 1<<30).root
 	folder := NewFolder(to.dir, true)
 	for round := 0; ; round++ {
-		missing, err := folder.Restore(t.Context(), to.key, to.store, []string{root})
+		missing, err := folder.Restorer.Restore(t.Context(), to.key, to.store, []string{root})
 		must(t, err)
 		if len(missing) == 0 {
 			break

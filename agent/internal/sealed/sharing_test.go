@@ -17,7 +17,7 @@ func passChunk(from, to *box, name string) error {
 func beginSharedRestore(node, worker *box, folder *Folder, roots ...string) []string {
 	worker.store.StartSharing()
 	for {
-		missing, err := folder.Restore(worker.t.Context(), worker.key, worker.store, roots)
+		missing, err := folder.Restorer.Restore(worker.t.Context(), worker.key, worker.store, roots)
 		must(worker.t, err)
 		if len(missing) == 0 || worker.store.IsUnpacking(missing[0]) {
 			return missing

@@ -71,20 +71,20 @@ func (t *tree) forEachEntry(visit func(name string, current stamped, by *string,
 
 // stamp sets the By field of each changed entry in index to the given snapshot ID. Unchanged entries keep
 // their earlier ID, as do files that were rewritten with the same bytes.
-func (f *Folder) stamp(index *tree, stamp string) *tree {
+func (c *Capturer) stamp(index *tree, stamp string) *tree {
 	if stamp == "" {
 		return index
 	}
-	entries := make(map[string]stamped, len(f.entries))
+	entries := make(map[string]stamped, len(c.folder.saved.entries))
 	index.forEachEntry(func(name string, current stamped, by *string, file *treeFile) {
-		last, isKnown := f.entries[name]
+		last, isKnown := c.folder.saved.entries[name]
 		isKnown = isKnown && last.entryAttributes == current.entryAttributes
 		isUntouched := true
 		if file != nil && file.earlier == nil {
 			current.version = hashOf(file.listed, file.variant)
 			// Renaming a folder can bring another restored file to this path without changing its ctime.
 			isUntouched = current.version == last.version ||
-				last.version == 0 && f.provenance.isMatch(file.listed, last.restoredFrom)
+				last.version == 0 && c.folder.provenance.isMatch(file.listed, last.restoredFrom)
 		} else if file != nil {
 			current.version, current.restoredFrom = last.version, last.restoredFrom
 			isUntouched = last.mtime == current.mtime
@@ -103,7 +103,7 @@ func (f *Folder) stamp(index *tree, stamp string) *tree {
 			file.Sum = current.checksum
 		}
 	})
-	f.entries = entries
+	c.folder.saved.entries = entries
 	return index
 }
 
@@ -139,39 +139,39 @@ func (c *contentSum) add(chunk sealedPart, i int) {
 //
 // defaultStamp is the snapshot ID to assume for entries that do not record which snapshot last changed them.
 // If defaultStamp is empty, the next snapshot treats those entries as changed.
-func (f *Folder) RestoreVolume(
+func (r *Restorer) RestoreVolume(
 	ctx context.Context,
 	key *Key,
 	store *Store,
 	root, defaultStamp string,
 ) (missing []string, err error) {
-	if root == f.lastRoot() {
+	if root == r.folder.lastRoot() {
 		return nil, nil
 	}
 	var roots []string
 	if root != "" {
 		roots = append(roots, root)
 	}
-	if missing, err = f.Restore(ctx, key, store, roots); err != nil || len(missing) > 0 {
+	if missing, err = r.Restore(ctx, key, store, roots); err != nil || len(missing) > 0 {
 		return missing, err
 	}
-	if err := f.Adopt(key, store, roots...); err != nil {
+	if err := r.Adopt(key, store, roots...); err != nil {
 		return nil, err
 	}
 	trees, _, err := store.readTrees(key, roots)
 	if err != nil {
 		return nil, err
 	}
-	f.lock.Lock()
-	defer f.lock.Unlock()
-	f.root, f.entries = root, map[string]stamped{}
+	r.folder.lock.Lock()
+	defer r.folder.lock.Unlock()
+	r.folder.saved.root, r.folder.saved.entries = root, map[string]stamped{}
 	for _, index := range trees {
 		index.forEachEntry(func(name string, entry stamped, _ *string, file *treeFile) {
 			if file != nil {
 				entry.restoredFrom = file.entryHash(index.Parts)
 			}
 			entry.savedBy = cmp.Or(entry.savedBy, defaultStamp)
-			f.entries[name] = entry
+			r.folder.saved.entries[name] = entry
 		})
 	}
 	return nil, nil
@@ -181,25 +181,25 @@ func (f *Folder) RestoreVolume(
 func (f *Folder) lastRoot() string {
 	f.lock.Lock()
 	defer f.lock.Unlock()
-	return f.root
+	return f.saved.root
 }
 
 // lastTreePaths returns the paths in the snapshot that the volume last restored or saved, or nil if there has
 // been none.
-func (f *Folder) lastTreePaths() places {
-	if f.entries == nil {
+func (r *saveRecord) lastTreePaths() places {
+	if r.entries == nil {
 		return nil
 	}
 	former := places{}
-	for name, entry := range f.entries {
+	for name, entry := range r.entries {
 		former.take(name, entry.kind != 'd')
 	}
 	return former
 }
 
 // sendNothing tells the receiver that there is no snapshot, because the folder is empty or must not be saved.
-func (f *Folder) sendNothing(out io.Writer) error {
-	f.root = ""
-	clear(f.entries)
+func (c *Capturer) sendNothing(out io.Writer) error {
+	c.folder.saved.root = ""
+	clear(c.folder.saved.entries)
 	return writeFrame(out, nothing, 0, nil)
 }

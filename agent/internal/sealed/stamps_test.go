@@ -13,7 +13,7 @@ import (
 func (b *box) snapshotWithStamp(volume *Folder, stamp string, have ...string) sent {
 	b.t.Helper()
 	var out bytes.Buffer
-	_, err := volume.Snapshot(b.t.Context(), b.key, &out, Wish{MaxBytes: 1 << 30, Have: have, Stamp: stamp})
+	_, err := volume.Capturer.Snapshot(b.t.Context(), b.key, &out, Wish{MaxBytes: 1 << 30, Have: have, Stamp: stamp})
 	must(b.t, err)
 	return b.receive(&out, have...)
 }
@@ -35,7 +35,7 @@ func (b *box) writeLater(name, content string) {
 
 func (b *box) restoreVolume(volume *Folder, key *Key, root, by string) {
 	b.t.Helper()
-	missing, err := volume.RestoreVolume(b.t.Context(), key, b.store, root, by)
+	missing, err := volume.Restorer.RestoreVolume(b.t.Context(), key, b.store, root, by)
 	must(b.t, err)
 	if len(missing) > 0 {
 		b.t.Fatalf("it lacks %v", missing)

@@ -13,7 +13,7 @@ import (
 //
 // A file that was only appended to is probably a log, and is saved as it is. A file without an earlier
 // version is skipped if its format shows that it is truncated.
-func (f *Folder) keepLastVersions(
+func (c *Capturer) keepLastVersions(
 	listed *listing,
 	isPartial func(*treeFile) bool,
 	storedChunks map[string]bool,
@@ -22,11 +22,11 @@ func (f *Folder) keepLastVersions(
 		if file.earlier != nil || !isPartial(file) {
 			return false
 		}
-		switch last := f.copies[file.location()].newestStored(storedChunks); {
+		switch last := c.folder.saved.copies[file.location()].newestStored(storedChunks); {
 		case last != nil && !last.isPrefixOf(file):
 			file.earlier = last
 			paths = append(paths, file.Path)
-		case last == nil && activity.IsTruncated(filepath.Join(f.dir, file.Path)):
+		case last == nil && activity.IsTruncated(filepath.Join(c.folder.dir, file.Path)):
 			listed.skip(file.Path, unfinished)
 			return true
 		default:

@@ -107,7 +107,7 @@ func (s *server) confirmHold(request freezeRequest) {
 // recordCommit makes a hold the newest commit. It releases the previous commit, unless that is being copied.
 func (s *server) recordCommit(hold, copying string) {
 	for _, folder := range s.folders {
-		folder.Confirm(hold)
+		folder.Capturer.Confirm(hold)
 	}
 	s.saves.Lock()
 	previous := s.saves.commit

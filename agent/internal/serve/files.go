@@ -188,14 +188,14 @@ func (s *server) openCheckpoint(ctx context.Context, key *sealed.Key, order open
 	for _, owner := range order.Owners {
 		share.IsOwn = append(share.IsOwn, owner == order.Place)
 	}
-	missing, restored, err := folder.RestoreShare(ctx, key, s.store, order.Checkpoint, share)
+	missing, restored, err := folder.Restorer.RestoreShare(ctx, key, s.store, order.Checkpoint, share)
 	if err != nil || len(missing) > 0 {
 		return missing, err
 	}
 	for _, notice := range shardNotices(restored) {
 		s.warnOnce(fmt.Sprint(order.Attempt, notice), "%s", notice)
 	}
-	return nil, folder.Adopt(key, s.store, order.Checkpoint...)
+	return nil, folder.Restorer.Adopt(key, s.store, order.Checkpoint...)
 }
 
 // openOutputs restores the run's own output, and then adds those that it inherits. A step that is done must not be
@@ -216,10 +216,10 @@ func (s *server) openOutputs(ctx context.Context, key *sealed.Key, order openOrd
 		if err != nil {
 			return nil, refusal{http.StatusBadRequest, err}
 		}
-		if missing, err = folder.RestoreInherited(ctx, treeKey, s.store, tree.Root, order.Rank); err != nil || len(missing) > 0 {
+		if missing, err = folder.Restorer.RestoreInherited(ctx, treeKey, s.store, tree.Root, order.Rank); err != nil || len(missing) > 0 {
 			return missing, err
 		}
-		if missing, err = folder.Inherit(ctx, treeKey, s.store, tree.Root, order.Rank); err != nil || len(missing) > 0 {
+		if missing, err = folder.Restorer.Inherit(ctx, treeKey, s.store, tree.Root, order.Rank); err != nil || len(missing) > 0 {
 			return missing, err
 		}
 		s.openedOutput = append(s.openedOutput, tree.Root)
@@ -236,17 +236,17 @@ func (s *server) openOutput(ctx context.Context, key *sealed.Key, order openOrde
 		return nil, ctx.Err()
 	}
 	folder := s.folders["output"]
-	isOwn, rollsBack := order.Place == s.opened.Place, order.RollsBack && s.opened.Output != nil && folder.CanRollBack()
+	isOwn, rollsBack := order.Place == s.opened.Place, order.RollsBack && s.opened.Output != nil && folder.Restorer.CanRollBack()
 	if order.Output != nil && !rollsBack && (s.opened.Output == nil || !isOwn || order.RollsBack) {
 		s.opened.Output = nil // Until it is complete, the folder belongs to no place.
-		return folder.Restore(ctx, key, s.store, order.Output)
+		return folder.Restorer.Restore(ctx, key, s.store, order.Output)
 	}
 	if !rollsBack {
 		return nil, nil
 	}
 	if name := fmt.Sprint(order.Attempt, order.Output); name != s.rolledBack {
 		_ = s.KillLeftovers()
-		if missing, err = folder.RollBack(ctx, key, s.store, order.Output); err != nil || len(missing) > 0 {
+		if missing, err = folder.Restorer.RollBack(ctx, key, s.store, order.Output); err != nil || len(missing) > 0 {
 			return missing, err
 		}
 		s.rolledBack = name
@@ -257,7 +257,7 @@ func (s *server) openOutput(ctx context.Context, key *sealed.Key, order openOrde
 		if err != nil {
 			return nil, refusal{http.StatusBadRequest, err}
 		}
-		if missing, err = folder.RestoreInputs(ctx, treeKey, s.store, tree.Root, s.inputs.Rank); err != nil || len(missing) > 0 {
+		if missing, err = folder.Restorer.RestoreInputs(ctx, treeKey, s.store, tree.Root, s.inputs.Rank); err != nil || len(missing) > 0 {
 			return missing, err
 		}
 	}

@@ -51,7 +51,7 @@ func (s *server) thawExcept(copying string) {
 	maps.DeleteFunc(s.saves.holds, func(hold string, _ heldFiles) bool { return !slices.Contains(kept, hold) })
 	s.saves.Unlock()
 	for _, folder := range s.folders {
-		folder.ThawExcept(kept...)
+		folder.Capturer.ThawExcept(kept...)
 	}
 }
 
@@ -63,6 +63,6 @@ func (s *server) releaseHold(hold string) {
 	}
 	s.saves.Unlock()
 	for _, folder := range s.folders {
-		folder.Thaw(hold)
+		folder.Capturer.Thaw(hold)
 	}
 }

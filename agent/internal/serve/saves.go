@@ -90,11 +90,11 @@ func (s *server) beginAttempt(order task.Order) error {
 	if order.Notice != "" {
 		fmt.Fprintf(s.log, "dekuper: %s\n", order.Notice)
 	}
-	for _, warning := range s.folders["output"].TakeRestoreWarnings() {
+	for _, warning := range s.folders["output"].Restorer.TakeRestoreWarnings() {
 		fmt.Fprintf(s.log, "dekuper: %s\n", warning)
 	}
 	for _, folder := range s.folders {
-		folder.ThawExcept()
+		folder.Capturer.ThawExcept()
 	}
 	s.saves.Lock()
 	defer s.saves.Unlock()
@@ -110,7 +110,7 @@ func (s *server) beginAttempt(order task.Order) error {
 // onCommandStart puts the restored files in place, and starts looking for unsaved files. It is called
 // when the task's setup script has finished.
 func (s *server) onCommandStart(attempt int) error {
-	if err := s.folders["output"].RecordCommandStart(); errors.As(err, &sealed.PrivateError{}) {
+	if err := s.folders["output"].Restorer.RecordCommandStart(); errors.As(err, &sealed.PrivateError{}) {
 		fmt.Fprintf(s.log, "dekuper: Not all files of the home and temporary folders were restored: %v\n", err)
 	} else if err != nil {
 		return err

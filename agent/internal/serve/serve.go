@@ -102,7 +102,7 @@ func Serve(root paths.Root, peers string) error {
 	for _, folder := range s.folders {
 		folder.Spare = root.Parts()
 	}
-	s.Borrowed, s.OnStart, s.OnTerm = s.folders["checkpoint"].BorrowedBytes, s.beginAttempt, s.beforeTerm
+	s.Borrowed, s.OnStart, s.OnTerm = s.folders["checkpoint"].Restorer.BorrowedBytes, s.beginAttempt, s.beforeTerm
 	s.ShellErrors = shellErrors
 	s.OnEnd = func() { s.reportUnsaved(true) }
 	s.addPrivate = sync.OnceFunc(func() { s.folders["output"].AddPrivate(main.Private...) })

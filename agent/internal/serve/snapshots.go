@@ -63,7 +63,7 @@ func (s *server) snapshot(w http.ResponseWriter, r *http.Request) error {
 	options.Stamp = request.Stamp
 	options.Watcher = s.watcher(watched)
 	options.IsWhole = isCache(request.Folder) || request.Folder == "checkpoint"
-	report, err := folder.Snapshot(r.Context(), key, w, options)
+	report, err := folder.Capturer.Snapshot(r.Context(), key, w, options)
 	if err != nil {
 		// The status line may already be sent, so aborting the response is the only way to report the error.
 		panic(http.ErrAbortHandler)

@@ -86,7 +86,7 @@ func (s *server) restoreVolume(
 	from *volumeSource,
 ) (missing []string, err error) {
 	if from == nil {
-		return folder.RestoreVolume(ctx, volumeKey, s.store, "", "")
+		return folder.Restorer.RestoreVolume(ctx, volumeKey, s.store, "", "")
 	}
 	key, err := sealed.NewKey(from.Seed, from.Salt)
 	if err != nil {
@@ -99,5 +99,5 @@ func (s *server) restoreVolume(
 		}
 		key.Others = append(key.Others, other)
 	}
-	return folder.RestoreVolume(ctx, key, s.store, from.Root, from.By)
+	return folder.Restorer.RestoreVolume(ctx, key, s.store, from.Root, from.By)
 }
