@@ -36,7 +36,7 @@ export {
   workstationFiles,
 } from "./commands/node/workstation.ts";
 export type { CommandContext } from "./context/context.ts";
-export type { CommandResult, Handler, Plugin } from "./context/handler.ts";
+export type { CommandResult, Handler } from "./context/handler.ts";
 export {
   LOCAL_MARKET_NAME,
   networkFileOf,
@@ -44,6 +44,7 @@ export {
   setDefaultMarket,
 } from "./context/known-markets.ts";
 export { readNetworkFile } from "./context/network-file.ts";
+export type { LabCommand, LocalMarketCommand, Plugin } from "./context/plugin.ts";
 export { logStoreOf } from "./context/session.ts";
 export { type MetricCurves, printMetrics } from "./output/figures.ts";
 export {

@@ -1,7 +1,7 @@
-import type { Plugin } from "../../cli/src/plugin-api.ts";
+import type { LabCommand, Plugin } from "../../cli/src/plugin-api.ts";
 
 /** The commands that a lab adds to `dekuper`. */
-export const plugin = {
+export const plugin: Plugin<LabCommand> = {
   "market create": async () => (await import("./founder/create.ts")).create,
   "market serve": async () => (await import("./founder/serve.ts")).serve,
   "market backup": async () => (await import("./founder/backup.ts")).backup,
@@ -13,4 +13,4 @@ export const plugin = {
   "node join": async () => (await import("./workstation/join.ts")).join,
   "node leave": async () => (await import("./workstation/leave.ts")).leave,
   "node serve": async () => (await import("./workstation/serve.ts")).serve,
-} satisfies Plugin;
+};

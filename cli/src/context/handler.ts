@@ -26,9 +26,6 @@ export type Handler<Options = Record<never, never>> = (
 
 export type HandlerLoader = () => Promise<Handler<never>>;
 
-/** The handlers that another package provides, by the names of their commands. */
-export type Plugin = Readonly<Record<string, HandlerLoader>>;
-
 /** Put this in place of an option's default value to make the option repeatable. Its value is then a list. */
 export const REPEATABLE_OPTION = Symbol("repeated");
 

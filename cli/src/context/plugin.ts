@@ -1,0 +1,10 @@
+/** The commands whose handlers another package provides. */
+import type { HandlerLoader } from "./handler.ts";
+
+export type LabCommand =
+  | `market ${"create" | "serve" | "backup" | "restore" | "invite" | "members" | "remove" | "issue"}`
+  | `node ${"join" | "leave" | "serve"}`;
+
+export type LocalMarketCommand = "start" | "up" | "down" | "demo" | "status";
+
+export type Plugin<Command extends string> = Readonly<Record<Command, HandlerLoader>>;
