@@ -155,6 +155,9 @@ export const wrong: number = createMarket;\n`;
       assert.match(stderr, /none/);
       assert.doesNotMatch(stderr, /PART_MISSING|INTERNAL/);
     }
+    // Both start from the bundle, and so need none of the command's modules.
+    await rm(join(app, "node_modules", "dekuper", "src", "commands"), { recursive: true });
+    assert.match((await dekuper(["node", "start"])).stderr, /CONFIG_INVALID/);
     const programs = join(app, "node_modules", "@dekuper", "node", "agent", "amd64");
     assert.deepEqual((await readdir(programs)).sort(), ["agent", "internet", "python"]);
   });
