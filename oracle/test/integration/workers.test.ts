@@ -116,7 +116,7 @@ describeBeside("workers of one lease", { concurrency: 1 }, () => {
     assert.equal(await logOf(driver, { ...lease, logFrom: [] }, 1), resumed);
   });
 
-  it("get a new pod for one that hangs with its machine, once no other has reached it for ten seconds", async () => {
+  it("get a new pod for one whose processes hang, but not at once", async () => {
     const lease = await next();
     await start(driver, lease);
     const { workers } = await untilStage(driver, lease, "running");

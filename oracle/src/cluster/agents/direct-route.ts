@@ -21,7 +21,7 @@ const MAX_TRANSFER_ATTEMPTS = 2;
 const UNREACHABLE_ERROR_CODES = ["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH", "ABORT_ERR"];
 
 /** The result of probing an agent. */
-export type AgentReachability = "reached" | "not reached" | "unknown";
+export type AgentReachability = "reached" | "busy" | "not reached" | "unknown";
 
 /** What is known about whether the daemon can reach the cluster's pod IP addresses. */
 export interface PodNetworkState {
@@ -87,8 +87,8 @@ export class DirectPodRoute {
   }
 
   /**
-   * Probes whether the agent is alive. The result is `unknown` if the direct route has never worked, or if the kernel
-   * accepts the connection but the agent does not answer, because the machine may just be busy.
+   * Probes whether the agent is alive. The result is `unknown` if the direct route has never worked, and `busy` if the
+   * kernel accepts the connection but the agent does not answer in time.
    */
   async reach(): Promise<AgentReachability> {
     if (!this.hasAnswered) return "unknown";
@@ -107,7 +107,8 @@ export class DirectPodRoute {
       return "unknown";
     } catch (error) {
       const { code = "" } = error as NodeJS.ErrnoException;
-      return !isAccepted && UNREACHABLE_ERROR_CODES.includes(code) ? "not reached" : "unknown";
+      if (isAccepted) return code === "ABORT_ERR" ? "busy" : "unknown";
+      return UNREACHABLE_ERROR_CODES.includes(code) ? "not reached" : "unknown";
     } finally {
       socket.destroy();
     }

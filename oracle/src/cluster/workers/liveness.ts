@@ -11,7 +11,7 @@ import type { Worker } from "./active-ranks.ts";
 
 /** A worker is lost if neither the daemon nor another worker has reached it for this long, in milliseconds. */
 export const UNREACHABLE_WORKER_TIMEOUT_MS = 10_000;
-/** How long before a silent worker counts as lost if the only route to it is the kubelet, which may just be restarting. */
+/** How long before a silent worker counts as lost if its machine is busy, or if the only route to it is the kubelet, which may just be restarting. */
 export const SILENT_WORKER_TIMEOUT_MS = 40_000;
 /** How long before a live worker counts as lost if its connection stays broken, since the daemon would never see it finish. */
 export const DISCONNECTED_WORKER_TIMEOUT_MS = 5 * 60_000;
@@ -68,9 +68,10 @@ export class WorkerLivenessMonitor {
     if (silence(pod.reachedAt) < UNREACHABLE_WORKER_TIMEOUT_MS / 2) return false;
     const answers = await Promise.all([link.direct?.reach(), ...this.askOthers(worker, workers)]);
     if (answers.includes("reached")) pod.reachedAt = this.now();
+    // Other workers cannot tell an overloaded machine from a lost one.
+    const isUnreachable = answers.includes("not reached") && !answers.includes("busy");
     return (
-      silence(pod.reachedAt) >=
-      (answers.includes("not reached") ? UNREACHABLE_WORKER_TIMEOUT_MS : SILENT_WORKER_TIMEOUT_MS)
+      silence(pod.reachedAt) >= (isUnreachable ? UNREACHABLE_WORKER_TIMEOUT_MS : SILENT_WORKER_TIMEOUT_MS)
     );
   }
 

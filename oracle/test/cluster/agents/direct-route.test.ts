@@ -109,7 +109,7 @@ describe("the direct way to a pod's agent", () => {
     seen.push(await way.reach());
     ailing.close().closeAllConnections();
     seen.push(await way.reach());
-    assert.deepEqual(seen, ["unknown", "reached", "unknown", "not reached"]);
+    assert.deepEqual(seen, ["unknown", "reached", "busy", "not reached"]);
   });
 
   it("waits for an agent that accepts at once and answers late", async (t) => {

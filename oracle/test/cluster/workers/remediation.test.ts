@@ -108,6 +108,13 @@ describe("a worker that the daemon does not reach", () => {
     assert.equal(await secondsUntilLost(silent), SILENT_WORKER_TIMEOUT_MS / 1000);
   });
 
+  it("gets more time if its machine still accepts connections, although it is too slow for another worker", async () => {
+    assert.equal(
+      await secondsUntilLost(async () => ({ reached: false }), { direct: "busy" }),
+      SILENT_WORKER_TIMEOUT_MS / 1000,
+    );
+  });
+
   it("needs no other worker where the daemon has a direct way to it", async () => {
     assert.equal(
       await secondsUntilLost(silent, { direct: "not reached" }),
