@@ -81,7 +81,7 @@ async function main(): Promise<number> {
   const portion = orExit(() => portionOf(selected));
   const chosen = values.stress ? underStress(portion, Number(values.stress), Number(values.seed)) : portion;
   if (!values.list) return run(chosen, plan);
-  console.log(listingOf([...preparationsFor(chosen, preparations), ...chosen], record));
+  console.log(listingOf([...preparationsFor(chosen, preparations), ...chosen], suites, record));
   if (plan) printRemaining(plan);
   return 0;
 }
@@ -175,8 +175,9 @@ function recorder(): { add(result: SuiteResult): void; note(): string | false } 
     add(result) {
       const { suite } = result;
       if (!suites.includes(suite) || !(values.record || suite.tier === "slow")) return;
-      if (wasAtCommit && record.isAtCommit()) record.add(result, suites);
-      else
+      if (wasAtCommit && record.isAtCommit()) {
+        if (record.add(result, suites)) note ||= `Commit ${RECORD_FILE}, which now has these results.`;
+      } else
         note = `${RECORD_FILE} takes only the results of a commit. Commit your changes, and repeat this command: passes are reused.`;
     },
     note: () => note,

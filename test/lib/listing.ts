@@ -1,4 +1,5 @@
 /** What `--list` prints. It fits into 80 columns. */
+import { UNKNOWN_COST } from "./portions.ts";
 import { MAX_AGE, type TestRecord } from "./record.ts";
 import type { Suite } from "./suite.ts";
 import { wrap } from "./summary.ts";
@@ -6,8 +7,9 @@ import { wrap } from "./summary.ts";
 const rowOf = (name: string, tier: string, date: string, wall: string, cpu: string, state: string): string =>
   `${name.padEnd(38)} ${tier.padEnd(5)} ${date.padEnd(10)} ${wall.padStart(6)} ${cpu.padStart(6)}  ${state}`.trimEnd();
 
-/** Names the suites in their order, below their groups. */
-export function listingOf(suites: readonly Suite[], record: TestRecord): string {
+/** Names the suites below their groups. */
+export function listingOf(chosen: readonly Suite[], declared: readonly Suite[], record: TestRecord): string {
+  const suites = [...Map.groupBy(chosen, ({ group }) => group).values()].flat();
   const lines = suites.flatMap((suite, index) => {
     const { group, name, tier = "quick", prepares } = suite;
     const { passedAt = "never", wallSeconds = "", cpuSeconds = "", hasFailed } = record.entryOf(suite) ?? {};
@@ -19,7 +21,10 @@ export function listingOf(suites: readonly Suite[], record: TestRecord): string 
   const entries = suites.flatMap((suite) => record.entryOf(suite) ?? []);
   const minutes = entries.reduce((sum, { cpuSeconds }) => sum + cpuSeconds, 0) / 60;
   const cost = `Recorded suites: ${entries.length}, with ${minutes.toFixed(1)} CPU minutes in all.`;
-  const notes = [cost, stalenessOf(suites, record)]
+  const guess =
+    suites.some((suite) => !suite.prepares && !record.entryOf(suite)) &&
+    `For each of the others, --budget and --shard assume ${UNKNOWN_COST.wallSeconds} s, and ${UNKNOWN_COST.cpuSeconds} CPU s.`;
+  const notes = [cost, guess, stalenessOf(declared, record)]
     .filter((note) => note !== false)
     .map((note) => wrap(note));
   return [rowOf("group and suite", "tier", "passed", "wall s", "CPU s", ""), ...lines, "", ...notes].join(
@@ -27,12 +32,8 @@ export function listingOf(suites: readonly Suite[], record: TestRecord): string 
   );
 }
 
-/** Returns false if none of the suites is slow. */
-export function stalenessOf(suites: readonly Suite[], record: TestRecord): string | false {
-  const slow = suites.filter(({ tier }) => tier === "slow");
+export function stalenessOf(declared: readonly Suite[], record: TestRecord): string {
+  const slow = declared.filter(({ tier }) => tier === "slow");
   const stale = slow.filter((suite) => record.isStale(suite));
-  return (
-    slow.length > 0 &&
-    `Stale slow suites: ${stale.length} of ${slow.length}. A pass lasts for ${MAX_AGE} commits, or until a failure.`
-  );
+  return `Stale in the slow tier: ${stale.length} of ${slow.length}. A pass lasts ${MAX_AGE} commits, or until a failure.`;
 }

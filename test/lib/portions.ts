@@ -5,10 +5,10 @@ import type { Cost, Suite } from "./suite.ts";
 type Costs = Pick<TestRecord, "entryOf">;
 
 /** A guess for a suite that has never passed. */
-const UNKNOWN = { wallSeconds: 180, cpuSeconds: 120 } as const;
+export const UNKNOWN_COST = { wallSeconds: 180, cpuSeconds: 120 } as const;
 
 export const estimateOf = (suite: Suite, record: Costs): Omit<Cost, "memoryMiB"> =>
-  record.entryOf(suite) ?? UNKNOWN;
+  record.entryOf(suite) ?? UNKNOWN_COST;
 
 /** Returns one part, such as "1/2". Each suite, from the dearest down, joins the part that has the least CPU time so far. */
 export function shardOf(suites: readonly Suite[], shard: string, record: Costs): Suite[] {

@@ -64,11 +64,11 @@ export class TestRecord {
     return present.length + deleted.length === 0;
   }
 
-  /** Writes a pass or a failure at once, and drops the suites that are no longer `declared`. */
+  /** Writes a pass or a failure at once, and drops the suites that are not `declared`. Returns false for any other result. */
   add(
     { suite, state, cost }: Pick<SuiteResult, "suite" | "state" | "cost">,
     declared: readonly Suite[],
-  ): void {
+  ): boolean {
     // Another run in this checkout may have added its own.
     const entries = { ...this.#read() };
     const [key, commit = ""] = [keyOf(suite), this.#history[0]?.commit.slice(0, 8)];
@@ -76,7 +76,7 @@ export class TestRecord {
     if (state === "failed" && entries[key]) entries[key] = { ...entries[key], hasFailed: true };
     else if ((state === "passed" || state === "unchanged") && cost)
       entries[key] = { commit, passedAt, ...cost };
-    else return;
+    else return false;
     // One line for each suite keeps merges simple.
     const lines = declared
       .map(keyOf)
@@ -86,6 +86,7 @@ export class TestRecord {
       );
     writeFileAtomically(join(this.#root, RECORD_FILE), `{\n${lines.join(",\n")}\n}\n`, { mode: 0o644 });
     this.#entries = entries;
+    return true;
   }
 
   #read(): Entries {

@@ -67,8 +67,8 @@ describe("the record", () => {
     pass(c);
     open().add({ suite: c, state: "failed" }, all);
     assert.match(
-      listingOf(all, open()),
-      /a +slow +\d{4}-\S+ +60 +60 +stale\n +b .* 60\n +c .* failed\n +d +slow +never +stale\n\n.*3\.0 CPU minutes.*\n.*3 of 4/,
+      listingOf(all, all, open()),
+      /a +slow +\d{4}-\S+ +60 +60 +stale\n +b .* 60\n +c .* failed\n +d +slow +never +stale\n\n.*3\.0 CPU minutes.*\n.*assume.*\n.*3 of 4/,
     );
   });
 

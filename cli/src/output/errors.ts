@@ -17,6 +17,12 @@ export function toDekuperError(thrown: unknown): DekuperError {
       ...(error.hint === undefined ? {} : { hint: error.hint }),
     });
   }
+  if ((error as NodeJS.ErrnoException).code === "ERR_MODULE_NOT_FOUND") {
+    return new DekuperError("PART_MISSING", `${error.message}.`, {
+      cause: error,
+      hint: "After `git pull`, run `npm run dekuper -- --version` in the clone, which installs its packages.",
+    });
+  }
   if ((error as NodeJS.ErrnoException).code === "ENOSPC") {
     return new DekuperError("DISK_FULL", `${error.message}.`, { cause: error });
   }
