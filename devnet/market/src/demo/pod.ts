@@ -1,4 +1,5 @@
 import { DekuperError } from "@dekuper/protocol";
+import type { CoreV1Api } from "@kubernetes/client-node";
 import type { Hex } from "viem";
 import { coreOf } from "../core-api.ts";
 
@@ -10,9 +11,12 @@ export interface ClusterPod {
 }
 
 /** Finds the pod of a task's worker by asking the cluster, not the daemon. */
-export async function podOf(kubeconfig: string, taskId: Hex, rank = 0): Promise<ClusterPod> {
+export const podOf = (kubeconfig: string, taskId: Hex, rank = 0): Promise<ClusterPod> =>
+  podIn(coreOf(kubeconfig), taskId, rank);
+
+export async function podIn(cluster: CoreV1Api, taskId: Hex, rank = 0): Promise<ClusterPod> {
   const labelSelector = `dekuper.io/task=${taskId.slice(2, 18)},batch.kubernetes.io/job-completion-index=${rank}`;
-  const { items } = await coreOf(kubeconfig).listPodForAllNamespaces({ labelSelector });
+  const { items } = await cluster.listPodForAllNamespaces({ labelSelector });
   // A pod that is being deleted may still exist beside its replacement.
   const metadata = items.find((pod) => pod.metadata?.deletionTimestamp === undefined)?.metadata;
   if (metadata === undefined)

@@ -15,9 +15,10 @@ import { repositoryRoot } from "@dekuper/provision/checkout";
 import type { Progress } from "@dekuper/provision/progress";
 import type { Hex } from "viem";
 import { MergedLog, plural, shortId } from "../../../../cli/src/plugin-api.ts";
+import { coreOf } from "../core-api.ts";
 import type { NetworkState } from "../state.ts";
 import { giveTo, type SudoUser } from "../sudo.ts";
-import { podOf } from "./pod.ts";
+import { type ClusterPod, podIn, podOf } from "./pod.ts";
 import { type DemoResult, demoResult, providerOf, type TimelineMs } from "./result.ts";
 
 /** The sample tasks in `examples/`. */
@@ -41,10 +42,21 @@ export async function runDemo(
   const key = spendingKeyOf(record.accounts.consumer.privateKey);
   await using dekuper = await connect({ network: record.network, key, stateFolder: state.dir });
   const folder = await mkdtemp(join(tmpdir(), "dekuper-demo-"));
-  const { handle, transaction, createdAt } = await order(dekuper, join(folder, "result"), options);
+  const clusters = record.providers.map(({ kubeconfig }) => ({ kubeconfig, api: coreOf(kubeconfig) }));
+  const pods = new Map<string, Promise<ClusterPod | undefined>>();
+  // A short task's pod is gone seconds after its start, so ask before the node has the key. Only some clusters have one.
+  const findPods = (taskId: Hex): void => {
+    for (const { kubeconfig, api } of clusters)
+      pods.set(
+        kubeconfig,
+        podIn(api, taskId).catch(() => undefined),
+      );
+  };
+  const { handle, transaction, createdAt } = await order(dekuper, join(folder, "result"), options, findPods);
   const run = (await handle.record()).run as Run;
   const [{ node }] = run.leases as readonly [OrderedLease];
-  const pod = await podOf(providerOf(record, node).kubeconfig, run.taskId);
+  const { kubeconfig } = providerOf(record, node);
+  const pod = (await pods.get(kubeconfig)) ?? (await podOf(kubeconfig, run.taskId));
   const { fetched, ...times } = await follow(handle, run, createdAt, options.progress);
   const timelineMs = { created: 0, ...times, fetched: Date.now() - createdAt };
   if (options.owner) giveTo(options.owner, folder);
@@ -66,6 +78,7 @@ async function order(
   dekuper: NodeDekuper,
   to: string,
   { sample, taskFile, progress, signal }: Parameters<typeof runDemo>[1],
+  onOrdered: (taskId: Hex) => void,
 ): Promise<{ handle: RunHandle; transaction: Hex; createdAt: number }> {
   let ordered = { transaction: "0x" as Hex, createdAt: 0 };
   const handle = await dekuper.run(
@@ -85,6 +98,7 @@ async function order(
         if (step?.step === "failed") progress.detail(`${step.provider}: ${step.words}`);
         if (step?.step !== "ordered" || ordered.createdAt > 0) return;
         ordered = { transaction: step.transaction, createdAt: Date.now() };
+        onOrdered(step.taskId);
         progress.done(`ordered by one transaction: task ${shortId(step.taskId)}`);
       },
     },
