@@ -3,8 +3,9 @@ import socket
 from contextlib import suppress
 from unittest import mock
 
+import dekuper.torch
 import torch
-from cluster import ClusterTest, Pause, without_join_wait
+from cluster import ClusterTest, Pause, model_digest, without_join_wait
 from dekuper.torch import syncs, wire
 from regression import signal_at_step, training_script
 
@@ -20,6 +21,35 @@ def out_of_memory_at_updates(receive):
         return header, payloads
 
     return failing_receive
+
+
+def deaf_until_the_end(joined, deaf):
+    """Returns a script whose sync threads get no time during its steps, as in a loop that is shorter than a poll."""
+
+    def train():
+        net = torch.nn.Linear(1, 1, bias=False)
+        torch.nn.init.zeros_(net.weight)
+        optimizer = torch.optim.SGD(net.parameters(), 0.1)
+        loop = dekuper.torch.across(net, optimizer, [0], steps=10, sync_every=100)
+        for _ in loop:
+            if loop.own_steps == 0:
+                joined(loop)
+                coordinator = loop._training._syncs
+                coordinator._peers.lock.acquire()
+                deaf(loop)
+
+                def listen_and_wait(*args, coordinator=coordinator):
+                    del coordinator._wait_while
+                    coordinator._peers.lock.release()
+                    return coordinator._wait_while(*args)
+
+                coordinator._wait_while = listen_and_wait
+            optimizer.zero_grad()
+            net.weight.sum().backward()
+            optimizer.step()
+        return {"digest": model_digest(net), "weight": net.weight.item()}
+
+    return train
 
 
 class MultipleProvidersTest(ClusterTest):
@@ -68,6 +98,17 @@ class MultipleProvidersTest(ClusterTest):
         fast.release()
         slow.release()
         self.assertLess(self.assert_same_model(*both)[0]["loss"], CONVERGED_LOSS)
+
+    def test_the_final_model_is_the_mean_when_the_steps_end_before_any_news_arrives(self):
+        joined, deaf = [Pause(0), Pause(0)], [Pause(0), Pause(0)]
+        both = [self.start(deaf_until_the_end(joined[index], deaf[index]), index, providers=2) for index in range(2)]
+        for pauses in (joined, deaf):
+            for pause in pauses:
+                pause.wait()
+            for pause in pauses:
+                pause.release()
+        # Each provider has moved the weight by 10 steps of 0.1. The sum of their updates would be twice as far.
+        self.assertAlmostEqual(self.assert_same_model(*both)[0]["weight"], -1, delta=0.05)
 
     def test_a_newcomer_takes_the_model_from_its_peers_when_the_first_provider_is_killed(self):
         pauses = [Pause(150), Pause(150)]

@@ -57,6 +57,7 @@ class Peers:
         self.lock = threading.Condition()
         self.replica = replica
         self.phase = "joining"
+        self.is_ending = False
         self.unsent_steps = 0
         self.connected: dict[int, PeerStatus] = {}
         """The latest status of each provider that is responding to polls, by provider index."""
@@ -99,7 +100,8 @@ class Peers:
         version = self.replica.version
         peer_phases = {peer.origin: peer.phase for peer in self.connected.values()}
         steps = version.steps.get(self.origin, 0) + self.unsent_steps
-        return PeerStatus(self.origin, version, self.replica.dropped_update_counts, self.phase, steps, peer_phases)
+        forgotten = self.replica.dropped_update_counts
+        return PeerStatus(self.origin, version, forgotten, self.phase, steps, peer_phases, self.is_ending)
 
     def needs_full_transfer(self, peer: PeerStatus) -> bool:
         """Returns whether this process or the peer must download full weights before they can exchange updates."""

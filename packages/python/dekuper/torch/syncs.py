@@ -204,12 +204,17 @@ class SyncCoordinator:
         """
         started_at = time.monotonic()
         steps = self._config.steps
+        deadline = started_at + FINISH_TIMEOUT_SECONDS
+        # The final update is weighted by this provider's share of the steps, and the peers' counts can be a
+        # poll old. If each provider overestimated its share, the sum of their updates would overshoot.
+        self._set_phase("training", is_ending=True)
+        self._wait_while(lambda: not self._are_step_counts_final(deadline), steps)
         self._begin_round(DENSE_GROUP_SIZE, is_last=True)
         sent = self._send_fragments(len(self._outer_optimizers))
         self._set_phase("finished")
         for provider in self._recently_lost_providers():
             log_line(f"waiting for provider {provider}, to give it the final model")
-        consensus = self._wait_while(lambda: not self._have_all_finished(started_at + FINISH_TIMEOUT_SECONDS), steps)
+        consensus = self._wait_while(lambda: not self._have_all_finished(deadline), steps)
         is_finished = self.global_steps >= steps and not consensus.is_stopping
         if is_finished:
             self._reset_model_to_replica()
@@ -352,7 +357,7 @@ class SyncCoordinator:
 
         Training pauses during the download, because its progress would be overwritten.
         """
-        phase = self._peers.phase
+        phase, is_ending = self._peers.phase, self._peers.is_ending
         self._set_phase("downloading")
         log_line(f"taking the model from provider {provider}")
         replica = self._peers.download_replica(provider, self._config.is_stopping)
@@ -361,15 +366,16 @@ class SyncCoordinator:
             self._peers.replace_replica(replica)
             self._reset_model_to_replica()
             log_line(f"took the model from provider {provider}")
-        self._set_phase(phase)
+        self._set_phase(phase, is_ending)
         return not has_failed
 
     def _active_peers(self) -> list[PeerStatus]:
         return [peer for peer in self._peers.connected.values() if peer.phase in ("training", "finished")]
 
-    def _set_phase(self, phase: str) -> None:
+    def _set_phase(self, phase: str, is_ending: bool = False) -> None:
         with self._peers.lock:
             self._peers.phase = phase
+            self._peers.is_ending = is_ending
             self._peers.lock.notify_all()
 
     def _own_update_count(self) -> int:
@@ -415,6 +421,11 @@ class SyncCoordinator:
                 for provider, lost_at in self._peers.disconnected_at.items()
                 if time.monotonic() < lost_at + LOST_PEER_GRACE_SECONDS
             ]
+
+    def _are_step_counts_final(self, deadline: float) -> bool:
+        """Returns whether every peer has made its last step. One that is still training at the deadline is stuck."""
+        is_stepping = any(peer.phase == "training" and not peer.is_ending for peer in self._peers.connected.values())
+        return not is_stepping or time.monotonic() >= deadline
 
     def _have_all_finished(self, deadline: float) -> bool:
         """Returns whether this process can exit without leaving a peer short of the final model.
