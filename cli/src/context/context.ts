@@ -224,7 +224,14 @@ export class CommandContext {
     const { openSession } = await import("./session.ts");
     const session = await openSession(await this.dekuper());
     this.token = session.token;
-    return session;
+    const told = new Set<string>();
+    const remark = (text: string): void => {
+      if (told.has(text)) return;
+      told.add(text);
+      this.progress.clear();
+      this.out.remark(text);
+    };
+    return { ...session, remark };
   }
 
   private get keySources(): KeySources {

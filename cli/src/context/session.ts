@@ -14,6 +14,8 @@ export interface Session {
   readonly market: Market;
   readonly links: PeerConnections;
   readonly token: TokenInfo;
+  /** Tells the user something that is worth knowing, once. */
+  readonly remark?: (text: string) => void;
 }
 
 /** Checks that the chain matches the network file, and opens a session with the account's current key. */

@@ -1,7 +1,7 @@
 /**
  * Resolves command-line arguments to runs, and formats runs as arguments for suggested commands. Run names are not unique,
- * so a name prefers active runs, and then the project nearest to the working directory. If several active runs still
- * match, the command fails instead of guessing.
+ * so a name prefers this project's runs, then active ones, and then the folder nearest to the working directory. If several
+ * active runs still match, the command fails instead of guessing.
  */
 
 import { isAbsolute, relative, resolve, sep } from "node:path";
@@ -10,24 +10,46 @@ import {
   findRunByNameOrId,
   type Namesake,
   offlineOverviewOf,
+  otherProjectOf,
   poll,
   type RunRecord,
   requireNotSuperseded,
 } from "@dekuper/client/internal";
-import { originOf } from "@dekuper/client/node/internal";
+import { originHere } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError, TOKEN_DECIMALS } from "@dekuper/protocol";
 import type { CommandContext } from "../context/context.ts";
 import { type Session, sessionForConsumer } from "../context/session.ts";
 import { formatCost, formatTime } from "../output/format.ts";
 
 /**
- * Finds a run by its name or an id prefix, or the newest run if `text` is empty. A name prefers active runs to ended ones,
- * and this project's runs to others. Throws `USAGE` if several active runs match. Pass `runs` if the account's runs are
- * already loaded.
+ * Finds a run by its name or an id prefix, or the newest run if `text` is empty, and says so if that is another project's.
+ * Throws `USAGE` if several active runs match. Pass `runs` if the account's runs are already loaded.
  */
-export function findRun(session: Session, text: string, runs?: readonly RunOverview[]): Promise<RunOverview> {
+export async function findRun(
+  session: Session,
+  text: string,
+  runs?: readonly RunOverview[],
+): Promise<RunOverview> {
+  const run = await lookUpRun(session, text, runs);
+  if (!/^0x[0-9a-f]{4}/i.test(text)) remarkOnOtherProject(session, run);
+  return run;
+}
+
+/** Returns the folder of a run's project, for display, unless the user is in that project. */
+export function otherProjectFolderOf({ record }: Pick<RunOverview, "record">): string | undefined {
+  const folder = otherProjectOf(record, originHere());
+  return folder && displayPath(folder);
+}
+
+/** Says whose run a command has picked, if it is not this project's. For a trial, `name` can be that of its sweep. */
+export function remarkOnOtherProject(session: Session, run: RunOverview, name = run.name): void {
+  const folder = otherProjectFolderOf(run);
+  if (folder !== undefined) session.remark?.(`${name} belongs to the project in ${folder}.`);
+}
+
+function lookUpRun(session: Session, text: string, runs?: readonly RunOverview[]): Promise<RunOverview> {
   const among = (called: readonly RunOverview[]): RunOverview | undefined => {
-    const { startedIn: here = "" } = originOf(".");
+    const { startedIn: here = "" } = originHere();
     const scores = called.map(({ record }) => folderMatchScore(record?.origin ?? {}, here));
     const best = called.filter((_, at) => scores[at] === Math.max(...scores));
     if (!best[1]?.isActive) return best[0];
@@ -115,7 +137,7 @@ async function findInRecords(context: CommandContext, text: string): Promise<Lau
     .map((record) => offlineOverviewOf(account.access(record.consumer).key, record, account.now()))
     .filter(({ state }) => state === "running");
   try {
-    const run = findRunByNameOrId(runs, text);
+    const run = findRunByNameOrId(runs, text, undefined, originHere());
     const { key, market, links } = account.access(run.consumer);
     const token = { address: market.network.deployment.token, symbol: "", decimals: TOKEN_DECIMALS };
     return { run, session: { dekuper, key, market, links, token } };
@@ -134,6 +156,7 @@ async function findOnChain(
   const candidates = prefersActive && text === "" ? await session.dekuper.listSelected({}) : [];
   const active = candidates.filter(({ isActive, allowance }) => isActive && allowance === undefined);
   let run = active.find(({ state }) => state === "running") ?? active[0] ?? (await findRun(session, text));
+  if (active.length > 0) remarkOnOtherProject(session, run);
   const { record } = run;
   const isOrdered = (): boolean => run.leases.length > 0 || !run.isActive;
   if (waits && record !== undefined && !isOrdered()) {
@@ -164,7 +187,7 @@ export async function unambiguousRunName(
   run: RunOverview,
   runs?: readonly RunOverview[],
 ): Promise<string> {
-  const meant = await findRun(session, runNameOrId(run), runs).catch(() => undefined);
+  const meant = await lookUpRun(session, runNameOrId(run), runs).catch(() => undefined);
   return meant?.id === run.id ? runNameOrId(run) : shortRunId(run);
 }
 
@@ -220,8 +243,9 @@ export function describeSameNameRuns(session: Session, namesakes: readonly Names
       changed: `${name} is still running, and the task has changed since it began:`,
       unknown: `${name} is running already. Only the machine that started it can tell whether it is the same task:`,
     };
-    const head =
-      found.length > 1 ? `${found.length} runs called ${name} are running:` : heads[found[0]?.work ?? "same"];
+    const [{ work, otherProject }] = found as [Namesake];
+    const single = otherProject === undefined ? heads[work] : `Another project has a run called ${name}:`;
+    const head = found.length > 1 ? `${found.length} runs called ${name} are running:` : single;
     return [head, ...found.map(({ run }) => describeActiveRun(session, run))].join("\n");
   });
   return texts.join("\n");

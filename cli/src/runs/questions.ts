@@ -133,6 +133,12 @@ async function confirmLaunch(
   else if (note !== undefined) out.note(note);
 }
 
+const OTHER_PROJECT_HINT = msg`Choose another name with ${option("name")}, or give ${option("new")} to pay for both.`;
+
+/** Stopping another project's run is never advised. */
+const hasOtherProject = (namesakes: readonly Namesake[]): boolean =>
+  namesakes.some(({ otherProject }) => otherProject !== undefined);
+
 /** Asks whether to follow an active run of the same name, replace it, or pay for both. `preset` is the default answer. */
 async function askAboutNameConflict(
   context: CommandContext,
@@ -144,6 +150,10 @@ async function askAboutNameConflict(
   if (!out.isInteractive || (preset && context.options.yes)) return preset;
   progress.clear();
   out.warn(describeSameNameRuns(session, found));
+  if (hasOtherProject(found) && preset === undefined) {
+    if (await askYesOrNo(out, "Start this one too?", signal)) return "both";
+    throw new DekuperError("NOT_ALLOWED", "Nothing was done.", { hint: OTHER_PROJECT_HINT });
+  }
   const question = "Follow, replace, or pay for both?";
   for (;;) {
     const answer = (await askText(out, question, signal, preset ? "[F/r/b]" : "[f/r/b]")).toLowerCase();
@@ -161,8 +171,9 @@ async function askAboutNameConflict(
 export function explainRunExistsError(session: Session, error: unknown): unknown {
   const { namesakes = [] } = error as { readonly namesakes?: readonly Namesake[] };
   if (!isDekuperError(error, "RUN_EXISTS") || namesakes.length === 0) return error;
-  const hint =
-    namesakes.length > 1
+  const hint = hasOtherProject(namesakes)
+    ? OTHER_PROJECT_HINT
+    : namesakes.length > 1
       ? msg`Stop them with \`dekuper stop ID\`, follow one with \`dekuper logs ID -f\`, or give ${option("new")} to pay for one more.`
       : msg`Give ${option("replace")} to stop it first, or ${option("new")} to pay for both. \`dekuper logs ${String(error.details.run)} -f\` follows it.`;
   return new DekuperError("RUN_EXISTS", describeSameNameRuns(session, namesakes), {

@@ -199,7 +199,12 @@ async function taskForScript(
     ...(file.inferred?.warnings ?? []),
     ...(isNews ? [{ kind: "secret-not-saved", message }] : []),
   ];
-  const inferred = { warnings, hasFile: true, ...(requested && { hasRequestedPackages: true }) };
+  const inferred = {
+    warnings,
+    hasFile: true,
+    name: made.name,
+    ...(requested && { hasRequestedPackages: true }),
+  };
   return {
     path,
     file: { ...file, inferred },

@@ -11,7 +11,7 @@ export async function taskOptionsOf(
   context: CommandContext,
   task: ResolvedTask,
   { overrides, isLaunch = true }: { readonly overrides?: TaskFlags; readonly isLaunch?: boolean } = {},
-): Promise<Pick<TaskOptions, "file" | "again" | "choice" | "trust" | keyof ManagedFlags>> {
+): Promise<Pick<TaskOptions, "file" | "again" | "isNameChosen" | "choice" | "trust" | keyof ManagedFlags>> {
   const options: CommandContext["options"] & ManagedFlags & ProviderFlags = {
     ...context.options,
     ...overrides,
@@ -22,6 +22,7 @@ export async function taskOptionsOf(
   const { only, never, controller } = task.nodes ?? (await resolveNodeFlags(context));
   return {
     again: task.recorded,
+    isNameChosen: typed.name !== undefined,
     managed: isManaged(options),
     trust: checkedTrustOption(options.trust),
     controller,

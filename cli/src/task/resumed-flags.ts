@@ -1,14 +1,16 @@
-/** Gives `--resume` the settings that were typed for the run which it resumes. They come from the command line in that run's record. */
+/** Gives `--resume` the machine of the run which it resumes, and the flags from the command line in that run's record. */
 
 import { existsSync } from "node:fs";
-import { isAbsolute, relative, resolve } from "node:path";
+import { basename, isAbsolute, join, relative, resolve } from "node:path";
+import type { RunOverview } from "@dekuper/client";
 import { belongsToProject, isConcealed, type RunRecord } from "@dekuper/client/internal";
 import { readTaskFile } from "@dekuper/client/node";
 import { originOf } from "@dekuper/client/node/internal";
-import { DekuperError, isRemote } from "@dekuper/protocol";
+import { DekuperError, isDekuperError, isRemote, parseGpu } from "@dekuper/protocol";
 import { slugify } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../context/context.ts";
 import { REPEATABLE_OPTION } from "../context/handler.ts";
+import { containsPath } from "./edited-task.ts";
 import type { Shell } from "./secret-references.ts";
 import { type ResolvedTask, type TaskFlags, taskFlagsToArgs } from "./task-flags.ts";
 import { taskOptions } from "./task-options.ts";
@@ -17,39 +19,109 @@ const SHELL_WORD = /(?:'[^']*'|\\.|[^\s'\\])+/gs;
 /** The quoting that `formatRunCommand` writes, including its references to secrets. */
 export const QUOTED_PART = /'([^']*)'|\\(.)|"\$\{(\w+):\?\}"/gs;
 
-/** Finds the record of the run that `--resume` means. `line` is the command line without flags. */
-export async function findResumedRecord(
+interface ResumeRequest {
+  readonly resume: true | string;
+  /** The value of `--name`. */
+  readonly name: string | undefined;
+  /** The command line without flags. */
+  readonly line: string;
+  readonly isSweep?: boolean | undefined;
+  /** True with `--earlier`, which always means the newest run. */
+  readonly isEarlier?: boolean | undefined;
+}
+
+/** Finds the run whose files `--resume` will take. Without a record, it is a run of the app or of another machine. */
+export async function findResumedRun(
   context: CommandContext,
-  { path, file }: ResolvedTask,
-  {
-    resume,
-    name,
-    line,
-  }: { readonly resume: true | string; readonly name: string | undefined; readonly line: string },
-): Promise<RunRecord | undefined> {
-  const origin = originOf(path);
-  const ordered = (await (await context.dekuper()).account.records()).filter(
+  task: ResolvedTask,
+  request: ResumeRequest,
+): Promise<{ readonly record?: RunRecord | undefined; readonly run?: RunOverview }> {
+  const { resume, isSweep } = request;
+  const dekuper = await context.dekuper();
+  const origin = originOf(task.path);
+  const nameOf = ({ name, trial }: RunRecord) => (isSweep ? trial?.sweep : name);
+  const ordered = (await dekuper.account.records()).filter(
     (record) => record.run && belongsToProject(record, origin),
   );
-  const own = ordered.filter((record) => record.origin.file === origin.file);
-  if (resume !== true) {
-    const [, digits = "-", round] = /^(0x[0-9a-f]+)(?:-(\d+))?$/.exec(resume.toLowerCase()) ?? [];
-    const hasId = (record: RunRecord) =>
-      [record.id, ...(record.run?.orders ?? [])].some((id) => id.startsWith(digits)) &&
-      (round === undefined || Number(round) === (record.round ?? 1));
-    return own.find((record) => record.name === resume) ?? own.find(hasId);
+  const name = resume === true ? await resumedNameOf(task, ordered, request, nameOf) : resume;
+  const [newest, ...older] = ordered.filter((record) => name !== undefined && nameOf(record) === name);
+  if (newest === undefined) {
+    if (resume === true) return {};
+    // The launch reports a run that does not exist.
+    const run = await dekuper.find(resume).catch((error: unknown) => {
+      if (!isDekuperError(error, "NOT_FOUND")) throw error;
+    });
+    return run ? { run, record: run.record?.run && run.record } : {};
   }
-  if (name !== undefined) return own.find((record) => record.name === slugify(name));
+  // A newer run that saved nothing, such as a quick try on a small machine, is passed over along with its settings.
+  const settingsOf = ({ origin, run }: RunRecord) =>
+    JSON.stringify([origin.again, run?.spec.env, run?.spec.resources]);
+  const isSettled =
+    isSweep || request.isEarlier || older.every((one) => settingsOf(one) === settingsOf(newest));
+  const saved = isSettled
+    ? undefined
+    : await dekuper.findRunWithSavedWork(newest.name, origin, context.signal);
+  return { record: saved?.record ?? newest };
+}
+
+/** Returns the task's own name, or the one that `--name` gave the last run of the same command line. */
+async function resumedNameOf(
+  { path, file }: ResolvedTask,
+  records: readonly RunRecord[],
+  { name, line, isSweep }: ResumeRequest,
+  nameOf: (record: RunRecord) => string | undefined,
+): Promise<string | undefined> {
+  if (name !== undefined) return slugify(name);
   // A file that lacks the earlier flags may not parse. Any other fault is reported when the task is loaded.
   const usual = (file ?? (await readTaskFile(path, { duration: "1h" }).catch(() => undefined)))?.name;
+  if (usual !== undefined && records.some((record) => nameOf(record) === usual)) return usual;
   const argumentsIn = (text: string) => splitLine(text).rest.join(" ");
-  return (
-    ordered.find((record) => record.name === usual) ??
-    own.find(
-      ({ trial, origin: { again } }) =>
-        !trial && again !== undefined && argumentsIn(again) === argumentsIn(line),
-    )
+  const last = records.find(
+    ({ trial, origin: { file, again } }) =>
+      file === resolve(path) &&
+      (trial !== undefined) === (isSweep === true) &&
+      again !== undefined &&
+      argumentsIn(again) === argumentsIn(line),
   );
+  return last && nameOf(last);
+}
+
+/**
+ * Returns the settings of the resumed run that are not typed again. A task file of another name describes its own machine,
+ * and so takes none.
+ */
+export async function settingsToKeep(
+  context: CommandContext,
+  task: ResolvedTask,
+  request: ResumeRequest,
+  typed: TaskFlags,
+): Promise<TaskFlags> {
+  const { record, run } = await findResumedRun(context, task, request);
+  const isSameTask = basename(record?.origin.file ?? "") === basename(task.path);
+  const { file, inference } = task;
+  if (file === undefined || inference === undefined)
+    return record && isSameTask ? flagsToKeep(record, typed, context.env) : {};
+  const { name, ...flags } = record ? flagsToKeep(record, typed, context.env) : {};
+  const kept = { ...flags, ...(name !== undefined && isSameTask && { name }) };
+  const dekuper = await context.dekuper();
+  const machine =
+    record?.task?.spec ?? record?.run?.spec ?? (run && (await dekuper.read(run, context.signal).note()));
+  if (machine === undefined) return kept;
+  // A script's task file remembers the GPUs of its last run, so a recorded command line need not name them.
+  const { gpus, gpuModel, vCpus, memoryMiB, storageMiB } = machine.resources;
+  const now = parseGpu(file.resources.gpu ?? 0);
+  const isSameGpu = now.count === gpus && now.model === gpuModel;
+  const whole: TaskFlags = {
+    ...(!isSameGpu && { gpu: gpuModel === "" ? `${gpus}` : `${gpus}x ${gpuModel}` }),
+    ...(record?.origin.again === undefined && {
+      cpu: `${vCpus}`,
+      memory: `${memoryMiB}Mi`,
+      storage: `${storageMiB}Mi`,
+      ...(machine.workers > 1 && { workers: `${machine.workers}` }),
+    }),
+  };
+  const untyped = Object.entries(whole).filter(([key]) => typed[key as keyof TaskFlags] === undefined);
+  return { ...Object.fromEntries(untyped), ...kept };
 }
 
 export function splitLine(line: string): { readonly options: string[]; readonly rest: string[] } {
@@ -70,10 +142,14 @@ export function flagsToKeep(
 ): TaskFlags {
   const { options: words } = splitLine(origin.again ?? "");
   const { startedIn = here } = origin;
-  const rebased = (value: string): string =>
-    startedIn === here || isRemote(value) || isAbsolute(value) || value.startsWith("~")
-      ? value
-      : `./${relative(here, resolve(startedIn, value))}`;
+  const rebased = (value: string): string => {
+    if (startedIn === here || isRemote(value) || isAbsolute(value) || value.startsWith("~")) return value;
+    const [path, { root = startedIn }] = [resolve(startedIn, value), origin];
+    // Another clone has its own copy of a file in the repository.
+    const own =
+      containsPath(root, path) && join(originOf(join(here, "task.yaml")).root ?? here, relative(root, path));
+    return `./${relative(here, own && existsSync(own) ? own : path)}`;
+  };
   const kept: Record<string, unknown> = {};
   for (const option of taskOptions) {
     if (typeof option === "string") continue;

@@ -11,7 +11,7 @@ import { saveTaskAs } from "./generated-file.ts";
 import { type ManagedFlags, managedFlagsToArgs } from "./managed.ts";
 import { type ProviderFlags, providerFlagsToArgs, resolveNodeFlags } from "./provider-flags.ts";
 import { normalizeResumeFlags, type ResumeFlags } from "./resume-flag.ts";
-import { findResumedRecord, flagsToKeep } from "./resumed-flags.ts";
+import { settingsToKeep } from "./resumed-flags.ts";
 import {
   referToSecrets,
   type Shell,
@@ -91,13 +91,14 @@ async function withResumedFlags(
   given: TaskCommandLineFlags,
 ): Promise<TaskCommandLineFlags> {
   const { resume } = normalizeResumeFlags(given);
-  if (!resume || given.sweep) return given;
+  if (!resume) return given;
   const task = await findTask(args, { ...given, shell: context.env });
   const isCommand = task.file?.inferred?.hasFile === false;
   const line = formatRunCommand(args, {}, isCommand, context.env);
-  const record = await findResumedRecord(context, task, { resume, name: given.name, line });
+  const isSweep = (given.sweep ?? task.array) !== undefined;
   const own = taskFlagsOf(context);
-  const kept = record ? flagsToKeep(record, own, context.env) : {};
+  const request = { resume, name: own.name, line, isSweep, isEarlier: given.earlier };
+  const kept = await settingsToKeep(context, task, request, own);
   if (Object.keys(kept).length === 0) return given;
   const shown = formatRunCommand([], { ...kept, env: variableNamesOf(kept) }, true, context.env);
   context.out.remark(`Keeping the resumed run's settings:${shown.replace("dekuper run", "")}`);

@@ -1,3 +1,4 @@
+import { mainMetricName } from "@dekuper/client/internal";
 import type { Token } from "@dekuper/protocol";
 import type { UsageSample } from "@dekuper/protocol/internal";
 import { type ReactNode, useMemo, useState } from "react";
@@ -6,7 +7,7 @@ import { Button } from "../../ui/button.tsx";
 import { Choices } from "../../ui/choices.tsx";
 import { Empty } from "../../ui/page.tsx";
 import { useFullMetrics } from "../supervisor/use-lineage.ts";
-import { type MetricCurves, mainMetricName } from "../watch/figures.ts";
+import type { MetricCurves } from "../watch/figures.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import styles from "./charts.module.css";
 import { type ChartProps, LineChart } from "./line-chart.tsx";

@@ -25,6 +25,7 @@ import styles from "./run.module.css";
 import { RunHeader } from "./run-head.tsx";
 import { RunMap } from "./run-map.tsx";
 import { tabsOf } from "./run-tabs.ts";
+import { TrainingRuns } from "./training.tsx";
 import { useSpec } from "./use-spec.ts";
 
 const ShellTab = dynamic(async () => (await import("../workers/shell-tab.tsx")).ShellTab);
@@ -118,6 +119,7 @@ function RunPageContent({ run, token }: { run: RunOverview; token: Token }) {
             <Log key={rank} view={view} rank={rank} />
           </div>
           <RunEventList moments={view.moments} />
+          <TrainingRuns run={run} token={token} />
           {run.state === "running" && run.leases.length > 1 && !view.sites?.some(hasEnded) && (
             <RunMap leases={run.leases} sites={view.sites ?? []} />
           )}

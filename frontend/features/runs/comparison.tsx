@@ -1,4 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
+import { mainMetricName } from "@dekuper/client/internal";
 import { skipToken, useQueries } from "@tanstack/react-query";
 import { useEffect, useState } from "react";
 import { Button } from "../../ui/button.tsx";
@@ -7,7 +8,7 @@ import { ChartGrid } from "../charts/charts.tsx";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { useEarlierMetrics } from "../supervisor/use-lineage.ts";
 import type { RunListEntries } from "../watch/entries.ts";
-import { joinMetrics, mainMetricName } from "../watch/figures.ts";
+import { joinMetrics } from "../watch/figures.ts";
 import { summaryOf } from "../watch/lineage.ts";
 import { idOf } from "../watch/run-states.ts";
 import { uniqueLabelsOf } from "./labels.ts";

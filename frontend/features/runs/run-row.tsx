@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import { describeTrial } from "@dekuper/client/internal";
+import { describeTrial, mainMetricName } from "@dekuper/client/internal";
 import { formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 import Link from "next/link";
 import { memo, useEffect, useEffectEvent, useRef, useState } from "react";
@@ -15,7 +15,6 @@ import { useRerun, withFailureNote } from "../run/use-again.ts";
 import { describeMachine, useSpec } from "../run/use-spec.ts";
 import { useRunView } from "../supervisor/use-watch.ts";
 import type { RunListEntry } from "../watch/entries.ts";
-import { mainMetricName } from "../watch/figures.ts";
 import { endHeadline, runHeadline } from "../watch/run-headline.ts";
 import { idOf } from "../watch/run-states.ts";
 import type { RunDetailsLoader } from "./entry-reader.ts";

@@ -1,9 +1,16 @@
 import type { RunOverview } from "@dekuper/client";
+import { type Training, trainingOf } from "@dekuper/client/internal";
 import type { RunNote } from "@dekuper/protocol/internal";
 import { skipToken, useQueries, useQuery } from "@tanstack/react-query";
 import { useMemo } from "react";
 import { joinMetrics, type MetricCurves } from "../watch/figures.ts";
-import { type EarlierMetrics, loadEarlierMetrics, loadRunNote } from "../watch/lineage.ts";
+import {
+  type EarlierMetrics,
+  loadEarlierMetrics,
+  loadRunNote,
+  loadTrainingRuns,
+  parentOf,
+} from "../watch/lineage.ts";
 import { idOf } from "../watch/run-states.ts";
 import { useListedRuns } from "./run-queries.ts";
 import { useSupervision } from "./supervision-provider.tsx";
@@ -24,6 +31,22 @@ export function useRunNote(run: RunOverview): RunNote | undefined {
       run.isActive && !state.data && state.dataUpdateCount < 20 && RETRY_DELAY_MS,
   });
   return data ?? undefined;
+}
+
+/** Returns the training that ends with a run. Undefined while it is loading, and unless the run resumes another. */
+export function useTraining(run: RunOverview): Training | undefined {
+  const dekuper = useSupervision()?.dekuper;
+  const { data: all = [] } = useListedRuns();
+  const parent = parentOf(all, run, useRunNote(run));
+  const { data } = useQuery({
+    queryKey: ["training", idOf(run), parent && idOf(parent)],
+    queryFn: dekuper && parent ? () => loadTrainingRuns(dekuper, all, run) : skipToken,
+    staleTime: Number.POSITIVE_INFINITY,
+    structuralSharing: false,
+  });
+  // The settings never change, but costs and states do.
+  const current = (old: RunOverview) => [run, ...all].find((one) => idOf(one) === idOf(old)) ?? old;
+  return data && trainingOf(data.map((one) => ({ ...one, run: current(one.run) })));
 }
 
 /** Returns each run's metrics and usage from before its current provider. They are reloaded when `stage` changes. */

@@ -1,4 +1,9 @@
-import { findMetrics, mayHoldMetrics, outputInMemory } from "@dekuper/client/internal";
+import {
+  findMetrics,
+  joinMetrics as joinCurves,
+  mayHoldMetrics,
+  outputInMemory,
+} from "@dekuper/client/internal";
 import type { readMetrics } from "@dekuper/protocol";
 import { isCurveFile, METRICS_FILE } from "@dekuper/protocol";
 import { thinned, tidyCurves } from "@dekuper/protocol/internal";
@@ -40,19 +45,6 @@ export async function collectMetrics(files: Files, log: LogBuffer): Promise<Metr
   return withMissingMetrics(await metricsFromFiles(files), tidyCurves(log.curves.figures()));
 }
 
-/** Returns the name of the most informative metric: the loss, or else the first one. */
-export function mainMetricName(figures: MetricCurves): string | undefined {
-  const names = [...figures.keys()];
-  return names.find((name) => /loss/i.test(name)) ?? names[0];
-}
-
-/** Prepends earlier metrics to the ones that continue them. Where steps were repeated, the later values win. */
-export function joinMetrics(earlier: MetricCurves, later: MetricCurves): MetricCurves {
-  const start = later.get(mainMetricName(later) ?? "")?.[0]?.step ?? Number.POSITIVE_INFINITY;
-  const curves = [...new Set([...later.keys(), ...earlier.keys()])].map((name) => {
-    const own = later.get(name) ?? [];
-    const before = (earlier.get(name) ?? []).filter(({ step }) => step < (own[0]?.step ?? start));
-    return [name, before.length === 0 ? own : [...thinned(before, MAX_CHART_POINTS), ...own]] as const;
-  });
-  return new Map(curves.filter(([, points]) => points.length > 0));
-}
+/** Prepends earlier metrics to the ones that continue them, with no more points than a chart can use. */
+export const joinMetrics = (earlier: MetricCurves, later: MetricCurves): MetricCurves =>
+  joinCurves(earlier, later, MAX_CHART_POINTS);

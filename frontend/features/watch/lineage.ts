@@ -3,6 +3,7 @@
  * training. The chain of predecessors comes from each run's note, which holds its settings and origin.
  */
 import type { Dekuper, RunOverview } from "@dekuper/client";
+import type { TrainingRun } from "@dekuper/client/internal";
 import type { RunNote, Usage } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { entryOf, lastPointsOf, persistEntry, updateEntryInMemory } from "./entries.ts";
@@ -52,6 +53,23 @@ export function parentOf(runs: readonly RunOverview[], run: RunOverview, note: R
   const parent =
     (recorded && runs.find((one) => idOf(one) === recorded)) || findRunByOrder(runs, note?.resumes);
   return parent && idOf(parent) !== idOf(run) ? parent : undefined;
+}
+
+/** Returns a run and those that it resumes, oldest first, with their settings. */
+export async function loadTrainingRuns(
+  dekuper: Dekuper,
+  runs: readonly RunOverview[],
+  last: RunOverview,
+): Promise<TrainingRun[]> {
+  const found: TrainingRun[] = [];
+  let run: RunOverview | undefined = last;
+  while (run !== undefined && !found.some((later) => later.run.id === run?.id)) {
+    // A run whose provider is silent is listed without its settings.
+    const note: RunNote | null | undefined = await loadRunNote(dekuper, run).catch(() => undefined);
+    found.unshift({ run, note });
+    run = parentOf(runs, run, note);
+  }
+  return found;
 }
 
 /** A run's metrics and resource usage from before its current provider. */

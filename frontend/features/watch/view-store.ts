@@ -9,6 +9,7 @@ import {
   describeMove,
   listingSink,
   MAX_FOLLOWED_LOGS,
+  mainMetricName,
   type RunCopies,
   type RunReader,
 } from "@dekuper/client/internal";
@@ -19,7 +20,7 @@ import { pause } from "../../ui/pause.ts";
 import { legacyEndReasonOf } from "../storage/released-records.ts";
 import { mayBeDeleted } from "./deletion.ts";
 import { entryOf, lastPointsOf, persistEntry, updateEntryInMemory } from "./entries.ts";
-import { collectMetrics, mainMetricName, withMissingMetrics } from "./figures.ts";
+import { collectMetrics, withMissingMetrics } from "./figures.ts";
 import { updateHistory } from "./history.ts";
 import { LogBuffer } from "./log-buffer.ts";
 import { showNotification } from "./notification.ts";

@@ -76,6 +76,8 @@ describe("a run in a browser that has only the key", () => {
     const origin = page.getByRole("list", { name: "Origin" });
     assert.equal(await origin.getByRole("link").getAttribute("href"), `/runs/${first.id}`);
     await page.getByText(/^The provider deletes the files on [^,]*,[^,]*,[^,]*\.$/).waitFor();
+    await page.getByRole("heading", { name: /^Training .* for 2 runs$/ }).waitFor();
+    await page.getByRole("table", { name: "Training" }).getByText("$LR: 3e-4 → 1e-4").waitFor();
     await looksRight(page, "resumed");
     await openTab(page, "Charts");
     assert.deepEqual(await endsOf(chart(page, "lr, by step"), 10), ["3e-4 at step 0", "1e-4 at step 9"]);

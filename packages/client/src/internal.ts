@@ -207,6 +207,7 @@ export { readNote } from "./run/note.ts";
 export { OUTCOME_LOG_FORMAT } from "./run/outcome-log.ts";
 export { offlineOverviewOf } from "./run/overview.ts";
 export { newRecord } from "./run/phase.ts";
+export { otherProjectOf, preferProject } from "./run/projects.ts";
 export { diagnose } from "./run/read/advice.ts";
 export { describeGoodput, type Goodput, goodputOf } from "./run/read/goodput.ts";
 export { type LastError, lastErrorIn } from "./run/read/last-error.ts";
@@ -217,6 +218,15 @@ export { findMetrics, mayHoldMetrics, outputInMemory } from "./run/read/metrics.
 export { describePace, type Pace, paceOf } from "./run/read/pace.ts";
 export { RunReader, requireNotSuperseded } from "./run/read/reader.ts";
 export { type RefusedHost, refusedHostsOf } from "./run/read/refused-hosts.ts";
+export {
+  describeChange,
+  joinMetrics,
+  mainMetricName,
+  readTraining,
+  type Training,
+  type TrainingRun,
+  trainingOf,
+} from "./run/read/training.ts";
 export { type RunRecord, stopRequestOf } from "./run/record.ts";
 export { recordText } from "./run/record-format.ts";
 export { belongsToProject } from "./run/saved-work.ts";

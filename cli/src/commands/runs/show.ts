@@ -19,6 +19,7 @@ import {
   type PaymentLine,
   paceOf,
   readCommitments,
+  readTraining,
   shortfallOfRunning,
   withCurrentTrust,
 } from "@dekuper/client/internal";
@@ -36,7 +37,14 @@ import { metricsJson, printMetrics, selectMetrics } from "../../output/figures.t
 import { formatBytes, formatCost, formatSeconds, formatTime, shortAddress } from "../../output/format.ts";
 import { printFields, printTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
-import { displayPath, findRun, runNameOrId, shortRunId, unambiguousRunName } from "../../runs/find-run.ts";
+import {
+  displayPath,
+  findRun,
+  otherProjectFolderOf,
+  runNameOrId,
+  shortRunId,
+  unambiguousRunName,
+} from "../../runs/find-run.ts";
 import { describeWarmMachine, formatRunState, printConditions, runJson } from "../../runs/run-view.ts";
 import { describeController } from "../../task/managed.ts";
 import { providerNames } from "../account/provider-names.ts";
@@ -45,6 +53,7 @@ import { historyOf, type TimelineEntry } from "./history.ts";
 import { waitForChange } from "./long-poll.ts";
 import { paymentsOf } from "./payments.ts";
 import { describeEarlierSave } from "./result.ts";
+import { describeTotal, printTraining, trainingJson, withEarlierMetrics } from "./training.ts";
 
 /** The Python package sets this variable while it waits for a run, so that the log is not downloaded each time. */
 const POLLING_ENV_VAR = "DEKUPER_POLLING";
@@ -65,10 +74,11 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
   const { record, supervisor, timeLimitAt, extendedSeconds } = run;
   context.progress.step("asking chain and provider");
   const reader = session.dekuper.read(run, context.signal);
-  const [details, names, { lines: payments, isComplete }] = await Promise.all([
+  const [details, names, { lines: payments, isComplete }, training] = await Promise.all([
     reader.details(),
     Promise.all(run.leases.map(async ({ node }) => (await market.node(node)).offer?.name ?? null)),
     paymentsOf(context, run, options.payments === true),
+    readTraining(session.dekuper.account, run, context.signal),
   ]);
   const { status, sites: statuses, endKind: kind, warmUntil, canResume } = details;
   const pace = paceOf({ run: details, statuses, now: Date.now() / 1000 });
@@ -83,13 +93,15 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
   const { metric: wanted = [] } = options;
   // If the user asked for a metric by name, it is worth waiting for a slow provider.
   const isWorthAsking = statuses[0] !== undefined || (wanted.length > 0 && run.isActive);
-  const found = await reader.metrics(wanted, {
-    isLocalOnly: !isWorthAsking || context.env[POLLING_ENV_VAR] !== undefined,
+  const isPolling = context.env[POLLING_ENV_VAR] !== undefined;
+  const own = await reader.metrics(wanted, {
+    isLocalOnly: !isWorthAsking || isPolling,
     onWarning: (problem) => {
       context.progress.clear();
       context.out.warn(`The curves lack what is in the log: ${problem}`);
     },
   });
+  const found = await withEarlierMetrics(context, session, training, own, { wanted, isLocalOnly: isPolling });
   const figures = wanted.length === 0 ? found : selectMetrics(found, wanted);
   context.progress.clear();
   const timeline = [
@@ -97,6 +109,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
     ...history.moments,
   ].sort((one, other) => one.time - other.time);
   const folder = record?.folder;
+  const otherProject = otherProjectFolderOf(run);
   const result = status?.result;
   const ended = run.end?.ended ?? status?.ended;
   const [name, { error, advice, steps }, shortfall] = await Promise.all([
@@ -138,6 +151,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
       advice: advice ?? null,
       ...(run.end?.incidents && { incidents: run.end.incidents }),
       project: record?.origin.project ?? null,
+      training: trainingJson(training),
     },
     print: (out) => {
       const amount = (value: bigint) => (run.isActive ? formatCost : formatExactAmount)(value, token);
@@ -146,6 +160,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
       printFields(out, [
         ["run", out.bold(run.name)],
         ["id", run.id],
+        ["project", otherProject],
         ["allowance", run.allowance],
         ["state", `${formatRunState(out, details, kind)}${describeStateDetail(run, status, ended)}`],
         ["error", error],
@@ -181,6 +196,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
             ? undefined
             : `${amount(run.cost)}${run.isActive ? " so far," : ""} at ${amount(run.ratePerHour)} an hour${run.controller ? " plus its controller" : ""}${prepaid}`,
         ],
+        ["total", describeTotal(training, token)],
         ...paceFields,
         ...history.fields,
         ["kept", warmUntil === undefined ? undefined : describeWarmMachine(run, warmUntil, token)],
@@ -211,6 +227,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
       }
       printWorkers(out, status);
       printMetrics(out, figures, wanted.length || undefined);
+      printTraining(out, training, token);
       out.line();
       printTable(
         out,
@@ -219,9 +236,8 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
       );
       if (!isComplete)
         out.line(out.dim("--payments adds each payment. It reads the chain's logs, which may take long."));
-      const more = warmUntil
-        ? [`dekuper shell ${name}`, `dekuper stop ${name}`]
-        : suggestedCommandsFor(run, name);
+      const stop = run.isActive && otherProject === undefined ? [`dekuper stop ${name}`] : [];
+      const more = [...(warmUntil ? [`dekuper shell ${name}`] : suggestedCommandsFor(run, name)), ...stop];
       out.next(...steps, ...extendCommandFor(out, pace, name), ...more);
     },
   };
@@ -364,8 +380,7 @@ function extendCommandFor(out: Terminal, pace: Pace | undefined, name: string): 
 }
 
 function suggestedCommandsFor(run: RunOverview, name: string): string[] {
-  if (run.isActive)
-    return [isUnattended(run) ? `dekuper attach ${name}` : `dekuper logs ${name} -f`, `dekuper stop ${name}`];
+  if (run.isActive) return [isUnattended(run) ? `dekuper attach ${name}` : `dekuper logs ${name} -f`];
   if (run.state === "completed" && !run.record?.isDelivered) return [`dekuper fetch ${name}`];
   return [...(run.leases.length === 0 || run.isSuperseded ? [] : [`dekuper logs ${name}`]), "dekuper list"];
 }

@@ -8,7 +8,7 @@ import { knownMarkets, LOCAL_MARKET_NAME, readDefaultMarket } from "../../contex
 import { formatCost } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
-import { shortRunId, withAllowancePrefix } from "../../runs/find-run.ts";
+import { otherProjectFolderOf, shortRunId, withAllowancePrefix } from "../../runs/find-run.ts";
 import { rentedGpusOf } from "../../runs/rented-gpus.ts";
 import { formatRunState, printConditions, runJson } from "../../runs/run-view.ts";
 import { localMarketHandlerLoader } from "../plugins.ts";
@@ -48,7 +48,8 @@ export const status: Handler<{ state?: string }> = async (context, args, options
       else out.line("Nothing runs.");
       if (knownMarkets(stateFolder(context.env)).length > 1)
         out.paragraph("You have joined several markets. --market NAME shows your runs on another.");
-      if (runs[0] !== undefined) out.next(`dekuper stop ${shortRunId(runs[0])}`, "dekuper list");
+      const own = runs.find((run) => otherProjectFolderOf(run) === undefined);
+      if (runs.length > 0) out.next(...(own ? [`dekuper stop ${shortRunId(own)}`] : []), "dekuper list");
     },
   };
 };

@@ -1,6 +1,12 @@
 import type { RunHandle, RunOverview } from "@dekuper/client";
-import { type RunRecord, rotationWarningsOf, stopRequestOf, stopRun } from "@dekuper/client/internal";
-import { originOf } from "@dekuper/client/node/internal";
+import {
+  preferProject,
+  type RunRecord,
+  rotationWarningsOf,
+  stopRequestOf,
+  stopRun,
+} from "@dekuper/client/internal";
+import { originHere } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { endedBecause, formatExactAmount } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../../context/context.ts";
@@ -12,6 +18,7 @@ import {
   describeActiveRun,
   findRun,
   findRuns,
+  remarkOnOtherProject,
   runNameOrId,
   shortRunId,
   unambiguousRunName,
@@ -163,6 +170,7 @@ async function findRunsToStop(context: CommandContext, texts: readonly string[],
   if (texts.length > 0) return { session, runs: await findRuns(session, texts, false) };
   const listed = await session.dekuper.account.listAll({});
   const runs = listed.filter((run) => run.allowance === undefined && (all ? mayCostMore(run) : run.isActive));
+  if (!all && runs.length === 1) remarkOnOtherProject(session, runs[0] as RunOverview);
   if (all || runs.length === 1) return { session, runs };
   if (runs.length === 0)
     throw new DekuperError("USAGE", describeNothingToStop(listed), {
@@ -178,16 +186,23 @@ async function matchLocalRecords(
   texts: readonly string[],
   all: boolean,
 ): Promise<RunRecord[]> {
-  const open = (await (await context.dekuper()).account.recent()).filter(({ phase }) => phase !== "ended");
+  const { account } = await context.dekuper();
+  const here = originHere();
+  const records = await account.recent((heads) =>
+    texts.flatMap(
+      (text) => heads.find(({ name, origin }) => name === text && origin.root === here.root) ?? [],
+    ),
+  );
+  const open = records.filter(({ phase }) => phase !== "ended");
   if (texts.length === 0) return all || open.length === 1 ? open : [];
   return texts.flatMap((text) => {
     const isId = (id = "") => /^0x[0-9a-f]{8}/i.test(text) && id.startsWith(text.toLowerCase());
     const byId = open.filter(({ id, run, trial }) => isId(id) || isId(run?.taskId) || trial?.sweep === text);
-    const called = open.filter(({ name }) => name === text);
+    // If this project's run has ended, its name still does not mean another project's.
+    const named = records.flatMap((record) => (record.name === text ? { record } : []));
+    const called = preferProject(named, here).flatMap(({ record }) => (open.includes(record) ? record : []));
     const own =
-      called.length === 1
-        ? called
-        : called.filter(({ origin }) => origin.project === originOf(".").startedIn);
+      called.length === 1 ? called : called.filter(({ origin }) => origin.project === here.startedIn);
     return own.length === 1 ? own : byId;
   });
 }

@@ -22,8 +22,9 @@ import type { VolumeName } from "../model/volume-keys.ts";
 import { Dekuper } from "../run/dekuper.ts";
 import { describeTakeover } from "../run/managed/control.ts";
 import type { IfRunningChoice } from "../run/namesakes.ts";
+import { runPickerFor } from "../run/pick-run.ts";
 import type { Proposal } from "../run/proposal.ts";
-import type { Origin, RunRecord } from "../run/record.ts";
+import type { RunRecord } from "../run/record.ts";
 import type { RunHandle } from "../run/run-handle.ts";
 import { type RunOptions, reportMessage, type Submission } from "../run/submission.ts";
 import { taskOfTrial, trialsOf } from "../task/trials.ts";
@@ -37,8 +38,8 @@ import { recordFolder } from "./host/record-folder.ts";
 import { RecordIndex } from "./host/record-index.ts";
 import { LocalCopies } from "./local-copies.ts";
 import { logFolder } from "./log-folder.ts";
+import { derivedNameOf, originHere, originOf } from "./origin.ts";
 import { chooseProject, type KnownProjects } from "./project-name.ts";
-import { realFolder, rootOf } from "./repository.ts";
 import { runsFolder, stateFolder } from "./state-folder.ts";
 import { inSweepFolder } from "./sweep-folder.ts";
 import { loadTask, readTaskFile } from "./task-file.ts";
@@ -86,6 +87,8 @@ export interface TaskOptions extends RunOptions {
   readonly choice?: ProviderChoice | undefined;
   /** @internal The command line for the run's record. */
   readonly again?: string | undefined;
+  /** @internal True if the user has typed the name, even if Dekuper would have derived the same one. */
+  readonly isNameChosen?: boolean | undefined;
 }
 
 /**
@@ -140,7 +143,8 @@ export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
         words: describeTakeover(records[0] as RunRecord),
         ids: records.flatMap(({ id, task }) => (task ? id : [])),
       }));
-  const host = { clock: systemClock, store, locks, files: createDiskFiles(folder, store, env), onTakeover };
+  const files = createDiskFiles(folder, store, env);
+  const host = { clock: systemClock, store, locks, files, here: originHere, onTakeover };
   const dekuper = new NodeDekuper(
     host,
     signers as [Signer],
@@ -282,12 +286,13 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
     return this.close();
   }
 
-  #submissionOf(
-    path: string,
-    { to, file, choice, signal, again = file?.inferred?.again }: TaskOptions,
-  ): Submission {
+  #submissionOf(path: string, options: TaskOptions): Submission {
+    const { to, file, choice, signal, isNameChosen, again = file?.inferred?.again } = options;
+    const derivedName = isNameChosen ? undefined : derivedNameOf(path, file);
+    const origin = { ...originOf(path), ...(again && { again }), ...(derivedName && { derivedName }) };
+    const pick = runPickerFor(origin, options);
     return {
-      origin: { ...originOf(path), ...(again && { again }) },
+      origin,
       to: to && resolve(to),
       load: async (runs, salt) => {
         const { market, key } = runs;
@@ -296,7 +301,7 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
           file,
           key,
           salt,
-          runs,
+          runs: { ...runs, pick },
           signal,
           env: this.#env,
           memoFolder: join(this.folder, "sent"),
@@ -311,11 +316,4 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
       },
     };
   }
-}
-
-/** Returns the paths to record for a new run: the task file, its folder, the project root and the working directory. */
-export function originOf(file: string): Origin {
-  const path = resolve(file);
-  const folder = realFolder(dirname(path));
-  return { file: path, project: folder, root: rootOf(folder), startedIn: realFolder(".") };
 }

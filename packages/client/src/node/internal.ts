@@ -1,6 +1,5 @@
 /** `@dekuper/client/node/internal`: what Dekuper's own packages need. Any release may change it. */
 
-export { originOf } from "./connect.ts";
 export { createNodeConnections } from "./connections.ts";
 export { runController } from "./controller.ts";
 export { earlierLogs } from "./earlier-logs.ts";
@@ -11,6 +10,7 @@ export { backgroundSupervisorsIn, withFileLock } from "./host/locks.ts";
 export { readHubLoginForInputs } from "./hub-login.ts";
 export type { LocalCopy } from "./local-copies.ts";
 export { logFolder } from "./log-folder.ts";
+export { originHere, originOf } from "./origin.ts";
 export { indexHostsOf } from "./package-index.ts";
 export { isSharedFolder, projectRootOf } from "./project-root.ts";
 export { openWithReceipt } from "./receipt-files.ts";

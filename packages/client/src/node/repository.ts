@@ -90,6 +90,12 @@ export function nameOfRepository(repository: Repository, salt = ""): string {
   return `${labelOf(repository)}-${digest.digest("hex").slice(0, 8)}`;
 }
 
+/** Returns digests, of which a repository shares at least one with its clones, and with itself after a move. */
+export function repositoryIdsOf({ remote, root, inode, born }: Repository): string[] {
+  const facts = [remote, root, born === "0" ? undefined : `${inode} ${born}`];
+  return facts.flatMap((fact) => (fact ? createHash("sha256").update(fact).digest("hex").slice(0, 16) : []));
+}
+
 /** Tells whether a repository is one that was seen before: at the same place, moved, or as another clone. */
 export function isSameRepository(seen: Repository, now: Repository): boolean {
   const [hasInode, hasBirth] = [seen.inode === now.inode, seen.born === now.born && now.born !== "0"];
@@ -100,7 +106,7 @@ export function isSameRepository(seen: Repository, now: Repository): boolean {
   return !seen.hasGit || hasInode || hasBirth;
 }
 
-function readTextOrEmpty(path: string): string {
+export function readTextOrEmpty(path: string): string {
   try {
     return readFileSync(path, "utf8");
   } catch {

@@ -76,10 +76,16 @@ async function readTaskFileText(path: string): Promise<string> {
 }
 
 function parseTaskFileAt(path: string, text: string, { duration, env }: ReadOptions = {}): TaskFile {
-  const { base, name, dir } = parse(resolve(path));
-  const own = name.replace(/\.?dstack$/, "");
+  const { base, dir } = parse(resolve(path));
   const context = { duration, env, workingFolder: relative(dir, ".") };
-  return parseTaskFile(text, base, own === "" || GENERIC_FILE_NAME.test(own) ? basename(dir) : own, context);
+  return parseTaskFile(text, base, defaultTaskNameAt(path), context);
+}
+
+/** Returns the name of a task whose file has none. */
+export function defaultTaskNameAt(path: string): string {
+  const { name, dir } = parse(resolve(path));
+  const own = name.replace(/\.?dstack$/, "");
+  return own === "" || GENERIC_FILE_NAME.test(own) ? basename(dir) : own;
 }
 
 /** Prepares a task file for ordering: reads it, resolves its image and collects its inputs. */

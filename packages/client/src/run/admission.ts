@@ -25,9 +25,10 @@ import { copyInputsOrReport } from "./input-copy.ts";
 import { beginDelegation } from "./managed/delegate.ts";
 import { proposeManaged, requireDistinctLabels } from "./managed/proposal.ts";
 import { withPrivateAllowance } from "./managed/resume.ts";
-import { namesakesOf } from "./namesakes.ts";
+import { namesakesOfTask } from "./namesakes.ts";
 import type { RunOverview } from "./overview.ts";
 import { newRecord } from "./phase.ts";
+import { hasDerivedName, otherProjectOf } from "./projects.ts";
 import { type Proposal, proposeOrder } from "./proposal.ts";
 import { readAhead } from "./read-ahead.ts";
 import type { RunRecord } from "./record.ts";
@@ -73,7 +74,7 @@ export async function propose(
   return {
     ...proposal,
     task: { ...proposal.task, warnings },
-    namesakes: namesakesOf(runs, task.spec.name).map(({ run }) => run),
+    namesakes: (await namesakesOfTask(account, runs, submission, task, options.signal)).map(({ run }) => run),
   };
 }
 
@@ -107,7 +108,7 @@ export async function admit(
   const releases: ReleaseLock[] = [];
   try {
     if (options.ifRunning !== "both")
-      for (const { task } of entries) releases.push(await lockName(account, task.spec.name, options));
+      for (const entry of entries) releases.push(await lockName(account, entry, options));
     // Two runs with the same salt would send the same order, which the chain accepts only once.
     for (const [at, { submission, task }] of entries.entries()) {
       const unused = findUnorderedRecord(records, submission);
@@ -174,10 +175,17 @@ function lockSalt({ host }: Account, salt: Hex): Promise<ReleaseLock | undefined
     });
 }
 
-function lockName(account: Account, name: string, options: RunOptions): Promise<ReleaseLock> {
+function lockName(
+  account: Account,
+  { submission, task }: LoadedSubmission,
+  options: RunOptions,
+): Promise<ReleaseLock> {
   const { locks, clock } = account.host;
+  const { name } = task.spec;
   const until = clock.now() + NAME_LOCK_TIMEOUT_MS;
-  return locks.take(`${addressOf(account.signers[0])} ${name}`, {
+  // A question in one project's terminal must not hold up another project's `train`.
+  const scope = hasDerivedName({ ...submission, name }) ? submission.origin.repository?.slice(0, 1) : [];
+  return locks.take([addressOf(account.signers[0]), name, ...(scope ?? [])].join(" "), {
     signal: options.signal,
     onHeld: ({ pid }) => {
       const holder = pid === undefined ? "tab" : `process ${pid}`;
@@ -353,9 +361,11 @@ async function followExistingRun(
   if (to !== undefined && to !== record.folder && run.supervisor === undefined)
     await account.update(record.id, (now) => ({ ...now, folder: to }));
   const where = record.run ? ` at ${formatProviderNames(record.run)}` : "";
+  const other = otherProjectOf(record, submission.origin);
+  const which = `run ${shortIdOf(run)}${other ? ` of the project ${other}` : ""}`;
   const words = run.supervisor
-    ? `Following run ${shortIdOf(run)} beside ${run.supervisor.isController ? "its controller" : "another process"}.`
-    : `Reattaching to run ${shortIdOf(run)}${where}.`;
+    ? `Following ${which} beside ${run.supervisor.isController ? "its controller" : "another process"}.`
+    : `Reattaching to ${which}${where}.`;
   if (!submission.trial) await reportMessage(options, `${words} --new starts another.`);
   return new RunHandle(account, record.id, options, {
     isNew: false,

@@ -4,8 +4,9 @@ import type { PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
 import { awaitedRuns } from "./after/predecessor.ts";
 import { unfinishedRun } from "./earlier-run.ts";
-import { compareWork, type IfRunningChoice, type Namesake, namesakesOf, RunExists } from "./namesakes.ts";
+import { compareWork, type IfRunningChoice, type Namesake, namesakesOfTask, RunExists } from "./namesakes.ts";
 import type { RunOverview } from "./overview.ts";
+import { isOutsideScope } from "./projects.ts";
 import type { RunOptions, Submission } from "./submission.ts";
 
 export interface LoadedSubmission {
@@ -35,12 +36,10 @@ export async function decideAdmission(
   const found: (AdmissionDecision | [Namesake, ...Namesake[]])[] = [];
   for (const { submission, task } of entries) {
     const { trial } = submission;
-    const namesakes: Namesake[] = [];
     // A run of the same name that the task follows is no rival.
     const awaited = awaitedRuns(runs, task.spec).filter(({ name }) => name === task.spec.name);
-    for (const { run } of given === "both" && !trial ? [] : namesakesOf(runs, task.spec.name))
-      if (!awaited.includes(run))
-        namesakes.push({ run, work: await compareWork(account, run.record, task, signal) });
+    const rivals = given === "both" && !trial ? [] : runs.filter((run) => !awaited.includes(run));
+    const namesakes = await namesakesOfTask(account, rivals, submission, task, signal);
     const [first, ...rest] = namesakes;
     const same = namesakes.find(({ work }) => work === "same");
     if (trial && same) found.push({ follows: same.run, isSame: true });
@@ -50,8 +49,11 @@ export async function decideAdmission(
     else if (first !== undefined) found.push([first, ...rest]);
     else {
       const done = trial && (await findFinishedTrial(account, runs, { submission, task }));
+      const inScope = runs.filter((run) => !isOutsideScope(run, { ...submission, name: task.spec.name }));
       const last =
-        done || (!trial && (given || resume)) ? undefined : await unfinishedRun(account, runs, task, signal);
+        done || (!trial && (given || resume))
+          ? undefined
+          : await unfinishedRun(account, inScope, task, signal);
       const follows = done ?? last?.run;
       found.push(
         follows

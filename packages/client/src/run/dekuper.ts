@@ -10,7 +10,9 @@ import type { Host } from "./host.ts";
 import { overviewOf, type RunOverview } from "./overview.ts";
 import type { Proposal } from "./proposal.ts";
 import { RunReader } from "./read/reader.ts";
+import type { Origin } from "./record.ts";
 import { RunHandle } from "./run-handle.ts";
+import { findNewestSavedWork, projectRunsNamed } from "./saved-work.ts";
 import type { RunSelection } from "./selection.ts";
 import { isMachineGone } from "./starting-point.ts";
 import { type RunOptions, reportMessage, type Submission } from "./submission.ts";
@@ -99,7 +101,12 @@ export class Dekuper {
     const { account } = this;
     await account.check();
     try {
-      return findRunByNameOrId(runs ?? (await account.listAll({ texts: [text] })), text, among);
+      return findRunByNameOrId(
+        runs ?? (await account.listAll({ texts: [text] })),
+        text,
+        among,
+        account.host.here?.(),
+      );
     } catch (error) {
       if (!isDekuperError(error, "NOT_FOUND") || !/^0x[0-9a-f]{64}$/i.test(text)) throw error;
       const { key, market } = account.access();
@@ -121,6 +128,18 @@ export class Dekuper {
     return this.#own(
       await RunHandle.of(account, typeof run === "string" ? await this.find(run) : run, options),
     );
+  }
+
+  /** @internal Returns the run of this name and project that `resume` would take its files from. It asks their providers. */
+  async findRunWithSavedWork(
+    name: string,
+    origin: Origin,
+    signal?: AbortSignal,
+  ): Promise<RunOverview | undefined> {
+    const { account } = this;
+    await account.check();
+    return (await findNewestSavedWork(account, projectRunsNamed(await account.list(), name, origin), signal))
+      ?.from;
   }
 
   /** @internal Returns a reader for a listed run. Unlike `attach`, it does not query the chain again or store anything. */

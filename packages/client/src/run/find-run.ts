@@ -1,12 +1,14 @@
 import { DekuperError } from "@dekuper/protocol";
 import { hasName } from "./namesakes.ts";
 import type { RunOverview } from "./overview.ts";
+import { preferProject } from "./projects.ts";
+import type { Origin } from "./record.ts";
 
 /**
  * Finds a run by its name, or by a prefix of its id or of one of its order ids.
  *
- * If several runs share the name, the account's own runs come before those of its allowances, active runs before ended
- * ones, and newer runs before older ones. `among` makes the final choice. `ALLOWANCE/NAME` matches only that allowance's
+ * If several runs share the name, the account's own runs come before those of its allowances, the runs of the project `here`
+ * before those of others, active runs before ended ones, and newer runs before older ones. `among` makes the final choice. `ALLOWANCE/NAME` matches only that allowance's
  * runs.
  * @throws `NOT_FOUND`, or `USAGE` if several runs match.
  */
@@ -14,6 +16,7 @@ export function findRunByNameOrId(
   runs: readonly RunOverview[],
   text: string,
   among: (called: readonly RunOverview[]) => RunOverview | undefined = pickUnambiguousRun,
+  here?: Origin,
 ): RunOverview {
   const known = runs.filter(({ isListed, isActive }) => isListed || isActive);
   const [, allowance, name = ""] = /^([^/]+)\/(.*)$/.exec(text) ?? [];
@@ -30,7 +33,9 @@ export function findRunByNameOrId(
           known.filter(({ isListed }) => isListed),
           isOwn,
         )[0]
-      : among(filterIfAnyMatch(filterIfAnyMatch(called, isOwn), ({ isActive }) => isActive));
+      : among(
+          filterIfAnyMatch(preferProject(filterIfAnyMatch(called, isOwn), here), ({ isActive }) => isActive),
+        );
   if (byName !== undefined) return byName;
   const [, digits = "-", round] = /^(0x[0-9a-f]+)…?(-\d+)?$/.exec(text.toLowerCase()) ?? [];
   const matching = runs.filter(({ id, taskId, tasks, record, isSuperseded }) => {

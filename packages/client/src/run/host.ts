@@ -21,7 +21,7 @@ import type { SourceContext } from "../task/sources/source.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { Signer } from "../transport/signer.ts";
 import type { SavedOutput } from "./read/metrics.ts";
-import type { RecordHead, RunRecord } from "./record.ts";
+import type { Origin, RecordHead, RunRecord } from "./record.ts";
 
 /** The services that Node.js, a browser or a test supplies to a supervisor. */
 export interface Host {
@@ -29,6 +29,8 @@ export interface Host {
   readonly store: RecordStore;
   readonly locks: Locks;
   readonly files: HostFiles;
+  /** @internal Returns the project that the user is working in, whose runs a name means first. */
+  readonly here?: (() => Origin) | undefined;
   /** Called once when a controller is gone. Each of the records that has a `task` then needs a supervisor on this machine. */
   readonly onTakeover?: ((records: readonly RunRecord[]) => void) | undefined;
 }

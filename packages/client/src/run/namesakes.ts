@@ -3,6 +3,7 @@ import { isSameWork } from "../task/same-work.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
 import type { RunOverview } from "./overview.ts";
+import { isOutsideScope, type Named, otherProjectOf } from "./projects.ts";
 import { labelOf, type RunRecord } from "./record.ts";
 import { revealSharedSecrets } from "./secrets.ts";
 import { restoreTask } from "./stored-task.ts";
@@ -12,6 +13,8 @@ export interface Namesake {
   readonly run: RunOverview;
   /** Whether the run executes the same task. Only the machine that started the run can tell. */
   readonly work: "same" | "changed" | "unknown";
+  /** The folder of the run's project, if that is not the task's. */
+  readonly otherProject?: string | undefined;
 }
 
 /** What to do if a run of the same name is already active. */
@@ -26,6 +29,28 @@ export function hasName({ name: own, record }: Pick<RunOverview, "name" | "recor
 /** Returns the active runs with this name, whichever key or machine started them. */
 export const namesakesOf = (runs: readonly RunOverview[], name: string): Namesake[] =>
   runs.filter((run) => run.isActive && hasName(run, name)).map((run) => ({ run, work: "unknown" }));
+
+/**
+ * Returns the active runs whose name a task would take. Another project's run has its own `train`, unless it is a copy that
+ * does the very same work.
+ */
+export async function namesakesOfTask(
+  account: Account,
+  runs: readonly RunOverview[],
+  { origin, trial }: Omit<Named, "name">,
+  task: PreparedTask,
+  signal?: AbortSignal,
+): Promise<Namesake[]> {
+  const { name } = task.spec;
+  const found: Namesake[] = [];
+  for (const { run } of namesakesOf(runs, name)) {
+    const work = await compareWork(account, run.record, task, signal);
+    if (work !== "same" && isOutsideScope(run, { name, origin, trial })) continue;
+    const otherProject = otherProjectOf(run.record, origin);
+    found.push({ run, work, ...(otherProject && { otherProject }) });
+  }
+  return found;
+}
 
 /** Tells whether a run executes the same work as a task. */
 export async function compareWork(
@@ -57,10 +82,13 @@ export class RunExists extends DekuperError {
     const ids = namesakes.map(({ run }) => run.taskId.slice(0, 10));
     const name = namesakes[0]?.run.name;
     const state = isLate ? "was started elsewhere in the meantime" : "is running already";
-    super("RUN_EXISTS", `${name} ${state}: ${ids.join(", ")}.`, {
+    const other = namesakes.find(({ otherProject }) => otherProject !== undefined)?.otherProject;
+    super("RUN_EXISTS", `${name} ${state}${other ? ` in the project ${other}` : ""}: ${ids.join(", ")}.`, {
       details: { name, ...(ids.length === 1 && { run: ids[0] }) },
       ...(!isLate && {
-        hint: "Say with `ifRunning` whether to follow it, to replace it, or to pay for both.",
+        hint: other
+          ? "Give this run another name, or say with `ifRunning` to pay for both."
+          : "Say with `ifRunning` whether to follow it, to replace it, or to pay for both.",
       }),
     });
     this.namesakes = isLate ? [] : namesakes;

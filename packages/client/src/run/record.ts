@@ -73,6 +73,10 @@ export interface Origin {
   readonly project?: string | undefined;
   /** The root of the repository, whose tasks share kept machines too. */
   readonly root?: string | undefined;
+  /** @internal Digests of what identifies the repository: its remote, its path and its inode. A clone shares at least one. */
+  readonly repository?: readonly string[] | undefined;
+  /** @internal The name that the run gets unless the user chooses one. Such a name belongs to the project: see `projects.ts`. */
+  readonly derivedName?: string | undefined;
   /** The command line that repeats the run in `startedIn`, with its flags but without the values of `--env`. */
   readonly again?: string | undefined;
   /** The user's working directory when the run was submitted. */

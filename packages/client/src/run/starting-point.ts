@@ -20,6 +20,8 @@ import { findPreviousWork } from "./failed-resume.ts";
 import { findRunByNameOrId } from "./find-run.ts";
 import { requireResumable } from "./managed/resume.ts";
 import type { RunOverview } from "./overview.ts";
+import { warnOfOtherProject } from "./pick-run.ts";
+import { otherProjectOf } from "./projects.ts";
 import { type Proposal, proposeRerun } from "./proposal.ts";
 import { requireStage } from "./record.ts";
 import {
@@ -147,8 +149,9 @@ export async function prepareResume(
   );
   const one =
     typeof named === "string" && earlier.length === 0
-      ? findRunByNameOrId(runs, named)
+      ? findRunByNameOrId(runs, named, undefined, submission.origin)
       : options.earlier && earlier[0];
+  if (one) await warnOfOtherProject(options, one, submission.origin);
   if (options.earlier && !one) throw noEarlierSaveError();
   const newest = one
     ? await requireSavedWork(account, one, options)
@@ -156,8 +159,7 @@ export async function prepareResume(
   const found = options.previous ? await requirePreviousWork(account, newest?.from, signal) : newest;
   if (found === undefined) {
     const [last] = earlier;
-    const why =
-      last === undefined ? "This project has no earlier run of this name." : nothingSavedMessage(last);
+    const why = last ? nothingSavedMessage(last) : noEarlierRunMessage(runs, read.spec.name, submission);
     if (typeof named === "string")
       throw new DekuperError("INPUT_MISSING", why, {
         hint: msg`Without ${option("resume")}, the task starts from the beginning.`,
@@ -201,6 +203,20 @@ export async function prepareResume(
 
 const NOTHING_SAVED_TEXT = "saved nothing, or neither its provider nor this machine has it any more";
 const nothingSavedMessage = (run: RunOverview): string => `Run ${shortIdOf(run)} ${NOTHING_SAVED_TEXT}.`;
+
+/** Points to a run in another clone or folder of the repository, which may or may not be the same training. */
+function noEarlierRunMessage(runs: readonly RunOverview[], name: string, { origin }: Submission): string {
+  const nearby = runs.find(
+    ({ record, tasks }) =>
+      tasks.length > 0 &&
+      record?.name === name &&
+      record.origin.project !== undefined &&
+      otherProjectOf(record, origin) === undefined,
+  );
+  return nearby === undefined
+    ? "This project has no earlier run of this name."
+    : `This folder has no earlier run of this name. --resume=${shortIdOf(nearby)} takes that of ${nearby.record?.origin.project}.`;
+}
 
 async function requireSavedWork(
   account: Account,

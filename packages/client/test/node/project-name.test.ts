@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { before, describe, it } from "node:test";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import type { VolumeName } from "../../src/model/volume-keys.ts";
-import { originOf } from "../../src/node/connect.ts";
+import { originOf } from "../../src/node/origin.ts";
 import { chooseProject, projectNameOf } from "../../src/node/project-name.ts";
 import type { RunRecord } from "../../src/run/record.ts";
 import { newHome } from "../project-folder.ts";

@@ -387,6 +387,8 @@ export type TaskFile = z.infer<typeof taskFileSchema> & {
     readonly commandText?: string;
     /** The command line that runs the same task again. */
     readonly again?: string;
+    /** @internal The name that Dekuper has derived. It belongs to the project, unlike one that the user has chosen. */
+    readonly name?: string;
     /** @internal True if the setup already installs what `--with` and `--extra` ask for. */
     readonly hasRequestedPackages?: boolean;
   };

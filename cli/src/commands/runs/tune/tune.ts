@@ -1,4 +1,4 @@
-import { join, resolve } from "node:path";
+import { basename, join, resolve } from "node:path";
 import { changesSince, type RunRecord } from "@dekuper/client/internal";
 import { DekuperError, isRemote, parseGpu } from "@dekuper/protocol";
 import { parseFlagValue } from "../../../base/arguments.ts";
@@ -7,7 +7,7 @@ import type { CommandResult, Handler } from "../../../context/handler.ts";
 import { printFields } from "../../../output/table.ts";
 import { resolveNodeFlags } from "../../../task/provider-flags.ts";
 import { normalizeResumeFlags } from "../../../task/resume-flag.ts";
-import { findResumedRecord, flagsToKeep } from "../../../task/resumed-flags.ts";
+import { findResumedRun, flagsToKeep } from "../../../task/resumed-flags.ts";
 import { withEnvFlags } from "../../../task/task-flags.ts";
 import { variableNamesOf } from "../../../task/typed-task.ts";
 import { run } from "../run.ts";
@@ -50,9 +50,9 @@ async function launch(
 ): Promise<CommandResult> {
   const { resume } = normalizeResumeFlags(typed);
   const taskPath = taskPathFor(path);
-  const resumed = resume
-    ? await findResumedRecord(context, { path: taskPath }, { resume, name: typed.name, line: "" })
-    : undefined;
+  const request = resume && { resume, name: typed.name, line: "", isEarlier: typed.earlier };
+  const { record } = request ? await findResumedRun(context, { path: taskPath }, request) : {};
+  const resumed = basename(record?.origin.file ?? "") === basename(taskPath) ? record : undefined;
   const flags = resumed ? withFlagsOf(resumed, typed, context) : { ...typed };
   const earlier = resumed?.run?.spec.env;
   // Defaults may have changed since that run, and so may the model's main branch.

@@ -3,6 +3,7 @@ import type { Hex } from "viem";
 import { baseNameOf } from "../../base/paths.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { Account } from "../account.ts";
+import { warnOfOtherProject } from "../pick-run.ts";
 import type { Origin, StoredTask } from "../record.ts";
 import { belongsToProject } from "../saved-work.ts";
 import { type RunOptions, reportActivity, type Submission } from "../submission.ts";
@@ -35,6 +36,7 @@ export function withPredecessors(
         const last = pinned
           ? await loadRun(account, pinned)
           : pickPredecessor(account, await account.list(), after, loaded, origin);
+        await warnOfOtherProject(options, last, origin);
         chain = await openChain(account, last, signal);
         chains.set(pinned ?? after, chain);
       }

@@ -10,6 +10,7 @@ import type { Account } from "../account.ts";
 import { findRunByNameOrId } from "../find-run.ts";
 import { hasName } from "../namesakes.ts";
 import { overviewOf, type RunOverview } from "../overview.ts";
+import { preferProject } from "../projects.ts";
 import type { Origin, RunRecord } from "../record.ts";
 import { belongsToProject } from "../saved-work.ts";
 import { revealSharedSecrets } from "../secrets.ts";
@@ -47,9 +48,10 @@ export function pickPredecessor(
   const called = runs
     .filter((run) => (run.isListed || run.isActive) && hasName(run, named) && !isEarlierTry(run))
     .sort((one, other) => submittedAt(other) - submittedAt(one));
+  const own = preferProject(called, origin);
   return (
-    called.find(({ record }) => record && sharesRepository(record, origin)) ??
-    called[0] ??
+    own.find(({ record }) => record && sharesRepository(record, origin)) ??
+    own[0] ??
     findRunByNameOrId(runs, named)
   );
 }

@@ -17,6 +17,7 @@ import type { PreparedTask } from "../../task/task.ts";
 import { askStatus } from "../../transport/status.ts";
 import { withoutRefusedNodes } from "../consent/at-order.ts";
 import { namesakesOf, RunExists } from "../namesakes.ts";
+import { isOutsideScope } from "../projects.ts";
 import { type RecordAtStage, type RunRecord, stopRequestOf } from "../record.ts";
 import { runsReusing } from "../record-heads.ts";
 import { findSavedWorkById } from "../saved-work.ts";
@@ -48,7 +49,8 @@ export async function launch(
   task = await withoutRefusedNodes(context, task);
   const offers = submitted?.offers ?? (await offersFor(context, task));
   const guard = async (): Promise<void> => {
-    const active = record.terms?.isAdded ? [] : namesakesOf(await account.listRecent(), record.name);
+    const recent = record.terms?.isAdded ? [] : await account.listRecent();
+    const active = namesakesOf(recent, record.name).filter(({ run }) => !isOutsideScope(run, record));
     // Later runs from this machine have passed the same check. An earlier run may have ordered during this run's admission.
     const others = active.filter(({ run: { record: other, state } }) =>
       other?.terms === undefined

@@ -49,6 +49,8 @@ export interface TaskRequest {
   readonly images?: readonly string[] | undefined;
   /** @internal The task's name. Default: the name of the script, module or program. */
   readonly name?: string | undefined;
+  /** @internal True if `name` is the user's own choice. */
+  readonly isNameChosen?: boolean | undefined;
   /** @internal The task file's folder, which input paths are relative to. Default: the root. */
   readonly taskFolder?: string | undefined;
   /** @internal Set if the root is not a project folder. Only the files that the command names or imports are then uploaded. */
@@ -147,7 +149,12 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
   return {
     file: {
       ...file,
-      inferred: { hasFile: false, warnings, ...(request.requested && { hasRequestedPackages: true }) },
+      inferred: {
+        hasFile: false,
+        warnings,
+        ...(!request.isNameChosen && { name: file.name }),
+        ...(request.requested && { hasRequestedPackages: true }),
+      },
     },
     warnings,
     unseenProgram: unseenProgramIn(text, sources),

@@ -87,6 +87,7 @@ export async function inferSlurmTask(request: SlurmRequest): Promise<SlurmTask> 
     }),
     gpu,
     name: slugify(values.get("job-name") ?? "") || baseNameOf(path).replace(/\.\w+$/, ""),
+    isNameChosen: values.has("job-name"),
     launcher: [...submitFolder, SBATCH_COMMAND, ...options, ...skipped.prefix, interpreter].join(" "),
   });
 

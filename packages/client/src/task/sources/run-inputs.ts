@@ -38,6 +38,8 @@ export interface EarlierRuns {
   readonly signerOf?: ((consumer: Address) => Signer) | undefined;
   /** @internal Lists all of the account's runs, newest first, including waiting runs and each run on a kept machine. */
   readonly list?: (() => Promise<readonly EarlierRun[]>) | undefined;
+  /** @internal Narrows the runs that have one name down to those that the task means. */
+  readonly pick?: (<Run extends EarlierRun>(called: readonly Run[]) => Promise<readonly Run[]>) | undefined;
 }
 
 /** Outputs of earlier runs that a task uses as inputs. */
@@ -51,7 +53,7 @@ export interface RunInputs {
   readonly pinned?: readonly { readonly from: string; readonly to: string }[] | undefined;
 }
 
-interface EarlierRun extends Pick<NamedRun, "taskId" | "name" | "leases" | "consumer"> {
+export interface EarlierRun extends Pick<NamedRun, "taskId" | "name" | "leases" | "consumer"> {
   readonly id?: string;
   readonly state: string;
   /** True if a later run has reused this run's kept machine. */
@@ -109,9 +111,10 @@ const shortIdOf = ({ taskId, id = taskId }: EarlierRun): string => id.slice(0, 1
 async function findRun(from: string, name: string, earlier: EarlierRuns, own?: string): Promise<EarlierRun> {
   const [, digits, round] = /^(0x[0-9a-f]{4,64})(-\d+)?$/.exec(name) ?? [];
   const runs: readonly EarlierRun[] = await (earlier.list?.() ?? listRuns(earlier));
-  const matching = runs.filter(({ taskId, id = taskId, ...run }) =>
+  const found = runs.filter(({ taskId, id = taskId, ...run }) =>
     digits === undefined ? run.name === name : taskId.startsWith(digits) && id.endsWith(round ?? ""),
   );
+  const matching = (digits === undefined && (await earlier.pick?.(found))) || found;
   const run = (name === own && matching.find(({ state }) => state === "completed")) || matching[0];
   if (run === undefined)
     throw inputMissingError(from, `there is no run called ${name}`, {

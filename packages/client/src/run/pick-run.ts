@@ -1,0 +1,35 @@
+/** Picks the earlier run whose files a task takes by name, and says so if that run belongs to another project. */
+
+import type { EarlierRun, EarlierRuns } from "../task/sources/run-inputs.ts";
+import type { RunOverview } from "./overview.ts";
+import { otherProjectOf, preferProject } from "./projects.ts";
+import type { Origin } from "./record.ts";
+import { type RunOptions, reportMessage, shortIdOf } from "./submission.ts";
+
+type PickedRun = Pick<EarlierRun, "taskId" | "id" | "name"> & Pick<RunOverview, "record">;
+
+/** The steps of one repository may lie in different folders, so those get no warning. */
+export async function warnOfOtherProject(options: RunOptions, run: PickedRun, here: Origin): Promise<void> {
+  const { taskId, id = taskId, name, record } = run;
+  const other = record?.origin.root === here.root ? undefined : otherProjectOf(record, here);
+  if (other !== undefined)
+    await reportMessage(
+      options,
+      `${name} (${shortIdOf({ id })}) is a run of another project, ${other}.`,
+      true,
+    );
+}
+
+/** Implements `EarlierRuns.pick` for a task of the project `here`. It warns only once, because a task may be loaded again. */
+export function runPickerFor(here: Origin, options: RunOptions): EarlierRuns["pick"] {
+  const reported = new Set<string>();
+  return async (called) => {
+    const picked = preferProject<(typeof called)[number] & PickedRun>(called, here);
+    const [run] = picked;
+    if (run !== undefined && !reported.has(run.name)) {
+      reported.add(run.name);
+      await warnOfOtherProject(options, run, here);
+    }
+    return picked;
+  };
+}
