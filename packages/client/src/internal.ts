@@ -139,6 +139,13 @@ export { type LogEvent, MAX_FOLLOWED_LOGS } from "./lease/watch/logs.ts";
 export { throttledGpuWarnings, UNUSED_GPU_WARNING, warningsOfSites } from "./lease/watch/warnings.ts";
 export { watchRun } from "./lease/watch/watch.ts";
 export {
+  type AccessItem,
+  describeAccess,
+  escapeControls,
+  formatAccess,
+  UNAPPROVED_ACCESS,
+} from "./model/access.ts";
+export {
   type Condition,
   describeCondition,
   describeConditionAge,
@@ -272,6 +279,7 @@ export {
 } from "./task/project/interactive.ts";
 export { type SetupAdditions, withSetupAdditions } from "./task/project/packages/additions.ts";
 export { distributionOf, isWellKnownPackage } from "./task/project/packages/import-names.ts";
+export { OUTSIDE_FOLDER, parseLocalRequirement } from "./task/project/packages/local-paths.ts";
 export { findPackageRemedy, type PackageRemedy } from "./task/project/packages/remedies.ts";
 export { inferSlurmTask } from "./task/project/slurm-task.ts";
 export { gitIgnoredInputWarnings, resolveCommandPaths } from "./task/project/typed-paths.ts";

@@ -4,10 +4,10 @@ import type { Address } from "viem";
 
 /** Restricts which providers may receive a task and its data. The client applies it. Nodes learn only `interruptible`. */
 export interface ProviderChoice {
-  /** If set, only these nodes may be chosen. They count as trusted, unless the user has blocked them. */
+  /** If set, only these nodes may be chosen. They count as trusted, unless the user has blocked them or not approved their task file. */
   readonly only?: readonly Address[] | undefined;
-  /** @internal Where `only` came from, if not from the task file. */
-  readonly onlySource?: "option" | "earlier-run" | undefined;
+  /** @internal Where `only` came from, if not from an approved task file. */
+  readonly onlySource?: "option" | "earlier-run" | "unapproved" | undefined;
   /** @internal Restricts like `only`, but makes no node trusted. Use it for any list that the user has not written. */
   readonly among?: readonly Address[] | undefined;
   /** Admits strangers to this run and its replacements. A task file cannot set it. */
@@ -74,7 +74,8 @@ export function resumedProviderChoice(
 ): ProviderChoice | undefined {
   const isElsewhere = own.among?.some((node) => !earlier.only?.includes(node));
   const only = isElsewhere ? undefined : earlier.only;
-  return mergeProviderChoices({ ...earlier, only, onlySource: "earlier-run", trust: undefined }, own);
+  const onlySource = earlier.onlySource === "unapproved" ? "unapproved" : "earlier-run";
+  return mergeProviderChoices({ ...earlier, only, onlySource, trust: undefined }, own);
 }
 
 /** Throws `USAGE` unless the value of a `trust` option is `anyone` or unset. */

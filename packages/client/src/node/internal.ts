@@ -1,5 +1,8 @@
 /** `@dekuper/client/node/internal`: what Dekuper's own packages need. Any release may change it. */
 
+export { listApprovals, revokeApprovals } from "./access/approvals.ts";
+export type { TypedAccess } from "./access/request.ts";
+export { approveSavedAccess } from "./access/saved.ts";
 export { createNodeConnections } from "./connections.ts";
 export { runController } from "./controller.ts";
 export { earlierLogs } from "./earlier-logs.ts";
@@ -8,6 +11,7 @@ export { type ForwardState, forwardPort } from "./forward.ts";
 export { resultName } from "./host/files.ts";
 export { backgroundSupervisorsIn, withFileLock } from "./host/locks.ts";
 export { readHubLoginForInputs } from "./hub-login.ts";
+export { namedPathOf } from "./inputs/named.ts";
 export type { LocalCopy } from "./local-copies.ts";
 export { logFolder } from "./log-folder.ts";
 export { originHere, originOf } from "./origin.ts";
@@ -15,6 +19,7 @@ export { indexHostsOf } from "./package-index.ts";
 export { isSharedFolder, projectRootOf } from "./project-root.ts";
 export { openWithReceipt } from "./receipt-files.ts";
 export { readRecord, tryReadRecord, writeRecord } from "./record-file.ts";
+export { rootOf } from "./repository.ts";
 export { metricsOnDisk } from "./saved-output.ts";
 export { readSettingsFile } from "./settings-file.ts";
 export { connectSsh, type SshStreams } from "./ssh-connection.ts";

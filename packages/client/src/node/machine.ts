@@ -3,4 +3,4 @@
 /** @internal */
 export { identify, isAlive, type ProcessIdentity } from "./processes.ts";
 /** @internal */
-export { runsFolder, stateFolder } from "./state-folder.ts";
+export { configFolder, runsFolder, stateFolder } from "./state-folder.ts";

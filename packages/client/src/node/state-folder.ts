@@ -12,6 +12,13 @@ export function stateFolder(env: Environment, platform = process.platform, home 
   return win32.join(env.LOCALAPPDATA || win32.join(home, "AppData", "Local"), "dekuper");
 }
 
+/** Returns the configuration folder, which holds the spending key. It is part of the user's roaming profile. */
+export function configFolder(env: Environment, platform = process.platform, home = homedir()): string {
+  if (env.XDG_CONFIG_HOME || platform !== "win32")
+    return posix.join(env.XDG_CONFIG_HOME || posix.join(home, ".config"), "dekuper");
+  return win32.join(env.APPDATA || win32.join(home, "AppData", "Roaming"), "dekuper");
+}
+
 /** Returns the folder for one market's runs. Its name includes the deployment block's hash, because chains can share an id. */
 export function runsFolder(stateDir: string, { deployment }: Pick<Network, "deployment">): string {
   const { chainId, taskRegistry, deploymentBlockHash } = deployment;

@@ -40,6 +40,7 @@ import { bytesToHex, type Hex } from "viem";
 import type { TokenInfo } from "../chain/account.ts";
 import type { CheckpointBucket } from "../data/bucket-checkpoints.ts";
 import type { Project } from "../data/volumes/project.ts";
+import type { AccessItem } from "../model/access.ts";
 import type { Inheritance } from "../model/inheritance.ts";
 import type { InputSummary } from "../model/input-facts.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
@@ -89,6 +90,8 @@ export interface PreparedTask extends ClientSettings {
   readonly inheritance?: Inheritance | undefined;
   /** @internal The result folders of earlier runs from which local inputs come. */
   readonly resultFolders?: readonly { readonly path: string; readonly salt?: Hex | undefined }[] | undefined;
+  /** What the task takes from outside its project, or writes there. Set if it was loaded from a disk. */
+  readonly access?: readonly AccessItem[] | undefined;
   /** The caches and volumes that the task shares with other runs, if any. */
   readonly project?: Project | undefined;
   /** Summary of the inputs, if they were read from a disk. */

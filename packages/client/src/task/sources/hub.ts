@@ -69,6 +69,12 @@ export const hubSource: ProviderFetchedSource = {
   },
 };
 
+/** Returns the address of the repository that an input comes from. Undefined if that is not on Hugging Face. */
+export function hubAddressOf(from: string): string | undefined {
+  const [, kind = "", id] = HUB_URL.exec(from) ?? [];
+  return id && `hf://${kind}${id}`;
+}
+
 interface WantedRevision {
   readonly repository: string;
   readonly revision: string;
@@ -107,8 +113,9 @@ async function pinRevision(wanted: WantedRevision, context: SourceContext): Prom
   let found: ResolvedRevision;
   try {
     // A login is used only if it is needed, because the Hub refuses an expired one even for a public repository.
-    found = await ask(sent).catch((error: unknown) => {
+    found = await ask(sent).catch(async (error: unknown) => {
       if (sent || !login.token || isTemporary(error)) throw error;
+      await context.beforeLogin?.(`hf://${wanted.repository}`);
       return ask(login.token);
     });
   } catch (error) {
@@ -116,7 +123,7 @@ async function pinRevision(wanted: WantedRevision, context: SourceContext): Prom
     // A browser may be unable to read a mirror that serves the provider, which then checks the selection itself.
     if ((machine === undefined ? isCommit : isFixed) && isTemporary(error))
       return { commit: wanted.revision };
-    if (login.endpoint === HUGGING_FACE_URL) throw error;
+    if (login.endpoint === HUGGING_FACE_URL || isDekuperError(error, "NOT_ALLOWED")) throw error;
     // Providers download from Hugging Face itself, so a task that needs no links works without the mirror.
     const { files: _, ...direct } = await ask(sent, HUGGING_FACE_URL).catch(() => Promise.reject(error));
     const message = `inputs: your HF_ENDPOINT does not serve hf://${wanted.repository}, so it comes from huggingface.co.`;

@@ -25,6 +25,8 @@ export interface SourceContext {
   readonly env?: Readonly<Record<string, string | undefined>> | undefined;
   /** @internal Reads this machine's login for Hugging Face. A browser has none, and cannot read the Hub's redirects. */
   readonly hubLogin?: (() => Promise<HubLogin>) | undefined;
+  /** @internal Called before that login is used for a repository. It throws to refuse. */
+  readonly beforeLogin?: ((address: string) => Promise<void>) | undefined;
   readonly runs?: EarlierRuns | undefined;
   readonly signal?: AbortSignal | undefined;
   /** Default: `fetch`. */
