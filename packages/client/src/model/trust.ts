@@ -53,7 +53,7 @@ export interface TrustVerdict {
   /** Set if the node is admitted on other grounds, although this endorser has revoked its endorsement. */
   readonly revokedBy?: Endorser | undefined;
   /** Where the `only` came from. */
-  readonly source?: "task-file" | "option" | "earlier-run" | undefined;
+  readonly source?: "task-file" | "option" | "earlier-run" | "unapproved" | undefined;
 }
 
 export function trustPolicyOf(
@@ -95,8 +95,9 @@ function firstRuleFor(policy: TrustPolicy, node: Address, choice: ProviderChoice
   if (policy.blocked.includes(node)) return { ...REFUSED, reason: "blocked" };
   if (policy.added.includes(node)) return { ...TRUSTED, reason: "added" };
   if (policy.listed.includes(node)) return { ...TRUSTED, reason: "market" };
-  if (choice.only?.some((one) => getAddress(one) === node))
-    return { ...TRUSTED, reason: "only", source: choice.onlySource ?? "task-file" };
+  const { only, onlySource: source = "task-file" } = choice;
+  const isNamed = only?.some((one) => getAddress(one) === node);
+  if (isNamed && source !== "unapproved") return { ...TRUSTED, reason: "only", source };
   let lapsed: TrustVerdict | undefined;
   for (const { status, endorser: author } of policy.endorsements?.get(node) ?? []) {
     const endorser = policy.endorsers.find((one) => one.address === getAddress(author));
@@ -104,6 +105,7 @@ function firstRuleFor(policy: TrustPolicy, node: Address, choice: ProviderChoice
     if (status === "active") return { ...TRUSTED, reason: "endorsed", endorser };
     if (lapsed?.lapse !== "revoked") lapsed = { ...REFUSED, reason: "lapsed", endorser, lapse: status };
   }
+  if (isNamed) return { ...TOLERATED, reason: "only", source };
   if (choice.trust === "anyone") return { ...TOLERATED, reason: "anyone" };
   if (!policy.exists) return { ...TOLERATED, reason: "no-policy" };
   if (policy.endorsements === undefined && policy.endorsers.length > 0)
@@ -121,7 +123,7 @@ export function concernAbout(
   return !verdict.isAdmitted || verdict.revokedBy ? verdict : undefined;
 }
 
-/** Lists every node that is trusted for a run with this `choice`. */
+/** Lists every node that is trusted for a run with this `choice`, or that its `only` admits. */
 export function trustedNodesOf(policy: TrustPolicy, choice?: ProviderChoice): Address[] {
   const named = [
     ...(choice?.only ?? []),
@@ -129,13 +131,17 @@ export function trustedNodesOf(policy: TrustPolicy, choice?: ProviderChoice): Ad
     ...policy.listed,
     ...(policy.endorsements?.keys() ?? []),
   ];
-  return [...new Set(named)].filter((node) => judgeNode(policy, node, choice).isTrusted);
+  return [...new Set(named)].filter((node) => {
+    const { isTrusted, reason } = judgeNode(policy, node, choice);
+    return isTrusted || reason === "only";
+  });
 }
 
 const ONLY_SOURCES = {
   "task-file": "in the task file",
   option: "in this run's options",
   "earlier-run": "in the run that this one resumes",
+  unapproved: "in a task file that you have not approved",
 } as const;
 
 const LAPSES = {

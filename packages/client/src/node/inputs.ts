@@ -17,7 +17,7 @@ import { folderRulesOf, type RulesContext, unusedIgnoreFileWarnings } from "./in
 import { gitMetadataOf } from "./inputs/git-metadata.ts";
 import { ignoredFilesOf } from "./inputs/git-rules.ts";
 import { listExcludedPaths } from "./inputs/left-out.ts";
-import { resolveInputPaths } from "./inputs/named.ts";
+import { namedPathOf, resolveInputPaths } from "./inputs/named.ts";
 import { remoteInputPathOf, sourceOf } from "./sources/table.ts";
 
 /** A task's inputs, and the files that are excluded from the upload. */
@@ -29,6 +29,20 @@ export interface FoundInputs extends SourceFolder, Pick<InputSummary, "leftOut" 
   /** @internal */
   readonly resultFolders?: PreparedTask["resultFolders"];
 }
+
+/** The entries of one local input. */
+export interface WalkedInput extends WalkResult, Pick<LocalInput, "split"> {
+  /** The absolute path or pattern as it was written, before any symlink is followed. */
+  readonly named: string;
+}
+
+/** The inputs on this machine. `finish` adds those that must be checked out first, which may use the user's logins. */
+export interface LocalInputs {
+  readonly walked: readonly WalkedInput[];
+  finish(): Promise<FoundInputs>;
+}
+
+type InputContext = WalkContext & RulesContext;
 
 const LFS_PULL_HINT =
   "Install git-lfs and run `git lfs install && git lfs pull` in their repository or submodule, or name them in .dekuperignore.";
@@ -49,9 +63,20 @@ export async function readInputs(
   own?: string,
   signal?: AbortSignal,
 ): Promise<FoundInputs> {
-  const real = (path: string): Promise<string> => realpath(path).catch(() => resolve(path));
+  return (await walkLocalInputs(file, folder, own, signal)).finish();
+}
+
+const real = (path: string): Promise<string> => realpath(path).catch(() => resolve(path));
+
+/** Does the part of `readInputs` that contacts nobody. */
+export async function walkLocalInputs(
+  file: TaskFile,
+  folder: string,
+  own?: string,
+  signal?: AbortSignal,
+): Promise<LocalInputs> {
   const warnings: TaskWarning[] = [];
-  const context: WalkContext & RulesContext = {
+  const context: InputContext = {
     fs: localFileSystem,
     project: await real(folder),
     taskFile: own === undefined ? undefined : join(await real(dirname(own)), basename(own)),
@@ -68,19 +93,30 @@ export async function readInputs(
     onProgress: requireHeapSpace,
     signal,
   };
-  const written = file.inputs ?? [];
-  const inputs: (WalkResult & Pick<LocalInput, "split">)[] = [];
-  for (const input of written.filter(({ from }) => !isRemote(from)))
-    for (const named of await resolveInputPaths(input, folder, context.project))
-      inputs.push({ ...(await walk(named, context)), split: input.split ? input : undefined });
+  const inputs: WalkedInput[] = [];
+  for (const input of (file.inputs ?? []).filter(({ from }) => !isRemote(from))) {
+    const written = { named: namedPathOf(input.from, folder), split: input.split ? input : undefined };
+    for (const root of await resolveInputPaths(input, folder, context.project))
+      inputs.push({ ...(await walk(root, context)), ...written });
+  }
   const pointers = new Set(inputs.flatMap(({ pointers }) => pointers));
   if (pointers.size > 0) throw lfsPointersError([...pointers], LFS_PULL_HINT);
   if (context.tool === undefined) await warnOfIgnored(inputs, context);
   for (const { root, entries } of inputs)
     if (entries.length > 1) unusedIgnoreFileWarnings(root, context.tool).forEach(context.warn);
+  return { walked: inputs, finish: () => finishInputs(file, [...inputs], context, warnings) };
+}
+
+async function finishInputs(
+  file: TaskFile,
+  inputs: (WalkResult & Pick<LocalInput, "split">)[],
+  context: InputContext,
+  warnings: readonly TaskWarning[],
+): Promise<FoundInputs> {
+  const { signal } = context;
   const commits: string[] = [];
   const remote: string[] = [];
-  for (const input of written.filter(({ from }) => isRemote(from))) {
+  for (const input of (file.inputs ?? []).filter(({ from }) => isRemote(from))) {
     const source = sourceOf(input.from);
     if (source === undefined || "pin" in source) {
       remote.push(remoteInputPathOf(input));
@@ -133,10 +169,7 @@ export function summariseInputs({ files, leftOut, commits }: FoundInputs): Input
  * Warns if an explicitly listed folder mixes git-ignored files with others, since the user may not expect them to be
  * uploaded.
  */
-async function warnOfIgnored(
-  inputs: readonly WalkResult[],
-  context: WalkContext & RulesContext,
-): Promise<void> {
+async function warnOfIgnored(inputs: readonly WalkResult[], context: InputContext): Promise<void> {
   const paths = new Set<string>();
   for (const { kind, root, own, place, entries } of inputs) {
     const files = entries.filter(

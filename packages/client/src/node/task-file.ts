@@ -1,7 +1,7 @@
 /**
  * Turns a task file on disk into a task that can be ordered. `readTaskFile` only parses and validates the file. `loadTask`
  * also resolves the image, collects the inputs and checks access to buckets, so that such problems surface before anything
- * is paid.
+ * is paid. It first reads what is on this machine, and uses a login only once the task has passed the gate in `access/`.
  */
 
 import { existsSync } from "node:fs";
@@ -33,11 +33,13 @@ import { excludedPathWarnings } from "../task/project/excluded-paths.ts";
 import { findMistakes } from "../task/project/mistakes.ts";
 import type { EarlierRuns } from "../task/sources/run-inputs.ts";
 import { imageNameOf, imageOf, type PreparedTask, prepareTask } from "../task/task.ts";
+import { checkAccess } from "./access/check.ts";
+import type { AccessOptions } from "./access/gate.ts";
 import { checkCheckpointBucket, checkpointBucket } from "./bucket/checkpoints.ts";
 import { chunkCache } from "./chunk-cache.ts";
 import { dockerLogin } from "./docker-login.ts";
 import { readEnvFiles } from "./env-files.ts";
-import { readInputs, summariseInputs } from "./inputs.ts";
+import { summariseInputs, walkLocalInputs } from "./inputs.ts";
 import { outsideProjectWarnings } from "./outside/warnings.ts";
 import { indexHostsOf } from "./package-index.ts";
 import { chooseProject, existingVolumes, type KnownProjects } from "./project-name.ts";
@@ -111,6 +113,8 @@ export async function loadTask(from: {
   readonly memoFolder?: string | undefined;
   /** @internal */
   readonly projects?: KnownProjects | undefined;
+  /** @internal */
+  readonly access?: AccessOptions | undefined;
   readonly signal?: AbortSignal | undefined;
 }): Promise<PreparedTask> {
   const { path, network, key, memoFolder, signal } = from;
@@ -120,6 +124,11 @@ export async function loadTask(from: {
   try {
     const envFiles = await readEnvFiles(read, folder, from.env);
     const file = { ...read, env: variablesOf(read, from.env, envFiles) };
+    const given = from.inputs && { ...from.inputs, leftOut: [], commits: [], warnings: [] };
+    const local = given
+      ? { walked: [], finish: async () => given }
+      : await walkLocalInputs(file, folder, path, signal);
+    const access = await checkAccess({ ...from, file: read, variables: file.env, envFiles, ...local });
     const copyTo = copyTargetOf(file);
     const isShared = read.project === undefined && (memoFolder ?? read.volumes) !== undefined;
     const volumes = Object.keys(read.volumes ?? {});
@@ -132,16 +141,22 @@ export async function loadTask(from: {
       bucketHost,
     ] = await Promise.all([
       resolveTaskImage(file, network, from.env),
-      from.inputs
-        ? { ...from.inputs, leftOut: [], commits: [], warnings: [] }
-        : readInputs(file, folder, path, signal),
-      pinRemoteInputs({ file, env: from.env, runs: from.runs && { ...from.runs, key }, signal }),
+      local.finish(),
+      pinRemoteInputs({
+        file,
+        env: from.env,
+        runs: from.runs && { ...from.runs, key },
+        beforeLogin: access.beforeLogin,
+        signal,
+      }),
       isShared ? chooseProject({ folder, volumes, known: from.projects, existing }) : undefined,
       file.checkpoints && checkCheckpointBucket(file.checkpoints, from.env, signal),
       copyTo && checkOutputTarget(copyTo, from.env, signal),
     ]);
+    await access.finish(inputs, project);
     const task = await prepareTask({
       ...from,
+      env: access.shell,
       file: read,
       envFiles,
       image,
@@ -174,7 +189,7 @@ export async function loadTask(from: {
       (await outsideProjectWarnings({ file: read, folder, inputs, spec: task.spec, env: from.env, known }));
     return {
       ...(from.runs ? await locateVolumes(task, { ...from.runs, key, signal }) : task),
-      warnings: [...known, ...(outside ?? [])],
+      ...access.fieldsOf(task, [...known, ...(outside ?? [])]),
       inputFacts: summariseInputs(inputs),
       ...("resultFolders" in inputs && { resultFolders: inputs.resultFolders }),
       signInputs,

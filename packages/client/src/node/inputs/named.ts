@@ -8,6 +8,11 @@ import type { InputRoot } from "../../task/inputs/walk.ts";
 import { OUTSIDE_FOLDER } from "../../task/project/packages/local-paths.ts";
 import { isWithin } from "./disk.ts";
 
+const withHomeFolder = (from: string): string => from.replace(/^~(?=$|[/\\])/, () => homedir());
+
+/** Returns the absolute path or pattern that `from` names, without following symlinks. */
+export const namedPathOf = (from: string, folder: string): string => resolve(folder, withHomeFolder(from));
+
 /**
  * Resolves `from` to a single path, or to all matches of a pattern such as `*.py`. Throws `INPUT_MISSING`.
  * @param folder the task file's folder, as the caller wrote it
@@ -28,7 +33,7 @@ export async function resolveInputPaths(
     const isProject = isPackage || isWithin(project, root) || isWithin(resolve(folder), named);
     return { root, place, own: pathProblem(own) ? undefined : own, kind: isProject ? "project" : kind };
   };
-  const path = from.replace(/^~(?=$|[/\\])/, homedir());
+  const path = withHomeFolder(from);
   const named = resolve(folder, path);
   const root = await realpath(named).catch(() => undefined);
   if (root !== undefined) {

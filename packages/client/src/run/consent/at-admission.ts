@@ -71,7 +71,12 @@ export async function consentToProposal(
   };
   const { files, judged, providers } = await traceProposal(account, start, options);
   await consentToFiles(context, judged, { providers, trustSaved, mustContinue: false });
-  for (const offer of chosenOf(proposal))
+  // A controller gets the secrets too. The user has vouched for its node, unless that comes from an unapproved `only`.
+  const isUnvouched = task.choice?.onlySource === "unapproved" && !options.controller?.length;
+  for (const offer of [
+    ...chosenOf(proposal),
+    ...(isUnvouched && proposal.controller ? [proposal.controller] : []),
+  ])
     if (!(await consentToProvider(context, offer))) throw refusedProviderError(offer);
   return {
     heldBy: mergeHolders(...files.map(({ holders }) => holders)),

@@ -15,7 +15,7 @@ import { secretLabelsOf } from "../../task/env/credentials.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { trustOf } from "../../transport/trust-gate.ts";
 import { CACHES_SOURCE, type LoadedFiles, type TraceContext } from "./provenance.ts";
-import { answerAbout, exposedBy } from "./recorded.ts";
+import { answerAbout, exposedBy, isVouchedFor } from "./recorded.ts";
 
 export interface ConsentCallback {
   /**
@@ -33,10 +33,12 @@ export interface ConsentContext extends TraceContext, ConsentCallback {
   warn(words: string): unknown;
 }
 
+type Recipient = Pick<FoundOffer, "node" | "provider">;
+
 /** Asks or warns if a provider is not trusted. Returns false if the user refuses. */
 export async function consentToProvider(
   context: ConsentContext,
-  { node, provider }: FoundOffer,
+  { node, provider }: Recipient,
 ): Promise<boolean> {
   const { access, task, confirmSecrets } = context;
   const secrets = exposedBy(task);
@@ -67,13 +69,16 @@ export async function judgeFiles(
 ): Promise<FileExposure | undefined> {
   const secrets = secretLabelsOf(task);
   if (secrets.length === 0) return undefined;
+  // The user is asked or warned about such a provider anyway.
+  const isAdmittedByOnly = (node: Address, reason: string) =>
+    reason !== "blocked" && task.choice?.only?.includes(node) === true;
   const judge = async ({ node, isNamed }: Holder) => {
-    const only = task.choice?.only?.includes(node) ? [node] : undefined;
+    const only = isVouchedFor(task.choice, node) ? [node] : undefined;
     const verdict = await trustOf(access).verdict(node, { only });
     const { isTrusted, reason } = verdict;
     if (reason === "unverified") throw distrustError(node, verdict);
     const isStillNamed = isNamed && reason !== "blocked" && reason !== "lapsed";
-    const isCovered = reason === "no-policy" && providers.includes(node);
+    const isCovered = providers.includes(node) && (reason === "no-policy" || isAdmittedByOnly(node, reason));
     return isTrusted || isStillNamed || isCovered ? [] : [{ node, reason }];
   };
   const strangers = (await Promise.all(holders.map(judge))).flat();
@@ -141,7 +146,7 @@ function untrustedFilesError(exposure: Exposure): DekuperError {
   );
 }
 
-export const refusedProviderError = ({ node, provider }: FoundOffer): DekuperError =>
+export const refusedProviderError = ({ node, provider }: Recipient): DekuperError =>
   new DekuperError("NOT_ALLOWED", `You refused ${provider} your secrets, so it got nothing.`, {
     details: { node },
     hint: "Choose another provider.",

@@ -14,9 +14,13 @@ export const exposedBy = (task: TaskSecrets & Pick<StoredTask, "inheritance" | "
     : []),
 ];
 
+/** Tells whether the user stands behind the `only` that names a node. */
+export const isVouchedFor = (choice: StoredTask["choice"], node: Address): boolean | undefined =>
+  choice?.only?.includes(node) && choice.onlySource !== "unapproved";
+
 export const holderIn = ({ task, run }: RunRecord, node: Address): Holder => ({
   node,
-  isNamed: (task ?? run)?.choice?.only?.includes(node),
+  isNamed: isVouchedFor((task ?? run)?.choice, node),
 });
 
 /** Returns a run's own providers and its controller. With `upTo`, it leaves out those that came after that order. */

@@ -38,6 +38,7 @@ export async function parseEnvFiles(
   const notes = new Map<string, string[]>();
   const warn = (kind: string, message: string) =>
     notes.get(kind)?.push(message) ?? notes.set(kind, [message]);
+  const fromShell: [string, string][] = [];
   let expanded = 0;
   for (const file of envFile) {
     const own = new Map<string, Variable>();
@@ -69,6 +70,7 @@ export async function parseEnvFiles(
           );
         }
         if (found === undefined) return fallback ?? "";
+        if (known === undefined) fromShell.push([name, statement.name]);
         expanded += found.length;
         if (expanded > MAX_EXPANDED_LENGTH)
           throw envFileError(
@@ -86,6 +88,7 @@ export async function parseEnvFiles(
   return {
     values: Object.fromEntries([...variables].map(([name, { value = "" }]) => [name, value])),
     derivedSecrets: new Set([...variables].flatMap(([name, { holdsSecret }]) => (holdsSecret ? [name] : []))),
+    fromShell,
     warnings: [...notes].flatMap(([kind, messages]) => truncateWarnings(kind, messages)),
   };
 }

@@ -10,6 +10,8 @@ export interface EnvFiles {
   readonly values: Readonly<Record<string, string>>;
   /** Variables whose values contain a secret as a result of `${NAME}` expansion. */
   readonly derivedSecrets: ReadonlySet<string>;
+  /** @internal Each of the shell's variables that was expanded, with the variable that it went into. */
+  readonly fromShell?: readonly (readonly [source: string, name: string])[];
   readonly warnings: readonly TaskWarning[];
 }
 
@@ -25,6 +27,29 @@ export function variablesOf(
   { values }: EnvFiles = NO_ENV_FILES,
 ): Record<string, string> {
   return { ...values, ...environmentOf(file, { ...shell, ...values }) };
+}
+
+/** Returns the shell's variables that a task takes, each with the names of the task's variables that get its value. */
+export function shellVariablesOf(
+  file: Pick<TaskFile, "env">,
+  shell: ShellEnvironment,
+  { values, fromShell = [] }: EnvFiles,
+): Map<string, string[]> {
+  const taken = new Map<string, Set<string>>();
+  const take = (source: string, name: string) =>
+    taken.set(source, (taken.get(source) ?? new Set()).add(name));
+  for (const [source, name] of fromShell) take(source, name);
+  const watched = new Proxy(
+    { ...shell, ...values },
+    {
+      get(all, name: string) {
+        if (!Object.hasOwn(values, name) && all[name] !== undefined) take(name, name);
+        return all[name];
+      },
+    },
+  );
+  environmentOf(file, watched);
+  return new Map([...taken].map(([source, names]) => [source, [...names]]));
 }
 
 /**

@@ -53,7 +53,7 @@ export function isKeyPath(path: string, isFolder: boolean): boolean {
 export const mayHoldKey = (name: string, size: number): boolean =>
   size > 0 && size <= MAX_KEY_BYTES && (PEM_NAME.test(name) || POSSIBLE_KEY_FILE_NAME.test(name));
 
-/** Returns true if a file is a PEM private key, a Google service account key, or a Dekuper key file or keystore. */
+/** Returns true if a file is a PEM private key, a Google service account key, a Dekuper key file or keystore, or a network file with a key. */
 export function holdsKey(name: string, text: string): boolean {
   const has = (...patterns: RegExp[]): boolean => patterns.every((pattern) => pattern.test(text));
   const isPem = PEM_NAME.test(name) ? has(PRIVATE_KEY) : text.trimStart().search(PRIVATE_KEY) === 0;
@@ -62,6 +62,7 @@ export function holdsKey(name: string, text: string): boolean {
     has(/^account:[ \t]*0x[0-9a-f]{40}/im, /^key:[ \t]*0x[0-9a-f]{64}/im) ||
     has(/^\s*\{/, /"type"\s*:\s*"service_account"/, /"private_key"\s*:\s*"-----BEGIN/) ||
     has(/^\s*\{/, /"ciphertext"\s*:/, /"kdfparams"\s*:/) ||
+    has(/^\s*\{/, /"burnerKey"\s*:\s*"0x/) ||
     (/\.key$|[-_]key$/i.test(name) && has(/^(0x)?[0-9a-f]{64}\s*$/i))
   );
 }

@@ -43,6 +43,10 @@ export interface WalkResult extends InputRoot {
   readonly leftOut: readonly ExcludedEntry[];
   /** The paths under /input of any Git LFS pointer files. */
   readonly pointers: readonly string[];
+  /** True if the input itself seems to hold credentials, so that only its name in the task file gets it uploaded. */
+  readonly isCredential?: boolean;
+  /** The real paths of the files that are excluded because they hold credentials. */
+  readonly keyFiles?: readonly string[];
 }
 
 export interface WalkContext {
@@ -80,6 +84,7 @@ class InputWalker {
   private readonly entries: InputEntry[] = [];
   private readonly leftOut: ExcludedEntry[] = [];
   private readonly pointers: string[] = [];
+  private readonly keyFiles: string[] = [];
   /** The absolute paths of excluded virtual environments, earlier results and symlinks. */
   private readonly madeHere = new Set<string>();
 
@@ -96,10 +101,13 @@ class InputWalker {
     const info = await this.fs.stat(root);
     const matched = join(dirname(root), basename(input.place));
     const isOut =
-      kind === "pattern" && ((await this.hasKeys(root, info)) || isKeyPath(matched, info.isDirectory()));
+      kind === "pattern" &&
+      ((await this.excludesAsKey(root, info)) || isKeyPath(matched, info.isDirectory()));
     if (isOut) leftOut.push({ path: this.shown(""), absolute: root });
     else await this.entry(root, "", info, () => this.start(root, []));
-    return { ...input, entries, leftOut, pointers };
+    const isCredential =
+      kind === "path" && (isKeyPath(root, info.isDirectory()) || (await this.hasKeys(root, info)));
+    return { ...input, entries, leftOut, pointers, isCredential, keyFiles: this.keyFiles };
   }
 
   private async start(folder: string, above: readonly string[]): Promise<WalkState> {
@@ -152,7 +160,7 @@ class InputWalker {
         const verdict = position.own?.ignores(child, isFolder);
         const isLink = info.isSymbolicLink();
         const isByGit = verdict === undefined && isIgnored;
-        if ((verdict ?? isIgnored) || this.isOnlyByName(child) || (await this.hasKeys(child, info)))
+        if ((verdict ?? isIgnored) || this.isOnlyByName(child) || (await this.excludesAsKey(child, info)))
           this.leftOut.push({
             path: this.shown(place),
             absolute: child,
@@ -199,7 +207,7 @@ class InputWalker {
     }
     const info = await this.fs.stat(source);
     const holders = [dirname(absolute), ...above];
-    if (await this.hasKeys(source, info, basename(absolute))) return this.leave(absolute, path, true);
+    if (await this.excludesAsKey(source, info, basename(absolute))) return this.leave(absolute, path, true);
     if (holders.some((holder) => folderContains(this.fs, source, holder)))
       throw invalidPathError(
         absolute,
@@ -221,6 +229,12 @@ class InputWalker {
       TOOL_FOLDERS.includes(name) ||
       (kind !== "project" && name === "__pycache__")
     );
+  }
+
+  private async excludesAsKey(absolute: string, info: FileInfo, linkName?: string): Promise<boolean> {
+    const isKey = await this.hasKeys(absolute, info, linkName);
+    if (isKey && info.isFile()) this.keyFiles.push(absolute);
+    return isKey;
   }
 
   /** Tells whether an entry holds credentials, judging by its path, by the name of the symlink to it, and by its content. */

@@ -1,0 +1,40 @@
+import { mkdirSync, realpathSync, symlinkSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { newSpendingKey, type PreparedTask } from "@dekuper/client";
+import { scratchFolder, writeFiles } from "../../../../protocol/test/scratch.ts";
+import type { AccessOptions } from "../../../src/node/access/gate.ts";
+import { loadTask } from "../../../src/node/task-file.ts";
+import { aNetwork } from "../../builders.ts";
+
+type Texts = Readonly<Record<string, string>>;
+
+/** A folder with these files, whose `clone` is a repository. The user's state and settings lie beside it. */
+export function aHome(files: Parameters<typeof writeFiles>[1] = {}, links: Texts = {}) {
+  const home = realpathSync(scratchFolder({ "clone/.git/HEAD": "", "clone/train.py": "", ...files }));
+  for (const [path, target] of Object.entries(links)) {
+    mkdirSync(dirname(join(home, path)), { recursive: true });
+    symlinkSync(join(home, target), join(home, path));
+  }
+  const settings = { network: aNetwork(), token: { symbol: "USDC", decimals: 6 }, key: newSpendingKey() };
+  const env = { DEKUPER_STATE: join(home, "state"), XDG_CONFIG_HOME: join(home, ".config") };
+  const warnings: string[] = [];
+  return {
+    home,
+    settings,
+    env,
+    warnings,
+    /** Loads a task with these fields. */
+    load(fields: string, shell: Texts = {}, access: AccessOptions = {}, path = "clone/task.yaml") {
+      writeFiles(home, { [path]: `template: batch\nduration: 1m\ncommand: ls\n${fields}\n` });
+      return loadTask({
+        ...settings,
+        path: join(home, path),
+        env: { ...env, ...shell },
+        access: { warn: (words) => warnings.push(words), ...access },
+      });
+    },
+    /** Returns a line for each item of a task, such as `path ~/data: none`. */
+    listed: ({ access = [] }: PreparedTask): string[] =>
+      access.map(({ kind, source, grant }) => `${kind} ${source.replace(home, "~")}: ${grant}`),
+  };
+}
