@@ -28,7 +28,8 @@ export function withEnvFile(
   fields = "",
 ): Promise<PreparedTask> {
   writeFiles(folder, { "task.yaml": `${HEAD}command: ls\nenvFile: .env\n${fields}\n`, ".env": content });
-  return loadTask({ ...settings, path: join(folder, "task.yaml"), env });
+  const access = { typed: { variables: Object.keys(env) } };
+  return loadTask({ ...settings, path: join(folder, "task.yaml"), env, access });
 }
 
 export const kindsOf = ({ warnings = [] }: PreparedTask): string[] => warnings.map(({ kind }) => kind);

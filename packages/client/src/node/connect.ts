@@ -29,6 +29,7 @@ import type { RunHandle } from "../run/run-handle.ts";
 import { type RunOptions, reportMessage, type Submission } from "../run/submission.ts";
 import { taskOfTrial, trialsOf } from "../task/trials.ts";
 import type { Signer } from "../transport/signer.ts";
+import { type AccessCallback, accessOptionsOf } from "./access/gate.ts";
 import type { Env } from "./bucket/address.ts";
 import { createNodeConnections } from "./connections.ts";
 import { createDiskFiles } from "./host/files.ts";
@@ -78,7 +79,7 @@ export interface ConnectOptions {
   readonly after?: NodeDekuper | undefined;
 }
 
-export interface TaskOptions extends RunOptions {
+export interface TaskOptions extends RunOptions, AccessCallback {
   /** The folder for the result. Default: `./NAME-ID`, and for a sweep `./NAME-sweep`, with a folder for each trial. */
   readonly to?: string | undefined;
   /** A parsed task to use instead of reading the task file: see `readTaskFile`. */
@@ -234,6 +235,7 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
       readonly maxParallel?: number | undefined;
     } = {},
   ): Promise<RunHandle[]> {
+    options = { ...options, access: accessOptionsOf(options) }; // one warning for all trials
     const combinations = trialsOf(values);
     const { keep, ...file } = options.file ?? (await readTaskFile(path));
     if (keep !== undefined)
@@ -291,6 +293,7 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
     const derivedName = isNameChosen ? undefined : derivedNameOf(path, file);
     const origin = { ...originOf(path), ...(again && { again }), ...(derivedName && { derivedName }) };
     const pick = runPickerFor(origin, options);
+    const access = { ...accessOptionsOf(options), records: () => this.account.records() };
     return {
       origin,
       to: to && resolve(to),
@@ -306,6 +309,7 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
           env: this.#env,
           memoFolder: join(this.folder, "sent"),
           projects: this.#projects,
+          access,
         };
         const task = await loadTask({ ...from, network: market.network, token: await market.token() });
         const chosen = {

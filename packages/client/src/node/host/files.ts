@@ -125,7 +125,14 @@ export function createDiskFiles(state: string, store: RecordStore, env: Env): Ho
       const file = { ...read, project };
       const from = { path, file, key, salt, runs, memoFolder, signal, env: { ...own, ...env } };
       const inputs = await readInputsCopy(inputsAt(run.taskId));
-      return loadTask({ ...from, inputs, network: market.network, token: await market.token() });
+      // The run has these already. Anything else that the file asks for by now needs a grant.
+      const access = {
+        typed: {
+          project: run.leases[0]?.volumes?.project ?? legacyProjectNameOf(dirname(path)),
+          variables: Object.keys(own),
+        },
+      };
+      return loadTask({ ...from, access, inputs, network: market.network, token: await market.token() });
     },
     savedOutput: ({ folder }) => (folder === undefined ? undefined : outputOnDisk(join(folder, "output"))),
     earlierLogs: async (run, { links }, signal, onMissing) =>
