@@ -3,6 +3,7 @@ import {
   describeCommand,
   describeSetup,
   exposureWarningsOf,
+  type PreparedTask,
   type RunRecord,
   warningsOf,
 } from "@dekuper/client/internal";
@@ -17,7 +18,7 @@ import { planTitleOf, shortPlanFields } from "./short-plan.ts";
 /** Returns the command, setup and warnings that the user should see before a launch. See docs/reference/json.md for the fields. */
 export function planSummaryJson(
   caller: Caller,
-  task: Parameters<typeof warningsOf>[0],
+  task: Parameters<typeof warningsOf>[0] & Pick<PreparedTask, "access">,
   found?: Proposal,
   record?: RunRecord,
 ) {
@@ -26,6 +27,7 @@ export function planSummaryJson(
   return {
     command: describeCommand(task),
     setup: describeSetup(task) ?? null,
+    access: (task.access ?? []).map(({ kind, source, as = [], grant }) => ({ kind, source, as, grant })),
     warnings: warnings.map(({ kind, message, parts }) => ({
       kind,
       message: renderForCaller(caller, parts ?? message),

@@ -14,6 +14,7 @@ import {
   type InputSummary,
   networkMessage,
   type ProviderTrackRecord,
+  UNAPPROVED_ACCESS,
   warningsOf,
 } from "@dekuper/client/internal";
 import { handOverSeconds } from "@dekuper/protocol";
@@ -31,6 +32,7 @@ import {
 import { printFields, printTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
 import { controllerFields } from "../../task/managed.ts";
+import { accessFields } from "./access-fields.ts";
 import { bandwidthFields } from "./link-fields.ts";
 import { balanceShortfallOf, chosenOffersOf, estimateCostAtRate } from "./offers.ts";
 import { projectStorageFields, unreachableProviderWarning } from "./project-fields.ts";
@@ -122,7 +124,8 @@ export function proposalMessages(
   const { task } = found;
   const cheaperGpu = cheaperGpuNote(caller, found);
   const ofTask = warningsOf(task, chosenOffersOf(found)?.chosen ?? []).filter(
-    ({ kind }) => kind !== "raised-price" || cheaperGpu === undefined,
+    // The warning about access was printed while the task was loaded, before any login was used.
+    ({ kind }) => kind !== UNAPPROVED_ACCESS && (kind !== "raised-price" || cheaperGpu === undefined),
   );
   const select = (isNote: boolean): Message[] =>
     ofTask
@@ -180,6 +183,7 @@ export function taskFields(found: Proposal): PlanField[] {
       `up to ${formatBytes(spec.output.maxBytes)}${spec.workers > 1 ? " from each worker" : ""} (output.maxSize)`,
     ],
     ["not saved", spec.output.exclude?.join(", ")],
+    ...accessFields(task),
     ...secretFields(found),
     ...bandwidthFields(found),
     ...trustFields(found),

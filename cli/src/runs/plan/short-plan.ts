@@ -1,7 +1,7 @@
 /**
  * Lays out the default plan: what runs, where, with what installed, and for how much. The plan aims to fit into twelve
- * lines of 80 columns, so the command, the setup and lists of files are truncated. Lines about money or secrets are always
- * shown in full.
+ * lines of 80 columns, so the command, the setup and lists of files are truncated. Lines about money, secrets or access
+ * outside the project are always shown in full.
  */
 
 import type { Proposal } from "@dekuper/client";
@@ -18,6 +18,7 @@ import { formatBytes, formatResources, formatSeconds, plural } from "../../outpu
 import { MIN_WRAP_WIDTH } from "../../output/table.ts";
 import { displayWidth } from "../../output/width.ts";
 import { controllerFields } from "../../task/managed.ts";
+import { shortAccessFields } from "./access-fields.ts";
 import { bandwidthFields } from "./link-fields.ts";
 import { chosenOffersOf } from "./offers.ts";
 import { projectStorageFields } from "./project-fields.ts";
@@ -101,6 +102,7 @@ export function shortPlanFields(
     ...afterFields(found),
     ...resumeFields(found.resume),
     ...shared.filter(([label]) => label !== "reuses" && label !== "cached"),
+    ...shortAccessFields(task),
     ...secretFields(found),
     ...bandwidthFields(found),
     ...terms,
