@@ -5,6 +5,7 @@
 
 import { localMarketHandlerLoader } from "../commands/plugins.ts";
 import { csvOption, dateRangeOptions } from "../commands/report-options.ts";
+import { approveCommand } from "../commands/runs/approve-command.ts";
 import { tuneCommand } from "../commands/runs/tune/command.ts";
 import { type CommandDefinition, REPEATABLE_OPTION } from "../context/handler.ts";
 import { resumeOptions } from "../task/resume-flag.ts";
@@ -69,6 +70,7 @@ export const launchCommands: readonly CommandDefinition[] = [
     options: [...taskOptions, ...resumeOptions],
     load: async () => (await import("../commands/runs/plan.ts")).plan,
   },
+  approveCommand,
   {
     usage: "gpus [gpus...]",
     about: "list the market's GPUs and their prices",

@@ -15,10 +15,11 @@ import {
   type TaskRequest,
 } from "@dekuper/client/internal";
 import { projectFiles } from "@dekuper/client/node";
-import { isSharedFolder, projectRootOf } from "@dekuper/client/node/internal";
+import { approveSavedAccess, isSharedFolder, projectRootOf } from "@dekuper/client/node/internal";
 import { DekuperError, parseGpu, parseWorkers, type TaskFile } from "@dekuper/protocol";
 import { parseFlagValue } from "../base/arguments.ts";
 import { shellQuote } from "../base/invocation.ts";
+import { inferredAccessOf } from "./access.ts";
 import { applyScriptInvocation, commandTextOf, containsPath, relativePosixPath } from "./edited-task.ts";
 import { readGeneratedTaskFile, renderGeneratedTaskFile } from "./generated-file.ts";
 import { requestedPackagesOf } from "./package-flags.ts";
@@ -115,7 +116,8 @@ export async function taskForCommand(
     variables: sweepVariableNames(options),
     requested: requestedPackagesOf(options),
   });
-  return { path: join(root, "dekuper.task.yaml"), file, inference: { root, unseenProgram } };
+  const path = join(root, "dekuper.task.yaml");
+  return { path, file, inference: { root, unseenProgram }, typed: inferredAccessOf(file, path, root) };
 }
 
 /** Infers a task for a batch script. As with sbatch, it starts in the user's folder, if that is in the script's project. */
@@ -143,7 +145,8 @@ async function taskForSlurmScript(
     requested: start === here ? requestedPackagesOf(options) : undefined,
     variables: sweepVariableNames(options),
   });
-  return { path: join(root, "dekuper.task.yaml"), file, inference: { root, unseenProgram }, array };
+  const path = join(root, "dekuper.task.yaml");
+  return { path, file, inference: { root, unseenProgram }, array, typed: inferredAccessOf(file, path, root) };
 }
 
 /** Returns the task for a script. The task file of `train.py` is `train.task.yaml` in the same folder. */
@@ -205,8 +208,14 @@ async function taskForScript(
     name: made.name,
     ...(requested && { hasRequestedPackages: true }),
   };
+  // The last run's arguments and inputs come from a file, which a repository may have brought along.
+  const typed = inferredAccessOf(made, resolve(here, path), root);
+  const granted = { ...typed, variables: hasArguments ? stored.names : [] };
   return {
     path,
+    typed,
+    approveSaved: () =>
+      approveSavedAccess(resolve(here, path), stored.file, granted, options.shell ?? process.env),
     file: { ...file, inferred },
     inference: { root, unseenProgram },
     ...(text !== saved?.text && { text, isNew: saved === undefined }),

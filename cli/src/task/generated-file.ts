@@ -51,7 +51,7 @@ export async function readGeneratedTaskFile(
  * accepted.
  */
 export async function saveTask(
-  { path, text, isNew }: ResolvedTask,
+  { path, text, isNew, approveSaved }: ResolvedTask,
   note: (line: string) => void,
 ): Promise<void> {
   // Check again for edits: the user may have changed the file while the confirmation prompt was open.
@@ -61,6 +61,7 @@ export async function saveTask(
     () => true,
     () => false, // ignore the error: the run is already paid for, and does not need the file
   );
+  if (isSaved) await approveSaved?.().catch(() => undefined); // the next run then asks
   if (isNew && isSaved) note(`Saved ${path}. Edit it to change how the task runs.`);
 }
 

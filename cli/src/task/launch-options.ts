@@ -1,6 +1,7 @@
 import { checkedTrustOption } from "@dekuper/client/internal";
 import type { TaskOptions } from "@dekuper/client/node";
 import type { CommandContext } from "../context/context.ts";
+import { accessOptionsFor } from "./access.ts";
 import { isManaged, type ManagedFlags } from "./managed.ts";
 import { withNetworkAccess } from "./network-access.ts";
 import { type ProviderFlags, resolveNodeFlags } from "./provider-flags.ts";
@@ -11,7 +12,7 @@ export async function taskOptionsOf(
   context: CommandContext,
   task: ResolvedTask,
   { overrides, isLaunch = true }: { readonly overrides?: TaskFlags; readonly isLaunch?: boolean } = {},
-): Promise<Pick<TaskOptions, "file" | "again" | "isNameChosen" | "choice" | "trust" | keyof ManagedFlags>> {
+): Promise<Pick<TaskOptions, "file" | "access" | "again" | "isNameChosen" | "choice" | "trust" | keyof ManagedFlags>> {
   const options: CommandContext["options"] & ManagedFlags & ProviderFlags = {
     ...context.options,
     ...overrides,
@@ -21,6 +22,7 @@ export async function taskOptionsOf(
   context.out.caller = { ...context.out.caller, typed, isInferred: task.inference !== undefined };
   const { only, never, controller } = task.nodes ?? (await resolveNodeFlags(context));
   return {
+    access: accessOptionsFor(context, task, typed, isLaunch),
     again: task.recorded,
     isNameChosen: typed.name !== undefined,
     managed: isManaged(options),

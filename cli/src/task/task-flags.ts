@@ -1,5 +1,6 @@
 import { type JobArray, type SetupAdditions, withRebuild } from "@dekuper/client/internal";
 import { readTaskFile } from "@dekuper/client/node";
+import type { TypedAccess } from "@dekuper/client/node/internal";
 import {
   DekuperError,
   formatSeconds,
@@ -51,6 +52,12 @@ export interface ResolvedTask {
   readonly nodes?: ResolvedNodes;
   /** The command line for the run's record. */
   readonly recorded?: string;
+  /** What the user has granted with the arguments. The flags add to it. */
+  readonly typed?: TypedAccess;
+  /** The command that approves the rest of the task's access. */
+  readonly approveWith?: string;
+  /** Approves the typed access that `text` contains. */
+  readonly approveSaved?: () => Promise<void>;
 }
 
 type FlagSources = Pick<CommandContext, "options" | "env">;

@@ -3,9 +3,11 @@
 import { existsSync } from "node:fs";
 import { secretsIn } from "@dekuper/client/internal";
 import { readTaskFile } from "@dekuper/client/node";
+import { approveSavedAccess } from "@dekuper/client/node/internal";
 import { shellQuote } from "../base/invocation.ts";
 import type { CommandContext } from "../context/context.ts";
 import { callerOf } from "../output/caller-messages.ts";
+import { generatedAccessOf, typedAccessOf } from "./access.ts";
 import { findTask, type ScriptOptions } from "./find-task.ts";
 import { saveTaskAs } from "./generated-file.ts";
 import { type ManagedFlags, managedFlagsToArgs } from "./managed.ts";
@@ -47,7 +49,11 @@ export async function taskFromCommandLine(
   args: readonly string[],
   given: TaskCommandLineFlags,
 ): Promise<ResolvedTask & { readonly again: string }> {
-  if (given.prepared !== undefined) return given.prepared;
+  if (given.prepared !== undefined)
+    return {
+      ...given.prepared,
+      ...(given.prepared.file && { typed: generatedAccessOf(given.prepared.file) }),
+    };
   const typed = await withResumedFlags(context, args, given);
   const { network } = await context.findNetwork();
   const task = await findTask(args, { ...typed, images: Object.keys(network.images), shell: context.env });
@@ -63,6 +69,9 @@ export async function taskFromCommandLine(
       (await withTaskFlags({ env: {}, options }, found.path, found.file)) ?? (await readTaskFile(found.path));
     const stored = withSecretsFromShell(env && file.env === undefined ? { ...file, env } : file, context.env);
     await saveTaskAs(flags.save, stored.file, found.path);
+    const variables = [...(env ?? []), ...(args.length > 1 ? stored.names : [])];
+    const granted = { ...typedAccessOf(found, flags), variables };
+    await approveSavedAccess(flags.save, await readTaskFile(flags.save), granted, context.env);
     const names = [...new Set([...(env ?? []), ...stored.names])].join(", ");
     context.out.note(
       `Saved ${flags.save}.${names && ` It takes ${names} from your environment, or from --env.`}`,
@@ -77,7 +86,11 @@ export async function taskFromCommandLine(
     isCommand,
     context.env,
   );
-  return { ...found, again, recorded };
+  const approveWith = formatRunCommand(args, { slurm: flags.slurm }, isCommand, context.env).replace(
+    " run",
+    " approve",
+  );
+  return { ...found, again, recorded, approveWith };
 }
 
 /** Values of `--env` may be secrets, so only the names go into task files and run records. */

@@ -57,7 +57,7 @@ describe("the trust policy", () => {
     assert.equal(await chosen(file, "--only", stranger), "Stranger, only, option");
     assert.equal(
       await chosen(await market.task("named", "true", { only: [stranger] })),
-      "Stranger, only, task-file",
+      "Stranger, only, unapproved",
     );
   });
 
