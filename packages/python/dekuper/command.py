@@ -7,6 +7,7 @@ import os
 import shlex
 import subprocess
 import tempfile
+import warnings
 from collections.abc import Generator, Mapping, Sequence
 from typing import Any, Dict
 
@@ -51,6 +52,8 @@ def events(words: Sequence[str], env: Mapping[str, str] | None = None) -> Genera
                     event: Json = json.loads(line)
                     if event["event"] == "error":
                         raise DekuperError(event["error"])
+                    if event["event"] == "access":
+                        warnings.warn(event["message"], stacklevel=5)
                     has_answer = event["event"] == "answer"
                     yield event
             finally:
