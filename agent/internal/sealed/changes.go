@@ -140,15 +140,12 @@ func (c *Capturer) listPrivate(l *listing, options Wish) (*listing, error) {
 	if !c.folder.filled.IsZero() {
 		_ = c.listWorkingFolder(l, options)
 	}
-	if l.isCrowded() {
-		c.folder.area.excludeFolderWithMostFiles(l)
+	if l.area.crowding.excludeMore(l) {
 		l.close()
 		c.forgetChanges()
 		return c.list(options)
 	}
-	for folder := range c.folder.area.oversizedFolders.Range {
-		l.skip(folder.(string), tooManyFiles)
-	}
+	l.area.crowding.nameExcluded(l)
 	return l, nil
 }
 

@@ -2,12 +2,10 @@ package sealed
 
 import (
 	"io/fs"
-	"maps"
 	"os"
 	"path"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 )
 
@@ -34,8 +32,7 @@ type Area struct {
 	// baseline records the image's hard-linked files, by their baselineVersion. If a runtime shares them
 	// between containers, their ctime advances without any change.
 	baseline map[string]uint64
-	// oversizedFolders is the set of folders that are excluded for having too many files.
-	oversizedFolders sync.Map
+	crowding crowding
 	// maxFiles overrides maxPrivateFiles unless it is zero.
 	maxFiles int
 }
@@ -60,8 +57,7 @@ func (f *Folder) withScratch() []*Folder {
 
 // skips reports whether snapshots exclude a subfolder of the area.
 func (a *Area) skips(folder string) bool {
-	_, isCrowded := a.oversizedFolders.Load(folder)
-	return isCrowded || belongsToAgent(folder) || slices.Contains(a.Excluded, path.Join(a.Place, folder)) ||
+	return a.crowding.excludesFolder(folder) || belongsToAgent(folder) || slices.Contains(a.Excluded, path.Join(a.Place, folder)) ||
 		IsCache(a.Dir, folder)
 }
 
@@ -73,7 +69,7 @@ const cacheVolumes = "/dekuper/cache"
 // holds reports whether a changed entry belongs in a snapshot. Sockets are too common here to be reported as
 // skipped, and the agent links the caches itself for each run that has them.
 func (a *Area) holds(name string, info fs.FileInfo, target string) bool {
-	_, isCrowded := a.oversizedFolders.Load(topVisibleFolder(name))
+	isCrowded := a.crowding.excludesEntry(name)
 	isFromImage := a.baseline[name] == baselineVersion(info)
 	isCacheLink := strings.HasSuffix(path.Dir(target), cacheVolumes)
 	return !isCrowded && !belongsToAgent(name) && !isFromImage && !isCacheLink && info.Mode().Type() != fs.ModeSocket
@@ -94,16 +90,13 @@ func topVisibleFolder(name string) string {
 	return path.Join(folders...)
 }
 
-// excludeFolderWithMostFiles excludes the top-level folder with the most files from all later listings. The
-// whole folder is excluded, because a script would mistake a partly restored dataset for a complete one.
-func (a *Area) excludeFolderWithMostFiles(listed *listing) {
-	counts := map[string]int{}
-	for entry := range listed.locations() {
-		counts[topVisibleFolder(entry.path)]++
+// isInSkippedFolder reports whether an entry lies in a folder that a snapshot has left out.
+func (a *Area) isInSkippedFolder(name string, skipped skippedPaths) bool {
+	for folder, top := path.Dir(name), topVisibleFolder(name); ; folder = path.Dir(folder) {
+		if isSkipped := skipped.has(path.Join(a.Place, folder)); isSkipped || folder == top {
+			return isSkipped
+		}
 	}
-	byCount := func(first, second string) int { return counts[first] - counts[second] }
-	largest := slices.MaxFunc(slices.Collect(maps.Keys(counts)), byCount)
-	a.oversizedFolders.Store(largest, true)
 }
 
 // touchStaged is called before the restored files are moved into the home or temporary folder.
@@ -160,7 +153,7 @@ func (r *Restorer) removeNewerPrivate(desired *union, skipped skippedPaths) erro
 		root := listed.sources[len(listed.sources)-1].root
 		// Nothing could bring back the files of a renamed folder, or of one that the snapshot has left out.
 		if info, err := root.Lstat(entry.path); err != nil || !changedAt(info).After(r.folder.filled) ||
-			skipped.has(path.Join(r.folder.area.Place, topVisibleFolder(entry.path))) {
+			r.folder.area.isInSkippedFolder(entry.path, skipped) {
 			continue
 		}
 		for name := entry.path; name != "."; name = path.Dir(name) {
