@@ -52,6 +52,9 @@ type CommandExit struct {
 	IsKilled bool
 	// HasExitCodeZero is true if the command exited with code 0, even in response to SIGTERM.
 	HasExitCodeZero bool
+	// GotSigint is true if the agent sent SIGINT in place of SIGTERM. Python then abandons a save that is under way,
+	// but still lives to flush and close its files.
+	GotSigint bool
 }
 
 // Estimate says whether a worker is saving at a given instant. The daemon uses it to time snapshots.
@@ -118,7 +121,7 @@ func (h *history) estimate(exit *CommandExit, now time.Time) Estimate {
 		partial,
 		h.damagedFiles(h.saveWrites, exit, now),
 		h.damagedFiles(h.routineWrites, exit, now),
-		h.filesInterruptedBySigterm(now),
+		h.filesInterruptedBySigterm(exit, now),
 	)
 	for _, path := range partial {
 		estimate.IsLarge = estimate.IsLarge || statVersion(path).size >= largeFileBytes
@@ -172,6 +175,9 @@ func (h *history) phaseAfterExit(exit CommandExit, now time.Time, hasModel bool)
 	lastWriteAt := latest(h.changedAt, lastWriteEnd(h.routineWrites))
 	gotSigterm := h.sigterm != nil
 	wroteAfterSigterm := gotSigterm && lastWriteAt.After(h.sigterm.sentAt)
+	if wroteAfterSigterm && exit.GotSigint {
+		wroteAfterSigterm = h.hasSavedOnSigint()
+	}
 	savedOnSigterm := wroteAfterSigterm && !exit.IsKilled
 	switch {
 	case h.isFinalSaveConfirmed(lastWriteAt):
@@ -244,11 +250,28 @@ func (h *history) isFinalSaveConfirmed(lastWriteAt time.Time) bool {
 // wasSaveAbandonedOnSigterm reports whether SIGTERM arrived between two files of a save, and the command then
 // failed without writing any more model files.
 func (h *history) wasSaveAbandonedOnSigterm(exit CommandExit) bool {
-	if h.sigterm == nil || !h.sigterm.isBetweenFiles || exit.HasExitCodeZero {
+	if h.sigterm == nil || !h.sigterm.isBetweenFiles || exit.HasExitCodeZero && !exit.GotSigint {
 		return false
 	}
 	_, hasContinued := h.classifyWritesSince(h.sigterm.sentAt)
 	return !hasContinued
+}
+
+// hasSavedOnSigint tells a save from the flushing of files that were open at the signal. A script that commits its
+// saves must have written a model, because anything less would replace its last commit.
+func (h *history) hasSavedOnSigint() bool {
+	if _, hasModel := h.classifyWritesSince(h.sigterm.sentAt); !hasModel && !h.committedAt.IsZero() {
+		return false
+	}
+	return len(h.sigterm.expectedSizes) == 0 || h.hasBegunWriteSinceSigterm("")
+}
+
+// hasBegunWriteSinceSigterm reports whether the command began to write a file after the signal. An empty path
+// stands for any file.
+func (h *history) hasBegunWriteSinceSigterm(path string) bool {
+	return slices.ContainsFunc(slices.Concat(h.saveWrites, h.routineWrites), func(write fileWrite) bool {
+		return (path == "" || write.path == path) && write.startedAt.After(h.sigterm.sentAt)
+	})
 }
 
 // hasHandledSigterm reports whether the writes that followed SIGTERM came from a signal handler, rather than

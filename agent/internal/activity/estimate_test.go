@@ -311,3 +311,19 @@ func TestInotifyOverflowForcesRescanAndWatchesNewFolders(t *testing.T) {
 		t.Errorf("got %v", paths)
 	}
 }
+
+func TestSigintDoesNotCompleteTheSaveThatItAborts(t *testing.T) {
+	s := newFakeScript(t)
+	s.save("model", completeZip, 5)
+	s.save("optimizer", completeZip, 3600)
+	file := s.create("model", completeZip)
+	s.recordSigterm(s.now)
+	s.advanceClock(1)
+	s.append(file, "")
+	file.Close()
+	s.recordClose(file.Name(), s.now)
+	s.expectPhase("after Python has closed the file", Saving, &CommandExit{GotSigint: true, HasExitCodeZero: true})
+	s.save("model", completeZip, 1)
+	s.save("optimizer", completeZip, 0)
+	s.expectPhase("after the handler's own save", Finished, &CommandExit{GotSigint: true})
+}

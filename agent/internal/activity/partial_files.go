@@ -114,12 +114,12 @@ func (h *history) hasShrunkSuspiciously(write fileWrite, exit *CommandExit) bool
 }
 
 // filesInterruptedBySigterm returns the files that were being saved at SIGTERM and were not finished.
-func (h *history) filesInterruptedBySigterm(now time.Time) (paths []string) {
+func (h *history) filesInterruptedBySigterm(exit *CommandExit, now time.Time) (paths []string) {
 	if h.sigterm == nil || h.confirmedAt.After(h.sigterm.sentAt) {
 		return nil
 	}
 	for path := range h.sigterm.expectedSizes {
-		if !h.isIntactAfterSigterm(path, now) {
+		if !h.isIntactAfterSigterm(path, exit != nil && exit.GotSigint, now) {
 			paths = append(paths, path)
 		}
 	}
@@ -130,8 +130,9 @@ func (h *history) filesInterruptedBySigterm(now time.Time) (paths []string) {
 //
 // If earlier saves show how large the file should be, it must have reached that size, and the command must
 // have kept writing after the signal. Any other file is trusted if it looks like a log, or if its writer
-// survived the signal and so had the chance to finish it.
-func (h *history) isIntactAfterSigterm(path string, now time.Time) bool {
+// survived the signal and so had the chance to finish it. SIGINT aborts a write, so after that signal the
+// file must have been written anew.
+func (h *history) isIntactAfterSigterm(path string, gotSigint bool, now time.Time) bool {
 	current := statVersion(path)
 	if current.changedAt.IsZero() {
 		// The file was renamed or deleted, so nothing half-written remains at this path.
@@ -143,6 +144,9 @@ func (h *history) isIntactAfterSigterm(path string, now time.Time) bool {
 		return !isClearlySmaller(current.size, expectedSize) && h.modifiedAt.After(h.sigterm.sentAt)
 	}
 	writerSurvived := current.changedAt.Sub(h.sigterm.sentAt) > sigtermExitDelay
+	if gotSigint {
+		writerSurvived = h.hasBegunWriteSinceSigterm(path)
+	}
 	return h.mayBeNewLog(path, file, current.size) || h.isLogLike(path, file, now) || writerSurvived
 }
 
