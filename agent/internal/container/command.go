@@ -50,9 +50,17 @@ func (f *first) run(order Order, standard [3]*os.File, told <-chan struct{}) (ex
 	if err != nil {
 		return userland.NotStarted
 	}
+	signals := newEnding(process, order)
+	if order.IsTask {
+		f.taskEnding.Store(signals)
+	}
 	select {
 	case status := <-ended:
-		return exitCodeOf(status)
+		if wasWarned, _ := signals.history(); wasWarned {
+			signals.end() // The shell may have left programs behind that are still saving.
+			killEverything()
+		}
+		return signals.exitCodeOf(status)
 	case <-told:
 	case <-f.ends:
 		if order.IsTask {
@@ -62,11 +70,11 @@ func (f *first) run(order Order, standard [3]*os.File, told <-chan struct{}) (ex
 			}
 		}
 	}
-	end(process, time.Duration(order.GraceSeconds)*time.Second)
+	signals.end()
 	syscall.Kill(-process, syscall.SIGKILL)
 	select {
 	case status := <-ended:
-		return exitCodeOf(status)
+		return signals.exitCodeOf(status)
 	case <-time.After(killPatience):
 		return exitKilled
 	}

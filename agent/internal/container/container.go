@@ -39,6 +39,8 @@ type Order struct {
 	Processes int
 	// GraceSeconds is the time from SIGTERM to SIGKILL.
 	GraceSeconds int
+	// Signal comes before the usual signals that end the task's own command.
+	Signal Signal `json:",omitzero"`
 	// Redirect sends its connections to the run's other workers through the helper.
 	Redirect bool
 	// Terminal gives the command a terminal of this size.
@@ -123,7 +125,7 @@ func (c *Container) Start(order Order) (*Command, error) {
 	return command, nil
 }
 
-// End sends SIGTERM to the command's process group, and SIGKILL after the grace period.
+// End signals the command's processes (see ending), and sends SIGKILL after the grace period.
 func (c *Command) End() { c.order.Close() }
 
 // Evict is End for a pod that is being deleted. The kubelet's own signal may reach the task's container later.

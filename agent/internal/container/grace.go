@@ -5,10 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 )
 
@@ -28,35 +26,16 @@ var launcherPattern = regexp.MustCompile(
 	`(^|[/\x00])(torchrun|torch\.distributed\.(run|launch)|accelerate\x00launch)\x00`,
 )
 
-// end sends SIGTERM to a process group and waits for the group to exit. It stops waiting when the grace
-// period is over, or when the processes have stopped writing (see stallDetector).
-//
-// torchrun would cut short a grace period longer than torchrunKillDelay. In that case, end signals torchrun's
-// workers first, and signals torchrun only after they have exited.
-func end(group int, grace time.Duration) {
-	deadline := time.Now().Add(grace)
-	saving := stallDetector{readCounters: func() writeCounters { return sumWriteCounters(descendants()) }}
-	shouldWait := func() bool { return time.Now().Before(deadline) && !saving.hasStalled() }
-	if grace > torchrunKillDelay {
-		workers := torchrunWorkers(listProcesses(), group)
-		for _, worker := range workers {
-			syscall.Kill(-worker, syscall.SIGTERM)
-		}
-		for slices.ContainsFunc(workers, isRunning) && shouldWait() {
-			time.Sleep(groupCheck)
-		}
-	}
-	syscall.Kill(-group, syscall.SIGTERM)
-	for syscall.Kill(-group, 0) == nil && shouldWait() {
-		time.Sleep(groupCheck)
-	}
-}
-
 // process holds the fields of /proc/PID/stat that the agent needs.
 type process struct {
-	pid, parentPID, groupID int
-	isZombie                bool
+	pid, parentPID, groupID, sessionID int
+	isZombie                           bool
+	// isFork is true if the process has not called exec since its parent forked it.
+	isFork bool
 }
+
+// forkedWithoutExec is the kernel's process flag PF_FORKNOEXEC.
+const forkedWithoutExec = 0x40
 
 // readStat returns the fields of a stat file in /proc that follow the program's name.
 func readStat(path string) []string {
@@ -66,12 +45,14 @@ func readStat(path string) []string {
 
 func readProcess(pid int) (found process, exists bool) {
 	fields := readStat("/proc/" + strconv.Itoa(pid) + "/stat")
-	if len(fields) < 3 {
+	if len(fields) < 7 {
 		return found, false
 	}
 	parent, _ := strconv.Atoi(fields[1])
 	group, _ := strconv.Atoi(fields[2])
-	return process{pid, parent, group, fields[0] == "Z"}, true
+	session, _ := strconv.Atoi(fields[3])
+	flags, _ := strconv.Atoi(fields[6])
+	return process{pid, parent, group, session, fields[0] == "Z", flags&forkedWithoutExec != 0}, true
 }
 
 func isRunning(pid int) bool {
@@ -88,23 +69,6 @@ func listProcesses() (all []process) {
 		}
 	}
 	return all
-}
-
-// torchrunWorkers returns the PIDs of the workers started by any torchrun in the given process group. Each
-// worker leads its own process group.
-func torchrunWorkers(all []process, group int) (workers []int) {
-	for _, parent := range all {
-		cmdline, _ := os.ReadFile("/proc/" + strconv.Itoa(parent.pid) + "/cmdline")
-		if parent.groupID != group || !launcherPattern.Match(cmdline) {
-			continue
-		}
-		for _, child := range all {
-			if child.parentPID == parent.pid && child.groupID == child.pid {
-				workers = append(workers, child.pid)
-			}
-		}
-	}
-	return workers
 }
 
 // writeCounters holds how many bytes were written to disk, and how many in total, including to sockets and

@@ -27,7 +27,7 @@ func runAndTerminate(t *testing.T, name, script string) string {
 	defer syscall.Kill(-command.Process.Pid, syscall.SIGKILL)
 	_, _ = bufio.NewReader(out).ReadString('\n')
 	go command.Wait()
-	end(command.Process.Pid, time.Hour)
+	newEnding(command.Process.Pid, Order{IsTask: true, GraceSeconds: 3600}).end()
 	saved, _ := os.ReadFile(filepath.Join(dir, "saved"))
 	return strings.TrimSpace(string(saved))
 }

@@ -24,6 +24,8 @@ const (
 	queryLeftovers        = "leftovers"
 	queryRedirectedErrors = "errors"
 	queryPause            = "pause"
+	queryWarn             = "warn"
+	queryInterrupted      = "interrupted"
 )
 
 // Queries that may walk through millions of files get a longer timeout than the others.
@@ -90,6 +92,13 @@ func (f *first) answer(c command) {
 	case queryPause:
 		f.pauses.serve(c)
 		return
+	case queryWarn:
+		signals := f.taskEnding.Load()
+		answer = signals != nil && signals.warn()
+	case queryInterrupted:
+		if signals := f.taskEnding.Load(); signals != nil {
+			_, answer = signals.history()
+		}
 	case queryKillAll:
 		killEverything()
 	case queryClearCaches:

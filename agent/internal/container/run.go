@@ -42,6 +42,8 @@ type first struct {
 	writtenBefore atomic.Int64
 	// isEvicted: the kubelet has signalled this container or the helper's.
 	isEvicted atomic.Bool
+	// taskEnding belongs to the newest attempt's command.
+	taskEnding atomic.Pointer[ending]
 }
 
 // Run starts commands for the helper until the kubelet ends the container. It returns the container's exit code.

@@ -18,6 +18,7 @@ func (r *Restorer) deferFinishing(output []*restoredEntry, target restoreTarget,
 			entries: desired.restoredEntries(isStaged), folders: desired.folders, deleted: desired.deletions(),
 		}
 		if i == 0 {
+			pending.deleted = r.deletedInputs.withoutRecalled(pending.deleted)
 			pending.entries = append(pending.entries, output...)
 			r.state.setPending(pending)
 		} else {

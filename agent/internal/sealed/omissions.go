@@ -55,7 +55,7 @@ func (r *Restorer) rememberRestoredScratch(trees []*tree) {
 			lost, _ := index.lost()
 			lost = slices.Clone(lost)
 			for _, entry := range index.all().deleted {
-				if !r.folder.isPrivate(entry) {
+				if !r.folder.isPrivate(entry) && !(entry.isWork && r.deletedInputs.recalled[entry.path]) {
 					lost = append(lost, treeSkip{entry.path, staysDeleted})
 				}
 			}

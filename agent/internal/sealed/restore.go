@@ -35,6 +35,7 @@ type Restorer struct {
 	warnings    []string
 	// inheritedFiles covers all runs in this pod.
 	inheritedFiles matches
+	deletedInputs  deletedInputs
 	// borrowed has the checkpoint files of other workers. It is read without the lock.
 	borrowed atomic.Pointer[borrowedFiles]
 }

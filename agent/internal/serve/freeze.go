@@ -70,6 +70,7 @@ func (s *server) estimateActivity(name string) (sealed.Wish, task.State, activit
 			HasSucceeded:    state.HasSucceeded(),
 			IsKilled:        state.IsKilled(),
 			HasExitCodeZero: state.ExitCode != nil && *state.ExitCode == 0,
+			GotSigint:       state.WasInterrupted,
 		}
 	}
 	estimate := s.watcher(name).Estimate(exit)

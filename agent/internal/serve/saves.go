@@ -131,6 +131,16 @@ func (s *server) beforeTerm() {
 	s.releaseCommits(len(s.saves.pendingCommits), errTerminating)
 }
 
+// beforeWarning is called just before the command gets its own signal ahead of the time limit. The command may
+// save and go on, so commits work as before.
+func (s *server) beforeWarning() {
+	s.saves.Lock()
+	defer s.saves.Unlock()
+	for _, watcher := range s.saves.watchers {
+		watcher.RecordSigterm()
+	}
+}
+
 // answerProgram handles a request that one of the task's programs sent over the commit socket.
 func (s *server) answerProgram(request string) error {
 	watcher := s.watcher(taskWatcherKey)

@@ -72,7 +72,11 @@ type Attempts struct {
 	Borrowed func() int64
 	OnStart  func(Order) error
 	OnTerm   func()
-	OnEnd    func()
+	// OnWarn is called just before the task's own signal is sent ahead of the time limit.
+	OnWarn func()
+	// FindMissedInputs is called after a failure: see sealed.Restorer.RecallMissedInputs.
+	FindMissedInputs func(command []string, output string) (paths []string, areRecalled bool)
+	OnEnd            func()
 
 	// ShellErrors reads the masked output.
 	ShellErrors *incidents.ShellErrors
@@ -80,6 +84,7 @@ type Attempts struct {
 
 	hasSaved, isCommitting atomic.Bool
 	isInSetup              atomic.Bool
+	outputBeganAt          atomic.Int64 // The log's size when the command began.
 	commandBeganAt         atomic.Int64 // Unix nanoseconds.
 
 	// Turn is held while files are opened or a command starts, because only one of these may happen at a time.
@@ -92,6 +97,7 @@ type Attempts struct {
 	told    string        // Why the command was told to end, "" if it was not.
 	over    chan struct{} // Closes when the newest attempt has ended.
 	limit   *time.Timer   // Ends the newest attempt at its time limit.
+	warning *warning      // Sends its signal before that.
 }
 
 // NewAttempts begins with no attempt. The container writes to mask, and mask to log.
@@ -191,15 +197,17 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		return err
 	}
 	a.setup.begin(order, a.root.Input(), a.log)
+	a.outputBeganAt.Store(a.log.size())
 	command, err := a.container.Start(order.Order)
 	if err != nil {
 		return err
 	}
 	over := make(chan struct{})
 	var limit *time.Timer
+	warning := a.scheduleWarning(order)
 	a.change(func(state *State) {
 		limit = time.AfterFunc(time.Duration(order.RunSeconds)*time.Second, func() { a.end(TimeLimit) })
-		a.limit = limit
+		a.limit, a.warning = limit, warning
 		a.order, a.command, a.told, a.over = order, command, "", over
 		*state = State{Phase: Running, Ready: state.Ready, Attempt: order.Attempt, Workers: present(order.Workers), StartedAt: time.Now().UnixMilli()}
 	})
@@ -210,9 +218,14 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		defer close(over)
 		defer limit.Stop()
 		exitCode, err := command.Wait() // The last output arrives before the news of the end.
+		wasWarned := warning.cancel()
 		a.lock.Lock()
+		if wasWarned {
+			a.told = cmp.Or(a.told, TimeLimit)
+		}
 		told := a.told
 		a.lock.Unlock()
+		wasInterrupted := told != "" && a.container.WasInterrupted()
 		endedAt := time.Now()
 		a.setup.end(false)
 		var leftovers incidents.List
@@ -224,6 +237,8 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		a.mask.Flush()
 		notRun := a.linesNotRun()
 		refused := a.refusedHosts(exitCode)
+		missed, awaitsInputs := a.missedInputs(order, exitCode, told)
+		notRun = append(notRun, missed...)
 		a.logIncidents(kills, leftovers)
 		torchFault := a.container.TorchFault(exitCode)
 		if told == evicted {
@@ -236,6 +251,7 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		a.change(func(state *State) {
 			state.Phase, state.EndedAt, state.ExitCode = Ended, endedAt.UnixMilli(), &exitCode
 			state.Reason = endReason(exitCode, err != nil, cmp.Or(told, torchFault), kills)
+			state.WasInterrupted, state.AwaitsInputs = wasInterrupted, awaitsInputs
 			state.Incidents = slices.Concat(memoryKills(kills), notRun, refused, leftovers)
 		})
 		if len(order.Workers) > 1 {
@@ -293,11 +309,13 @@ func (a *Attempts) orderOf(ctx context.Context, attempt int) (Order, error) {
 // mostSeconds from now. It does nothing once the command was told to end.
 func (a *Attempts) Extend(extendedSeconds, mostSeconds int) {
 	a.change(func(state *State) {
-		if state.Phase != Running || a.told != "" || !a.limit.Stop() {
+		if state.Phase != Running || a.told != "" || a.warning.wasHandled.Load() || !a.limit.Stop() {
 			return
 		}
 		end := time.UnixMilli(state.StartedAt).Add(time.Duration(a.order.RunSeconds+extendedSeconds) * time.Second)
-		a.limit.Reset(min(time.Until(end), time.Duration(mostSeconds)*time.Second))
+		left := min(time.Until(end), time.Duration(mostSeconds)*time.Second)
+		a.limit.Reset(left)
+		a.warning.reschedule(left)
 		state.ExtendedSeconds = extendedSeconds
 	})
 }

@@ -28,6 +28,7 @@ const (
 func (a *Attempts) BeginCommand() {
 	a.container.SettleOutput()
 	a.ShellErrors.Take()
+	a.outputBeganAt.Store(a.log.size())
 	a.refusals.Take(time.Now())
 	a.commandBeganAt.Store(time.Now().Add(-fileClockLag).UnixNano())
 }

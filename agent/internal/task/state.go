@@ -33,6 +33,10 @@ type State struct {
 	IsCommitting bool `json:"isCommitting,omitempty"`
 	// IsInSetup is true while the task's setup script runs.
 	IsInSetup bool `json:"isInSetup,omitempty"`
+	// AwaitsInputs is true if the command failed for lack of inputs that it had deleted, and a restart brings them back.
+	AwaitsInputs bool `json:"awaitsInputs,omitempty"`
+	// WasInterrupted is true if the command was ended with SIGINT.
+	WasInterrupted bool `json:"-"`
 	// GPUProblem says why the container is not ready although it runs.
 	GPUProblem string `json:"gpuProblem,omitempty"`
 	// IsGPUInUse is true if that problem is only another program on one of the GPUs.
@@ -61,7 +65,7 @@ func (s State) IsKilled() bool {
 }
 
 // features are what this agent can do beyond release 0.1.0, by the names in packages/protocol/src/wire/features.ts.
-var features = []string{"restore", "mask-secrets", "extend", "volumes", "saves", "keep", "torch", "torch-shards", "shards", "long-grace", "split", "split-downloads", "private-files", "pod-checks", "exclude", "slurm", "inherit", "setup-inputs"}
+var features = []string{"restore", "mask-secrets", "extend", "volumes", "saves", "keep", "torch", "torch-shards", "shards", "long-grace", "split", "split-downloads", "private-files", "pod-checks", "exclude", "slurm", "inherit", "setup-inputs", "signal"}
 
 // Exit codes after a signal, as in a shell.
 const (

@@ -53,6 +53,8 @@ export interface AttemptOutcome {
   readonly timeLimit: boolean;
   /** @internal An eviction has cut the commands short, whatever their exit codes are. */
   readonly isEvicted?: boolean;
+  /** @internal A command failed for lack of inputs that it had deleted, and its agent restores them at a restart. */
+  readonly awaitsInputs?: boolean;
   /** The worker whose command determined the result. */
   readonly rank: number;
 }

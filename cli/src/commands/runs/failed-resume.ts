@@ -9,7 +9,7 @@ import type { RenderedAdvice } from "./advice.ts";
 
 export interface ResumeRemedy {
   readonly advice: RenderedAdvice;
-  /** Resumes from the previous save, or starts from the beginning if there is none. */
+  /** Resumes from the previous save if the newest may be damaged, or starts from the beginning if there is none. */
   readonly command: string;
 }
 
@@ -28,6 +28,18 @@ export async function remedyForFailedResume(
   const causeWith = (finding: string): string =>
     `The command failed right after it started with saved files. ${finding} ` +
     `If the error is in your code, fix it and use \`${resumeOf(newestId)}\`.`;
+  const deleted = (run.record?.end?.incidents ?? []).flatMap(
+    (one) => (one.kind === "not-run" && one.reason === "deleted-input" && one.path) || [],
+  );
+  if (deleted.length > 0)
+    return {
+      advice: {
+        cause: `The command needs ${new Intl.ListFormat("en").format(new Set(deleted))}, which it had deleted or moved before its restart. Its save is not the cause.`,
+        change: "make the command skip that step if the file is gone, or move the step into `setup`",
+        setting: null,
+      },
+      command: addResumeFlag(again, newestId),
+    };
   const goBack = (id: string, finding: string): ResumeRemedy => ({
     advice: {
       cause: causeWith(finding),

@@ -47,6 +47,8 @@ export const agentStateSchema = z.object({
   isCommitting: z.boolean().optional(),
   /** True while the task's setup script runs. Agents up to 0.4.0 do not report it. */
   isInSetup: z.boolean().optional(),
+  /** True if the command failed for lack of inputs that it had deleted before its restart, and another restart brings them back. */
+  awaitsInputs: z.boolean().optional(),
   /** Seconds by which the attempt's time limit was extended. */
   extendedSeconds: timeSchema.optional(),
   /** Bytes to and from the Internet. */
@@ -77,6 +79,7 @@ const AGENT_FEATURES: readonly Feature[] = [
   "setup-inputs",
   "exclude",
   "inherit",
+  "signal",
 ];
 
 /** Returns the features that the daemon and all these agents support, or undefined if no agent has reported yet. */

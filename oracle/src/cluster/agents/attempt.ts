@@ -90,6 +90,7 @@ export async function startAttempt(
         workers: addresses,
         runSeconds,
         graceSeconds: graceOf(spec),
+        signal: spec.signal,
         processes,
         storageBytes: spec.resources.storageMiB * 2 ** 20,
         graceBytes: diskFullGraceMiB(spec.resources) * 2 ** 20,

@@ -178,6 +178,7 @@ function attemptOutcomeOf(workers: readonly Worker[]): LeaseEnd {
   const hasSucceeded = first === undefined && ends.every(({ state }) => state.reason === "exited");
   return {
     ...(ends.some(isEvicted) && !hasSucceeded && late === undefined && { isEvicted: true }),
+    ...(ends.some(({ state }) => state.awaitsInputs) && { awaitsInputs: true }),
     exitCode: first === undefined ? 0 : (first.state.exitCode ?? 137),
     finishedAt: Math.floor(Math.max(...ends.map(endedAt)) / 1000),
     // In most clusters an OOM kill takes down the whole container, and only the kubelet knows the reason.

@@ -158,7 +158,7 @@ function planAfterWorkerLoss(record: JournalFacts, lease: ObservedLease | undefi
 
 /**
  * Decides the next action after all commands have exited. Restarts them if they failed while or after writing a new
- * checkpoint.
+ * checkpoint, or for lack of an input that they had deleted.
  */
 function planAfterExit(
   { record, cluster, node }: LeaseFacts,
@@ -180,6 +180,8 @@ function planAfterExit(
   const hasFailed =
     cause === undefined && end !== undefined && !end.outOfMemory && !end.timeLimit && !end.noGpu;
   const { checkpoint, resume, key, attempt, tornAttempt } = record;
+  // The agents limit these restarts, and the command has not had its chance to make progress yet.
+  if (hasFailed && end.awaitsInputs && key !== undefined) return actionPlan("restart");
   const hasProgress =
     (checkpoint !== undefined && checkpoint.digest !== resume) ||
     (tornAttempt === attempt && (checkpoint ?? key?.checkpoint) !== undefined);

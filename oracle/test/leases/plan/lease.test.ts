@@ -317,6 +317,13 @@ describe("commands that have failed", () => {
     acts({ record: aRun({ ...torn, checkpoint: undefined }), cluster: failed }, "seal");
   });
 
+  it("start again without any progress if they lacked an input that they had deleted", () => {
+    const cluster = workers("ended", { end: anEnd(2, { awaitsInputs: true }) });
+    acts({ record: aRun(), cluster }, "save");
+    acts({ record: aRun({ savedAttempt: 1, strikes: MAX_FAILED_RESTARTS }), cluster }, "restart");
+    acts({ record: aRun({ savedAttempt: 1, stopCause: "consumer" }), cluster }, "seal");
+  });
+
   it("end the run if memory, time, money or the consumer ended them", () => {
     const record = aRun({ checkpoint, savedAttempt: 1 });
     for (const change of [{ outOfMemory: true }, { timeLimit: true }])

@@ -22,6 +22,7 @@ import { isImageByDigest } from "./image.ts";
 import { MAX_VOLUMES, mountPathSchema } from "./mounts.ts";
 import { remoteInputsSchema } from "./remote-inputs.ts";
 import { resourcesSchema } from "./resources.ts";
+import { stopSignalSchema } from "./stop-signal.ts";
 
 /** Maximum size of a canonical spec, in bytes. */
 export const MAX_SPEC_BYTES = 256 * 1024;
@@ -133,6 +134,8 @@ const specFieldsSchema = passthroughObject({
   site: count(MAX_LEASES - 1).optional(),
   /** Time from SIGTERM to SIGKILL, in seconds. */
   grace: count(MAX_GRACE_SECONDS).min(1),
+  /** The signal on which the command saves. Nodes without the feature `signal` send SIGTERM at the time limit. */
+  signal: stopSignalSchema.optional(),
   /**
    * The idle timeout in seconds, or 0 for none. If the log is silent for this long, the node or a watching client stops
    * the run.

@@ -75,6 +75,8 @@ export const featureWords = {
   "hub-links": "private Hugging Face inputs without your token",
   /** Adds the spec field `inherits`, and `runInputs` whose `to` is `INHERITED_FOLDER`. */
   inherit: "starting with the files of an earlier run",
+  /** Adds the spec field `signal`. */
+  signal: "choosing the signal that ends a command",
 } as const;
 export type Feature = keyof typeof featureWords;
 

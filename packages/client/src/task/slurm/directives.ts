@@ -1,6 +1,7 @@
 /** Reads the `#SBATCH` lines of a batch script, and the formats of their values, by the rules of sbatch(1). */
 
 import { DekuperError } from "@dekuper/protocol";
+import { formatStopSignal, parseStopSignal } from "@dekuper/protocol/internal";
 import { MAX_TRIALS } from "../trials.ts";
 import { type ParsedOptions, parseOptions, SBATCH_OPTIONS } from "./options.ts";
 
@@ -63,6 +64,23 @@ export function parseSize(option: string, value: string): number {
   const [, amount, unit = "M"] = /^(\d+)(?:([KMGT])B?)?$/.exec(value.toUpperCase()) ?? [];
   if (amount === undefined) throw invalidValueError(option, value, "a size such as 4000 or 32G");
   return Math.ceil(Number(amount) * 1024 ** ("KMGT".indexOf(unit) - 1));
+}
+
+/** Slurm sends `--signal` this long before the time limit, unless the option has a time. */
+const DEFAULT_SIGNAL_LEAD_SECONDS = 60;
+
+/**
+ * Returns `--signal=[{R|B}:]SIGNAL[@SECONDS]` as a task's `signal`, or undefined if no task may choose that signal, as with
+ * KILL. `R` concerns only Slurm's reservations.
+ */
+export function signalOfDirective(value: string): string | undefined {
+  const [, flags = "", name, seconds = DEFAULT_SIGNAL_LEAD_SECONDS] =
+    /^(?:([RB]{1,2}):)?(\w+)(?:@(\d+))?$/i.exec(value) ?? [];
+  try {
+    return formatStopSignal(parseStopSignal(`${/b/i.test(flags) ? "B:" : ""}${name}@${seconds}`));
+  } catch {
+    return undefined;
+  }
 }
 
 export interface JobArray {

@@ -11,14 +11,14 @@ const list = (text: string): string[] => text.trim().split(/\s+/);
 /** The options of sbatch that have their effect here. */
 export const APPLIED_SBATCH_OPTIONS: readonly string[] = list(`
   array= chdir= cpus-per-gpu= cpus-per-task= export= gpu-bind= gpus= gpus-per-node= gpus-per-task= gres= job-name=
-  mem= mem-per-cpu= mem-per-gpu= mincpus= nodes= ntasks= ntasks-per-gpu= ntasks-per-node= requeue tasks=
+  mem= mem-per-cpu= mem-per-gpu= mincpus= nodes= ntasks= ntasks-per-gpu= ntasks-per-node= requeue signal= tasks=
   tasks-per-node= time= tmp= wait-all-nodes=`);
 
 export const SBATCH_OPTIONS: OptionTable = {
   long: [
     ...APPLIED_SBATCH_OPTIONS,
     ...list(`account= begin= constraint= dependency= error= exclude= exclusive hold mail-type= mail-user= no-kill
-      nodelist= output= overcommit oversubscribe partition= qos= quiet signal= time-min= verbose wait`),
+      nodelist= output= overcommit oversubscribe partition= qos= quiet time-min= verbose wait`),
   ],
   short:
     list(`A:account C:constraint D:chdir G:gpus H:hold J:job-name N:nodes O:overcommit Q:quiet W:wait a:array

@@ -1,0 +1,217 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+// trainScript saves on Ctrl-C, prints while it does so, and exits with 0. Its arguments are Python statements that run first.
+const trainScript = `import os, signal, subprocess, sys, time
+def save(name):
+    print("saving on", name, flush=True)
+    time.sleep(0.3)
+    print("saved", flush=True)
+    sys.exit(0)
+def on(name):
+    signal.signal(getattr(signal, name), lambda *_: save(name))
+def fork_worker():
+    reader, writer = os.pipe()
+    if os.fork() == 0:
+        signal.signal(signal.SIGTERM, lambda *_: os._exit(1))
+        os.write(writer, b"!")
+        time.sleep(600)
+    os.read(reader, 1)
+    signal.signal(signal.SIGCHLD, lambda *_: os.waitpid(-1, os.WNOHANG)[0] and os._exit(9))
+for statement in sys.argv[1:]:
+    exec(statement)
+try:
+    with open("../output/ready", "w") as file:
+        file.write("ready")
+    while True:
+        time.sleep(0.05)
+except KeyboardInterrupt:
+    save("SIGINT")
+`
+
+// forwarderScript passes SIGTERM on to its child, as uv does.
+const forwarderScript = `$child = fork or exec @ARGV; $SIG{TERM} = sub { kill TERM => $child }; waitpid $child, 0; exit $? >> 8`
+
+// torchrunScript imitates torchrun: its worker has a session of its own, and gets the signal that it gets.
+const torchrunScript = `import os, signal, subprocess, sys
+def forward(number, _):
+    os.killpg(worker.pid, number)
+signal.signal(signal.SIGTERM, forward)
+signal.signal(signal.SIGINT, forward)
+worker = subprocess.Popen([sys.executable, *sys.argv[1:]], start_new_session=True)
+worker.wait()
+`
+
+func (p *pod) writeTrainer() {
+	p.t.Helper()
+	for _, program := range []string{"python3", "perl", "bash"} {
+		if _, err := exec.LookPath(program); err != nil {
+			p.t.Skip("needs " + program)
+		}
+	}
+	for name, text := range map[string]string{
+		"train.py": trainScript, "forward.pl": forwarderScript, "torchrun": torchrunScript,
+		"driver.py": "import subprocess, sys\ntry:\n    subprocess.run([sys.executable, *sys.argv[1:]])\n    print('evaluated')\nexcept KeyboardInterrupt:\n    pass",
+		"trap.sh":   "trap 'echo trapped; exit' INT\necho ready >../output/ready\nwhile :; do sleep 0.05; done",
+	} {
+		must(p.t, os.WriteFile(p.root.Input()+"/"+name, []byte(text), 0o644))
+	}
+}
+
+func (p *pod) startTrainer(script string, more fields) {
+	p.t.Helper()
+	p.writeTrainer()
+	p.start(1, "cd input; "+script, more)
+}
+
+func savedOn(signal string) string { return "saving on " + signal + "\nsaved\n" }
+
+func TestAStopLetsEachProcessSaveOnTheSignalThatItHandles(t *testing.T) {
+	for name, test := range map[string]struct{ script, log string }{
+		"on Ctrl-C":                  {`exec python3 train.py`, savedOn("SIGINT")},
+		"on SIGTERM":                 {`python3 train.py 'on("SIGTERM")' && echo evaluated`, savedOn("SIGTERM")},
+		"before another command":     {`python3 train.py && echo evaluated`, savedOn("SIGINT")},
+		"in bash":                    {`bash -c 'python3 train.py; echo evaluated'; echo evaluated`, savedOn("SIGINT")},
+		"in bash with an EXIT trap":  {`bash -c 'trap "echo left" EXIT; python3 train.py; echo evaluated'`, savedOn("SIGINT") + "left\n"},
+		"in a pipeline":              {`python3 train.py 2>&1 | tee log | cat && echo evaluated`, savedOn("SIGINT")},
+		"on SIGTERM in a pipeline":   {`python3 train.py 'on("SIGTERM")' | tee log`, savedOn("SIGTERM")},
+		"under a wrapper":            {`perl forward.pl python3 train.py && echo evaluated`, savedOn("SIGINT")},
+		"under timeout":              {`timeout 1h python3 train.py && echo evaluated`, savedOn("SIGINT")},
+		"under subprocess.run":       {`python3 driver.py train.py`, savedOn("SIGINT")},
+		"on SIGTERM under that":      {`python3 driver.py train.py 'on("SIGTERM")'`, savedOn("SIGTERM")},
+		"with a DataLoader's worker": {`python3 train.py 'fork_worker()'`, savedOn("SIGINT")},
+		"under torchrun":             {`python3 torchrun train.py && echo evaluated`, savedOn("SIGINT")},
+		"on SIGTERM under torchrun":  {`python3 torchrun train.py 'on("SIGTERM")'`, savedOn("SIGTERM")},
+		"in a trap of bash":          {`bash trap.sh; echo evaluated`, "trapped\n"},
+		"in a trap of sh":            {`sh trap.sh; echo evaluated`, "trapped\n"},
+		"if it ignores SIGINT":       {`exec python3 train.py 'signal.signal(signal.SIGINT, signal.SIG_IGN)'`, ""},
+		"if it waits for SIGTERM":    {`python3 train.py 'signal.pthread_sigmask(signal.SIG_BLOCK, [15]); open("../output/ready", "w").write("!")' 'while not signal.sigpending(): time.sleep(0.05)' 'save("SIGTERM")'`, savedOn("SIGTERM")},
+		"as a background job":        {`python3 train.py & wait; echo evaluated`, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := startPod(t)
+			p.startTrainer(test.script, nil)
+			p.waitForFile("ready")
+			p.stop()
+			state := p.end()
+			equal(t, "log", p.log(), test.log)
+			equal(t, "reason", state.Reason, "stopped")
+			equal(t, "was killed", state.IsKilled(), false)
+			equal(t, "has succeeded", state.HasSucceeded(), false)
+		})
+	}
+}
+
+func TestDeathByTheAgentsSigintHasTheExitCodeOfAStop(t *testing.T) {
+	p := startPod(t)
+	p.startTrainer(`exec python3 -c 'import time; open("../output/ready", "w").write("!"); time.sleep(600)'`, nil)
+	p.waitForFile("ready")
+	p.stop()
+	equal(t, "exit code", *p.end().ExitCode, 143)
+}
+
+func TestATrapForSigtermRunsEvenIfItsProgramSwallowsSigint(t *testing.T) {
+	p := startPod(t)
+	p.startTrainer(`bash -c "trap 'echo trapped; kill -KILL 0' TERM;
+		python3 train.py 'signal.signal(signal.SIGINT, lambda *_: None)' & wait"`, fields{"graceSeconds": 20})
+	p.waitForFile("ready")
+	p.stop()
+	equal(t, "log", p.log(), "trapped\n")
+}
+
+func TestAStopSendsTheChosenSignalToThoseWhoHandleIt(t *testing.T) {
+	for name, test := range map[string]struct{ signal, script, log string }{
+		"a handler":        {"SIGUSR1", `python3 train.py 'on("SIGUSR1")' 'fork_worker()' | tee log && echo evaluated`, savedOn("SIGUSR1")},
+		"no handler":       {"SIGUSR1", `python3 train.py`, savedOn("SIGINT")},
+		"torchrun":         {"SIGUSR1", `python3 torchrun train.py 'on("SIGUSR1")' && echo evaluated`, savedOn("SIGUSR1")},
+		"SIGINT over TERM": {"SIGINT", `python3 train.py 'on("SIGTERM")' && echo evaluated`, savedOn("SIGINT")},
+		"only SIGTERM":     {"SIGTERM", `python3 train.py`, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := startPod(t)
+			p.startTrainer(test.script, fields{"signal": fields{"name": test.signal}})
+			p.waitForFile("ready")
+			p.stop()
+			equal(t, "log", p.log(), test.log)
+		})
+	}
+}
+
+func TestAProgramThatGoesOnAfterTheChosenSignalGetsSigterm(t *testing.T) {
+	p := startPod(t)
+	p.startTrainer(`python3 train.py 'on("SIGTERM")' 'signal.signal(signal.SIGUSR1, lambda *_: print("noted", flush=True))'`,
+		fields{"signal": fields{"name": "SIGUSR1"}, "graceSeconds": 20})
+	p.waitForFile("ready")
+	p.stop()
+	equal(t, "log", p.log(), "noted\n"+savedOn("SIGTERM"))
+}
+
+// leaveOnlyTheLead shortens the time limit to what the signal's lead is in these tests, so that the signal is due.
+func (p *pod) leaveOnlyTheLead() {
+	p.call("POST", "/extend", fields{"extendedSeconds": 1, "mostSeconds": 290})
+}
+
+func TestAnExitAfterTheEarlySignalIsTheTimeLimit(t *testing.T) {
+	for name, script := range map[string]string{
+		"alone":                  `exec python3 train.py 'on("SIGUSR1")'`,
+		"before another command": `bash -c "python3 train.py 'on(\"SIGUSR1\")' | cat && echo evaluated" && echo evaluated`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := startPod(t)
+			p.startTrainer(script, fields{"signal": fields{"name": "SIGUSR1", "leadSeconds": 290}})
+			p.waitForFile("ready")
+			p.leaveOnlyTheLead()
+			equal(t, "reason", p.end().Reason, "time-limit")
+			equal(t, "log", p.log(), savedOn("SIGUSR1"))
+		})
+	}
+}
+
+func TestAnEarlySignalThatNobodyHandlesChangesNothing(t *testing.T) {
+	p := startPod(t)
+	p.start(1, `echo ready >output/ready; until [ -e go ]; do sleep 0.05; done`, fields{"signal": fields{"name": "SIGUSR1", "leadSeconds": 290}})
+	p.waitForFile("ready")
+	p.leaveOnlyTheLead()
+	p.until("the log says so", func() bool {
+		_, log := p.call("GET", "/log", nil)
+		return strings.Contains(log, "no process handles SIGUSR1")
+	})
+	must(t, os.WriteFile(string(p.root)+"/go", nil, 0o644))
+	equal(t, "has succeeded", p.end().HasSucceeded(), true)
+}
+
+func TestASlurmJobSavesOnItsSignal(t *testing.T) {
+	early := func(isForBatchShell bool) fields {
+		return fields{"name": "SIGUSR1", "leadSeconds": 290, "isForBatchShell": isForBatchShell}
+	}
+	for name, test := range map[string]struct {
+		signal      fields
+		script, log string
+	}{
+		"its tasks":       {early(false), `srun python3 train.py 'on("SIGUSR1")'; echo evaluated`, savedOn("SIGUSR1")},
+		"its batch shell": {early(true), `trap 'echo trapped; kill -USR1 $!; wait; exit' USR1; srun python3 train.py 'on("SIGUSR1")' & wait`, "trapped\n" + savedOn("SIGUSR1")},
+		"Ctrl-C":          {nil, `srun python3 train.py; echo evaluated`, savedOn("SIGINT")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := startPod(t)
+			p.openKey()
+			p.startTrainer(`exec dekuper-sbatch bash -c "$SCRIPT"`, fields{
+				"signal": test.signal, "env": fields{"SCRIPT": test.script, "NODE_RANK": "0", "NODE_IPS": p.address, "SLURM_JOB_ID": "7"},
+			})
+			p.waitForFile("ready")
+			if test.signal == nil {
+				p.stop()
+			} else {
+				p.leaveOnlyTheLead()
+			}
+			equal(t, "log", p.log(), test.log)
+			equal(t, "has succeeded", p.end().HasSucceeded(), false)
+		})
+	}
+}

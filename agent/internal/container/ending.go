@@ -1,0 +1,333 @@
+package container
+
+import (
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// torchrunSuspendDelay is how long torchrun may run after SIGINT before it would soon kill its workers. It is
+	// not suspended earlier, because it hosts their rendezvous store.
+	torchrunSuspendDelay = torchrunKillDelay - 3*time.Second
+	// A command is overdue once half of its grace period, or maxPatience, has passed, and it has written nothing
+	// for overdueQuietPeriod.
+	maxPatience        = time.Minute
+	overdueQuietPeriod = 5 * time.Second
+	// drainDelay lets a filter such as `tee` pass on its last input, and a worker notice that its parent has exited.
+	drainDelay = time.Second
+	// warnTimeout is generous, because without the answer an exit with code 0 would count as a success.
+	warnTimeout = 5 * time.Minute
+)
+
+// Signal is the signal on which a task saves its work, if the task has chosen one.
+type Signal struct {
+	// Name is a name such as "SIGUSR1".
+	Name string
+	// LeadSeconds is how long before the time limit the signal is sent.
+	LeadSeconds int
+	// IsForBatchShell leaves it to a Slurm script to pass the signal on to its tasks.
+	IsForBatchShell bool
+}
+
+// ending ends one command. It sends the signals that signal_plan.go decides on, and waits for their effect.
+type ending struct {
+	group  int
+	grace  time.Duration
+	chosen Signal
+
+	lock sync.Mutex // lock guards the fields below.
+	// waiting has the deliveries that wait for other processes.
+	waiting []*waitingDelivery
+	// receivers has the processes that handle the chosen signal, once it was sent at chosenSentAt.
+	receivers    []*observed
+	chosenSentAt time.Time
+	// hasInterrupted is true once a process has been sent SIGINT.
+	hasInterrupted bool
+	// startedAt is when the grace period began, and signalledAt when the usual signals were sent.
+	startedAt, signalledAt time.Time
+	saving                 stallDetector
+}
+
+type waitingDelivery struct {
+	delivery
+	clearedAt time.Time
+}
+
+func newEnding(group int, order Order) *ending {
+	e := &ending{group: group, grace: time.Duration(order.GraceSeconds) * time.Second, chosen: order.Signal}
+	e.saving.readCounters = func() writeCounters { return sumWriteCounters(descendants()) }
+	if !order.IsTask || !hasOwnProc() {
+		e.chosen = Signal{Name: "SIGTERM"}
+	}
+	return e
+}
+
+// end signals the command, and waits for its process group to exit. It stops waiting when the grace period is
+// over, or when the processes have stopped writing (see stallDetector).
+func (e *ending) end() {
+	e.lock.Lock()
+	defer e.lock.Unlock()
+	e.startedAt = time.Now()
+	if e.chosen.Name == "SIGTERM" {
+		e.terminate([]int{e.group})
+		return
+	}
+	if len(e.receivers) > 0 || e.sendChosen() {
+		e.awaitReceivers()
+	}
+	e.signalledAt = time.Now()
+	all, groups := e.observeCommand()
+	if !slices.ContainsFunc(planFor(all, groups), isSpecial) {
+		e.terminate(groups)
+		return
+	}
+	var launchers, workers []*observed
+	e.whileStopped(func(all []*observed, groups []int) []delivery {
+		plan := planFor(all, groups)
+		for i, next := range plan {
+			own := workersOf(next.to, all)
+			if len(own) == 0 || e.grace <= torchrunKillDelay {
+				continue
+			}
+			if next.signal == syscall.SIGINT {
+				launchers, workers = append(launchers, next.to), append(workers, own...)
+			} else {
+				terminateGroupsOf(own)
+				plan[i].after = append(next.after, own...)
+			}
+		}
+		return plan
+	})
+	e.waitWhile(func() bool { return anyIsRunning(workers) && time.Since(e.signalledAt) < torchrunSuspendDelay })
+	for _, launcher := range launchers {
+		_ = syscall.Kill(launcher.pid, syscall.SIGSTOP)
+		e.waiting = append(e.waiting, &waitingDelivery{delivery: delivery{to: launcher, after: workers, suspends: true}})
+	}
+	e.waitWhile(func() bool { return slices.ContainsFunc(groups, groupExists) })
+}
+
+// awaitReceivers waits for the save on the chosen signal. A program may go on after it, as Lightning does on
+// SIGUSR1. If any process handles SIGTERM, the last quarter of the grace period is left for that.
+func (e *ending) awaitReceivers() {
+	all, _ := e.observeCommand()
+	limit := e.grace
+	if slices.ContainsFunc(all, func(p *observed) bool { return !p.isFork && p.wants(syscall.SIGTERM) }) {
+		limit -= e.grace / 4
+	}
+	e.waitWhile(func() bool {
+		return anyIsRunning(e.receivers) && !e.isOverdue(e.chosenSentAt) && time.Since(e.startedAt) < limit
+	})
+}
+
+func planFor(all []*observed, groups []int) []delivery {
+	members := filter(all, func(p *observed) bool { return slices.Contains(groups, p.groupID) })
+	return planEnding(members, func(p *observed) []*observed { return workersOf(p, all) })
+}
+
+func isSpecial(next delivery) bool { return next.signal != syscall.SIGTERM || len(next.after) > 0 }
+
+func groupExists(group int) bool { return syscall.Kill(-group, 0) == nil }
+
+// workersOf returns the workers of a torchrun. Each leads its own process group.
+func workersOf(launcher *observed, all []*observed) []*observed {
+	if !launcher.isTorchrun() {
+		return nil
+	}
+	return filter(all, func(p *observed) bool { return p.parentPID == launcher.pid && p.groupID == p.pid })
+}
+
+// terminate sends SIGTERM to whole process groups.
+func (e *ending) terminate(groups []int) {
+	e.terminateWorkers()
+	for _, group := range groups {
+		_ = syscall.Kill(-group, syscall.SIGTERM)
+	}
+	e.releaseSuspended()
+	e.waitWhile(func() bool { return slices.ContainsFunc(groups, groupExists) })
+}
+
+// terminateWorkers ends torchrun's workers before torchrun, which would cut short a grace period longer than
+// torchrunKillDelay.
+func (e *ending) terminateWorkers() {
+	if e.grace <= torchrunKillDelay {
+		return
+	}
+	all, groups := e.observeCommand()
+	var workers []*observed
+	for _, p := range filter(all, func(p *observed) bool { return slices.Contains(groups, p.groupID) }) {
+		workers = append(workers, workersOf(p, all)...)
+	}
+	terminateGroupsOf(workers)
+	e.waitWhile(func() bool { return anyIsRunning(workers) })
+}
+
+func terminateGroupsOf(leaders []*observed) {
+	for _, leader := range leaders {
+		_ = syscall.Kill(-leader.pid, syscall.SIGTERM)
+	}
+}
+
+// releaseSuspended ends the shells that the chosen signal has suspended.
+func (e *ending) releaseSuspended() {
+	for _, next := range e.waiting {
+		next.send()
+	}
+	e.waiting = nil
+}
+
+// observeCommand returns the command's processes in any group, and the groups that get its signals. Beside its own,
+// these are the groups that a shell's commands have made for themselves, as `timeout` does.
+func (e *ending) observeCommand() (all []*observed, groups []int) {
+	groups = []int{e.group}
+	isInSession := func(p *observed) bool { return p.groupID == e.group || p.sessionID == e.group }
+	all = filter(observe(descendants()), func(p *observed) bool {
+		return isInSession(p) || slices.ContainsFunc(p.ancestors(), isInSession)
+	})
+	for _, p := range all {
+		isJob := p.groupID == p.pid && p.sessionID == e.group && p.parent != nil && p.parent.isShell()
+		if isJob && slices.Contains(groups, p.parent.groupID) {
+			groups = append(groups, p.pid)
+		}
+	}
+	return all, groups
+}
+
+// whileStopped makes and begins a plan while the command's groups are stopped, so that no process forks or sees
+// another one die before it has its own signal.
+func (e *ending) whileStopped(decide func(all []*observed, groups []int) []delivery) {
+	all, groups := e.observeCommand()
+	staysStopped := map[int]bool{}
+	for _, p := range all {
+		staysStopped[p.pid] = hasStopped(p.pid) // A snapshot may have paused it.
+	}
+	// The new plan takes over the shells that the chosen signal has suspended.
+	e.waiting = slices.DeleteFunc(e.waiting, func(next *waitingDelivery) bool {
+		staysStopped[next.to.pid] = false
+		return slices.Contains(groups, next.to.groupID)
+	})
+	for _, group := range groups {
+		_ = syscall.Kill(-group, syscall.SIGSTOP)
+	}
+	all, _ = e.observeCommand()
+	for _, next := range decide(all, groups) {
+		e.hasInterrupted = e.hasInterrupted || next.signal == syscall.SIGINT
+		// When a job's shell dies, the kernel sends SIGHUP to the job's group if any of its members is stopped.
+		if next.suspends && !slices.Contains(groups[1:], next.to.groupID) {
+			staysStopped[next.to.pid] = true
+			_ = syscall.Kill(next.to.pid, syscall.SIGSTOP)
+		}
+		if len(next.after) > 0 {
+			e.waiting = append(e.waiting, &waitingDelivery{delivery: next})
+		} else {
+			_ = syscall.Kill(next.to.pid, next.signal)
+		}
+	}
+	stopped := listProcesses()
+	for _, group := range slices.Backward(groups) {
+		for _, proc := range stopped {
+			if proc.groupID == group && !staysStopped[proc.pid] {
+				_ = syscall.Kill(proc.pid, syscall.SIGCONT)
+			}
+		}
+	}
+}
+
+// sendChosen sends the task's own signal, if it has one, and reports whether any process handles it.
+func (e *ending) sendChosen() bool {
+	signal := unix.SignalNum(e.chosen.Name)
+	if signal == 0 || !hasOwnProc() {
+		return false
+	}
+	e.whileStopped(func(all []*observed, _ []int) (plan []delivery) {
+		plan, e.receivers = planChosen(all, signal, e.chosen.IsForBatchShell)
+		return plan
+	})
+	e.chosenSentAt = time.Now()
+	return len(e.receivers) > 0
+}
+
+// warn sends the task's own signal ahead of its time limit, and reports whether any process handles it.
+func (e *ending) warn() bool {
+	e.lock.Lock()
+	defer e.lock.Unlock()
+	if !e.startedAt.IsZero() || !e.sendChosen() {
+		return false
+	}
+	go func() {
+		for isWaiting := true; isWaiting; time.Sleep(groupCheck) {
+			e.lock.Lock()
+			if isWaiting = e.startedAt.IsZero() && len(e.waiting) > 0; isWaiting {
+				e.deliverDue()
+			}
+			e.lock.Unlock()
+		}
+	}()
+	return true
+}
+
+// history tells what the command has been sent.
+func (e *ending) history() (hasSentChosen, hasInterrupted bool) {
+	e.lock.Lock()
+	defer e.lock.Unlock()
+	return len(e.receivers) > 0, e.hasInterrupted
+}
+
+// exitCodeOf reports death by the agent's SIGINT like death by its SIGTERM, which daemons and clients know as the
+// effect of a stop.
+func (e *ending) exitCodeOf(status syscall.WaitStatus) int {
+	exitCode := exitCodeOf(status)
+	if _, hasInterrupted := e.history(); hasInterrupted && exitCode == 128+int(syscall.SIGINT) {
+		return exitTerminated
+	}
+	return exitCode
+}
+
+func (e *ending) waitWhile(condition func() bool) {
+	for !e.saving.hasStalled() && condition() && time.Since(e.startedAt) < e.grace {
+		e.deliverDue()
+		time.Sleep(groupCheck)
+	}
+}
+
+// isOverdue reports whether the processes that were signalled at this time seem to have gone on with their work.
+func (e *ending) isOverdue(signalledAt time.Time) bool {
+	return time.Since(signalledAt) > min(e.grace/2, maxPatience) &&
+		time.Since(e.saving.progressedAt) > min(e.grace/4, overdueQuietPeriod)
+}
+
+func (e *ending) deliverDue() {
+	e.waiting = slices.DeleteFunc(e.waiting, func(next *waitingDelivery) bool {
+		if anyIsRunning(next.after) && !(next.mayGiveUp && e.isOverdue(e.signalledAt)) {
+			return false
+		}
+		if next.clearedAt.IsZero() {
+			next.clearedAt = time.Now()
+		}
+		if !next.suspends && time.Since(next.clearedAt) < drainDelay {
+			return false
+		}
+		next.send()
+		return true
+	})
+}
+
+func (d delivery) send() {
+	_ = syscall.Kill(d.to.pid, d.signal)
+	_ = syscall.Kill(d.to.pid, syscall.SIGCONT)
+}
+
+// Warn sends the task's own signal ahead of its time limit, and reports whether any process handles it.
+func (c *Container) Warn() (isHandled bool) {
+	_ = c.query(queryWarn, warnTimeout, &isHandled) // A container that has ended has no handlers.
+	return isHandled
+}
+
+// WasInterrupted reports whether the task's last command was sent SIGINT.
+func (c *Container) WasInterrupted() (wasInterrupted bool) {
+	_ = c.query(queryInterrupted, queryTimeout, &wasInterrupted)
+	return wasInterrupted
+}
