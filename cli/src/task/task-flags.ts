@@ -9,6 +9,7 @@ import {
   parseSeconds,
   type TaskFile,
 } from "@dekuper/protocol";
+import { parseStopSignal } from "@dekuper/protocol/internal";
 import { parseFlagValue } from "../base/arguments.ts";
 import { shellQuote } from "../base/invocation.ts";
 import type { CommandContext } from "../context/context.ts";
@@ -30,6 +31,7 @@ export interface TaskFlags extends SettingFlags, SetupAdditions {
   readonly env?: readonly string[] | undefined;
   readonly duration?: string | undefined;
   readonly keep?: string | undefined;
+  readonly signal?: string | undefined;
   readonly rebuild?: boolean | undefined;
   readonly askNetwork?: boolean | undefined;
   readonly slurm?: boolean | undefined;
@@ -68,13 +70,14 @@ export function taskFlagsOf({ options, env: own }: FlagSources): TaskFlags {
   return { ...flags, keep: typeof keep === "string" ? keep : undefined };
 }
 
-export function taskFlagsToArgs({ env = [], duration, keep, ...settings }: TaskFlags): string[] {
+export function taskFlagsToArgs({ env = [], duration, keep, signal, ...settings }: TaskFlags): string[] {
   return [
     ...settingFlagsToArgs(settings),
     ...packageFlagsToArgs(settings),
     ...env.flatMap((flag) => ["--env", shellQuote(flag)]),
     ...(duration === undefined ? [] : ["--duration", shellQuote(duration)]),
     ...(keep === undefined ? [] : ["--keep", shellQuote(keep)]),
+    ...(signal === undefined ? [] : ["--signal", shellQuote(signal)]),
     ...(settings.slurm ? ["--slurm"] : []),
   ];
 }
@@ -86,7 +89,7 @@ export async function withTaskFlags(
   known?: TaskFile,
 ): Promise<TaskFile | undefined> {
   const flags = taskFlagsOf(context);
-  const { env = [], duration, keep } = flags;
+  const { env = [], duration, keep, signal } = flags;
   if (taskFlagsToArgs(flags).length === 0 && !flags.rebuild) return known;
   if (keep !== undefined && keep !== "0" && !isValidKeepDuration(keep))
     throw new DekuperError(
@@ -94,6 +97,7 @@ export async function withTaskFlags(
       `--keep: got ${keep}, expected a time such as 15m, at most ${formatSeconds(MAX_KEEP_SECONDS)}, or 0.`,
     );
   if (duration !== undefined) parseFlagValue("--duration", () => parseSeconds(duration));
+  if (signal !== undefined) parseFlagValue("--signal", () => parseStopSignal(signal));
   const values = env.map((flag) => /^([^=]*)=(.*)$/s.exec(flag)?.slice(1) ?? [flag, context.env[flag] ?? ""]);
   const written = known ?? (await readTaskFile(path, { duration, env: Object.fromEntries(values) }));
   const read = await applyPackageFlags(written, flags, path);
@@ -104,6 +108,7 @@ export async function withTaskFlags(
       read.setup &&
       env.some((flag) => PACKAGE_INDEX_VARIABLE.test(flag)) && { network: ["*"] }),
     ...(flags.rebuild && { setup: withRebuild(read).setup }),
+    ...(signal !== undefined && { signal }),
     ...(keep !== undefined && { keep: keep === "0" ? undefined : keep }),
   };
   return duration === undefined ? file : { ...file, resources: { ...file.resources, duration } };

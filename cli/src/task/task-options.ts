@@ -81,6 +81,11 @@ export const taskOptions = [
     "--keep <time>",
     "keep the machine this long after the end, such as 15m; the project's next run starts there",
   ],
+  "Limits:",
+  [
+    "--signal <signal>",
+    "signal on which the command saves, such as INT; USR1@5m comes 5m before the time limit",
+  ],
   "Managed runs:",
   [
     "--managed",

@@ -102,9 +102,22 @@ describe("a Slurm script", () => {
     assert.throws(() => sweepWithArray(large.array, {}), /1000 jobs/);
   });
 
+  it("gets its --signal, a minute early unless it says otherwise", async () => {
+    for (const [value, signal] of [
+      ["USR1@90", "SIGUSR1@90s"],
+      ["B:SIGTERM@600", "B:SIGTERM@10m"],
+      ["RB:10", "B:SIGUSR1@1m"],
+      ["R:int@0", "SIGINT"],
+    ]) {
+      const made = await job(`--signal=${value}`);
+      assert.equal(made.signal, signal);
+      assert.doesNotMatch(made.said, /--signal/);
+    }
+  });
+
   it("has everything named that will not work as on a cluster", async () => {
     const { said } = await job(
-      "-N2 -p long -o x.out --signal=USR1@90 -d afterok:1 --licenses matlab --gres=gpu:1,nvme:9 -D /scratch",
+      "-N2 -p long -o x.out --signal=KILL@90 -d afterok:1 --licenses matlab --gres=gpu:1,nvme:9 -D /scratch",
       {},
       `module load cuda; source ~/env/bin/activate; pip install x; scontrol requeue $SLURM_JOB_END_TIME; sbatch next.sh
       srun --container-image=x --mpi=pmix python train.py --data=/scratch/me/data >/dev/null`,

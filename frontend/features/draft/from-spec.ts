@@ -1,5 +1,6 @@
 import { withoutInstaller, withoutMaskingVariables } from "@dekuper/client/internal";
 import { formatMiB, type Network, needsLinks, type TaskSpec } from "@dekuper/protocol";
+import { formatStopSignal } from "@dekuper/protocol/internal";
 import { stringify } from "yaml";
 import { type Draft, newDraft } from "./draft.ts";
 import { formatGpuField } from "./edit.ts";
@@ -55,6 +56,7 @@ export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">)
       duration: formatDurationField(spec.duration),
     },
     grace: formatDurationField(spec.longGrace ?? spec.grace),
+    signal: spec.signal && formatStopSignal(spec.signal),
     shards: spec.ownShards && "own",
     idle: formatDurationField(spec.idle),
     keep: formatDurationField(spec.keep),

@@ -95,6 +95,7 @@ export { describeGpu, markSimulated } from "./task/resources.ts";
 export { balanceShares } from "./task/shares.ts";
 export { INHERITED_FOLDER, isInherited, MAX_INHERITED_TREES, MAX_LONG_GRACE_SECONDS } from "./task/spec.ts";
 export { LARGE_FILE_BYTES, lastWriteOf, stateFilesOf } from "./task/state-files.ts";
+export { formatStopSignal, parseStopSignal } from "./task/stop-signal.ts";
 export { slugify } from "./task-file/name.ts";
 export { taskFileProblemsOf } from "./task-file/problem.ts";
 export { toleratedAbsenceSeconds } from "./wire/absence.ts";

@@ -1,5 +1,12 @@
 import { formatMiB, formatSeconds, graceOf, type TaskSpec } from "@dekuper/protocol";
-import { inTaskFile, type Message, msg, setting, subject } from "@dekuper/protocol/internal";
+import {
+  formatStopSignal,
+  inTaskFile,
+  type Message,
+  msg,
+  setting,
+  subject,
+} from "@dekuper/protocol/internal";
 import { SIZE_FIELDS, SIZE_KINDS, type WorkerSize } from "../model/default-resources.ts";
 import type { FoundOffer } from "../model/offer.ts";
 import type { Sizing } from "../model/sizing.ts";
@@ -73,6 +80,16 @@ export function fitWarnings(
       ),
     );
   return warnings;
+}
+
+/** Warns if a provider would ignore the signal that a Slurm script asks for. Other tasks avoid such providers. */
+export function ignoredSignalWarnings(
+  spec: TaskSpec,
+  { provider, features }: Pick<FoundOffer, "provider" | "features">,
+): TaskWarning[] {
+  if (spec.signal === undefined || features?.includes("signal")) return [];
+  const message = `The release at ${provider} cannot send ${formatStopSignal(spec.signal)}. There, the tasks get SIGTERM at the time limit, and have ${formatSeconds(graceOf(spec))} to save.`;
+  return [{ kind: "signal-ignored", message }];
 }
 
 /** Warns if a preemption would not leave the task the time that it asks for to save. */

@@ -7,7 +7,7 @@ import type { TaskWarning } from "../model/task-problems.ts";
 import { withoutInstaller } from "./command/installer.ts";
 import { secretLabelsOf, type TaskSecrets } from "./env/credentials.ts";
 import { replaceValues } from "./env/inline-secrets.ts";
-import { fitWarnings, shortNoticeWarnings } from "./fit-warnings.ts";
+import { fitWarnings, ignoredSignalWarnings, shortNoticeWarnings } from "./fit-warnings.ts";
 import { unreachableWarning } from "./needed-hosts.ts";
 import { hubTokenWarnings } from "./sources/hub-token.ts";
 import type { PreparedTask } from "./task.ts";
@@ -51,6 +51,7 @@ export function warningsOf(
     ...hubTokenWarnings(task, hired),
     ...hired.flatMap((offer) => fitWarnings(task, offer)),
     ...hired.flatMap((offer) => shortNoticeWarnings(task.spec, offer)),
+    ...hired.flatMap((offer) => ignoredSignalWarnings(task.spec, offer)),
     ...hired.flatMap(slowTransferWarnings),
     ...hired.flatMap((offer) => bucketLimitWarnings(task, offer)),
   ];

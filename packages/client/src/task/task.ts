@@ -35,7 +35,7 @@ import {
   templates,
   type WantedLinks,
 } from "@dekuper/protocol";
-import { msg, subject } from "@dekuper/protocol/internal";
+import { msg, parseStopSignal, subject } from "@dekuper/protocol/internal";
 import { bytesToHex, type Hex } from "viem";
 import type { TokenInfo } from "../chain/account.ts";
 import type { CheckpointBucket } from "../data/bucket-checkpoints.ts";
@@ -203,7 +203,11 @@ export async function prepareTask(
   if (exclude.length > 0) needs.push("exclude");
   if (usesSlurm(command.text)) needs.push("slurm");
   if (file.shards === "own") needs.push("shards");
-  const grace = parseOrDefault(file.grace, parseSeconds, DEFAULT_GRACE_SECONDS);
+  const signal = file.signal === undefined ? undefined : parseStopSignal(file.signal);
+  // Nodes that lack this feature have always accepted Slurm scripts with `--signal`. The plan warns of them instead.
+  if (signal !== undefined && !usesSlurm(command.text)) needs.push("signal");
+  const usualGrace = Math.max(DEFAULT_GRACE_SECONDS, Math.min(signal?.leadSeconds ?? 0, MAX_GRACE_SECONDS));
+  const grace = parseOrDefault(file.grace, parseSeconds, usualGrace);
   if (grace > MAX_GRACE_SECONDS) needs.push("long-grace");
   const sizes = inputSizesOf(inputs, file, size.memoryMiB);
   if (downloads.shareBytes !== undefined) {
@@ -264,6 +268,7 @@ export async function prepareTask(
     ...(checkpoints !== undefined && { checkpoints, bucketHost: from.bucketHost }),
     grace: Math.min(grace, MAX_GRACE_SECONDS),
     ...(grace > MAX_GRACE_SECONDS && { longGrace: grace }),
+    ...(signal && { signal }),
     idle: parseOrDefault(file.idle, parseSeconds, 0),
     inputBytes,
     ...sizes,

@@ -18,6 +18,7 @@ import { parseGpu } from "../task/gpu.ts";
 import { arePathsDisjoint, MAX_VOLUMES, mountProblem } from "../task/mounts.ts";
 import { isolationClasses } from "../task/resources.ts";
 import { MAX_KEEP_SECONDS, MAX_LONG_GRACE_SECONDS, MAX_RUN_SECONDS } from "../task/spec.ts";
+import { parseStopSignal } from "../task/stop-signal.ts";
 import { templateNames } from "../task/templates.ts";
 import { inputSchema } from "./input.ts";
 
@@ -238,7 +239,12 @@ export const taskFileSchema = z
     grace: durationSchema(MAX_LONG_GRACE_SECONDS, "30s")
       .optional()
       .describe(
-        "Time that the command has to save and end after SIGTERM, 6h at most. It is killed earlier if it writes nothing for 2m. Above 2m, the copy of the save gets as long again. Default: 30s.",
+        "Time that the command has to save and end after its signal, 6h at most. It is killed earlier if it writes nothing for 2m. Above 2m, the copy of the save gets as long again. Default: 30s, or the time in `signal` up to 2m.",
+      ),
+    signal: refineWithParser(z.string("expected a signal such as USR1@5m"), parseStopSignal, "USR1@5m", "INT")
+      .optional()
+      .describe(
+        "The signal on which the command saves at a stop, a move or its time limit. With `@5m`, it comes that long before the limit. Default: SIGTERM, or SIGINT for a process that handles only that.",
       ),
     inputs: z
       .array(inputSchema)

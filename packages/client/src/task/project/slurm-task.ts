@@ -22,6 +22,7 @@ import {
   parseMinutes,
   parseSize,
   readDirectives,
+  signalOfDirective,
 } from "../slurm/directives.ts";
 import { directiveWarnings, scriptWarnings, slurmWarnings } from "../slurm/warnings.ts";
 import { type InferredTask, inferTask, type TaskRequest } from "./infer-task.ts";
@@ -61,6 +62,7 @@ export async function inferSlurmTask(request: SlurmRequest): Promise<SlurmTask> 
   const minutes = request.duration === undefined ? parseMinutes(values.get("time") ?? "0") : undefined;
   const scratchMiB = parseSize("tmp", values.get("tmp") ?? "0");
   const array = values.has("array") ? parseArray(values.get("array") ?? "") : undefined;
+  const signal = signalOfDirective(values.get("signal") ?? "");
   const chdir = values.get("chdir");
   const located = chdir === undefined ? undefined : await files.locate?.(chdir, folder);
   const start = located?.exists ? located.path : undefined;
@@ -99,6 +101,9 @@ export async function inferSlurmTask(request: SlurmRequest): Promise<SlurmTask> 
       values.has("mem") &&
         memoryMiB === undefined &&
         "#SBATCH --mem=0 gets the default memory, not a whole machine's. Change that with --memory.",
+      values.has("signal") &&
+        signal === undefined &&
+        `#SBATCH --signal=${values.get("signal")} is ignored, because a task cannot choose it. Use one such as USR1@90.`,
       chdir !== undefined &&
         start === undefined &&
         `#SBATCH --chdir is ignored, because ${chdir} is not in the project.`,
@@ -124,6 +129,7 @@ export async function inferSlurmTask(request: SlurmRequest): Promise<SlurmTask> 
       }),
     ),
     ...(env.length > 0 && { env }),
+    ...(signal && { signal }),
     inferred: {
       ...inferred.file.inferred,
       hasFile: false,

@@ -24,7 +24,6 @@ const CONSEQUENCES: ReadonlyMap<string, string> = new Map([
   ["dependency", "To wait for a run and start with its files, add --after RUN."],
   ["begin", "The run starts at once."],
   ["hold", "The run starts at once."],
-  ["signal", "The tasks get SIGTERM at the time limit, and --resume continues the run."],
   ["exclusive", "A worker has only the CPUs, memory and GPUs of this plan."],
 ]);
 
