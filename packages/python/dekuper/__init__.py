@@ -162,6 +162,7 @@ def plan(
     duration: str | None = None,
     env: Mapping[str, str] | None = None,
     keep: str | None = None,
+    signal: str | None = None,
     resume: bool | str = False,
     earlier: bool = False,
     previous: bool = False,
@@ -185,7 +186,7 @@ def plan(
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
     flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
-    flags += _to_flags(trust=trust, slurm=slurm)
+    flags += _to_flags(signal=signal, trust=trust, slurm=slurm)
     flags += _to_flags(after=after.id if isinstance(after, Run) else after)
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
@@ -218,6 +219,7 @@ def run(
     if_running: Literal["replace", "new"] | None = None,
     wait: bool = False,
     keep: str | None = None,
+    signal: str | None = None,
     resume: bool | str = False,
     earlier: bool = False,
     previous: bool = False,
@@ -261,7 +263,7 @@ def run(
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
     flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
-    flags += _to_flags(trust=trust, slurm=slurm)
+    flags += _to_flags(signal=signal, trust=trust, slurm=slurm)
     flags += _to_flags(after=after.id if isinstance(after, Run) else after)
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
@@ -301,6 +303,7 @@ def sweep(
     apt: Words = (),
     setup: Words = (),
     duration: str | None = None,
+    signal: str | None = None,
     env: Mapping[str, str] | None = None,
     to: Path | None = None,
     if_running: Literal["replace", "new"] | None = None,
@@ -329,7 +332,7 @@ def sweep(
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
     flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
-    flags += _to_flags(trust=trust, slurm=slurm)
+    flags += _to_flags(signal=signal, trust=trust, slurm=slurm)
     flags += _to_flags(after=after.id if isinstance(after, Run) else after)
     flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
