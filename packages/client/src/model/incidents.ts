@@ -63,6 +63,7 @@ function describeLine(
     ["not-executable", `\`${program}\` is not executable`],
     ["unsupported", `\`${program}\` is not supported`],
     ["no-path", `${path} could not be opened`],
+    ["deleted-input", `the command had deleted or moved ${path} before its restart`],
   ]);
   return `${place} could not run${where}: ${causes.get(reason ?? "") ?? program ?? path}.`;
 }

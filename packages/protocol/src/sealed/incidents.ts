@@ -20,7 +20,7 @@ const incidentSchema = z.discriminatedUnion("kind", [
   z.object({
     kind: z.literal("not-run"),
     count: times,
-    /** `not-found`, `not-executable`, `unsupported` or `failed` with a `program`, and `no-path` with a `path`. */
+    /** `not-found`, `not-executable`, `unsupported` or `failed` with a `program`, and `no-path` or `deleted-input` with a `path`. */
     reason: name,
     program: name,
     path: name,
