@@ -112,6 +112,7 @@ const FIELDS: Readonly<Record<keyof typeof taskFileSchema.shape, Lister>> = {
   region: NOTHING,
   interruptible: NOTHING,
   grace: NOTHING,
+  signal: NOTHING,
   cache: NOTHING,
   keep: NOTHING,
   network: NOTHING,
