@@ -1,6 +1,8 @@
 /** Breaks runs in ordinary ways, and pastes their `next:` lines into a shell. */
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
+import { connect } from "@dekuper/client/node";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { TestMarket } from "../kit/market.ts";
 
 const network = await TestMarket.open({ mode: "light", providers: 1, images: ["busybox", "torch"] });
@@ -47,5 +49,37 @@ describe("next:", { concurrency: 2 }, () => {
     );
     assert.match(next, /--duration 1h30m/);
     assert.match(await user.shell(`cd /\n${next}`).output(), /^cu red$/m);
+  });
+});
+
+it("a refused host travels from the pod to the advice, with or without a download of the result", async (t) => {
+  const { user, session } = await network.consumer();
+  // The request prints nothing, so only the pod's own observation can name the host.
+  const script = "wget -q http://unlisted.invalid/data >/dev/null 2>&1";
+  const run = user.start(
+    "run",
+    user.task("closed", script, { network: ["wandb"] }),
+    "--yes",
+    "--wait",
+    "--json",
+  );
+  await run.ended;
+  const { incidents, advice } = JSON.parse(run.stdout());
+  assert.deepEqual(incidents, [
+    { kind: "host-refused", rank: 0, count: 1, reason: "unlisted", host: "unlisted.invalid", port: 80 },
+    { kind: "failure", rank: 0, count: 1, stage: "command" },
+  ]);
+  assert.equal(advice.setting.value, "unlisted.invalid");
+
+  const { market, dekuper } = session;
+  const elsewhere = await connect({
+    network: market.network,
+    key: dekuper.account.access().key,
+    stateFolder: scratchFolder(),
+  });
+  t.after(() => elsewhere.close());
+  assert.partialDeepStrictEqual(await (await elsewhere.attach("closed")).advice(), {
+    kind: "host",
+    host: "unlisted.invalid",
   });
 });

@@ -41,9 +41,9 @@ func TestHelpersThatExitAndOpenSessionsAreNoIncident(t *testing.T) {
 func TestALeftoverThatFinishesWhileOtherWorkersRunIsForgotten(t *testing.T) {
 	p := startPod(t)
 	p.start(1, `until [ -e output/go ]; do sleep 0.05; done & exit 1`, fields{"workers": []string{p.address, p.address}})
-	equal(t, "kind", p.end().Incidents[0].Kind, "left-running")
+	equal(t, "kind", p.end().Incidents[1].Kind, "left-running")
 	must(t, os.WriteFile(p.root.Output()+"/go", nil, 0o644))
-	p.waitFor(func(state task.State) bool { return len(state.Incidents) == 0 })
+	p.waitFor(func(state task.State) bool { return len(state.Incidents) == 1 })
 }
 
 func TestLinesThatCouldNotRunAreNamedAfterASuccessButNotThoseOfTheSetup(t *testing.T) {
@@ -54,4 +54,21 @@ func TestLinesThatCouldNotRunAreNamedAfterASuccessButNotThoseOfTheSetup(t *testi
 	})
 	equal(t, "incidents", p.incidents(), `[{"kind":"not-run","count":1,"reason":"not-found","program":"absent"},`+
 		`{"kind":"not-run","count":1,"reason":"not-found","program":"hidden"}]`)
+}
+
+func TestAFailureNamesItsStageButAStopIsNoFailure(t *testing.T) {
+	p := startPod(t)
+	afterSetup := func(setup, script string) fields {
+		return fields{
+			"command": []string{p.root.Agent(), "-root", string(p.root), "setup", "sh", "-c", script},
+			"env":     fields{"DEKUPER_SETUP": setup},
+		}
+	}
+	p.start(1, "", afterSetup("exit 3", "true"))
+	equal(t, "a failed setup", p.incidents(), `[{"kind":"failure","count":1,"stage":"setup"}]`)
+	p.start(2, "", afterSetup("true", "exit 3"))
+	equal(t, "a failed command", p.incidents(), `[{"kind":"failure","count":1,"stage":"command"}]`)
+	p.start(3, "exec sleep 600", nil)
+	p.stop()
+	equal(t, "a stop", p.incidents(), "null")
 }

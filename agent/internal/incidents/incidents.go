@@ -11,6 +11,7 @@ import (
 
 // These are the kinds of incidents.
 const (
+	Failure     = "failure"
 	HostRefused = "host-refused"
 	LeftRunning = "left-running"
 	MemoryKill  = "memory-kill"
@@ -26,9 +27,15 @@ const (
 	Failed        = "failed"
 )
 
+// These are the stages of a Failure.
+const (
+	InSetup   = "setup"
+	InCommand = "command"
+)
+
 // With these limits, the incidents of the largest run fit into the single chunk of its result's bundle.
 const (
-	maxEntries   = 12
+	maxEntries   = 10
 	maxNameBytes = 120
 )
 
@@ -44,6 +51,7 @@ type Incident struct {
 	Line    int    `json:"line,omitempty"`
 	Host    string `json:"host,omitempty"`
 	Port    int    `json:"port,omitempty"`
+	Stage   string `json:"stage,omitempty"`
 }
 
 // List holds incidents of one kind.

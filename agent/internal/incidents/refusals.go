@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// Readers take 32 incidents of a worker, and the other kinds can have 27.
+	// Readers take 32 incidents of a worker, and the other kinds can have 25.
 	maxRefusals = 5
 	// A command that has run on for this long did not need the host, as with telemetry.
 	refusalSurvivedAfter = 5 * time.Minute

@@ -21,14 +21,14 @@ export function RerunActions({ run, view, spec, words }: RunSectionProps & { wor
   const { again, isBusy, error, dialogs } = useRerun(run, spec);
   const machines = useMachines() ?? [];
   const watch = useRunViewStore(run);
-  const { log, status, sites, files } = view;
+  const { log, status, sites, files, incidents, isSettled } = view;
   const { hasFailed, title, text = title } = words;
   const failed = failedRank(status);
   useEffect(() => void (hasFailed && watch?.readLog(failed)), [watch, hasFailed, failed]);
   const lines = hasFailed ? log.tail(failed, SHOWN_LOG_LINES) : "";
   const remedy =
-    hasFailed && status && spec
-      ? remedyFor(log.tail(failed, SEARCHED_LOG_LINES), status, spec, machines)
+    hasFailed && status && spec && (incidents || isSettled)
+      ? remedyFor(log.tail(failed, SEARCHED_LOG_LINES), status, spec, machines, incidents)
       : undefined;
   const cause = (status?.result?.statement.outcome === "NonZeroExit" && log.newest(failed)) || text;
   const hasSaved =

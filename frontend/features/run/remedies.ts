@@ -1,4 +1,4 @@
-import { diagnose, endKindOf } from "@dekuper/client/internal";
+import { diagnose, endKindOf, type Incident } from "@dekuper/client/internal";
 import { formatMiB, isGpuWanted, type Machine, type RunStatus, type TaskSpec } from "@dekuper/protocol";
 import { advertisedGpuGb } from "@dekuper/protocol/internal";
 import { withSetupLine } from "../draft/add-files.ts";
@@ -18,6 +18,7 @@ export function remedyFor(
   status: Pick<RunStatus, "result" | "ended">,
   spec: Pick<TaskSpec, "resources" | "network" | "duration">,
   machines: readonly Machine[],
+  incidents: readonly Incident[] = [],
 ): Remedy | undefined {
   const { gpus, gpuModel } = spec.resources;
   const kind = endKindOf(status);
@@ -27,6 +28,7 @@ export function remedyFor(
     kind: kind === "out-of-memory" || kind === "disk-full" ? kind : "failed",
     spec,
     log,
+    incidents,
   });
   if (advice?.kind === "memory" || advice?.kind === "storage")
     return {

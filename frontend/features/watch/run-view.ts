@@ -26,6 +26,8 @@ export interface CachedResult {
   readonly unnamed: number;
   /** The files of the pods' home and temporary folders. They may hold credentials, so the browser does not cache them. */
   readonly privateFiles?: DownloadSummary["privateFiles"];
+  /** What the pods have observed. Releases up to 0.5.0 did not cache it. */
+  readonly incidents?: DownloadSummary["incidents"];
   /** The receipt, if the providers signed the files' digests. */
   readonly receipt?: Uint8Array | undefined;
   readonly receiptProblem?: string | undefined;
@@ -57,6 +59,8 @@ export interface RunView extends LiveState {
   readonly log: LogBuffer;
   readonly files: readonly ListedFile[];
   readonly leftOut?: Pick<CachedResult, "skipped" | "unnamed" | "privateFiles">;
+  /** What the pods have observed, once the result has been read. */
+  readonly incidents?: DownloadSummary["incidents"];
   /** The resource usage at the run's current provider. */
   readonly usage?: Usage | undefined;
   /** The metrics that this page has seen. `useFullMetrics` adds those from earlier runs and providers. */

@@ -37,6 +37,8 @@ const root = join(
   "project",
 );
 
+const FAILED = { kind: "failure", rank: 0, count: 1, stage: "command" } as const;
+
 type Changes = Partial<Omit<Failure, "spec">> & { readonly spec?: object; readonly details?: object };
 
 /** Returns the cause and the change. */
@@ -67,7 +69,7 @@ async function advice(kind: string, log = "", { spec: own, details = {}, ...chan
     },
     token: { symbol: "dUSD", decimals: 6 },
     advice: diagnose({ kind, spec, log, record } as never),
-    error: kind === "failed" ? lastErrorIn(log) : undefined,
+    error: kind === "failed" ? lastErrorIn(log, changes.incidents) : undefined,
     machines: async () => [],
     findPackage: (lack) => findPackageRemedy(lack),
     findWriter: async (path) => (path === "out/model.pt" ? { name: "train", path } : undefined),
@@ -164,7 +166,7 @@ describe("the advice after a failure", () => {
   });
 
   it("takes a refused host from the incidents, however the log words it", async () => {
-    const setup = "E: Failed to fetch\ndekuper: setup failed, so the command did not start: exit status 1\n";
+    const setup = "E: Failed to fetch\ndekuper: any other wording\n";
     for (const [reason, port, log, expected] of [
       ["unlisted", 443, "OSError: Tunnel connection failed: 403", /`--allow-host a\.org`$/],
       ["unlisted", 443, "TypeError: unrelated", /^$/],
@@ -172,9 +174,21 @@ describe("the advice after a failure", () => {
       ["private", 8080, setup, /--private-host a\.org:8080`/],
       ["unreachable", 443, setup, /could not reach a host/],
     ] as const) {
-      const incidents = [{ kind: "host-refused", rank: 0, count: 1, host: "a.org", port, reason }] as const;
+      const incidents = [
+        { kind: "host-refused", rank: 0, count: 1, host: "a.org", port, reason },
+        { kind: "failure", rank: 0, count: 1, stage: log === setup ? "setup" : "command" },
+      ] as const;
       assert.match((await advice("failed", log, { spec: { network: ["pypi"] }, incidents })) ?? "", expected);
     }
+  });
+
+  it("reads no fact from the log's notes if the pod has reported its failure", async () => {
+    const log = `dekuper: network: a.org is not in the task's network
+dekuper: setup failed, so the command did not start
+HTTPError: 403 Forbidden`;
+    const spec = { network: ["wandb"] };
+    assert.match(`${await advice("failed", log, { spec })}`, /--allow-host a\.org/);
+    assert.equal(await advice("failed", log, { spec, incidents: [FAILED] }), undefined);
   });
 
   it("asks apt for any program that this machine's system has", async () => {

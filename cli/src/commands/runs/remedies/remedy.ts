@@ -8,8 +8,8 @@ import type { Advice } from "@dekuper/client";
 import {
   distributionOf,
   isWellKnownPackage,
+  observationsOf,
   type RefusedHost,
-  refusedHostsOf,
 } from "@dekuper/client/internal";
 import { RESERVED_ENV } from "@dekuper/protocol";
 import { formatUnits } from "viem";
@@ -132,7 +132,7 @@ async function setupRemedy(failure: Failure): Promise<Remedy> {
     (error && (await packageRemedy({ error: error.lines.join("\n") }, cause, failure)));
   // One more Python package does not help an installation that fails.
   if (found?.setting?.name === "apt") return found;
-  const refused = refusedHostsOf(failure.incidents, error?.lines.join("\n") ?? "");
+  const { refused } = observationsOf(failure.incidents, error?.lines.join("\n") ?? "");
   const privateHost = refused.find(({ reason }) => reason === "private");
   if (privateHost !== undefined) return privateHostRemedy(privateHost);
   if (CONNECTION_FAILURE.test(error?.message ?? "") || refused.some(({ reason }) => reason !== "unlisted"))

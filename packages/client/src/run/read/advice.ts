@@ -2,6 +2,7 @@
 
 import { MAX_RUN_SECONDS, type TaskSpec } from "@dekuper/protocol";
 import { type EndKind, endRuleOf } from "../../model/ends.ts";
+import type { Incident } from "../../model/incidents.ts";
 import type { RunRecord } from "../record.ts";
 import { findShortage, type Shortage } from "./log-causes.ts";
 
@@ -25,6 +26,8 @@ export interface Failure {
   /** The end of the log. */
   readonly log: string;
   readonly record?: Pick<RunRecord, "run" | "retries" | "end"> | undefined;
+  /** What the pods have observed. Default: those of the record. */
+  readonly incidents?: readonly Incident[] | undefined;
   /** The time that extensions added to `spec.duration`. */
   readonly extendedSeconds?: number | undefined;
 }
@@ -33,7 +36,8 @@ export interface Failure {
 const LEAST_SUGGESTED = { memory: 1024, storage: 2048, duration: 600 } as const;
 
 /** Returns undefined if the run did not fail, or if nothing shows why. */
-export function diagnose({ kind, spec, log, record, extendedSeconds = 0 }: Failure): Advice | undefined {
+export function diagnose(failure: Failure): Advice | undefined {
+  const { kind, spec, log, record, incidents = record?.end?.incidents ?? [], extendedSeconds = 0 } = failure;
   const doubled = (kind: "memory" | "storage" | "duration", had: number): Advice => ({
     kind,
     had,
@@ -47,7 +51,6 @@ export function diagnose({ kind, spec, log, record, extendedSeconds = 0 }: Failu
   if (kind === "disk-full") return doubled("storage", spec.resources.storageMiB);
   if (kind === "time-limit") return doubled("duration", spec.duration + extendedSeconds);
   if (kind === "out-of-money") return { kind: "balance" };
-  const incidents = record?.end?.incidents ?? [];
   if (kind === "failed")
     return incidents.some((incident) => incident.kind === "memory-kill")
       ? doubled("memory", spec.resources.memoryMiB)

@@ -2,6 +2,8 @@
  * Finds the error that ended a command. Logs are full of errors that the command survived, and launchers add reports of their
  * own below the real one, so neither the last line nor the last known pattern will do.
  */
+import type { Incident } from "../../model/incidents.ts";
+import { observationsOf } from "./observations.ts";
 
 export interface LastError {
   /** One line without control characters. */
@@ -11,8 +13,6 @@ export interface LastError {
   /** The end of the log that belongs to this error, with its traceback and the errors that caused it. */
   readonly lines: readonly string[];
 }
-
-export const SETUP_FAILED = "setup failed, so the command did not start";
 
 const MAX_LINES = 400;
 const MAX_LINE_LENGTH = 1_000;
@@ -29,7 +29,7 @@ const LAUNCHER_REPORT =
   /ChildFailedError|CalledProcessError|^make(\[\d+\])?: \*\*\*|^srun: error|exits with return code/;
 const CHAINED = /^(During handling of the above|The above exception was the direct)/;
 const STEP = /^\W{0,2}(step|epoch|iter\w*)\W{1,3}\d/i;
-const OWN_NOTE = /^dekuper: (?!cannot start)/;
+export const OWN_NOTE = /^dekuper: (?!cannot start)/;
 /** What a worker reports if another one has failed. */
 const PEER_FAILURE = /by (remote )?peer|SignalException|Dist(Network|Backend|Store)Error|Rendezvous\w+Error/;
 
@@ -62,9 +62,9 @@ function startOfFailure(lines: readonly string[]): number {
 }
 
 /** Returns undefined if the command printed nothing, or only its steps. */
-export function lastErrorIn(log: string): LastError | undefined {
+export function lastErrorIn(log: string, incidents: readonly Incident[] = []): LastError | undefined {
   const all = linesOf(log);
-  const isSetup = log.includes(SETUP_FAILED);
+  const { isSetup } = observationsOf(incidents, log);
   const lines = isSetup ? all : all.slice(startOfFailure(all));
   const own = lines.filter((line) => !OWN_NOTE.test(line) && !LAUNCHER_REPORT.test(line) && !STEP.test(line));
   const isRecent = (at: number): boolean => at >= own.length - RECENT_LINES;
@@ -95,7 +95,7 @@ export function lastErrorIn(log: string): LastError | undefined {
 }
 
 /** Tells whether a worker's log ends with an error of its own, rather than with the loss of another worker. */
-export function hasOwnError(log: string): boolean {
-  const error = lastErrorIn(log);
+export function hasOwnError(log: string, incidents: readonly Incident[] = []): boolean {
+  const error = lastErrorIn(log, incidents);
   return error?.isRecognized === true && !PEER_FAILURE.test(error.message);
 }

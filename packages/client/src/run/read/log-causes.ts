@@ -3,8 +3,8 @@ import type { Incident } from "../../model/incidents.ts";
 import { missingLoginIn } from "../../task/command/missing-logins.ts";
 import { allowlistEntryFor } from "../../task/command/network-signs.ts";
 import { distributionOf } from "../../task/project/packages/import-names.ts";
-import { lastErrorIn, SETUP_FAILED } from "./last-error.ts";
-import { refusedHostsOf } from "./refused-hosts.ts";
+import { lastErrorIn, OWN_NOTE } from "./last-error.ts";
+import { observationsOf } from "./observations.ts";
 
 /** What a failed command was missing, according to its log. */
 export type Shortage =
@@ -20,7 +20,7 @@ export type Shortage =
   | { readonly kind: "setup" };
 
 const CONNECTION_ERROR =
-  /name resolution|not resolve host|Name or service not known|bad address|Network is unreachable|tunnel (connection )?failed|ProxyError|dns error|(?<!^dekuper: .*)is not in the task's network|couldn't connect to|tunnel error|\b403\b/i;
+  /name resolution|not resolve host|Name or service not known|bad address|Network is unreachable|tunnel (connection )?failed|ProxyError|dns error|couldn't connect to|tunnel error|\b403\b/i;
 const HOST_PATTERN = /(?:https?:\/\/|host='|resolve host: |bad address ')((?:[a-z0-9-]+\.)+[a-z]{2,})/g;
 const MISSING_FILE_ERROR =
   /No such file|FileNotFoundError|does not exist|non-?existent|not found|can(no|')t (open|find)/i;
@@ -48,9 +48,10 @@ export function findShortage(
   { network = [], env = {} }: Parameters<typeof shortageInLog>[1],
   incidents: readonly Incident[],
 ): Shortage | undefined {
-  const lines = lastErrorIn(log)?.lines ?? [];
+  const lines = lastErrorIn(log, incidents)?.lines.filter((line) => !OWN_NOTE.test(line)) ?? [];
+  const observed = observationsOf(incidents, log);
   const isClosed = (host: string): boolean => closedTo([host], network) !== undefined;
-  const setup = log.includes(SETUP_FAILED) ? ({ kind: "setup" } as const) : undefined;
+  const setup = observed.isSetup ? ({ kind: "setup" } as const) : undefined;
   for (const line of lines.toReversed()) {
     if (/CUDA (error: )?out of memory/.test(line)) return { kind: "gpu-memory" };
     if (NO_GPU_ERROR.test(line)) return { kind: "gpu" };
@@ -59,8 +60,8 @@ export function findShortage(
       return setup ?? { kind: "module", module, package: distributionOf(module) ?? module };
     const login = missingLoginIn(line, env);
     if (login !== undefined) return { kind: "login", ...login };
-    if (CONNECTION_ERROR.test(line) && !network.includes("*")) {
-      const refused = refusedHostsOf(incidents, log).findLast(({ reason }) => reason === "unlisted")?.host;
+    const refused = observed.refused.findLast(({ reason }) => reason === "unlisted")?.host;
+    if ((CONNECTION_ERROR.test(line) || (refused && line.includes(refused))) && !network.includes("*")) {
       // If the task has a `network` allowlist, every blocked connection is reported, so this failure has another cause.
       if (refused === undefined && (network.length > 0 || /\b403\b/.test(line))) continue;
       const named = [line, log].map((text) => [...text.matchAll(HOST_PATTERN)].at(-1)?.[1]).find(Boolean);
@@ -72,6 +73,10 @@ export function findShortage(
       return setup ?? { kind: "file", words: wordsOf(line) };
     if (OTHER_ERROR.test(line)) break;
   }
+  // A program may fail without a word about the connection.
+  const silent = observed.refused.findLast(({ reason }) => reason === "unlisted");
+  if (silent && observed.isReported && !lastErrorIn(log, incidents)?.isRecognized)
+    return { kind: "host", host: allowlistEntryFor(silent.host) };
   return setup;
 }
 

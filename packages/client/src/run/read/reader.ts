@@ -11,6 +11,7 @@ import type { RunNote } from "@dekuper/protocol/internal";
 import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import type { DownloadSummary } from "../../data/download.ts";
+import { fetchIncidents } from "../../data/fetch-incidents.ts";
 import { type FetchedRun, fetchRun } from "../../data/fetch-result.ts";
 import { fetchSpec } from "../../data/fetch-spec.ts";
 import type { ResultSink } from "../../data/sink.ts";
@@ -20,6 +21,7 @@ import { watchRun } from "../../lease/watch/watch.ts";
 import type { RunEvent } from "../../lease/watch/watch-options.ts";
 import { describeEnd } from "../../model/end-messages.ts";
 import { type EndKind, type EndReport, endKindOf } from "../../model/ends.ts";
+import type { Incident } from "../../model/incidents.ts";
 import { type KnownRun, leaseAt, type NodeLeaseRef, totalWorkersOf } from "../../model/run.ts";
 import { mergeSiteStatuses } from "../../model/whole-status.ts";
 import type { LogPiece } from "../../transport/connections.ts";
@@ -147,18 +149,21 @@ export class RunReader {
     if (spec === undefined && leases[0] && !options.isLocalOnly)
       spec = await fetchSpec({ ...this.access, lease: leases[0], order, signal: this.#signal });
     if (spec === undefined) return undefined;
+    const incidents = kind === "failed" ? await this.#incidents(options) : [];
     return diagnose({
       kind,
       spec,
       record,
-      log: kind === "failed" ? await this.#failureLog(options) : "",
+      incidents,
+      log: kind === "failed" ? await this.#failureLog(incidents, options) : "",
       extendedSeconds: this.run.extendedSeconds,
     });
   }
 
   /** Returns the error with which a failed command ended. */
   async lastError(options: SourceOptions = {}): Promise<LastError | undefined> {
-    return lastErrorIn(await this.#failureLog(options));
+    const incidents = await this.#incidents(options);
+    return lastErrorIn(await this.#failureLog(incidents, options), incidents);
   }
 
   /** Yields the status and logs of a run that has already ended, for which a supervisor emits no events. */
@@ -234,14 +239,26 @@ export class RunReader {
     return outputInMemory(sink.files);
   }
 
+  /** Reads what the pods have observed from the record, or before the result is downloaded, from the providers. */
+  async #incidents({ isLocalOnly }: SourceOptions): Promise<readonly Incident[]> {
+    const recorded = this.run.record?.end?.incidents;
+    if (recorded !== undefined || isLocalOnly || this.run.isSuperseded) return recorded ?? [];
+    try {
+      return await fetchIncidents({ ...this.access, run: await this.current() }, this.#signal);
+    } catch (error) {
+      if (this.#signal.aborted || !isDekuperError(error)) throw error;
+      return []; // The result may be gone, and the log can still show the cause.
+    }
+  }
+
   /** Reads the end of the log of the worker that failed first, as far as the delivered logs show that. */
-  async #failureLog(options: SourceOptions): Promise<string> {
+  async #failureLog(incidents: readonly Incident[], options: SourceOptions): Promise<string> {
     const first = await this.#firstLog(options, LOG_TAIL_BYTES);
     const launched = this.run.record?.run;
-    if (launched === undefined || hasOwnError(first)) return first;
+    if (launched === undefined || hasOwnError(first, incidents)) return first;
     for (let rank = 1; rank < totalWorkersOf(launched); rank++) {
       const log = (await this.#savedOutput().log?.(LOG_TAIL_BYTES, rank)) ?? "";
-      if (hasOwnError(log)) return log;
+      if (hasOwnError(log, incidents)) return log;
     }
     return first;
   }
