@@ -236,9 +236,9 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		kills := a.container.MemoryKills() - killsBefore
 		a.mask.Flush()
 		notRun := a.linesNotRun()
-		refused := a.refusedHosts(exitCode)
 		missed, awaitsInputs := a.missedInputs(order, exitCode, told)
 		notRun = append(notRun, missed...)
+		causes := a.failureIncidents(exitCode, told)
 		a.logIncidents(kills, leftovers)
 		torchFault := a.container.TorchFault(exitCode)
 		if told == evicted {
@@ -252,10 +252,10 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 			state.Phase, state.EndedAt, state.ExitCode = Ended, endedAt.UnixMilli(), &exitCode
 			state.Reason = endReason(exitCode, err != nil, cmp.Or(told, torchFault), kills)
 			state.WasInterrupted, state.AwaitsInputs = wasInterrupted, awaitsInputs
-			state.Incidents = slices.Concat(memoryKills(kills), notRun, refused, leftovers)
+			state.Incidents = slices.Concat(memoryKills(kills), notRun, causes, leftovers)
 		})
 		if len(order.Workers) > 1 {
-			go a.refreshIncidents(order.Attempt, killsBefore, kills, slices.Concat(notRun, refused), leftovers)
+			go a.refreshIncidents(order.Attempt, killsBefore, kills, slices.Concat(notRun, causes), leftovers)
 		}
 	}()
 	return nil

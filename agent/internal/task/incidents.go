@@ -75,6 +75,23 @@ func (a *Attempts) refusedHosts(exitCode int) incidents.List {
 	return a.refusals.Take(time.Now())
 }
 
+// failure says in which stage an attempt has failed. One that was stopped from outside has not.
+func (a *Attempts) failure(exitCode int, told string) incidents.List {
+	if told != TimeLimit && (told != "" || exitCode == 0) {
+		return nil
+	}
+	stage := incidents.InCommand
+	if a.isInSetup.Load() {
+		stage = incidents.InSetup
+	}
+	return incidents.List{{Kind: incidents.Failure, Count: 1, Stage: stage}}
+}
+
+// failureIncidents returns what may explain why an attempt has failed.
+func (a *Attempts) failureIncidents(exitCode int, told string) incidents.List {
+	return slices.Concat(a.refusedHosts(exitCode), a.failure(exitCode, told))
+}
+
 func memoryKills(count int) incidents.List {
 	if count <= 0 {
 		return nil

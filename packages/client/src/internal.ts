@@ -149,6 +149,7 @@ export {
   type Condition,
   describeCondition,
   describeConditionAge,
+  publicCondition,
   remedyMessageOf,
 } from "./model/conditions.ts";
 export { describeEnd, describeMove, describeStop, endMessage } from "./model/end-messages.ts";
@@ -175,6 +176,7 @@ export {
 } from "./model/run.ts";
 export { sizedSpec } from "./model/sizing.ts";
 export { isEarlierSaveSuperseded } from "./model/steps.ts";
+export { errorOf } from "./model/stored-error.ts";
 export { decodeRun } from "./model/stored-run.ts";
 export type { TaskWarning } from "./model/task-problems.ts";
 export {
@@ -222,9 +224,9 @@ export type { LiveState } from "./run/read/live-state.ts";
 export { changesOf } from "./run/read/live-state.ts";
 export { type Shortage, shortageInLog } from "./run/read/log-causes.ts";
 export { findMetrics, mayHoldMetrics, outputInMemory } from "./run/read/metrics.ts";
+export { observationsOf, type RefusedHost } from "./run/read/observations.ts";
 export { describePace, type Pace, paceOf } from "./run/read/pace.ts";
 export { RunReader, requireNotSuperseded } from "./run/read/reader.ts";
-export { type RefusedHost, refusedHostsOf } from "./run/read/refused-hosts.ts";
 export {
   describeChange,
   joinMetrics,
