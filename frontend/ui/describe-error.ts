@@ -2,7 +2,6 @@ import { chainError } from "@dekuper/client/internal";
 import { DekuperError, type ErrorCode, isDekuperError } from "@dekuper/protocol";
 import { type Message, plainText } from "@dekuper/protocol/internal";
 import { BaseError, UserRejectedRequestError } from "viem";
-import { withoutFlags } from "./plain-advice.ts";
 
 /** Tells whether the user declined in the wallet, which is not an error. */
 export function isRejectedByUser(error: unknown): boolean {
@@ -33,12 +32,14 @@ export const needsStrangers = (error: unknown): boolean =>
 
 /** Returns the hint for an error that the user's trust policy has caused. */
 function trustHintOf(error: DekuperError): string | undefined {
-  const { code, details, hint } = error;
+  const { code, details, parts } = error;
   if (details.from === "node") return undefined;
   if (code === "ENDORSEMENTS_UNREADABLE") return "Try again later, or trust a node yourself.";
   if (code === "NODE_UNTRUSTED" || needsStrangers(error)) return "A provider can read all that it runs.";
   if (details.reason === "untrusted-files") return "Run the task without secrets, or trust that node.";
-  return details.reason === "unreadable-policy" || details.reason === "secrets-refused" ? hint : undefined;
+  return details.reason === "unreadable-policy" || details.reason === "secrets-refused"
+    ? wordForApp(parts.hint)
+    : undefined;
 }
 
 /** Words a message of the SDK for people who have no command line. */
@@ -53,8 +54,10 @@ export const wordForApp = (message: Message): string =>
 
 /** Words an error's hint. One that advises an option is dropped, because the app has none of them. */
 export function hintForApp(hint: Message): string {
-  if (typeof hint === "string") return withoutFlags(hint);
-  return hint.some((part) => typeof part !== "string" && part.kind === "option") ? "" : wordForApp(hint);
+  if (typeof hint === "string") return hint;
+  return hint.some((part) => typeof part !== "string" && part.kind === "option")
+    ? ""
+    : wordForApp(hint).trim();
 }
 
 /** Turns any thrown value into sentence, hint and code. */

@@ -1,5 +1,6 @@
 import type { RunOverview } from "@dekuper/client";
-import { DekuperError, formatCost } from "@dekuper/protocol";
+import { errorOf } from "@dekuper/client/internal";
+import { formatCost } from "@dekuper/protocol";
 import { useQuery } from "@tanstack/react-query";
 import Link from "next/link";
 import Router from "next/router";
@@ -70,7 +71,7 @@ function NotOrderedNotice({ run: { end, record } }: { run: RunOverview }) {
   return (
     <>
       <h2>Nothing was ordered</h2>
-      {error && <ErrorNotice error={new DekuperError(error.code, error.message, error)} />}
+      {error && <ErrorNotice error={errorOf(error)} />}
       <div>
         <Button onClick={() => void backToDraft()}>Back to the draft</Button>
       </div>

@@ -1,8 +1,7 @@
 /** The SDK words its advice for the command line. A run's page offers a button in place of each command. */
 import type { RunOverview } from "@dekuper/client";
 import { remedyMessageOf } from "@dekuper/client/internal";
-import { wordForApp } from "../../ui/describe-error.ts";
-import { withoutCommands } from "../../ui/plain-advice.ts";
+import { hintForApp } from "../../ui/describe-error.ts";
 
 type Condition = RunOverview["conditions"][number];
 type Action = "trust" | "gas" | "money" | "move" | "stop" | "files";
@@ -30,8 +29,7 @@ export function actionFor({ type, code }: Pick<Condition, "type" | "code">): Act
 }
 
 /** Returns the advice that stands beside the button. */
-export function adviceFor(condition: Pick<Condition, "type" | "code" | "remedy">): string {
+export function adviceFor(condition: Pick<Condition, "type" | "code" | "remedy" | "remedyParts">): string {
   if (actionFor(condition) === "trust") return "";
-  const remedy = remedyMessageOf(condition);
-  return typeof remedy === "string" ? withoutCommands(remedy) : wordForApp(remedy);
+  return hintForApp(remedyMessageOf(condition));
 }

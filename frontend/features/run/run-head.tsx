@@ -20,7 +20,6 @@ import { formatTime } from "../../ui/format-time.ts";
 import { InlineCode } from "../../ui/inline-code.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { Card } from "../../ui/page.tsx";
-import { withoutCommands } from "../../ui/plain-advice.ts";
 import { Title } from "../../ui/title.tsx";
 import { useNow } from "../../ui/use-now.ts";
 import { LowBalanceNotice } from "../account/short-balance.tsx";
@@ -121,7 +120,7 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
         )}
         {view.notice !== undefined && !isNoticeShown && (
           <Notice tone="warning">
-            <InlineCode text={withoutCommands(view.notice) || view.notice} />
+            <InlineCode text={view.notice} />
           </Notice>
         )}
         {view.error !== undefined && <ErrorNotice error={view.error} onRetry={() => watch?.follow()} />}

@@ -6,7 +6,6 @@ import { describeError, wordForApp } from "../../ui/describe-error.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { InlineCode } from "../../ui/inline-code.tsx";
 import { Notice } from "../../ui/notice.tsx";
-import { withoutFlags } from "../../ui/plain-advice.ts";
 import { AddGasButton } from "../account/short-gas.tsx";
 import { type Draft, TASK_FILE } from "../draft/draft.ts";
 import { isFormEditable, lacksScript, withFields, withGpu } from "../draft/edit.ts";
@@ -227,7 +226,7 @@ export function ResumeNotice({ draft, onChange, plan }: DraftEditorProps & { pla
           ? `It uses your changes to ${resumed.changedInputs.slice(0, 5).join(", ")}. `
           : ""}
         {resumed?.replacedFiles?.length ? `They replace the saved ${resumed.replacedFiles.join(", ")}. ` : ""}
-        {withoutFlags(resumed?.notes.join(" ") ?? "")}
+        {(resumed?.noteParts ?? resumed?.notes)?.map(wordForApp).join(" ")}
       </p>
       <div>
         <Button size="small" onClick={() => onChange({ ...draft, resume: undefined })}>

@@ -14,8 +14,9 @@ import {
   type RunReader,
 } from "@dekuper/client/internal";
 import { isDekuperError, type RunStatus } from "@dekuper/protocol";
-import { MIN_PRIVATE_WORK_BYTES } from "@dekuper/protocol/internal";
+import { type Message, MIN_PRIVATE_WORK_BYTES } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
+import { wordForApp } from "../../ui/describe-error.ts";
 import { pause } from "../../ui/pause.ts";
 import { legacyEndReasonOf } from "../storage/released-records.ts";
 import { mayBeDeleted } from "./deletion.ts";
@@ -105,8 +106,8 @@ export class RunViewStore {
       .catch(() => this.#read.delete(rank));
   }
 
-  warn(notice: string): void {
-    this.#update({ notice });
+  warn(notice: Message): void {
+    this.#update({ notice: wordForApp(notice) });
   }
 
   /** A run on a kept machine counts as active only once a tab supervises it. */
@@ -211,7 +212,7 @@ export class RunViewStore {
       case "activity":
         return this.#update({ doing: this.view.phase === "waiting" ? undefined : event.detail });
       case "message":
-        return event.isWarning ? this.warn(event.words) : undefined;
+        return event.isWarning ? this.warn(event.parts ?? event.words) : undefined;
       case "news":
         return showNotification(event.news);
       case "notice":
@@ -220,7 +221,8 @@ export class RunViewStore {
         // Restarts, the GPUs' state and a low balance are shown elsewhere on the page, so they need no warning here.
         if (event.notice === "money-short")
           for (const listener of this.#tab.newsListeners) listener(`${this.run.name}: Low balance`);
-        else if (!["restarted", "gpu-unused", "gpu-throttled"].includes(event.notice)) this.warn(event.words);
+        else if (!["restarted", "gpu-unused", "gpu-throttled"].includes(event.notice))
+          this.warn(event.parts ?? event.words);
         return;
       case "replaced": {
         const { provider, output, checkpoint } = event.run.leases[event.site] ?? {};
@@ -295,10 +297,10 @@ export class RunViewStore {
       return void this.#update({ isDeleted: true });
     });
     if (delivered === undefined) return;
-    const { skipped, unnamed, privateFiles, receiptProblem } = delivered;
+    const { skipped, unnamed, privateFiles, receiptProblem, incidents = [] } = delivered;
     this.#files = sink.files;
     this.#update({ files: sink.listing(), leftOut: { skipped, unnamed, privateFiles } });
-    this.#update({ isSignatureChecked: status.result !== undefined, receiptProblem });
+    this.#update({ isSignatureChecked: status.result !== undefined, receiptProblem, incidents });
     if (status.result)
       await endStatementStore.put(this.#id, { ...status.result.statement, ended: status.ended });
     // A result whose model lies among the private files counts as delivered only once the user has downloaded it.
@@ -310,6 +312,7 @@ export class RunViewStore {
       skipped,
       unnamed,
       privateFiles,
+      incidents,
       receipt: sink.receiptBytes?.(),
       receiptProblem,
       status,
@@ -326,7 +329,8 @@ export class RunViewStore {
     this.#files = result.files;
     const files = [...result.files].map(([path, { length }]) => ({ path, size: length }));
     this.#update({ result, status: result.status, sites: result.sites, files, leftOut: result });
-    this.#update({ isSignatureChecked: true, receiptProblem: result.receiptProblem });
+    const { receiptProblem, incidents = [] } = result;
+    this.#update({ isSignatureChecked: true, receiptProblem, incidents });
   }
 
   #update(change: Partial<RunView>): void {
