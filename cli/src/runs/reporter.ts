@@ -5,6 +5,7 @@ import {
   describeMove,
   describeShortfall,
   formatProviderNames,
+  publicCondition,
   type StartProgress,
 } from "@dekuper/client/internal";
 import type { RunPhase, WorkerState } from "@dekuper/protocol";
@@ -107,7 +108,8 @@ export class Reporter {
     const { out, progress } = this.#context;
     progress.clear();
     this.#merged?.clear();
-    if (this.#isStarted) out.event("notice", { words, isWarning, ...(condition && { condition }) });
+    if (this.#isStarted)
+      out.event("notice", { words, isWarning, ...(condition && { condition: publicCondition(condition) }) });
     // A condition is an error of Dekuper's own that can cost money or work, so even --quiet prints it.
     if (out.isQuiet && condition === undefined) return;
     if (isWarning) out.warn(words);

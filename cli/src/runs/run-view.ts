@@ -1,6 +1,6 @@
 /** Formats a run for `dekuper list`, `dekuper show` and `dekuper account statement`. */
 import type { RunOverview } from "@dekuper/client";
-import { describeConditionAge, endRuleOf } from "@dekuper/client/internal";
+import { describeConditionAge, endRuleOf, publicCondition } from "@dekuper/client/internal";
 import { MIN_SECONDS, type Token } from "@dekuper/protocol";
 import { formatCost, formatTime } from "../output/format.ts";
 import type { Terminal } from "../output/terminal.ts";
@@ -28,7 +28,8 @@ export function runJson({
   return {
     ...run,
     timeLimitAt: run.timeLimitAt ?? null,
-    end: end ? { ...end, error: end.error ?? null } : null,
+    conditions: run.conditions.map(publicCondition),
+    end: end ? { ...end, error: end.error ? { ...end.error, parts: undefined } : null } : null,
     supervisor: supervisor?.pid ?? null,
   };
 }

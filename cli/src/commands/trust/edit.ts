@@ -2,6 +2,7 @@ import {
   describeVerdict,
   EMPTY_USER_TRUST,
   editUserTrust,
+  publicCondition,
   type TrustEdit,
   trustPolicyOf,
   type UserTrust,
@@ -125,7 +126,9 @@ async function applyToRuns(context: CommandContext, earlier: readonly string[]) 
         `The controller of ${name} has not confirmed this change. It is unreachable, too old, or follows the machine that launched it. To be sure, stop the run and resume it.`,
     );
     const runs = active.flatMap(({ taskId, name, conditions }) =>
-      conditions.filter(({ type }) => type === "trust").map((condition) => ({ taskId, name, condition })),
+      conditions
+        .filter(({ type }) => type === "trust")
+        .map((condition) => ({ taskId, name, condition: publicCondition(condition) })),
     );
     return { runs, warnings: [...earlier, ...warnings] };
   } catch (error) {

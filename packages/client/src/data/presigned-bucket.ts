@@ -1,5 +1,6 @@
 /** A checkpoint bucket for a supervisor without credentials, which has only the URLs that the user's machine has presigned. */
 import { type BucketGrant, DekuperError, isDekuperError, linkTo } from "@dekuper/protocol";
+import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import { type Clock, timeoutSignal, unixSecondsOf } from "../base/clock.ts";
 import { backoff, retry } from "../base/polling.ts";
 import type { CheckpointBucket } from "./bucket-checkpoints.ts";
@@ -24,7 +25,7 @@ export function presignedBucket(
   const refuse = (): never => {
     const why = isExpired() ? "have expired" : "are used up";
     throw new DekuperError("BUCKET_REFUSED", `The controller's presigned URLs ${why}.`, {
-      hint: "Stop the run, and continue it with --resume, which signs new ones.",
+      hint: msg`Stop the run, and ${onCommandLine("continue it with --resume", "resume it")}, which signs new ones.`,
     });
   };
   const urlOf = async (path: string): Promise<string | undefined> => {

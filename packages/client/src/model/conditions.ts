@@ -3,9 +3,11 @@
  * to do about it. This module decides when a failure becomes a condition, and words it.
  */
 
-import { type DekuperError, type ErrorCode, formatSeconds } from "@dekuper/protocol";
+import { type ErrorCode, formatSeconds } from "@dekuper/protocol";
 import { type Message, msg, onCommandLine, plainText } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
+import type { StoredError } from "./stored-error.ts";
+import { partsToStore, releasedAdviceOf, restoredParts } from "./stored-message.ts";
 import type { TrustVerdict } from "./trust.ts";
 
 interface DutyWording {
@@ -89,11 +91,13 @@ export interface Condition extends Duty {
   /** What fails, and why. */
   readonly message: string;
   readonly remedy: string;
+  /** @internal The structure of `remedy`, if that is an error's hint. Read it with `remedyMessageOf`. */
+  readonly remedyParts?: Message | undefined;
   /** True if nothing tries again. */
   readonly isFinal?: boolean | undefined;
 }
 
-export type Failure = Pick<DekuperError, "code" | "message" | "hint" | "details">;
+export type Failure = Omit<StoredError, "retryable">;
 
 /** A fault that may pass by itself becomes a condition only after this long. */
 const QUIET_SECONDS = 60;
@@ -142,27 +146,30 @@ export function conditionOf(
   // The chain's own message names only the coin.
   const cause =
     code === "INSUFFICIENT_GAS" && !/\bgas\b/.test(message) ? `too little gas. ${message}` : message;
+  const remedyParts = isHintBetter ? partsToStore(failure.parts?.hint ?? hint) : undefined;
   return {
     ...state,
     code,
     message: `${title}: ${cause}${/[.?!]$/.test(cause) ? "" : "."}`,
     remedy: isHintBetter ? hint : plainText(remedy).replace("RUN", runId.slice(0, 10)),
+    ...(remedyParts && { remedyParts }),
   };
 }
 
-/**
- * Returns a remedy in structured form, so that the app can leave out its commands. Records store only text, so an error's
- * hint, or another release's wording, stays a string.
- */
-export function remedyMessageOf({ type, remedy }: Pick<Condition, "type" | "remedy">): Message {
-  if (!Object.hasOwn(DUTIES, type)) return remedy;
-  const own = DUTIES[type].remedy;
-  return plainText(own)
-    .split("RUN")
-    .every((part) => remedy.includes(part))
-    ? own
-    : remedy;
+/** Returns a remedy in structured form, so that the app can leave out its commands. */
+export function remedyMessageOf(condition: Pick<Condition, "type" | "remedy" | "remedyParts">): Message {
+  const { type, remedy, remedyParts } = condition;
+  const own = Object.hasOwn(DUTIES, type) ? DUTIES[type].remedy : undefined;
+  const isOwn =
+    own !== undefined &&
+    plainText(own)
+      .split("RUN")
+      .every((part) => remedy.includes(part));
+  return restoredParts(remedy, remedyParts) ?? (isOwn ? own : releasedAdviceOf(remedy));
 }
+
+/** Returns a condition as the JSON output and webhooks show it. */
+export const publicCondition = ({ remedyParts: _, ...condition }: Condition): Condition => condition;
 
 export const describeCondition = ({ message, remedy }: Condition): string => `${message} ${remedy}`;
 

@@ -1,5 +1,5 @@
 import { DekuperError, type TaskFile } from "@dekuper/protocol";
-import { checksummed } from "@dekuper/protocol/internal";
+import { checksummed, onCommandLine } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 
 /** Restricts which providers may receive a task and its data. The client applies it. Nodes learn only `interruptible`. */
@@ -82,7 +82,7 @@ export function resumedProviderChoice(
 export function checkedTrustOption(trust: unknown): ProviderChoice["trust"] {
   if (trust === undefined || trust === "anyone") return trust;
   throw new DekuperError("USAGE", `trust: got ${JSON.stringify(trust)}, expected "anyone".`, {
-    hint: "To trust one provider, use `dekuper trust add NODE`.",
+    hint: [onCommandLine("To trust one provider, use `dekuper trust add NODE`.")],
   });
 }
 

@@ -1,6 +1,7 @@
 /** The user's own part of a market's trust policy: its stored format, and the edits that `dekuper trust` and the app make. */
 
 import { DekuperError, isDekuperError, type Network } from "@dekuper/protocol";
+import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import { type Address, getAddress, isAddress } from "viem";
 import { damagedRecordError, decodeRecord, encodeRecord, type RecordFormat } from "./record-format.ts";
 
@@ -64,7 +65,7 @@ export function checkedUserTrust(read: () => UserTrust, path?: string): UserTrus
     const { code, message, details } = error;
     const hint =
       code === "STATE_DAMAGED"
-        ? "No provider gets data until you repair it, or start over with `dekuper trust reset`."
+        ? msg`No provider gets data until you repair it, or start over${onCommandLine(" with `dekuper trust reset`")}.`
         : error.hint;
     throw new DekuperError(code, message, { details, hint, retryable: true });
   }

@@ -1,3 +1,4 @@
+import type { Message } from "@dekuper/protocol/internal";
 import type { StartProgress } from "../lease/order/start-options.ts";
 import type { RunEvent } from "../lease/watch/watch-options.ts";
 import type { RunNotification } from "../task/webhook.ts";
@@ -16,6 +17,12 @@ export type SupervisorEvent =
   | { readonly kind: "progress"; readonly progress: StartProgress }
   /** Another slow operation is in progress, such as `fetching the result`. */
   | { readonly kind: "activity"; readonly doing: string; readonly detail?: string | undefined }
-  | { readonly kind: "message"; readonly words: string; readonly isWarning: boolean }
+  | {
+      readonly kind: "message";
+      readonly words: string;
+      /** @internal The structure of `words`, if they mention a command or a setting. */
+      readonly parts?: Message;
+      readonly isWarning: boolean;
+    }
   /** A notification for the task's webhook. Only the run's supervisor emits it. */
   | { readonly kind: "news"; readonly news: RunNotification };

@@ -356,7 +356,7 @@ export class RunHandle {
     const { run, pending } = record;
     if (run === undefined)
       throw new DekuperError("NOT_FOUND", "This machine has not ordered the run, so it lacks its task.", {
-        hint: "Move it on the machine that started it. Or stop it, and resume with `dekuper run TASK --resume`.",
+        hint: msg`Move it on the machine that started it. Or stop it, and resume ${onCommandLine("with `dekuper run TASK --resume`", "it")}.`,
       });
     const trust = checkedTrustOption(how.trust);
     if (trust !== undefined && run.choice?.trust === undefined && hasRemoteController(record))

@@ -1,11 +1,11 @@
 /** Finds what a new run can start from: one of its project's kept machines, or the saved work of an earlier run. */
 
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { msg, option } from "@dekuper/protocol/internal";
+import { msg, onCommandLine, option } from "@dekuper/protocol/internal";
 import { poll } from "../base/polling.ts";
 import { isSetupUnobserved } from "../lease/order/repeat-setup.ts";
 import { whyNotReusable } from "../lease/order/rerun.ts";
-import { type ResumeSummary, resumeTask } from "../lease/resume/resume-task.ts";
+import { type ResumeSummary, resumeTask, withNotes } from "../lease/resume/resume-task.ts";
 import { noEarlierSaveError } from "../lease/resume/snapshot-picks.ts";
 import { resumedProviderChoice } from "../model/provider-choice.ts";
 import { leaseAt } from "../model/run.ts";
@@ -192,13 +192,13 @@ export async function prepareResume(
       : undefined,
     options.previous && !saved.leftOut ? "This is the save before its newest." : undefined,
     passed &&
-      `Run ${shortIdOf(passed)} is newer, but has no checkpoint. --resume ${shortIdOf(passed)} takes its files.`,
+      msg`Run ${shortIdOf(passed)} is newer, but has no checkpoint.${onCommandLine(` --resume ${shortIdOf(passed)} takes its files.`)}`,
     skipped && `Run ${shortIdOf(skipped)} is newer, but ${NOTHING_SAVED_TEXT}.`,
     access.fund && from.record?.parent === undefined
       ? "Your former key has encrypted this work, so it orders the run. Your current key pays."
       : undefined,
   ].filter((note) => note !== undefined);
-  return { access, task, resumes: from, resume: { ...facts, notes: [...facts.notes, ...notes] } };
+  return { access, task, resumes: from, resume: withNotes(facts, notes) };
 }
 
 const NOTHING_SAVED_TEXT = "saved nothing, or neither its provider nor this machine has it any more";

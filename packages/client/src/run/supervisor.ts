@@ -12,6 +12,7 @@ import { poll } from "../base/polling.ts";
 import { isLocalDiskFull } from "../data/sink.ts";
 import type { PendingOffer } from "../lease/order/capacity-watch.ts";
 import type { ExtendedRun } from "../lease/order/extend.ts";
+import { publicCondition } from "../model/conditions.ts";
 import { leaseAt } from "../model/run.ts";
 import { errorOf, type StoredError, storedError } from "../model/stored-error.ts";
 import type { Account } from "./account.ts";
@@ -449,7 +450,11 @@ export class Supervisor {
     if (isSearch && error.code === "INSUFFICIENT_FUNDS") {
       if (before === error.message) return;
       emitMessage(context, `${error.message} Add money, and the run continues.`, true);
-      this.#health.notifySoon({ event: "money-short", words: error.message, condition });
+      this.#health.notifySoon({
+        event: "money-short",
+        words: error.message,
+        condition: condition && publicCondition(condition),
+      });
     } else if (condition !== undefined && (isRepeated || step.kind === "drain"))
       this.#health.announce({ kind: "failing", condition });
   }

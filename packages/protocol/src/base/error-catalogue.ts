@@ -1,4 +1,4 @@
-import { inTaskFile, type Message, msg, option, plainText, setting } from "./message.ts";
+import { inTaskFile, type Message, msg, onCommandLine, option, plainText, setting } from "./message.ts";
 
 /**
  * What an error code means, what to do about it, and whether a retry may help. `docs/reference/errors.md` is generated from these
@@ -74,17 +74,18 @@ export const catalogue = {
     "The configuration is not valid",
     "Correct the named key. docs/reference/node-settings.md explains each one.",
   ),
-  USAGE: errorEntry("The command line is not valid", "Run the command with --help."),
+  USAGE: errorEntry("The command line is not valid", [onCommandLine("Run the command with --help.")]),
   INVITATION_INVALID: errorEntry(
     "The invitation is damaged, or not meant for this command or server",
     "Copy the whole invitation again from the founder's message.",
   ),
   INVITATION_REFUSED: errorEntry("The lab refuses the invitation", "Ask the lab's founder for a new one."),
   // Chain
-  NETWORK_UNKNOWN: errorEntry(
-    "No network is configured",
-    "`dekuper market join URL` joins a market. Or give --market FILE, or run `npm start` in Dekuper's repository: the command finds that market by itself.",
-  ),
+  NETWORK_UNKNOWN: errorEntry("No network is configured", [
+    onCommandLine(
+      "`dekuper market join URL` joins a market. Or give --market FILE, or run `npm start` in Dekuper's repository: the command finds that market by itself.",
+    ),
+  ]),
   NETWORK_MISMATCH: errorEntry(
     "The RPC serves another chain",
     "Use the RPC of the chain that the network file names.",
@@ -104,11 +105,11 @@ export const catalogue = {
   ),
   INSUFFICIENT_FUNDS: errorEntry(
     "The account cannot pay for this",
-    "Add at least the amount shown with `dekuper account deposit`.",
+    msg`Add at least the amount shown${onCommandLine(" with `dekuper account deposit`")}.`,
   ),
   INSUFFICIENT_GAS: errorEntry(
     "The account has too little of the chain's own coin for gas",
-    "Send the account some. `dekuper account` and `dekuper node status` show its address.",
+    msg`Send the account some.${onCommandLine(" `dekuper account` and `dekuper node status` show its address.")}`,
     true,
   ),
   TRANSACTION_REVERTED: errorEntry(
@@ -125,30 +126,27 @@ export const catalogue = {
     "Raise gas.maxFeePerGas, or wait until gas is cheaper.",
     true,
   ),
-  NOT_FOUND: errorEntry(
-    "There is no such task, lease or node",
-    "`dekuper list` shows your runs, `dekuper node status all` the nodes.",
-  ),
+  NOT_FOUND: errorEntry("There is no such task, lease or node", [
+    onCommandLine("`dekuper list` shows your runs, `dekuper node status all` the nodes."),
+  ]),
   NOT_ALLOWED: errorEntry(
     "This account may not do that",
     "Use the key of the account that the message names, or of the owner.",
   ),
-  WRONG_STATE: errorEntry(
-    "The task is not in a state that allows this",
-    "`dekuper show` shows the state of a run.",
-  ),
+  WRONG_STATE: errorEntry("The task is not in a state that allows this", [
+    onCommandLine("`dekuper show` shows the state of a run."),
+  ]),
   ORDER_INVALID: errorEntry("The order is not valid", "Correct the field that the message names."),
-  NO_NODE_FITS: errorEntry(
-    "No node can run the task as ordered",
-    "`dekuper plan` shows each provider's reason.",
-  ),
+  NO_NODE_FITS: errorEntry("No node can run the task as ordered", [
+    onCommandLine("`dekuper plan` shows each provider's reason."),
+  ]),
   NODE_UNTRUSTED: errorEntry(
     "The node is outside your trust policy",
-    "Use another provider, or trust this one with `dekuper trust add NODE`. `dekuper trust` shows your policy.",
+    msg`Use another provider, or trust this one${onCommandLine(" with `dekuper trust add NODE`. `dekuper trust` shows your policy")}.`,
   ),
   ENDORSEMENTS_UNREADABLE: errorEntry(
     "The market's endorsements cannot be read",
-    "Check the RPC and the network file's `endorsementRegistry`. Nodes from `dekuper trust add` need no endorsement.",
+    msg`Check the RPC and the network file's \`endorsementRegistry\`. Nodes ${onCommandLine("from `dekuper trust add`", "that you trust yourself")} need no endorsement.`,
     true,
   ),
   RUN_EXISTS: errorEntry(
@@ -176,7 +174,7 @@ export const catalogue = {
   ),
   RECEIPT_MISSING: errorEntry(
     "The files have no receipt",
-    "Ask the run's owner for receipt.json. Once the run has ended, `dekuper fetch` writes it, or says why it cannot.",
+    msg`Ask the run's owner for receipt.json.${onCommandLine(" Once the run has ended, `dekuper fetch` writes it, or says why it cannot.")}`,
   ),
   RECEIPT_INVALID: errorEntry(
     "The receipt is damaged or forged",
@@ -215,10 +213,9 @@ export const catalogue = {
     "Check the kubeconfig. Pods keep running in the meantime.",
     true,
   ),
-  CLUSTER_REFUSED: errorEntry(
-    "The cluster refuses an object",
-    "`dekuper node doctor` shows what the cluster allows.",
-  ),
+  CLUSTER_REFUSED: errorEntry("The cluster refuses an object", [
+    onCommandLine("`dekuper node doctor` shows what the cluster allows."),
+  ]),
   OUTPUT_UNREADABLE: errorEntry(
     "The output could not be read from the pod",
     "The node tries again as long as the pod exists.",
@@ -235,7 +232,7 @@ export const catalogue = {
   ),
   STATE_DAMAGED: errorEntry(
     "A file of the stored state is damaged",
-    "Restore the file, or move it away. `dekuper list` and `dekuper stop` work without it.",
+    msg`Restore the file, or move it away.${onCommandLine(" `dekuper list` and `dekuper stop` work without it.")}`,
   ),
   PORT_TAKEN: errorEntry("A port is already in use", "Stop what uses it, or choose another port."),
   DISK_FULL: errorEntry("The disk is full", "Free some space. Work then continues by itself.", true),

@@ -6,6 +6,7 @@
 
 import { z } from "zod";
 import { DekuperError } from "../base/errors.ts";
+import type { Message } from "../base/message.ts";
 
 /**
  * Every protocol feature added since Dekuper 0.1.0, with its description for error messages. Clients, daemons, agents and
@@ -112,7 +113,7 @@ export function featuresNeededBy(request: unknown): readonly string[] {
 export function lacksFeatures(
   program: "node" | "pod agent" | "mesh relay",
   features: readonly string[],
-  hint: string = OUTDATED_PROVIDER_HINT,
+  hint: Message = OUTDATED_PROVIDER_HINT,
 ): DekuperError {
   return new DekuperError(
     "VERSION_UNSUPPORTED",

@@ -74,7 +74,7 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
       "DISK_FULL",
       `The disk of ${old.provider} is full, so it cannot take the run's last save.`,
       {
-        hint: "The run continues where it is. Copy files with `dekuper cp`, and move it when there is room.",
+        hint: msg`The run continues where it is. ${onCommandLine("Copy files with `dekuper cp`, and move", "Move")} it when there is room.`,
         retryable: true,
       },
     );
@@ -82,7 +82,7 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
     throw lacksFeatures(
       "node",
       ["move"],
-      "Stop the run, and resume elsewhere with `dekuper run TASK --resume`.",
+      msg`Stop the run, and resume elsewhere${onCommandLine(" with `dekuper run TASK --resume`")}.`,
     );
   const options = { ...given, task: await requireUnchangedTask(given) };
   // The next snapshot is about as large as the last. It is copied to the new node, and then between that node's workers.
@@ -252,7 +252,7 @@ async function readRestoreData(options: MoveOptions, status: RunStatus): Promise
     throw new DekuperError(
       "OUTPUT_UNREADABLE",
       msg`A move would lose ${JSON.stringify(left.path)}: the run's files are larger than ${inTaskFile("`output.maxSize`")}.`,
-      { hint: "Delete some with `dekuper shell`." },
+      { hint: msg`Delete some ${onCommandLine("with `dekuper shell`", "in a shell")}.` },
     );
   const [first = 0] = ranksOfSite(run.spec, site);
   const atSite = (checkpoint: SavedTrees, output: SavedTrees): NonNullable<RestoreData["fallback"]> => ({

@@ -1,4 +1,5 @@
 import { type DekuperError, isDekuperError, ranksOfSite } from "@dekuper/protocol";
+import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import type { Checkpoints } from "../../data/checkpoint.ts";
 import {
   checkpointBytesOf,
@@ -84,7 +85,11 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
     const [old, others] = partition(able, ({ node }) => node === lost.node);
     if (mayStay) others.push(...old);
     if (others.length === 0)
-      throw noSuccessorError(run, declined, "Then resume with `dekuper run --resume`.");
+      throw noSuccessorError(
+        run,
+        declined,
+        msg`Then resume ${onCommandLine("with `dekuper run --resume`", "the run")}.`,
+      );
     return orderLeases({ ...options, task: next, offers: others, members }, async (_, [lease]) =>
       withSuccessor({ ...run, ...(limits.choice && { choice: limits.choice }) }, site, lease),
     );

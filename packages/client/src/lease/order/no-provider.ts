@@ -1,5 +1,5 @@
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { inTaskFile, type Message, msg, option, setting } from "@dekuper/protocol/internal";
+import { inTaskFile, type Message, msg, onCommandLine, option, setting } from "@dekuper/protocol/internal";
 import type { DeclinedOffer, FoundOffer } from "../../model/offer.ts";
 import { TRUST_REMEDIES } from "../../model/trust.ts";
 import { needsHubLinks, SEND_TOKEN_HINT } from "../../task/sources/hub-token.ts";
@@ -45,7 +45,7 @@ export function noProviderError(
   if (declined.length === 0 && !isRestricted)
     return new DekuperError("NO_NODE_FITS", NO_PROVIDER_MESSAGE, {
       details,
-      hint: "Try again when one has joined. In a lab, the founder invites a workstation with `dekuper market invite --node`.",
+      hint: msg`Try again when one has joined. In a lab, the founder invites a workstation${onCommandLine(" with `dekuper market invite --node`")}.`,
       retryable: false,
     });
   const message =
@@ -64,7 +64,11 @@ export function noProviderError(
     busy !== undefined
       ? msg`${option("wait", "`--wait`")} starts it as soon as a provider is free.`
       : choice?.only !== undefined && declined.some(({ words }) => words === UNLISTED_NODE_REASON)
-        ? "If the founder has added it since, run `dekuper market join` with the newest network file."
+        ? [
+            onCommandLine(
+              "If the founder has added it since, run `dekuper market join` with the newest network file.",
+            ),
+          ]
         : isRestricted
           ? "Change only, never or region, in the flags or the task file, or lower the task's requirements."
           : budget === undefined && rateCap === undefined
@@ -104,7 +108,7 @@ function trustRemediesFor(declined: readonly DeclinedOffer[]): Message | undefin
   const reasons = declined.flatMap(({ distrust }) => distrust ?? []);
   if (reasons.length === 0) return undefined;
   return reasons.every((reason) => reason === "blocked")
-    ? "`dekuper trust remove NODE` lifts a block."
+    ? [onCommandLine("`dekuper trust remove NODE` lifts a block.")]
     : TRUST_REMEDIES;
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { costOf, DekuperError, MAX_RUN_SECONDS, needsLinks, type TaskSpec } from "@dekuper/protocol";
-import { inTaskFile, msg, onCommandLine, setting } from "@dekuper/protocol/internal";
+import { inTaskFile, type Message, msg, onCommandLine, setting } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
 import { maxOrderCostOf, type RunSummary, readMinedOrders } from "../../chain/runs.ts";
 import { allowedSecondsOf, commandDeadlineOf } from "../../chain/time-limit.ts";
@@ -189,10 +189,12 @@ export function withSuccessor(run: Run, site: number, lease: OrderedLease, isMov
 export function noSuccessorError(
   { taskId }: Run,
   declined: readonly DeclinedOffer[],
-  outcome: string,
+  outcome: Message,
 ): DekuperError {
   const untrusted = declined.some(({ distrust }) => distrust === "stranger" || distrust === "lapsed");
-  const hint = untrusted ? `\`dekuper trust add NODE\` admits another provider. ${outcome}` : outcome;
+  const hint = untrusted
+    ? msg`${onCommandLine("`dekuper trust add NODE` admits another provider. ")}${outcome}`
+    : outcome;
   const why = declined
     .slice(0, MAX_SHOWN_OFFERS)
     .flatMap(
@@ -208,7 +210,7 @@ export function noSuccessorError(
       ...(declined.some(({ limit }) => limit === "budget") && { limit: "budget" }),
     },
     hint: declined.some(({ exceedsLimit }) => exceedsLimit)
-      ? msg`A higher ${inTaskFile("`rate`")} or ${setting("budget")} admits dearer providers, from the next \`dekuper run --resume\` on. Until then, the rest of the first budget counts. ${hint}`
+      ? msg`A higher ${inTaskFile("`rate`")} or ${setting("budget")} admits dearer providers, from the next ${onCommandLine("`dekuper run --resume`", "resume")} on. Until then, the rest of the first budget counts. ${hint}`
       : hint,
     retryable: true,
   });

@@ -1,5 +1,13 @@
 import { DekuperError, formatBytes, formatMiB, type TaskSpec } from "@dekuper/protocol";
-import { msg, PRIVATE_TREE_PREFIX, setting, subject } from "@dekuper/protocol/internal";
+import {
+  type Message,
+  msg,
+  onCommandLine,
+  PRIVATE_TREE_PREFIX,
+  plainText,
+  setting,
+  subject,
+} from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import type { Market } from "../../chain/market.ts";
 import {
@@ -41,6 +49,16 @@ export interface ResumeSummary {
   readonly replacedFiles?: readonly string[] | undefined;
   /** Messages for the user about anything that is not restored exactly as it was. */
   readonly notes: readonly string[];
+  /** @internal The structure of `notes`. */
+  readonly noteParts?: readonly Message[];
+}
+
+/** Adds notes. `noteParts` is not enumerable, so that programs which print or compare the facts see only the text. */
+export function withNotes(facts: ResumeSummary, added: readonly Message[]): ResumeSummary {
+  const value = [...(facts.noteParts ?? facts.notes), ...added];
+  return Object.defineProperty({ ...facts, notes: value.map((note) => plainText(note)) }, "noteParts", {
+    value,
+  });
 }
 
 export interface ResumeOptions {
@@ -123,7 +141,7 @@ export async function resumeTask(
     saved.leftOut !== undefined && `Left out, to go back by one save: ${formatPathList(saved.leftOut)}.`,
     last !== undefined &&
       last.missing.length > 0 &&
-      `${formatPathList([...last.paths.keys()])} looks incomplete: the save before it also has ${formatPathList(last.missing)}.${saved.leftOut ? "" : " Add --previous to resume from that one."}`,
+      msg`${formatPathList([...last.paths.keys()])} looks incomplete: the save before it also has ${formatPathList(last.missing)}.${saved.leftOut ? "" : onCommandLine(" Add --previous to resume from that one.")}`,
     silent.length > 0 && `No answer from ${names.join(", ")}, which may have newer work than this copy.`,
     fallback !== undefined &&
       "The snapshot may hold half of a save. If the command fails with it, it starts once more from the snapshot before.",
@@ -151,9 +169,9 @@ export async function resumeTask(
     files: files.length,
     bytes: [...kept, ...files].reduce((sum, { size }) => sum + size, 0),
     ...winners,
-    notes,
+    notes: [],
   };
-  return { task: isPartial ? partial : whole, facts };
+  return { task: isPartial ? partial : whole, facts: withNotes(facts, notes) };
 }
 
 /** Checks whether providers will accept the task only without its saved files. */

@@ -5,7 +5,7 @@ import {
   MIN_SECONDS,
   type RunStatus,
 } from "@dekuper/protocol";
-import { endedBecause, type KnownEndReason } from "@dekuper/protocol/internal";
+import { endedBecause, type KnownEndReason, type Message } from "@dekuper/protocol/internal";
 import { Alarm } from "../../base/clock.ts";
 import { restoresFiles } from "../../data/restore.ts";
 import type { Duty, DutyType } from "../../model/conditions.ts";
@@ -19,6 +19,7 @@ import {
 import { END_RULES, type EndKind, endKindOf, kindOfReason } from "../../model/ends.ts";
 import { leaseKey, type NodeLeaseRef, type OrderedLease } from "../../model/run.ts";
 import { detectProgressReset } from "../../model/steps.ts";
+import { worded } from "../../model/stored-message.ts";
 import { askStatus, isResponseError } from "../../transport/status.ts";
 import { connectionsFor } from "../../transport/trust-gate.ts";
 import { canBeMined } from "../order/mining.ts";
@@ -470,10 +471,11 @@ export class LeaseWatch {
     return this.#isNew;
   }
 
-  #notify(notice: Notice, words: string): Promise<void> {
+  #notify(notice: Notice, message: Message): Promise<void> {
     const { provider } = this.lease;
     const name = provider !== undefined && this.#sites.run.leases.length > 1 ? `${provider}: ` : "";
-    return this.#sites.emit({ kind: "notice", notice, words: name + words });
+    const named = typeof message === "string" ? name + message : [name, ...message];
+    return this.#sites.emit({ kind: "notice", notice, ...worded(named) });
   }
 }
 

@@ -1,7 +1,15 @@
 /** Warnings about risks to a run's saved work and money, derived from its providers' statuses. */
 
 import { formatBytes, formatSeconds, type RunStatus } from "@dekuper/protocol";
-import { describeThrottling, MAX_LONG_GRACE_SECONDS, overdueWarning } from "@dekuper/protocol/internal";
+import {
+  describeThrottling,
+  MAX_LONG_GRACE_SECONDS,
+  type Message,
+  msg,
+  onCommandLine,
+  overdueWarning,
+  plainText,
+} from "@dekuper/protocol/internal";
 import { restoresFiles } from "../../data/restore.ts";
 import type { KnownRun, OrderedLease } from "../../model/run.ts";
 import { detectProgressReset } from "../../model/steps.ts";
@@ -14,30 +22,35 @@ export function restartedFromScratchWarning(
   run: KnownRun,
   site: number,
   status: RunStatus,
-): string | undefined {
+): Message | undefined {
   const { checkpoint, output }: Partial<OrderedLease> = run.leases[site] ?? {};
   const setback = (status.earlier ?? checkpoint ?? output) && detectProgressReset(run, site, status);
   if (setback === undefined) return undefined;
+  const id = shortRunId(run);
   const mend =
     run.spec?.restartCommand === undefined
       ? "If the script loads only on request, name its arguments in the task file, as in `onRestart: --resume last.pt`."
       : "Check that the task file's `onRestart` makes the script load it.";
-  return (
-    `The steps began again at ${setback.first}, but the run had reached step ${setback.reached}. ` +
-    `What it had saved by then is kept: \`dekuper fetch ${shortRunId(run)} --earlier\` gets it. ${mend} ` +
-    `After a stop, \`dekuper run TASK --resume ${shortRunId(run)} --earlier\` resumes from that save.`
+  const fetch = onCommandLine(`: \`dekuper fetch ${id} --earlier\` gets it`);
+  const resume = onCommandLine(
+    ` After a stop, \`dekuper run TASK --resume ${id} --earlier\` resumes from that save.`,
   );
+  return msg`The steps began again at ${setback.first}, but the run had reached step ${setback.reached}. What it had saved by then is kept${fetch}. ${mend}${resume}`;
 }
 
 /** Warns that a provider's disk is full. A move needs that disk too, so it cannot be the first suggestion. */
-export function providerDiskWarning(run: KnownRun, { isDiskFull }: RunStatus): string | undefined {
+export function providerDiskWarning(run: KnownRun, { isDiskFull }: RunStatus): Message | undefined {
   if (!isDiskFull) return undefined;
-  return (
-    "The provider's disk is full, so it takes no copy of what the run saves. The pods keep their files, and " +
-    `\`dekuper cp ${shortRunId(run)}:PATH .\` gets them from there. Once there is room, \`dekuper move ${shortRunId(run)}\` leaves this provider. ` +
-    `To leave it now and go back to the last copy: \`dekuper stop ${shortRunId(run)} --now\`, and run the task with --resume. ` +
-    "If the script rewrites its inputs, set `storage` to hold both versions, so that providers reserve the space."
-  );
+  const id = shortRunId(run);
+  return [
+    "The provider's disk is full, so it takes no copy of what the run saves. The pods keep their files",
+    onCommandLine(
+      `, and \`dekuper cp ${id}:PATH .\` gets them from there. Once there is room, \`dekuper move ${id}\` leaves this provider. ` +
+        `To leave it now and go back to the last copy: \`dekuper stop ${id} --now\`, and run the task with --resume`,
+      ". Once there is room, the run can change providers",
+    ),
+    ". If the script rewrites its inputs, set `storage` to hold both versions, so that providers reserve the space.",
+  ];
 }
 
 /** Warns that an eviction would not leave the provider enough time to copy the script's last save. */
@@ -87,10 +100,11 @@ export function warningsOfSites(
   statuses: readonly (RunStatus | undefined)[],
 ): { readonly kind: string; readonly message: string }[] {
   const kinds = new Map<string | undefined, string>();
+  const textOf = (message: Message | undefined): string | undefined => message && plainText(message);
   for (const [site, status] of statuses.entries()) {
     if (status === undefined) continue;
-    kinds.set(restartedFromScratchWarning(run, site, status), "began-again");
-    kinds.set(providerDiskWarning(run, status), "provider-disk-full");
+    kinds.set(textOf(restartedFromScratchWarning(run, site, status)), "began-again");
+    kinds.set(textOf(providerDiskWarning(run, status)), "provider-disk-full");
     kinds.set(overdueWarning(status, Date.now() / 1000), "snapshot-overdue");
     kinds.set(slowCopyWarning(status), "slow-copy");
     if (status.isGpuUnused) kinds.set(UNUSED_GPU_WARNING, "gpu-unused");
@@ -103,13 +117,18 @@ export const largeCheckpointWarning = (bytes: number): string =>
   `This machine copies each checkpoint of ${formatBytes(bytes)}, so that the run can outlive its provider, and keeps the last two. ` +
   "With `checkpoints: s3://…` in the task file, they go to your bucket instead.";
 
-export const LOCAL_DISK_REMEDY =
-  "The run continues, but until there is room, a lost provider would cost all work since the last copy. " +
-  "Free some space: `dekuper copies` shows and clears what this machine keeps of other runs.";
+export const LOCAL_DISK_REMEDY: Message = [
+  "The run continues, but until there is room, a lost provider would cost all work since the last copy. ",
+  onCommandLine(
+    "Free some space: `dekuper copies` shows and clears what this machine keeps of other runs.",
+    "Free some space.",
+  ),
+];
 
-export const CONTROLLER_DISK_REMEDY =
-  "The run continues, but a lost provider would cost all work since the last copy. " +
-  "Stop it, and resume with a larger --controller-disk, or with a bucket in `checkpoints`.";
+export const CONTROLLER_DISK_REMEDY: Message = [
+  "The run continues, but a lost provider would cost all work since the last copy. Stop it, and resume with a larger ",
+  onCommandLine("--controller-disk, or with a bucket in `checkpoints`.", "disk for its controller."),
+];
 
 type AttemptStatus = Pick<RunStatus, "phase" | "attempt" | "checkpoint" | "output">;
 

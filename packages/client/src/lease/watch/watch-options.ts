@@ -1,4 +1,5 @@
 import type { EndReason, RunStatus } from "@dekuper/protocol";
+import type { Message } from "@dekuper/protocol/internal";
 import type { Clock } from "../../base/clock.ts";
 import type { Market } from "../../chain/market.ts";
 import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";
@@ -28,6 +29,8 @@ export type RunEvent =
       readonly kind: "notice";
       readonly notice: Notice;
       readonly words: string;
+      /** @internal The structure of `words`, if they mention a command or a setting. */
+      readonly parts?: Message;
       readonly condition?: Condition;
     }
   /** The last event: the run is over and no longer costs anything. */

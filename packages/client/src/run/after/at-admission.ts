@@ -1,4 +1,5 @@
 import { DekuperError } from "@dekuper/protocol";
+import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { baseNameOf } from "../../base/paths.ts";
 import type { PreparedTask } from "../../task/task.ts";
@@ -70,7 +71,7 @@ function requireUsable(after: unknown, { managed }: RunOptions): void {
       "USAGE",
       "A managed run cannot start after another, because its controller cannot reach that run's files.",
       {
-        hint: "Leave out --managed, or copy the files from the result folder into the project.",
+        hint: msg`${onCommandLine("Leave out --managed", "Run it unmanaged")}, or copy the files from the result folder into the project.`,
       },
     );
 }

@@ -3,6 +3,7 @@
  * process. It works in the background, so that a slow webhook or a full disk never delays the work that it reports on.
  */
 
+import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { timeoutSignal } from "../../base/clock.ts";
 import { isLocalDiskFull } from "../../data/sink.ts";
@@ -13,8 +14,15 @@ import {
   repeatsWatchNotice,
 } from "../../lease/watch/condition-notices.ts";
 import type { SnapshotCopy } from "../../lease/watch/copies.ts";
-import { type Condition, describeCondition, describeRecovery, dutyKey } from "../../model/conditions.ts";
+import {
+  type Condition,
+  describeCondition,
+  describeRecovery,
+  dutyKey,
+  publicCondition,
+} from "../../model/conditions.ts";
 import { errorMessageOf } from "../../model/end-messages.ts";
+import { worded } from "../../model/stored-message.ts";
 import type { RunNotification } from "../../task/webhook.ts";
 import type { Account } from "../account.ts";
 import type { SupervisorEvent } from "../events.ts";
@@ -115,7 +123,11 @@ export class HealthReporter {
     if (!repeatsWatchNotice(notice)) this.#emit(notice);
     if (this.#role === undefined || condition.type === "webhook") return;
     const failure = this.#role === "controller" && isWaitingForDisk(condition) ? "disk-full" : "failing";
-    this.notifySoon({ event: change.kind === "recovered" ? "recovered" : failure, words, condition });
+    this.notifySoon({
+      event: change.kind === "recovered" ? "recovered" : failure,
+      words,
+      condition: publicCondition(condition),
+    });
   }
 
   /** Announces the conditions that another process or a controller has recorded. */
@@ -204,8 +216,8 @@ export class HealthReporter {
 
   #warnOfUnsaved(error: unknown): void {
     if (isLocalDiskFull(error)) return; // the copies and steps that need the disk report it
-    const words = `The run's record cannot be saved, so \`dekuper show\` may be out of date. ${errorMessageOf(error)}`;
-    if (!this.#hasWarned) this.#emit({ kind: "message", words, isWarning: true });
+    const parts = msg`The run's record cannot be saved, so ${onCommandLine("`dekuper show`", "this page")} may be out of date. ${errorMessageOf(error)}`;
+    if (!this.#hasWarned) this.#emit({ kind: "message", ...worded(parts), isWarning: true });
     this.#hasWarned = true;
   }
 

@@ -5,6 +5,7 @@
  * numbered in the order of the run's leases. The controller hands one folder to each provider, and reads it for the next.
  */
 import { DekuperError, formatSeconds, slotsFor, type TaskSpec } from "@dekuper/protocol";
+import { onCommandLine } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import {
   type BucketOwner,
@@ -80,7 +81,11 @@ export function planBucketAccess(
     `The run may take ${formatSeconds(seconds)}, but presigned URLs for its bucket ${limit} ${formatSeconds(lifetime)}.`,
     {
       details: { field: "checkpoints" },
-      hint: `Give --controller-disk with twice the size of a checkpoint, for the time after that. ${other}`,
+      hint: [
+        onCommandLine(
+          `Give --controller-disk with twice the size of a checkpoint, for the time after that. ${other}`,
+        ),
+      ],
     },
   );
 }

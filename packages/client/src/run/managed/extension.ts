@@ -1,4 +1,5 @@
 import { costOf, DekuperError, formatSeconds, HAND_OVER_SECONDS, MAX_RUN_SECONDS } from "@dekuper/protocol";
+import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import { extendRun } from "../../lease/order/extend.ts";
 import { transferToAccount } from "../../transport/signer.ts";
 import type { Account } from "../account.ts";
@@ -32,7 +33,7 @@ export async function planControllerExtension(
       "NOT_ALLOWED",
       `The run would outlast the presigned URLs for its bucket, which expire in ${formatSeconds(Math.max(0, until - now))}.`,
       {
-        hint: "Extend it by less. After its end, `dekuper run --managed --resume` continues it with new URLs.",
+        hint: msg`Extend it by less. After its end, ${onCommandLine("`dekuper run --managed --resume`", "a managed resume")} continues it with new URLs.`,
       },
     );
   // Nodes do not extend a lease beyond 30 days from now.

@@ -16,6 +16,7 @@ import {
   lacksCoin,
   type Message,
   msg,
+  onCommandLine,
   SMALL_CONTROLLER,
   setting,
 } from "@dekuper/protocol/internal";
@@ -130,13 +131,18 @@ export function requireManageable(
     refuse(
       "controller",
       "needs a provider that you trust: the controller's provider could take the budget, and read the data",
-      "Give --controller with its name or address. `dekuper plan --verbose` shows both. An endorsement is not enough.",
+      [
+        onCommandLine(
+          "Give --controller with its name or address. `dekuper plan --verbose` shows both. An endorsement is not enough.",
+          "An endorsement is not enough.",
+        ),
+      ],
     );
   if (spec.keep !== undefined)
     refuse(
       "keep",
       "cannot `keep` its machine",
-      "It has a key of its own, so no next run could use that. Give --keep 0.",
+      msg`It has a key of its own, so no next run could use that.${onCommandLine(" Give --keep 0.")}`,
     );
   if (spec.volumes !== undefined)
     refuse(
@@ -334,7 +340,12 @@ function parseControllerDisk(size: string | undefined): number | undefined {
   } catch (cause) {
     throw new DekuperError("USAGE", `The controller's disk is not a size. ${(cause as Error).message}`, {
       details: { field: "controllerDisk" },
-      hint: "Give --controller-disk with twice the size of a checkpoint.",
+      hint: [
+        onCommandLine(
+          "Give --controller-disk with twice the size of a checkpoint.",
+          "Give its controller a disk of twice the size of a checkpoint.",
+        ),
+      ],
       cause,
     });
   }
@@ -409,7 +420,7 @@ function noControllerError({ declined }: FoundOffers, diskMiB: number | undefine
     );
   return new DekuperError("NO_NODE_FITS", `No provider that you trust takes the controller.${why.join("")}`, {
     details: { field: "controller" },
-    hint: `Name another one with --controller${diskMiB === undefined ? "" : ", or lower --controller-disk"}. It needs one vCPU, and must let tasks reach all hosts.`,
+    hint: msg`Name another one${onCommandLine(` with --controller${diskMiB === undefined ? "" : ", or lower --controller-disk"}`)}. It needs one vCPU, and must let tasks reach all hosts.`,
   });
 }
 

@@ -1,4 +1,5 @@
 import { DekuperError } from "@dekuper/protocol";
+import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import { findSavedWork, type SavedWork } from "../../lease/resume/find-saved.ts";
 import { encryptSpecForOrder, type PreparedTask } from "../../task/task.ts";
 import { addressOf } from "../../transport/signer.ts";
@@ -28,7 +29,7 @@ export async function requireResumable(
       hint: "Resume when all its trials have ended.",
     });
   if (!managed) return;
-  const hint = "Resume without --managed.";
+  const hint = msg`Resume without ${onCommandLine("--managed", "a controller")}.`;
   if (allowance === undefined)
     throw new DekuperError(
       "USAGE",

@@ -1,10 +1,12 @@
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import type { Message } from "@dekuper/protocol/internal";
 import type { ResumableTask } from "../../data/restore.ts";
 import type { StartOptions } from "../../lease/order/start-options.ts";
 import type { SuccessorOptions } from "../../lease/order/successor.ts";
 import type { RunWatch } from "../../lease/watch/run-watch.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import { leaseKey, type OrderedLease, type Run, type RunStore } from "../../model/run.ts";
+import { worded } from "../../model/stored-message.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { Account, AccountSigner } from "../account.ts";
 import { consentToOffer, consentToVolumes } from "../consent/at-order.ts";
@@ -44,8 +46,8 @@ export interface StepContext<Planned extends RunRecord = RunRecord>
   emit(event: SupervisorEvent): void;
 }
 
-export const emitMessage = ({ emit }: Pick<StepContext, "emit">, words: string, isWarning = false): void =>
-  emit({ kind: "message", words, isWarning });
+export const emitMessage = ({ emit }: Pick<StepContext, "emit">, message: Message, isWarning = false): void =>
+  emit({ kind: "message", ...worded(message), isWarning });
 
 /** Undoes a pending order that will never be mined. */
 export function withoutPendingOrder(record: RunRecord): RunRecord {

@@ -42,7 +42,7 @@ export async function inheritFiles<Task extends PreparedTask>(
   const { task, warnings, kept } = await planInheritance(key, given, chain);
   const attach = (final: Task) => attachTrees(key, final, chain, kept);
   if (!given.inheritance?.isPending) return { context, task, attach };
-  for (const { message } of warnings) emitMessage(context, message, true);
+  for (const { message, parts } of warnings) emitMessage(context, parts ?? message, true);
   // The earlier run may have got its provider, or another one, since this run was admitted.
   const holders = (await traceInherited(context, task)).map((files) => files.holders);
   const {

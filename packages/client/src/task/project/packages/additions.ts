@@ -1,6 +1,7 @@
 /** Adds to a task's setup what the user asks for with `--with`, `--extra`, `--apt` and `--setup`. */
 
 import { DekuperError, MAX_DESTINATIONS, type TaskFile } from "@dekuper/protocol";
+import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import { folderAndAncestors, joinPaths, normalizePath } from "../../../base/paths.ts";
 import { shellQuoted } from "../../../base/shell-syntax.ts";
 import {
@@ -65,7 +66,7 @@ export async function withSetupAdditions(
       "USAGE",
       `--${given[0]}: the image of the batch template has neither pip nor apt.`,
       {
-        hint: "Use `template: pytorch`, or name another image with --image.",
+        hint: msg`Use \`template: pytorch\`, or name another image${onCommandLine(" with --image")}.`,
       },
     );
   const { apt = [], setup = [] } = additions;
