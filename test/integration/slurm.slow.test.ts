@@ -124,6 +124,26 @@ describe("the outcome", { timeout: 600_000 }, () => {
     assert.deepEqual((await user.json("show", "quiet")).incidents, wanted);
   });
 
+  it("blames a /dev/shm that was full for a moment, and its remedy cures the run", async () => {
+    const { user } = await network.consumer();
+    // The segment has no name, and is freed when the process dies of SIGBUS.
+    user.write({
+      "fill.py": `import mmap, tempfile
+with tempfile.TemporaryFile(dir="/dev/shm") as file:
+    file.truncate(300 << 20)
+    segment = mmap.mmap(file.fileno(), 0)
+    for at in range(0, len(segment), 4096):
+        segment[at] = 1`,
+    });
+    const flags = ["--cpu", "1", "--storage", "2Gi", "--yes", "--wait", "--json", "--memory"];
+    const run = user.start("run", "fill.py", ...flags, "512Mi");
+    await run.ended;
+    const { incidents, advice } = JSON.parse(run.stdout());
+    assert.equal(incidents[0].kind, "shm-full", run.stdout());
+    assert.match(advice.cause, /more than 256Mi of shared memory/);
+    assert.match(await user.run("run", "fill.py", ...flags, advice.setting.value), /"outcome": ?"Success"/);
+  });
+
   it("names a kill for memory, whether it hits a child or the whole container", async () => {
     const { user } = await network.consumer();
     const run = user.start(

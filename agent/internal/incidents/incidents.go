@@ -11,11 +11,12 @@ import (
 
 // These are the kinds of incidents.
 const (
-	Failure     = "failure"
-	HostRefused = "host-refused"
-	LeftRunning = "left-running"
-	MemoryKill  = "memory-kill"
-	NotRun      = "not-run"
+	Failure          = "failure"
+	HostRefused      = "host-refused"
+	LeftRunning      = "left-running"
+	MemoryKill       = "memory-kill"
+	NotRun           = "not-run"
+	SharedMemoryFull = "shm-full"
 )
 
 // These are the reasons for NotRun.

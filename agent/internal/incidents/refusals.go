@@ -9,8 +9,8 @@ import (
 const (
 	// Readers take 32 incidents of a worker, and the other kinds can have 25.
 	maxRefusals = 5
-	// A command that has run on for this long did not need the host, as with telemetry.
-	refusalSurvivedAfter = 5 * time.Minute
+	// A command that has run on for this long did not need what it lacked, such as a host for telemetry.
+	survivedAfter = 5 * time.Minute
 )
 
 // Refusals remembers the hosts that the gateway has refused most recently.
@@ -43,7 +43,7 @@ func (r *Refusals) Take(now time.Time) (found List) {
 	r.lock.Lock()
 	defer r.lock.Unlock()
 	for _, one := range r.recent {
-		if now.Sub(one.at) < refusalSurvivedAfter {
+		if now.Sub(one.at) < survivedAfter {
 			found = append(found, one.Incident)
 		}
 	}

@@ -3,12 +3,13 @@ import { useEffect } from "react";
 import type { Hex } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { InlineCode } from "../../ui/inline-code.tsx";
 import { useMachines } from "../submit/use-draft.ts";
 import { useRunViewStore } from "../supervisor/use-watch.ts";
 import type { RunHeadline } from "../watch/run-headline.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import { failedRank } from "../watch/run-view.ts";
-import { remedyFor } from "./remedies.ts";
+import { hintFor, remedyFor } from "./remedies.ts";
 import styles from "./run.module.css";
 import { useRerun, withFailureNote } from "./use-again.ts";
 
@@ -26,10 +27,10 @@ export function RerunActions({ run, view, spec, words }: RunSectionProps & { wor
   const failed = failedRank(status);
   useEffect(() => void (hasFailed && watch?.readLog(failed)), [watch, hasFailed, failed]);
   const lines = hasFailed ? log.tail(failed, SHOWN_LOG_LINES) : "";
-  const remedy =
-    hasFailed && status && spec && (incidents || isSettled)
-      ? remedyFor(log.tail(failed, SEARCHED_LOG_LINES), status, spec, machines, incidents)
-      : undefined;
+  const isKnown = hasFailed && status && spec && (incidents || isSettled);
+  const searched = isKnown ? log.tail(failed, SEARCHED_LOG_LINES) : "";
+  const remedy = isKnown ? remedyFor(searched, status, spec, machines, incidents) : undefined;
+  const hint = isKnown ? hintFor(searched, status, spec, incidents) : undefined;
   const cause = (status?.result?.statement.outcome === "NonZeroExit" && log.newest(failed)) || text;
   const hasSaved =
     files.length > 0 ||
@@ -47,6 +48,11 @@ export function RerunActions({ run, view, spec, words }: RunSectionProps & { wor
           {(status?.workers.length ?? 0) > 1 && `worker-${failed}:\n`}
           {lines}
         </pre>
+      )}
+      {hint && (
+        <p>
+          <InlineCode text={hint} />
+        </p>
       )}
       <div className="row">
         {remedy && button(remedy.label, (draft) => withFailureNote(remedy.apply(draft), cause), true)}

@@ -1,3 +1,4 @@
+import type { Advice } from "@dekuper/client";
 import { diagnose, endKindOf, type Incident } from "@dekuper/client/internal";
 import { formatMiB, isGpuWanted, type Machine, type RunStatus, type TaskSpec } from "@dekuper/protocol";
 import { advertisedGpuGb } from "@dekuper/protocol/internal";
@@ -12,24 +13,64 @@ export interface Remedy {
   readonly apply: (draft: Draft) => Draft;
 }
 
+type Spec = Pick<TaskSpec, "resources" | "network" | "duration">;
+type Status = Pick<RunStatus, "result" | "ended">;
+
+function adviceOf(
+  log: string,
+  status: Status,
+  spec: Spec,
+  incidents: readonly Incident[],
+): Advice | undefined {
+  const kind = endKindOf(status);
+  const advice = diagnose({ kind, spec, log, incidents });
+  if (kind === "failed" || (advice !== undefined && advice.kind !== "duration")) return advice;
+  // A script that hangs after an error runs into its time limit, but its log still shows the cause.
+  return diagnose({
+    kind: "failed",
+    spec,
+    log,
+    incidents: incidents.filter((one) => one.kind === "failure"),
+  });
+}
+
+/** Says what to do about a cause for which only the user knows the change. */
+export function hintFor(
+  log: string,
+  status: Status,
+  spec: Spec,
+  incidents: readonly Incident[] = [],
+): string | undefined {
+  const advice = adviceOf(log, status, spec, incidents);
+  if (advice?.kind === "module" && advice.package === "")
+    return `Python lacks \`${advice.module}\`. Add the package that provides it to your requirements or to \`setup\`.`;
+  if (advice?.kind === "host" && advice.hosts.length === 0)
+    return "The task may not reach the Internet. Add the host that it needs to `network`.";
+  if (advice?.kind !== "unreachable-host") return undefined;
+  return advice.isPrivate
+    ? `${advice.host} has a private address at this provider. Ask the provider to open it.`
+    : `This provider cannot reach ${advice.host}. Correct the host, or choose another provider.`;
+}
+
 /** Turns the SDK's diagnosis of a failed run into a suggested change to its draft. */
 export function remedyFor(
   log: string,
-  status: Pick<RunStatus, "result" | "ended">,
-  spec: Pick<TaskSpec, "resources" | "network" | "duration">,
+  status: Status,
+  spec: Spec,
   machines: readonly Machine[],
   incidents: readonly Incident[] = [],
 ): Remedy | undefined {
-  const { gpus, gpuModel } = spec.resources;
-  const kind = endKindOf(status);
-  // Diagnose timeouts as failures: a script that retries a blocked host, or hangs after an error, runs into its time limit,
-  // but its log still shows the cause.
-  const advice = diagnose({
-    kind: kind === "out-of-memory" || kind === "disk-full" ? kind : "failed",
-    spec,
-    log,
-    incidents,
-  });
+  const { gpus, gpuModel, shmMiB } = spec.resources;
+  const advice = adviceOf(log, status, spec, incidents);
+  if (advice?.kind === "shm")
+    return {
+      label: `Use ${formatMbOrGb(advice.suggested)} of shared memory`,
+      apply: (draft) =>
+        withFields(draft, {
+          "resources.memory": formatMiB(advice.memory),
+          ...(shmMiB > 0 && { "resources.shm": formatMiB(advice.suggested) }),
+        }),
+    };
   if (advice?.kind === "memory" || advice?.kind === "storage")
     return {
       label: `Use ${formatMbOrGb(advice.suggested)} of ${advice.kind}`,
@@ -50,14 +91,16 @@ export function remedyFor(
         apply: (draft) => withGpu(draft, { count: gpus, model: `${size}GB+` }),
       };
   }
-  if (advice?.kind === "module")
+  if (advice?.kind === "module" && advice.package !== "") {
+    const requirement = /^[\w.-]+$/.test(advice.package) ? advice.package : `'${advice.package}'`;
     return {
       label: `Install ${advice.package}`,
-      apply: (draft) => withSetupLine(draft, `pip install ${advice.package}`),
+      apply: (draft) => withSetupLine(draft, `pip install ${requirement}`),
     };
-  if (advice?.kind !== "host") return undefined;
+  }
+  if (advice?.kind !== "host" || advice.hosts.length === 0) return undefined;
   return {
-    label: `Allow ${advice.host === "*" ? "the Internet" : advice.host}`,
-    apply: (draft) => withListItems(draft, "network", [advice.host]),
+    label: `Allow ${advice.host === "*" ? "all hosts" : advice.hosts.join(", ")}`,
+    apply: (draft) => withListItems(draft, "network", advice.hosts),
   };
 }

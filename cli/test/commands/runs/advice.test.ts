@@ -68,7 +68,13 @@ async function advice(kind: string, log = "", { spec: own, details = {}, ...chan
       incidents: [],
     },
     token: { symbol: "dUSD", decimals: 6 },
-    advice: diagnose({ kind, spec, log, record } as never),
+    advice: diagnose({
+      kind,
+      spec,
+      log,
+      record,
+      indexHosts: ["index.example.org", "files.example.org"],
+    } as never),
     error: kind === "failed" ? lastErrorIn(log, changes.incidents) : undefined,
     machines: async () => [],
     findPackage: (lack) => findPackageRemedy(lack),
@@ -141,7 +147,15 @@ describe("the advice after a failure", () => {
       ["ModuleNotFoundError: No module named 'kit'", /`--env PYTHONPATH=src`$/],
       ["ModuleNotFoundError: No module named 'nmupy'", /misspelling of numpy\. correct the import$/],
       ["ModuleNotFoundError: No module named 'wandb'", /`--with wandb`$/],
-      ["ModuleNotFoundError: No module named 'labkit'", /check that the public package labkit/],
+      [
+        "ModuleNotFoundError: No module named 'labkit'",
+        /^Python lacks labkit\. name the package .*`--with PACKAGE`$/,
+      ],
+      ["ModuleNotFoundError: No module named 'Bio'", /`--with biopython`$/],
+      [
+        "No module named 'xlrd'\nImportError: Missing optional dependency 'xlrd'.",
+        /^Python lacks xlrd\. give `--with xlrd`$/,
+      ],
       ["FileNotFoundError: [Errno 2] No such file or directory: 'out/model.pt'", /`--after train`$/],
       [
         "FileNotFoundError: [Errno 2] No such file or directory: '../corpus.txt'",
@@ -189,6 +203,98 @@ HTTPError: 403 Forbidden`;
     const spec = { network: ["wandb"] };
     assert.match(`${await advice("failed", log, { spec })}`, /--allow-host a\.org/);
     assert.equal(await advice("failed", log, { spec, incidents: [FAILED] }), undefined);
+  });
+
+  it("opens the host that was refused, whatever the program has made of it", async () => {
+    for (const [kind, host, log, expected] of [
+      ["failed", "a.org", "", /`--allow-host a\.org`$/],
+      ["failed", "a.org", "RuntimeError: The download has failed.", /`--allow-host a\.org`$/],
+      ["failed", "a.org", "RuntimeError: shapes differ", /^undefined$/],
+      ["failed", "cdn.hf.co", "", /`--allow-host huggingface`$/],
+      ["failed", "storage.googleapis.com", "", /`--allow-host storage\.googleapis\.com`$/],
+      ["failed", "index.example.org", "", /host index\.example\.org`.*host files\.example\.org`$/],
+      ["failed", "203.0.113.7", "", /IP address.*`--allow-host '\*'`$/],
+      ["time-limit", "a.org", "ProxyError, retrying in 8s", /`--allow-host a\.org`$/],
+      ["time-limit", "a.org", "ProxyError, giving up\nloss 0.5", /--duration/],
+    ] as const) {
+      const refusal = {
+        kind: "host-refused",
+        rank: 0,
+        count: 1,
+        host,
+        port: 443,
+        reason: "unlisted",
+      } as const;
+      const changes = { spec: { network: ["github"] }, incidents: [refusal, FAILED] };
+      assert.match(`${await advice(kind, log, changes)}`, expected);
+    }
+  });
+
+  it("says that the provider cannot reach a host that the task allows", async () => {
+    for (const [reason, expected] of [
+      ["private", /^The command could not reach a\.org.*--private-host a\.org:80`/],
+      ["unreachable", /correct the host, or choose another provider$/],
+    ] as const) {
+      const refusal = { kind: "host-refused", rank: 0, count: 1, host: "a.org", port: 80, reason } as const;
+      const changes = { spec: { network: ["*"] }, incidents: [refusal, FAILED] };
+      assert.match(`${await advice("failed", "HTTPError: 403", changes)}`, expected);
+    }
+  });
+
+  it("opens only the host that the log names if the task has no network, and never all", async () => {
+    const urllib = "urllib.error.URLError: <urlopen error [Errno -3] Temporary failure in name resolution>";
+    const traceback = "Traceback (most recent call last):";
+    const pip =
+      "WARNING: Retrying after 'Temporary failure in name resolution': /simple/timm/\nERROR: No version";
+    for (const [log, expected] of [
+      ["curl: (6) Could not resolve host: a.org", /`--allow-host a\.org`$/],
+      ["wget: unable to resolve host address ‘a.org’", /`--allow-host a\.org`$/],
+      ["Error: getaddrinfo EAI_AGAIN a.org", /`--allow-host a\.org`$/],
+      [`Downloading https://a.org/w.pt\n${traceback}\n${urllib}`, /`--allow-host a\.org`$/],
+      [`pip is done\n${traceback}\n    urlopen("https://a.org/x")\n${urllib}`, /`--allow-host a\.org`$/],
+      [`See https://docs.example.org\n${traceback}\n${urllib}`, /name that host with `--allow-host HOST`$/],
+      [pip, /host index\.example\.org`.*host files\.example\.org`$/],
+      [`Looking in indexes: https://a.org/simple\n${pip}`, /`--allow-host a\.org`$/],
+    ] as const)
+      assert.match(`${await advice("failed", log, { incidents: [FAILED] })}`, expected);
+  });
+
+  it("gives a task whose /dev/shm was full more of it", async () => {
+    const incidents = [{ kind: "shm-full", rank: 0, count: 1 }, FAILED] as const;
+    const torch = "RuntimeError: unable to write to file </torch_7_1_0>: No space left on device (28)";
+    const spec = { resources: { memoryMiB: 512, shmMiB: 0 } };
+    const doubled = /^It needs more than 256Mi of shared memory.* give `--memory 1Gi`$/;
+    assert.match(`${await advice("failed", "Bus error", { spec, incidents })}`, doubled);
+    assert.match(`${await advice("failed", torch, { spec })}`, doubled);
+    assert.match(`${await advice("time-limit", torch, { spec, incidents })}`, doubled);
+    assert.match(`${await advice("time-limit", "loss 0.5", { spec, incidents })}`, /--duration/);
+    assert.equal(await advice("failed", "KeyError: 1", { spec, incidents }), undefined);
+    assert.equal(await advice("failed", "Bus error", { spec }), undefined);
+
+    const sized = async (shmMiB: number, memoryMiB: number) =>
+      `${await advice("failed", "", {
+        ...{ spec: { resources: { shmMiB, memoryMiB } }, incidents, file: "task.yaml" },
+        machines: async () => [{ memoryMiB: 16_384 }] as never,
+      })}`;
+    assert.match(await sized(1024, 8192), /\. set `resources\.shm` to 2Gi in task\.yaml$/);
+    assert.match(await sized(4096, 8192), /shm` to 8Gi .*memory` to 12Gi/);
+    assert.match(await sized(8192, 12_288), /shm` to 12Gi .*memory` to 16Gi/);
+    assert.match(await sized(0, 16_384), /No machine.*fewer DataLoader workers/);
+  });
+
+  it("blames a line that could not run, even if its error went into a file", async () => {
+    for (const [line, log, expected] of [
+      [{ reason: "not-found", program: "trian" }, "", /^The image has no `trian`\. correct line 2 of go\.sh/],
+      [{ reason: "not-found", program: "ffmpeg" }, "", /`--apt ffmpeg`$/],
+      [{ reason: "no-path", path: "data/train/a.csv" }, "", /`--input data`$/],
+      [{ reason: "no-path", path: "typo.csv" }, "", /^typo\.csv could not be opened/],
+      [{ reason: "not-executable", program: "/bin/a" }, "", /cannot be executed/],
+      [{ reason: "unsupported", program: "srun --multi-prog" }, "", /is not supported/],
+      [{ reason: "not-found", program: "trian" }, "ValueError: bad shape", /^undefined$/],
+    ] as const) {
+      const skipped = { kind: "not-run", rank: 0, count: 1, script: "go.sh", line: 2, ...line } as const;
+      assert.match(`${await advice("failed", log, { incidents: [skipped, FAILED] })}`, expected);
+    }
   });
 
   it("asks apt for any program that this machine's system has", async () => {

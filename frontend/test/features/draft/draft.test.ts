@@ -17,7 +17,7 @@ import {
 import { draftOfSpec } from "../../../features/draft/from-spec.ts";
 import { parseDraftLink, shareLinkOf } from "../../../features/draft/link.ts";
 import { withoutSecrets } from "../../../features/draft/secrets.ts";
-import { remedyFor } from "../../../features/run/remedies.ts";
+import { hintFor, remedyFor } from "../../../features/run/remedies.ts";
 import { digest, filesIn, inApp, key, network, picked, salt, token, withFiles } from "../../drafts.ts";
 
 const machine = (gpuModel: string, gpuMemoryMiB: number) => ({
@@ -245,4 +245,25 @@ it("a failure offers the change that may mend it", async () => {
     assert.partialDeepStrictEqual(taskFileOf(remedy.apply(EXAMPLES.Script)), changed);
   }
   assert.equal(remedyFor("ZeroDivisionError", {}, spec, machines), undefined);
+});
+
+it("a failure's remedy comes from what the pod observed, and guesses neither a package nor a host", async () => {
+  const { spec } = await inApp(EXAMPLES.Script);
+  const status = { result: { statement: { outcome: "NonZeroExit" } } } as never;
+  const failure = { kind: "failure", rank: 0, count: 1, stage: "command" } as const;
+  for (const [incident, changed] of [
+    [{ kind: "shm-full" }, { resources: { memory: "64Gi" } }],
+    [{ kind: "memory-kill" }, { resources: { memory: "64Gi" } }],
+    [{ kind: "host-refused", host: "a.org", port: 443, reason: "unlisted" }, { network: ["a.org"] }],
+  ] as const) {
+    const remedy = remedyFor("", status, spec, machines, [{ ...incident, rank: 0, count: 1 }, failure]);
+    assert.partialDeepStrictEqual(remedy && taskFileOf(remedy.apply(EXAMPLES.Script)), changed);
+  }
+  for (const [log, hint] of [
+    ["ModuleNotFoundError: No module named 'labkit'", /Add the package that provides it/],
+    ["URLError: Temporary failure in name resolution", /Add the host that it needs/],
+  ] as const) {
+    assert.equal(remedyFor(log, status, spec, machines, [failure]), undefined);
+    assert.match(`${hintFor(log, status, spec, [failure])}`, hint);
+  }
 });

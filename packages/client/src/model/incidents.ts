@@ -31,6 +31,9 @@ export function describeIncidents(
   if (kills.length > 0)
     sentences.push(`The task ran out of memory${where(kills)}, and the kernel killed ${processesIn(kills)}.`);
 
+  const filled = incidents.filter((one) => one.kind === "shm-full");
+  if (filled.length > 0) sentences.push(`The task ran out of shared memory (/dev/shm)${where(filled)}.`);
+
   const skipped = incidents.filter((one) => one.kind === "not-run");
   const lines = [...Map.groupBy(skipped, (one) => describeLine(one, "")).values()];
   for (const same of lines.slice(0, MAX_LISTED))

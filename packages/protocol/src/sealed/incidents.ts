@@ -16,6 +16,8 @@ const incidentSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("left-running"), count: times, command: name }),
   /** Processes that the kernel killed for lack of memory. */
   z.object({ kind: z.literal("memory-kill"), count: times }),
+  /** /dev/shm had no room shortly before the command failed. */
+  z.object({ kind: z.literal("shm-full"), count: times }),
   /** A line of a shell script that did not do its work. */
   z.object({
     kind: z.literal("not-run"),

@@ -5,13 +5,8 @@
 import { existsSync } from "node:fs";
 import { delimiter, isAbsolute, join } from "node:path";
 import type { Advice } from "@dekuper/client";
-import {
-  distributionOf,
-  isWellKnownPackage,
-  observationsOf,
-  type RefusedHost,
-} from "@dekuper/client/internal";
-import { RESERVED_ENV } from "@dekuper/protocol";
+import { distributionOf, isStdlibModule, isWellKnownPackage, observationsOf } from "@dekuper/client/internal";
+import { parseMiB, RESERVED_ENV } from "@dekuper/protocol";
 import { formatUnits } from "viem";
 import { durationArgument, hasFlag, plainCommandOf } from "../../../base/command-line.ts";
 import { describeSetting } from "../../../output/caller-messages.ts";
@@ -20,17 +15,23 @@ import { REMEDY_SETTINGS, type Remedy } from "../advice.ts";
 import type { Failure } from "./failure.ts";
 import { fileRemedy, permissionRemedy, projectModuleRemedy } from "./files.ts";
 import { foreseenRemedy, widenedToPlan } from "./foreseen.ts";
+import { closedHostRemedy, unreachableHostRemedy } from "./hosts.ts";
+import { skippedLineRemedy } from "./skipped-lines.ts";
 
 /** Shorter names of modules are often one letter apart. */
 const MIN_MISSPELLED_LENGTH = 5;
-const HTTPS_PORT = 443;
 
 export async function findRemedy(failure: Failure): Promise<Remedy | undefined> {
   const found = (await diagnosedRemedy(failure)) ?? (await remedyFromError(failure));
   const remedy = found && widenedToPlan(found, failure);
   const { setting } = remedy ?? {};
   const wasTried = setting && hasFlag(failure.again, REMEDY_SETTINGS[setting.name].flag, setting.value);
-  return wasTried ? undefined : (remedy ?? foreseenRemedy(failure));
+  if (remedy !== undefined && !wasTried) return remedy;
+  const observed = skippedLineRemedy(failure);
+  const foreseen = wasTried ? undefined : foreseenRemedy(failure);
+  // The plan's fixes supply files and variables, so they can cure only a missing path.
+  const isPath = failure.incidents.some((one) => one.kind === "not-run" && one.reason === "no-path");
+  return (isPath ? foreseen : undefined) ?? observed ?? foreseen;
 }
 
 async function diagnosedRemedy(failure: Failure): Promise<Remedy | undefined> {
@@ -41,6 +42,8 @@ async function diagnosedRemedy(failure: Failure): Promise<Remedy | undefined> {
     case "memory":
     case "storage":
       return sizeRemedy(advice, failure);
+    case "shm":
+      return sharedMemoryRemedy(advice, failure);
     case "duration":
       return {
         cause: `It needs more than ${formatSeconds(advice.had)}.`,
@@ -59,10 +62,9 @@ async function diagnosedRemedy(failure: Failure): Promise<Remedy | undefined> {
           : "add money with `dekuper account deposit AMOUNT`",
       };
     case "host":
-      return {
-        cause: `The task may not reach ${advice.host === "*" ? "the Internet" : advice.host}.`,
-        setting: { name: "network", value: advice.host },
-      };
+      return closedHostRemedy(advice, failure);
+    case "unreachable-host":
+      return unreachableHostRemedy("The command", advice, advice.isPrivate);
     case "login":
       return passVariable(
         advice.variable,
@@ -86,7 +88,7 @@ async function diagnosedRemedy(failure: Failure): Promise<Remedy | undefined> {
 }
 
 async function sizeRemedy(
-  { kind, had, suggested }: Extract<Advice, { had: number }>,
+  { kind, had, suggested }: Extract<Advice, { kind: "memory" | "storage" | "duration" }>,
   { machines }: Failure,
 ): Promise<Remedy> {
   const resource = kind === "memory" ? "memory" : "disk, with its packages and caches";
@@ -99,6 +101,28 @@ async function sizeRemedy(
   return size > had
     ? { cause, setting: { name: kind, value: formatMiB(size) } }
     : { cause: `${cause} No machine of this market has more.`, step: `make it use less ${kind}` };
+}
+
+async function sharedMemoryRemedy(
+  { had, suggested, memory }: Extract<Advice, { kind: "shm" }>,
+  failure: Failure,
+): Promise<Remedy> {
+  const { shmMiB, memoryMiB } = failure.spec.resources;
+  const cause = `It needs more than ${formatMiB(had)} of shared memory (/dev/shm)${shmMiB ? "" : ", which is half of its memory"}.`;
+  const { setting } =
+    memory > memoryMiB
+      ? await sizeRemedy({ kind: "memory", had: memoryMiB, suggested: memory }, failure)
+      : {};
+  if (memory > memoryMiB && setting === undefined)
+    return {
+      cause: `${cause} No machine of this market has more memory.`,
+      step: "use fewer DataLoader workers or smaller batches, or raise `resources.shm` in a task file",
+    };
+  if (!shmMiB) return { cause, setting };
+  // The largest machine may have less than was suggested.
+  const size = suggested - (setting ? memory - parseMiB(setting.value) : 0);
+  const step = `set \`resources.shm\` to ${formatMiB(size)} in ${failure.file ?? "the task file"}`;
+  return { cause, step, setting };
 }
 
 async function gpuRemedy({ spec, machines }: Failure): Promise<Remedy | undefined> {
@@ -116,14 +140,6 @@ async function gpuRemedy({ spec, machines }: Failure): Promise<Remedy | undefine
 const CONNECTION_FAILURE =
   /unable to access|resolve host|tunnel|dns error|timed out|Connection (refused|reset)/i;
 
-function privateHostRemedy({ host, port }: RefusedHost): Remedy {
-  const entry = port === HTTPS_PORT ? host : `${host}:${port}`;
-  return {
-    cause: `The setup could not reach ${host}, which has a private address at this provider.`,
-    step: `ask the provider to add ${entry} to \`internet.privateHosts\` (restart a local market with \`--private-host ${entry}\`)`,
-  };
-}
-
 async function setupRemedy(failure: Failure): Promise<Remedy> {
   const { again, file, spec, error, record } = failure;
   const cause = "The setup has failed, so the command did not start.";
@@ -134,7 +150,7 @@ async function setupRemedy(failure: Failure): Promise<Remedy> {
   if (found?.setting?.name === "apt") return found;
   const { refused } = observationsOf(failure.incidents, error?.lines.join("\n") ?? "");
   const privateHost = refused.find(({ reason }) => reason === "private");
-  if (privateHost !== undefined) return privateHostRemedy(privateHost);
+  if (privateHost !== undefined) return unreachableHostRemedy("The setup", privateHost, true);
   if (CONNECTION_FAILURE.test(error?.message ?? "") || refused.some(({ reason }) => reason !== "unlisted"))
     return {
       cause: "The setup could not reach a host, so the command did not start.",
@@ -160,10 +176,18 @@ async function moduleRemedy(module: string, failure: Failure): Promise<Remedy | 
       cause: "Python finds dekuper by PYTHONPATH, unless the provider must upgrade.",
       step: "end the command's PYTHONPATH with `:$PYTHONPATH`",
     };
+  const cause = `Python lacks ${module}.`;
+  const { flag, argument } = REMEDY_SETTINGS.with;
+  const given = failure.isPython ? `${argument}=["PACKAGE"]` : `${flag} PACKAGE`;
   return (
     projectModuleRemedy(module, failure) ??
     misspellingRemedy(module, failure) ??
-    packageRemedy({ module }, `Python lacks ${module}.`, failure)
+    (await packageRemedy({ module }, cause, failure)) ??
+    // A library may name the package of its optional dependency.
+    (await packageRemedy({ error: failure.error?.lines.join("\n") ?? "" }, cause, failure)) ??
+    (isStdlibModule(module)
+      ? { cause, step: "use a Python that has this module, or update the code" }
+      : { cause, step: `name the package that provides it, in your requirements or with \`${given}\`` })
   );
 }
 
@@ -194,13 +218,7 @@ async function packageRemedy(
   { findPackage }: Failure,
 ): Promise<Remedy | undefined> {
   const found = await findPackage(lack);
-  if (found === undefined) return undefined;
-  const { flag: name, value, isGuess } = found;
-  return {
-    cause,
-    setting: { name, value },
-    step: isGuess ? `check that the public package ${value} is the one that you mean` : undefined,
-  };
+  return found && { cause, setting: { name: found.flag, value: found.value } };
 }
 
 const MISSING_PROGRAM = /(?:^|: )([\w.+-]+): (?:command )?not found$|"([\w.+-]+)": executable file not found/;

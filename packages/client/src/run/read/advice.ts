@@ -4,7 +4,7 @@ import { MAX_RUN_SECONDS, type TaskSpec } from "@dekuper/protocol";
 import { type EndKind, endRuleOf } from "../../model/ends.ts";
 import type { Incident } from "../../model/incidents.ts";
 import type { RunRecord } from "../record.ts";
-import { findShortage, type Shortage } from "./log-causes.ts";
+import { findCauseOfHang, findShortage, type Shortage } from "./log-causes.ts";
 
 /**
  * What a failed run was short of. Memory and storage are in MiB, the duration in seconds, and the budget in the token's base units.
@@ -16,6 +16,8 @@ import { findShortage, type Shortage } from "./log-causes.ts";
  */
 export type Advice =
   | { readonly kind: "memory" | "storage" | "duration"; readonly had: number; readonly suggested: number }
+  /** /dev/shm was full. Set `resources.memory` to `memory`, and `resources.shm` to `suggested` if the task has that field. */
+  | { readonly kind: "shm"; readonly had: number; readonly suggested: number; readonly memory: number }
   | { readonly kind: "budget"; readonly had: bigint; readonly suggested: bigint }
   | { readonly kind: "balance" }
   | Shortage;
@@ -28,6 +30,8 @@ export interface Failure {
   readonly record?: Pick<RunRecord, "run" | "retries" | "end"> | undefined;
   /** What the pods have observed. Default: those of the record. */
   readonly incidents?: readonly Incident[] | undefined;
+  /** The hosts of the default package index, if this machine knows them. */
+  readonly indexHosts?: readonly string[] | undefined;
   /** The time that extensions added to `spec.duration`. */
   readonly extendedSeconds?: number | undefined;
 }
@@ -37,7 +41,7 @@ const LEAST_SUGGESTED = { memory: 1024, storage: 2048, duration: 600 } as const;
 
 /** Returns undefined if the run did not fail, or if nothing shows why. */
 export function diagnose(failure: Failure): Advice | undefined {
-  const { kind, spec, log, record, incidents = record?.end?.incidents ?? [], extendedSeconds = 0 } = failure;
+  const { kind, spec, record, incidents = record?.end?.incidents ?? [], extendedSeconds = 0 } = failure;
   const doubled = (kind: "memory" | "storage" | "duration", had: number): Advice => ({
     kind,
     had,
@@ -49,12 +53,15 @@ export function diagnose(failure: Failure): Advice | undefined {
   if (kind === undefined || !endRuleOf(kind).isFailure) return undefined;
   if (kind === "out-of-memory") return doubled("memory", spec.resources.memoryMiB);
   if (kind === "disk-full") return doubled("storage", spec.resources.storageMiB);
-  if (kind === "time-limit") return doubled("duration", spec.duration + extendedSeconds);
   if (kind === "out-of-money") return { kind: "balance" };
-  if (kind === "failed")
-    return incidents.some((incident) => incident.kind === "memory-kill")
-      ? doubled("memory", spec.resources.memoryMiB)
-      : findShortage(log, spec, incidents);
+  // A process pool waits for ever for a worker that was killed.
+  if ((kind === "failed" || kind === "idle") && incidents.some((one) => one.kind === "memory-kill"))
+    return doubled("memory", spec.resources.memoryMiB);
+  if (kind === "failed" || kind === "time-limit" || kind === "idle") {
+    const found = (kind === "failed" ? findShortage : findCauseOfHang)({ ...failure, incidents });
+    if (found !== undefined) return found.kind === "shm" ? moreSharedMemory(spec.resources) : found;
+    return kind === "time-limit" ? doubled("duration", spec.duration + extendedSeconds) : undefined;
+  }
   const budget = record?.run?.budget;
   const isOverBudget = Object.values(record?.retries ?? {}).some(
     ({ error }) => error.details.limit === "budget",
@@ -62,4 +69,14 @@ export function diagnose(failure: Failure): Advice | undefined {
   return budget !== undefined && isOverBudget
     ? { kind: "budget", had: budget, suggested: 2n * budget }
     : undefined;
+}
+
+/** Shared memory counts as memory, and gets half of it unless the task sets its size. */
+function moreSharedMemory({ shmMiB, memoryMiB }: TaskSpec["resources"]): Advice {
+  const had = shmMiB || Math.floor(memoryMiB / 2);
+  const suggested = Math.max(2 * had, LEAST_SUGGESTED.memory / 2);
+  const memory = shmMiB
+    ? Math.max(memoryMiB, Math.min(2 * suggested, memoryMiB + suggested - had))
+    : 2 * suggested;
+  return { kind: "shm", had, suggested, memory };
 }

@@ -1,27 +1,24 @@
-import { closedTo, type TaskSpec } from "@dekuper/protocol";
+import type { TaskSpec } from "@dekuper/protocol";
 import type { Incident } from "../../model/incidents.ts";
 import { missingLoginIn } from "../../task/command/missing-logins.ts";
-import { allowlistEntryFor } from "../../task/command/network-signs.ts";
-import { distributionOf } from "../../task/project/packages/import-names.ts";
+import { packageProviding } from "../../task/project/packages/import-names.ts";
+import { type HostEvidence, type HostShortage, hostShortageAt, refusedHostShortage } from "./host-causes.ts";
 import { lastErrorIn, OWN_NOTE } from "./last-error.ts";
 import { observationsOf } from "./observations.ts";
 
-/** What a failed command was missing, according to its log. */
+/** What a failed command was missing, according to its pods and its log. */
 export type Shortage =
   | { readonly kind: "gpu-memory" }
   | { readonly kind: "gpu" }
+  /** `package` is empty unless the module is a well-known one, because a package of the same name may be anybody's. */
   | { readonly kind: "module"; readonly module: string; readonly package: string }
-  /** `host` is a host name or a set of hosts. It is `*` for package installs, and if the log names no host. */
-  | { readonly kind: "host"; readonly host: string }
+  | HostShortage
   /** `words` is the error line split into words, any of which may be the missing path. */
   | { readonly kind: "file"; readonly words: readonly string[] }
   /** `variable` is the environment variable that passes the login for `service`. */
   | { readonly kind: "login"; readonly service: string; readonly variable: string }
   | { readonly kind: "setup" };
 
-const CONNECTION_ERROR =
-  /name resolution|not resolve host|Name or service not known|bad address|Network is unreachable|tunnel (connection )?failed|ProxyError|dns error|couldn't connect to|tunnel error|\b403\b/i;
-const HOST_PATTERN = /(?:https?:\/\/|host='|resolve host: |bad address ')((?:[a-z0-9-]+\.)+[a-z]{2,})/g;
 const MISSING_FILE_ERROR =
   /No such file|FileNotFoundError|does not exist|non-?existent|not found|can(no|')t (open|find)/i;
 /** Hugging Face also says this of a private repository. The status code that tells them apart is on an earlier line. */
@@ -33,52 +30,80 @@ const NO_GPU_ERROR =
   /Torch not compiled with CUDA|Found no NVIDIA driver|No CUDA GPUs are|deserialize object on a CUDA device|No supported gpu backend|no GPUs found|nvidia-smi(: (command )?not found|'$)|libcuda\.so\S* cannot open/;
 /** Python's own wording. A script that carries on without a module says more. */
 const MISSING_MODULE_ERROR = /No module named '?([A-Za-z]\w{0,40})(?:'?["')]*$|'\.)/;
+/** These name shared memory, so they also count without an incident, which agents up to 0.5.0 do not report. */
+const SHARED_MEMORY_ERROR =
+  /(insufficient|out of|unable to allocate) shared memory|unable to write to file <\/torch_|\/dev\/shm\/.*No space left/;
+/** Libraries often replace a proxy's answer with an error of their own. */
+const NETWORK_WORDS = /connect|proxy|download|fetch|\bURL|http|network|offline|\breach/i;
+
+type LogSpec = Pick<TaskSpec, "network"> & Partial<Pick<TaskSpec, "env">>;
+
+interface Evidence extends Pick<HostEvidence, "log" | "indexHosts"> {
+  readonly spec: LogSpec;
+  readonly incidents: readonly Incident[];
+}
+
+/** The size to advise depends on the task's resources. */
+type SharedMemoryShortage = { readonly kind: "shm" };
 
 /** Searches the end of a failed run's log for the cause. The last error counts. */
-export function shortageInLog(
-  log: string,
-  spec: Pick<TaskSpec, "network"> & Partial<Pick<TaskSpec, "env">>,
-): Shortage | undefined {
-  return findShortage(log, spec, []);
+export function shortageInLog(log: string, spec: LogSpec): Shortage | undefined {
+  const found = findShortage({ log, spec, incidents: [] });
+  return found?.kind === "shm" ? undefined : found;
 }
 
 /** Like `shortageInLog`, whose signature is public, but also uses what the pods have reported. */
-export function findShortage(
-  log: string,
-  { network = [], env = {} }: Parameters<typeof shortageInLog>[1],
-  incidents: readonly Incident[],
-): Shortage | undefined {
-  const lines = lastErrorIn(log, incidents)?.lines.filter((line) => !OWN_NOTE.test(line)) ?? [];
-  const observed = observationsOf(incidents, log);
-  const isClosed = (host: string): boolean => closedTo([host], network) !== undefined;
+export function findShortage(evidence: Evidence): Shortage | SharedMemoryShortage | undefined {
+  const { spec, incidents } = evidence;
+  const { error, ...hosts } = readEvidence(evidence);
+  const { observed, lines } = hosts;
   const setup = observed.isSetup ? ({ kind: "setup" } as const) : undefined;
+  const orSetup = (host: HostShortage | undefined) => (host?.kind === "host" ? host : (setup ?? host));
   for (const line of lines.toReversed()) {
     if (/CUDA (error: )?out of memory/.test(line)) return { kind: "gpu-memory" };
     if (NO_GPU_ERROR.test(line)) return { kind: "gpu" };
+    if (SHARED_MEMORY_ERROR.test(line)) return { kind: "shm" };
     const [, module] = MISSING_MODULE_ERROR.exec(line) ?? [];
     if (module !== undefined)
-      return setup ?? { kind: "module", module, package: distributionOf(module) ?? module };
-    const login = missingLoginIn(line, env);
+      return setup ?? { kind: "module", module, package: packageProviding(module) ?? "" };
+    const login = missingLoginIn(line, spec.env ?? {});
     if (login !== undefined) return { kind: "login", ...login };
-    const refused = observed.refused.findLast(({ reason }) => reason === "unlisted")?.host;
-    if ((CONNECTION_ERROR.test(line) || (refused && line.includes(refused))) && !network.includes("*")) {
-      // If the task has a `network` allowlist, every blocked connection is reported, so this failure has another cause.
-      if (refused === undefined && (network.length > 0 || /\b403\b/.test(line))) continue;
-      const named = [line, log].map((text) => [...text.matchAll(HOST_PATTERN)].at(-1)?.[1]).find(Boolean);
-      const isPackage = /\bpip\b|\/simple\//.test(log) && refused === undefined;
-      const host = isPackage ? "*" : allowlistEntryFor(refused ?? named ?? "*");
-      if (isClosed(host)) return { kind: "host", host };
-    }
+    const host = hostShortageAt(line, hosts);
+    if (host !== undefined) return orSetup(host);
     if (MISSING_FILE_ERROR.test(line) && !HUB_NOT_FOUND.test(line))
       return setup ?? { kind: "file", words: wordsOf(line) };
-    if (OTHER_ERROR.test(line)) break;
+    if (OTHER_ERROR.test(line)) return setup;
   }
-  // A program may fail without a word about the connection.
-  const silent = observed.refused.findLast(({ reason }) => reason === "unlisted");
-  if (silent && observed.isReported && !lastErrorIn(log, incidents)?.isRecognized)
-    return { kind: "host", host: allowlistEntryFor(silent.host) };
-  return setup;
+  // The log names no cause, so what the pods have observed decides.
+  if (hasFilledSharedMemory(incidents)) return { kind: "shm" };
+  const isSilent = !error?.isRecognized;
+  if (observed.isReported && observed.refused.length > 0 && (isSilent || NETWORK_WORDS.test(error.message)))
+    return orSetup(refusedHostShortage(hosts));
+  const missing = incidents.findLast(
+    (one) => one.kind === "not-run" && /^(not-found|no-path)$/.test(one.reason ?? ""),
+  );
+  const name = missing?.kind === "not-run" ? (missing.program ?? missing.path) : undefined;
+  return setup ?? (isSilent && name !== undefined ? { kind: "file", words: [name] } : undefined);
 }
+
+/** Explains a command that did not end by itself, if its last words are about something that its pod has observed. */
+export function findCauseOfHang(evidence: Evidence): HostShortage | SharedMemoryShortage | undefined {
+  const hosts = readEvidence(evidence);
+  const last = hosts.lines.at(-1) ?? "";
+  if (hasFilledSharedMemory(evidence.incidents) && SHARED_MEMORY_ERROR.test(last)) return { kind: "shm" };
+  return hosts.observed.isReported && hosts.observed.refused.length > 0
+    ? hostShortageAt(last, hosts)
+    : undefined;
+}
+
+function readEvidence({ log, spec: { network = [] }, incidents, indexHosts }: Evidence) {
+  const error = lastErrorIn(log, incidents);
+  const lines = error?.lines.filter((line) => !OWN_NOTE.test(line)) ?? [];
+  return { error, lines, log, network, indexHosts, observed: observationsOf(incidents, log) };
+}
+
+const hasFilledSharedMemory = (incidents: readonly Incident[]): boolean =>
+  incidents.some(({ kind }) => kind === "shm-full");
 
 /** Splits a line into words, with quoted strings first. */
 const wordsOf = (line: string): string[] => [

@@ -149,15 +149,14 @@ export class RunReader {
     if (spec === undefined && leases[0] && !options.isLocalOnly)
       spec = await fetchSpec({ ...this.access, lease: leases[0], order, signal: this.#signal });
     if (spec === undefined) return undefined;
-    const incidents = kind === "failed" ? await this.#incidents(options) : [];
-    return diagnose({
-      kind,
-      spec,
-      record,
-      incidents,
-      log: kind === "failed" ? await this.#failureLog(incidents, options) : "",
-      extendedSeconds: this.run.extendedSeconds,
-    });
+    const mayHaveHung = kind === "time-limit" || kind === "idle";
+    const incidents = kind === "failed" || mayHaveHung ? await this.#incidents(options) : [];
+    const needsLog = kind === "failed" || incidents.some((one) => one.kind !== "failure");
+    const log = needsLog ? await this.#failureLog(incidents, options) : "";
+    const failure = { kind, spec, record, incidents, log, extendedSeconds: this.run.extendedSeconds };
+    const advice = diagnose(failure);
+    if (advice?.kind !== "host") return advice;
+    return diagnose({ ...failure, indexHosts: await this.#account.host.files.indexHosts?.() });
   }
 
   /** Returns the error with which a failed command ended. */

@@ -56,3 +56,21 @@ export const isWellKnownPackage = (name: string): boolean =>
 
 /** Returns the package that provides a module, or undefined if the module is not a well-known one. */
 export const distributionOf = (module: string): string | undefined => DISTRIBUTIONS.get(module);
+
+/** Packages that we advise after a failure, but never install unasked: images have them, or they are large or have rivals. */
+const ADVISED_PACKAGES: ReadonlyMap<string, string> = new Map(
+  Object.entries({
+    Bio: "biopython",
+    Crypto: "pycryptodome",
+    dateutil: "python-dateutil",
+    numpy: "numpy",
+    // Later releases of setuptools lack this module.
+    pkg_resources: "setuptools<81",
+    torch: "torch",
+    torchvision: "torchvision",
+  }),
+);
+
+/** Returns the requirement to advise for a missing module. It never guesses, because anybody can register a module's name. */
+export const packageProviding = (module: string): string | undefined =>
+  DISTRIBUTIONS.get(module) ?? ADVISED_PACKAGES.get(module);

@@ -1,21 +1,22 @@
-/** Finds the flag that gives a failed run the module, program or library that it lacked. */
+/**
+ * Finds the flag that gives a failed run the module, program or library that it lacked. It names a package only if the project, the
+ * user's environment, a library's own error or our list does, because a package with a module's name may be a stranger's.
+ */
 
 import { folderAndAncestors, joinPaths, relativePathFrom } from "../../../base/paths.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
 import { readPythonProject } from "./declaration.ts";
-import { distributionOf, isStdlibModule, isWellKnownPackage } from "./import-names.ts";
+import { isStdlibModule, isWellKnownPackage, packageProviding } from "./import-names.ts";
 import { modulesIn, packageNameAt } from "./local-packages.ts";
 import { isPackageFolder } from "./local-paths.ts";
 import { extrasOf } from "./requested-packages.ts";
 import { detectPackageUsage } from "./requests.ts";
-import { readText } from "./text.ts";
+import { parseToml, readText, stringsOf, tableOf, tablesOf, valueAt } from "./text.ts";
 import { normalizePackageName } from "./versions.ts";
 
 export interface PackageRemedy {
   readonly flag: "with" | "extra" | "apt";
   readonly value: string;
-  /** True if the value is merely the module's name, which may belong to another package on the index. */
-  readonly isGuess: boolean;
 }
 
 interface RemedyProject {
@@ -26,6 +27,7 @@ interface RemedyProject {
 
 /** The search for a local package looks into at most this many entries of a folder. */
 const MAX_NEIGHBOURS = 200;
+const LOCK_FILES = ["uv.lock", "poetry.lock"];
 const LACKS_COMPILER =
   /InvalidCxxCompiler|No working C\+\+ compiler|Failed to find C compiler|Python\.h: No such|command '[\w/-]*(gcc|g\+\+|cc|c\+\+)' failed: No such|No such file or directory: '[\w-]*(gcc|g\+\+|c\+\+)'/;
 
@@ -61,7 +63,7 @@ swig time tmux tree unzip wget zip zstd`
 ]);
 
 const remedy = (flag: PackageRemedy["flag"], value: string | undefined): PackageRemedy | undefined =>
-  value === undefined ? undefined : { flag, value, isGuess: false };
+  value === undefined ? undefined : { flag, value };
 
 /** `error` is the end of a log, for failures that are no plain missing module or program. */
 export async function findPackageRemedy(
@@ -76,7 +78,8 @@ export async function findPackageRemedy(
   if ("program" in lack) {
     const { program } = lack;
     const owner = installed.find(({ programs }) => programs.includes(program));
-    const name = owner?.name ?? (isWellKnownPackage(program) ? program : undefined);
+    const name =
+      owner?.name ?? packageProviding(program) ?? (isWellKnownPackage(program) ? program : undefined);
     return (
       pathRemedy(owner?.path, project) ??
       remedy("apt", SYSTEM_PACKAGES.get(program)) ??
@@ -91,16 +94,13 @@ export async function findPackageRemedy(
   // Several packages share a namespace such as `google`, so it identifies none of them.
   const [first, second] = installed.filter(({ modules }) => modules.includes(module));
   const owner = second === undefined ? first : undefined;
-  const known = distributionOf(module) ?? owner?.name;
+  const known = packageProviding(module) ?? owner?.name;
   return (
     pathRemedy(owner?.path, project) ??
     (await extraWith([module, ...(known ? [known] : [])], project)) ??
     remedy("with", known) ??
-    pathRemedy(project && (await nearbyPackageWith(module, project.files)), project) ?? {
-      flag: "with",
-      value: normalizePackageName(module),
-      isGuess: !isWellKnownPackage(module),
-    }
+    pathRemedy(project && (await nearbyPackageWith(module, project.files)), project) ??
+    remedy("with", project && (await lockedPackageNamed(module, project)))
   );
 }
 
@@ -153,6 +153,31 @@ async function extraWith(
       .filter(([, packages]) => packages.some((name) => wanted.includes(name)))
       .sort((a, b) => a[1].length - b[1].length);
     return remedy("extra", smallest?.[0]);
+  }
+  return undefined;
+}
+
+/**
+ * Finds a package of this name in a lock file, such as one of a group that setup does not install. One from another index or from
+ * a repository is skipped, because `--with` would take its public namesake.
+ */
+async function lockedPackageNamed(
+  module: string,
+  { files, folder = "" }: RemedyProject,
+): Promise<string | undefined> {
+  const name = normalizePackageName(module);
+  for (const path of folderAndAncestors(folder).flatMap((one) =>
+    LOCK_FILES.map((file) => joinPaths(one, file)),
+  )) {
+    const lock = tableOf(parseToml((await readText(files, path))?.text ?? ""));
+    const locked = tablesOf(lock.package).find((one) => one.name === name);
+    if (locked === undefined) continue;
+    const [registry = ""] = stringsOf(valueAt(locked, "source.registry"));
+    const isPublic =
+      locked.source === undefined ||
+      (await files.indexHosts?.())?.some((host) => registry.startsWith(`https://${host}/`));
+    const [version = ""] = stringsOf(locked.version);
+    return isPublic && /^[\w.!+]+$/.test(version) ? `${name}==${version}` : undefined;
   }
   return undefined;
 }

@@ -235,7 +235,10 @@ it("finds the flag that supplies what a run lacked", async () => {
     [{ module: "labkit.io" }, "with ../labkit"],
     [{ module: "sklearn" }, "with scikit-learn"],
     [{ module: "ot" }, "with pot"],
-    [{ module: "un_known" }, "with un-known?"],
+    [{ module: "un_known" }, undefined],
+    [{ module: "Bio.Seq" }, "with biopython"],
+    [{ module: "pkg_resources" }, "with setuptools<81"],
+    [{ program: "dotenv" }, "with python-dotenv"],
     [{ module: "imp" }, undefined],
     [{ program: "ffprobe" }, "apt ffmpeg"],
     [{ program: "pyhton" }, undefined],
@@ -251,8 +254,29 @@ it("finds the flag that supplies what a run lacked", async () => {
     [{ error: "ValueError: webcolors has no such colour" }, undefined],
   ] as const) {
     const found = await findPackageRemedy(lack, { files });
-    assert.equal(found && `${found.flag} ${found.value}${found.isGuess ? "?" : ""}`, expected);
+    assert.equal(found && `${found.flag} ${found.value}`, expected);
   }
   const script = 'import setuptools\nsetuptools.setup(extras_require={"vmas": ["vmas>=1.3"]})';
   assert.equal((await findPackageRemedy({ module: "vmas" }, aLab({ "setup.py": script })))?.flag, "extra");
+});
+
+it("takes a missing module's package from a lock file only if it comes from the default index", async () => {
+  const locked = (name: string, source: string) =>
+    `[[package]]\nname = "${name}"\nversion = "1.2"\n${source}\n`;
+  const { files } = aLab({
+    "uv.lock": [
+      locked("open-kit", 'source = { registry = "https://index.example.org/simple" }'),
+      locked("house-kit", 'source = { registry = "https://corp.example.org/simple" }'),
+      locked("git-kit", 'source = { git = "https://example.org/kit" }'),
+    ].join(""),
+    "poetry.lock": locked("verse", ""),
+  });
+  const project = { files: { ...files, indexHosts: async () => ["index.example.org"] } };
+  const found = ["open_kit", "house_kit", "git_kit", "verse"].map((module) =>
+    findPackageRemedy({ module }, project),
+  );
+  assert.deepEqual(
+    (await Promise.all(found)).map((one) => one?.value),
+    ["open-kit==1.2", undefined, undefined, "verse==1.2"],
+  );
 });
