@@ -23,6 +23,7 @@ const (
 	queryMappedFiles      = "mapped"
 	queryLeftovers        = "leftovers"
 	queryRedirectedErrors = "errors"
+	querySharedMemory     = "shm"
 	queryPause            = "pause"
 	queryWarn             = "warn"
 	queryInterrupted      = "interrupted"
@@ -38,6 +39,12 @@ const (
 func (c *Container) MeasureDiskUsage() (use stats.DiskUsage, err error) {
 	err = c.query(queryDiskUsage, diskQueryTimeout, &use)
 	return use, err
+}
+
+// SharedMemoryUse returns when the container's /dev/shm was last filled.
+func (c *Container) SharedMemoryUse() (use incidents.SharedMemoryUse) {
+	_ = c.query(querySharedMemory, queryTimeout, &use) // A container that has ended cannot say.
+	return use
 }
 
 // ClearCaches deletes the download caches that would outlive the run.
@@ -89,6 +96,8 @@ func (f *first) answer(c command) {
 		answer = f.findLeftovers()
 	case queryRedirectedErrors:
 		answer = incidents.FindRedirectedErrors([]string{f.root.Input(), f.root.Output()}, c.Since)
+	case querySharedMemory:
+		answer = f.shm.Use()
 	case queryPause:
 		f.pauses.serve(c)
 		return

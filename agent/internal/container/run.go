@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"dekuper.io/agent/internal/incidents"
 	"dekuper.io/agent/internal/intercept"
 	"dekuper.io/agent/internal/net/mesh"
 	"dekuper.io/agent/internal/net/redirect"
@@ -44,6 +45,7 @@ type first struct {
 	isEvicted atomic.Bool
 	// taskEnding belongs to the newest attempt's command.
 	taskEnding atomic.Pointer[ending]
+	shm        incidents.SharedMemory
 }
 
 // Run starts commands for the helper until the kubelet ends the container. It returns the container's exit code.
@@ -63,6 +65,7 @@ func Run(root paths.Root) (int, error) {
 		syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2)
 	disk := stats.NewDiskMeter(string(root), append(root.Saved(), root.Temporary())...)
 	f := &first{root: root, disk: disk, ends: make(chan struct{}), running: map[int]chan syscall.WaitStatus{}}
+	go f.shm.Watch(root.SharedMemory())
 	f.direct = sync.OnceValues(func() (*intercept.Starter, error) { return intercept.New(intercept.WaitForLeases()...) })
 	f.redirect = sync.OnceValues(func() (*intercept.Starter, error) {
 		return intercept.New(append(intercept.WaitForLeases(), redirect.Rule(mesh.Ask(root.MeshSocket())))...)

@@ -80,6 +80,9 @@ func (r Root) Saved() []string {
 // Temporary is the task's /tmp.
 func (r Root) Temporary() string { return r.join("tmp") }
 
+// SharedMemory is the task's /dev/shm.
+func (r Root) SharedMemory() string { return r.join("dev/shm") }
+
 // Input, Output and Checkpoint are the task's own folders.
 func (r Root) Input() string      { return r.join("input") }
 func (r Root) Output() string     { return r.join("output") }

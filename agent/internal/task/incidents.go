@@ -19,6 +19,9 @@ const (
 	leftoverPollInterval    = 100 * time.Millisecond
 	incidentRefreshInterval = time.Second
 
+	// examinedLogBytes holds a traceback, even with a launcher's report after it.
+	examinedLogBytes = 16 << 10
+
 	// fileClockLag is how far the kernel's coarse clock, which dates files, may be behind.
 	fileClockLag = 20 * time.Millisecond
 )
@@ -89,7 +92,19 @@ func (a *Attempts) failure(exitCode int, told string) incidents.List {
 
 // failureIncidents returns what may explain why an attempt has failed.
 func (a *Attempts) failureIncidents(exitCode int, told string) incidents.List {
-	return slices.Concat(a.refusedHosts(exitCode), a.failure(exitCode, told))
+	return slices.Concat(a.refusedHosts(exitCode), a.fullSharedMemory(exitCode), a.failure(exitCode, told))
+}
+
+func (a *Attempts) fullSharedMemory(exitCode int) incidents.List {
+	if exitCode == 0 {
+		return nil
+	}
+	tail := make([]byte, examinedLogBytes)
+	length, _ := a.log.Read(max(0, a.log.size()-examinedLogBytes), tail)
+	return a.container.SharedMemoryUse().Incidents(incidents.FailedCommand{
+		ExitCode: exitCode, BeganAt: time.Unix(0, a.commandBeganAt.Load()),
+		LastOutput: tail[:length], LastOutputAt: a.log.WrittenAt(),
+	})
 }
 
 func memoryKills(count int) incidents.List {

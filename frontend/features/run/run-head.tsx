@@ -1,4 +1,5 @@
 import {
+  describeIncidents,
   describeWorkAtRisk,
   exposureWarningsOf,
   shortfallOfRunning,
@@ -123,6 +124,14 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
             <InlineCode text={view.notice} />
           </Notice>
         )}
+        {describeIncidents(view.incidents ?? [], {
+          workers: view.status?.workers.length,
+          isKept: Boolean(keptUntil),
+        }).map((text) => (
+          <Notice key={text} tone="warning">
+            <InlineCode text={text} />
+          </Notice>
+        ))}
         {view.error !== undefined && <ErrorNotice error={view.error} onRetry={() => watch?.follow()} />}
         {isMine && !words.isLive && <ResultDownload {...shown} isMain={!words.hasFailed} now={now} />}
         {isMine && <SignatureCheck {...shown} />}

@@ -162,6 +162,8 @@ export interface HostFiles extends InputEncryptionOptions {
   ): Promise<{ readonly rank: number; read(): Promise<Uint8Array> }[]>;
   /** Opens the local copy of a run's output for reading. */
   savedOutput?(record: RunRecord): SavedOutput | undefined;
+  /** @internal Returns the hosts of the default package index, if this machine knows them. */
+  indexHosts?(): Promise<readonly string[] | undefined>;
   /** Called with each new status from a run's providers, which includes the size of their snapshots. */
   onStatus?(record: RunRecord, sites: readonly (RunStatus | undefined)[]): void;
   /** Called after a move, while the former provider still has its logs. */

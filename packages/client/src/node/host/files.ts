@@ -17,6 +17,7 @@ import { folderSink } from "../folder-sink.ts";
 import { readHubLoginForInputs } from "../hub-login.ts";
 import { copyInputs, readInputsCopy } from "../inputs-copy.ts";
 import { readOutputCopy } from "../output-copy.ts";
+import { indexHostsOf } from "../package-index.ts";
 import { legacyProjectNameOf } from "../project-name.ts";
 import { copyResult } from "../results.ts";
 import { outputOnDisk } from "../saved-output.ts";
@@ -134,6 +135,7 @@ export function createDiskFiles(state: string, store: RecordStore, env: Env): Ho
       };
       return loadTask({ ...from, access, inputs, network: market.network, token: await market.token() });
     },
+    indexHosts: () => indexHostsOf(process.env),
     savedOutput: ({ folder }) => (folder === undefined ? undefined : outputOnDisk(join(folder, "output"))),
     earlierLogs: async (run, { links }, signal, onMissing) =>
       (await earlierLogs({ folder: state, links }, run, signal, onMissing)).map(({ rank, path }) => ({
