@@ -83,3 +83,17 @@ it("a refused host travels from the pod to the advice, with or without a downloa
     host: "unlisted.invalid",
   });
 });
+
+it("a success names its checkpoint's last day among its results, and warns of nothing", async () => {
+  const { user } = await network.consumer();
+  const file = user.task("saver", "echo weights > $CHECKPOINT_DIR/last");
+  const run = user.start("run", file, "--yes", "--wait");
+  await run.ended;
+  assert.match(run.stdout(), /^saved +checkpoint until \d{4}-\d\d-\d\d: .*dekuper fetch \w+ --checkpoint/m);
+  const next = user.start("run", user.task("other", "true"), "--yes", "--wait");
+  await next.ended;
+  assert.doesNotMatch(
+    run.stdout() + run.stderr() + next.stdout() + next.stderr(),
+    /warning:|deletes the checkpoint/,
+  );
+});

@@ -1,4 +1,5 @@
 import { homedir } from "node:os";
+import type { RunOverview } from "@dekuper/client";
 import { formatPathList } from "@dekuper/client/internal";
 import type { LocalCopy } from "@dekuper/client/node/internal";
 import { DekuperError } from "@dekuper/protocol";
@@ -95,22 +96,61 @@ export const clear: Handler = async (context, texts) => {
   };
 };
 
-/** Deletes expired local copies after a run. Warns about checkpoints that expire soon, on stderr and in the JSON result. */
+/** Says how long the checkpoint of a run that has succeeded stays on this machine. Undefined if there is none. */
+export async function describeRetention(
+  context: CommandContext,
+  run: RunOverview,
+): Promise<string | undefined> {
+  const { copies } = await context.dekuper();
+  // A result that has been paid for must not be hidden by a failure here. The next run tells the user instead.
+  const until = run.record && (await copies.announceRetention(run.record).catch(() => undefined));
+  return until === undefined
+    ? undefined
+    : `checkpoint until ${formatDay(until)}: \`dekuper fetch ${shortRunId(run)} --checkpoint\``;
+}
+
+function describeExpiry(copies: readonly LocalCopy[], reason: string): string | undefined {
+  const [first, second] = copies;
+  if (first === undefined) return undefined;
+  const day = formatDay(Math.min(...copies.map(({ keptUntil }) => keptUntil ?? 0)));
+  return (
+    `On ${day}, this machine deletes ${describeCheckpoints(copies)}, with ${formatBytes(totalBytes(copies))}. ${reason} ` +
+    `\`dekuper fetch ${second ? "RUN" : shortRunId(first)} --checkpoint\` saves one, and \`dekuper copies\` lists all.`
+  );
+}
+
+/**
+ * Deletes expired local copies after a run, and warns of unfinished work that expires soon. A finished training whose result
+ * lines nobody has seen gets a note, because no checkpoint is deleted unannounced.
+ */
 export async function expireLocalCopies(
   context: CommandContext,
   answer: CommandResult,
 ): Promise<CommandResult> {
-  let expiring: string | undefined;
+  const told: { expiring?: string; retention?: string } = {};
+  const isUnfinished = ({ state, isContinued }: LocalCopy): boolean => state !== "done" && !isContinued;
   const tell = (copies: readonly LocalCopy[]): void => {
-    const day = formatDay(Math.min(...copies.map(({ keptUntil }) => keptUntil ?? 0)));
-    const run = copies.length === 1 ? shortRunId(copies[0] as LocalCopy) : "RUN";
-    expiring =
-      `On ${day}, this machine deletes ${describeCheckpoints(copies)}, with ${formatBytes(totalBytes(copies))}. No other copy is left by then. ` +
-      `\`dekuper fetch ${run} --checkpoint\` saves one, and \`dekuper copies\` lists all.`;
+    const warning = describeExpiry(
+      copies.filter(isUnfinished),
+      "No other copy of that unfinished work is left by then.",
+    );
+    const note = describeExpiry(
+      copies.filter((copy) => !isUnfinished(copy)),
+      "Result folders stay.",
+    );
     context.progress.clear();
-    context.out.warn(expiring);
+    if (warning !== undefined) {
+      context.out.warn(warning);
+      told.expiring = warning;
+    }
+    if (note !== undefined) {
+      context.out.remark(note);
+      told.retention = note;
+    }
   };
   const { copies } = await context.dekuper();
   await copies.expire(tell).catch(() => undefined);
-  return expiring === undefined ? answer : { ...answer, json: { ...(answer.json as object), expiring } };
+  return (told.expiring ?? told.retention)
+    ? { ...answer, json: { ...(answer.json as object), ...told } }
+    : answer;
 }

@@ -67,6 +67,27 @@ describe("this machine's copies", () => {
     deepEqual(await expire(30), ["", "3"]);
   });
 
+  it("need no further word once a success's result has named its date", async (t) => {
+    const { add, expire, copies, began } = await machine(t);
+    const saved = { hasCheckpoint: true, hasFiles: false };
+    equal(await copies.announceRetention(await add(1, "succeeded", { saved })), began + 7 * DAY);
+    equal(await copies.announceRetention(await add(2, "stopped", { saved })), undefined);
+    deepEqual(await expire(0), ["", "21"]);
+    deepEqual(await expire(7), ["", "2"]);
+  });
+
+  it("hold no unfinished work once a later run has completed it", async (t) => {
+    const { add, copies } = await machine(t);
+    await add(1, "stopped");
+    await add(2, "succeeded", { resumes: idOf(1) });
+    await add(3, "stopped");
+    await add(4, "stopped", { resumes: idOf(3) });
+    deepEqual(
+      (await copies.list()).flatMap(({ id, isContinued }) => (isContinued ? id : [])),
+      [idOf(1)],
+    );
+  });
+
   it("stay as long as nobody was told", async (t) => {
     const { add, expire, copies, began } = await machine(t);
     await add(1, "stopped");
