@@ -171,7 +171,7 @@ export class Reporter {
         break;
       case "failed":
         progress.clear();
-        if (!out.json && !out.isQuiet) out.warn(`${event.provider}: ${event.words}`);
+        if (!out.json) out.remark(`${event.provider}: ${event.words}`);
         break;
       case "ordering":
         if (

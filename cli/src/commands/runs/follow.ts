@@ -16,6 +16,7 @@ import { detach, ensureStandbyProcess } from "../../runs/background.ts";
 import { displayPath, shortRunId, unambiguousRunName } from "../../runs/find-run.ts";
 import type { Reporter } from "../../runs/reporter.ts";
 import { describeWarmMachine, runSecondsOf } from "../../runs/run-view.ts";
+import { describeRetention } from "./copies.ts";
 import { explainEnd } from "./explain-end.ts";
 import {
   describeFolder,
@@ -111,6 +112,7 @@ export async function followToEnd(
   );
   const own = record.run;
   const model = await tunedModelOf(delivery);
+  const retention = await describeRetention(context, { ...run, record });
   const payees = own ? ` to ${formatProviderNames({ leases: [...(own.former ?? []), ...own.leases] })}` : "";
   return {
     json: {
@@ -129,6 +131,7 @@ export async function followToEnd(
       canResume,
       advice: advice ?? null,
       ...resultJson(delivery, market.network),
+      ...(retention && { expiring: `This machine keeps the ${retention}.` }),
       ...(model && { model: model.json }),
     },
     exitCode,
@@ -157,6 +160,7 @@ export async function followToEnd(
         ["error", error],
         ["cause", advice?.cause],
         ["folder", describeFolder(out, delivery)],
+        ["saved", retention],
         ...(out.isVerbose ? details : [["copy", delivery.copiedTo] as const]),
         ["kept", isWarm ? describeWarmMachine(run, warmUntil, token) : undefined],
       ]);

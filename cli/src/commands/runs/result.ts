@@ -141,13 +141,13 @@ export function printResultWarnings(out: Terminal, result: Delivery, workers?: n
   for (const text of describeIncidents(result.incidents ?? [], { workers, isKept }))
     out.warningParagraph(text);
   if (result.unconfirmed !== undefined && result.keepsUntil === undefined)
-    out.warningParagraph("The provider has signed this result, but has not recorded it on the chain.");
+    out.noteParagraph("The provider has signed this result, but has not recorded it on the chain.");
   if (result.snapshot?.isCut || result.snapshot?.hasOutput) {
     const { step, isCut } = result.snapshot;
     const at = step === undefined ? "" : `, taken at step ${step}`;
-    out.warningParagraph(
-      `${isCut ? "A save was cut short. " : ""}The output is as the command left it, and --resume takes the last good snapshot${at}.`,
-    );
+    const text = `The output is as the command left it, and --resume takes the last good snapshot${at}.`;
+    if (isCut) out.warningParagraph(`A save was cut short. ${text}`);
+    else out.noteParagraph(text);
   }
   if (result.isLogWithheld)
     out.noteParagraph("The copy is public, so the log was excluded. To copy it too: output.publicLog.");

@@ -103,6 +103,9 @@ const NOTE_KINDS: readonly string[] = [
   "edit-wins",
   "inherited-wins",
   "wider-choice",
+  "hub-endpoint-skipped",
+  "python-replaced",
+  "slow-files",
 ];
 
 /** Advises a GPU if that costs less. The price holds only if the amounts that would change are defaults. */

@@ -28,6 +28,8 @@ export interface LocalCopy {
   readonly state: "in-use" | "done" | "unfinished" | "unknown";
   /** True if a checkpoint is included. Once the provider has deleted the run, this is the checkpoint's only copy. */
   readonly hasCheckpoint: boolean;
+  /** True if a later run has resumed from this checkpoint and has saved or succeeded, so that it holds no unfinished work. */
+  readonly isContinued?: boolean;
   readonly bytes: number;
   /** The Unix time at which the copy expires, or null if it does not. */
   readonly keptUntil: number | null;
@@ -79,6 +81,21 @@ export class LocalCopies {
     ).catch(() => undefined);
   }
 
+  /**
+   * @internal Returns the Unix time until which the checkpoint of a run that has succeeded is kept, or undefined if it has none
+   * here. The caller must tell the user, because the checkpoint can then expire.
+   */
+  async announceRetention(record: RunRecord): Promise<number | undefined> {
+    const { end, isDelivered, saved } = record;
+    if (end?.kind !== "succeeded" || !isDelivered || !saved?.hasCheckpoint) return undefined;
+    const stored = (await storedCopies(this.#folder, [record])).find((one) => one.record === record);
+    if (!stored?.hasCheckpoint) return undefined;
+    const now = this.#account.now();
+    const { keptUntil, mustTell } = expiryOf({ ...stored, endedAt: end.at, isDone: true }, now);
+    if (mustTell) recordExpiryWarning(stored, now);
+    return keptUntil;
+  }
+
   /** Deletes copies immediately, even if no other copy exists. Throws `WRONG_STATE` and deletes nothing if any is in use. */
   async clear(copies: readonly Pick<LocalCopy, "id">[]): Promise<void> {
     const ids = new Set(copies.map(({ id }) => id));
@@ -126,7 +143,18 @@ export class LocalCopies {
         { endedAt: endedAt || changedAt, isDone, hasCheckpoint, toldAt },
         account.now(),
       );
-      return { ...kept, ...expiry, id, name, state: isDone ? "done" : "unfinished" };
+      const isContinued = users.some(
+        (other) =>
+          other.resumes === record.id && (other.end?.kind === "succeeded" || other.saved?.hasCheckpoint),
+      );
+      return {
+        ...kept,
+        ...expiry,
+        id,
+        name,
+        state: isDone ? "done" : "unfinished",
+        ...(isContinued && { isContinued }),
+      };
     };
     return Promise.all((await storedCopies(this.#folder, records)).map(judge));
   }
