@@ -4,6 +4,8 @@ import { after, describe, it } from "node:test";
 import { connect } from "@dekuper/client/node";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { TestMarket } from "../kit/market.ts";
+import { HOLD } from "../kit/tasks.ts";
+import { until } from "../kit/until.ts";
 
 const network = await TestMarket.open({ mode: "light", providers: 1, images: ["busybox", "torch"] });
 after(() => network[Symbol.asyncDispose]());
@@ -85,9 +87,13 @@ it("a refused host travels from the pod to the advice, with or without a downloa
 });
 
 it("a success names its checkpoint's last day among its results, and warns of nothing", async () => {
-  const { user } = await network.consumer();
-  const file = user.task("saver", "echo weights > $CHECKPOINT_DIR/last");
+  const { user, session } = await network.consumer();
+  const file = user.task("saver", `echo weights > $CHECKPOINT_DIR/last; dekuper-commit; ${HOLD}`);
   const run = user.start("run", file, "--yes", "--wait");
+  await until("the checkpoint is on this machine", async () =>
+    (await session.dekuper.copies.list()).some(({ hasCheckpoint }) => hasCheckpoint),
+  );
+  await user.release("saver");
   await run.ended;
   assert.match(run.stdout(), /^saved +checkpoint until \d{4}-\d\d-\d\d: .*dekuper fetch \w+ --checkpoint/m);
   const next = user.start("run", user.task("other", "true"), "--yes", "--wait");
