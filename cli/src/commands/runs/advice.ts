@@ -24,6 +24,8 @@ export interface Remedy {
   readonly cause: string;
   /** What the user must do by hand first. */
   readonly step?: string | undefined;
+  /** True if `step` alone is the cure, so that keeping the machine to debug would only cost money. */
+  readonly isStepEnough?: boolean | undefined;
   /** A command to run on this machine first. */
   readonly command?: string | undefined;
   readonly setting?: NewSetting | undefined;

@@ -13,6 +13,7 @@ export function closedHostRemedy({ hosts }: Extract<Advice, { kind: "host" }>, f
     return {
       cause: "The task may not reach the Internet, and its error does not say which host it needs.",
       step: `name that host with \`${describeSetting(failure, "network", "HOST")}\``,
+      isStepEnough: true,
     };
   const closed = setting.value === "*" ? "an IP address unless it allows all hosts" : hosts.join(" or ");
   return { cause: `The task may not reach ${closed}.`, setting, more };

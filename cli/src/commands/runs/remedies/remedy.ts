@@ -122,7 +122,7 @@ async function sharedMemoryRemedy(
   // The largest machine may have less than was suggested.
   const size = suggested - (setting ? memory - parseMiB(setting.value) : 0);
   const step = `set \`resources.shm\` to ${formatMiB(size)} in ${failure.file ?? "the task file"}`;
-  return { cause, step, setting };
+  return { cause, step, setting, isStepEnough: true };
 }
 
 async function gpuRemedy({ spec, machines }: Failure): Promise<Remedy | undefined> {
@@ -187,7 +187,11 @@ async function moduleRemedy(module: string, failure: Failure): Promise<Remedy | 
     (await packageRemedy({ error: failure.error?.lines.join("\n") ?? "" }, cause, failure)) ??
     (isStdlibModule(module)
       ? { cause, step: "use a Python that has this module, or update the code" }
-      : { cause, step: `name the package that provides it, in your requirements or with \`${given}\`` })
+      : {
+          cause,
+          step: `name the package that provides it, in your requirements or with \`${given}\``,
+          isStepEnough: true,
+        })
   );
 }
 
