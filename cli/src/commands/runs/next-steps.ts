@@ -29,9 +29,10 @@ export interface EndedRun extends Rerun {
 
 export function nextStepsOf(run: EndedRun, remedy: Remedy | undefined): NextStep[] {
   const { kind, name, spec, machine } = run;
-  const { step, command, setting, more = [], script } = remedy ?? {};
+  const { step, command, setting, more = [], script, isStepEnough } = remedy ?? {};
   if (kind === "succeeded" && remedy === undefined) return machine === "kept" ? [run.again] : [];
-  const isUncured = (setting ?? command ?? script) === undefined && REPEATING_ENDS.includes(kind);
+  const isUncured =
+    !isStepEnough && (setting ?? command ?? script) === undefined && REPEATING_ENDS.includes(kind);
   const isDebugged = isUncured && kind === "failed" && machine === "keepable";
 
   let line = run.resume ?? run.again;

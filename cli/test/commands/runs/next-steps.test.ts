@@ -38,6 +38,10 @@ describe("next:", () => {
       ]);
   });
 
+  it("keeps no machine if one step by hand is the cure", () => {
+    assert.deepEqual(next({}, { step: "name it", isStepEnough: true }), ["name it, then", FAILED.again]);
+  });
+
   it("asks for a fix first where --keep does not help", () => {
     for (const changes of [{ machine: "kept" }, { machine: "unkeepable" }, { kind: "idle" }] as const)
       assert.deepEqual(next(changes), ["fix the cause, then", FAILED.again]);
