@@ -20,6 +20,8 @@ export interface ShellSyntax {
   readonly commands: readonly SimpleCommand[];
   /** True if the script uses an operator or expansion that POSIX lacks, such as `&>` or `${name:0:3}`. */
   readonly hasBashOperator: boolean;
+  /** The variables that the shell expands, as written, such as `$A` or `${B:-1}`. Here-documents and arithmetic count. */
+  readonly expansions: readonly string[];
 }
 
 /** The scanner's state for one nesting level: the script itself, or a command substitution in it. */
@@ -67,6 +69,7 @@ class Scanner {
   private level: NestingLevel = { closer: "", words: [], parentheses: 0, isQuoted: false };
   /** Delimiters of the here-documents that begin on the next line. */
   private marks: string[] = [];
+  private readonly expansions: string[] = [];
   private hasBashOperator = false;
   private at = 0;
 
@@ -78,7 +81,7 @@ class Scanner {
     while (this.at < this.script.length)
       if (!this.expansion() && !this.quotation() && !this.separator()) this.add(this.next(), false);
     this.endCommand("");
-    return { commands: this.commands, hasBashOperator: this.hasBashOperator };
+    return { commands: this.commands, hasBashOperator: this.hasBashOperator, expansions: this.expansions };
   }
 
   /** Consumes an escape, a substitution or a variable: the syntax that is also active inside double quotes. */
@@ -92,6 +95,7 @@ class Scanner {
       const variable = this.take(VARIABLE)?.[0];
       if (variable === undefined) return false;
       this.hasBashOperator ||= BASH_VARIABLE.test(variable);
+      this.expansions.push(variable);
       this.add(variable, true);
     }
     return true;
@@ -126,7 +130,7 @@ class Scanner {
       return true;
     }
     const mark = this.take(HERE_DOCUMENT)?.[1];
-    if (mark !== undefined) this.marks.push(mark.replace(/['"\\]/g, ""));
+    if (mark !== undefined) this.marks.push(mark);
     const gap = mark ?? (this.take(/[ \t]+/y) ?? this.take(REDIRECTION))?.[0];
     const operator = gap === undefined ? this.take(OPERATOR)?.[0] : undefined;
     this.hasBashOperator ||= BASH_OPERATORS.has(gap ?? operator ?? "");
@@ -147,8 +151,12 @@ class Scanner {
     } else if (operator === ")") level.parentheses--;
     this.endCommand(operator);
     if (operator !== "\n") return;
-    for (const mark of this.marks)
-      while (this.at < this.script.length && this.take(/[^\n]*\n?/y)?.[0].trim() !== mark);
+    for (const mark of this.marks) {
+      const [start, end] = [this.at, mark.replace(/['"\\]/g, "")];
+      while (this.at < this.script.length && this.take(/[^\n]*\n?/y)?.[0].trim() !== end);
+      if (end === mark)
+        this.noteExpansions(this.script.slice(start, this.at), /(?<!\\)\$(?:\{[^}\n]*\}|\w+)/g);
+    }
     this.marks = [];
   }
 
@@ -161,7 +169,12 @@ class Scanner {
     }
     const text = this.script.slice(start, this.at);
     this.hasBashOperator ||= /\*\*|\+\+|\w--|\w\[|\d#|\bRANDOM\b|\bSECONDS\b/.test(text);
+    this.noteExpansions(text, /\$\{[^}\n]*\}|(?<![\w#])[A-Za-z_]\w*/g);
     this.add(`$((${text}`, true);
+  }
+
+  private noteExpansions(text: string, pattern: RegExp): void {
+    for (const [found] of text.matchAll(pattern)) this.expansions.push(found.replace(/^\$?/, "$$"));
   }
 
   private enter(closer: NestingLevel["closer"]): void {
