@@ -76,6 +76,7 @@ const AGENT_FEATURES: readonly Feature[] = [
   "private-files",
   "pod-checks",
   "slurm",
+  "slurm-site",
   "setup-inputs",
   "exclude",
   "inherit",

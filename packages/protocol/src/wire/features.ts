@@ -70,6 +70,8 @@ export const featureWords = {
   "setup-inputs": "observing the inputs of a setup",
   /** Commands can start a batch script with `dekuper-sbatch`. */
   slurm: "Slurm scripts",
+  /** A batch script gets `$SCRATCH` and `$WORK`, and its `srun` ignores all options that concern only the scheduler. */
+  "slurm-site": "the folders and scheduler options of a Slurm cluster",
   /** Adds the spec field `output.exclude`. */
   exclude: "excluding paths from the output",
   /** Adds the fields `prepare.hubLinks` and `wantsHubLinks`. */
