@@ -51,6 +51,17 @@ theirs
 `)
 }
 
+func TestScratchIsSavedAndReachesTheOtherNodesAndAnUnusedFolderLeavesNoTrace(t *testing.T) {
+	first, _ := startJob(t, `test -d "$WORK" -a -d "$TMPDIR" && echo 0.93 >"$SCRATCH/metrics"
+		srun -n1 -r1 --gres-flags allow-task-sharing sh -c 'cat "$SCRATCH/metrics"'`)
+	equal(t, "log", first.log(), "0.93\n")
+	first.end()
+	equal(t, "result", first.outputIndex().paths(), "scratch/metrics")
+	if _, err := os.Stat(first.root.Output() + "/work"); err == nil {
+		t.Error("the empty folder is still there")
+	}
+}
+
 func TestFailedAndUnsupportedStepsAreIncidents(t *testing.T) {
 	first, _ := startJob(t, `exec 2>/dev/null
 		srun sh -c 'exit $SLURM_PROCID'; echo $?

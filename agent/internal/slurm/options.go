@@ -8,7 +8,8 @@ import (
 )
 
 // These are the options of srun that work here. A trailing = means that the option takes a value. The plan has
-// the same lists, in packages/client/src/task/slurm/options.ts.
+// the same lists, in packages/client/src/task/slurm/srun.ts. The other options of Slurm 26.11 would change what
+// runs or how often, so srun refuses them: steps_test.go lists them.
 const (
 	honouredOptions = `chdir= cpus-per-task= error= exclude= export= gpu-bind= gpus= gpus-per-node= gpus-per-task=
 		gres= job-name= kill-on-bad-exit label nodelist= nodes= ntasks= ntasks-per-node= open-mode= output= overlap
@@ -16,10 +17,18 @@ const (
 	// ignoredOptions only concern the scheduler, or tune what a pod cannot.
 	ignoredOptions = `accel-bind= account= comment= constraint= cpu-bind= cpu_bind= cpus-per-gpu= distribution= exact
 		exclusive hint= jobid= mem= mem-bind= mem-per-cpu= mem-per-gpu= mpi= overcommit oversubscribe partition= pty
-		qos= quiet threads-per-core= time= unbuffered verbose wait=`
-	shortOptions = `A:account C:constraint D:chdir G:gpus J:job-name K:kill-on-bad-exit N:nodes O:overcommit Q:quiet
-		W:wait c:cpus-per-task e:error l:label m:distribution n:ntasks o:output p:partition q:qos r:relative
-		s:oversubscribe t:time u:unbuffered v:verbose w:nodelist x:exclude`
+		qos= quiet threads-per-core= time= unbuffered verbose wait=
+		acctg-freq= bb= bbf= bcast bcast-exclude= begin= cluster= cluster-constraint= clusters= compress
+		consolidate-segments contiguous core-spec= cores-per-socket= cpu-freq= deadline= delay-boot= dependency=
+		disable-status extra= extra-node-info= gpu-freq= gpus-per-socket= gres-flags= hold immediate licenses= mail-type=
+		mail-user= mcs-label= mem-update= mincpus= msg-timeout= network= nice no-kill ntasks-per-core= ntasks-per-socket=
+		oom-kill-step power= prefer= priority= profile= propagate quit-on-interrupt reboot reservation= resources=
+		resv-ports segment= send-libs signal= slurmd-debug= sockets-per-node= spread-job spread-segments stepmgr switches=
+		thread-spec= threads= time-min= tmp= treewidth= tres-bind= use-min-nodes wckey= whole x11`
+	shortOptions = `A:account B:extra-node-info C:constraint D:chdir G:gpus H:hold I:immediate J:job-name
+		K:kill-on-bad-exit L:licenses M:clusters N:nodes O:overcommit Q:quiet S:core-spec T:threads W:wait
+		X:disable-status b:begin c:cpus-per-task d:dependency e:error k:no-kill l:label m:distribution n:ntasks o:output
+		p:partition q:qos r:relative s:oversubscribe t:time u:unbuffered v:verbose w:nodelist x:exclude`
 )
 
 // options maps long names to values, which are empty for flags.
@@ -51,7 +60,7 @@ func parseOptions(words []string) (parsed options, command []string, err error) 
 			return nil, nil, fmt.Errorf("%s needs a value", typed)
 		case takesValue && !hasValue:
 			value, words = words[0], words[1:]
-		case isShort && hasValue && !takesValue && typed != "-K":
+		case isShort && hasValue && !takesValue && !strings.Contains("IKk", typed[1:]): // These take an optional value.
 			value, words = "", append([]string{"-" + value}, words...)
 		}
 		if strings.HasPrefix(name, "tasks") {

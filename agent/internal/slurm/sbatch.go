@@ -61,6 +61,7 @@ func sbatch(root paths.Root, words []string) (int, error) {
 	if err := n.enterJob(rank); err != nil {
 		return 1, err
 	}
+	defer provideSiteFolders(root)()
 	if err := n.listen(n.hosts[rank]); err != nil {
 		return 1, fmt.Errorf("cannot serve srun: %w", err)
 	}
@@ -101,6 +102,7 @@ func (n *node) enterJob(rank int) error {
 	env := n.variables(rank)
 	env.set(cmp.Or(os.Getenv("SLURM_SUBMIT_DIR"), folder), "SLURM_SUBMIT_DIR")
 	env.set(n.root.Temporary(), "SLURM_TMPDIR")
+	env.set(cmp.Or(os.Getenv("TMPDIR"), n.root.Temporary()), "TMPDIR")
 	env.set(time.Now().Unix(), startVariable)
 	env.set(n.hosts[0], controllerVariable)
 	env.set(commandFolder(n.root)+":"+os.Getenv("PATH"), "PATH")

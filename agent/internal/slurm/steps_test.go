@@ -53,6 +53,37 @@ func TestSrunsOptionsPlaceItsTasks(t *testing.T) {
 	}
 }
 
+// The lists have every option in srun(1) of Slurm 26.11 that srun does not act on.
+func TestSchedulerOptionsAreIgnoredAndAllOthersRefused(t *testing.T) {
+	const ignored = `--accel-bind=g -Ax --acctg-freq=x --bb=x --bbf=x --bcast --bcast-exclude=x -bx --cluster-constraint=x
+		-Mx --comment=x --compress --consolidate-segments -Cx --contiguous -S1 --cores-per-socket=1 --cpu-bind=x
+		--cpu-freq=x --cpus-per-gpu=1 --deadline=x --delay-boot=1 -dx -X -mx --exact --exclusive --extra=x -B1
+		--gpu-freq=x --gpus-per-socket=1 --gres-flags=x --hint=x -H -I --jobid=1 -Lx --mail-type=x --mail-user=x
+		--mcs-label=x --mem=1 --mem-bind=x --mem-per-cpu=1 --mem-per-gpu=1 --mem-update=x --mincpus=1 --mpi=x
+		--msg-timeout=1 --network=x --nice -k --ntasks-per-core=1 --ntasks-per-socket=1 --oom-kill-step -O -s -px
+		--prefer=x --priority=1 --profile=x --propagate --pty -qx -Q --quit-on-interrupt --reboot --reservation=x
+		--resources=x --resv-ports --segment=1 --send-libs --signal=x --slurmd-debug=x --sockets-per-node=1 --spread-job
+		--spread-segments --stepmgr --switches=1 --thread-spec=1 -T1 --threads-per-core=1 -t1 --time-min=1 --tmp=1
+		--treewidth=1 --tres-bind=x -u --use-min-nodes -v -W1 --wckey=x --x11`
+	const refused = `--async --container --container-id --epilog --external-launcher --help --het-group --ignore-signals
+		--input --multi-prog --no-allocate --nodefile --ntasks-per-gpu --parsable --preserve-env --prolog --runtime
+		--task-epilog --task-prolog --test-only --tres-per-task --usage --version --wait-for-children`
+	for option := range strings.FieldsSeq(ignored + " -I30 -koff --nice=5") {
+		words := []string{option, "hostname"}
+		if name, value, hasValue := strings.Cut(option, "="); hasValue && name != "--nice" {
+			words = []string{name, value, "hostname"}
+		}
+		if _, command, err := parseOptions(words); err != nil || fmt.Sprint(command) != "[hostname]" {
+			t.Errorf("srun %s runs %v: %v", words, command, err)
+		}
+	}
+	for option := range strings.FieldsSeq(refused) {
+		if _, _, err := parseOptions([]string{option, "x"}); err != unsupportedError("srun "+option) {
+			t.Errorf("srun %s: %v", option, err)
+		}
+	}
+}
+
 func TestConcurrentStepsGetTheirOwnGPUsAndThenWait(t *testing.T) {
 	var running []step
 	for _, wanted := range []string{"a0", "a1", "b0", "b1", errBusy.Error()} {
