@@ -5,6 +5,7 @@ package unsaved
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"maps"
 	"os"
 	"path/filepath"
@@ -19,17 +20,27 @@ import (
 )
 
 const (
-	// MinReportedBytes is the minimum total size at which unsaved files are reported. It does not apply in
-	// the folder where the command starts.
+	// MinReportedBytes is the total size at which unsaved files are reported even where programs keep their own
+	// state: in the system's folders and in hidden ones. Elsewhere, every byte may be a result.
 	MinReportedBytes = 1 << 20
 	// TimeLimit bounds one search, because an image may hold a whole dataset.
 	TimeLimit = 20 * time.Second
+
+	// quickTimeLimit bounds the search after a command that has written little, since its result waits for that.
+	quickTimeLimit = 2 * time.Second
 
 	minReportedCacheBytes = 64 << 20
 	maxFindings           = 20
 	// readOnlyMount is the flag ST_RDONLY of statfs(2).
 	readOnlyMount = 1
 )
+
+// systemFolders hold programs, their state and their temporary files, by the Filesystem Hierarchy Standard.
+var systemFolders = strings.Fields(`bin boot dev etc lib lib32 lib64 libx32 run sbin usr
+	var/cache var/lib var/lock var/log var/run var/spool var/tmp`)
+
+// transientExtensions mark the files with which programs coordinate, or that they can make again.
+var transientExtensions = []string{".lock", ".pid", ".pyc", ".tmp"}
 
 // Search holds the parameters of a search for unsaved files.
 type Search struct {
@@ -49,6 +60,17 @@ type Finding struct {
 	minBytes int64
 }
 
+// Size returns Bytes as a log shows it.
+func (f Finding) Size() string {
+	switch {
+	case f.Bytes < 1<<10:
+		return fmt.Sprintf("%d B", f.Bytes)
+	case f.Bytes < 1<<20:
+		return fmt.Sprintf("%.1f KiB", float64(f.Bytes)/(1<<10))
+	}
+	return fmt.Sprintf("%.1f MiB", float64(f.Bytes)/(1<<20))
+}
+
 // finder holds the state of one search for unsaved files.
 type finder struct {
 	Search
@@ -57,12 +79,14 @@ type finder struct {
 	skipped         []string
 	deadline        time.Time
 	findingsByGroup map[string]*Finding
+	// isQuick skips the folders in which only large files are reported.
+	isQuick bool
 }
 
 // Find returns the unsaved files, largest first. It must run in the task's container.
 //
 // written is how many bytes the command wrote, as measured by WrittenBytes. If the command has ended and
-// wrote less than MinReportedBytes, only the folder in which it started is searched.
+// wrote less than MinReportedBytes, the search skips the system's folders and the caches, which are most of an image.
 func Find(root paths.Root, search Search, written int64) []Finding {
 	f := finder{Search: search, root: root, deadline: time.Now().Add(TimeLimit), findingsByGroup: map[string]*Finding{}}
 	f.skipped = append(root.Mounts(), root.Output(), root.Checkpoint())
@@ -79,11 +103,14 @@ func Find(root paths.Root, search Search, written int64) []Finding {
 		f.startDir = ""
 	}
 	// A count of zero means that the kernel keeps no I/O statistics, so anything may have been written.
-	if !search.HasEnded || written >= MinReportedBytes || written == 0 {
-		f.walk(string(root), string(root), MinReportedBytes)
-	} else if f.startDir != "" {
-		f.walk(f.startDir, f.startDir, 1)
+	if f.isQuick = search.HasEnded && written < MinReportedBytes && written != 0; f.isQuick {
+		f.deadline = time.Now().Add(quickTimeLimit)
 	}
+	if f.startDir != "" {
+		f.walk(f.startDir, f.startDir, 1)
+		f.skipped = append(f.skipped, f.startDir)
+	}
+	f.walk(string(root), string(root), 1)
 	var findings []Finding
 	for _, group := range slices.Sorted(maps.Keys(f.findingsByGroup)) {
 		if finding := f.findingsByGroup[group]; finding.Bytes >= finding.minBytes {
@@ -97,27 +124,43 @@ func Find(root paths.Root, search Search, written int64) []Finding {
 // walk adds up the new files below folder in the Finding whose key is group. That Finding is reported only if
 // its total reaches minBytes. Each top-level folder and each cache gets a separate Finding.
 func (f *finder) walk(folder, group string, minBytes int64) {
+	if f.isQuick && minBytes > 1 {
+		return
+	}
 	for path, entry := range f.searchableEntries(folder) {
+		isHidden := strings.HasPrefix(entry.Name(), ".")
 		switch {
+		case !entry.IsDir() && minBytes == 1 && (isHidden || slices.Contains(transientExtensions, filepath.Ext(path))):
+			f.addIfNew(path, entry, path, MinReportedBytes)
+		case !entry.IsDir() && folder == string(f.root):
+			f.addIfNew(path, entry, path, minBytes)
 		case !entry.IsDir():
 			f.addIfNew(path, entry, group, minBytes)
 		case path == f.root.Input() || slices.Contains(f.Private, path):
 			f.walkSaved(path, path)
-		case path == f.startDir:
-			f.walk(path, path, 1)
 		case minBytes < minReportedCacheBytes && sealed.IsCache(folder, entry.Name()):
 			f.walk(path, path, minReportedCacheBytes)
-		case folder == string(f.root) || minBytes < MinReportedBytes && strings.HasPrefix(entry.Name(), "."):
+		case minBytes == 1 && (isHidden || f.isSystemFolder(path)):
 			f.walk(path, path, MinReportedBytes)
+		case folder == string(f.root):
+			f.walk(path, path, minBytes)
 		default:
 			f.walk(path, group, minBytes)
 		}
 	}
 }
 
+func (f *finder) isSystemFolder(path string) bool {
+	name, _ := filepath.Rel(string(f.root), path)
+	return slices.Contains(systemFolders, name)
+}
+
 // walkSaved looks for subfolders that snapshots exclude, such as caches, inside a folder that is otherwise
 // saved. top is the working, home or temporary folder in which the walk began.
 func (f *finder) walkSaved(top, folder string) {
+	if f.isQuick {
+		return
+	}
 	for path, entry := range f.searchableEntries(folder) {
 		isWork := top == f.root.Input()
 		switch {
@@ -136,23 +179,36 @@ func (f *finder) walkSaved(top, folder string) {
 	}
 }
 
-// searchableEntries returns a folder's entries, keyed by full path. It returns nil for a read-only mount, or
-// after the deadline.
-func (f *finder) searchableEntries(folder string) map[string]os.DirEntry {
+// searchableEntries returns a folder's entries with their full paths. It returns none for a read-only mount, or
+// after the deadline. Files and changed folders come first, so that a dataset in the image cannot use up the time.
+func (f *finder) searchableEntries(folder string) iter.Seq2[string, os.DirEntry] {
 	var mount syscall.Statfs_t
-	if time.Now().After(f.deadline) || syscall.Statfs(folder, &mount) != nil || mount.Flags&readOnlyMount != 0 {
-		return nil
+	var all []os.DirEntry
+	if time.Now().Before(f.deadline) && syscall.Statfs(folder, &mount) == nil && mount.Flags&readOnlyMount == 0 {
+		all, _ = os.ReadDir(folder)
 	}
-	all, _ := os.ReadDir(folder)
-	entries := map[string]os.DirEntry{}
+	var changed, unchanged []os.DirEntry
 	for _, entry := range all {
-		name := entry.Name()
-		path := filepath.Join(folder, entry.Name())
-		if name != "__pycache__" && !strings.HasPrefix(name, ".dekuper") && !slices.Contains(f.skipped, path) {
-			entries[path] = entry
+		if entry.IsDir() && !f.isChanged(entry) {
+			unchanged = append(unchanged, entry)
+		} else {
+			changed = append(changed, entry)
 		}
 	}
-	return entries
+	return func(yield func(string, os.DirEntry) bool) {
+		for _, entry := range append(changed, unchanged...) {
+			name, path := entry.Name(), filepath.Join(folder, entry.Name())
+			isSkipped := name == "__pycache__" || strings.HasPrefix(name, ".dekuper") || slices.Contains(f.skipped, path)
+			if !isSkipped && (time.Now().After(f.deadline) || !yield(path, entry)) {
+				return
+			}
+		}
+	}
+}
+
+func (f *finder) isChanged(entry os.DirEntry) bool {
+	info, err := entry.Info()
+	return err == nil && info.ModTime().After(f.Since)
 }
 
 // addIfNew adds a file to its group's finding if the command created or rewrote it.

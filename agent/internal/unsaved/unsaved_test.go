@@ -3,24 +3,50 @@ package unsaved
 import (
 	"errors"
 	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"dekuper.io/agent/internal/paths"
 )
 
-func TestSmallFileIsReportedOnlyInStartingFolder(t *testing.T) {
+// findAmong creates small files, and returns what is reported of them while the command runs and after its end.
+func findAmong(t *testing.T, start, files string) (reports []string) {
 	root := t.TempDir()
-	for _, folder := range []string{"/app/out", "/app/.hidden", "/app/__pycache__", "/var"} {
-		if err := errors.Join(os.MkdirAll(root+folder, 0o755), os.WriteFile(root+folder+"/file", []byte("x"), 0o644)); err != nil {
+	for file := range strings.FieldsSeq(files) {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(root+file), 0o755), os.WriteFile(root+file, []byte("x"), 0o644)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	t.Chdir(root + "/app")
+	t.Chdir(root + start)
 	for _, hasEnded := range []bool{false, true} {
-		places := Find(paths.Root(root), Search{Since: time.Now().Add(-time.Hour), HasEnded: hasEnded}, 4)
-		if len(places) != 1 || places[0].Path != root+"/app/out/file" {
-			t.Errorf("found %v", places)
+		search := Search{Since: time.Now().Add(-time.Hour), Private: []string{root + "/tmp"}, HasEnded: hasEnded}
+		var found []string
+		for _, finding := range Find(paths.Root(root), search, 4) {
+			found = append(found, strings.TrimPrefix(finding.Path, root)+" "+finding.Size())
+		}
+		reports = append(reports, strings.Join(found, ", "))
+	}
+	return reports
+}
+
+func TestSmallFilesAreReportedWhereverResultsMayLie(t *testing.T) {
+	const files = "/experiments/7/a /experiments/7/b /metrics.txt /usr/src/app/out/file /var/results/file"
+	for _, got := range findAmong(t, "/usr/src/app", files) {
+		if got != "/experiments/7 2 B, /metrics.txt 1 B, /usr/src/app/out/file 1 B, /var/results/file 1 B" {
+			t.Errorf("found %s", got)
+		}
+	}
+}
+
+func TestSmallFilesOfProgramsAndSavedFilesAreNotReported(t *testing.T) {
+	const files = `/input/model /input/.cache/file /output/model /tmp/file /var/tmp/file /var/log/dpkg.log /etc/ld.so.cache
+		/usr/lib/file /dev/shm/file /run/file /.history /app/.hidden/file /app/__pycache__/a.pyc /app/data.lock /app/server.pid
+		/opt/conda/conda-meta/history /opt/conda/bin/tool /opt/lib/site-packages/a.py /cache/CACHEDIR.TAG /cache/file`
+	for _, got := range findAmong(t, "/input", files) {
+		if got != "" {
+			t.Errorf("found %s", got)
 		}
 	}
 }
