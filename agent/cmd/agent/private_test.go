@@ -96,17 +96,26 @@ func TestPrivateFilesOnlyUseSpaceLeftByOutput(t *testing.T) {
 	equal(t, "named", fmt.Sprint(index.Skipped), "[{"+p.root.Temporary()+"/scratch no-room}]")
 }
 
-func TestLargeUnsavedFilesAreReportedInLogAndResult(t *testing.T) {
+func TestUnsavedFilesAreReportedInLogAndResult(t *testing.T) {
 	p := startPod(t)
 	p.openKey()
 	write := func(paths string) string {
 		return "for file in " + paths + "; do mkdir -p $(dirname $file); yes | head -c 2097152 >$file; done"
 	}
-	p.startAfterSetup(1, write("opt/tool"), write("data/run/a data/run/b input/.cache/model ~/.cache/pip/wheel")+"; echo x >small")
+	p.startAfterSetup(1, write("opt/tool"), write("data/run/a data/run/b input/.cache/model ~/.cache/pip/wheel")+"; mkdir results; echo x >results/small")
 	if log := p.log(); !strings.Contains(log, `wrote "/data/run" (4.0 MiB), which does not come back`) {
 		t.Errorf("the log is %q", log)
 	}
-	equal(t, "named", fmt.Sprint(p.outputIndex().Skipped), "[{/data/run left-behind} {/input/.cache/model left-behind}]")
+	equal(t, "named", fmt.Sprint(p.outputIndex().Skipped), "[{/data/run left-behind} {/input/.cache/model left-behind} {/results/small left-behind}]")
+}
+
+func TestStandInForAnEnvironmentIsNotSaved(t *testing.T) {
+	p := startPod(t)
+	p.openKey()
+	p.startAfterSetup(1, `ln -s "$PWD/tmp/.dekuper-install/stand-in" input/env`, "echo x >input/model")
+	p.end()
+	index := p.outputIndex()
+	equal(t, "saved", fmt.Sprint(index.paths(), index.Shadowed.paths(), index.Skipped), "model[]")
 }
 
 func TestResultIncludesSymlinkTargets(t *testing.T) {

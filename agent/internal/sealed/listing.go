@@ -36,6 +36,10 @@ const (
 // madeByTools are folders that tools create and can create again.
 var madeByTools = []string{".cache", ".git", ".ipynb_checkpoints", ".venv", "__pycache__", "node_modules", "venv"}
 
+// standInEnvironment is where a task's setup points the paths of the user's virtual environments. It must match
+// packages/client/src/task/project/stand-ins.ts.
+const standInEnvironment = "/tmp/.dekuper-install/stand-in"
+
 // listing has the entries of a folder and of its working folder. Its files have no parts yet.
 type listing struct {
 	tree
@@ -166,6 +170,7 @@ func (l *listing) visit(from source, name string, entry fs.DirEntry) error {
 	reason := ""
 	switch {
 	case l.area != nil && (!isNew || !l.area.holds(name, info, target)):
+	case isWork && strings.HasSuffix(target, standInEnvironment):
 	case !l.allows(name):
 		reason = badName
 	case !isNew || l.seen[at] || !isWork && l.isOutdated(name, info):

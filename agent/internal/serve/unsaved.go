@@ -56,9 +56,9 @@ func (s *server) reportUnsaved(hasEnded bool) {
 		paths = append(paths, path)
 		s.warnOnce(
 			fmt.Sprint(since, path),
-			"The command wrote %q (%.1f MiB), which does not come back. To keep it, save to /output.",
+			"The command wrote %q (%s), which does not come back. To keep it, save to /output.",
 			path,
-			max(0.1, float64(finding.Bytes)/(1<<20)),
+			finding.Size(),
 		)
 	}
 	s.saves.Lock()
