@@ -1,6 +1,6 @@
 import { open, readdir, realpath, stat } from "node:fs/promises";
 import { homedir } from "node:os";
-import { basename, dirname, join, relative, resolve, sep } from "node:path";
+import { basename, delimiter, dirname, join, relative, resolve, sep } from "node:path";
 import { dekuperRules, type GitRules } from "../task/inputs/ignore-rules.ts";
 import type { ProjectFiles, ResolvedPath } from "../task/inputs/project-files.ts";
 import { isWithin, localFileSystem } from "./inputs/disk.ts";
@@ -26,6 +26,10 @@ export function projectFiles(folder: string): ProjectFiles {
         .replace(/\$\{(\w+)\}/g, (all, name) => process.env[name] ?? all);
       return relative(root, resolve(root, expanded)).split(sep).join("/");
     },
+    pythonPath: () =>
+      (process.env.PYTHONPATH?.split(delimiter) ?? [])
+        .filter((entry) => entry !== "" && isWithin(resolve(entry), root))
+        .map((entry) => relative(root, resolve(entry)).split(sep).join("/")),
     installedPackages: (options) => readInstalledPackages(files, root, options?.all === true),
     list: (path) => readdir(join(root, path)).catch(() => []),
     indexHosts: () => indexHostsOf(process.env),

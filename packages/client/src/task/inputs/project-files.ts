@@ -8,6 +8,8 @@ export interface ProjectFiles {
   read(path: string, maxBytes: number): Promise<Uint8Array | undefined>;
   /** @internal Resolves a path that the user typed while in `folder`. Omitted if all files are inside the project. */
   locate?(typed: string, folder: string): Promise<ResolvedPath>;
+  /** @internal Returns the project's folders that are in the user's PYTHONPATH. */
+  pythonPath?(): readonly string[];
   /** @internal Returns the hosts of the user's package index. */
   indexHosts?(): Promise<readonly string[] | undefined>;
   /** @internal Converts any path of the user's machine to one relative to the root, which `list` and `read` accept even if it begins with `..`. */
