@@ -1,5 +1,5 @@
+import { commandsIn } from "../../base/inline-scripts.ts";
 import { baseNameOf, folderOf, joinPaths, normalizePath } from "../../base/paths.ts";
-import { parseShell } from "../../base/shell-syntax.ts";
 import type { ProjectFiles } from "../inputs/project-files.ts";
 
 /** A script, a notebook or a module of a project. */
@@ -58,16 +58,19 @@ class ScriptResolver {
 
   constructor(files: ProjectFiles, folder: string) {
     this.files = files;
-    this.folders = new Set([folder, "", "src"]);
+    this.folders = new Set([folder, ...(files.pythonPath?.() ?? []), "", "src"]);
   }
 
   /** Returns the scripts and modules that a shell script starts. `own` is the folder that contains the shell script. */
   async startedBy(script: string, own: string): Promise<string[]> {
     const found: string[] = [];
-    for (const { words } of parseShell(script).commands)
+    for (const { words } of commandsIn(script))
       for (const [at, { text }] of words.entries()) {
         const before = words[at - 1]?.text ?? "";
         if (before === "cd") for (const one of await this.find(text, own)) this.folders.add(one);
+        // A long command is often built in a variable.
+        else if (/^\w+=.*\s/s.test(text))
+          found.push(...(await this.startedBy(text.replace(/^\w+=/, ""), own)));
         else if (SOURCE_EXTENSION.test(text)) {
           const [path] = await this.find(text, own);
           if (path === undefined) continue;
@@ -96,6 +99,9 @@ class ScriptResolver {
 
   /** Returns the existing paths that an argument may refer to. A leading variable, as in `$DIR/train.py`, matches any folder. */
   private async find(word: string, own: string): Promise<string[]> {
+    const located =
+      /^(~|\$HOME)?\//.test(word) && (await this.files.locate?.(word.replace("$HOME", "~"), ""));
+    if (located && located.path !== undefined && located.exists) return [located.path];
     const rest = word.replace(/^(\/input|\/workspace|\$[^/]*)\//, "");
     const paths = [...this.folders, own].map((folder) => normalizePath(joinPaths(folder, rest)));
     const there = await Promise.all(paths.map((path) => this.has(path)));

@@ -1,5 +1,5 @@
 import type { SourceFolder } from "@dekuper/protocol";
-import { baseNameOf } from "../../base/paths.ts";
+import { baseNameOf, joinPaths, normalizePath } from "../../base/paths.ts";
 import { projectFromFileList } from "../inputs/project-files.ts";
 import { readReferencedScripts } from "./missing-network.ts";
 import { findReachableSources, type ProjectSource, SOURCE_EXTENSION } from "./script-search.ts";
@@ -26,8 +26,14 @@ export async function findCommandSources(
   // Also match by file name, because the command may refer to an input through an alias path.
   const named = (await readReferencedScripts(text, { files: scripts })).map(({ path }) => path);
   // A repository may have many a `prepare.py`, and a whole path says which one runs.
-  const words = new Set(text.split(/[\s"';&|]+/));
-  const exact = new Set(named.filter((path) => path.includes("/") && words.has(path)).map(baseNameOf));
+  const typed = text.split(/[\s"';&|]+/);
+  const folders = typed.filter((_, at) => typed[at - 1] === "cd");
+  const words = new Set([
+    ...typed,
+    ...folders.flatMap((folder) => typed.map((word) => normalizePath(joinPaths(folder, word)))),
+  ]);
+  const isExact = (path: string): boolean => words.has(path) && (path.includes("/") || folders.length === 0);
+  const exact = new Set(named.filter(isExact).map(baseNameOf));
   return findReachableSources(
     files,
     text,

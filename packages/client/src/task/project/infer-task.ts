@@ -25,13 +25,13 @@ import {
   type ProjectSource,
   SCRIPT_EXTENSION,
 } from "../command/script-search.ts";
-import { COMMAND_PREFIX, unseenProgramIn } from "../command/unseen-program.ts";
 import type { ProjectFiles } from "../inputs/project-files.ts";
 import { commandTextOf, PAPERMILL_OPTIONS, quotedArgument } from "./command-text.ts";
 import { planInstallation } from "./packages/installation.ts";
 import { isOutside, uploadedPathOf } from "./packages/local-paths.ts";
 import type { PackageRequests } from "./packages/requested-packages.ts";
 import { type CommandPaths, gitIgnoredInputWarnings, resolveCommandPaths } from "./typed-paths.ts";
+import { COMMAND_PREFIX, unseenProgramIn } from "./unseen-program.ts";
 
 /** A project, and the command that the user would type to run it locally. */
 export interface TaskRequest {
@@ -157,7 +157,12 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
       },
     },
     warnings,
-    unseenProgram: unseenProgramIn(text, sources),
+    unseenProgram: await unseenProgramIn(text, {
+      files,
+      folder,
+      sources,
+      packages: installation.packages ?? [],
+    }),
   };
 }
 

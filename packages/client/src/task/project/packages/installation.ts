@@ -48,6 +48,8 @@ export interface Installation {
   readonly setup?: string | undefined;
   /** The options of the installer in `setup`. */
   readonly options?: readonly string[];
+  /** The normalized names of the packages that `setup` lists. */
+  readonly packages?: readonly string[];
   /** The hosts that `setup` needs. */
   readonly network: readonly string[];
   /** The files and folders that `setup` reads. They must be uploaded even if git-ignored, as lock files often are, or outside the project. */
@@ -119,6 +121,7 @@ export async function planInstallation(
   return {
     setup: [`# Installs ${title}`, [INSTALLER, ...new Set(options)].join(" "), ACTIVATE, ""].join("\n"),
     options: [...new Set(options)],
+    packages: [...recipe.requirements.map(({ name }) => name), ...extra],
     network: allowlistForPackages(hosts && [...hosts, ...sets], addresses, recipe.isLocked === true),
     paths: [...new Set([...recipe.paths, ...local.paths])].filter((path) => path !== ""),
     cuda: gpus > 0 && cuda !== "cpu" ? cuda : undefined,
