@@ -1,7 +1,7 @@
-/** The options of sbatch and srun, and a parser that reads them as getopt_long does. */
+/** The options of sbatch, and a parser that reads them as getopt_long does. */
 
 /** A program's options. A name that ends with = takes a value, and `short` has pairs such as `n:ntasks`. */
-interface OptionTable {
+export interface OptionTable {
   readonly long: readonly string[];
   readonly short: readonly string[];
 }
@@ -24,20 +24,6 @@ export const SBATCH_OPTIONS: OptionTable = {
     list(`A:account C:constraint D:chdir G:gpus H:hold J:job-name N:nodes O:overcommit Q:quiet W:wait a:array
     b:begin c:cpus-per-task d:dependency e:error k:no-kill n:ntasks o:output p:partition q:qos s:oversubscribe t:time
     v:verbose w:nodelist x:exclude`),
-};
-
-/** What the pod's srun accepts. A test compares this with agent/internal/slurm/options.go. */
-export const SRUN_OPTIONS: OptionTable = {
-  long: list(`chdir= cpus-per-task= error= exclude= export= gpu-bind= gpus= gpus-per-node= gpus-per-task=
-    gres= job-name= kill-on-bad-exit label nodelist= nodes= ntasks= ntasks-per-node= open-mode= output= overlap
-    relative= tasks= tasks-per-node=
-    accel-bind= account= comment= constraint= cpu-bind= cpu_bind= cpus-per-gpu= distribution= exact
-    exclusive hint= jobid= mem= mem-bind= mem-per-cpu= mem-per-gpu= mpi= overcommit oversubscribe partition= pty
-    qos= quiet threads-per-core= time= unbuffered verbose wait=`),
-  short:
-    list(`A:account C:constraint D:chdir G:gpus J:job-name K:kill-on-bad-exit N:nodes O:overcommit Q:quiet
-    W:wait c:cpus-per-task e:error l:label m:distribution n:ntasks o:output p:partition q:qos r:relative
-    s:oversubscribe t:time u:unbuffered v:verbose w:nodelist x:exclude`),
 };
 
 export interface ParsedOptions {
@@ -63,7 +49,7 @@ export function parseOptions(words: readonly string[], table: OptionTable): Pars
       continue;
     }
     const takesValue = entry.endsWith("=");
-    if (!takesValue && attached !== undefined && /^-[^-Kk]$/.test(typed)) rest.unshift(`-${attached}`);
+    if (!takesValue && attached !== undefined && /^-[^-IKk]$/.test(typed)) rest.unshift(`-${attached}`);
     const name = entry.replace("=", "").replace(/^tasks/, "ntasks");
     values.set(name, takesValue ? (attached ?? rest.shift() ?? "") : "");
   }
