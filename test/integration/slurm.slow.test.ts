@@ -1,6 +1,7 @@
 /** Slurm scripts on real pods, and what a pod observes about a command that succeeds. */
 
 import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import type { Incident } from "@dekuper/client/internal";
@@ -107,6 +108,44 @@ echo mpi $(mpirun --bind-to none hostname | sort)
       ["not-run", "not-run"],
     );
     assert.match(user.read("got/job-2/log"), /seed 6 of 2/);
+  });
+});
+
+describe("a script's habits", { timeout: 600_000 }, () => {
+  it("hold for its environment, its project's path, PYTHONPATH and $SCRATCH, and leave no trace in the result", async () => {
+    const { user } = await network.consumer();
+    user.write({
+      "env/pyvenv.cfg": "",
+      "lib/kit.py": "NAME = 'kit'",
+      "my data/a.txt": "sample",
+      "paths.json": JSON.stringify({
+        data: `${user.project}/my data/a.txt`,
+        model: `${user.project}/model.txt`,
+      }),
+      "train.py": `import json, os, kit
+paths = json.load(open("paths.json"))
+for path in paths["model"], os.environ["SCRATCH"] + "/metrics.txt":
+    open(path, "w").write(kit.NAME + " " + open(paths["data"]).read())`,
+      "job.sbatch": `#!/bin/bash
+#SBATCH --mem=256 -t 20
+set -e
+source env/bin/activate
+srun --gres-flags=allow-task-sharing env/bin/python train.py
+mkdir $PROJECT/results; echo 0.93 | xargs echo >$PROJECT/results/lost.txt`,
+    });
+    const said = await user
+      .shell(`PYTHONPATH=$PWD/lib dekuper run job.sbatch --yes ${SMALL.join(" ")} 2>&1`)
+      .output();
+    assert.deepEqual(
+      [user.read("got/output/model.txt"), user.read("got/output/scratch/metrics.txt")],
+      ["kit sample", "kit sample"],
+    );
+    const result = (...path: string[]) => readdirSync(join(user.project, "got", ...path));
+    assert.deepEqual(result("output").sort(), ["model.txt", "scratch"]);
+    assert.ok(!result().includes("private"));
+    assert.match(said, /reads \$PROJECT/);
+    assert.doesNotMatch(said, /cannot see|bin\/activate/);
+    assert.deepEqual(user.read("got/log").match(/wrote .*\)/g), ['wrote "/results/lost.txt" (5 B)']);
   });
 });
 

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { slurmHint } from "../../../packages/client/src/task/command/slurm-detection.ts";
-import { SRUN_OPTIONS } from "../../../packages/client/src/task/slurm/options.ts";
+import { SRUN_OPTIONS } from "../../../packages/client/src/task/slurm/srun.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { findTask, type ScriptOptions } from "../../src/task/find-task.ts";
 import { sweepWithArray, withSlurmFlag } from "../../src/task/slurm-script.ts";
@@ -142,8 +142,20 @@ describe("a Slurm script", () => {
     });
     assert.deepEqual([stdout, status], ["own\n", 127], stderr);
     assert.match(stderr, /Skipped conda activate exp/);
-    const mixed = await job("-t 5", {}, "source options.sh; source env/bin/activate");
-    assert.match(mixed.said, /add `\|\| true` to: source env/);
+    const mixed = await job("-t 5", {}, "source options.sh; source $WORK/env/bin/activate");
+    assert.match(mixed.said, /add `\|\| true` to: source \$WORK/);
+  });
+
+  it("gets no warning for its project's environment and path, or for options of the scheduler", async () => {
+    const folder = project({});
+    const lines = [
+      "#SBATCH -t 5",
+      `cd ${folder}; source options.sh; source env/bin/activate`,
+      `srun --gres-flags=allow-task-sharing --mail-type END -k -I5 python ${folder}/train.py`,
+    ];
+    writeFileSync(join(folder, "job.sbatch"), lines.join("\n"));
+    const { file, inference } = await findTask(["job.sbatch"], {}, folder);
+    assert.deepEqual([file?.inferred?.warnings, inference?.unseenProgram], [[], undefined]);
   });
 
   it("gets no warning for the usual lines", async () => {

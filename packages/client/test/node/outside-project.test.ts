@@ -145,5 +145,40 @@ test("existing paths outside the project are named in shell text and in code, un
 test("a script of the same name in another folder does not count", async () => {
   const files = { "study/a/prepare.py": "", "study/b/prepare.py": "import keras" };
   assert.equal(await warningsFor("python a/prepare.py", files, { KERAS_BACKEND: "jax" }), "");
+  assert.equal(await warningsFor("cd a && python prepare.py", files, { KERAS_BACKEND: "jax" }), "");
   assert.match(await warningsFor("python b/prepare.py", files, { KERAS_BACKEND: "jax" }), /KERAS_BACKEND/);
+});
+
+const batchWarnings = (script: string, shell: Texts = {}, env: Texts = {}): Promise<string> =>
+  warningsFor(
+    "dekuper-sbatch --cpus-per-task=4 bash job.sub",
+    { "study/job.sub": `#!/bin/bash\n${script}` },
+    shell,
+    { env },
+  );
+
+test("the variables that a batch script reads and nobody sets are named", async () => {
+  const script = `mkdir "$PROJECT/out" \${lr} $((NGPU * 2)) $SLURM_ARRAY_TASK_ID $SLURM_GPUS_PER_NODE $GIVEN $HERE
+    srun bash -c 'echo $INNER'; cat <<END\n$IN_TEXT\nEND`;
+  const [here = "", unset = ""] = (await batchWarnings(script, { HERE: "1" }, { GIVEN: "1" })).split("\n");
+  assert.match(here, /^HERE is set here/);
+  assert.match(
+    unset,
+    /^The script reads \$PROJECT, \$lr, \$NGPU, \$SLURM_ARRAY_TASK_ID, \$SLURM_GPUS_PER_NODE, \$IN_TEXT, \$INNER, which .* `--env PROJECT=VALUE`/,
+  );
+});
+
+test("a batch script's own variables, defaults, tests and quoted text are not", async () => {
+  const script = `A=1; export B=$A:$B; for seed in 1 2; do read -r x y <in; echo $seed $x $y; done # $COMMENT
+    echo \${C:-1} \${D-} $1 $@ $? $RANDOM $HOME $TMPDIR $MASTER_ADDR $SLURM_JOB_ID $SLURM_CPUS_PER_TASK \\$ESCAPED
+    if [ -n "$RESUME" ]; then echo $RESUME; fi; N=$(awk '{print $NF}' in); list=(a b); echo \${list[0]} $((N + 1))
+    cat <<'END'\n$LITERAL\nEND`;
+  assert.equal(await batchWarnings(script), "");
+});
+
+test("a batch script's $SCRATCH is the pod's own, even if this machine has one", async () => {
+  assert.equal(
+    await batchWarnings("mkdir $SCRATCH/logs $WORK/logs", { SCRATCH: "~" }, { WORK: "/output" }),
+    "$SCRATCH is /output/scratch, which starts empty and comes back with the result.",
+  );
 });

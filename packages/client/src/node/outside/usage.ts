@@ -4,6 +4,7 @@ import type { SourceFolder } from "@dekuper/protocol";
 import { baseNameOf, folderOf } from "../../base/paths.ts";
 import { argumentsOf, parseShell } from "../../base/shell-syntax.ts";
 import { isShellSource, MAX_SOURCE_BYTES, type ProjectSource } from "../../task/command/script-search.ts";
+import { readShellScripts } from "../../task/command/shell-scripts.ts";
 import { findCommandSources } from "../../task/command/sources.ts";
 import { isStdlibModule } from "../../task/project/packages/import-names.ts";
 
@@ -48,10 +49,11 @@ export const isShell = ({ path }: ProjectSource): boolean =>
   isShellSource({ path }) && !SETTINGS_EXTENSION.test(path);
 
 export async function readUsage(command: string, inputs: SourceFolder): Promise<Usage> {
-  const code = [
-    { path: COMMAND, text: command },
-    ...(await findCommandSources({ text: command, words: [] }, inputs)),
-  ];
+  const reached = await findCommandSources({ text: command, words: [] }, inputs);
+  const scripts = (await readShellScripts(command, inputs, reached))
+    .slice(1)
+    .filter((script) => !reached.includes(script) && baseNameOf(script.path) !== "Makefile");
+  const code = [{ path: COMMAND, text: command }, ...reached, ...scripts];
   const sources = [...code, ...(await readNamedSettings(code, inputs))].map(({ path, text }) => ({
     path,
     text: (path.endsWith(".ipynb") ? text.replaceAll('\\"', '"') : text).replace(/^[ \t]*#.*/gm, ""),

@@ -1,12 +1,13 @@
 /** Finds the variables that are set on this machine and read by a task's code or tools. The only values that it shows are paths. */
 
 import { existsSync } from "node:fs";
-import { delimiter, join } from "node:path";
+import { delimiter, join, posix } from "node:path";
 import { isVariableName, RESERVED_ENV } from "@dekuper/protocol";
 import { shellQuoted } from "../../base/shell-syntax.ts";
 import type { TaskWarning, WarningFix } from "../../model/task-problems.ts";
 import { hasSecretName, isSecret } from "../../task/env/is-secret.ts";
 import { isWithin } from "../inputs/disk.ts";
+import { projectPathOf } from "./layout.ts";
 import { type Machine, mayHoldLogin, outsideWarning, resolveHere, routeToPod } from "./machine.ts";
 import { settingsAt } from "./settings.ts";
 import { isShell, type Usage } from "./usage.ts";
@@ -20,24 +21,22 @@ const CONNECTION_SETTING = /_(TIMEOUT|RETRIES|XET|TRANSFER|TELEMETRY|PROGRESS|VE
 /** A folder that a tool fills by itself. */
 const TOOL_FOLDER = /_(HOME|CACHE|DIR)$/;
 
-/** `covered` lists the variables that other warnings name. */
+/** Tells whether a variable's value on this machine could make sense in a pod. */
+export const isPassable = (name: string): boolean =>
+  isVariableName(name) && !MACHINE_VARIABLE.test(name) && !RESERVED_ENV.test(name);
+
+/** `covered` lists the variables that other warnings name, and `carried` the folders that the pod's PYTHONPATH has. */
 export async function describeVariables(
   machine: Machine,
   usage: Usage,
   covered: readonly string[],
+  carried: readonly string[] = [],
 ): Promise<TaskWarning[]> {
   const isRead = readerOf(usage);
   const flags = { plain: new Map<string, string>(), secret: new Map<string, string>() };
   const harmless = new Map<string, WarningFix["settings"]>();
   for (const [name, value] of Object.entries(machine.env).sort()) {
-    if (
-      !value ||
-      !isVariableName(name) ||
-      MACHINE_VARIABLE.test(name) ||
-      RESERVED_ENV.test(name) ||
-      covered.includes(name)
-    )
-      continue;
+    if (!value || !isPassable(name) || covered.includes(name)) continue;
     const tool = [...usage.tools].find((one) =>
       name.startsWith(`${one.toUpperCase().replaceAll("-", "_")}_`),
     );
@@ -80,7 +79,7 @@ export async function describeVariables(
   return [
     describe(flags.plain, "", harmless.size > 0 ? fix : undefined),
     describe(flags.secret, " The provider can read such secrets."),
-    describePythonPath(machine, usage).map((message) => outsideWarning(message)),
+    describePythonPath(machine, usage, carried).map((message) => outsideWarning(message)),
   ].flat();
 }
 
@@ -114,7 +113,7 @@ function isSetByTask({ spec, setup }: Machine, { sources }: Usage, name: string)
 }
 
 /** Only the folders that hold an imported module matter. */
-function describePythonPath(machine: Machine, usage: Usage): string[] {
+function describePythonPath(machine: Machine, usage: Usage, carried: readonly string[]): string[] {
   const { env, root } = machine;
   if (!env.PYTHONPATH || isSetByTask(machine, usage, "PYTHONPATH")) return [];
   const main = usage.sources.find(({ path }) => path.endsWith(".py"));
@@ -130,19 +129,26 @@ function describePythonPath(machine: Machine, usage: Usage): string[] {
       module === "dekuper" || holds(searched, module) ? undefined : folders.find((one) => holds(one, module));
     return folder === undefined ? [] : { module, folder };
   });
-  if (found.length === 0) return [];
-  const routes = found.map(({ module, folder }) => {
+  const missing = found.filter(({ folder }) => !carried.includes(projectPathOf(root, folder) ?? ".."));
+  if (missing.length === 0) return [];
+  const routes = missing.map(({ module, folder }) => {
     if (folder === root || !isWithin(root, folder)) return routeToPod(machine, folder);
     // A folder above the project holds far more than this module.
     const path = join(folder, module);
     return { inPod: "/input", flags: routeToPod(machine, existsSync(path) ? path : `${path}.py`).flags };
   });
-  const value = [...new Set(routes.map(({ inPod }) => inPod))].join(":");
+  // The flag replaces the folders that would carry over.
+  const value = [
+    ...new Set([
+      ...carried.map((folder) => posix.join("/input", folder)),
+      ...routes.map(({ inPod }) => inPod),
+    ]),
+  ].join(":");
   const flags = [
     ...new Set(routes.flatMap((route) => route.flags)),
     `--env ${shellQuoted(`PYTHONPATH=${value}`)}`,
   ];
   return [
-    `Python finds ${found.map(({ module }) => module).join(", ")} through your PYTHONPATH, which the pod does not get. Add \`${flags.join(" ")}\`.`,
+    `Python finds ${missing.map(({ module }) => module).join(", ")} through a folder of your PYTHONPATH that the pod does not get. Add \`${flags.join(" ")}\`.`,
   ];
 }

@@ -14,6 +14,8 @@ export const APT_INSTALLER = "dekuper-apt";
 /** The line that passes the installed environment on to the command. */
 export const ACTIVATE = ". dekuper-activate";
 
+export const INSTALLER_FOLDER = "/tmp/.dekuper-install";
+
 const CALL = /^([^#\n]*?\bdekuper-install)(?: --rebuild \w+)?(?=\s|$)/m;
 const PRELUDE_END = "\n# End of the installer\n";
 const APT_CALL = /^[^#\n]*\bdekuper-apt\s/m;
@@ -54,13 +56,19 @@ export function withInstaller(
   ];
   if (lines.length === 0) return setup;
   return [
-    "installer=/tmp/.dekuper-install",
+    `installer=${INSTALLER_FOLDER}`,
     'mkdir -p "$installer/program" "$installer/bin"',
     ...lines,
     'chmod +x "$installer"/bin/*',
     `export PATH="$PATH:$installer/bin"${PRELUDE_END}${setup}`,
   ].join("\n");
 }
+
+/** Puts lines in front of the result of `withInstaller`. Like the installer, they are no part of the task's work. */
+export const withPrelude = (lines: readonly string[], setup: string): string =>
+  lines.length === 0
+    ? setup
+    : `${lines.join("\n")}${setup.includes(PRELUDE_END) ? "\n" : PRELUDE_END}${setup}`;
 
 function unpackingLines(setup: string, image: string, variables: readonly string[]): string[] {
   const [, start = ""] = CALL.exec(setup) ?? [];
@@ -104,9 +112,9 @@ export function installerArgumentsIn(setup: string): string[] | undefined {
 export const withInstallerOptions = (setup: string, options: readonly string[]): string =>
   setup.replace(CALL, (call) => [call, ...options].join(" "));
 
-/** Reverses `withInstaller`. */
+/** Reverses `withInstaller` and `withPrelude`. */
 export const withoutInstaller = (setup: string | undefined): string | undefined =>
-  setup?.split(PRELUDE_END).at(-1);
+  setup?.split(PRELUDE_END).at(-1) || undefined;
 
 /**
  * Makes a task ignore the cached environment, and repeat its setup on a kept machine. Its own restarts use the environment

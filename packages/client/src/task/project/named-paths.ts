@@ -24,6 +24,10 @@ export function resolveInPod(typed: string, folder = ""): string {
   return resolved.replace(/^\/(?:input|workspace)(?:\/|$)/, "");
 }
 
+/** Tells whether a path with slashes is `folder` or lies in it. The empty folder is the project's root. */
+export const isWithinFolder = (path: string, folder: string): boolean =>
+  folder === "" || `${path}/`.startsWith(`${folder}/`);
+
 /** Returns the folder to which a script changes before anything else. */
 export function startFolderOf(script: string): string {
   const [program, folder] = parseShell(script).commands[0]?.words ?? [];

@@ -10,7 +10,7 @@ import { baseNameOf, joinPaths, normalizePath, relativePathFrom } from "../../ba
 import { shellQuoted } from "../../base/shell-syntax.ts";
 import { MIN_TRAINING_SIZE } from "../../model/default-resources.ts";
 import { interpreterPrefixFor, shebangOf } from "../command/interpreter.ts";
-import { findReachableSources, isShellSource } from "../command/script-search.ts";
+import { findReachableSources, isShellSource, type ProjectSource } from "../command/script-search.ts";
 import { SBATCH_COMMAND } from "../command/slurm-detection.ts";
 import { skippedActivations } from "../slurm/activations.ts";
 import { allocationOf } from "../slurm/allocation.ts";
@@ -24,7 +24,8 @@ import {
   readDirectives,
   signalOfDirective,
 } from "../slurm/directives.ts";
-import { directiveWarnings, scriptWarnings, slurmWarnings } from "../slurm/warnings.ts";
+import { directiveWarnings, type KnownPaths, scriptWarnings, slurmWarnings } from "../slurm/warnings.ts";
+import { findEnvironmentUsage } from "./environments.ts";
 import { type InferredTask, inferTask, type TaskRequest } from "./infer-task.ts";
 
 /** `command` is the script, relative to `folder`, with its arguments. */
@@ -109,7 +110,7 @@ export async function inferSlurmTask(request: SlurmRequest): Promise<SlurmTask> 
         `#SBATCH --chdir is ignored, because ${chdir} is not in the project.`,
     ),
     ...directiveWarnings(directives, allocation),
-    ...scriptWarnings(shell.join("\n"), allocation, skipped),
+    ...(await scriptWarnings(shell.join("\n"), allocation, skipped, knownPathsOf(sources, request))),
   ];
   const env = [
     ...exportedVariables(values.get("export") ?? ""),
@@ -138,6 +139,17 @@ export async function inferSlurmTask(request: SlurmRequest): Promise<SlurmTask> 
     },
   };
   return { ...inferred, file, warnings, array };
+}
+
+function knownPathsOf(sources: readonly ProjectSource[], { files, folder = "" }: SlurmRequest): KnownPaths {
+  const { uses } = findEnvironmentUsage(sources.filter(isShellSource), folder);
+  return {
+    standIns: uses.flatMap(({ typed, program, folders }) =>
+      program === "activate" && folders.length > 0 ? typed : [],
+    ),
+    isInProject: async (path) =>
+      (await files.locate?.(path.replace(/^\$\{?HOME\}?/, "~"), folder))?.path !== undefined,
+  };
 }
 
 /** Drops `-l`, which only serves to define `module`: a login shell would reset PATH, and so lose srun and the packages. */

@@ -75,8 +75,9 @@ export async function resolveCommandPaths(
       continue;
     }
     if (!mayBePath) continue;
+    const isInEnvironment = exists && (await isProgramOfEnvironment(files, value, folder));
     const isOutput = OUTPUT_OPTION.test(option);
-    const isInput = exists && takesInput(option);
+    const isInput = exists && takesInput(option) && !isInEnvironment;
     if (path !== undefined) {
       const isPath =
         isInput ||
@@ -130,6 +131,16 @@ async function stripVenvPrefix(
   const names = path && exists && !isIgnored ? await files.list(folderOf(folderOf(path))) : undefined;
   const isOwn = names?.every((name) => name !== "pyvenv.cfg" && name !== "conda-meta");
   return [isOwn ? first : first.slice(prefix.length), ...rest];
+}
+
+/** Tells whether a path is one such as `.venv/bin/python`. The pod has a stand-in for it, so it is no input. */
+async function isProgramOfEnvironment(files: ProjectFiles, typed: string, folder: string): Promise<boolean> {
+  const environment = /^(.+)\/(?:bin|Scripts)\/[^/]+$/.exec(typed)?.[1];
+  if (environment === undefined) return false;
+  const markers = ["pyvenv.cfg", "conda-meta"].map((name) =>
+    files.locate?.(`${environment}/${name}`, folder),
+  );
+  return (await Promise.all(markers)).some((marker) => marker?.exists);
 }
 
 const podPathOf = (path: string, typed: string): string =>

@@ -5,7 +5,8 @@ import type { TaskWarning } from "../../model/task-problems.ts";
 import type { SkippedActivations } from "./activations.ts";
 import { type Allocation, isGpuResource } from "./allocation.ts";
 import type { Directives } from "./directives.ts";
-import { APPLIED_SBATCH_OPTIONS, parseOptions, SRUN_OPTIONS } from "./options.ts";
+import { APPLIED_SBATCH_OPTIONS } from "./options.ts";
+import { CONSEQUENTIAL_SRUN_OPTIONS, stepsIn } from "./srun.ts";
 
 type Sentence = string | false | undefined;
 
@@ -13,7 +14,7 @@ const toWarnings = (kind: string, sentences: readonly Sentence[]): TaskWarning[]
   sentences.flatMap((message) => (message ? { kind, message: message.replace(/\p{C}/gu, "?") } : []));
 export const slurmWarnings = (...sentences: Sentence[]): TaskWarning[] =>
   toWarnings("slurm-unsupported", sentences);
-const slurmNotes = (...sentences: Sentence[]): TaskWarning[] => toWarnings("slurm-note", sentences);
+export const slurmNotes = (...sentences: Sentence[]): TaskWarning[] => toWarnings("slurm-note", sentences);
 
 /** Completes a sentence with a list, unless that is empty. */
 const naming = (items: readonly (string | number)[], sentence: (list: string) => string): Sentence =>
@@ -76,7 +77,6 @@ export function directiveWarnings(
 const MISSING_PROGRAMS =
   /^(sacct|sacctmgr|salloc|sattach|sbatch|sbcast|scancel|seff|sinfo|sprio|squeue|sshare|sstat|ssh|pdsh)$/;
 const CONTAINER_PROGRAMS = /^(singularity|apptainer|enroot|shifter)$/;
-const WRAPPERS = /^(time|exec|nohup|env|eval|timeout)$/;
 /** Matches paths in the home folder, and absolute ones outside the folders that a pod has. */
 const CLUSTER_PATH =
   /^(?:~|\$HOME|\$\{HOME\})\/|^\/(?!(?:dev|proc|sys|usr|bin|tmp|input|workspace|output|checkpoint)\b)\w[\w.-]*\//;
@@ -84,12 +84,25 @@ const CLUSTER_PATH =
 const KNOWN_VARIABLE =
   /^(ARRAY_\w+|JOB_?ID|JOB_(NAME|NODELIST|NUM_NODES|CPUS_PER_NODE|GPUS|ACCOUNT|PARTITION|QOS|START_TIME)|NODELIST|NNODES|NTASKS|NPROCS|N?TASKS_PER_NODE|(PROC|LOCAL|NODE|STEP_?)ID|GTIDS|[CG]PUS_ON_NODE|CPUS_PER_(TASK|GPU)|GPUS(_PER_(NODE|TASK))?|GPU_BIND|MEM_PER_\w+|SUBMIT_(DIR|HOST)|CLUSTER_NAME|RESTART_COUNT|TMPDIR|TASK_PID|STEP_(NUM_\w+|NODELIST|TASKS_PER_NODE|GPUS)|LAUNCH_NODE_IPADDR|SRUN_COMM_HOST)$/;
 
+/** What a pod has of the paths in a batch script. */
+export interface KnownPaths {
+  /** The activation scripts that get a stand-in, as typed. */
+  readonly standIns: readonly string[];
+  /** Tells whether a path lies in the project. */
+  readonly isInProject: (path: string) => Promise<boolean>;
+}
+
 /** `script` has the text of the batch script, and of the shell scripts that it starts. */
-export function scriptWarnings(
+export async function scriptWarnings(
   script: string,
   { nodes }: Pick<Allocation, "nodes">,
   skipped: SkippedActivations,
-): TaskWarning[] {
+  { standIns, isInProject }: KnownPaths,
+): Promise<TaskWarning[]> {
+  // A stand-in deserves a note only if the environment is not the project's.
+  const own = await filterAsync(standIns, isInProject);
+  const isAmong = (paths: readonly string[], line: string): boolean =>
+    paths.some((path) => line.endsWith(` ${path}`));
   const skippedLines = skipped.lines.map((words) => words.join(" "));
   const commands = parseShell(script).commands.filter(
     (command) =>
@@ -100,9 +113,7 @@ export function scriptWarnings(
       ),
   );
   const lines = commands.map((command) => argumentsOf(command).map(({ text }) => text));
-  const steps = lines
-    .filter((words) => words[0] === "srun" || (WRAPPERS.test(words[0] ?? "") && words.includes("srun")))
-    .map((words) => parseOptions(words.slice(words.indexOf("srun") + 1), SRUN_OPTIONS));
+  const steps = stepsIn(script);
   const programs = [...lines, ...steps.map(({ rest }) => rest)].map(([program = ""]) => program);
   const matching = (pattern: RegExp): string[] =>
     lines.flatMap((words) => pattern.exec(words.join(" "))?.[0] ?? []);
@@ -113,15 +124,16 @@ export function scriptWarnings(
   ];
   const image = unsupported.some((one) => CONTAINER_PROGRAMS.test(one) || one.includes("--container"));
   const ignored = steps.flatMap(({ values }) =>
-    ["time", "wait", "distribution", "mpi", "pty"].flatMap((name) => (values.has(name) ? `--${name}` : [])),
+    CONSEQUENTIAL_SRUN_OPTIONS.flatMap((name) => (values.has(name) ? `--${name}` : [])),
   );
   const activations = matching(/^(conda|mamba|micromamba) activate|^(source|\.) \S*(activate|conda\.sh)\b/);
   const words = commands.flatMap((command) => command.words.map(({ text }) => text));
-  const paths = words
+  const absolute = words
     .map((word) => word.replace(/^[\w.-]+=/, ""))
     .filter(
       (word) => CLUSTER_PATH.test(word) && !/\s/.test(word) && !activations.some((one) => one.endsWith(word)),
     );
+  const paths = await filterAsync([...new Set(absolute)], async (path) => !(await isInProject(path)));
   const variables = (words.join(" ").match(/(?<=\$\{?)SLURM_\w+/g) ?? []).filter(
     (name) => !KNOWN_VARIABLE.test(name.slice("SLURM_".length)) && !script.includes(`${name}=`),
   );
@@ -137,7 +149,7 @@ export function scriptWarnings(
           `srun ignores ${list}.${ignored.includes("--mpi") ? " Start MPI programs with mpirun." : ""}`,
       ),
       naming(
-        activations,
+        activations.filter((line) => !isAmong(standIns, line)),
         (list) =>
           `A pod has your project's packages, but not your cluster's environments. Under \`set -e\`, add \`|| true\` to: ${list}.`,
       ),
@@ -158,7 +170,9 @@ export function scriptWarnings(
     ),
     ...slurmNotes(
       naming(
-        skippedLines,
+        [...skippedLines, ...activations.filter((line) => isAmong(standIns, line))].filter(
+          (line) => !isAmong(own, line),
+        ),
         (list) =>
           `A pod has your project's packages, and skips environments that it lacks: ${list}. Add missing packages with --with.`,
       ),
@@ -166,4 +180,12 @@ export function scriptWarnings(
         "`module` does nothing in a pod. Add missing software with --with, --apt or --image.",
     ),
   ];
+}
+
+async function filterAsync<Item>(
+  items: readonly Item[],
+  keeps: (item: Item) => Promise<boolean>,
+): Promise<Item[]> {
+  const kept = await Promise.all(items.map(keeps));
+  return items.filter((_, at) => kept[at]);
 }
