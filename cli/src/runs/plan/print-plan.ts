@@ -100,6 +100,7 @@ const NOTE_KINDS: readonly string[] = [
   "last-arguments",
   "package-uploaded",
   "slurm-note",
+  "project-note",
   "edit-wins",
   "inherited-wins",
   "wider-choice",

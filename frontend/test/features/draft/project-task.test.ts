@@ -177,7 +177,7 @@ it("a run's copy of its files stays while it is active, and then while the newer
 });
 
 it("warns of a closed network if a program's downloads cannot be seen, until all hosts are allowed", async () => {
-  const project = await withFiles(EXAMPLES.Script, inFolder({ "a.py": "" }));
+  const project = await withFiles(EXAMPLES.Script, inFolder({ "a.py": "", "requirements.txt": "mytool" }));
   const warningsWith = async (fields: Record<string, unknown>): Promise<string> => {
     const { warnings = [] } = await inApp(await withInferredSettings(withFields(project, fields)));
     return warnings.find(({ kind }) => kind === "network-closed")?.message ?? "";

@@ -40,7 +40,7 @@ import { chunkCache } from "./chunk-cache.ts";
 import { dockerLogin } from "./docker-login.ts";
 import { readEnvFiles } from "./env-files.ts";
 import { summariseInputs, walkLocalInputs } from "./inputs.ts";
-import { outsideProjectWarnings } from "./outside/warnings.ts";
+import { outsideProjectWarnings, readLayout } from "./outside/warnings.ts";
 import { indexHostsOf } from "./package-index.ts";
 import { chooseProject, existingVolumes, type KnownProjects } from "./project-name.ts";
 import { checkOutputTarget } from "./results.ts";
@@ -154,9 +154,11 @@ export async function loadTask(from: {
       copyTo && checkOutputTarget(copyTo, from.env, signal),
     ]);
     await access.finish(inputs, project);
+    const layout = await readLayout({ file, folder, inputs, env: from.env, network });
     const task = await prepareTask({
       ...from,
       env: access.shell,
+      layout,
       file: read,
       envFiles,
       image,
@@ -175,6 +177,7 @@ export async function loadTask(from: {
     });
     const known = [
       ...(task.warnings ?? []),
+      ...(layout?.warnings ?? []),
       ...warnings,
       ...(inputs.warnings ?? []),
       ...(project?.warnings ?? []),
@@ -186,7 +189,15 @@ export async function loadTask(from: {
     ];
     const outside =
       from.env &&
-      (await outsideProjectWarnings({ file: read, folder, inputs, spec: task.spec, env: from.env, known }));
+      (await outsideProjectWarnings({
+        file: read,
+        folder,
+        inputs,
+        spec: task.spec,
+        env: from.env,
+        known,
+        layout,
+      }));
     return {
       ...(from.runs ? await locateVolumes(task, { ...from.runs, key, signal }) : task),
       ...access.fieldsOf(task, [...known, ...(outside ?? [])]),

@@ -17,7 +17,15 @@ const MIN_SECRET_LENGTH = 6;
 
 type PreviewTask = Pick<
   PreparedTask,
-  "spec" | "commandText" | "setupText" | "secrets" | "warnings" | "project" | "sizing" | "hubLogin"
+  | "spec"
+  | "commandText"
+  | "setupText"
+  | "secrets"
+  | "warnings"
+  | "project"
+  | "sizing"
+  | "hubLogin"
+  | "featureWarnings"
 >;
 
 /** Formats a task's command for display, with secrets masked and control characters escaped. */
@@ -46,6 +54,9 @@ export function warningsOf(
 ): TaskWarning[] {
   const own = [
     ...(task.warnings ?? []).map((warning) => maskedWarning(task, warning)),
+    ...(task.featureWarnings ?? []).flatMap(({ feature, ...warning }) =>
+      hired.some(({ features }) => !features?.includes(feature)) ? warning : [],
+    ),
     ...volumeWarnings(task.project, task.spec),
     ...unreachableWarning(hired),
     ...hubTokenWarnings(task, hired),

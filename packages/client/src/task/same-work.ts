@@ -18,6 +18,7 @@ import type { Run } from "../model/run.ts";
 import { type Sizing, specAsWritten } from "../model/sizing.ts";
 import { withoutInstaller } from "./command/installer.ts";
 import { withoutMaskingVariables } from "./env/inline-secrets.ts";
+import { carriedPythonPathOf } from "./project/stand-ins.ts";
 import type { LegacyWork } from "./released-work.ts";
 
 /** The fields of a run or a prepared task that determine what it computes. */
@@ -74,7 +75,9 @@ function hasEqualSpec(left: Work, right: Work): boolean {
   const [one, other] = [specAsWritten(left), specAsWritten(right)];
   const isEquallySpread = one.workers === other.workers || workersOfSite(one) === workersOfSite(other);
   const isSpread = one.minProviders === undefined || isEquallySpread;
-  return isSpread && work(one) === work(other);
+  // A run of an earlier release, or from a shell without PYTHONPATH, has none to compare.
+  const pythonPaths = new Set([one, other].flatMap(({ setup }) => carriedPythonPathOf(setup) ?? []));
+  return isSpread && pythonPaths.size < 2 && work(one) === work(other);
 }
 
 /**

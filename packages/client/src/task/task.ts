@@ -50,10 +50,11 @@ import type { TaskWarning } from "../model/task-problems.ts";
 import { invalidFieldError } from "../model/task-problems.ts";
 import { requireDistinctPaths, requireNoOverlap, validateSpec } from "./checks.ts";
 import { type ClientSettings, readClientSettings } from "./client-settings.ts";
-import { installerVariablesFor, withInstaller } from "./command/installer.ts";
+import { installerVariablesFor, withInstaller, withPrelude } from "./command/installer.ts";
 import { scriptSetup } from "./command/interpreter.ts";
 import { missingLauncherWarnings } from "./command/launcher.ts";
 import { type MissingNetwork, missingNetworkOf } from "./command/missing-network.ts";
+import { type FeatureWarning, olderSlurmWarnings } from "./command/older-slurm.ts";
 import { usesSlurm } from "./command/slurm-detection.ts";
 import { readCommandSources } from "./command/sources.ts";
 import { commandOf, restartCommandOf } from "./command/task-command.ts";
@@ -67,6 +68,7 @@ import { reviewForLightMarket } from "./light-market.ts";
 import { packageIndexHostsOf } from "./needed-hosts.ts";
 import { unsentPackageWarnings } from "./project/packages/unsent-packages.ts";
 import { unusedPackageFilesOf } from "./project/packages/unused-files.ts";
+import { type LocalLayout, planStandIns } from "./project/stand-ins.ts";
 import { type LegacyWork, legacyWorkOf } from "./released-work.ts";
 import type { HubLogin } from "./sources/hub-files.ts";
 import { withholdHubToken } from "./sources/hub-token.ts";
@@ -116,6 +118,8 @@ export interface PreparedTask extends ClientSettings {
   readonly asReleased?: LegacyWork | undefined;
   /** Warnings to show the user before ordering. */
   readonly warnings?: readonly TaskWarning[] | undefined;
+  /** @internal Warnings that apply only at providers which lack a feature. */
+  readonly featureWarnings?: readonly FeatureWarning[] | undefined;
   /** The command as its author wrote it, for display. */
   readonly commandText?: string | undefined;
   /** @internal The setup as its author wrote it, for display. */
@@ -143,6 +147,8 @@ export async function prepareTask(
     readonly inputs?: SourceFolder | undefined;
     /** @internal Returns the hosts of pip's default index, so that providers can check that they are reachable. */
     readonly defaultIndex?: (() => Promise<readonly string[] | undefined>) | undefined;
+    /** @internal How the task depends on its project's place on this machine. */
+    readonly layout?: LocalLayout | undefined;
     /** Inputs that the provider downloads from the Internet: see `pinRemoteInputs`. Default: none. */
     readonly remoteInputs?: readonly RemoteInput[] | undefined;
     /** @internal See `FetchedInputs`. */
@@ -231,6 +237,7 @@ export async function prepareTask(
     setup: setup ?? "",
     inputs: (from.remoteInputs ?? []).map((input) => input.from.replace(/#.*/s, "")).join("\n"),
   });
+  const standIns = await planStandIns({ file, env: variables, inputs: folder, local: from.layout });
   const spec = validateSpec({
     version: 1,
     salt,
@@ -240,13 +247,16 @@ export async function prepareTask(
     ...(restartCommand && { restartCommand }),
     ...(file.shards === "own" && { ownShards: true }),
     ...(from.login === undefined ? {} : { login: from.login }),
-    ...(setup === undefined
+    ...(setup === undefined && standIns.lines.length === 0
       ? {}
       : {
-          setup: withInstaller(scriptSetup(setup), image, {
-            variables: Object.keys(variables),
-            debianMirror: network.debianMirror,
-          }),
+          setup: withPrelude(
+            standIns.lines,
+            withInstaller(scriptSetup(setup ?? ""), image, {
+              variables: Object.keys(variables),
+              debianMirror: network.debianMirror,
+            }),
+          ),
         }),
     env: { ...template.env, ...variables, ...masking, ...installerVariablesFor(scriptSetup(setup ?? "")) },
     resources: {
@@ -310,8 +320,10 @@ export async function prepareTask(
         (await commandWarnings(command, spec, folder))),
       ...(await missingLauncherWarnings(file.translated?.commandText ?? command.text, spec, folder)),
       ...warnings,
+      ...standIns.warnings,
       ...reviewForLightMarket(spec, scripts, network),
     ],
+    featureWarnings: await olderSlurmWarnings(command.text, variables, folder),
     secrets,
     unusedPackageFiles: await unusedPackageFilesOf(`${setup ?? ""}\n${command.text}`, folder),
     asReleased: legacyWorkOf({ file, spec: specAsWritten({ spec, sizing }), folder, treeOf, isSteady }),

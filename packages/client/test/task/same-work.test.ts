@@ -41,6 +41,23 @@ describe("the same work", () => {
     equal(await isSameWork(run, await taskOf("command: ls", moved("2"))), false);
   });
 
+  it("does not depend on the project's path, but on the folders from PYTHONPATH if both have some", async () => {
+    const file = parseTaskFile(
+      "name: x\ntemplate: batch\nresources: { duration: 1m }\ncommand: ls",
+      "task.yaml",
+    );
+    const from = (projectPaths: string[], pythonPath: string[] = []) =>
+      prepareTask({
+        ...settings,
+        file,
+        layout: { projectPaths, pythonPath, environments: [], isEnvironment: () => false },
+      });
+    const run = await runOf(await from(["/home/ada/study"], ["src"]));
+    equal(await isSameWork(run, await from(["/Users/ada/study"], ["src"])), true);
+    equal(await isSameWork(run, await from([])), true);
+    equal(await isSameWork(run, await from(["/home/ada/study"], ["src2"])), false);
+  });
+
   it("includes a run that resumed an earlier one", async () => {
     const task = await taskOf("command: ls", folderOf("x"));
     const run = await runOf(task, { after: zeroHash, needs: ["restore"], inputBytes: 2 ** 20 });

@@ -21,6 +21,7 @@ import type { SavedTrees } from "../../data/saved-tree.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import { resumedProviderChoice } from "../../model/provider-choice.ts";
 import { isStorageAutoSized, withStorageFor } from "../../model/sizing.ts";
+import { withEarlierStandIns } from "../../task/project/stand-ins.ts";
 import { encryptSpecForOrder, type PreparedTask } from "../../task/task.ts";
 import { withCompatibleTorch } from "../../task/torch-needs.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
@@ -114,7 +115,7 @@ export async function resumeTask(
     ...(await encryptSpecForOrder(
       key,
       withRestoreFeatures(
-        withCompatibleTorch({ ...task.spec, after }, saved.run.leases),
+        withCompatibleTorch({ ...withEarlierStandIns(task.spec, saved.run.spec), after }, saved.run.leases),
         outputs.some(Boolean),
         checkpointBytesOf(saved),
         outputs,
