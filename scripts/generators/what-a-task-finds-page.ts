@@ -56,7 +56,8 @@ These files may hold credentials, so only you can open that folder, and \`output
 They use what is left of \`output.maxSize\`. Beyond 100,000 files, the top-level folder with the most files is skipped. So are files that \`setup\` wrote, installed packages,
 virtual environments, well-known download caches, folders with a \`CACHEDIR.TAG\`, and sockets. Empty files directly in \`~\` or \`/tmp\` and symlinks that point elsewhere return only to a restart.
 
-**Put large scratch files in \`/var/tmp\`,** because saving takes paid time. The log warns you if the command writes 1 MiB to a folder that is not saved, or 64 MiB to a cache.
+**Put large scratch files in \`/var/tmp\`,** because saving takes paid time. The log and the result name the files that the command writes to a folder that is not saved, however small.
+Hidden files, lock files and the system's folders, such as \`/usr\` and \`/var/tmp\`, count from 1 MiB, and caches from 64 MiB.
 
 ## What a new pod finds
 
