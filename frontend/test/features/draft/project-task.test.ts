@@ -177,20 +177,20 @@ it("a run's copy of its files stays while it is active, and then while the newer
 });
 
 it("warns of a closed network if a program's downloads cannot be seen, until all hosts are allowed", async () => {
-  const project = await withFiles(EXAMPLES.Script, inFolder({ "a.py": "", "requirements.txt": "mytool" }));
+  const project = await withFiles(EXAMPLES.Script, inFolder({ "a.py": "" }));
   const warningsWith = async (fields: Record<string, unknown>): Promise<string> => {
     const { warnings = [] } = await inApp(await withInferredSettings(withFields(project, fields)));
     return warnings.find(({ kind }) => kind === "network-closed")?.message ?? "";
   };
   assert.match(
-    await warningsWith({ command: "mytool fit" }),
+    await warningsWith({ command: "mytool --model a" }),
     /`mytool` downloads, and the network is closed\.$/,
   );
   assert.match(
-    await warningsWith({ command: "mytool fit", network: "example.org" }),
+    await warningsWith({ command: "mytool --model a", network: "example.org" }),
     /except for the listed/,
   );
-  assert.equal(await warningsWith({ command: "mytool fit", network: "*" }), "");
+  assert.equal(await warningsWith({ command: "mytool --model a", network: "*" }), "");
   assert.equal(await warningsWith({ command: "python3 a.py" }), "");
 });
 
