@@ -1,4 +1,5 @@
-import { formatBytes } from "@dekuper/protocol";
+import { formatBytes, type TaskSpec } from "@dekuper/protocol";
+import type { Hex } from "viem";
 
 /** What a task takes over from the run that its `after` names. The spec's `inherits` has that run's id. */
 export interface Inheritance {
@@ -14,6 +15,10 @@ export interface Inheritance {
   /** True if a key that providers get for these files may also decrypt secrets. */
   readonly guardsSecrets: boolean;
 }
+
+/** Returns the ids of the runs that a task follows directly: one run, or the members of a group. */
+export const inheritedIdsOf = ({ inherits }: Pick<TaskSpec, "inherits">): readonly Hex[] =>
+  inherits === undefined ? [] : (inherits.members ?? [inherits.run]);
 
 /** Returns the plan's line about the run that a task follows. */
 export function describeInheritance({

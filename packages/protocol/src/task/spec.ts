@@ -160,7 +160,12 @@ const specFieldsSchema = passthroughObject({
     )
     .optional(),
   /** The run with whose files this one starts. `ancestors` has the ids of the whole chain, oldest first. Only clients read this. */
-  inherits: passthroughObject({ run: hex32, ancestors: z.array(z.string().max(80)).optional() }).optional(),
+  inherits: passthroughObject({
+    run: hex32,
+    ancestors: z.array(z.string().max(80)).optional(),
+    /** The runs of a group, such as a sweep. `run` is then a digest of their ids. */
+    members: z.array(hex32).optional(),
+  }).optional(),
   /** The order that this one follows, as after a lost provider or a failed move. Both have the same salt, and so the same key. */
   after: hex32.optional(),
 });

@@ -13,6 +13,7 @@ import { timeoutSignal } from "../../base/clock.ts";
 import { baseNameOf } from "../../base/paths.ts";
 import { listCopiesAtNode } from "../../data/volumes/list.ts";
 import { type Holder, mergeHolders } from "../../model/exposure.ts";
+import { inheritedIdsOf } from "../../model/inheritance.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import type { Run } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
@@ -169,12 +170,15 @@ export async function traceInherited(
   context: TraceContext,
   { spec, inheritance }: PreparedTask,
 ): Promise<LoadedFiles[]> {
-  const id = spec.inherits?.run;
-  if (id === undefined) return [];
+  if (spec.inherits === undefined) return [];
   const source = `the files of ${inheritance?.label}`;
-  const record = await context.account.host.store.load(id);
-  const isWaiting = record !== undefined && runOf(record) === undefined;
-  return [isWaiting ? { source, holders: record.heldBy ?? [] } : await traced(context, source, [id])];
+  const [ordered, expected]: [Hex[], (readonly Holder[])[]] = [[], []];
+  for (const id of inheritedIdsOf(spec)) {
+    const record = await context.account.host.store.load(id);
+    if (record !== undefined && runOf(record) === undefined) expected.push(record.heldBy ?? []);
+    else ordered.push(id);
+  }
+  return [{ source, holders: mergeHolders(...expected, (await traced(context, source, ordered)).holders) }];
 }
 
 /** A folder that was moved or copied is recognized by its salt, which all runs that resume from each other share. */

@@ -1,25 +1,33 @@
 import { DekuperError } from "@dekuper/protocol";
 import { mergeHolders } from "../../model/exposure.ts";
+import { inheritedIdsOf } from "../../model/inheritance.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { attachTrees, type Chain, openChain, planInheritance } from "../after/inherit.ts";
-import { loadRun } from "../after/predecessor.ts";
+import { loadPredecessors } from "../after/predecessor.ts";
 import { traceInherited } from "../consent/provenance.ts";
 import { AWAITS_RUN } from "../waiting.ts";
 import { emitMessage, type StepContext } from "./context.ts";
 
-/** Lists the files of the run that this one follows, if any. Throws a retryable error while that run is still going. */
+/** Lists the files of the runs that this one follows, if any. Throws a retryable error while one of them is still going. */
 export async function requirePredecessor({
   account,
   record,
   signal,
 }: StepContext): Promise<Chain | undefined> {
-  const id = record.task?.spec.inherits?.run;
-  if (id === undefined) return undefined;
-  // A wait may last for weeks, so leave the chain alone while a supervisor keeps the record up to date.
-  const known = await account.host.store.load(id);
-  const isWatched =
-    known && !known.end && !known.controller && (await account.host.locks.supervisorOf(known));
-  const chain = isWatched ? undefined : await openChain(account, await loadRun(account, id), signal);
+  const { inherits } = record.task?.spec ?? {};
+  if (inherits === undefined) return undefined;
+  // A wait may last for weeks, so leave the chain alone while a supervisor keeps a record up to date.
+  let [isWatched, hasFailed] = [false, false];
+  for (const id of inheritedIdsOf({ inherits })) {
+    const known = await account.host.store.load(id);
+    hasFailed ||= known?.end !== undefined && known.end.kind !== "succeeded";
+    if (known && !known.end && !known.controller)
+      isWatched ||= Boolean(await account.host.locks.supervisorOf(known));
+  }
+  const chain =
+    isWatched && !hasFailed
+      ? undefined
+      : await openChain(account, await loadPredecessors(account, inherits), signal);
   if (chain !== undefined && !chain.isPending) return chain;
   throw new DekuperError("WRONG_STATE", `${record.task?.inheritance?.label} has not ended yet.`, {
     details: { reason: AWAITS_RUN },
@@ -39,8 +47,8 @@ export async function inheritFiles<Task extends PreparedTask>(
 ): Promise<{ readonly context: StepContext; readonly task: Task; attach(task: Task): Promise<Task> }> {
   if (chain === undefined) return { context, task: given, attach: async (task) => task };
   const { key } = context.access;
-  const { task, warnings, kept } = await planInheritance(key, given, chain);
-  const attach = (final: Task) => attachTrees(key, final, chain, kept);
+  const { task, warnings, chosen } = await planInheritance(key, given, chain);
+  const attach = (final: Task) => attachTrees(key, final, chain, chosen);
   if (!given.inheritance?.isPending) return { context, task, attach };
   for (const { message, parts } of warnings) emitMessage(context, parts ?? message, true);
   // The earlier run may have got its provider, or another one, since this run was admitted.

@@ -40,6 +40,8 @@ export interface EarlierRuns {
   readonly list?: (() => Promise<readonly EarlierRun[]>) | undefined;
   /** @internal Narrows the runs that have one name down to those that the task means. */
   readonly pick?: (<Run extends EarlierRun>(called: readonly Run[]) => Promise<readonly Run[]>) | undefined;
+  /** @internal Returns a sweep's trials, or undefined if the name means none. */
+  readonly membersOf?: ((name: string) => Promise<readonly EarlierRun[] | undefined>) | undefined;
 }
 
 /** Outputs of earlier runs that a task uses as inputs. */
@@ -75,7 +77,7 @@ export async function runInputsOf(
   const parts: TreePart[] = [];
   const pinned: { from: string; to: string }[] = [];
   let size = 0;
-  for (const { from, to } of file.inputs ?? []) {
+  for (const { from, to } of await withGroupsExpanded(file.inputs ?? [], runs)) {
     if (!from.startsWith("run://")) continue;
     const [, name = "", path = ""] = RUN_URL.exec(from) ?? [];
     if (runs === undefined)
@@ -101,6 +103,32 @@ export async function runInputsOf(
     size += found.size;
   }
   return { inputs, size, parts, pinned };
+}
+
+/** A spec has room for this many inputs from other runs. */
+const MAX_GROUP_INPUTS = 8;
+
+/** Replaces an input from a sweep with one for each trial, in a folder of the trial's name. */
+async function withGroupsExpanded(inputs: NonNullable<TaskFile["inputs"]>, runs: EarlierRuns | undefined) {
+  const expanded = inputs.map(async (input) => {
+    const [, name, path = ""] = RUN_URL.exec(input.from) ?? [];
+    const members = name === undefined ? undefined : await runs?.membersOf?.(name);
+    if (members === undefined) return [input];
+    if (members.length > MAX_GROUP_INPUTS)
+      throw inputMissingError(
+        input.from,
+        `${name} has ${members.length} trials, and run:// takes ${MAX_GROUP_INPUTS}`,
+        {
+          hint: `--after ${name} brings the files of any number of trials.`,
+        },
+      );
+    const place = input.to || path.split("/").at(-1) || name;
+    return members.map((run) => ({
+      from: `run://${run.id ?? run.taskId}/${path}`,
+      to: `${place}/${run.name}`,
+    }));
+  });
+  return (await Promise.all(expanded)).flat();
 }
 
 const USE_RUN_ID_HINT =
