@@ -7,6 +7,7 @@ export * from "./legacy.ts";
 export type { EndKind } from "./model/ends.ts";
 export { Dekuper } from "./run/dekuper.ts";
 export type { SupervisorEvent } from "./run/events.ts";
+export type { RunGroup } from "./run/groups/group.ts";
 export type { Delivery } from "./run/host.ts";
 export { type BrowserDekuper, connect } from "./run/memory/connect.ts";
 export type { RunOverview } from "./run/overview.ts";

@@ -204,6 +204,8 @@ export { exposureWarningsOf } from "./run/consent/recorded.ts";
 export type { ExtensionProposal } from "./run/extension.ts";
 export { findPreviousWork, hasFailedToResume } from "./run/failed-resume.ts";
 export { findRunByNameOrId } from "./run/find-run.ts";
+export { costOfAttempts, type GroupMember, groupOf, isGroup, NameOfGroup } from "./run/groups/group.ts";
+export type { PlannedTrial, SweepPlan } from "./run/groups/sweep-plan.ts";
 export { recordedChoiceOf, rotationWarningsOf, withCurrentTrust } from "./run/health/current-trust.ts";
 export { describeWorkAtRisk } from "./run/health/outside-copy.ts";
 export type { Host } from "./run/host.ts";
@@ -238,7 +240,7 @@ export {
 } from "./run/read/training.ts";
 export { type RunRecord, stopRequestOf } from "./run/record.ts";
 export { recordText } from "./run/record-format.ts";
-export { belongsToProject } from "./run/saved-work.ts";
+export { belongsToProject, hasSavedWork } from "./run/saved-work.ts";
 export { isConcealed } from "./run/secrets.ts";
 export { type RunSpending, type Spending, spendingCsv, spendingOf } from "./run/spending.ts";
 export { describeAwaited, describeExpectedCapacity, describeWait, isPreempted } from "./run/waiting.ts";

@@ -3,8 +3,9 @@ import type { Hex } from "viem";
 import type { AllowanceAccess, Allowances } from "../account/allowances.ts";
 import { addressOf, type Signer } from "../transport/signer.ts";
 import { Account } from "./account.ts";
-import { admit, propose } from "./admission.ts";
+import { admit, propose, proposeSweep } from "./admission.ts";
 import { findRunByNameOrId } from "./find-run.ts";
+import { isGroup, NameOfGroup, pickRunOrGroup, type RunGroup } from "./groups/group.ts";
 import { withCurrentTrust } from "./health/current-trust.ts";
 import type { Host } from "./host.ts";
 import { overviewOf, type RunOverview } from "./overview.ts";
@@ -49,6 +50,12 @@ export class Dekuper {
     return propose(this.account, submission, options, trials);
   }
 
+  /** @internal Like `propose`, for the trials of a sweep. */
+  async proposeSweep(submissions: readonly Submission[], options: RunOptions = {}): Promise<Proposal> {
+    await this.account.check();
+    return proposeSweep(this.account, submissions, options);
+  }
+
   /** Records one task or the trials of a sweep, and returns without ordering them. Each run's supervisor sends its order. */
   async submit(submissions: readonly Submission[], options: RunOptions = {}): Promise<RunHandle[]> {
     this.expectTask();
@@ -90,7 +97,7 @@ export class Dekuper {
     return Promise.all(runs.map((run) => withCurrentTrust(this.account, run)));
   }
 
-  /** Finds a run by its name or a prefix of its id. A full id also finds the runs of other accounts. */
+  /** Finds a run by its name or a prefix of its id. A full id also finds the runs of other accounts. For a sweep, use `findGroup`. */
   async find(
     text: string,
     {
@@ -101,17 +108,33 @@ export class Dekuper {
     const { account } = this;
     await account.check();
     try {
-      return findRunByNameOrId(
-        runs ?? (await account.listAll({ texts: [text] })),
-        text,
-        among,
-        account.host.here?.(),
-      );
+      const pick = (listed: readonly RunOverview[]) =>
+        pickRunOrGroup(listed, text, (candidates) =>
+          findRunByNameOrId(candidates, text, among, account.host.here?.()),
+        );
+      let found = pick(runs ?? (await account.listAll({ texts: [text] })));
+      // A selection may lack earlier attempts, which count towards the cost.
+      if (isGroup(found)) found = pick(await account.listAll());
+      if (isGroup(found)) throw new NameOfGroup(found);
+      return found;
     } catch (error) {
       if (!isDekuperError(error, "NOT_FOUND") || !/^0x[0-9a-f]{64}$/i.test(text)) throw error;
       const { key, market } = account.access();
       return overviewOf({ key, tasks: [await market.run(text.toLowerCase() as Hex)] }, account.now());
     }
+  }
+
+  /** Finds the sweep or job array that a name means, if this machine has launched it. Throws `NOT_FOUND`. */
+  async findGroup(name: string): Promise<RunGroup> {
+    try {
+      await this.find(name);
+    } catch (error) {
+      if (error instanceof NameOfGroup) return error.group;
+      throw error;
+    }
+    throw new DekuperError("NOT_FOUND", `${name} is a single run, and not a sweep.`, {
+      details: { run: name },
+    });
   }
 
   /**

@@ -73,16 +73,14 @@ export async function unfinishedRun(
   );
   const record = run?.record;
   if (run === undefined || record === undefined || stopRequestOf(record)) return undefined;
-  const { end, isDelivered, retries } = record;
+  const { end, isDelivered } = record;
   const isLost =
     end === undefined
       ? run.state !== "completed" && !run.supervisor
       : end.kind === "silent" || endRuleOf(end.kind).next === "replace";
   // A managed run's money has been refunded by now, so only `resume` can continue it.
   if (isLost && record.controller !== undefined) return undefined;
-  const isGone =
-    account.now() > (run.endedAt ?? account.now()) + KEPT_SECONDS ||
-    PERMANENT_DELIVERY_ERRORS.test(retries.deliver?.error.code ?? "");
+  const isGone = isResultGone(account, run);
   const isOwed = (end === undefined || (end.outcome !== undefined && !isDelivered)) && !isGone;
   if (
     !(isLost ? await hasSavedWork(account, record) : isOwed) ||
@@ -91,6 +89,11 @@ export async function unfinishedRun(
     return undefined;
   return { run, is: isLost ? "lost" : "undelivered" };
 }
+
+/** Tells whether a run's result can no longer be downloaded. */
+export const isResultGone = (account: Account, { endedAt, record }: RunOverview): boolean =>
+  account.now() > (endedAt ?? account.now()) + KEPT_SECONDS ||
+  PERMANENT_DELIVERY_ERRORS.test(record?.retries.deliver?.error.code ?? "");
 
 /** Delivery errors that a retry cannot fix. */
 const PERMANENT_DELIVERY_ERRORS = /^(NOT_FOUND|BLOB_|RESULT_INVALID|WRONG_STATE)/;

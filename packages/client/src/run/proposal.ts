@@ -29,6 +29,7 @@ import { addressOf } from "../transport/signer.ts";
 import { askStatus } from "../transport/status.ts";
 import { trustOf } from "../transport/trust-gate.ts";
 import type { Account, AccountSigner } from "./account.ts";
+import type { SweepPlan } from "./groups/sweep-plan.ts";
 import type { ControllerProposal } from "./managed/proposal.ts";
 import type { RunOverview } from "./overview.ts";
 import { requireStage } from "./record.ts";
@@ -56,6 +57,8 @@ export interface Proposal extends FoundOffers {
   readonly stopped: readonly RunOverview[];
   /** Number of runs like this one that are ordered together. */
   readonly trials: number;
+  /** @internal For a sweep, what happens to each trial. `trials` counts only those that are launched. */
+  readonly sweep?: SweepPlan | undefined;
   /** The price of one run. On a kept machine, `atMost` covers all its runs. Missing if no provider accepts the task. */
   readonly price?: { readonly ratePerHour: bigint; readonly atMost: bigint } | undefined;
   /** @internal The GPUs that `price` buys for each worker. A sweep or a waiting run may get those of several providers. */

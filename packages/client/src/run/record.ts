@@ -86,7 +86,7 @@ export interface Origin {
 }
 
 export interface Trial {
-  /** An id shared by all trials that were submitted together. */
+  /** An id shared by all trials of one group: those with the same code and data. */
   readonly sweepId: string;
   /** The name of the task that the sweep is based on. */
   readonly sweep: string;
@@ -94,6 +94,14 @@ export interface Trial {
   readonly values: TrialValues;
   /** @internal How many of the sweep's trials may run at once. */
   readonly maxParallel?: number | undefined;
+  /** @internal Its place among the trials of the submission that launched it, from 1. Default: `number`. */
+  readonly position?: number | undefined;
+  /** @internal When a submission last launched, kept or followed this run, in Unix milliseconds. */
+  readonly submittedAt?: number | undefined;
+  /** @internal True if the group's last submission did not have these values. */
+  readonly isDropped?: boolean | undefined;
+  /** @internal True if the user asked for this run in place of an earlier result. */
+  readonly isRerun?: boolean | undefined;
 }
 
 /** What the user agreed to before the first order. */

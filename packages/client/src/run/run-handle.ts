@@ -14,6 +14,7 @@ import type { PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
 import type { SupervisorEvent } from "./events.ts";
 import { type ExtensionProposal, prepareExtendRequest } from "./extension.ts";
+import type { SweepPlan } from "./groups/sweep-plan.ts";
 import type { Delivery } from "./host.ts";
 import { hasRemoteController } from "./managed/control.ts";
 import { fetchControllerCopies } from "./managed/held.ts";
@@ -77,6 +78,7 @@ export interface Admission {
   readonly submitted?: SubmittedTask | undefined;
   readonly copying?: Promise<void> | undefined;
   readonly to?: string | undefined;
+  readonly sweep?: SweepPlan | undefined;
 }
 
 /** Returns a run's record, creating one if another machine ordered the run. */

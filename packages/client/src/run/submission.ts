@@ -19,6 +19,16 @@ export interface Submission {
   readonly to?: string | undefined;
   /** Set for a trial of a sweep. */
   readonly trial?: Omit<Trial, "sweepId"> | undefined;
+  /** @internal For a trial, the folder that contains `to` and the other trials' results. */
+  readonly results?: SweepFolder | undefined;
+}
+
+/** @internal */
+export interface SweepFolder {
+  /** True if the user has named the folder. Otherwise, existing trials stay in theirs. */
+  readonly isChosen: boolean;
+  /** Frees a trial's folder by moving the result of the run `id` out of it, and returns the new place. */
+  setAside(folder: string, id: Hex): Promise<string>;
 }
 
 /** How to launch or attach a run, and the callbacks through which a program answers questions and hears of events. */
@@ -26,10 +36,12 @@ export interface RunOptions extends ConfirmCallbacks, ControllerSettings {
   /** Resumes from the newest work saved by a run of the same name and project. A string selects the run by name or id. */
   readonly resume?: boolean | string | undefined;
   /**
-   * Starts with the files of the run with this name or id, instead of the task file's `after`. If that run is still going, this one
+   * Starts with the files of the run or sweep with this name or id, instead of the task file's `after`. If that run is still going, this one
    * waits unbilled, and is ordered only after a success.
    */
   readonly after?: string | undefined;
+  /** For a sweep, launches the trials that have succeeded again, instead of keeping them. */
+  readonly rerun?: boolean | undefined;
   /** With `resume`, uses the snapshot that the run saved before its commands were restarted. */
   readonly earlier?: boolean | undefined;
   /** With `resume`, goes back to the save before the newest, for a script that cannot load that one. */

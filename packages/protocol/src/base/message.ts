@@ -29,6 +29,7 @@ export type OptionName =
   | "wait"
   | "to"
   | "resume"
+  | "rerun"
   | "replace"
   | "new"
   | "interruptible"
