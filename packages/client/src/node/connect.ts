@@ -20,6 +20,7 @@ import type { SpendingKey } from "../model/keys.ts";
 import { mergeProviderChoices, type ProviderChoice } from "../model/provider-choice.ts";
 import type { VolumeName } from "../model/volume-keys.ts";
 import { Dekuper } from "../run/dekuper.ts";
+import { findInputMembers } from "../run/groups/input-members.ts";
 import { describeTakeover } from "../run/managed/control.ts";
 import type { IfRunningChoice } from "../run/namesakes.ts";
 import { runPickerFor } from "../run/pick-run.ts";
@@ -42,7 +43,7 @@ import { logFolder } from "./log-folder.ts";
 import { derivedNameOf, originHere, originOf } from "./origin.ts";
 import { chooseProject, type KnownProjects } from "./project-name.ts";
 import { runsFolder, stateFolder } from "./state-folder.ts";
-import { inSweepFolder } from "./sweep-folder.ts";
+import { copyKeptResults, inSweepFolder, setAside, sweepFoldersOf } from "./sweep-folder.ts";
 import { loadTask, readTaskFile } from "./task-file.ts";
 import { readUserTrust } from "./trust-file.ts";
 
@@ -210,12 +211,22 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
     this.copies = new LocalCopies(this.account, folder);
   }
 
-  /** Returns the offers and cost for a task file, like `dekuper plan`. Set `trials` to plan a sweep of that size. */
-  plan(
+  /**
+   * Returns the offers and cost for a task file, like `dekuper plan`. Set `trials` to plan a sweep of that size, or `sweep`
+   * to its values, which leaves out the trials that need no launch.
+   */
+  async plan(
     path: string,
-    options: TaskOptions & { readonly trials?: number | undefined } = {},
+    options: TaskOptions & {
+      readonly trials?: number | undefined;
+      readonly sweep?: readonly string[] | undefined;
+    } = {},
   ): Promise<Proposal> {
-    return this.propose(this.#submissionOf(path, options), options, options.trials);
+    if (options.sweep === undefined)
+      return this.propose(this.#submissionOf(path, options), options, options.trials);
+    const { keep: _, ...file } = options.file ?? (await readTaskFile(path));
+    const folder = options.to ?? (await sweepFoldersOf(file.name))[0];
+    return this.proposeSweep(this.#trialsOf(path, options.sweep, { ...options, file }, folder), options);
   }
 
   /**
@@ -226,32 +237,25 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
     return this.start(this.#submissionOf(path, options), options);
   }
 
-  /** Submits a trial for each combination of values, such as `lr=1e-3,1e-4`. Each trial is ordered once it is supervised. */
+  /**
+   * Submits a trial for each combination of values, such as `lr=1e-3,1e-4`. Each trial is ordered once it is supervised. A
+   * trial that has succeeded or is running with the same code and data is not paid for again: its handle is returned.
+   */
   async sweep(
     path: string,
     values: readonly string[],
-    options: Omit<TaskOptions, "resume" | "wait"> & {
+    options: Omit<TaskOptions, "wait"> & {
       /** @internal How many trials may run at once. */
       readonly maxParallel?: number | undefined;
     } = {},
   ): Promise<RunHandle[]> {
     options = { ...options, access: accessOptionsOf(options) }; // one warning for all trials
-    const combinations = trialsOf(values);
     const { keep, ...file } = options.file ?? (await readTaskFile(path));
     if (keep !== undefined)
       await reportMessage(options, "`keep` is for a single run: no trial keeps its machine.", true);
-    const submissionsIn = (folder: string) =>
-      combinations.map((values, at) => {
-        const own = taskOfTrial(file, at + 1, values);
-        const trial = {
-          sweep: file.name,
-          number: at + 1,
-          values,
-          ...(options.maxParallel && { maxParallel: options.maxParallel }),
-        };
-        return { ...this.#submissionOf(path, { ...options, file: own, to: join(folder, own.name) }), trial };
-      });
-    if (options.to !== undefined) return this.submit(submissionsIn(options.to), options);
+    const submissionsIn = (folder: string) => this.#trialsOf(path, values, { ...options, file }, folder);
+    if (options.to !== undefined)
+      return copyKeptResults(await this.submit(submissionsIn(options.to), options));
     const { ifRunning: ask } = options;
     // A second folder must not repeat the question.
     let answer: IfRunningChoice | undefined;
@@ -288,6 +292,23 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
     return this.close();
   }
 
+  #trialsOf(
+    path: string,
+    values: readonly string[],
+    options: TaskOptions & { readonly file: TaskFile; readonly maxParallel?: number | undefined },
+    folder: string,
+  ): Submission[] {
+    const { file, maxParallel } = options;
+    return trialsOf(values).map((values, at) => {
+      const own = taskOfTrial(file, at + 1, values);
+      return {
+        ...this.#submissionOf(path, { ...options, file: own, to: join(folder, own.name) }),
+        trial: { sweep: file.name, number: at + 1, values, ...(maxParallel && { maxParallel }) },
+        results: { isChosen: options.to !== undefined, setAside },
+      };
+    });
+  }
+
   #submissionOf(path: string, options: TaskOptions): Submission {
     const { to, file, choice, signal, isNameChosen, again = file?.inferred?.again } = options;
     const derivedName = isNameChosen ? undefined : derivedNameOf(path, file);
@@ -304,7 +325,7 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
           file,
           key,
           salt,
-          runs: { ...runs, pick },
+          runs: { ...runs, pick, membersOf: (name: string) => findInputMembers(runs, name, origin, options) },
           signal,
           env: this.#env,
           memoFolder: join(this.folder, "sent"),

@@ -6,8 +6,7 @@
  * task's name keeps two processes from doing this at once, unless the user has asked for both runs.
  */
 
-import { DekuperError, taskIdOf } from "@dekuper/protocol";
-import { msg, option } from "@dekuper/protocol/internal";
+import { taskIdOf } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { closedAllowanceError } from "../account/allowance-return.ts";
 import { formatProviderNames } from "../model/run.ts";
@@ -15,11 +14,17 @@ import type { PreparedTask } from "../task/task.ts";
 import { maskTrialValues } from "../task/trials.ts";
 import { addressOf } from "../transport/signer.ts";
 import type { Account } from "./account.ts";
+import { lockName, lockSalt } from "./admission-locks.ts";
 import { withPredecessors } from "./after/at-admission.ts";
 import { withEarlierFileWarnings } from "./after/earlier-files.ts";
 import { consentToProposal, type InitialConsent, savedFileWarnings } from "./consent/at-admission.ts";
-import { type AdmissionDecision, decideAdmission, type LoadedSubmission } from "./decision.ts";
+import { type AdmissionDecision, decideAdmission } from "./decision.ts";
 import { cleanUpEndedRuns, listRelevantRuns, reopenLostRun, settleOrphanedOrders } from "./earlier-run.ts";
+import { attemptsInFolder, joinSweep, setAttemptsAside } from "./groups/join-sweep.ts";
+import { type LoadedSubmission, type MatchedSweep, matchTrials } from "./groups/match-trials.ts";
+import { planOfSweep } from "./groups/plan-sweep.ts";
+import { resumeEach, runsToResume } from "./groups/resume-trials.ts";
+import type { SweepPlan } from "./groups/sweep-plan.ts";
 import type { ReleaseLock } from "./host.ts";
 import { copyInputsOrReport } from "./input-copy.ts";
 import { beginDelegation } from "./managed/delegate.ts";
@@ -28,7 +33,7 @@ import { withPrivateAllowance } from "./managed/resume.ts";
 import { namesakesOfTask } from "./namesakes.ts";
 import type { RunOverview } from "./overview.ts";
 import { newRecord } from "./phase.ts";
-import { hasDerivedName, otherProjectOf } from "./projects.ts";
+import { otherProjectOf } from "./projects.ts";
 import { type Proposal, proposeOrder } from "./proposal.ts";
 import { readAhead } from "./read-ahead.ts";
 import type { RunRecord } from "./record.ts";
@@ -50,8 +55,6 @@ import {
   withTrustOption,
 } from "./submission.ts";
 
-/** How long to wait for the lock on a run's name. Its holder may be stuck at a prompt in a forgotten terminal. */
-const NAME_LOCK_TIMEOUT_MS = 120_000;
 /** How long a new run waits for a provider to become free after the run that it replaces has ended. */
 const REPLACED_RUN_WAIT_SECONDS = 300;
 
@@ -75,6 +78,37 @@ export async function propose(
     ...proposal,
     task: { ...proposal.task, warnings },
     namesakes: (await namesakesOfTask(account, runs, submission, task, options.signal)).map(({ run }) => run),
+  };
+}
+
+/** Like `propose`, for the trials of a sweep. Only those that would be launched are priced. */
+export async function proposeSweep(
+  account: Account,
+  given: readonly Submission[],
+  options: RunOptions,
+): Promise<Proposal> {
+  const trusting = given.map((submission) => withTrustOption(submission, options));
+  const loaded: LoadedSubmission[] = [];
+  for (const submission of withPredecessors(account, trusting, options))
+    loaded.push({ submission, task: await submission.load(account.access(), undefined) });
+  const runs = await listRelevantRuns(account, loaded, options, false);
+  const matched = await matchTrials(account, runs, loaded, options);
+  const fresh = matched.entries.filter(({ match }) => match?.follows === undefined);
+  const first = fresh[0] ?? (matched.entries[0] as LoadedSubmission);
+  const own = fresh.length > 0 ? options : { ...options, resume: false, managed: false };
+  const start = await proposeNew(account, runs, first, own, { stopped: [], trials: fresh.length });
+  const starts = await resumeEach(account, runs, fresh, start, options);
+  const { task, problem } = start.proposal;
+  const rivals = fresh.map((one) => namesakesOfTask(account, runs, one.submission, one.task, options.signal));
+  return {
+    ...start.proposal,
+    task: {
+      ...task,
+      warnings: [...(task.warnings ?? []), ...(await savedFileWarnings(account, start, own))],
+    },
+    problem: fresh.length > 0 ? problem : undefined,
+    sweep: await planOfSweep(account, matched, starts, options),
+    namesakes: (await Promise.all(rivals)).flat().map(({ run }) => run),
   };
 }
 
@@ -105,10 +139,13 @@ export async function admit(
     const salt = findUnorderedRecord(records, submission)?.task?.spec.salt;
     entries.push({ submission, task: await submission.load(account.access(), salt) });
   }
+  const sweep = submissions[0]?.trial?.sweep;
   const releases: ReleaseLock[] = [];
   try {
     if (options.ifRunning !== "both")
-      for (const entry of entries) releases.push(await lockName(account, entry, options));
+      for (const entry of sweep ? [] : entries) releases.push(await lockName(account, entry, options));
+    // Trials get their names only under the lock of their sweep's.
+    if (sweep !== undefined) releases.push(await lockName(account, entries[0] as LoadedSubmission, options));
     // Two runs with the same salt would send the same order, which the chain accepts only once.
     for (const [at, { submission, task }] of entries.entries()) {
       const unused = findUnorderedRecord(records, submission);
@@ -121,7 +158,8 @@ export async function admit(
         (!unused.isClosed && (await account.host.locks.supervisorOf(unused)) !== undefined);
       if (isTaken) entries[at] = { submission, task: await submission.load(account.access(), undefined) };
     }
-    const isCalled = ({ name }: RunOverview) => entries.some(({ task }) => task.spec.name === name);
+    const isCalled = (run: RunOverview) =>
+      sweep ? run.sweep === sweep : entries.some(({ task }) => task.spec.name === run.name);
     const [first] = entries as [LoadedSubmission];
     let seen = readAhead(account, first.task, records);
     let runs = await listRelevantRuns(seen, entries, options, true);
@@ -136,13 +174,10 @@ export async function admit(
       const consent = await consentToProposal(account, warm, options);
       return [await recordNewRun(account, first.submission, warm, warm.proposal, { consent }, options)];
     }
-    return await admitAll(
-      account,
-      { runs, seen },
-      entries,
-      await decideAdmission(account, runs, entries, options),
-      options,
-    );
+    const matched = sweep === undefined ? undefined : await matchTrials(account, runs, entries, options);
+    const named = matched?.entries ?? entries;
+    const decisions = await decideAdmission(account, runs, named, options);
+    return await admitAll(account, { runs, seen, matched }, named, decisions, options);
   } finally {
     for (const release of releases) release();
   }
@@ -164,51 +199,23 @@ function findUnorderedRecord(
   return isUnused && (last.isClosed || !last.terms?.waits) ? last : undefined;
 }
 
-/** Returns undefined if another submission is about to use this salt. */
-function lockSalt({ host }: Account, salt: Hex): Promise<ReleaseLock | undefined> {
-  const held = new AbortController();
-  return host.locks
-    .take(`salt ${salt}`, { signal: held.signal, onHeld: () => held.abort() })
-    .catch((error) => {
-      if (held.signal.aborted) return undefined;
-      throw error;
-    });
-}
-
-function lockName(
-  account: Account,
-  { submission, task }: LoadedSubmission,
-  options: RunOptions,
-): Promise<ReleaseLock> {
-  const { locks, clock } = account.host;
-  const { name } = task.spec;
-  const until = clock.now() + NAME_LOCK_TIMEOUT_MS;
-  // A question in one project's terminal must not hold up another project's `train`.
-  const scope = hasDerivedName({ ...submission, name }) ? submission.origin.repository?.slice(0, 1) : [];
-  return locks.take([addressOf(account.signers[0]), name, ...(scope ?? [])].join(" "), {
-    signal: options.signal,
-    onHeld: ({ pid }) => {
-      const holder = pid === undefined ? "tab" : `process ${pid}`;
-      if (clock.now() < until)
-        return void reportActivity(options, `waiting for ${holder}, which has the name ${name} open`);
-      throw new DekuperError("RUN_EXISTS", `Another ${holder} is about to order a run called ${name}.`, {
-        details: { run: name, pid },
-        hint: msg`It waits for your answer. Let it finish or end it; ${option("new")} pays for both, and ${option("name")} gives this run another name.`,
-      });
-    },
-  });
-}
-
 async function admitAll(
   account: Account,
-  listed: { readonly runs: readonly RunOverview[]; readonly seen: Account },
+  listed: {
+    readonly runs: readonly RunOverview[];
+    readonly seen: Account;
+    readonly matched?: MatchedSweep | undefined;
+  },
   entries: readonly LoadedSubmission[],
   decisions: readonly AdmissionDecision[],
   options: RunOptions,
 ): Promise<RunHandle[]> {
   let { runs } = listed;
+  const { matched } = listed;
   const fresh = entries.filter((_, at) => decisions[at]?.follows === undefined);
   const stopped = decisions.flatMap((decision) => (decision.follows ? [] : (decision.replaces ?? [])));
+  if (options.ifRunning === "replace")
+    stopped.push(...(matched?.unlisted.filter(({ isActive }) => isActive) ?? []));
   const [first] = fresh;
   if (options.managed) requireDistinctLabels(fresh.map(({ task }) => task.spec.name));
   const proposing = async (seen: Account) =>
@@ -225,50 +232,61 @@ async function admitAll(
       .catch(() => undefined)) // the proposal then reports the missing money
   )
     proposed = await proposing(account);
+  let starts = await resumeEach(account, runs, fresh, proposed, options);
+  const sweep = matched && (await planOfSweep(account, matched, starts, options));
+  const leaving = decisions.map((decision, at) =>
+    decision.follows ? [] : attemptsInFolder(entries[at] as LoadedSubmission, decision.replaces, options),
+  );
   // Check that every result folder is usable before anything is stopped or paid for.
   for (const [at, entry] of entries.entries()) {
     const { follows } = decisions[at] as AdmissionDecision;
-    const salt = follows
-      ? (follows.record?.run ?? follows.record?.task)
-      : entry === first
-        ? proposed?.task
-        : entry.task;
-    await requireFolder(account, entry.submission, salt);
+    const salt = follows ? (follows.record?.run ?? follows.record?.task) : starts.get(entry)?.task;
+    if (leaving[at]?.length === 0) await requireFolder(account, entry.submission, salt);
   }
-  if (proposed !== undefined) await options.confirm?.(proposed.proposal);
+  if (proposed !== undefined) await options.confirm?.({ ...proposed.proposal, ...(sweep && { sweep }) });
   if (proposed?.proposal.problem) throw proposed.proposal.problem;
-  let consent = proposed && (await consentToProposal(account, proposed, options));
+  const proposal = proposed?.proposal as Proposal;
+  const consents = new Map<LoadedSubmission, InitialConsent>();
+  // Each trial that resumes loads other files, but no question is asked twice.
+  const getConsents = async (): Promise<void> => {
+    let plain: InitialConsent | undefined;
+    let answers = first && consents.get(first)?.exposures;
+    for (const [entry, own] of starts) {
+      const consent =
+        (own.resumes ? undefined : plain) ??
+        (await consentToProposal(account, { ...own, proposal }, options, answers));
+      if (!own.resumes) plain = consent;
+      answers = consent.exposures ?? answers;
+      consents.set(entry, consent);
+    }
+  };
+  await getConsents();
   await stopReplaced(account, stopped, options);
   // The saved work to resume from is final only once the replaced run has ended.
-  const isStale = first !== undefined && stopped.length > 0 && Boolean(options.resume);
-  if (isStale) runs = await account.list();
-  const start = isStale ? await prepareResume(account, runs, first, options) : proposed;
-  const shared = { sweepId: crypto.randomUUID(), inputs: undefined as Hex | undefined };
+  if (first !== undefined && stopped.length > 0 && options.resume) {
+    runs = await account.list();
+    starts = await resumeEach(account, runs, fresh, undefined, options);
+    await getConsents();
+  }
+  const start = first && starts.get(first);
+  for (const [at, entry] of entries.entries())
+    await setAttemptsAside(account, entry, leaving[at] ?? [], options.signal);
+  if (matched !== undefined) await joinSweep(account, matched);
+  const shared = matched && { sweepId: matched.sweepId, inputs: undefined as Hex | undefined };
   const handles: RunHandle[] = [];
-  const proposal = proposed?.proposal as Proposal;
-  if (isStale && start)
-    consent = await consentToProposal(account, { ...start, proposal }, options, consent?.exposures);
   const together = { runs: fresh.length, from: start?.resumes };
   const delegation =
     proposal?.controller && (await beginDelegation(account, proposal.controller, together, options));
   try {
     for (const [at, entry] of entries.entries()) {
       const decision = decisions[at] as AdmissionDecision;
-      const own = entry === first && start ? start : { access: account.access(), task: entry.task };
-      if (decision.follows) handles.push(await followExistingRun(account, entry, decision, options));
+      if (decision.follows) handles.push(await followExistingRun(account, entry, decision, options, sweep));
       else {
+        const own = starts.get(entry) as StartingPoint;
         const begun = await (delegation?.startOf(own) ??
           withPrivateAllowance(account, own, entry.submission, options));
-        handles.push(
-          await recordNewRun(
-            account,
-            entry.submission,
-            begun,
-            proposal,
-            { ...decision, shared, consent },
-            options,
-          ),
-        );
+        const how = { ...decision, shared, sweep, consent: consents.get(entry) };
+        handles.push(await recordNewRun(account, entry.submission, begun, proposal, how, options));
       }
     }
     const ids = handles.flatMap(({ id, admission }) => (admission.isNew ? id : []));
@@ -288,7 +306,7 @@ async function proposeNew(
 ): Promise<StartingPoint & { readonly proposal: Proposal }> {
   const { submission, task } = entry;
   const start: StartingPoint = options.resume
-    ? await prepareResume(account, runs, entry, options)
+    ? await prepareResume(account, runsToResume(runs, entry, options), entry, options)
     : { access: account.access(), task };
   const waits = mayWait(submission, start.task, options);
   const advised = await withEarlierFileWarnings(account, start.task, submission.origin);
@@ -349,6 +367,7 @@ async function followExistingRun(
   { submission, task }: LoadedSubmission,
   decision: AdmissionDecision & { follows: RunOverview },
   options: RunOptions,
+  sweep: SweepPlan | undefined,
 ): Promise<RunHandle> {
   const { follows: run, isSame, isLost, isDone } = decision;
   let record = await ensureRecord(account, run);
@@ -358,7 +377,7 @@ async function followExistingRun(
     await reopenLostRun(account, run, task);
   } else if (isSame && record.task === undefined && !record.isClosed && !record.controller)
     record = await adoptTask(account, record, task);
-  if (to !== undefined && to !== record.folder && run.supervisor === undefined)
+  if (to !== undefined && to !== record.folder && run.supervisor === undefined && !isDone)
     await account.update(record.id, (now) => ({ ...now, folder: to }));
   const where = record.run ? ` at ${formatProviderNames(record.run)}` : "";
   const other = otherProjectOf(record, submission.origin);
@@ -372,6 +391,7 @@ async function followExistingRun(
     isDone,
     task: isSame ? task : undefined,
     to,
+    sweep,
   });
 }
 
@@ -383,7 +403,8 @@ async function recordNewRun(
   how: {
     readonly isAdded?: boolean;
     readonly consent: InitialConsent | undefined;
-    readonly shared?: { readonly sweepId: string; inputs: Hex | undefined };
+    readonly shared?: { readonly sweepId: string; inputs: Hex | undefined } | undefined;
+    readonly sweep?: SweepPlan | undefined;
   },
   options: RunOptions,
 ): Promise<RunHandle> {
@@ -400,7 +421,14 @@ async function recordNewRun(
       name: task.spec.name,
       createdAt: clock.now(),
       origin,
-      trial: trial && shared && { ...trial, values: maskTrialValues(trial.values), sweepId: shared.sweepId },
+      trial: trial &&
+        shared && {
+          ...trial,
+          values: maskTrialValues(trial.values),
+          sweepId: shared.sweepId,
+          submittedAt: clock.now(),
+          isRerun: options.rerun || undefined,
+        },
       task: storedTaskOf(task, inputs),
       ...how.consent,
       terms: {
@@ -433,6 +461,7 @@ async function recordNewRun(
     task,
     proposal,
     submitted,
+    sweep: how.sweep,
     copying: copying?.catch(() => undefined), // a waiting run throws this error below
   });
   await handle.claim(); // claim it first: another supervisor would not find the inputs yet

@@ -1,26 +1,21 @@
 /** Decides whether each submitted task follows an existing run, replaces one, or starts a new one. */
 
-import type { PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
 import { awaitedRuns } from "./after/predecessor.ts";
 import { unfinishedRun } from "./earlier-run.ts";
+import type { LoadedSubmission } from "./groups/match-trials.ts";
 import { compareWork, type IfRunningChoice, type Namesake, namesakesOfTask, RunExists } from "./namesakes.ts";
 import type { RunOverview } from "./overview.ts";
 import { isOutsideScope } from "./projects.ts";
-import type { RunOptions, Submission } from "./submission.ts";
-
-export interface LoadedSubmission {
-  readonly submission: Submission;
-  readonly task: PreparedTask;
-}
+import type { RunOptions } from "./submission.ts";
 
 /** Either the existing run to follow, or how a new run relates to other runs of the same name. */
 export type AdmissionDecision =
   | {
       readonly follows: RunOverview;
       readonly isSame: boolean;
-      readonly isLost?: boolean;
-      readonly isDone?: boolean;
+      readonly isLost?: boolean | undefined;
+      readonly isDone?: boolean | undefined;
     }
   | { readonly follows?: undefined; readonly replaces?: RunOverview | undefined; readonly isAdded?: boolean };
 
@@ -34,22 +29,38 @@ export async function decideAdmission(
   const { ifRunning, resume, signal } = options;
   const given = typeof ifRunning === "string" ? ifRunning : undefined;
   const found: (AdmissionDecision | [Namesake, ...Namesake[]])[] = [];
-  for (const { submission, task } of entries) {
+  // Release 0.1.0 did not record which runs were trials, so `matchTrials` has not seen those.
+  const unmarked = runs.filter(({ sweep }) => sweep === undefined);
+  for (const { submission, task, match } of entries) {
     const { trial } = submission;
+    if (match?.follows !== undefined) {
+      found.push({
+        follows: match.follows,
+        isSame: true,
+        isDone: match.doneIn !== undefined,
+        isLost: match.isLost,
+      });
+      continue;
+    }
     // A run of the same name that the task follows is no rival.
     const awaited = awaitedRuns(runs, task.spec).filter(({ name }) => name === task.spec.name);
-    const rivals = given === "both" && !trial ? [] : runs.filter((run) => !awaited.includes(run));
+    // Nor is a trial that has ended, and is billed for its first minute.
+    const isRival = (run: RunOverview) => !awaited.includes(run) && !(trial && run.sweep && run.end);
+    const rivals = given === "both" && !trial ? [] : runs.filter(isRival);
     const namesakes = await namesakesOfTask(account, rivals, submission, task, signal);
     const [first, ...rest] = namesakes;
     const same = namesakes.find(({ work }) => work === "same");
-    if (trial && same) found.push({ follows: same.run, isSame: true });
+    if (trial && same && !(options.rerun && given === "replace"))
+      found.push({ follows: same.run, isSame: true });
     // That run's result is delivered and its machine is idle, so it can be replaced without asking.
     else if (first?.run.phase === "warm" && first.run.record?.isDelivered && rest.length === 0)
       found.push({ replaces: first.run });
     else if (first !== undefined) found.push([first, ...rest]);
     else {
-      const done = trial && (await findFinishedTrial(account, runs, { submission, task }));
-      const inScope = runs.filter((run) => !isOutsideScope(run, { ...submission, name: task.spec.name }));
+      const done = trial && (await findFinishedTrial(account, unmarked, { submission, task }));
+      const inScope = (trial ? unmarked : runs).filter(
+        (run) => !isOutsideScope(run, { ...submission, name: task.spec.name }),
+      );
       const last =
         done || (!trial && (given || resume))
           ? undefined

@@ -63,8 +63,13 @@ export function taskOfTrial(file: TaskFile, number: number, values: TrialValues)
     file,
     overrides.map((override) => override.join("=")),
   );
-  return { ...task, env, swept: [...swept], name: `${file.name.slice(0, 58)}-${number}` };
+  return { ...task, env, swept: [...swept], name: trialNameOf(file.name, number) };
 }
+
+/** Returns a trial's name, which leaves room for four digits within the limit on names. */
+export const trialNameOf = (sweep: string, number: number): string => `${sweep.slice(0, 58)}-${number}`;
+
+export const MASKED_VALUE = "***";
 
 /** Returns a trial's values with its secrets masked, for records and for display. */
 export const maskTrialValues = (values: TrialValues): TrialValues =>
@@ -73,7 +78,7 @@ export const maskTrialValues = (values: TrialValues): TrialValues =>
       const isSecret = isOverride(name)
         ? secretsIn(`${name}=${value}`).length > 0
         : holdsWrittenSecret(name, value);
-      return [name, isSecret ? "***" : value];
+      return [name, isSecret ? MASKED_VALUE : value];
     }),
   );
 

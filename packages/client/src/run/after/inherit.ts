@@ -1,5 +1,5 @@
 /**
- * Gives a task the files of the run that its `after` names.
+ * Gives a task the files of the run that its `after` names, or of all members of such a group.
  *
  * Admission pins that run and counts the files. Their trees are attached as `runInputs` only for an order, and again for each
  * later provider: the run may still be going at first, and its provider deletes the result long before a month's training ends.
@@ -10,74 +10,122 @@ import { DekuperError, type RunInput, type TreePart } from "@dekuper/protocol";
 import { INHERITED_FOLDER, MAX_INHERITED_TREES } from "@dekuper/protocol/internal";
 import { bytesToHex } from "viem";
 import { entriesOf } from "../../data/saved-tree.ts";
+import { formatPathList } from "../../lease/resume/resume-task.ts";
 import { changedRemoteInputs, inputComparer } from "../../lease/upload/changed-inputs.ts";
 import type { Inheritance } from "../../model/inheritance.ts";
 import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
 import { invalidFieldError, type TaskWarning } from "../../model/task-problems.ts";
 import { encryptSpecForOrder, type PreparedTask } from "../../task/task.ts";
 import type { Account } from "../account.ts";
-import type { RunOverview } from "../overview.ts";
+import { type RunOverview, sanitizeName } from "../overview.ts";
 import { hasSecrets } from "../secrets.ts";
-import { Claims, type MergedLayers, mergeLayers, podPathOf } from "./merge.ts";
+import { Claims, mergeLayers, podPathOf, type Relocations } from "./merge.ts";
 import { omissionsOf, warningAbout, widerChoiceWarnings } from "./omissions.ts";
+import { layOutPeers } from "./peers.ts";
 import {
   type Ancestor,
   ancestryOf,
+  describePredecessors,
   describeRun,
   hasSucceeded,
+  type Predecessors,
   stableIdOf,
   submittedAt,
 } from "./predecessor.ts";
-import { openResult, type ResultTrees } from "./result-trees.ts";
+import { type ChosenEntries, openResult, type ResultTrees } from "./result-trees.ts";
+
+const MAX_OPENED_AT_ONCE = 8;
 
 type OpenedAncestor = Ancestor & { readonly result?: ResultTrees | undefined };
 
 export interface Chain {
-  readonly last: RunOverview;
+  readonly last: Predecessors;
   readonly isPending: boolean;
   /** Oldest first, and including `last`. */
   readonly ancestors: readonly OpenedAncestor[];
 }
 
-/** Lists the files of a run and of its ancestors. Throws `WRONG_STATE` if it has failed. */
-export async function openChain(account: Account, last: RunOverview, signal: AbortSignal): Promise<Chain> {
-  const isPending = !(await hasSucceeded(account, last, signal));
-  const opening = (await ancestryOf(account, last, signal)).map(async (ancestor) => ({
-    ...ancestor,
-    result: isPending ? undefined : await openResult(account, ancestor.run, signal),
-  }));
-  return { last, isPending, ancestors: await Promise.all(opening) };
+/** Lists the files of some runs and of their ancestors. Throws `WRONG_STATE` if one has failed. */
+export async function openChain(account: Account, last: Predecessors, signal: AbortSignal): Promise<Chain> {
+  let isPending = false;
+  for (const run of last.runs) if (!(await hasSucceeded(account, run, signal))) isPending = true;
+  const ancestors: OpenedAncestor[] = await ancestryOf(account, last.runs, signal);
+  // A node limits the requests of one account, and a group may have hundreds of members there.
+  for (let at = 0; at < ancestors.length && !isPending; at += MAX_OPENED_AT_ONCE) {
+    const opening = ancestors
+      .slice(at, at + MAX_OPENED_AT_ONCE)
+      .map(async (one) => ({ ...one, result: await openResult(account, one.run, signal) }));
+    ancestors.splice(at, opening.length, ...(await Promise.all(opening)));
+  }
+  return { last, isPending, ancestors };
 }
 
 export interface InheritingTask<Task> {
   /** The task with room for the files, which is enough to ask for offers. */
   readonly task: Task & { readonly inheritance: Inheritance };
   readonly warnings: readonly TaskWarning[];
-  readonly kept: MergedLayers["kept"];
+  readonly chosen: ChosenEntries;
+}
+
+/** Keeps the files of each group's members apart, wherever the group is in the chain. */
+function layOutGroups({ last, ancestors }: Chain): { relocations: Relocations; warnings: TaskWarning[] } {
+  const lists = ancestors.flatMap(({ spec }) => (spec?.inherits?.members ? [spec.inherits.members] : []));
+  if (last.isGroup) lists.push(last.runs.map(stableIdOf));
+  const groups = Map.groupBy(ancestors, ({ run }) => lists.find((ids) => ids.includes(stableIdOf(run))));
+  groups.delete(undefined);
+  const layouts = [...groups.values()].map((members) =>
+    layOutPeers(
+      members.map(({ run, result }) => ({ name: sanitizeName(run.name), indexes: result?.indexes ?? [] })),
+    ),
+  );
+  return {
+    relocations: new Map(layouts.flatMap(({ relocations }) => [...relocations])),
+    warnings: [
+      ...layouts.flatMap(({ contested, example = "" }) =>
+        warningAbout(
+          "inherited-apart",
+          contested,
+          (list) =>
+            `Several trials wrote ${list}. Each version is below its trial's name instead, as in ${formatPathList([example])}.`,
+        ),
+      ),
+      ...warningAbout(
+        "not-inherited",
+        last.dropped?.map(({ name }) => name) ?? [],
+        (list) =>
+          `Not inherited: ${list}, which did not succeed, and which the sweep's last command left out.`,
+      ),
+    ],
+  };
 }
 
 /** Chooses the files that a task inherits. Throws `INPUT_MISSING` if more are gone than the task has accepted. */
 export async function planInheritance<Task extends PreparedTask>(
   key: SpendingKey,
   task: Task,
-  { last, isPending, ancestors }: Chain,
+  chain: Chain,
 ): Promise<InheritingTask<Task>> {
-  const layers = await Promise.all(ancestors.map((ancestor) => compareInputs(task, ancestor)));
-  const merged = mergeLayers(layers, task.spec.workers);
+  const { last, isPending, ancestors } = chain;
+  const { relocations, warnings } = layOutGroups(chain);
+  const layers = await Promise.all(ancestors.map((ancestor) => compareInputs(task, ancestor, relocations)));
+  const merged = mergeLayers(layers, task.spec.workers, relocations);
   const kept = new Map(merged.kept);
   const missing: Record<string, number | "all"> = {};
-  const warnings: TaskWarning[] = [];
   for (const ancestor of ancestors) {
     const { run, result } = ancestor;
-    warnings.push(...omissionsOf(ancestor, result?.indexes ?? [], task.spec));
-    if (run === last) warnings.push(...widerChoiceWarnings(ancestor, task));
+    const isLast = last.runs.includes(run);
+    // Under their group's name, the members' warnings are mostly the same.
+    const named =
+      isLast && last.isGroup ? { ...ancestor, run: { ...run, name: run.sweep ?? run.name } } : ancestor;
+    warnings.push(...omissionsOf(named, result?.indexes ?? [], task.spec));
+    if (isLast) warnings.push(...widerChoiceWarnings(named, task));
     const lost = result?.lost.filter((file) => kept.delete(file));
     if (isPending || lost?.length === 0) continue;
     const count = lost?.length ?? "all";
     const id = stableIdOf(run);
     const accepted = task.inheritance === undefined ? count : (task.inheritance.missing[id] ?? 0);
     const isAccepted = accepted === "all" || (count !== "all" && count <= accepted);
-    if (!isAccepted || (run === last && count === "all")) throw filesGoneError(run);
+    if (!isAccepted || (isLast && count === "all")) throw filesGoneError(run);
     missing[id] = count;
     const why = `Its provider does not have the result, and your copy was ${lost ? "changed" : "removed"}.`;
     warnings.push(
@@ -123,10 +171,14 @@ export async function planInheritance<Task extends PreparedTask>(
     ...task.spec,
     needs: [...new Set([...(task.spec.needs ?? []), "inherit"])],
     inputBytes: task.spec.inputBytes - (task.inheritance?.bytes ?? 0) + bytes,
-    inherits: { run: stableIdOf(last), ancestors: ancestors.map(({ run }) => run.id) },
+    inherits: {
+      run: last.id,
+      ancestors: ancestors.map(({ run }) => run.id),
+      ...(last.isGroup && { members: last.runs.map(stableIdOf) }),
+    },
   };
   const inheritance = {
-    label: describeRun(last),
+    label: describePredecessors(last),
     isPending,
     files: shared.length,
     bytes,
@@ -135,18 +187,22 @@ export async function planInheritance<Task extends PreparedTask>(
   };
   return {
     task: { ...task, ...(await encryptSpecForOrder(key, spec, task.prepaid)), inheritance },
-    warnings,
-    kept,
+    warnings: [...new Map(warnings.map((warning) => [warning.message, warning])).values()],
+    chosen: { kept, relocations },
   };
 }
 
 /** Finds the inputs that differ from a run's own and collide with its result. As in a resume, only those newer than the run win. */
-async function compareInputs(task: PreparedTask, { run, spec, result }: OpenedAncestor) {
+async function compareInputs(
+  task: PreparedTask,
+  { run, spec, result }: OpenedAncestor,
+  relocations: Relocations,
+) {
   const { inputs } = task;
   const { indexes = [] } = result ?? {};
   const written = new Claims();
   for (const entry of indexes.flatMap((index) => (index ? entriesOf(index) : [])))
-    if (entry.work) written.add(entry.path, "size" in entry || !("mode" in entry));
+    if (entry.work && !relocations.has(entry)) written.add(entry.path, "size" in entry || !("mode" in entry));
   const launchedAt = submittedAt(run);
   const isChanged = inputs && inputComparer(inputs, run.record?.run ?? {}, launchedAt);
   const newerInputs = changedRemoteInputs(task.spec, spec);
@@ -162,12 +218,12 @@ export async function attachTrees<Task extends PreparedTask>(
   key: SpendingKey,
   task: Task,
   { ancestors }: Chain,
-  kept: MergedLayers["kept"],
+  chosen: ChosenEntries,
 ): Promise<Task> {
   const inherited: RunInput[] = [];
   const parts: (readonly TreePart[])[] = [task.borrowed ?? []];
   for (const { result } of ancestors)
-    for (const { key: own, tree } of (await result?.seal(kept, taskKeyOf(key, task.spec.salt))) ?? []) {
+    for (const { key: own, tree } of (await result?.seal(chosen, taskKeyOf(key, task.spec.salt))) ?? []) {
       inherited.push({
         tree: tree.root,
         to: INHERITED_FOLDER,

@@ -19,6 +19,9 @@ export interface Layer {
   readonly newerInputs: readonly string[];
 }
 
+/** The entries that get another path, or with undefined are left out. */
+export type Relocations = ReadonlyMap<SavedEntry, string | undefined>;
+
 export interface MergedLayers {
   /** The entries to inherit, each with the only rank that gets it, if it is not for all. */
   readonly kept: ReadonlyMap<SavedEntry, number | undefined>;
@@ -31,8 +34,8 @@ export interface MergedLayers {
 /** Returns an entry's path as a command would name it. */
 export const podPathOf = ({ path, work }: SavedEntry): string => (work ? path : `/output/${path}`);
 
-const isLeaf = (entry: SavedEntry): boolean => "size" in entry || "target" in entry;
-const isDeletion = (entry: SavedEntry): boolean => !isLeaf(entry) && !("mode" in entry);
+export const isLeaf = (entry: SavedEntry): boolean => "size" in entry || "target" in entry;
+export const isDeletion = (entry: SavedEntry): boolean => !isLeaf(entry) && !("mode" in entry);
 
 /** The paths that are decided already. */
 export class Claims {
@@ -59,7 +62,11 @@ export class Claims {
 }
 
 /** Merges the results of a chain, oldest first, for a task with this many workers. */
-export function mergeLayers(layers: readonly Layer[], workers: number): MergedLayers {
+export function mergeLayers(
+  layers: readonly Layer[],
+  workers: number,
+  relocations: Relocations = new Map(),
+): MergedLayers {
   const kept = new Map<SavedEntry, number | undefined>();
   const [replaced, contested] = [new Set<string>(), new Set<string>()];
   const later = new Claims();
@@ -71,7 +78,11 @@ export function mergeLayers(layers: readonly Layer[], workers: number): MergedLa
       const aliases = new Map(index?.podOnly?.aliases?.map(({ alias, path }) => [alias, path]));
       for (const entry of index ? entriesOf(index) : []) {
         if (entry.work && `${entry.path}/`.startsWith(PRIVATE_TREE_PREFIX)) continue;
-        const path = podPathOf({ path: aliases.get(entry.path) ?? entry.path, work: entry.work });
+        const place = relocations.has(entry)
+          ? relocations.get(entry)
+          : (aliases.get(entry.path) ?? entry.path);
+        if (place === undefined) continue;
+        const path = podPathOf({ path: place, work: entry.work });
         decided.push([path, isLeaf(entry) || isDeletion(entry)]);
         // Pods delete before they add, so an old deletion still removes the inputs below a folder that is back.
         if (isDeletion(entry) ? !entry.work || later.covers(path) : later.collides(path)) continue;

@@ -1,20 +1,22 @@
-/** Finds the run that a task's `after` names, and the runs from which that one has inherited. */
+/** Finds the run or the group that a task's `after` names, and the runs from which those have inherited. */
 
 import { DekuperError, isDekuperError, type TaskSpec } from "@dekuper/protocol";
 import { msg, setting } from "@dekuper/protocol/internal";
-import type { Hex } from "viem";
+import { concat, type Hex, sha256 } from "viem";
 import { signedResults } from "../../data/fetch-result.ts";
 import { fetchSpec } from "../../data/fetch-spec.ts";
+import { inheritedIdsOf } from "../../model/inheritance.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { Account } from "../account.ts";
 import { findRunByNameOrId } from "../find-run.ts";
+import { isGroup, pickRunOrGroup, type RunGroup } from "../groups/group.ts";
 import { hasName } from "../namesakes.ts";
 import { overviewOf, type RunOverview } from "../overview.ts";
 import { preferProject } from "../projects.ts";
 import type { Origin, RunRecord } from "../record.ts";
 import { belongsToProject } from "../saved-work.ts";
 import { revealSharedSecrets } from "../secrets.ts";
-import { shortIdOf } from "../submission.ts";
+import { type Submission, shortIdOf } from "../submission.ts";
 
 export interface Ancestor {
   readonly run: RunOverview;
@@ -56,6 +58,58 @@ export function pickPredecessor(
   );
 }
 
+/** What a task's `after` means: one run, or the members of a group. */
+export interface Predecessors {
+  /** For a group, a digest of its members' ids. No run has it, so an earlier release fails instead of taking only one member. */
+  readonly id: Hex;
+  readonly runs: readonly RunOverview[];
+  readonly isGroup: boolean;
+  /** Members that have not succeeded, and that the group's last submission did not ask for. */
+  readonly dropped?: readonly RunOverview[];
+}
+
+/** Like `pickPredecessor`, but the name may mean a group. */
+export function pickPredecessors(
+  account: Account,
+  runs: readonly RunOverview[],
+  named: string,
+  task: PreparedTask,
+  { origin, trial }: Pick<Submission, "origin" | "trial">,
+): Predecessors {
+  // A repeated sweep must not follow itself.
+  const isOther = ({ name, members }: RunGroup): boolean =>
+    name !== trial?.sweep || members.every(({ run }) => run.record?.task?.after !== named);
+  const found = pickRunOrGroup(
+    runs,
+    named,
+    (all) => pickPredecessor(account, all, named, task, origin),
+    isOther,
+  );
+  if (!isGroup(found)) return { id: stableIdOf(found), runs: [found], isGroup: false };
+  const all = found.members.map(({ run }) => run);
+  const dropped = all.filter(
+    ({ record, end }) => record?.trial?.isDropped && end && end.kind !== "succeeded",
+  );
+  const members = all.filter((run) => !dropped.includes(run));
+  return { id: sha256(concat(members.map(stableIdOf))), runs: members, isGroup: true, dropped };
+}
+
+/** Loads the runs to which a task is pinned. */
+export async function loadPredecessors(
+  account: Account,
+  inherits: NonNullable<TaskSpec["inherits"]>,
+): Promise<Predecessors> {
+  const runs = await Promise.all(inheritedIdsOf({ inherits }).map((id) => loadRun(account, id)));
+  return { id: inherits.run, runs, isGroup: inherits.members !== undefined };
+}
+
+export function describePredecessors({ runs, isGroup }: Predecessors): string {
+  const [first] = runs as [RunOverview];
+  return isGroup
+    ? `${first.sweep} (${runs.length} trial${runs.length === 1 ? "" : "s"})`
+    : describeRun(first);
+}
+
 /** Unix time, milliseconds. */
 export const submittedAt = ({ record, orderedAt }: RunOverview): number =>
   record?.createdAt ?? orderedAt * 1000;
@@ -87,25 +141,41 @@ export async function hasSucceeded(
     if (outcomes.length > 0 && outcomes.every((outcome) => outcome === "Success")) return true;
   }
   if (isActive && end === undefined) return false;
-  const remedy = msg`Run or resume it first. To use what it has written anyway, add run://${shortIdOf(run)}/PATH with ${setting("inputs")}.`;
+  const first = run.sweep ? `Repeat or resume the sweep ${run.sweep} first` : "Run or resume it first";
+  const remedy = msg`${first}. To use what it has written anyway, add run://${shortIdOf(run)}/PATH with ${setting("inputs")}.`;
   throw new DekuperError(
     "WRONG_STATE",
     `${describeRun(run)} did not succeed, so nothing was ordered after it. ${end?.words ?? ""}`.trim(),
-    { details: { field: "after", after: run.id }, hint: leases.length > 0 ? remedy : "Run it first." },
+    {
+      details: { field: "after", after: run.id },
+      hint: leases.length > 0 ? remedy : run.sweep ? `${first}.` : "Run it first.",
+    },
   );
 }
 
-/** Returns a run and all that it has inherited from, oldest first. */
+/** Returns some runs, after all that they have inherited from, oldest first. */
 export async function ancestryOf(
   account: Account,
-  last: RunOverview,
+  runs: readonly RunOverview[],
   signal: AbortSignal,
 ): Promise<Ancestor[]> {
-  const own = { run: last, spec: await specOf(account, last, signal) };
-  const { inherits } = own.spec ?? {};
-  if (inherits === undefined) return [own];
-  if (last.record?.task !== undefined)
-    return [...(await ancestryOf(account, await loadRun(account, inherits.run), signal)), own];
+  const own = await Promise.all(runs.map(async (run) => ({ run, spec: await specOf(account, run, signal) })));
+  const earlier: Ancestor[] = [];
+  // The members of a group mostly follow the same run.
+  for (const [one] of Map.groupBy(own, ({ spec }) => spec?.inherits?.run).values())
+    earlier.push(...(await earlierRunsOf(account, one as Ancestor, signal)));
+  return [...new Map([...earlier, ...own].map((one) => [one.run.id, one])).values()];
+}
+
+async function earlierRunsOf(
+  account: Account,
+  { run, spec }: Ancestor,
+  signal: AbortSignal,
+): Promise<Ancestor[]> {
+  const { inherits } = spec ?? {};
+  if (inherits === undefined) return [];
+  if (run.record?.task !== undefined)
+    return ancestryOf(account, (await loadPredecessors(account, inherits)).runs, signal);
   // The id of a record means nothing on another machine.
   const runs = await account.list();
   const earlier = (inherits.ancestors ?? []).map(async (id) => {
@@ -115,7 +185,7 @@ export async function ancestryOf(
     };
     return { run, spec: await specOf(account, run, signal) };
   });
-  return [...(await Promise.all(earlier)), own];
+  return Promise.all(earlier);
 }
 
 async function specOf(
@@ -133,6 +203,7 @@ async function specOf(
 
 /** Returns the unfinished runs that a task waits for, directly or not. */
 export function awaitedRuns(runs: readonly RunOverview[], spec: TaskSpec | undefined): RunOverview[] {
-  const run = spec?.inherits && runs.find((one) => stableIdOf(one) === spec.inherits?.run);
-  return run?.isActive && run.phase !== "warm" ? [run, ...awaitedRuns(runs, run.record?.task?.spec)] : [];
+  const ids = new Set(inheritedIdsOf(spec ?? {}));
+  const awaited = runs.filter((run) => ids.has(stableIdOf(run)) && run.isActive && run.phase !== "warm");
+  return [...new Set(awaited.flatMap((run) => [run, ...awaitedRuns(runs, run.record?.task?.spec)]))];
 }

@@ -14,16 +14,22 @@ import { filesOf, mapTreeEntries, openTree, type SavedEntry, type SavedTree } fr
 import { openResultTrees } from "../../task/sources/run-inputs.ts";
 import type { Account } from "../account.ts";
 import type { RunOverview } from "../overview.ts";
-import type { MergedLayers } from "./merge.ts";
+import type { MergedLayers, Relocations } from "./merge.ts";
+
+/** The entries to inherit, and where they go. */
+export interface ChosenEntries {
+  readonly kept: MergedLayers["kept"];
+  readonly relocations: Relocations;
+}
 
 export interface ResultTrees {
   /** By rank. */
   readonly indexes: readonly (TreeIndex | undefined)[];
   /** The files that were edited or deleted in the user's copy. */
   readonly lost: readonly TreeFile[];
-  /** Builds a tree of each worker's `kept` entries. Files from the user's copy are encrypted with `ownKey`. */
+  /** Builds a tree of each worker's chosen entries. Files from the user's copy are encrypted with `ownKey`. */
   seal(
-    kept: MergedLayers["kept"],
+    chosen: ChosenEntries,
     ownKey: TaskKey,
   ): Promise<{ readonly key: TaskKey; readonly tree: SavedTree }[]>;
 }
@@ -43,9 +49,11 @@ export async function openResult(
 }
 
 const keeping =
-  (kept: MergedLayers["kept"]) =>
+  ({ kept, relocations }: ChosenEntries) =>
   <Entry extends SavedEntry>(entry: Entry): Entry | undefined =>
-    kept.has(entry) ? { ...entry, rank: kept.get(entry) } : undefined;
+    kept.has(entry)
+      ? { ...entry, path: relocations.get(entry) ?? entry.path, rank: kept.get(entry) }
+      : undefined;
 
 async function openAtProviders(
   account: Account,
@@ -59,8 +67,10 @@ async function openAtProviders(
   return {
     indexes: trees.map((tree) => tree?.index),
     lost: [],
-    seal: async (kept) => {
-      const chosen = await Promise.all(trees.map((tree) => tree && mapTreeEntries(key, tree, keeping(kept))));
+    seal: async (entries) => {
+      const chosen = await Promise.all(
+        trees.map((tree) => tree && mapTreeEntries(key, tree, keeping(entries))),
+      );
       return chosen.flatMap((tree) => (tree ? { key, tree } : []));
     },
   };
@@ -75,8 +85,8 @@ async function openOwnCopy(
   const { salt = copy?.salt, workers = 1 } = record?.run?.spec ?? {};
   if (copy === undefined || copy.salt !== salt) return undefined;
   const { indexes, sources } = await listOutputCopy(copy, workers);
-  const sealWorker = async (index: TreeIndex, kept: MergedLayers["kept"], key: TaskKey) => {
-    const wanted = filesOf(index).filter((file) => kept.has(file));
+  const sealWorker = async (index: TreeIndex, entries: ChosenEntries, key: TaskKey) => {
+    const wanted = filesOf(index).filter((file) => entries.kept.has(file));
     // Number the files, because the working folder and /output may have the same path.
     const files = wanted.map((file, at) => ({ ...(sources.get(file) as SourceFile), path: `${at}` }));
     const { root, parts, ends } = await new FolderTree(key, { files }, copy.sealer?.(key)).sealed(signal);
@@ -87,16 +97,16 @@ async function openOwnCopy(
       built.index.files.map(({ path, parts, size }) => [wanted[Number(path)], { parts, size }]),
     );
     return mapTreeEntries(key, { root, parts, index: { ...index, parts: built.index.parts } }, (entry) => {
-      const chosen = keeping(kept)(entry);
+      const chosen = keeping(entries)(entry);
       return chosen && { ...chosen, ...contents.get(entry) };
     });
   };
   return {
     indexes,
     lost: indexes.flatMap((index) => (index ? filesOf(index) : [])).filter((file) => !sources.has(file)),
-    seal: async (kept, key) => {
+    seal: async (entries, key) => {
       const chosen: (SavedTree | undefined)[] = [];
-      for (const index of indexes) chosen.push(index && (await sealWorker(index, kept, key)));
+      for (const index of indexes) chosen.push(index && (await sealWorker(index, entries, key)));
       return chosen.flatMap((tree) => (tree ? { key, tree } : []));
     },
   };

@@ -1,0 +1,172 @@
+/**
+ * Groups: runs that were launched together under one name, such as the trials of a sweep or the jobs of an array.
+ *
+ * A group has no record of its own. Each member is an ordinary run whose record names the group, so supervision, moves,
+ * checkpoints and receipts need not know about groups. A group is identified by its name and its project.
+ */
+
+import { DekuperError } from "@dekuper/protocol";
+import { folderOf } from "../../base/paths.ts";
+import { formatPathList } from "../../lease/resume/resume-task.ts";
+import { describeTrial, type TrialValues } from "../../task/trials.ts";
+import type { RunOverview } from "../overview.ts";
+import type { RunRecord, Trial } from "../record.ts";
+import { belongsToProject } from "../saved-work.ts";
+
+/**
+ * A sweep or a job array, with all the trials that have run the same code on the same data. Costs are in token base units.
+ *
+ * @example
+ * const { members, cost } = await dekuper.findGroup("train");
+ * for (const { run, values } of members) console.log(run.name, values, run.phase);
+ */
+export interface RunGroup {
+  readonly name: string;
+  readonly members: readonly GroupMember[];
+  /** The cost of all members so far. */
+  readonly cost: bigint;
+  /** True while any member is billed, or may still order a provider. */
+  readonly isActive: boolean;
+  /** @internal Active runs of this name and project that are no members, because the code has changed since they began. */
+  readonly outdated: readonly RunOverview[];
+}
+
+export interface GroupMember {
+  /** The run that has the member's result, or is working on it. */
+  readonly run: RunOverview;
+  /** A trial's values. Secrets are masked. */
+  readonly values: TrialValues;
+  /** The cost of `run` and of the member's earlier attempts. */
+  readonly cost: bigint;
+}
+
+export type TrialRun = RunOverview & { readonly record: RunRecord & { readonly trial: Trial } };
+
+export const isTrialRun = (run: RunOverview): run is TrialRun => run.record?.trial !== undefined;
+
+/** When a command last asked for a run, in Unix milliseconds. A repeated sweep asks for the trials that it keeps. */
+export const lastSubmittedAt = ({ record, orderedAt }: RunOverview): number =>
+  record?.trial?.submittedAt ?? record?.createdAt ?? orderedAt * 1000;
+
+export const newestFirst = (one: RunOverview, other: RunOverview): number =>
+  lastSubmittedAt(other) - lastSubmittedAt(one);
+
+const totalCostOf = (items: readonly { readonly cost: bigint }[]): bigint =>
+  items.reduce((sum, { cost }) => sum + cost, 0n);
+
+/** Combines the runs of one group into its members, in the order of their numbers. */
+export function groupOf(
+  name: string,
+  runs: readonly RunOverview[],
+  valuesOf: (run: RunOverview) => TrialValues = ({ record }) => record?.trial?.values ?? {},
+): RunGroup {
+  // Up to release 0.5.0, a name could get other values.
+  const keyOf = (run: RunOverview): string =>
+    [run.name, ...describeTrial(valuesOf(run)).toLowerCase().split(" ").sort()].join(" ");
+  const members = [...Map.groupBy(runs.toSorted(newestFirst), keyOf).values()]
+    .map((attempts): GroupMember => {
+      const run = attempts.find(({ isActive }) => isActive) ?? (attempts[0] as RunOverview);
+      return { run, values: valuesOf(run), cost: totalCostOf(attempts) };
+    })
+    .sort((one, other) => one.run.name.localeCompare(other.run.name, "en", { numeric: true }));
+  const isActive = runs.some((run) => run.isActive);
+  return { name, members, cost: totalCostOf(members), isActive, outdated: [] };
+}
+
+/** Tells whether two trials of one name and project are in one group. Release 0.5.0 gave each submission a new id, but not a new folder. */
+export function isInSameGroup({ record: one }: TrialRun, { record: other }: TrialRun): boolean {
+  if (one.trial.sweepId === other.trial.sweepId) return true;
+  if ((one.trial.submittedAt ?? other.trial.submittedAt) !== undefined) return false;
+  return one.folder !== undefined && folderOf(one.folder) === folderOf(other.folder ?? "");
+}
+
+/** Returns the cost of a run and, if it is a trial, of that trial's other attempts in its group. */
+export function costOfAttempts(runs: readonly RunOverview[], run: RunOverview): bigint {
+  if (!isTrialRun(run)) return run.cost;
+  const attempts = trialsNamed(runs, run.record.trial.sweep, run.record.origin).filter(
+    (other) => other.name === run.name && isInSameGroup(run, other),
+  );
+  return totalCostOf(attempts);
+}
+
+/** Returns the trials that a project has run under a sweep's name, newest first. */
+export const trialsNamed = (
+  runs: readonly RunOverview[],
+  name: string,
+  origin: RunRecord["origin"],
+): TrialRun[] =>
+  runs
+    .filter(isTrialRun)
+    .filter(({ record }) => record.trial.sweep === name && belongsToProject(record, origin))
+    .sort(newestFirst);
+
+/** Returns the newest group of this name in each project. */
+function groupsNamed(runs: readonly RunOverview[], name: string): RunGroup[] {
+  const named = runs.filter(({ sweep }) => sweep === name).filter(isTrialRun);
+  const byProject = Map.groupBy(named.sort(newestFirst), ({ allowance, record: { origin } }) =>
+    [allowance, origin.project ?? origin.startedIn].join("\0"),
+  );
+  return [...byProject.values()].map((trials) => {
+    const isMember = (run: TrialRun): boolean => isInSameGroup(trials[0] as TrialRun, run);
+    const outdated = trials.filter((run) => run.isActive && !isMember(run));
+    return { ...groupOf(name, trials.filter(isMember)), outdated };
+  });
+}
+
+/**
+ * Resolves a name that may mean a run or a group. Each group stands among the runs as one run of its name, so `pick`
+ * applies one rule to both. Within a project, the newer of the two is meant, unless only the older one is still working.
+ */
+export function pickRunOrGroup(
+  runs: readonly RunOverview[],
+  text: string,
+  pick: (candidates: readonly RunOverview[]) => RunOverview,
+  isEligible: (group: RunGroup) => boolean = () => true,
+): RunOverview | RunGroup {
+  const name = text.slice(text.indexOf("/") + 1);
+  const standIns = new Map(
+    groupsNamed(runs, name)
+      .filter(isEligible)
+      .map((one) => [standInFor(one), one]),
+  );
+  if (standIns.size === 0) return pick(runs);
+  const isWorking = ({ isActive, phase }: RunOverview): boolean => isActive && phase !== "warm";
+  const supersedes = (newer: RunOverview, older: RunOverview): boolean =>
+    standIns.has(newer) !== standIns.has(older) &&
+    newer.allowance === older.allowance &&
+    newer.record !== undefined &&
+    older.record !== undefined &&
+    belongsToProject(older.record, newer.record.origin) &&
+    lastSubmittedAt(newer) > lastSubmittedAt(older) &&
+    (isWorking(newer) || !isWorking(older));
+  const called = [...standIns.keys(), ...runs.filter((run) => run.name === name && run.isListed)];
+  const hidden = new Set(called.filter((older) => called.some((newer) => supersedes(newer, older))));
+  const candidates = [...standIns.keys(), ...runs].filter((run) => !hidden.has(run));
+  const picked = pick(candidates.sort((one, other) => other.startedAt - one.startedAt));
+  return standIns.get(picked) ?? picked;
+}
+
+function standInFor({ name, members, outdated, cost }: RunGroup): RunOverview {
+  const runs = members.map(({ run }) => run).sort(newestFirst);
+  const createdAt = lastSubmittedAt(runs[0] as RunOverview);
+  const run = ([...runs, ...outdated].find(({ isActive }) => isActive) ?? runs[0]) as TrialRun;
+  const record = { ...run.record, name, createdAt, trial: undefined };
+  return { ...run, name, cost, record, startedAt: Math.floor(createdAt / 1000) };
+}
+
+export const isGroup = (found: RunOverview | RunGroup): found is RunGroup => "members" in found;
+
+/** Thrown when a single run is needed, and the name means a group. A caller that can act on all members catches it. */
+export class NameOfGroup extends DekuperError {
+  readonly group: RunGroup;
+
+  constructor(group: RunGroup) {
+    const { name, members } = group;
+    const labels = members.map(({ run, values }) => `${run.name} (${describeTrial(values)})`);
+    super("NOT_FOUND", `${name} is a sweep, and this needs a single run.`, {
+      details: { run: name },
+      hint: `Name one of its trials: ${formatPathList(labels, 8)}.`,
+    });
+    this.group = group;
+  }
+}
