@@ -71,6 +71,7 @@ const PYTHON_OPTIONS: Readonly<Record<OptionName, string>> = {
   interruptible: "`interruptible=True`",
   trust: '`trust="anyone"`',
   resume: "`resume=True`",
+  rerun: "`rerun=True`",
   "trust-saved": "`trust_saved=True`",
   replace: '`if_running="replace"`',
   new: '`if_running="new"`',

@@ -21,6 +21,17 @@ const TASK_FORMS = [
 ] as const;
 const quietOption = ["-q, --quiet", "print only the command's output"] as const;
 
+const sweepOptions = [
+  "Sweeps:",
+  [
+    "--sweep <name=values>",
+    "run once for each value: lr=1e-3,1e-4 sets a variable, optimizer.lr=... an argument",
+    REPEATABLE_OPTION,
+  ],
+  ["--metric <name>", "with --sweep: metric that ranks the runs: loss, or NAME:max, NAME:min"],
+  ["--rerun", "run the trials that have succeeded again, instead of keeping them"],
+] as const;
+
 const runOptions = [
   ...taskOptions,
   ["--dry-run", "show the price and launch nothing, like `dekuper plan`"],
@@ -32,13 +43,7 @@ const runOptions = [
   ["--replace", "stop a running run of this name first; its output is saved"],
   ["--new", "start another run even if one with this name is still running"],
   ["--wait", "if all providers are busy, wait until one is free"],
-  "Sweeps:",
-  [
-    "--sweep <name=values>",
-    "run once for each value: lr=1e-3,1e-4 sets a variable, optimizer.lr=... an argument",
-    REPEATABLE_OPTION,
-  ],
-  ["--metric <name>", "with --sweep: metric that ranks the runs: loss, or NAME:max, NAME:min"],
+  ...sweepOptions,
 ] as const;
 
 export const launchCommands: readonly CommandDefinition[] = [
@@ -67,7 +72,7 @@ export const launchCommands: readonly CommandDefinition[] = [
       "dekuper plan train.py --gpu 24GB+ --duration 8h",
       "dekuper plan task.yaml --verbose",
     ],
-    options: [...taskOptions, ...resumeOptions],
+    options: [...taskOptions, ...resumeOptions, ...sweepOptions],
     load: async () => (await import("../commands/runs/plan.ts")).plan,
   },
   approveCommand,
@@ -133,7 +138,8 @@ export const runCommands: readonly CommandDefinition[] = [
   },
   {
     usage: "show [run]",
-    about: "show a run: state, workers, loss, money, timeline, result (default: the newest)",
+    about:
+      "show a run: state, workers, loss, money, timeline, result; or a sweep's trials (default: the newest run)",
     summary: "show a run's state, metrics and cost",
     options: [
       ["--metric <name>", "draw this metric; can be repeated", REPEATABLE_OPTION],
@@ -143,7 +149,7 @@ export const runCommands: readonly CommandDefinition[] = [
   },
   {
     usage: "logs [run]",
-    about: "print the log of a run (default: the newest)",
+    about: "print the log of a run or a sweep (default: the newest run)",
     options: [
       ["-f, --follow", "keep printing until the run has ended"],
       ["-n, --tail <lines>", "start with only the last lines of each worker"],

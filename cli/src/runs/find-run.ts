@@ -8,6 +8,7 @@ import { isAbsolute, relative, resolve, sep } from "node:path";
 import type { RunOverview } from "@dekuper/client";
 import {
   findRunByNameOrId,
+  NameOfGroup,
   type Namesake,
   offlineOverviewOf,
   otherProjectOf,
@@ -30,7 +31,11 @@ export async function findRun(
   text: string,
   runs?: readonly RunOverview[],
 ): Promise<RunOverview> {
-  const run = await lookUpRun(session, text, runs);
+  const run = await lookUpRun(session, text, runs).catch((error: unknown) => {
+    const [member] = error instanceof NameOfGroup ? error.group.members : [];
+    if (member !== undefined) remarkOnOtherProject(session, member.run, text);
+    throw error;
+  });
   if (!/^0x[0-9a-f]{4}/i.test(text)) remarkOnOtherProject(session, run);
   return run;
 }
@@ -63,35 +68,6 @@ function lookUpRun(session: Session, text: string, runs?: readonly RunOverview[]
     });
   };
   return session.dekuper.find(text, { among, runs });
-}
-
-/**
- * Like `findRun`, for several arguments. A sweep's name selects its active trials, or with `isWhole` all trials of its
- * last submission.
- */
-export async function findRuns(
-  session: Session,
-  texts: readonly string[],
-  isWhole: boolean,
-): Promise<RunOverview[]> {
-  const runs = await session.dekuper.account.listAll({ texts: texts.length === 0 ? [""] : texts });
-  const found = (texts.length === 0 ? [""] : texts).map(async (text) => {
-    const trials = runs.filter(
-      (run) => run.sweep !== undefined && withAllowancePrefix(run, run.sweep) === text,
-    );
-    const newest = trials.filter((trial) => trials.find(({ name }) => name === trial.name) === trial);
-    const active = trials.filter(({ isActive }) => isActive);
-    const named = runs.filter(({ name }) => name === text);
-    if (
-      trials.length === 0 ||
-      named.some(({ isActive }) => isActive) ||
-      (named.length > 0 && active.length === 0)
-    )
-      return [await findRun(session, text, runs)];
-    const meant = isWhole || active.length === 0 ? [...active, ...newest] : active;
-    return meant.sort((one, other) => (one.record?.trial?.number ?? 0) - (other.record?.trial?.number ?? 0));
-  });
-  return [...new Set((await Promise.all(found)).flat())];
 }
 
 const POLL_INTERVAL_MS = 250;

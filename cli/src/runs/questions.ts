@@ -119,7 +119,12 @@ async function confirmLaunch(
     : warm
       ? [`Use ${machine}${longer}?`, `Using ${machine}${longer}.`]
       : lines.length > 0
-        ? [`Run ${trials} trials like ${naming("this one")}?`, undefined]
+        ? [
+            trials === 1
+              ? `Run ${naming("this trial")}?`
+              : `Run ${trials} trials like ${naming("this one")}?`,
+            undefined,
+          ]
         : isWaiting
           ? [
               `Wait for ${naming("a provider")}, and launch for ${limits}?`,

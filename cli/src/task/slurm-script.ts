@@ -55,9 +55,9 @@ export function sweepWithArray(
     throw new DekuperError("USAGE", "The script has #SBATCH --array, so it starts several runs.", {
       hint: "Submit it with dekuper.sweep(script, {}).",
     });
-  const single = (["resume", "earlier", "previous", "keep", "save"] as const).find((name) => flags[name]);
+  const single = (["earlier", "previous", "keep", "save"] as const).find((name) => flags[name]);
   if (single === undefined) return [sweepOfArray(array), ...sweep];
   throw new DekuperError("USAGE", `--${single} goes with a single run, but the script has #SBATCH --array.`, {
-    hint: `Choose one of its jobs with --env ${ARRAY_INDEX_VARIABLE}=${array.indexes[0]}.${flags.resume === true ? " Name that job's run with --resume=RUN." : ""}`,
+    hint: `Choose one of its jobs with --env ${ARRAY_INDEX_VARIABLE}=${array.indexes[0]}.`,
   });
 }

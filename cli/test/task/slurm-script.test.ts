@@ -96,7 +96,8 @@ describe("a Slurm script", () => {
       "lr=1,2",
     ]);
     assert.equal(sweepWithArray(array, { env: ["SLURM_ARRAY_TASK_ID=4"], resume: true }), undefined);
-    assert.throws(() => sweepWithArray(array, { resume: true }), /has #SBATCH --array/);
+    assert.deepEqual(sweepWithArray(array, { resume: true }), sweepWithArray(array, {}));
+    assert.throws(() => sweepWithArray(array, { previous: true }), /has #SBATCH --array/);
     assert.throws(() => sweepWithArray(array, { isSingleRun: true }), /several runs/);
     const large = await job("-a 0-999");
     assert.throws(() => sweepWithArray(large.array, {}), /1000 jobs/);

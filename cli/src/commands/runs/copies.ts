@@ -61,10 +61,14 @@ export const list: Handler = async (context) => {
 
 /** `dekuper copies clear [RUN...]`: deletes this machine's copies of ended runs. */
 export const clear: Handler = async (context, texts) => {
-  const { copies: kept } = await context.dekuper();
+  const { copies: kept, account } = await context.dekuper();
   const copies = await kept.list();
+  const sweeps = new Map(
+    (await account.records()).map(({ name, trial }) => [name, trial?.sweep] as const).toReversed(),
+  );
   const isMeant = (copy: LocalCopy, text: string) =>
     copy.name === text ||
+    sweeps.get(copy.name ?? "") === text ||
     shortRunId(copy) === text ||
     (/^0x[0-9a-f]{4,}/.test(text) && copy.id.startsWith(text));
   const unknown = texts.find((text) => !copies.some((copy) => isMeant(copy, text)));

@@ -70,7 +70,8 @@ export async function explainEnd(context: CommandContext, run: RunOverview, end:
     warnings: kind === "failed" && record.resumes === undefined ? end.warnings : undefined,
     incidents: kind === "failed" || kind === "succeeded" ? (record.end?.incidents ?? []) : [],
   });
-  const resumeRemedy = remedy ? undefined : await remedyForFailedResume(context, run, rerun.again);
+  const resumeRemedy =
+    remedy || record.trial ? undefined : await remedyForFailedResume(context, run, rerun.again);
   const isKept = run.warmUntil !== undefined;
   const isKeepable = (record.controller ?? record.trial ?? spec.checkpoints ?? spec.providers) === undefined;
   const resume =
@@ -160,6 +161,8 @@ async function resumeCommandOf(
   run: RunOverview,
   { again, record }: Rerun,
 ): Promise<string> {
+  // Each trial resumes from its own save.
+  if (run.sweep !== undefined) return addResumeFlag(again);
   const isNamesake = ({ name, origin }: Pick<RunRecord, "name" | "origin">): boolean =>
     name === run.name && origin.project === record.origin.project;
   const recent = await dekuper.account.recent((heads) =>

@@ -1,5 +1,5 @@
-import { goalOf, maskTrialValues, taskOfTrial, trialsOf } from "@dekuper/client/internal";
-import { readTaskFile } from "@dekuper/client/node";
+import { goalOf, maskTrialValues, trialsOf } from "@dekuper/client/internal";
+import { withOptions } from "../../base/command-line.ts";
 import type { Handler } from "../../context/handler.ts";
 import { renderErrorForCaller } from "../../output/caller-messages.ts";
 import { describeActiveRun } from "../../runs/find-run.ts";
@@ -13,11 +13,13 @@ import { normalizeResumeFlags, type ResumeFlags } from "../../task/resume-flag.t
 import { sweepWithArray, withSlurmFlag } from "../../task/slurm-script.ts";
 import { taskFlagsOf } from "../../task/task-flags.ts";
 import { type TaskCommandLineFlags, taskFromCommandLine } from "../../task/typed-task.ts";
-import { describeSweep } from "./sweep-messages.ts";
+import { describeSweep, rerunWithoutSweepError } from "./sweep-messages.ts";
 
 interface Flags extends TaskCommandLineFlags, ResumeFlags {
   readonly wait?: boolean | undefined;
   readonly metric?: string | undefined;
+  readonly to?: string | undefined;
+  readonly rerun?: boolean | undefined;
 }
 
 /** `dekuper plan FILE` and `dekuper run FILE --dry-run`: shows the offers and the cost without ordering anything. */
@@ -31,17 +33,16 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
   context.progress.step("reading the task and its inputs");
   // Validate `--metric` here too, so that the plan fails if the real sweep would.
   if (trials && flags.metric !== undefined) goalOf(flags.metric);
-  const file = trials && (options.file ?? (await readTaskFile(wanted.path)));
-  const first = file && taskOfTrial(file, 1, trials[0] ?? {});
-  const swept = file && first && { file: { ...file, env: first.env ?? {}, swept: first.swept ?? [] } };
+  if (flags.rerun && !trials) throw rerunWithoutSweepError();
   const proposal = await session.dekuper.plan(wanted.path, {
     ...options,
-    ...swept,
     resume,
     earlier,
     previous,
     wait,
-    trials: trials?.length,
+    sweep: values,
+    to: flags.to,
+    rerun: flags.rerun,
     signal: context.signal,
     onEvent: new Reporter(context).show,
   });
@@ -53,18 +54,22 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
     json: {
       ...offersJson(proposal),
       ...planSummaryJson(context.out.caller, task, proposal),
-      ...(trials && { trials: trials.map(maskTrialValues) }),
+      ...(trials && { trials: trials.map(maskTrialValues), sweep: proposal.sweep }),
       running: namesakes.map(({ taskId }) => taskId),
       problem: problem?.toJSON() ?? null,
     },
-    exitCode: proposal.offers.length === 0 ? 1 : 0,
+    exitCode: proposal.offers.length === 0 && proposal.trials > 0 ? 1 : 0,
     print: (out) => {
-      printPlan(out, proposal, wanted.again);
-      for (const words of trials ? describeSweep(proposal) : []) out.paragraph(`\n${words}`);
+      if (proposal.trials > 0) printPlan(out, proposal, wanted.again);
+      if (trials && proposal.trials > 0) out.line();
+      for (const words of trials ? describeSweep(proposal, out.caller) : []) out.paragraph(words);
       const others = namesakes.filter(({ id }) => id !== warm?.run.id);
       if (others.length > 0) out.warningParagraph("\nStill running under this name:");
       for (const run of others) out.paragraph(describeActiveRun(session, run));
-      const command = withSlurmFlag(wanted.again, args, task.warnings);
+      const command = withOptions(
+        withSlurmFlag(wanted.again, args, task.warnings),
+        flags.rerun ? "--rerun" : "",
+      );
       if (problem === undefined) return out.next(resume ? addResumeFlag(command, resume, flags) : command);
       out.line();
       out.paragraph(`${out.paint(["red", "bold"], "error:")} ${problem.message}`);

@@ -16,6 +16,7 @@ import { expireLocalCopies } from "./copies.ts";
 import { detachAndReport, followToEnd } from "./follow.ts";
 import { plan } from "./plan.ts";
 import { sweep } from "./sweep.ts";
+import { rerunWithoutSweepError } from "./sweep-messages.ts";
 
 export interface RunFlags extends TaskCommandLineFlags, NameConflictFlags, ResumeFlags {
   readonly to?: string | undefined;
@@ -25,6 +26,7 @@ export interface RunFlags extends TaskCommandLineFlags, NameConflictFlags, Resum
   readonly stopOnExit?: boolean;
   readonly metric?: string;
   readonly keep?: string | undefined;
+  readonly rerun?: boolean | undefined;
 }
 
 /** `dekuper run FILE`: launches a task, follows its log and downloads the result. */
@@ -47,6 +49,7 @@ const submit: Handler<RunFlags> = async (context, args, flags) => {
   const swept = sweepWithArray(wanted.array, { ...taskFlagsOf(context), ...flags });
   if (swept !== undefined)
     return sweep(context, wanted, save, { ...flags, ...normalizeResumeFlags(flags), sweep: swept });
+  if (flags.rerun) throw rerunWithoutSweepError();
   const { to, wait } = flags;
   const reporter = new Reporter(context);
   const options = {

@@ -37,6 +37,7 @@ import { metricsJson, printMetrics, selectMetrics } from "../../output/figures.t
 import { formatBytes, formatCost, formatSeconds, formatTime, shortAddress } from "../../output/format.ts";
 import { printFields, printTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
+import { orGroup } from "../../runs/find-group.ts";
 import {
   displayPath,
   findRun,
@@ -53,6 +54,7 @@ import { historyOf, type TimelineEntry } from "./history.ts";
 import { waitForChange } from "./long-poll.ts";
 import { paymentsOf } from "./payments.ts";
 import { describeEarlierSave } from "./result.ts";
+import { showGroup } from "./sweep-show.ts";
 import { describeTotal, printTraining, trainingJson, withEarlierMetrics } from "./training.ts";
 
 /** The Python package sets this variable while it waits for a run, so that the log is not downloaded each time. */
@@ -61,11 +63,7 @@ const POLLING_ENV_VAR = "DEKUPER_POLLING";
 const MAX_SHOWN_WORKERS = 32;
 
 /** Handles `dekuper show [RUN]`: prints a run's state, cost, workers, metrics and timeline. */
-export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
-  context,
-  [text = ""],
-  options,
-) => {
+const showRun: Handler<{ payments?: boolean; metric?: string[] }> = async (context, [text = ""], options) => {
   let listed = await findRun(await context.session(), text);
   if (await waitForChange(context, listed)) listed = await findRun(await context.session(), text);
   const run = await withCurrentTrust((await context.dekuper()).account, listed);
@@ -384,3 +382,5 @@ function suggestedCommandsFor(run: RunOverview, name: string): string[] {
   if (run.state === "completed" && !run.record?.isDelivered) return [`dekuper fetch ${name}`];
   return [...(run.leases.length === 0 || run.isSuperseded ? [] : [`dekuper logs ${name}`]), "dekuper list"];
 }
+
+export const show = orGroup(showRun, showGroup);
