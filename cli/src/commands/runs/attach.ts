@@ -5,7 +5,8 @@ import { SUPERVISOR_LOG_ENV_VAR } from "../../base/interrupt.ts";
 import type { Handler } from "../../context/handler.ts";
 import { superviseInForeground } from "../../runs/background.ts";
 import { withBoundedLog } from "../../runs/background-log.ts";
-import { findRuns, unambiguousRunName } from "../../runs/find-run.ts";
+import { findRunsOrGroups, flattenGroups, runsOfGroup } from "../../runs/find-group.ts";
+import { unambiguousRunName } from "../../runs/find-run.ts";
 import { providerPrompts } from "../../runs/questions.ts";
 import { Reporter } from "../../runs/reporter.ts";
 import { detachAndReport, followToEnd } from "./follow.ts";
@@ -21,13 +22,12 @@ export const attach: Handler<{ detach?: boolean; metric?: string }> = async (con
   const logFile = context.env[SUPERVISOR_LOG_ENV_VAR];
   const show = logFile === undefined ? reporter.show : withBoundedLog(reporter.show, logFile);
   const onEvent: Reporter["show"] = async (event) => (isOne ? show(event) : undefined);
+  const found = logFile === undefined ? await findRunsOrGroups(await context.session(), texts) : [];
   // A background supervisor is given the ids of local run records, so it can start even while the chain is unreachable.
   const runs: RunHandle[] =
     logFile === undefined
       ? await Promise.all(
-          (await findRuns(await context.session(), texts, true)).map((run) =>
-            dekuper.attach(run, { ...options, onEvent }),
-          ),
+          flattenGroups(found, runsOfGroup).map((run) => dekuper.attach(run, { ...options, onEvent })),
         )
       : await Promise.all(texts.map((id) => dekuper.open(id as Hex, { ...options, onEvent })));
   const [run] = runs as [RunHandle];

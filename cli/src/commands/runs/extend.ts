@@ -1,14 +1,19 @@
 import { describeShortfall, type ExtensionProposal } from "@dekuper/client/internal";
-import { DekuperError, MAX_RUN_SECONDS, parseSeconds } from "@dekuper/protocol";
+import { costOf, DekuperError, MAX_RUN_SECONDS, parseSeconds } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { Handler } from "../../context/handler.ts";
-import { formatCost, formatSeconds, formatTime, withGpus } from "../../output/format.ts";
+import { formatCost, formatSeconds, formatTime, plural, withGpus } from "../../output/format.ts";
 import { FOREGROUND_RETRY_TIMEOUT_MS, withBackgroundRetry } from "../../runs/background.ts";
+import { orGroup } from "../../runs/find-group.ts";
 import { findRun, runNameOrId, unambiguousRunName } from "../../runs/find-run.ts";
 import { rentedGpusOf } from "../../runs/rented-gpus.ts";
+import { forEachMember, isRunning, requireMembers } from "./each-member.ts";
 
-/** `dekuper extend RUN TIME`: raises a run's time limit at the same hourly price. */
-export const extend: Handler = async (context, [text = "", time = ""]) => {
+const extendRun: Handler<{ isAgreed?: boolean }> = async (
+  context,
+  [text = "", time = ""],
+  { isAgreed = false },
+) => {
   const seconds = parseSeconds(time);
   if (seconds < 1 || seconds > MAX_RUN_SECONDS)
     throw new DekuperError(
@@ -24,7 +29,7 @@ export const extend: Handler = async (context, [text = "", time = ""]) => {
   let proposed: ExtensionProposal | undefined;
   const confirm = async (proposal: ExtensionProposal): Promise<void> => {
     proposed = proposal;
-    await confirmExtension(context, `${subject} by ${formatSeconds(seconds)}`, subject, proposal);
+    await confirmExtension(context, `${subject} by ${formatSeconds(seconds)}`, subject, proposal, isAgreed);
     context.progress.step(`extending ${name}`);
   };
   const extended = await withBackgroundRetry(context, [handle], () =>
@@ -59,15 +64,29 @@ export const extend: Handler = async (context, [text = "", time = ""]) => {
   };
 };
 
+/** `dekuper extend RUN TIME`: raises the time limit of a run, or of a sweep's running trials, at the same hourly price. */
+export const extend = orGroup(extendRun, async (context, group, [, time = ""]) => {
+  const runs = requireMembers(group, isRunning, "is running");
+  const seconds = parseSeconds(time);
+  const more = runs.reduce((sum, { ratePerHour }) => sum + costOf(ratePerHour, seconds), 0n);
+  const cost = formatCost(more, (await context.session()).token);
+  if (context.out.isInteractive)
+    await context.confirm(
+      `Extend ${plural(runs.length, "trial")} of ${group.name} by ${formatSeconds(seconds)}, for ${cost} at most?`,
+    );
+  return forEachMember(context, group, runs, ({ id }) => extendRun(context, [id, time], { isAgreed: true }));
+});
+
 /**
  * Asks the user to confirm the cost of an extension. Without a terminal, `--yes` is required only if the run could exceed
- * its budget, or if this machine does not know the budget.
+ * its budget, or if this machine does not know the budget. With `isAgreed`, only that is left to ask.
  */
 async function confirmExtension(
   context: CommandContext,
   what: string,
   name: string,
   { more, atMost, budget, shortfall }: ExtensionProposal,
+  isAgreed: boolean,
 ): Promise<void> {
   const { out } = context;
   const { token } = await context.session();
@@ -83,6 +102,6 @@ async function confirmExtension(
       hint: "Add --yes to extend it all the same.",
     });
   }
-  if (out.isInteractive)
+  if (out.isInteractive && !isAgreed)
     await context.confirm(`Extend ${what} for ${money(more)}, ${money(atMost)} at most in total?`);
 }

@@ -15,8 +15,10 @@ import type { CommandResult, Handler } from "../../context/handler.ts";
 import type { Session } from "../../context/session.ts";
 import { formatBytes, plural } from "../../output/format.ts";
 import { printFields } from "../../output/table.ts";
+import { orGroup } from "../../runs/find-group.ts";
 import { displayPath, findLaunchedRun, runNameOrId, shortRunId } from "../../runs/find-run.ts";
 import { Reporter } from "../../runs/reporter.ts";
+import { forEachMember, isRunning, requireMembers } from "./each-member.ts";
 import {
   incompleteResultError,
   printFiles,
@@ -27,8 +29,7 @@ import {
 } from "./result.ts";
 import { tunedModelOf } from "./tune/result.ts";
 
-/** `dekuper fetch [RUN]`: downloads a run's result, or one of its checkpoints or snapshots. */
-export const fetch: Handler<{
+const fetchRun: Handler<{
   to?: string;
   checkpoint?: boolean;
   previous?: boolean;
@@ -93,6 +94,16 @@ export const fetch: Handler<{
     return answer;
   }
 };
+
+/** `dekuper fetch [RUN]`: downloads a run's result, or one of its checkpoints or snapshots. A sweep gets a folder for each trial. */
+export const fetch = orGroup(fetchRun, (context, group, _, { to, ...flags }) => {
+  const isSave = flags.checkpoint || flags.previous || flags.earlier || flags.newer;
+  const isMeant = (run: RunOverview): boolean => run.leases.length > 0 && (isSave || !isRunning(run));
+  const runs = requireMembers(group, isMeant, isSave ? "has started" : "has a result yet");
+  return forEachMember(context, group, runs, ({ id, name }) =>
+    fetchRun(context, [id], { ...flags, ...(to !== undefined && { to: join(to, name) }) }),
+  );
+});
 
 /** Error codes that mean the node is unreachable or no longer knows the run. */
 const RUN_UNAVAILABLE_CODES: ReadonlySet<string> = new Set(["PEER_UNREACHABLE", "TIMED_OUT", "NOT_FOUND"]);

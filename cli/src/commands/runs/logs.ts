@@ -5,20 +5,14 @@ import { formatBytes } from "../../output/format.ts";
 import { createLogEventPrinter } from "../../output/log-events.ts";
 import { createLogSanitizer } from "../../output/log-filter.ts";
 import { createMergedLog } from "../../output/merged-log.ts";
+import { orGroup } from "../../runs/find-group.ts";
 import { findLaunchedRun, runNameOrId } from "../../runs/find-run.ts";
 import { readLogTail } from "../../runs/log-tail.ts";
 import { supervisorLog } from "./supervisor-log.ts";
+import { groupLogs, type LogsOptions } from "./sweep-logs.ts";
 import { readRank } from "./worker.ts";
 
-interface LogsOptions {
-  readonly follow?: boolean;
-  readonly worker?: string;
-  readonly tail?: string;
-  readonly supervisor?: boolean;
-}
-
-/** Handles `dekuper logs [RUN]`: prints or follows the logs of a run's workers. */
-export const logs: Handler<LogsOptions> = async (
+const runLogs: Handler<LogsOptions> = async (
   context,
   [text = ""],
   { follow = false, worker, tail = "all", supervisor = false },
@@ -73,6 +67,9 @@ export const logs: Handler<LogsOptions> = async (
     },
   };
 };
+
+/** Handles `dekuper logs [RUN]`: prints or follows the logs of a run's workers, or of a sweep's trials. */
+export const logs = orGroup(runLogs, groupLogs);
 
 const describeGap = (rank: number, bytes: number) =>
   `The log of worker-${rank} is very long: ${formatBytes(bytes)} from its middle are missing.`;

@@ -1,3 +1,4 @@
+import type { RunOverview } from "@dekuper/client";
 import {
   checkedTrustOption,
   describeMove,
@@ -12,12 +13,13 @@ import { providerLookupOf, refersToProvider, resolveProvider } from "../../conte
 import { formatBytes, formatCost, formatSeconds, withGpus } from "../../output/format.ts";
 import { printFields } from "../../output/table.ts";
 import { FOREGROUND_RETRY_TIMEOUT_MS, withBackgroundRetry } from "../../runs/background.ts";
+import { orGroup } from "../../runs/find-group.ts";
 import { findRun, unambiguousRunName } from "../../runs/find-run.ts";
 import { providerPrompts } from "../../runs/questions.ts";
 import { Reporter } from "../../runs/reporter.ts";
+import { forEachMember, isRunning, requireMembers } from "./each-member.ts";
 
-/** `dekuper move RUN`: moves a running task to another provider, with everything that it has saved. */
-export const move: Handler<{ from?: string; to?: string; trust?: string }> = async (
+const moveRun: Handler<{ from?: string; to?: string; trust?: string }> = async (
   context,
   [text = ""],
   options,
@@ -140,6 +142,21 @@ export const move: Handler<{ from?: string; to?: string; trust?: string }> = asy
     },
   };
 };
+
+/** `dekuper move RUN`: moves a running task to another provider, with everything that it has saved. A sweep's trials move in turn. */
+export const move = orGroup(moveRun, (context, group, _, options) => {
+  const { from } = options;
+  const isMeant = (run: RunOverview): boolean =>
+    isRunning(run) &&
+    (from === undefined ||
+      run.record?.run?.leases.some(({ node, provider }) => refersToProvider(from, node, provider)) === true);
+  const runs = requireMembers(
+    group,
+    isMeant,
+    from === undefined ? "is running" : `runs at ${JSON.stringify(from)}`,
+  );
+  return forEachMember(context, group, runs, ({ id }) => moveRun(context, [id], options));
+});
 
 function findSiteToMove(run: Run, from: string | undefined): number {
   const [site, other] = run.leases.flatMap(({ node, provider }, at) =>

@@ -2,17 +2,21 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { locateWorker } from "@dekuper/client/internal";
 import { busyCpus, isDekuperError, type Resources, type WorkerStats } from "@dekuper/protocol";
 import { describeThrottling, throttlingOf } from "@dekuper/protocol/internal";
-import type { Handler } from "../../context/handler.ts";
+import type { CommandResult, Handler } from "../../context/handler.ts";
 import type { Session } from "../../context/session.ts";
 import { formatBytes } from "../../output/format.ts";
 import { type Column, formatTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
 import { displayWidth } from "../../output/width.ts";
+import { orGroup } from "../../runs/find-group.ts";
 import { findLaunchedRun } from "../../runs/find-run.ts";
+import { forEachMember, isRunning, requireMembers } from "./each-member.ts";
 import { readRank, waitForWorkersToStart } from "./worker.ts";
 
 interface Options {
   readonly worker?: string;
+  /** Prints the table once, even on a terminal. */
+  readonly isOnce?: boolean;
 }
 
 /** One worker's resource usage, with the average number of busy processors since the last measurement. */
@@ -26,9 +30,9 @@ const POLL_INTERVAL_MS = 2_000;
 /** Sustained number of requests per second that a node accepts from one consumer. */
 const MAX_REQUESTS_PER_SECOND = 32;
 
-/** `dekuper stats [RUN]`: shows each worker's resource usage. The table refreshes on a terminal, and otherwise prints once. */
-export const stats: Handler<Options> = async (context, [text = ""], { worker }) => {
+const runStats: Handler<Options> = async (context, [text = ""], { worker, isOnce }) => {
   const { out, progress, signal } = context;
+  const isLive = out.columns !== undefined && !isOnce;
   const { run, session } = await findLaunchedRun(context, text, { waits: true, prefersActive: true });
   progress.step("asking the workers");
   const workers = await session.dekuper.read(run, signal).workerCount();
@@ -51,7 +55,7 @@ export const stats: Handler<Options> = async (context, [text = ""], { worker }) 
       0,
     );
   };
-  if (out.columns !== undefined && !out.json) {
+  if (isLive && !out.json) {
     table();
     for (;;) {
       await sleep(waitMs, undefined, { signal }).catch(() => undefined);
@@ -72,10 +76,22 @@ export const stats: Handler<Options> = async (context, [text = ""], { worker }) 
       workers: rows.map(({ worker, now, cpus }) => ({ worker, ...now, cpus })),
     },
     print: () => {
-      if (out.columns === undefined) table();
+      if (!isLive) table();
     },
   };
 };
+
+/** `dekuper stats [RUN]`: shows each worker's resource usage. For one run on a terminal, the table refreshes. */
+export const stats = orGroup(runStats, (context, group, _, options) => {
+  const runs = requireMembers(group, isRunning, "is running");
+  // Each sample takes a second, so all are taken at once.
+  const samples = new Map(
+    runs.map((run) => [run, runStats(context, [run.id], { ...options, isOnce: true })]),
+  );
+  return Promise.allSettled(samples.values()).then(() =>
+    forEachMember(context, group, runs, (run) => samples.get(run) as Promise<CommandResult>),
+  );
+});
 
 /** Requests each worker's resource usage. A worker that does not respond, such as during a pod replacement, gets an empty row. */
 async function sampleUsage(

@@ -1,4 +1,4 @@
-import type { RunHandle, RunOverview } from "@dekuper/client";
+import type { RunGroup, RunHandle, RunOverview } from "@dekuper/client";
 import {
   preferProject,
   type RunRecord,
@@ -14,10 +14,10 @@ import type { CommandResult, Handler } from "../../context/handler.ts";
 import { type Session, sessionForConsumer } from "../../context/session.ts";
 import { plural } from "../../output/format.ts";
 import { FOREGROUND_RETRY_TIMEOUT_MS, withBackgroundRetry } from "../../runs/background.ts";
+import { findRunsOrGroups, flattenGroups, runsOfGroup } from "../../runs/find-group.ts";
 import {
   describeActiveRun,
   findRun,
-  findRuns,
   remarkOnOtherProject,
   runNameOrId,
   shortRunId,
@@ -66,7 +66,8 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
   context.progress.clear();
   const rotations = await Promise.all(after.map((run) => rotationWarningsOf(session.dekuper.account, run)));
   for (const warning of new Set(rotations.flat())) context.out.warn(warning);
-  const isOne = !all && texts.length <= 1 && first !== undefined && first.sweep !== texts[0];
+  const isOne =
+    !all && texts.length <= 1 && first !== undefined && first.sweep !== texts[0]?.replace(/.*\//, "");
   if (isOne || (texts.length === 0 && !all))
     return reportStoppedRun(context, after[0] as RunOverview, listed, isOver(first as RunOverview));
   return {
@@ -167,7 +168,8 @@ async function findRunsToStop(context: CommandContext, texts: readonly string[],
     const run = await findRun(session, known.id);
     return { session, runs: [run], early: run.id };
   }
-  if (texts.length > 0) return { session, runs: await findRuns(session, texts, false) };
+  if (texts.length > 0)
+    return { session, runs: flattenGroups(await findRunsOrGroups(session, texts), runsToStop) };
   const listed = await session.dekuper.account.listAll({});
   const runs = listed.filter((run) => run.allowance === undefined && (all ? mayCostMore(run) : run.isActive));
   if (!all && runs.length === 1) remarkOnOtherProject(session, runs[0] as RunOverview);
@@ -180,6 +182,12 @@ async function findRunsToStop(context: CommandContext, texts: readonly string[],
   throw new DekuperError("USAGE", lines.join("\n"), { hint: "Name those to stop, or give --all." });
 }
 
+/** Returns a group's active runs, or else all, so that the report says how they have ended. */
+function runsToStop(group: RunGroup): RunOverview[] {
+  const runs = runsOfGroup(group);
+  return runs.some(mayCostMore) ? runs.filter(mayCostMore) : runs;
+}
+
 /** Returns the local records of the unfinished runs that the arguments identify unambiguously. */
 async function matchLocalRecords(
   context: CommandContext,
@@ -189,15 +197,21 @@ async function matchLocalRecords(
   const { account } = await context.dekuper();
   const here = originHere();
   const records = await account.recent((heads) =>
-    texts.flatMap(
-      (text) => heads.find(({ name, origin }) => name === text && origin.root === here.root) ?? [],
+    texts.flatMap((text) =>
+      [text, `${text}-1`].flatMap(
+        (wanted) => heads.find(({ name, origin }) => name === wanted && origin.root === here.root) ?? [],
+      ),
     ),
   );
   const open = records.filter(({ phase }) => phase !== "ended");
   if (texts.length === 0) return all || open.length === 1 ? open : [];
   return texts.flatMap((text) => {
     const isId = (id = "") => /^0x[0-9a-f]{8}/i.test(text) && id.startsWith(text.toLowerCase());
-    const byId = open.filter(({ id, run, trial }) => isId(id) || isId(run?.taskId) || trial?.sweep === text);
+    const trials = records.flatMap((record) => (record.trial?.sweep === text ? { record } : []));
+    const byId = [
+      ...open.filter(({ id, run }) => isId(id) || isId(run?.taskId)),
+      ...preferProject(trials, here).flatMap(({ record }) => (open.includes(record) ? record : [])),
+    ];
     // If this project's run has ended, its name still does not mean another project's.
     const named = records.flatMap((record) => (record.name === text ? { record } : []));
     const called = preferProject(named, here).flatMap(({ record }) => (open.includes(record) ? record : []));

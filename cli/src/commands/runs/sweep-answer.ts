@@ -5,12 +5,14 @@ import {
   rankTrials,
   type TrialValues,
 } from "@dekuper/client/internal";
+import type { Token } from "@dekuper/protocol";
 import { shellQuote } from "../../base/invocation.ts";
 import type { CommandResult } from "../../context/handler.ts";
 import { formatMetricValue } from "../../output/chart.ts";
 import { describeMetrics, type MetricCurves } from "../../output/figures.ts";
-import { plural } from "../../output/format.ts";
+import { formatCost, plural } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
+import type { Terminal } from "../../output/terminal.ts";
 import { displayPath } from "../../runs/find-run.ts";
 import type { TrialFailure } from "./sweep-remedy.ts";
 
@@ -18,6 +20,10 @@ export interface TrialResult {
   readonly name: string;
   readonly values: TrialValues;
   readonly folder: string;
+  /** In token base units, with the trial's earlier attempts. */
+  readonly cost: bigint;
+  /** True if an earlier command has paid for it. */
+  readonly isKept?: boolean;
   readonly figures: MetricCurves;
   readonly endKind: string;
   /** Why the trial failed, or undefined if it succeeded. */
@@ -36,10 +42,12 @@ export function reportSweep(
   trials: readonly TrialResult[],
   wanted: string | undefined,
   more: object,
+  token: Token,
   failure?: TrialFailure,
 ): CommandResult {
   const { metric, direction, metrics, ranked, best } = rankTrials(trials, wanted);
   const names = Object.keys(trials[0]?.values ?? {});
+  const cost = trials.reduce((sum, trial) => sum + trial.cost, 0n);
   const json = ranked.map(({ figures: _, value, ...trial }) => ({
     ...trial,
     ...(Number.isFinite(value) && { value }),
@@ -50,23 +58,19 @@ export function reportSweep(
       direction: direction ?? null,
       best: best ? json[0] : null,
       trials: json,
+      cost,
       advice: failure?.advice ?? null,
       ...more,
     },
     exitCode: trials.some(({ problem }) => problem !== undefined) ? 1 : 0,
     print: (out) => {
       out.line();
-      const titles = ["TRIAL", ...names, metric || "METRIC"].map((title) => ({ title }));
-      printTable(
-        out,
-        [...titles, { title: "RESULT", wraps: true }],
-        ranked.map(({ name, values, value, problem, isDiverged }) => [
-          name,
-          ...names.map((variable) => values[variable] ?? ""),
-          value === undefined ? "-" : formatTrialScore(value),
-          isDiverged ? ["diverged", problem].filter(Boolean).join(". ") : (problem ?? "succeeded"),
-        ]),
-      );
+      const rows = ranked.map((trial) => {
+        const { problem, isDiverged, isKept } = trial;
+        const result = problem ?? (isKept ? "succeeded earlier" : "succeeded");
+        return { ...trial, result: isDiverged ? ["diverged", problem].filter(Boolean).join(". ") : result };
+      });
+      printTrialTable(out, rows, metric, token);
       const notices = trials.flatMap(({ name, incidents = [] }) =>
         describeIncidents(incidents).map((text) => ({ name, text })),
       );
@@ -79,6 +83,7 @@ export function reportSweep(
           "The copy is public, so the logs were excluded. To copy them too, set `output.publicLog`.",
         );
       out.line();
+      out.paragraph(`Total: ${formatCost(cost, token)}`);
       const sound = ranked.filter(({ isDiverged, isFailed }) => !isDiverged && !isFailed);
       const [worst] = ranked.slice(-1);
       const { error, advice, steps = [] } = failure ?? {};
@@ -89,9 +94,9 @@ export function reportSweep(
         return out.next(...(advice ? [] : [logs]), ...steps);
       }
       const cure =
-        advice && steps.length > 0
-          ? [{ text: "to cure the failure and run all trials again:" }, ...steps]
-          : [failure ? logs : []].flat();
+        failure === undefined
+          ? []
+          : [...(advice || !ranked.some(({ isFailed }) => isFailed) ? [] : [logs]), ...steps];
       if (sound.length < ranked.length) out.warningParagraph(`Ranked last: ${describeFailedTrials(ranked)}.`);
       if (metrics.length === 0) {
         out.paragraph(
@@ -102,18 +107,20 @@ export function reportSweep(
       const again = (goal: string): string => `dekuper attach ${sweep} --metric ${shellQuote(goal)}`;
       if (direction === undefined && metric !== "") {
         out.warningParagraph(`Dekuper does not know whether a higher ${metric} is better.`);
-        return out.next(again(`${metric}:max`), again(`${metric}:min`));
+        return out.next(again(`${metric}:max`), again(`${metric}:min`), ...cure);
       }
       if (best === undefined) {
         out.warningParagraph(
           `No trial has finished with ${metric || "a result"}. ${describeMetrics(metrics)}`,
         );
-        return out.next(again("NAME"));
+        return out.next(again("NAME"), ...cure);
       }
-      if (ranked.length > 1 && ranked.every(({ value }) => value === best.value) && sound.length > 1)
-        return out.warningParagraph(
+      if (ranked.length > 1 && ranked.every(({ value }) => value === best.value) && sound.length > 1) {
+        out.warningParagraph(
           `All trials have the same ${metric}. Check that the script uses ${names.join(" and ")}.`,
         );
+        return out.next(...cure);
+      }
       const which = direction === "max" ? "highest" : "lowest";
       out.paragraph(
         `${out.bold(describeTrial(best.values))} has the ${which} ${metric}. Its result: ${displayPath(best.folder)}`,
@@ -121,6 +128,32 @@ export function reportSweep(
       out.next(`dekuper show ${best.name}`, ...cure);
     },
   };
+}
+
+interface TrialRow extends Pick<TrialResult, "name" | "values" | "cost"> {
+  readonly value: number | undefined;
+  readonly result: string;
+}
+
+export function printTrialTable(
+  out: Terminal,
+  rows: readonly TrialRow[],
+  metric: string,
+  token: Token,
+): void {
+  const names = [...new Set(rows.flatMap(({ values }) => Object.keys(values)))];
+  const titles = ["TRIAL", ...names, metric || "METRIC"].map((title) => ({ title }));
+  printTable(
+    out,
+    [...titles, { title: "COST", right: true }, { title: "RESULT", wraps: true }],
+    rows.map(({ name, values, value, cost, result }) => [
+      name,
+      ...names.map((variable) => (values[variable] ?? "").replace(/\p{Cc}/gu, "?")),
+      value === undefined ? "-" : formatTrialScore(value),
+      formatCost(cost, token),
+      result,
+    ]),
+  );
 }
 
 const formatTrialScore = (value: number): string =>

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import type { RunHandle } from "@dekuper/client";
 import {
+  costOfAttempts,
   describeTrial,
   formatProviderNames,
   goalOf,
@@ -10,7 +11,6 @@ import {
 } from "@dekuper/client/internal";
 import { metricsOnDisk } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { msg, option } from "@dekuper/protocol/internal";
 import { shellQuote } from "../../base/invocation.ts";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult } from "../../context/handler.ts";
@@ -21,17 +21,18 @@ import { planSummaryJson } from "../../runs/plan/briefing.ts";
 import { explainRunExistsError, launchPrompts } from "../../runs/questions.ts";
 import { Reporter, WARNING_NOTICES } from "../../runs/reporter.ts";
 import { taskOptionsOf } from "../../task/launch-options.ts";
+import type { ResumeFlags } from "../../task/resume-flag.ts";
 import type { ResolvedTask } from "../../task/task-flags.ts";
 import { resultExitCode } from "./result.ts";
 import { reportSweep, type TrialResult } from "./sweep-answer.ts";
-import { describeSweep } from "./sweep-messages.ts";
+import { describeEarlierTrials, describeSweep } from "./sweep-messages.ts";
 import { explainFailedTrial } from "./sweep-remedy.ts";
 
 interface SweepFlags
-  extends Readonly<Partial<Record<"detach" | "stopOnExit" | "replace" | "new", boolean | undefined>>> {
+  extends ResumeFlags,
+    Readonly<Partial<Record<"detach" | "stopOnExit" | "replace" | "new" | "rerun", boolean | undefined>>> {
   readonly sweep: readonly string[];
   readonly to?: string | undefined;
-  readonly resume?: boolean | string | undefined;
   readonly keep?: string | undefined;
   readonly metric?: string | undefined;
 }
@@ -48,10 +49,6 @@ export async function sweep(
 ): Promise<CommandResult> {
   if (flags.keep !== undefined)
     throw new DekuperError("USAGE", "--keep goes with one run, and not with --sweep.");
-  if (flags.resume)
-    throw new DekuperError("USAGE", "--resume goes with a single run, not with --sweep.", {
-      hint: msg`The same command without ${option("resume")} follows the trials that run, and starts the missing ones.`,
-    });
   if (flags.metric !== undefined) goalOf(flags.metric);
   const session = await context.session();
   const reporter = new Reporter(context);
@@ -59,17 +56,31 @@ export async function sweep(
   let isSubmitted = false;
   const runs = await session.dekuper
     .sweep(wanted.path, flags.sweep, {
-      ...launchPrompts(context, session, flags, reporter, describeSweep),
+      ...launchPrompts(context, session, flags, reporter, (proposal) =>
+        describeSweep(proposal, context.out.caller),
+      ),
       ...(await taskOptionsOf(context, wanted)),
       to: flags.to,
+      resume: flags.resume,
+      earlier: flags.earlier,
+      previous: flags.previous,
+      rerun: flags.rerun,
       maxParallel: wanted.array?.maxParallel,
       onEvent: (event) => (isSubmitted ? undefined : reporter.show(event)),
     })
     .catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));
   isSubmitted = true;
   const first = runs.find(({ admission }) => admission.isNew) ?? (runs[0] as RunHandle);
-  const { task, proposal } = first.admission;
-  const told = task && planSummaryJson(context.out.caller, task, proposal, await first.record());
+  const { task, proposal, sweep: plan } = first.admission;
+  const told = {
+    ...(task && planSummaryJson(context.out.caller, task, proposal, await first.record())),
+    sweep: plan,
+  };
+  // With nothing to launch, there was no plan to confirm.
+  if (plan !== undefined && proposal === undefined && !context.out.isQuiet) {
+    context.progress.clear();
+    for (const line of describeEarlierTrials(plan, context.out.caller)) context.out.tell(line);
+  }
   const { name, trial } = await first.record();
   const sweepName = trial?.sweep ?? name;
   return superviseInForeground(
@@ -151,11 +162,19 @@ export async function followTrials(
   await Promise.allSettled(trials);
   const records = await Promise.all(runs.map((run) => run.record()));
   const names = new Set(records.map(({ name, trial }) => trial?.sweep ?? name));
-  const results = await Promise.all(trials);
-  const failed = runs[results.findIndex(({ endKind }) => endKind !== "succeeded" && endKind !== "stopped")];
+  const ends = await Promise.all(trials);
+  const { dekuper, token } = await context.session();
+  const listed = await dekuper.account.listAll();
+  const own = records.map(({ id }) => listed.find(({ record }) => record?.id === id));
+  const results = ends.map((end, at) => ({ ...end, cost: own[at] ? costOfAttempts(listed, own[at]) : 0n }));
+  // The advice for a trial that has saved its work has `--resume`, which suits the others too.
+  const unfinished = own.flatMap((run, at) => (run && ends[at]?.endKind !== "succeeded" ? run : []));
+  const failed = unfinished.find(({ record }) => record?.saved?.hasCheckpoint) ?? unfinished[0];
+  const { warnings } = runs[own.indexOf(failed)]?.admission.task ?? {};
   // Advice is optional, and must not hide results that have been paid for.
-  const failure = failed && (await explainFailedTrial(context, failed, again).catch(() => undefined));
-  return reportSweep([...names].join(" "), results, metric, told ?? {}, failure);
+  const failure =
+    failed && (await explainFailedTrial(context, failed, { again, warnings }).catch(() => undefined));
+  return reportSweep([...names].join(" "), results, metric, told ?? {}, token, failure);
 }
 
 async function followTrial(
@@ -164,7 +183,7 @@ async function followTrial(
   given: TrialValues | undefined,
   wanted: readonly string[],
   showProgress: () => void,
-): Promise<TrialResult> {
+): Promise<Omit<TrialResult, "cost">> {
   const { out, progress, signal } = context;
   const { name, trial, folder = "", end: before } = await run.record();
   const values = given ?? trial?.values ?? {};
@@ -173,8 +192,10 @@ async function followTrial(
     const problem = `It did not succeed last time, and was not repeated. ${before?.words ?? ""}`.trim();
     return {
       ...known,
+      folder: run.admission.to ?? folder,
       figures: await metricsOnDisk(join(folder, "output"), wanted),
       endKind: before?.kind ?? known.endKind,
+      isKept: true,
       ...(before?.kind !== "succeeded" && { problem }),
     };
   }
@@ -208,7 +229,10 @@ async function followTrial(
     if (end.kind !== "succeeded") return { ...measured, problem: end.words };
     return resultExitCode(delivery) === 0
       ? measured
-      : { ...measured, problem: "Files of its output were left out. Raise `output.maxSize`." };
+      : {
+          ...measured,
+          problem: "Files of its output were left out. Raise `output.maxSize`, and add --rerun.",
+        };
   } catch (error) {
     if (signal.aborted || !isDekuperError(error)) throw error;
     return { ...known, problem: error.message };

@@ -1,4 +1,6 @@
-import { writeFile } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { readdir, writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import {
   type BilledLease,
   CHAIN_RECORD_MESSAGES,
@@ -24,6 +26,7 @@ import type { Handler } from "../../context/handler.ts";
 import { formatBytes, formatTime, shortAddress, shortId } from "../../output/format.ts";
 import { printFields } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
+import { joinResults } from "./each-member.ts";
 
 interface VerifyOptions {
   readonly receipt?: string;
@@ -34,7 +37,35 @@ interface VerifyOptions {
 }
 
 /** `dekuper verify [PATH]`: checks files against their receipt, and the receipt against the chain. It opens no key. */
-export const verify: Handler<VerifyOptions> = async (
+export const verify: Handler<VerifyOptions> = async (context, [path], options) => {
+  const folders = (options.receipt ?? options.extract) === undefined ? await trialFoldersIn(path || ".") : [];
+  if (folders.length === 0) return verifyResult(context, [path ?? ""], options);
+  const joined = await joinResults(
+    context,
+    folders.map((folder) => ({
+      title: folder.replace(/\p{Cc}/gu, "?"),
+      fields: { path: folder },
+      act: () => verifyResult(context, [folder], options),
+    })),
+  );
+  return { ...joined, json: { isVerified: joined.exitCode === 0, trials: joined.json } };
+};
+
+/** Returns the trials' folders if this is the folder of a sweep. One that has lost its receipt is among them, and fails. */
+async function trialFoldersIn(path: string): Promise<string[]> {
+  const isResult = (folder: string): boolean =>
+    ["receipt.json", "output"].some((name) => existsSync(join(folder, name)));
+  const names = isResult(path) ? [] : await readdir(path).catch(() => []);
+  const folders = names
+    .filter((name) => /-\d{1,6}$/.test(name))
+    .sort((one, other) => one.localeCompare(other, "en", { numeric: true }))
+    .map((name) => join(path, name))
+    .filter(isResult);
+  // A path inside a result is covered by that result's receipt.
+  return folders.length > 0 && (await openWithReceipt(path).then(Boolean, () => false)) ? [] : folders;
+}
+
+const verifyResult: Handler<VerifyOptions> = async (
   context,
   [path],
   { receipt: given, strict = false, extract, task, payer },

@@ -61,7 +61,7 @@ describe("a busy market", () => {
     assert.equal(swept.code, 0, swept.stderr);
     assert.match(
       swept.stdout,
-      /^TRIAL +lr +loss +RESULT\ntune-2 +0\.1 +0\.1 +succeeded\ntune-1 +0\.3 +0\.3 +succeeded$/m,
+      /^TRIAL +lr +loss +COST +RESULT\ntune-2 +0\.1 +0\.1 +\S+ dUSD +succeeded\ntune-1 +0\.3 +0\.3 +\S+ dUSD +succeeded\n\nTotal: /m,
     );
     assert.match(swept.stdout, /^lr=0\.1 has the lowest loss\. Its result: .*tuned\/tune-2$/m);
     const runs = async () => (await market.run(["list", "--json"])).json<object[]>().length;
@@ -70,25 +70,36 @@ describe("a busy market", () => {
     assert.deepEqual(again.json<{ best: { values: object } }>().best.values, { lr: "0.1" });
     assert.equal(await runs(), before, "a trial that has ended is not paid again");
     await rm(join(to, "tune-1"), { recursive: true });
-    const other = await market.run(["run", file, "--sweep", "lr=0.5,0.6", "--to", to, "--yes"]);
+    const other = await market.run([
+      "run",
+      file,
+      "--sweep",
+      "lr=0.3,0.1",
+      "--env",
+      "NEW=1",
+      "--to",
+      to,
+      "--yes",
+    ]);
     assert.match(other.stderr, /exists\s+already/);
     assert.equal(await runs(), before, "nor is any, if the folder of one is taken");
   });
 
-  it("reports a failed trial as failed when the sweep is repeated", async () => {
+  it("launches a failed trial again when the sweep is repeated, and keeps its earlier result", async () => {
     const file = await market.task("crash", `echo '{"step": 1, "loss": 1}' > /output/metrics.jsonl; exit 3`);
     const sweep = () => market.run(["run", file, "--sweep", "lr=1", "--to", join(market.stateDir, "crash")]);
     assert.match((await sweep()).stdout, /failed with exit code 3/);
-    const { code, stdout } = await sweep();
+    const { code, stdout, stderr } = await sweep();
     assert.equal(code, 1);
-    assert.match(stdout, /It did not succeed last time/);
+    assert.match(stderr, /Starting over, after no success: crash-1 \(lr=1\)/);
+    assert.equal((await readdir(join(market.stateDir, "crash", "earlier"))).length, 1);
     assert.match(
       stdout,
-      /^next: dekuper logs crash-1.*\n +fix the cause, then\n +dekuper run .*--to \S*crash-2/m,
+      /^next: dekuper logs crash-1.*\n +fix the cause, then\n +dekuper run .*--sweep lr=1/m,
     );
   });
 
-  it("offers the flag that cures a failed sweep, with a free folder", async () => {
+  it("offers the flag that cures a failed sweep", async () => {
     const file = await market.task("unset", "echo 'go.sh: line 2: SEED: unbound variable'; exit 1");
     const { stdout } = await market.run([
       "run",
@@ -99,6 +110,6 @@ describe("a busy market", () => {
       join(market.stateDir, "unset"),
     ]);
     assert.match(stdout, /^unset-1: The task has no variable SEED/m);
-    assert.match(stdout, /dekuper run (?=.*--sweep lr=1)(?=.*--to \S*unset-2).*--env SEED/);
+    assert.match(stdout, /dekuper run (?=.*--sweep lr=1).*--env SEED/);
   });
 });

@@ -151,7 +151,7 @@ describe("dekuper run without a terminal, while a run of its name is running", (
     assert.match(stderr, /^changed +again\.sh/m);
   });
 
-  it("refuses a sweep whose trial has changed before it hires any, and replaces only that trial", async () => {
+  it("refuses a changed sweep before it launches any trial, and replaces only the trials that it leaves out", async () => {
     const file = await task("grid", `echo "lr $lr" > /output/lr; [ $lr = 3 ] || sleep 600`);
     {
       await using first = market.start(["run", file, "--sweep", "lr=1,2"]);
@@ -159,10 +159,13 @@ describe("dekuper run without a terminal, while a run of its name is running", (
     }
     const unchanged = await market.listed("grid-1");
     const orders = (await listed()).length;
-    assert.equal((await errorOf("run", file, "--sweep", "lr=1,3,4", "--to", "grid")).code, "RUN_EXISTS");
+    assert.equal(
+      (await errorOf("run", file, "--sweep", "lr=1,3,4", "--env", "NEW=1", "--to", "grid")).code,
+      "RUN_EXISTS",
+    );
     assert.equal((await listed()).length, orders);
     await using second = market.start(["run", file, "--sweep", "lr=1,3", "--to", "grid", "--replace"]);
-    await second.until(/^grid-2: lr=3/m);
+    await second.until(/^grid-3: lr=3/m);
     await until(async () => (await running()).length === 1);
     assert.deepEqual(await running(), [unchanged.taskId]);
   });

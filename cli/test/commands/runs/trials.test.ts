@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { rankTrials, taskOfTrial, trialsOf } from "@dekuper/client";
 import { metricsOnDisk } from "@dekuper/client/node/internal";
-import { environmentOf, parseTaskFile, readMetrics } from "@dekuper/protocol";
+import { environmentOf, parseTaskFile, readMetrics, type Token } from "@dekuper/protocol";
 import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
 import { reportSweep } from "../../../src/commands/runs/sweep-answer.ts";
 import { drawChart } from "../../../src/output/chart.ts";
@@ -62,10 +62,17 @@ describe("the trials of a sweep", () => {
 
   it("have no value in JSON once they have diverged", () => {
     const trials = ["NaN", "2"].map((loss) => ({
-      ...{ name: loss, values: {}, folder: "", endKind: "succeeded" },
+      ...{ name: loss, values: {}, folder: "", cost: 1n, endKind: "succeeded" },
       figures: readMetrics(`{"step": 1, "loss": 1}\n{"step": 2, "loss": ${loss}}`),
     }));
-    const json = JSON.parse(JSON.stringify(reportSweep("x", trials, undefined, {}).json));
+    const { json: answer } = reportSweep("x", trials, undefined, {}, {
+      symbol: "dUSD",
+      decimals: 6,
+    } as Token);
+    const json = JSON.parse(
+      JSON.stringify(answer, (_, value) => (typeof value === "bigint" ? `${value}` : value)),
+    );
+    assert.equal(json.cost, "2");
     assert.deepEqual([json.direction, json.best.value], ["min", 2]);
     assert.deepEqual([json.trials[1].isDiverged, "value" in json.trials[1]], [true, false]);
   });
