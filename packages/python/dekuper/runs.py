@@ -1,0 +1,202 @@
+"""Handles to runs and to groups of runs. Each method calls the `dekuper` command."""
+
+from __future__ import annotations
+
+import json
+import os
+import time
+import warnings
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import Union
+
+from dekuper.command import Json, answer, events
+
+# These aliases use `Union` because pods import this package with their image's Python, which may be 3.8.
+Path = Union[str, "os.PathLike[str]"]
+Words = Union[str, "Sequence[str]"]
+"""One value or a list of values, for a command-line flag that can be repeated."""
+
+_MAX_LONG_POLL_SECONDS = 300
+
+
+@dataclass(frozen=True)
+class LogPiece:
+    """Text that a worker has printed. It may end in the middle of a line."""
+
+    worker: int
+    text: str
+
+
+@dataclass(frozen=True)
+class Run:
+    """A handle to a run on the market. The run continues after this program exits."""
+
+    id: str
+    name: str
+
+    def show(self, *metrics: str) -> Json:
+        """Returns the run's status, including its phase, workers and cost.
+
+        `figures` contains the given metrics, or the losses by default. A failed run may also have `advice`.
+        """
+        return answer(["show", self.id, *(f"--metric={name}" for name in metrics)])
+
+    def follow(self) -> Iterator[LogPiece]:
+        """Yields the run's log from the beginning, and keeps following it until the task's command exits."""
+        for event in events(["logs", self.id, "--follow"]):
+            if event["event"] == "log":
+                yield LogPiece(event["worker"], event["text"])
+
+    def wait(self, seconds_between_looks: float = 2) -> Json:
+        """Waits until the run has ended, even if it changes providers, and returns the same status as `show`.
+
+        By then, the result has been downloaded to this machine. For a managed run, call `fetch` to download
+        it. `seconds_between_looks` is the polling interval. For a run that another machine supervises, it grows
+        to 15 seconds.
+        """
+        status = self._poll_until(
+            lambda phase: phase in ("ended", "warm"), seconds_between_looks
+        )
+        if advice := status.get("advice"):
+            warnings.warn(
+                f"{self.name}: {advice['cause']} Next, {advice['change']}.",
+                stacklevel=2,
+            )
+        return status
+
+    def extend(self, by: str) -> Json:
+        """Extends the run by a duration such as `4h`, even if that exceeds its budget."""
+        return answer(["extend", self.id, by])
+
+    def move(self, to: str | None = None) -> Json:
+        """Moves the run to the provider `to`, or by default to the best other provider."""
+        return answer(["move", self.id, *_to_flags(to=to)])
+
+    def stop(self, *, now: bool = False) -> Json:
+        """Stops the run. With `now`, billing ends immediately, and the latest output is lost."""
+        return answer(["stop", self.id, *(["--now"] if now else [])])
+
+    def fetch(self, to: Path | None = None) -> Json:
+        """Waits for the run to end, then downloads and verifies its result.
+
+        The returned `outputPath` is the folder that contains the files.
+        """
+        self.wait()
+        return _fetch_and_warn(["fetch", self.id, *_to_flags(to=to)])
+
+    def fetch_checkpoint(self, to: Path | None = None) -> Json:
+        """Downloads the run's newest checkpoint, even while it is running.
+
+        The returned `path` is the folder that contains the files.
+        """
+        return _fetch_and_warn(["fetch", self.id, "--checkpoint", *_to_flags(to=to)])
+
+    def fetch_earlier(self, to: Path | None = None) -> Json:
+        """Downloads the files that the run saved before it was restarted, moved or resumed.
+
+        This also works while it is running. The returned `path` is the folder that contains the files.
+        """
+        return _fetch_and_warn(["fetch", self.id, "--earlier", *_to_flags(to=to)])
+
+    def _poll_until(
+        self, is_target_phase: Callable[[str], bool], seconds: float
+    ) -> Json:
+        """Waits until the run's phase matches, and reports each of its warnings once.
+
+        Each `show` after the first is a long poll. It ends when the run changes, or after a growing timeout, because
+        some warnings come only from the provider.
+        """
+        env = {"DEKUPER_POLLING": "1"}
+        timeout = seconds
+        reported: set[str] = set()
+        while True:
+            asked_at = time.monotonic()
+            status = answer(["show", self.id], env)
+            messages = [warning["message"] for warning in status.get("warnings", ())]
+            _warn(message for message in messages if message not in reported)
+            reported.update(messages)
+            if is_target_phase(status["phase"]):
+                return status
+            is_managed = "controller" in status and not status["controller"]["isGone"]
+            # If the background process that supervises the run has died, start a new one.
+            if (
+                status["supervisor"] is None
+                and status["project"] is not None
+                and not is_managed
+            ):
+                answer(["attach", "--detach", self.id])
+            timeout = min(_MAX_LONG_POLL_SECONDS, 2 * max(1, timeout))
+            env["DEKUPER_LONG_POLL"] = json.dumps(
+                {"phase": status["phase"], "interval": seconds, "timeout": timeout}
+            )
+            time.sleep(max(0, asked_at + seconds - time.monotonic()))
+
+
+@dataclass(frozen=True)
+class Group:
+    """A handle to a sweep or a job array. Like the command, it looks its name up from the working directory."""
+
+    name: str
+
+    def show(self, metric: str | None = None) -> Json:
+        """Returns the `trials`, best first, each with its `values`, `value` and `cost`, and the total `cost`."""
+        return answer(["show", *_to_flags(metric=metric), "--", self.name])
+
+    def runs(self) -> list[Run]:
+        """Returns the run of each trial, best first."""
+        return [Run(trial["id"], trial["name"]) for trial in self.show()["trials"]]
+
+    def wait(self, seconds_between_looks: float = 2) -> Json:
+        """Waits until all trials have ended, and returns the same status as `show`."""
+        for trial in self.runs():
+            trial.wait(seconds_between_looks)
+        return self.show()
+
+    def extend(self, by: str) -> Json:
+        """Extends each running trial by a duration such as `4h`, even if that exceeds its budget."""
+        return answer(["extend", self.name, by])
+
+    def move(self, to: str | None = None) -> Json:
+        """Moves each running trial to the provider `to`, or by default to the best other provider."""
+        return answer(["move", self.name, *_to_flags(to=to)])
+
+    def stop(self, *, now: bool = False) -> Json:
+        """Stops all trials. With `now`, billing ends immediately, and the latest output is lost."""
+        return answer(["stop", self.name, *_to_flags(now=now)])
+
+    def fetch(self, to: Path | None = None) -> Json:
+        """Waits for all trials, then downloads and verifies their results. `to` gets a folder for each."""
+        self.wait()
+        return answer(["fetch", self.name, *_to_flags(to=to)])
+
+
+def _warn(texts: Iterable[str]) -> None:
+    for text in texts:
+        warnings.warn(text, stacklevel=4)
+
+
+def _fetch_and_warn(arguments: Sequence[str]) -> Json:
+    fetched: Json = answer(arguments)
+    _warn(
+        f"Left out {file['path']}: {file.get('words', file['reason'])}."
+        for file in fetched.get("skipped", ())
+    )
+    return fetched
+
+
+def _to_flags(**values: float | Path | Sequence[str] | None) -> list[str]:
+    """Converts keyword arguments to command-line flags of the same names. A list repeats its flag for each item."""
+    flags = []
+    for name, value in values.items():
+        flag = f"--{name.replace('_', '-')}"
+        if isinstance(value, bool):
+            if value:
+                flags.append(flag)
+        elif isinstance(value, (int, float)):
+            flags.append(f"{flag}={value}")
+        elif isinstance(value, (str, os.PathLike)):
+            flags.append(f"{flag}={os.fspath(value)}")
+        elif value:
+            flags.extend(f"{flag}={item}" for item in value)
+    return flags
