@@ -1,5 +1,5 @@
 import type { Dekuper, RunOptions } from "@dekuper/client";
-import { type IfRunningChoice, trialsOf } from "@dekuper/client/internal";
+import { type IfRunningChoice, type PlannedTrial, trialsOf } from "@dekuper/client/internal";
 import type { Hex } from "viem";
 import { type Draft, sweepsOf, taskFileOf } from "../draft/draft.ts";
 import { loadDraft } from "../draft/load.ts";
@@ -12,6 +12,8 @@ export interface OrderPrompts
   extends Required<Pick<RunOptions, "confirm" | "confirmSecrets" | "trust" | "onEvent" | "signal">> {
   /** Asks the user what to do when a different run with the same name is active. */
   choose(): Promise<IfRunningChoice>;
+  /** Asks whether to pay again for trials that have succeeded with the same code and data. */
+  askToRerun(kept: readonly PlannedTrial[], unseenInputs: readonly string[]): Promise<boolean>;
 }
 
 export const ORDER_ID_PREFIX = "order-";
@@ -47,7 +49,7 @@ export const runOptionsOf = ({ resume, managed }: Draft): RunOptions => ({
  * shows an identical run if one is already active.
  */
 export async function placeOrder(dekuper: Dekuper, draft: Draft, questions: OrderPrompts): Promise<string> {
-  const { confirm, confirmSecrets, choose, trust, onEvent, signal } = questions;
+  const { confirm, confirmSecrets, choose, askToRerun, trust, onEvent, signal } = questions;
   const { key } = dekuper.account.access();
   const sealed = await storeEncryptedDraft(key, await withoutStaleOriginals(draft));
   // Submit from the stored copy, so that every provider gets the same files even if they change on disk.
@@ -56,8 +58,17 @@ export async function placeOrder(dekuper: Dekuper, draft: Draft, questions: Orde
     trust,
     signal,
   });
+  const hasHistory = async (sweep: string) =>
+    (await dekuper.account.list()).some((run) => run.sweep === sweep);
+  const { trial } = submissions[0];
+  const { sweep } =
+    trial && (await hasHistory(trial.sweep))
+      ? await dekuper.proposeSweep(submissions, { trust, signal })
+      : {};
+  const kept = sweep?.trials.filter(({ action }) => action === "keep") ?? [];
   const handles = await dekuper.submit(submissions, {
     ...runOptionsOf(draft),
+    rerun: kept.length > 0 && (await askToRerun(kept, sweep?.unseenInputs ?? [])),
     by: "app",
     ifRunning: async (namesakes, preset) =>
       preset && namesakes.every(({ run }) => run.phase !== "warm") ? preset : choose(),
@@ -67,5 +78,7 @@ export async function placeOrder(dekuper: Dekuper, draft: Draft, questions: Orde
     signal,
   });
   await Promise.all(handles.map((handle) => handle.release()));
-  return submissions[0].trial ? "/runs" : `/runs/${ORDER_ID_PREFIX}${handles[0]?.id}`;
+  const { sweepId } = (await handles[0]?.record())?.trial ?? {};
+  if (trial) return kept.length > 0 ? `/runs?sweep=${sweepId}` : "/runs";
+  return `/runs/${ORDER_ID_PREFIX}${handles[0]?.id}`;
 }

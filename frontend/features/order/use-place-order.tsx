@@ -1,5 +1,5 @@
 import type { Proposal, RunOptions, SupervisorEvent } from "@dekuper/client";
-import type { IfRunningChoice } from "@dekuper/client/internal";
+import { describeTrial, formatPathList, type IfRunningChoice } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import Router from "next/router";
 import { useState } from "react";
@@ -29,6 +29,7 @@ export function usePlaceOrder(onPlaced?: () => void) {
   const supervision = useSupervision();
   const step = useRotationStep();
   const namesake = useQuestion<undefined, IfRunningChoice>();
+  const rerun = useQuestion<{ kept: string; unseen: string }, boolean>();
   const price = useQuestion<Proposal>();
   const consent = useSecretConsent();
   /** The current step of a controller's launch. Unlike an order, no other tab can finish that. */
@@ -61,6 +62,14 @@ export function usePlaceOrder(onPlaced?: () => void) {
       };
       return placeOrder(dekuper, draft, {
         choose: () => namesake.ask(undefined),
+        askToRerun: (kept, unseen) =>
+          rerun.ask({
+            kept: formatPathList(
+              kept.map(({ name, values }) => `${name} (${describeTrial(values)})`),
+              12,
+            ),
+            unseen: new Intl.ListFormat("en").format(unseen),
+          }),
         confirm,
         confirmSecrets: consent.confirmSecrets,
         trust,
@@ -93,6 +102,22 @@ export function usePlaceOrder(onPlaced?: () => void) {
           </Button>
           <Button onClick={choose("replace")}>Stop it, and run this</Button>
           <Button onClick={choose("both")}>Run both, and pay for both</Button>
+        </div>
+      </Dialog>
+      <Dialog
+        open={rerun.asked !== undefined}
+        title="Keep the trials that have succeeded?"
+        onClose={rerun.dismiss}
+      >
+        <div className="stack">
+          <p>Already run with this code and data: {rerun.asked?.question.kept}.</p>
+          {rerun.asked?.question.unseen && (
+            <p>Dekuper cannot see changes in {rerun.asked.question.unseen}.</p>
+          )}
+          <Button variant="primary" onClick={() => rerun.asked?.answer(false)}>
+            Keep them, and run only what is missing
+          </Button>
+          <Button onClick={() => rerun.asked?.answer(true)}>Run them again, and pay for them</Button>
         </div>
       </Dialog>
       <Dialog open={proposal !== undefined} title="Order at this price?" onClose={price.dismiss}>

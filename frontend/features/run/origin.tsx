@@ -27,7 +27,12 @@ export function RunOrigin({ run, note }: { run: RunOverview; note: RunNote | und
       {trial && (
         <li>
           <code>{describeTrial(trial.values)}</code> in the sweep{" "}
-          <Link href={{ pathname: "/runs", query: { search: trial.sweep, sweep: trial.sweepId } }}>
+          <Link
+            href={{
+              pathname: "/runs",
+              query: { search: trial.sweep, sweep: (run.record?.trial ?? trial).sweepId },
+            }}
+          >
             {trial.sweep}
           </Link>
         </li>

@@ -23,9 +23,9 @@ async function draftForRerun(
 ): Promise<Draft | undefined> {
   const draft = await draftOfRun(access, record ?? { id: taskId, origin: {} });
   if (draft === undefined) return undefined;
-  const { name, env } = taskFileOf(draft, record?.trial?.number);
+  const { env } = taskFileOf(draft, record?.trial?.position ?? record?.trial?.number);
   return {
-    ...(record?.trial ? withFields(draft, { name, env }) : draft),
+    ...(record?.trial ? withFields(draft, { name: record.name, env }) : draft),
     sweep: undefined,
     resume: draft.resume && (id as Hex),
   };

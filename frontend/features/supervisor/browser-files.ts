@@ -25,7 +25,11 @@ export function browserFiles(copiesOf: (id: Hex) => RunCopies, account: () => De
       const draft = withSecretsExtracted(written);
       const { env, remoteInputs = [], runInputs = [] } = record.task.spec;
       const elsewhere = [...remoteInputs, ...runInputs].map(({ to }) => to);
-      return layOutPicked({ ...taskFileOf(draft, record.trial?.number), env }, allFilesOf(draft), elsewhere);
+      return layOutPicked(
+        { ...taskFileOf(draft, record.trial?.position ?? record.trial?.number), env },
+        allFilesOf(draft),
+        elsewhere,
+      );
     },
     formerTask: async (record, _, signal) => {
       const { run, trial, consumer } = record;
@@ -33,7 +37,11 @@ export function browserFiles(copiesOf: (id: Hex) => RunCopies, account: () => De
       const draft = await draftOfRun(access, record);
       // Release 0.2.0 did not record the salt of the resumed run in an unfinished order, so that task cannot be rebuilt.
       if (draft === undefined || (draft.resume !== undefined && run === undefined)) return undefined;
-      return loadDraft(access, draft, { trial: trial?.number, salt: run?.spec.salt, signal });
+      return loadDraft(access, draft, {
+        trial: trial?.position ?? trial?.number,
+        salt: run?.spec.salt,
+        signal,
+      });
     },
   };
 }
