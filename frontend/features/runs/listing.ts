@@ -3,7 +3,13 @@
  * the best trial's result.
  */
 import type { RunOverview } from "@dekuper/client";
-import { describeTrial, rankTrials, type TrialValues } from "@dekuper/client/internal";
+import {
+  describeTrial,
+  type GroupMember,
+  groupOf,
+  rankTrials,
+  type TrialValues,
+} from "@dekuper/client/internal";
 import type { RunListEntries, RunListEntry } from "../watch/entries.ts";
 import { idOf } from "../watch/run-states.ts";
 
@@ -21,11 +27,19 @@ export interface RunListOptions {
   readonly opened: ReadonlySet<string>;
 }
 
+export interface SweepTrial extends GroupMember {
+  /** Its last value of the sweep's metric. */
+  readonly value: number | undefined;
+}
+
 export interface Sweep {
   readonly id: string;
   readonly name: string;
-  /** All runs of the sweep, best first. */
+  /** Best first. */
+  readonly trials: readonly SweepTrial[];
+  /** The runs of `trials`, followed by their earlier attempts. */
   readonly runs: readonly RunOverview[];
+  readonly cost: bigint;
   readonly metric: string;
   /** The best run's value of `metric`, or the sweep's sort key if the list is sorted by another metric. */
   readonly value: number | undefined;
@@ -63,22 +77,29 @@ function sortByKey<Item>(
   return ranks.sort((one, other) => one.rank - other.rank).map(({ item }) => item);
 }
 
-function summarizeSweep(
+/** A record is newer than the note, because a repeated sweep can take over an earlier trial. */
+export const trialOf = (run: RunOverview, entries: RunListEntries) =>
+  run.record?.trial ?? entries.get(idOf(run))?.note?.trial;
+
+export function summarizeSweep(
   id: string,
   name: string,
   runs: readonly RunOverview[],
   entries: RunListEntries,
 ): Sweep {
-  const trials = runs.map((run) => {
-    const { note, last = new Map(), end } = entries.get(idOf(run)) ?? {};
-    return { run, values: note?.trial?.values ?? {}, figures: last, endKind: (end ?? run.end)?.kind };
+  const { members, cost } = groupOf(name, runs, (run) => trialOf(run, entries)?.values ?? {});
+  const trials = members.map((member) => {
+    const { last = new Map(), end } = entries.get(idOf(member.run)) ?? {};
+    return { ...member, figures: last, endKind: (end ?? member.run.end)?.kind };
   });
   const { metric, ranked, best } = rankTrials(trials);
   const diverged = ranked.filter(({ isDiverged }) => isDiverged).length;
   return {
     id,
     name,
-    runs: ranked.map(({ run }) => run),
+    trials: ranked,
+    runs: [...new Set([...ranked.map(({ run }) => run), ...runs])],
+    cost,
     metric,
     value: best?.value,
     best: best?.values,
@@ -93,9 +114,8 @@ export function runListRowsOf(
   { search, state, order, opened }: RunListOptions,
 ): RunListRow[] {
   const [wanted, metric] = [search.trim().toLowerCase(), sortMetricOf(order)];
-  const trialOf = (run: RunOverview) => entries.get(idOf(run))?.note?.trial ?? run.record?.trial;
   const isShown = (run: RunOverview): boolean => {
-    const { sweep = "", values = {} } = trialOf(run) ?? {};
+    const { sweep = "", values = {} } = trialOf(run, entries) ?? {};
     const words = `${run.allowance ?? ""}/${run.name} ${sweep} ${describeTrial(values)}`.toLowerCase();
     const isFound = words.includes(wanted) || (wanted.startsWith("0x") && run.taskId.startsWith(wanted));
     return isFound && (state === "all" || run.isActive === (state === "running"));
@@ -108,18 +128,20 @@ export function runListRowsOf(
       : order.by === "cost"
         ? Number(run.cost)
         : places.get(run);
-  const groups = [...Map.groupBy(runs, (run) => trialOf(run)?.sweepId ?? run.id)].flatMap(([id, all]) => {
-    const shown = sortByKey(all.filter(isShown), keyOf, order);
-    const key =
-      order.by === "cost"
-        ? all.reduce((sum, { cost }) => sum + Number(cost), 0)
-        : shown[0] && keyOf(shown[0]);
-    return shown[0] === undefined ? [] : { id, all, shown, first: shown[0], key };
-  });
+  const groups = [...Map.groupBy(runs, (run) => trialOf(run, entries)?.sweepId ?? run.id)].flatMap(
+    ([id, all]) => {
+      const shown = sortByKey(all.filter(isShown), keyOf, order);
+      const key =
+        order.by === "cost"
+          ? all.reduce((sum, { cost }) => sum + Number(cost), 0)
+          : shown[0] && keyOf(shown[0]);
+      return shown[0] === undefined ? [] : { id, all, shown, first: shown[0], key };
+    },
+  );
   return sortByKey(groups, ({ key }) => key, order).flatMap(
     ({ id, all, shown, first, key }): RunListRow[] => {
       if (all.length === 1) return [{ run: first }];
-      const sweep = summarizeSweep(id, trialOf(first)?.sweep ?? first.name, all, entries);
+      const sweep = summarizeSweep(id, trialOf(first, entries)?.sweep ?? first.name, all, entries);
       const trials = order.by === "start" ? sweep.runs.filter(isShown) : shown;
       return [
         {

@@ -144,7 +144,7 @@ function OpenInForm({ run, cause }: { run: RunOverview; cause: string | undefine
 
 /** Summarizes the trials of a sweep in one row. `entry` holds the details of its best run. */
 export function SweepRow({
-  sweep: { name, runs, metric, value, best, diverged },
+  sweep: { id, name, runs, cost, metric, value, best, diverged },
   entry,
   reader,
   isOpen,
@@ -155,7 +155,6 @@ export function SweepRow({
   useOnRowSeen(`${runs.map(({ phase }) => phase).sort()} ${reader !== undefined}`, () =>
     reader?.want(runs, "values"),
   );
-  const cost = runs.reduce((sum, run) => sum + run.cost, 0n);
   return (
     <article className={styles.run} aria-label={name}>
       <input
@@ -165,7 +164,7 @@ export function SweepRow({
         onChange={({ target }) => row.onTick(runs.map(idOf), target.checked)}
       />
       <div className={styles.name}>
-        <Link href={`/runs/${runs[0]?.id}`} prefetch={false}>
+        <Link href={{ pathname: "/runs", query: { sweep: id } }} prefetch={false}>
           {name}
         </Link>
         <small>Sweep of {counted(new Set(runs.map((run) => run.name)).size, "run")}</small>

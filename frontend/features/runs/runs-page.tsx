@@ -38,6 +38,7 @@ import {
 } from "./listing.ts";
 import { RunRow, SweepRow } from "./run-row.tsx";
 import styles from "./runs.module.css";
+import { SweepSummary } from "./sweep-summary.tsx";
 
 const STATE_FILTER_LABELS = { all: "All", running: "Running", ended: "Ended" } as const;
 /** How long the list shows an order that has failed, in milliseconds. */
@@ -144,6 +145,9 @@ function RunList({ all, token }: { all: readonly RunOverview[]; token: Token }) 
   };
   return (
     <>
+      {typeof query.sweep === "string" && (
+        <SweepSummary id={query.sweep} {...{ all, entries, reader, token, now }} />
+      )}
       <div className="row spread">
         <Choices label="Which runs" options={STATE_FILTER_LABELS} value={state} onChange={setState} />
         <div className="row">

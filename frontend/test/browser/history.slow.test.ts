@@ -133,6 +133,14 @@ describe("a run in a browser that has only the key", () => {
       .filter({ hasText: /Sweep of 3 runs.*Best: LR=1/ })
       .getByRole("link")
       .click();
+    const summary = page.getByRole("region", { name: "Sweep rates" });
+    await summary.getByText(/^Total: \d/).waitFor();
+    await summary
+      .getByRole("row")
+      .nth(1)
+      .filter({ hasText: /LR=1.*Done.*1\.5/ })
+      .getByRole("link")
+      .click();
     await page.getByRole("list", { name: "Origin" }).getByText("LR=1").waitFor();
     await page.getByRole("link", { name: "rates", exact: true }).click();
     const trials = page.getByRole("article", { name: /^rates-/ });

@@ -1,0 +1,75 @@
+import type { RunOverview } from "@dekuper/client";
+import { describeTrial } from "@dekuper/client/internal";
+import { formatCost, type Token } from "@dekuper/protocol";
+import Link from "next/link";
+import { useEffect, useMemo } from "react";
+import { Badge } from "../../ui/badge.tsx";
+import { Section } from "../../ui/page.tsx";
+import { type Column, Table, usePages } from "../../ui/table.tsx";
+import { formatMetricValue } from "../charts/curve.ts";
+import type { RunListEntries } from "../watch/entries.ts";
+import { endHeadline, runHeadline } from "../watch/run-headline.ts";
+import { idOf } from "../watch/run-states.ts";
+import type { RunDetailsLoader } from "./entry-reader.ts";
+import { type SweepTrial, summarizeSweep, trialOf } from "./listing.ts";
+
+interface SweepSummaryProps {
+  readonly id: string;
+  readonly all: readonly RunOverview[];
+  readonly entries: RunListEntries;
+  readonly reader: RunDetailsLoader | undefined;
+  readonly token: Token;
+  readonly now: number;
+}
+
+/** One sweep's trials, best first, with their values, results and costs, and the total. */
+export function SweepSummary({ id, all, entries, reader, token, now }: SweepSummaryProps) {
+  const sweep = useMemo(() => {
+    const runs = all.filter((run) => run.isListed && trialOf(run, entries)?.sweepId === id);
+    const name = runs[0] && trialOf(runs[0], entries)?.sweep;
+    return name === undefined ? undefined : summarizeSweep(id, name, runs, entries);
+  }, [id, all, entries]);
+  useEffect(
+    () => reader?.want(sweep?.runs.filter(({ tasks }) => tasks.length > 0) ?? [], "values"),
+    [reader, sweep],
+  );
+  const { shown, pager } = usePages(sweep?.trials ?? []);
+  if (sweep === undefined) return null;
+  const stateOf = ({ run }: SweepTrial) => {
+    const { end } = entries.get(idOf(run)) ?? {};
+    const { title, tone } = end && !run.isActive ? endHeadline(end) : runHeadline(run, {}, now);
+    return <Badge tone={tone}>{title}</Badge>;
+  };
+  const columns: Column<SweepTrial>[] = [
+    {
+      title: "Trial",
+      cell: ({ run, values }) => (
+        <>
+          <Link href={`/runs/${run.id}`} prefetch={false}>
+            {run.name}
+          </Link>
+          <small>{describeTrial(values)}</small>
+        </>
+      ),
+    },
+    { title: "State", cell: stateOf },
+    {
+      title: sweep.metric || "Metric",
+      isNumeric: true,
+      cell: ({ value }) => (value === undefined ? "" : formatMetricValue(value)),
+    },
+    { title: "Cost", isNumeric: true, cell: ({ cost }) => formatCost(cost, token) },
+  ];
+  const total = `Total: ${formatCost(sweep.cost, token)}${sweep.runs.some(({ isActive }) => isActive) ? " so far" : ""}`;
+  return (
+    <Section title={`Sweep ${sweep.name}`} aside={<strong>{total}</strong>}>
+      <Table
+        label={`Trials of ${sweep.name}`}
+        columns={columns}
+        rows={shown}
+        keyOf={({ run }) => run.id}
+        footer={pager}
+      />
+    </Section>
+  );
+}
