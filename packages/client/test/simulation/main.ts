@@ -4,6 +4,7 @@ import { injectCheapCryptography, injectModelledAllowances } from "./inject.ts";
 import { MISSING_GUARDS } from "./managed/missing-guards.ts";
 import { OLD_FAULTS } from "./old-faults.ts";
 import { withPatches } from "./patches.ts";
+import { SWEEP_FAULTS } from "./sweeps/faults.ts";
 import type { Violation } from "./world.ts";
 
 export interface Request {
@@ -12,6 +13,7 @@ export interface Request {
   /** An old fault or a missing guard to put into the source. */
   readonly fault?: string;
   readonly isManaged?: boolean;
+  readonly isSweep?: boolean;
   /** Stops before `last` once this seed is played and these goals are reached. */
   readonly enough?: { readonly seed: number; readonly goals: readonly string[] };
 }
@@ -25,11 +27,12 @@ export interface Report {
   readonly reached: readonly string[];
 }
 
-const { first, last, fault = "", isManaged, enough }: Request = JSON.parse(process.argv[2] ?? "");
+const { first, last, fault = "", isManaged, isSweep, enough }: Request = JSON.parse(process.argv[2] ?? "");
 const { playHistory } = await withPatches(
-  [OLD_FAULTS[fault] ?? MISSING_GUARDS[fault] ?? []].flat(),
+  [OLD_FAULTS[fault] ?? MISSING_GUARDS[fault] ?? SWEEP_FAULTS[fault] ?? []].flat(),
   async () => {
     await injectCheapCryptography(isManaged === true);
+    if (isSweep) return import("./sweeps/history.ts");
     if (!isManaged) return import("./history.ts");
     await injectModelledAllowances();
     return import("./managed/history.ts");

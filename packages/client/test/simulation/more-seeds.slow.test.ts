@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { GOALS, missed } from "./goals.ts";
 import { MISSING_GUARDS } from "./managed/missing-guards.ts";
-import { BATCH, play, playAll } from "./play.ts";
+import { BATCH, play, playAll, requireKept } from "./play.ts";
+import { SWEEP_FAULTS } from "./sweeps/faults.ts";
 
 const MAX_HISTORIES = 8_000;
 
@@ -13,6 +14,15 @@ it("the supervisor keeps its promises in at least 2,000 histories, which have ev
     reports.push(...(await playAll(played + 1, played + BATCH)));
   assert.deepEqual(missed(GOALS, reports), []);
 });
+
+it("sweeps pay for no trial twice in 200 histories", async () => {
+  requireKept(await play({ first: 1, last: 200, isSweep: true }), false, "sweeps");
+});
+
+for (const fault of Object.keys(SWEEP_FAULTS))
+  it(`sweeps break a promise when ${fault}`, async () => {
+    assert.ok((await play({ first: 1, last: 200, fault, isSweep: true })).violation);
+  });
 
 describe("managed runs in a simulation", () => {
   it(`keep their promises in ${BATCH} histories`, async () => {

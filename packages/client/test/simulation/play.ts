@@ -15,9 +15,13 @@ export async function play(request: Request): Promise<Report> {
   return JSON.parse(stdout);
 }
 
-export function requireKept({ seed, lines, violation }: Report, isManaged = false): void {
+export function requireKept(
+  { seed, lines, violation }: Report,
+  isManaged = false,
+  file = "simulation",
+): void {
   if (violation === undefined) return;
-  const replay = `${isManaged ? "MANAGED=1 " : ""}SEEDS=${seed} node --test packages/client/test/simulation/simulation.test.ts`;
+  const replay = `${isManaged ? "MANAGED=1 " : ""}SEEDS=${seed} node --test packages/client/test/simulation/${file}.test.ts`;
   const words = [`Seed ${seed} breaks "${violation.invariant}".`, ...lines.slice(-LAST_LINES)];
   assert.fail([...words, `Replay it with: ${replay}`].join("\n"));
 }

@@ -12,6 +12,7 @@ export type Invariant =
   | "an extension holds"
   | "the newest saved work is found"
   | "the result arrives once"
+  | "a sweep has each trial once"
   | "a managed run fits its money"
   | "the unused money comes back"
   | "every run comes to an end"
