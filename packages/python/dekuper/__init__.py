@@ -78,31 +78,15 @@ def plan(
 
     Nothing is launched. The arguments mean the same as for `run`.
     """
-    flags = _to_flags(
-        gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region
-    )
-    flags += _to_flags(
-        cpu=cpu,
-        memory=memory,
-        storage=storage,
-        workers=workers,
-        budget=budget,
-        image=image,
-    )
-    flags += _to_flags(
-        input=input,
-        exclude_output=exclude_output,
-        allow_host=allow_host,
-        interruptible=interruptible,
-    )
+    flags = _to_flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
+    flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
+    flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
     flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
     flags += _to_flags(signal=signal, trust=trust, slurm=slurm)
     flags += _to_flags(after=_name_of(after))
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
-    flags += _to_flags(
-        controller_disk=controller_disk, share_bucket_login=share_bucket_login
-    )
+    flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
     return answer(["plan", *flags, "--", os.fspath(file), *args], _encode_task_env(env))
 
 
@@ -171,54 +155,26 @@ def run(
         controller: The nodes that may host that controller.
         stop_on_exit: Stops the run when this program exits, unless the program is killed.
     """
-    flags = _to_flags(
-        gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region
-    )
-    flags += _to_flags(
-        cpu=cpu,
-        memory=memory,
-        storage=storage,
-        workers=workers,
-        budget=budget,
-        image=image,
-    )
-    flags += _to_flags(
-        input=input,
-        exclude_output=exclude_output,
-        allow_host=allow_host,
-        interruptible=interruptible,
-    )
+    flags = _to_flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
+    flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
+    flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
     flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
     flags += _to_flags(signal=signal, trust=trust, slurm=slurm)
     flags += _to_flags(after=_name_of(after))
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
-    flags += _to_flags(
-        controller_disk=controller_disk, share_bucket_login=share_bucket_login
-    )
-    submitted = _submit(
-        file,
-        args,
-        env,
-        if_running,
-        [*flags, *_to_flags(to=to, wait=wait)],
-        is_single=True,
-    )
+    flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
+    submitted = _submit(file, args, env, if_running, [*flags, *_to_flags(to=to, wait=wait)], is_single=True)
     started = _run_from_submission(submitted, stop_on_exit)
     if detach or submitted["phase"] not in _PHASES_BEFORE_LAUNCH:
         return started
     try:
-        status = started._poll_until(
-            lambda phase: phase not in _PHASES_BEFORE_LAUNCH, 1
-        )
+        status = started._poll_until(lambda phase: phase not in _PHASES_BEFORE_LAUNCH, 1)
     except KeyboardInterrupt:
         started.stop()
         raise
     if not status["leases"]:
-        raise DekuperError(
-            status["end"]["error"]
-            or {"code": "WRONG_STATE", "message": status["end"]["words"]}
-        )
+        raise DekuperError(status["end"]["error"] or {"code": "WRONG_STATE", "message": status["end"]["words"]})
     return Run(status["id"], status["name"])
 
 
@@ -267,48 +223,21 @@ def sweep(
     The trials are launched in the background. One that has succeeded with the same code and data is kept, unless
     `rerun` is set. With `resume`, the others continue from their saves. `find_group` returns the sweep as a whole.
     """
-    texts = {
-        name: [str(value) for value in choices] for name, choices in values.items()
-    }
+    texts = {name: [str(value) for value in choices] for name, choices in values.items()}
     if any("," in text for choices in texts.values() for text in choices):
-        raise DekuperError(
-            {"code": "USAGE", "message": "A value of a sweep cannot hold a comma."}
-        )
+        raise DekuperError({"code": "USAGE", "message": "A value of a sweep cannot hold a comma."})
     sweep_arguments = [f"{name}={','.join(choices)}" for name, choices in texts.items()]
-    flags = _to_flags(
-        gpu=gpu,
-        duration=duration,
-        to=to,
-        only=only,
-        never=never,
-        region=region,
-        sweep=sweep_arguments,
-    )
-    flags += _to_flags(
-        cpu=cpu,
-        memory=memory,
-        storage=storage,
-        workers=workers,
-        budget=budget,
-        image=image,
-    )
-    flags += _to_flags(
-        input=input,
-        exclude_output=exclude_output,
-        allow_host=allow_host,
-        interruptible=interruptible,
-    )
+    flags = _to_flags(gpu=gpu, duration=duration, to=to, only=only, never=never, region=region, sweep=sweep_arguments)
+    flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
+    flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
     flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
     flags += _to_flags(signal=signal, trust=trust, slurm=slurm)
     flags += _to_flags(after=_name_of(after))
     flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
-    flags += _to_flags(
-        controller_disk=controller_disk, share_bucket_login=share_bucket_login
-    )
+    flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
     flags += _to_flags(resume=resume, rerun=rerun)
     return [
-        _run_from_submission(trial, stop_on_exit)
-        for trial in _submit(file, args, env, if_running, flags)["trials"]
+        _run_from_submission(trial, stop_on_exit) for trial in _submit(file, args, env, if_running, flags)["trials"]
     ]
 
 
@@ -316,13 +245,7 @@ def find(name: str) -> Run:
     """Returns the run with this name or id."""
     status = answer(["show", "--", name])
     if "trials" in status:
-        raise DekuperError(
-            {
-                "code": "NOT_FOUND",
-                "message": f"{name} is a sweep.",
-                "hint": "Call find_group.",
-            }
-        )
+        raise DekuperError({"code": "NOT_FOUND", "message": f"{name} is a sweep.", "hint": "Call find_group."})
     return Run(status["id"], status["name"])
 
 
@@ -330,13 +253,7 @@ def find_group(name: str) -> Group:
     """Returns the sweep or job array with this name."""
     status = answer(["show", "--", name], {"DEKUPER_POLLING": "1"})
     if "trials" not in status:
-        raise DekuperError(
-            {
-                "code": "NOT_FOUND",
-                "message": f"{name} is a single run.",
-                "hint": "Call find.",
-            }
-        )
+        raise DekuperError({"code": "NOT_FOUND", "message": f"{name} is a single run.", "hint": "Call find."})
     return Group(name)
 
 
@@ -359,13 +276,7 @@ def clear_copies(*runs: str) -> Json:
 
 
 def _name_of(earlier: str | Run | Group | None) -> str | None:
-    return (
-        earlier.id
-        if isinstance(earlier, Run)
-        else earlier.name
-        if isinstance(earlier, Group)
-        else earlier
-    )
+    return earlier.id if isinstance(earlier, Run) else earlier.name if isinstance(earlier, Group) else earlier
 
 
 def _submit(
@@ -378,9 +289,7 @@ def _submit(
 ) -> Json:
     choice = [f"--{if_running}"] if if_running else []
     variables = _encode_task_env(env, is_single)
-    submitted: Json = answer(
-        ["run", "--detach", *choice, *flags, "--", os.fspath(file), *args], variables
-    )
+    submitted: Json = answer(["run", "--detach", *choice, *flags, "--", os.fspath(file), *args], variables)
     if "expiring" in submitted:
         _warn([submitted["expiring"]])
     return submitted
@@ -391,23 +300,16 @@ def _run_from_submission(submitted: Json, stop_on_exit: bool) -> Run:
     if stop_on_exit:
         atexit.register(started.stop)
         # By default, SIGTERM ends Python without running its `atexit` callbacks.
-        if (
-            threading.current_thread() is threading.main_thread()
-            and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL
-        ):
+        if threading.current_thread() is threading.main_thread() and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL:
             signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     return started
 
 
-def _encode_task_env(
-    env: Mapping[str, str] | None, is_single: bool = False
-) -> dict[str, str]:
+def _encode_task_env(env: Mapping[str, str] | None, is_single: bool = False) -> dict[str, str]:
     """Packs the task's environment variables into one variable for the `dekuper` command.
 
     They may be secret, and every user of this machine could read them if they were passed as arguments.
     With `is_single`, the command refuses a Slurm array before it orders anything.
     """
     entries = [f"{name}={value}" for name, value in (env or {}).items()]
-    return {
-        "DEKUPER_TASK_FLAGS": json.dumps({"env": entries, "isSingleRun": is_single})
-    }
+    return {"DEKUPER_TASK_FLAGS": json.dumps({"env": entries, "isSingleRun": is_single})}

@@ -55,14 +55,9 @@ class Run:
         it. `seconds_between_looks` is the polling interval. For a run that another machine supervises, it grows
         to 15 seconds.
         """
-        status = self._poll_until(
-            lambda phase: phase in ("ended", "warm"), seconds_between_looks
-        )
+        status = self._poll_until(lambda phase: phase in ("ended", "warm"), seconds_between_looks)
         if advice := status.get("advice"):
-            warnings.warn(
-                f"{self.name}: {advice['cause']} Next, {advice['change']}.",
-                stacklevel=2,
-            )
+            warnings.warn(f"{self.name}: {advice['cause']} Next, {advice['change']}.", stacklevel=2)
         return status
 
     def extend(self, by: str) -> Json:
@@ -99,9 +94,7 @@ class Run:
         """
         return _fetch_and_warn(["fetch", self.id, "--earlier", *_to_flags(to=to)])
 
-    def _poll_until(
-        self, is_target_phase: Callable[[str], bool], seconds: float
-    ) -> Json:
+    def _poll_until(self, is_target_phase: Callable[[str], bool], seconds: float) -> Json:
         """Waits until the run's phase matches, and reports each of its warnings once.
 
         Each `show` after the first is a long poll. It ends when the run changes, or after a growing timeout, because
@@ -120,16 +113,10 @@ class Run:
                 return status
             is_managed = "controller" in status and not status["controller"]["isGone"]
             # If the background process that supervises the run has died, start a new one.
-            if (
-                status["supervisor"] is None
-                and status["project"] is not None
-                and not is_managed
-            ):
+            if status["supervisor"] is None and status["project"] is not None and not is_managed:
                 answer(["attach", "--detach", self.id])
             timeout = min(_MAX_LONG_POLL_SECONDS, 2 * max(1, timeout))
-            env["DEKUPER_LONG_POLL"] = json.dumps(
-                {"phase": status["phase"], "interval": seconds, "timeout": timeout}
-            )
+            env["DEKUPER_LONG_POLL"] = json.dumps({"phase": status["phase"], "interval": seconds, "timeout": timeout})
             time.sleep(max(0, asked_at + seconds - time.monotonic()))
 
 
@@ -178,10 +165,7 @@ def _warn(texts: Iterable[str]) -> None:
 
 def _fetch_and_warn(arguments: Sequence[str]) -> Json:
     fetched: Json = answer(arguments)
-    _warn(
-        f"Left out {file['path']}: {file.get('words', file['reason'])}."
-        for file in fetched.get("skipped", ())
-    )
+    _warn(f"Left out {file['path']}: {file.get('words', file['reason'])}." for file in fetched.get("skipped", ()))
     return fetched
 
 
