@@ -226,7 +226,8 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
       return this.propose(this.#submissionOf(path, options), options, options.trials);
     const { keep: _, ...file } = options.file ?? (await readTaskFile(path));
     const folder = options.to ?? (await sweepFoldersOf(file.name))[0];
-    return this.proposeSweep(this.#trialsOf(path, options.sweep, { ...options, file }, folder), options);
+    const shared = { ...options, file, access: accessOptionsOf(options) }; // one warning for all trials
+    return this.proposeSweep(this.#trialsOf(path, options.sweep, shared, folder), options);
   }
 
   /**

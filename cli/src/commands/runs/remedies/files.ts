@@ -31,6 +31,11 @@ function uploadRemedy(local: string, { record: { origin, task }, folder }: Failu
     .find((one) => isWithin(local, one));
   if (excluded === undefined) return undefined;
   const value = relative(folder, excluded);
+  if (existsSync(join(excluded, "pyvenv.cfg")))
+    return {
+      cause: `${value} is this machine's virtual environment, which would not work in a pod.`,
+      step: "list its packages in requirements.txt, and leave that path out of the command",
+    };
   return isKeyPath(relative(folder, local), false)
     ? { cause: `${value} holds keys, so it was not uploaded.`, step: "pass the keys as variables" }
     : { cause: `${value} was excluded from the upload.`, setting: { name: "inputs", value } };
