@@ -12,7 +12,9 @@ export async function taskOptionsOf(
   context: CommandContext,
   task: ResolvedTask,
   { overrides, isLaunch = true }: { readonly overrides?: TaskFlags; readonly isLaunch?: boolean } = {},
-): Promise<Pick<TaskOptions, "file" | "access" | "again" | "isNameChosen" | "choice" | "trust" | keyof ManagedFlags>> {
+): Promise<
+  Pick<TaskOptions, "file" | "access" | "again" | "isNameChosen" | "choice" | "trust" | keyof ManagedFlags>
+> {
   const options: CommandContext["options"] & ManagedFlags & ProviderFlags = {
     ...context.options,
     ...overrides,

@@ -282,8 +282,8 @@ export {
   SHELL_TASK,
 } from "./task/project/interactive.ts";
 export { type SetupAdditions, withSetupAdditions } from "./task/project/packages/additions.ts";
-export { OUTSIDE_FOLDER, parseLocalRequirement } from "./task/project/packages/local-paths.ts";
 export { distributionOf, isStdlibModule, isWellKnownPackage } from "./task/project/packages/import-names.ts";
+export { OUTSIDE_FOLDER, parseLocalRequirement } from "./task/project/packages/local-paths.ts";
 export { findPackageRemedy, type PackageRemedy } from "./task/project/packages/remedies.ts";
 export { inferSlurmTask } from "./task/project/slurm-task.ts";
 export { gitIgnoredInputWarnings, resolveCommandPaths } from "./task/project/typed-paths.ts";

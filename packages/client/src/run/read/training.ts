@@ -54,6 +54,7 @@ export async function readTraining(
     );
     runs.unshift({ run, note });
     const parent: RunNote["resumes"] = run.record?.resumes ?? note?.resumes;
+    // The chain may lack the order that a note names.
     run = parent && (await loadRun(account, parent).catch(ifNotFound));
   }
   return trainingOf(runs);
