@@ -77,6 +77,7 @@ func TestAnInputIsBroughtBackOnlyOnce(t *testing.T) {
 	for i, awaits := range []bool{true, false} {
 		first.attempt(2+i, "rm -f data.tar; cat data.tar")
 		equal(t, "awaits inputs", first.end().AwaitsInputs, awaits)
-		equal(t, "incidents", first.incidents(), `[{"kind":"not-run","count":1,"reason":"deleted-input","path":"data.tar"}]`)
+		equal(t, "incidents", first.incidents(), `[{"kind":"not-run","count":1,"reason":"deleted-input","path":"data.tar"},`+
+			`{"kind":"failure","count":1,"stage":"command"}]`)
 	}
 }

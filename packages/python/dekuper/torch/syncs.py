@@ -423,8 +423,12 @@ class SyncCoordinator:
             ]
 
     def _are_step_counts_final(self, deadline: float) -> bool:
-        """Returns whether every peer has made its last step. One that is still training at the deadline is stuck."""
-        is_stepping = any(peer.phase == "training" and not peer.is_ending for peer in self._peers.connected.values())
+        """Returns whether every peer has made its last step. One that is still training at the deadline is stuck.
+
+        A peer that was joining at the last poll may have begun to train since.
+        """
+        peers = self._peers.connected.values()
+        is_stepping = any(peer.phase in ("joining", "training") and not peer.is_ending for peer in peers)
         return not is_stepping or time.monotonic() >= deadline
 
     def _have_all_finished(self, deadline: float) -> bool:
