@@ -4,9 +4,10 @@
  * active runs still match, the command fails instead of guessing.
  */
 
-import { isAbsolute, relative, resolve, sep } from "node:path";
+import { basename, isAbsolute, relative, resolve, sep } from "node:path";
 import type { RunOverview } from "@dekuper/client";
 import {
+  escapeControls,
   findRunByNameOrId,
   NameOfGroup,
   type Namesake,
@@ -46,9 +47,23 @@ export function otherProjectFolderOf({ record }: Pick<RunOverview, "record">): s
   return folder && displayPath(folder);
 }
 
+/** Returns a table's column of projects, and each run's cell in it. Both are empty unless two projects share a name. */
+export function projectColumnFor(runs: readonly RunOverview[]): {
+  readonly column: { readonly title: string; readonly spare: number }[];
+  cellOf(run: RunOverview): string[];
+} {
+  const isShared = [...Map.groupBy(runs, ({ name }) => name).values()].some(([first, ...others]) =>
+    others.some(({ record }) => otherProjectOf(record, first?.record?.origin ?? {}) !== undefined),
+  );
+  return {
+    column: isShared ? [{ title: "PROJECT", spare: 0 }] : [],
+    cellOf: ({ record }) => (isShared ? [escapeControls(basename(record?.origin.project ?? "-"))] : []),
+  };
+}
+
 /** Says whose run a command has picked, if it is not this project's. For a trial, `name` can be that of its sweep. */
 export function remarkOnOtherProject(session: Session, run: RunOverview, name = run.name): void {
-  const folder = otherProjectFolderOf(run);
+  const folder = otherProjectOf(run.record, originHere());
   if (folder !== undefined) session.remark?.(`${name} belongs to the project in ${folder}.`);
 }
 

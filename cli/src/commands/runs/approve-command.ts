@@ -12,6 +12,6 @@ export const approveCommand: CommandDefinition = {
     ["--env <name=value>", "set a variable that the task needs, as for a run", REPEATABLE_OPTION],
     ["--slurm", "read the script as sbatch would"],
   ],
-  more: "What you type is granted. What a project's files ask for, such as other folders, your variables and your logins, needs one approval. A run on a terminal asks for it. An unattended run goes ahead with a warning, or fails if DEKUPER_REQUIRE_APPROVAL=1 is set.",
+  more: "What you type is granted. What a project's files ask for, such as other folders, your variables and your logins, needs one approval. A run on a terminal asks for it. An unattended run goes ahead with a warning, or fails if DEKUPER_REQUIRE_APPROVAL=1 is set. With that setting, this command needs a terminal.",
   load: async () => (await import("./approve.ts")).approve,
 };

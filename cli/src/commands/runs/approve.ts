@@ -3,7 +3,7 @@
 import { existsSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { type AccessItem, escapeControls, formatAccess } from "@dekuper/client/internal";
-import { listApprovals, revokeApprovals, rootOf } from "@dekuper/client/node/internal";
+import { isApprovalRequired, listApprovals, revokeApprovals, rootOf } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult, Handler } from "../../context/handler.ts";
@@ -37,8 +37,18 @@ async function add(context: CommandContext, args: readonly string[], flags: Flag
   const overrides = { duration: ANY_DURATION };
   const options = await taskOptionsOf(context, wanted, { overrides, isLaunch: false });
   const approved: AccessItem[] = [];
+  // The setting holds back programs, which would otherwise follow its hint and approve themselves.
+  const isAsked = context.isAttended || isApprovalRequired(context.env);
   const confirmAccess = async (items: readonly AccessItem[], root: string): Promise<boolean> => {
-    if (context.isAttended && !(await askAboutAccess(context, items, root))) return false;
+    if (isAsked && !context.out.isInteractive)
+      throw new DekuperError(
+        "NOT_ALLOWED",
+        "DEKUPER_REQUIRE_APPROVAL is set, so an approval needs a terminal.",
+        {
+          hint: "Ask the user to run this command.",
+        },
+      );
+    if (isAsked && !(await askAboutAccess(context, items, root))) return false;
     approved.push(...items.map((item) => ({ ...item, grant: "approved" as const })));
     return true;
   };
@@ -57,8 +67,8 @@ async function add(context: CommandContext, args: readonly string[], flags: Flag
     json: { project, approved },
     print: (out) => {
       if (approved.length === 0) return out.paragraph("The task asks for nothing that needs a new approval.");
-      out.paragraph(`Approved for the project ${escapeControls(project)}${context.isAttended ? "." : ":"}`);
-      if (!context.isAttended) out.line(formatAccess(approved));
+      out.paragraph(`Approved for the project ${escapeControls(project)}${isAsked ? "." : ":"}`);
+      if (!isAsked) out.line(formatAccess(approved));
     },
   };
 }

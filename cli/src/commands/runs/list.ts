@@ -1,7 +1,7 @@
 import type { Handler } from "../../context/handler.ts";
 import { formatCost, formatSeconds } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
-import { shortRunId, withAllowancePrefix } from "../../runs/find-run.ts";
+import { projectColumnFor, shortRunId, withAllowancePrefix } from "../../runs/find-run.ts";
 import { formatRunState, runJson, runSecondsOf } from "../../runs/run-view.ts";
 
 /** How many runs the table has without `--all`, besides older ones that are active. */
@@ -32,10 +32,12 @@ export const list: Handler<{ all?: boolean }> = async (context, _, { all = false
       const leftOf = ({ warmUntil, timeLimitAt: end = warmUntil }: (typeof runs)[number]): string =>
         end === undefined ? "-" : formatSeconds(Math.max(0, end - now));
       const hasLimits = runs.some((run) => leftOf(run) !== "-");
+      const project = projectColumnFor(runs);
       printTable(
         out,
         [
           { title: "RUN" },
+          ...project.column,
           { title: "ID" },
           { title: "STATE" },
           { title: "TIME", right: true },
@@ -45,6 +47,7 @@ export const list: Handler<{ all?: boolean }> = async (context, _, { all = false
         ],
         runs.map((run) => [
           withAllowancePrefix(run),
+          ...project.cellOf(run),
           shortRunId(run),
           formatRunState(out, run),
           formatSeconds(runSecondsOf(run, now)),

@@ -8,7 +8,12 @@ import { knownMarkets, LOCAL_MARKET_NAME, readDefaultMarket } from "../../contex
 import { formatCost } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
-import { otherProjectFolderOf, shortRunId, withAllowancePrefix } from "../../runs/find-run.ts";
+import {
+  otherProjectFolderOf,
+  projectColumnFor,
+  shortRunId,
+  withAllowancePrefix,
+} from "../../runs/find-run.ts";
 import { rentedGpusOf } from "../../runs/rented-gpus.ts";
 import { formatRunState, printConditions, runJson } from "../../runs/run-view.ts";
 import { localMarketHandlerLoader } from "../plugins.ts";
@@ -83,10 +88,12 @@ async function readActiveRuns(context: CommandContext): Promise<ActiveRuns> {
 export function printActiveRuns(out: Terminal, runs: readonly ActiveRun[], token: Token): void {
   const rateOf = ({ leases }: RunOverview): bigint =>
     leases.reduce((sum, { state, ratePerHour }) => (state === "running" ? sum + ratePerHour : sum), 0n);
+  const project = projectColumnFor(runs);
   printTable(
     out,
     [
       { title: "RUN" },
+      ...project.column,
       { title: "ID", spare: 3 },
       { title: "STATE" },
       { title: "GPU", spare: 1 },
@@ -95,6 +102,7 @@ export function printActiveRuns(out: Terminal, runs: readonly ActiveRun[], token
     ],
     runs.map((run) => [
       withAllowancePrefix(run),
+      ...project.cellOf(run),
       shortRunId(run),
       formatRunState(out, run),
       run.gpu ?? "-",

@@ -123,7 +123,10 @@ async function reportStoppedRun(
 ): Promise<CommandResult> {
   const session = await context.session();
   const { steps } = context.out.json ? { steps: [] } : await resumeStepsOf(context, run);
-  const others = listed.filter(({ id, name, isActive }) => isActive && name === run.name && id !== run.id);
+  const others = preferProject(
+    listed.filter(({ name }) => name === run.name),
+    run.record?.origin,
+  ).filter(({ id, isActive }) => isActive && id !== run.id);
   const handle = await unambiguousRunName(session, run, listed);
   return {
     json: stoppedRunJson(run),

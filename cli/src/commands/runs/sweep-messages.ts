@@ -4,15 +4,15 @@ import { DekuperError } from "@dekuper/protocol";
 import { type Message, msg, option } from "@dekuper/protocol/internal";
 import { type Caller, renderForCaller } from "../../output/caller-messages.ts";
 import { formatCost, withGpus } from "../../output/format.ts";
+import { chosenOffersOf } from "../../runs/plan/offers.ts";
 
 /** The JSON has all trials. */
 const MAX_NAMED_TRIALS = 12;
 
 /** Returns a sweep's extra plan lines: what happens to its earlier trials, and the maximum cost of the new ones. */
-export function describeSweep(
-  { task, token, trials, price, gpu, sweep }: Proposal,
-  caller?: Caller,
-): string[] {
+export function describeSweep(proposal: Proposal, caller?: Caller): string[] {
+  const { task, token, trials, price, gpu, sweep } = proposal;
+  const cheapest = chosenOffersOf(proposal)?.ratePerHour;
   const isUnread = task.warnings?.some(({ kind }) => kind === "sweep-not-read");
   const naming = (subject: string): string => withGpus(subject, { gpu, workers: task.spec.workers });
   const isWhole = trials === (sweep?.trials.length ?? trials);
@@ -25,6 +25,9 @@ export function describeSweep(
     ...(sweep && caller ? describeEarlierTrials(sweep, caller) : []),
     ...(price && trials > 0
       ? [`${subject} ${formatCost(price.atMost * BigInt(trials), token)} at most.`]
+      : []),
+    ...(price && trials > 0 && cheapest !== undefined && price.ratePerHour > cheapest
+      ? [`That allows for other providers, at up to ${formatCost(price.ratePerHour, token)} an hour.`]
       : []),
   ];
 }

@@ -1,5 +1,5 @@
 import type { Proposal } from "@dekuper/client";
-import { describeInheritance, formatPathList, type ResumeSummary } from "@dekuper/client/internal";
+import { describeInheritance, formatPathList } from "@dekuper/client/internal";
 import { type Message, msg, option } from "@dekuper/protocol/internal";
 import { formatBytes, formatSeconds, plural } from "../../output/format.ts";
 import type { ResumeFlags } from "../../task/resume-flag.ts";
@@ -10,9 +10,15 @@ const MAX_LISTED_CHANGED_INPUTS = 20;
 /** The maximum number of replaced files that the plan lists. It is so high that only a whole data set exceeds it. */
 const MAX_LISTED_REPLACED_FILES = 200;
 
-/** Returns the plan's lines about what a run resumes from, and which files have changed since. */
-export function resumeFields(facts: ResumeSummary | undefined): (readonly [string, string])[] {
-  if (facts === undefined) return [];
+/**
+ * Returns the plan's lines about what a run resumes from, and which files have changed since. Of several trials, each has
+ * its own save, so the sweep's lines say which ones resume.
+ */
+export function resumeFields({
+  resume: facts,
+  trials = 1,
+}: Partial<Pick<Proposal, "resume" | "trials">>): (readonly [string, string])[] {
+  if (facts === undefined || trials > 1) return [];
   const { from, savedAt, checkpointFiles, files, bytes, changedInputs, replacedFiles = [], notes } = facts;
   const what = [
     checkpointFiles > 0 && "the checkpoint",

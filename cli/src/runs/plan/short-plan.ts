@@ -100,7 +100,7 @@ export function shortPlanFields(
   const whole = [
     paidTime,
     ...afterFields(found),
-    ...resumeFields(found.resume),
+    ...resumeFields(found),
     ...shared.filter(([label]) => label !== "reuses" && label !== "cached"),
     ...shortAccessFields(task),
     ...secretFields(found),

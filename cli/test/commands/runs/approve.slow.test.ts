@@ -41,7 +41,8 @@ describe("a task file that reaches outside its project", () => {
     for (const flags of [[], ["--sweep", "A=1,2"], ["--keep", "1m"], ["--managed", "--budget", "1"]])
       assert.match(await output(1, ["run", file, "--yes", ...flags]), /not approved.*dekuper approve/s);
     assert.deepEqual(await market.list(), []);
-    assert.match(await output(0, ["approve", file]), /Approved.*reads your variable WANDB_API_KEY/s);
+    assert.match(await output(1, ["approve", file, "--yes"]), /an approval needs a terminal/);
+    assert.match(await output(0, ["approve", file], SHELL), /Approved.*reads your variable WANDB_API_KEY/s);
     assert.ok((await output(0, ["approve", "--list"])).includes(data));
     assert.doesNotMatch(await output(0, ["run", file, "--yes"]), /approve/);
     assert.match(await output(0, ["approve", "--revoke"]), /^Revoked/);

@@ -69,7 +69,10 @@ describe("two projects with a train.sh each", () => {
 
     await t.test("means this project's ended run before the other's active one", async () => {
       assert.notEqual((await shown("train")).id, speech.id);
-      assert.match(await said("stop", "train"), /has ended already/);
+      const stopped = await said("stop", "train");
+      assert.match(stopped, /has ended already/);
+      assert.doesNotMatch(stopped, /Still running/);
+      assert.match(await said("list"), /RUN PROJECT ID .* train vision 0x.* train speech 0x/);
       assert.equal((await shown(speech.id)).phase, "running");
       for (const flags of [
         ["--after", "train"],

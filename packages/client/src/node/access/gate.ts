@@ -59,7 +59,7 @@ export function accessOptionsOf(
 }
 
 /** A program may give the SDK an environment of its own, which must not hide the setting. */
-const isApprovalRequired = (env: Env): boolean =>
+export const isApprovalRequired = (env: Env): boolean =>
   [env, process.env].some((one) => !/^(|0|false|no|off)$/i.test(one[REQUIRE_APPROVAL_ENV_VAR] ?? ""));
 
 /** Checks the requests of one task. */
