@@ -145,48 +145,53 @@ function RunList({ all, token }: { all: readonly RunOverview[]; token: Token }) 
   };
   return (
     <>
-      {typeof query.sweep === "string" && (
-        <SweepSummary id={query.sweep} {...{ all, entries, reader, token, now }} />
-      )}
-      <div className="row spread">
-        <Choices label="Which runs" options={STATE_FILTER_LABELS} value={state} onChange={setState} />
-        <div className="row">
-          <SortControls order={order} metrics={metrics} onChange={setOrder} />
-          <SearchField
-            label="Search by name"
-            value={search}
-            onChange={({ target }) => setSearch(target.value)}
-          />
-        </div>
-      </div>
-      {metric !== undefined && reader !== undefined && reader.valuesLeft > 0 && (
-        <p className="muted" role="status">
-          Reading the curves of {counted(reader.valuesLeft, "more run")}…
-        </p>
-      )}
-      {rows.length === 0 ? (
-        <Empty title={runs.length === 0 ? "No runs yet" : "No matching runs"}>
-          {runs.length === 0
-            ? "Each run of your key and of its allowances appears here. To see runs from the command line, sign in with its key file."
-            : "Try another name or state."}
-        </Empty>
-      ) : (
-        <div>
-          <Card padded={false} className={styles.list}>
-            <WindowVirtualizer data={rows} bufferSize={400}>
-              {rowOf}
-            </WindowVirtualizer>
-          </Card>
-          {compared.length > 0 && (
-            <Comparison
-              runs={compared}
-              entries={entries}
-              preferred={metric}
-              onClear={() => setTicked(new Set())}
-            />
+      {/* The comparison sticks to the window only within this element, so it includes all that is above the list. */}
+      <div>
+        <div className={`stack ${styles.aboveList}`}>
+          {typeof query.sweep === "string" && (
+            <SweepSummary id={query.sweep} {...{ all, entries, reader, token, now }} />
+          )}
+          <div className="row spread">
+            <Choices label="Which runs" options={STATE_FILTER_LABELS} value={state} onChange={setState} />
+            <div className="row">
+              <SortControls order={order} metrics={metrics} onChange={setOrder} />
+              <SearchField
+                label="Search by name"
+                value={search}
+                onChange={({ target }) => setSearch(target.value)}
+              />
+            </div>
+          </div>
+          {metric !== undefined && reader !== undefined && reader.valuesLeft > 0 && (
+            <p className="muted" role="status">
+              Reading the curves of {counted(reader.valuesLeft, "more run")}…
+            </p>
           )}
         </div>
-      )}
+        {rows.length === 0 ? (
+          <Empty title={runs.length === 0 ? "No runs yet" : "No matching runs"}>
+            {runs.length === 0
+              ? "Each run of your key and of its allowances appears here. To see runs from the command line, sign in with its key file."
+              : "Try another name or state."}
+          </Empty>
+        ) : (
+          <>
+            <Card padded={false} className={styles.list}>
+              <WindowVirtualizer data={rows} bufferSize={400}>
+                {rowOf}
+              </WindowVirtualizer>
+            </Card>
+            {compared.length > 0 && (
+              <Comparison
+                runs={compared}
+                entries={entries}
+                preferred={metric}
+                onClear={() => setTicked(new Set())}
+              />
+            )}
+          </>
+        )}
+      </div>
       {runs.length > 1 && ticked.size === 0 && (
         <p className="muted">Select runs to compare them in one chart.</p>
       )}

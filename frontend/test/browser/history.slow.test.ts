@@ -135,6 +135,7 @@ describe("a run in a browser that has only the key", () => {
       .click();
     const summary = page.getByRole("region", { name: "Sweep rates" });
     await summary.getByText(/^Total: \d/).waitFor();
+    await looksRight(page, "sweep");
     await summary
       .getByRole("row")
       .nth(1)
@@ -153,6 +154,8 @@ describe("a run in a browser that has only the key", () => {
     await button(page, "Highest first").click();
     await inOrder(3, 1, 2);
     await page.setViewportSize({ width: 1280, height: 480 });
+    // The list is below the sweep's table, and has no rows while it is out of view.
+    await page.getByLabel("Sort by").evaluate((element) => element.scrollIntoView());
     await trials.last().getByRole("checkbox").check();
     const figure = page.getByRole("region", { name: "Comparison" }).getByRole("figure");
     await figure.getByText("LR=2").waitFor();
