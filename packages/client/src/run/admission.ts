@@ -21,6 +21,7 @@ import { consentToProposal, type InitialConsent, savedFileWarnings } from "./con
 import { type AdmissionDecision, decideAdmission } from "./decision.ts";
 import { cleanUpEndedRuns, listRelevantRuns, reopenLostRun, settleOrphanedOrders } from "./earlier-run.ts";
 import { attemptsInFolder, joinSweep, setAttemptsAside } from "./groups/join-sweep.ts";
+import { keepLateSuccesses } from "./groups/late-successes.ts";
 import { type LoadedSubmission, type MatchedSweep, matchTrials } from "./groups/match-trials.ts";
 import { planOfSweep } from "./groups/plan-sweep.ts";
 import { resumeEach, runsToResume } from "./groups/resume-trials.ts";
@@ -207,12 +208,13 @@ async function admitAll(
     readonly matched?: MatchedSweep | undefined;
   },
   entries: readonly LoadedSubmission[],
-  decisions: readonly AdmissionDecision[],
+  decided: readonly AdmissionDecision[],
   options: RunOptions,
 ): Promise<RunHandle[]> {
   let { runs } = listed;
+  let decisions = decided;
   const { matched } = listed;
-  const fresh = entries.filter((_, at) => decisions[at]?.follows === undefined);
+  let fresh = entries.filter((_, at) => decisions[at]?.follows === undefined);
   const stopped = decisions.flatMap((decision) => (decision.follows ? [] : (decision.replaces ?? [])));
   if (options.ifRunning === "replace")
     stopped.push(...(matched?.unlisted.filter(({ isActive }) => isActive) ?? []));
@@ -262,21 +264,23 @@ async function admitAll(
   };
   await getConsents();
   await stopReplaced(account, stopped, options);
+  decisions = await keepLateSuccesses(account, entries, decisions, options);
+  fresh = fresh.filter((entry) => decisions[entries.indexOf(entry)]?.follows === undefined);
   // The saved work to resume from is final only once the replaced run has ended.
   if (first !== undefined && stopped.length > 0 && options.resume) {
     runs = await account.list();
     starts = await resumeEach(account, runs, fresh, undefined, options);
     await getConsents();
   }
-  const start = first && starts.get(first);
+  const start = fresh[0] && starts.get(fresh[0]);
   for (const [at, entry] of entries.entries())
-    await setAttemptsAside(account, entry, leaving[at] ?? [], options.signal);
+    if (fresh.includes(entry)) await setAttemptsAside(account, entry, leaving[at] ?? [], options.signal);
   if (matched !== undefined) await joinSweep(account, matched);
   const shared = matched && { sweepId: matched.sweepId, inputs: undefined as Hex | undefined };
   const handles: RunHandle[] = [];
   const together = { runs: fresh.length, from: start?.resumes };
   const delegation =
-    proposal?.controller && (await beginDelegation(account, proposal.controller, together, options));
+    start && proposal.controller && (await beginDelegation(account, proposal.controller, together, options));
   try {
     for (const [at, entry] of entries.entries()) {
       const decision = decisions[at] as AdmissionDecision;

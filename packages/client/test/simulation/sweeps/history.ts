@@ -131,7 +131,7 @@ class SweepHistory {
     const wanted = this.#steps.flatMap((steps) =>
       (this.#secrets[0] ? this.#secrets : [""]).map((secret) => [steps, secret]),
     );
-    while (!wanted.every((values) => books.hasSucceeded([this.#version, ...values].join())))
+    while (!wanted.every((values) => books.hasResult([this.#version, ...values].join())))
       await this.#submit({ resume: true, ifRunning: "replace" }, LONG_LIMIT);
     await this.#submit({ resume: true, ifRunning: "replace" }, LONG_LIMIT);
     const orders = this.#chain.leases.size;

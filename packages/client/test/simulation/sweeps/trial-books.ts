@@ -17,14 +17,16 @@ interface Book {
 export class TrialBooks implements PodObserver {
   readonly #world: World;
   readonly #books = new Map<string, Book>();
+  readonly #results = new Set<string>();
   readonly #valuesByName = new Map<string, string>();
 
   constructor(world: World) {
     this.#world = world;
   }
 
-  hasSucceeded(key: string): boolean {
-    return this.#bookOf(key).hasSucceeded;
+  /** A result outlasts a rerun that crashed before it had recorded the trial. */
+  hasResult(key: string): boolean {
+    return this.#results.has(key);
   }
 
   /** Notes that the user has confirmed a plan which launches this trial. */
@@ -53,6 +55,7 @@ export class TrialBooks implements PodObserver {
       world.fail("a sweep has each trial once", `${name} had other values before.`);
     this.#valuesByName.set(name, values);
     book.last = pod;
+    this.#results.delete([VERSION, STEPS, API_KEY].join());
   }
 
   onSaved(): void {
@@ -61,7 +64,10 @@ export class TrialBooks implements PodObserver {
 
   onEnded(pod: Pod, outcome: Outcome): void {
     const { VERSION, STEPS, API_KEY } = pod.round?.spec.env ?? {};
-    if (outcome === "Success") this.#bookOf([VERSION, STEPS, API_KEY].join()).hasSucceeded = true;
+    if (outcome !== "Success") return;
+    const key = [VERSION, STEPS, API_KEY].join();
+    this.#bookOf(key).hasSucceeded = true;
+    this.#results.add(key);
   }
 
   #bookOf(key: string): Book {
