@@ -88,7 +88,7 @@ sets its own \`trap ... EXIT\`. A \`cd\` does not carry over.
 
 ## Who you are
 
-You are the image's user, which is usually root. Root has no rights outside the pod: \`apt-get\`, \`pip\` and \`tar\` work, but \`mount\`, \`sudo\` and switching users do not.
+You are the image's user, which is usually root. Root has no rights outside the pod: \`apt-get\`, \`pip\` and \`tar\` work, but \`mount\`, \`sudo\` and switching users do not. Root cannot write into a read-only folder either, so GNU \`tar\` fails on an archive that has one.
 A provider without user namespaces runs every image as user 1000, which can write to the folders above and use \`pip\`, but not \`apt-get\`.
 
 ## Variables
