@@ -123,7 +123,7 @@ class ManagedStop {
 
   async run(stopRecordedLeases: StopRecordedLeases): Promise<void> {
     const { account, access, signal } = this.#context;
-    const [flagging, ending] = [this.#setFlag(), this.#endBilling()];
+    const [flagging, ending] = [this.#setFlag(), this.#endBilling(this.#context.record)];
     await Promise.allSettled([flagging, ending]); // neither may keep the other from finishing
     const [quietAt] = await Promise.all([flagging, ending]);
     const { unsureUntil = 0 } = await this.#load();
@@ -137,10 +137,14 @@ class ManagedStop {
     // A lease that somebody else has stopped runs again if the chain drops that block.
     await untilNextBlock(access.market, signal);
     await this.#stopOrders();
+    if (this.#context.record.controller !== undefined) return;
+    // The controller's first report may have arrived meanwhile. Only that tells whether it has other runs.
+    const latest = await this.#load();
+    if (latest.controller !== undefined) await this.#endBilling(latest);
   }
 
-  async #endBilling(): Promise<void> {
-    const { account, record, update } = this.#context;
+  async #endBilling(record: RunRecord): Promise<void> {
+    const { account, update } = this.#context;
     const { controllers } = account;
     await this.#stopOrders();
     if (this.#scope.label === undefined) return this.#stopController();
