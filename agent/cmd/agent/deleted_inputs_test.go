@@ -11,6 +11,7 @@ type podWithInputs struct {
 	*pod
 	order  fields
 	chunks map[string][]byte
+	setup  string
 }
 
 // startWithInputs returns two pods for one run, whose inputs the given script has made.
@@ -21,7 +22,7 @@ func startWithInputs(t *testing.T, script string) (first, second podWithInputs) 
 	source.end()
 	root, chunks := source.snapshot()
 	order := fields{"seed": seed, "salt": salt, "inputs": root, "output": []string{}, "rollsBack": true}
-	return podWithInputs{startWorker(t), order, chunks}, podWithInputs{startWorker(t), order, chunks}
+	return podWithInputs{startWorker(t), order, chunks, ""}, podWithInputs{startWorker(t), order, chunks, ""}
 }
 
 // attempt runs a script and takes a snapshot, as the daemon does. It returns the attempt's own part of the log.
@@ -30,7 +31,11 @@ func (p podWithInputs) attempt(number int, script string) string {
 	_, before := p.call("GET", "/log", nil)
 	p.order["attempt"] = number
 	p.openFrom(p.chunks, p.order)
-	p.start(number, "cd input; "+script, nil)
+	if p.setup == "" {
+		p.start(number, "cd input; "+script, nil)
+	} else {
+		p.startAfterSetup(number, "cd input; "+p.setup, "cd input; "+script)
+	}
 	log := strings.TrimPrefix(p.log(), before)
 	root, chunks := p.snapshot()
 	for name, chunk := range chunks {
@@ -79,5 +84,23 @@ func TestAnInputIsBroughtBackOnlyOnce(t *testing.T) {
 		equal(t, "awaits inputs", first.end().AwaitsInputs, awaits)
 		equal(t, "incidents", first.incidents(), `[{"kind":"not-run","count":1,"reason":"deleted-input","path":"data.tar"},`+
 			`{"kind":"failure","count":1,"stage":"command"}]`)
+	}
+}
+
+func TestANewPodBringsBackAnArchiveThatSetupHasMade(t *testing.T) {
+	for name, archive := range map[string]string{"alone": "made.tar", "in a folder": "downloads/made.tar"} {
+		t.Run(name, func(t *testing.T) {
+			first, second := startWithInputs(t, archives)
+			top, _, _ := strings.Cut(archive, "/")
+			script := `tar xf ` + archive + ` && rm -r ` + top + ` && echo step >>steps && wc -l <steps`
+			first.setup = `mkdir -p $(dirname ` + archive + `); cp data.tar ` + archive
+			second.setup = first.setup
+			equal(t, "the first attempt", first.attempt(1, script), "1\n")
+			second.attempt(2, script)
+			equal(t, "awaits inputs", second.end().AwaitsInputs, true)
+			if log := second.attempt(3, script); !strings.HasSuffix("\n"+log, "\n2\n") {
+				t.Errorf("the restart printed %q", log)
+			}
+		})
 	}
 }

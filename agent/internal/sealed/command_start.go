@@ -82,7 +82,8 @@ func (r *Restorer) applyPending() ([]*restoredEntry, error) {
 	}
 	defer root.Close()
 	r.folder.Capturer.forgetChanges()
-	if r.folder.start == nil {
+	isAfterSetup := r.folder.start == nil
+	if isAfterSetup {
 		if err := r.placeInherited(root); err != nil {
 			return nil, err
 		}
@@ -95,8 +96,14 @@ func (r *Restorer) applyPending() ([]*restoredEntry, error) {
 		return nil, err
 	}
 	pending := r.state.pending
+	if isAfterSetup && r.folder.area == nil {
+		r.deletedInputs.ofSetup = holdSetupFiles(root, pending.deleted, r.folder.filled)
+	}
 	if err := repeatDeletions(root, pending.deleted); err != nil {
 		return nil, err
+	}
+	if err := r.deletedInputs.ofSetup.bringBack(root, r.deletedInputs.recalled); err != nil {
+		return nil, fmt.Errorf("cannot bring back a file of the setup script: %w", err)
 	}
 	r.state.dropPending()
 	for _, entry := range pending.entries {

@@ -35,6 +35,7 @@ type deletedInputs struct {
 	absent   []string
 	recalled map[string]bool
 	recalls  int
+	ofSetup  *setupFiles
 }
 
 // withoutRecalled returns the deletions of a snapshot that a restore must repeat.

@@ -30,6 +30,7 @@ func (f *Folder) NextRun(inputs *Inputs) {
 	// The remembered chunks are encrypted with the previous run's key, so they cannot be reused.
 	f.saved.chunks, f.saved.copies = nil, nil
 	f.Restorer.state.dropPending()
+	f.Restorer.deletedInputs.ofSetup.release()
 	f.Restorer.deletedInputs = deletedInputs{}
 	f.lock.Unlock()
 	for _, private := range f.private {
