@@ -73,7 +73,8 @@ test("data/browser downloads a result with the apps of both releases", { skip: u
 });
 
 test("lab/chain weighs two idle hours of a lab's chain, and restores them", async () => {
-  const { day } = await bench("lab/chain", "--rounds", "2");
+  const { day, writes } = await bench("lab/chain", "--rounds", "2");
+  assertMeasured(writes, ["newMb", "agedMb"]);
   assertMeasured(day, ["diskMb", "backupMb", "restoreSeconds"]);
 });
 

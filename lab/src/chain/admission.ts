@@ -37,7 +37,7 @@ const blockSchema = z
   .string()
   .regex(/^(0x[0-9a-fA-F]{1,13}|earliest|latest)$/)
   .nullish();
-/** Without an address, geth would read every block instead of its index. Other keys are dropped, since geth ignores their case. */
+/** Other keys are dropped, since geth ignores their case. */
 const filterSchema = z.object({
   address: z.union([z.string(), z.array(z.string()).min(1).max(16)]),
   topics: z.array(z.unknown()).max(4).nullish(),

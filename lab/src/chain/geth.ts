@@ -37,7 +37,8 @@ const FLAGS = {
   snapshot: false,
   syncmode: "full",
   "history.transactions": 0,
-  "history.logs": 0,
+  // At each idle block, geth's log index rewrites an entry for every block of up to a week. `LogIndex` replaces it.
+  "history.logs.disable": true,
   cache: 128,
   ipcpath: IPC_SOCKET,
   // The engine API cannot be turned off. Linux lets geth bind loopback's broadcast address, and nobody connect to it.

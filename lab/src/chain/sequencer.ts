@@ -4,9 +4,11 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Deployment } from "@dekuper/protocol";
-import { BUSY_SECONDS, IDLE_BLOCK_SECONDS, nextBlockTime } from "./block-time.ts";
+import { BUSY_SECONDS, ChainClock, IDLE_BLOCK_SECONDS, nextBlockTime, readClocks } from "./block-time.ts";
 import { Geth, type Head, readHead, requireDeployment } from "./geth.ts";
 import { type CallLimits, callGeth, type RpcCall, type RpcReply } from "./ipc.ts";
+import { LogIndex } from "./log-index.ts";
+import { untilClockIsSet } from "./time-sync.ts";
 
 const MAX_RESTART_DELAY_MS = 30_000;
 
@@ -22,23 +24,29 @@ export class Sequencer implements AsyncDisposable {
   readonly #folder: string;
   readonly #options: SequencerOptions;
   readonly #stopping = new AbortController();
+  readonly #logs: LogIndex;
+  #clock = new ChainClock(0, readClocks());
   #supervision: Promise<void> | undefined;
-  /** Settles when the newest block is on the disk. */
+  /** Settles when the newest block is on the disk, and its logs are indexed. */
   #mining: Promise<void> | undefined;
-  #head: Pick<Head, "number" | "timestamp"> = { number: 0, timestamp: 0 };
+  #head: Head = { number: 0, hash: "0x", timestamp: 0, isEmpty: true };
   #busyTicks = 0;
   #isUp = false;
   #isAhead = false;
 
   /** Throws if geth does not start. From then on, it restarts geth whenever that ends or hangs. */
   static async start(folder: string, options: SequencerOptions = {}): Promise<Sequencer> {
-    const sequencer = new Sequencer(folder, options);
+    await untilClockIsSet(options);
+    using cleanup = new DisposableStack();
+    const sequencer = new Sequencer(folder, options, cleanup.use(new LogIndex(folder)));
     sequencer.#supervision = sequencer.#supervise(await sequencer.#startGeth(options.signal));
+    cleanup.move();
     return sequencer;
   }
 
-  private constructor(folder: string, options: SequencerOptions) {
+  private constructor(folder: string, options: SequencerOptions, logs: LogIndex) {
     this.#folder = folder;
+    this.#logs = logs;
     this.#options = options;
   }
 
@@ -49,6 +57,11 @@ export class Sequencer implements AsyncDisposable {
   /** Passes any call on to geth. Throws while the chain is down. */
   async call(call: RpcCall, limits?: CallLimits): Promise<RpcReply> {
     if (!this.#isUp) throw new Error("geth is not running");
+    if (call.method === "eth_getLogs") {
+      await this.#mining;
+      const indexed = this.#logs.search(call.params[0], limits?.maxBytes);
+      if (indexed !== undefined) return indexed;
+    }
     const reply = await callGeth(this.#folder, call, limits);
     if (call.method === "eth_sendRawTransaction" && reply.error === undefined) this.#busyTicks = BUSY_SECONDS;
     await this.#mining;
@@ -58,6 +71,7 @@ export class Sequencer implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stopping.abort();
     await this.#supervision;
+    this.#logs[Symbol.dispose]();
   }
 
   async #supervise(first: Geth): Promise<void> {
@@ -86,6 +100,8 @@ export class Sequencer implements AsyncDisposable {
       if (this.#options.deployment) await requireDeployment(this.#folder, this.#options.deployment);
       await geth.flush();
       this.#head = await readHead(this.#folder);
+      await this.#logs.catchUp(this.#head, { signal, log: this.#options.log });
+      this.#clock = new ChainClock(this.#head.timestamp, readClocks());
       this.#mining = undefined;
       this.#busyTicks = 1;
       await this.#tick(geth);
@@ -99,18 +115,27 @@ export class Sequencer implements AsyncDisposable {
   }
 
   async #tick(geth: Geth): Promise<void> {
-    const now = Math.floor(Date.now() / 1_000);
-    const lead = this.#head.timestamp - now;
+    const clocks = readClocks();
+    const now = this.#clock.read(clocks);
+    const lead = now - Math.floor(clocks.wall / 1_000);
     if (lead > IDLE_BLOCK_SECONDS && !this.#isAhead)
-      this.#options.log?.(`The chain is ${lead} seconds ahead of this machine's clock. Check the clock.`);
+      this.#options.log?.(
+        `The chain is ${lead} seconds ahead of this machine's clock, and keeps running. Check the clock.`,
+      );
     this.#isAhead = lead > IDLE_BLOCK_SECONDS;
     const timestamp = nextBlockTime(now, this.#head.timestamp, this.#busyTicks > 0);
     if (timestamp === undefined) return;
     this.#busyTicks = Math.max(0, this.#busyTicks - 1);
-    this.#mining = geth.mine(timestamp).then(() => geth.flush());
+    this.#mining = this.#mine(geth, timestamp);
     await this.#mining;
+  }
+
+  async #mine(geth: Geth, timestamp: number): Promise<void> {
+    await geth.mine(timestamp);
+    await geth.flush();
     const head = await readHead(this.#folder);
     if (!head.isEmpty) this.#busyTicks = BUSY_SECONDS; // The block may have been too small for all.
+    await this.#logs.add(head);
     this.#head = head;
   }
 }

@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { randomInt } from "node:crypto";
-import { readdirSync, statSync } from "node:fs";
+import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { publicClientOf } from "@dekuper/client/internal";
 import { LOCAL_CHAIN_IDS } from "@dekuper/protocol";
-import { encodeFunctionData, getContractAddress, type Hex, parseGwei, toHex } from "viem";
+import { encodeFunctionData, getContractAddress, type Hex, parseGwei, type RpcLog, toHex } from "viem";
 import { DEV_DEPLOYER } from "../../../devnet/market/src/chain.ts";
 import { creditsAbi } from "../../../packages/protocol/src/abi/credits.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
@@ -18,6 +18,7 @@ import { until } from "../../../test/kit/until.ts";
 import { unless } from "../../../test/lib/needs.ts";
 import { Geth, gethProcess, prepareChain, readHead } from "../../src/chain/geth.ts";
 import { askGeth, callGeth, IPC_SOCKET } from "../../src/chain/ipc.ts";
+import { LOG_INDEX_FILE } from "../../src/chain/log-index.ts";
 import { Sequencer } from "../../src/chain/sequencer.ts";
 import { TestLab } from "../founder/test-lab.ts";
 
@@ -109,6 +110,75 @@ it("the server restarts a geth that is killed right after a block, with that blo
     kill(folder);
     assert.equal(await until("the chain", () => supply().catch(() => undefined)), before + 2n);
   }
+});
+
+it("a search of the logs gives geth's own answer, also after the index was damaged", async () => {
+  await issue(3);
+  const all = await askGeth<RpcLog[]>(folder, "eth_getLogs", [{ fromBlock: "0x0" }]);
+  const { blockNumber, blockHash, topics } = all.at(-1) ?? assert.fail();
+  const [event, from, to] = topics;
+  const filters = [
+    { fromBlock: "earliest" },
+    { fromBlock: blockNumber, toBlock: blockNumber },
+    { blockHash },
+    ...[
+      [event],
+      [null, null, to],
+      [[from, event], [], [to, null]],
+      [event, to],
+      [null, null, null, null],
+    ].map((topics) => ({ fromBlock: "0x1", topics })),
+    { fromBlock: "0x0", address: [network.deployment.taskRegistry, network.deployment.paymentEscrow] },
+    { fromBlock: "0x2", toBlock: "0x1" },
+    { fromBlock: "0x1", toBlock: "0xffff" },
+    { fromBlock: "0x1", topics: ["0x12"] },
+  ].map((filter) => ({ address: credits.address, ...filter }));
+  const compare = async () => {
+    for (const filter of filters) {
+      const { result } = await callGeth(folder, { method: "eth_getLogs", params: [filter] });
+      const served = client.request({ method: "eth_getLogs", params: [filter as never] });
+      assert.deepEqual(await served.catch(() => undefined), result, JSON.stringify(filter));
+    }
+  };
+  await compare();
+  await fixture.stop();
+  writeFileSync(join(folder, LOG_INDEX_FILE), "not a database".repeat(100));
+  await fixture.start();
+  await compare();
+});
+
+it("an idle block costs as few writes after thousands of others as in a new chain", async () => {
+  const chain = scratchFolder();
+  await prepareChain(chain, await ensureGeth(), account.address);
+  await using geth = await Geth.start(chain);
+  let time = now() - 86_400;
+  const written = () =>
+    Number(/^wchar: (\d+)/m.exec(readFileSync(`/proc/${gethProcess(chain).pid}/io`, "utf8"))?.[1]);
+  // The median leaves out compactions. The search waits for geth's indexers, as the pause after a real block does.
+  const costAfter = async (blocks: number) => {
+    for (let block = 0; block < blocks; block++) await geth.mine(++time);
+    const costs: number[] = [];
+    for (let before = written(); costs.length < 21; before = written()) {
+      await geth.mine(++time);
+      await askGeth(chain, "eth_getLogs", [{ address: account.address, fromBlock: "0x1" }]);
+      costs.push(written() - before);
+    }
+    return costs.toSorted((one, other) => one - other)[10] ?? 0;
+  };
+  const [young, aged] = [await costAfter(20), await costAfter(1_500)];
+  assert.ok(young > 0 && aged < 2 * young, `${young} bytes, and then ${aged}`);
+});
+
+it("a chain that is two hours ahead of the clock keeps mining idle blocks", async () => {
+  const chain = scratchFolder();
+  await prepareChain(chain, await ensureGeth(), account.address);
+  const ahead = now() + 7_200;
+  {
+    await using geth = await Geth.start(chain);
+    await geth.mine(ahead);
+  }
+  await using _sequencer = await Sequencer.start(chain);
+  await until("an idle block", async () => (await readHead(chain)).timestamp > ahead + 10);
 });
 
 it("kills at random moments lose none of thousands of blocks, and a month later the first answer has the true time", async () => {
