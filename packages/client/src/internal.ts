@@ -314,4 +314,5 @@ export { describeTrial, maskTrialValues, type TrialValues, taskOfTrial, trialsOf
 export type { RunNotification } from "./task/webhook.ts";
 export { createConnections, type LogPiece, type PeerConnections } from "./transport/connections.ts";
 export { type OwnerConsole, openOwnerConsole } from "./transport/owner-console.ts";
+export { type NodeQueue, readQueue } from "./transport/read-queue.ts";
 export { connectionsFor, trustOf } from "./transport/trust-gate.ts";

@@ -137,6 +137,13 @@ export {
   ownerCommandTypedData,
   ownerSessionTypedData,
 } from "./wire/owner-signatures.ts";
+export {
+  MAX_TICKETS,
+  type QueuedRun,
+  type RunningLease,
+  TICKET_SILENCE_SECONDS,
+  type TicketGroup,
+} from "./wire/queue.ts";
 export { type RefusalReason, refusalMessage } from "./wire/refusals.ts";
 export type { SnapshotInfo, SnapshotKind } from "./wire/run-status.ts";
 export { describeSnapshot, isFallbackBetter, overdueWarning, restartOutputOf } from "./wire/snapshots.ts";
