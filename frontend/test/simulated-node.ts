@@ -99,6 +99,10 @@ export async function startSimulatedNode(
   const rates = { ...standardOffer, ...offer }.rates;
 
   const answers: RequestHandlers = {
+    wait: async () => ({ refused: { reason: "no-queue" } }),
+    leave: async () => ({}),
+    queue: async () => ({ refused: { reason: "no-queue" } }),
+    shares: async () => ({ shares: [] }),
     offer: async ({ envelope, acceptsInterruption }) => {
       const { resources, workers } = envelope;
       const { interruptible } = offer;

@@ -62,6 +62,10 @@ export async function startPeerService(
       return answer;
     },
     quote: (request, caller) => quotes.quote(request, caller),
+    wait: async () => ({ refused: { reason: "no-queue" } }),
+    leave: async () => ({}),
+    queue: async () => ({ refused: { reason: "no-queue" } }),
+    shares: async () => ({ shares: [] }),
     start: (request, caller) => runs.start(request, caller),
     rerun: (request, caller) => reruns.rerun(request, caller),
     volumes: (request, caller) => volumeService.volumes(request, caller),

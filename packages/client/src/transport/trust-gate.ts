@@ -57,6 +57,7 @@ const OPEN_CHANNELS: ReadonlySet<UnaryRequestKind> = new Set([
   "pause",
   "kept",
   "discard",
+  "leave",
   // The market's gossip and relays
   "heartbeats",
   "allowance",
@@ -69,7 +70,7 @@ const OPEN_CHANNELS: ReadonlySet<UnaryRequestKind> = new Set([
 /** How old an endorsement may be during an upload, which makes many requests a second. */
 const UPLOAD_MAX_AGE_MS = 5_000;
 const PROBE_MAX_AGE_MS = 60_000;
-const PREPARE_POLL_FIELDS = ["order", "index", "envelope", "acceptsInterruption"];
+const PREPARE_POLL_FIELDS = ["order", "index", "envelope", "acceptsInterruption", "ticket"];
 
 /** Tells whether a request carries no signed URL, and no field that could hold one. */
 const isPoll = ({ hubLinks = [], ...request }: RequestOf<"prepare">): boolean =>
@@ -81,8 +82,10 @@ function maxAgeMsOf(kind: UnaryRequestKind, request: object): number {
   switch (kind) {
     // Waiting for capacity must cost no RPC calls. The request repeats that of a search, which read the endorsements.
     case "offer":
+    case "wait":
       return Number.POSITIVE_INFINITY;
     case "probe":
+    case "queue":
       return PROBE_MAX_AGE_MS;
     case "prepare":
       return isPoll(request as RequestOf<"prepare">) ? UPLOAD_MAX_AGE_MS : 0;

@@ -24,6 +24,7 @@ import { historyChannels } from "./history.ts";
 import { hubLinksSchema, MAX_HUB_LINKS_BYTES, wantedHubLinksSchema } from "./hub-links.ts";
 import { failoverChannels } from "./long-runs.ts";
 import { ownerChannels } from "./owner.ts";
+import { queueChannels } from "./queue.ts";
 import {
   endReasonSchema,
   leaseRefSchema,
@@ -138,6 +139,8 @@ export const channels = {
       hosts: destinationsSchema.optional(),
       /** True if the run may be preempted. An interruptible node refuses all other requests. */
       acceptsInterruption: z.boolean().optional(),
+      /** The id of the run's ticket: see `wait`. Without one, the run comes after all that wait. */
+      ticket: hex32.optional(),
     }),
     answer: z.union([
       z.object({
@@ -158,6 +161,7 @@ export const channels = {
         /** The requested `hosts` that the task would not be able to reach. Unset if the node does not know. */
         unreachable: z.array(destinationSchema).max(MAX_DESTINATIONS).optional(),
         interruptible: interruptibleSchema.optional(),
+        hasQueue: refusalSchema.shape.hasQueue,
         alive: onlineNodesSchema,
         spareStorageMiB: preferredStorageSchema,
       }),
@@ -184,6 +188,7 @@ export const channels = {
       hubLinks: hubLinksSchema.optional(),
       /** True if the client has chosen an offer that was marked as interruptible. */
       acceptsInterruption: z.boolean().optional(),
+      ticket: hex32.optional(),
     }),
     answer: z.union([
       z.object({
@@ -442,6 +447,7 @@ export const channels = {
   ...failoverChannels,
   ...historyChannels,
   ...ownerChannels,
+  ...queueChannels,
 } as const satisfies Record<string, ChannelDefinition>;
 
 export type ChannelKind = keyof typeof channels;

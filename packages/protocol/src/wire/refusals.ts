@@ -49,6 +49,8 @@ const refusalMessages = (needs: string, has: string, symbol: string) =>
     "not-served": "the node serves only the accounts that its owner lists",
     "not-member": "this account is not a member of the lab; ask its founder for an invitation",
     "not-prepared": "the node has not prepared this order",
+    "no-queue": "the node keeps no queue",
+    "queue-full": "the node's queue takes no more runs of this account now",
     "no-links": "the node does not connect its workers to those of other providers",
     "busy-measuring": "the node has too many connections to measure",
     "no-direct-way": `the node cannot connect to ${needs}: ${has}`,
@@ -57,6 +59,7 @@ const refusalMessages = (needs: string, has: string, symbol: string) =>
     "not-ready": "the run's pods are not ready yet",
     "not-running": "the run has ended, or is about to",
     "price-risen": "its price has risen since the order",
+    reserved: "its machines are reserved for a run that has waited longer",
     "too-long": `the run would go on for ${needs}, and ${has} is the most`,
     // The warm pods cannot be reused
     "not-kept": "the machine is no longer kept",
@@ -99,6 +102,7 @@ export type RefusalReason = keyof ReturnType<typeof refusalMessages>;
 
 const transientReasons: ReadonlySet<string> = new Set<RefusalReason>([
   "busy",
+  "queue-full",
   "disk-full",
   "disk-reserved",
   "image-unchecked",

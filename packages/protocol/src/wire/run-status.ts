@@ -29,6 +29,8 @@ export const refusalSchema = z.object({
   has: printable(128).optional(),
   /** With `busy`: the Unix time by which enough running leases reach their limits. Unset if their end would not be enough. */
   freeAt: unixSeconds.optional(),
+  /** With `busy`: true if the node takes `wait` requests. */
+  hasQueue: z.boolean().optional(),
 });
 export type Refusal = z.output<typeof refusalSchema>;
 
