@@ -78,7 +78,9 @@ export const launchCommands: readonly CommandDefinition[] = [
   approveCommand,
   {
     usage: "gpus [gpus...]",
-    about: "list the market's GPUs and their prices",
+    about:
+      "list the market's GPUs, how many are free, and their prices; in a lab, also who uses them and who waits",
+    summary: "list the GPUs, their prices, and how many are free",
     examples: ["dekuper gpus", "dekuper gpus H100:8", "dekuper gpus 40GB+"],
     load: async () => (await import("../commands/runs/gpus.ts")).gpus,
   },

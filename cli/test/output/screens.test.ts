@@ -2,10 +2,11 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Proposal } from "@dekuper/client";
 import { parseGpu } from "@dekuper/protocol";
+import type { Address } from "viem";
 import { address, aSpec } from "../../../packages/client/test/builders.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { runHere } from "../../../test/kit/in-process.ts";
-import { gpuListingsOf, printGpuListings } from "../../src/commands/runs/gpus.ts";
+import { freeOf, gpuListingsOf, printGpuListings } from "../../src/commands/runs/gpus.ts";
 import { formatUsageTable } from "../../src/commands/runs/stats.ts";
 import { printActiveRuns } from "../../src/commands/runs/status.ts";
 import { describeSweep } from "../../src/commands/runs/sweep-messages.ts";
@@ -85,8 +86,16 @@ describe("on a terminal of 80 columns", () => {
       },
     ] as never;
     const { out, seen } = onScreen();
-    printGpuListings(out, gpuListingsOf(nodes), token, 3);
-    assert.match(seen(), /\nL40S 48GB +4 +4 +1\.30 dUSD +Lab .*\nH100 80GB +8 +16 +2\.20 dUSD .*\n\n/);
+    const all = gpuListingsOf(nodes);
+    const withFree = (free: [Address, number][]) =>
+      all.map((one) => ({ ...one, ...freeOf(one, all, new Map(free)) }));
+    printGpuListings(out, withFree([[address(1), 6]]), token, 3);
+    assert.match(
+      seen(),
+      /\nL40S 48GB +4 +4 +≤4 +1\.30 dUSD +Lab .*\nH100 80GB +8 +16 +≤6 +2\.20 dUSD .*\n\n/,
+    );
+    assert.partialDeepStrictEqual(withFree([[address(1), 20]]), [{ freeGpus: 4 }, { freeGpus: 16 }]);
+    assert.partialDeepStrictEqual(withFree([]), [{ freeGpus: null }, { freeGpus: null }]);
     for (const wanted of ["h100", "60GB+", "8"])
       assert.deepEqual(
         gpuListingsOf(nodes, parseGpu(wanted)).map(({ gpuModel }) => gpuModel),

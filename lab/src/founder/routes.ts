@@ -1,3 +1,4 @@
+import { LAB_NAMES_PATH } from "@dekuper/protocol/internal";
 import { appHandler } from "../app/files.ts";
 import { registryHandler } from "../images/registry.ts";
 import { startMembership } from "../membership/service.ts";
@@ -9,6 +10,7 @@ export function labRoutes(lab: Lab, cleanup: AsyncDisposableStack, log: (line: s
   const membership = cleanup.adopt(startMembership(lab, log), (started) => started.close());
   return {
     "/join": membership.handler,
+    [LAB_NAMES_PATH]: membership.namesHandler,
     "/v2/": registryHandler(pathIn(lab.folder, "images")),
     "/app/": appHandler(pathIn(lab.folder, "app")),
   };

@@ -8,6 +8,7 @@ import type { Lab } from "../founder/lab-folder.ts";
 import { claim, Refused, requireInvitation } from "./claim.ts";
 import { serverOf } from "./invitations.ts";
 import { joinHandler, type RequestHandler } from "./join-handler.ts";
+import { namesHandler } from "./names-handler.ts";
 import { reconcile } from "./reconcile.ts";
 import { Refills } from "./refills.ts";
 import { editRoster, isSameName, readRoster, requireEntry, unixNow } from "./roster.ts";
@@ -28,6 +29,7 @@ export function startMembership(lab: Lab, log: Log): Membership {
 
 export class Membership {
   readonly handler: RequestHandler;
+  readonly namesHandler: RequestHandler;
   readonly #lab: Lab;
   readonly #log: Log;
   readonly #treasury: Treasury;
@@ -42,6 +44,7 @@ export class Membership {
     this.#log = log;
     this.#treasury = new Treasury(lab);
     this.#refills = new Refills(this.#treasury);
+    this.namesHandler = namesHandler(lab, this.#treasury.market);
     this.handler = joinHandler(
       (request) => this.#redeem(request),
       (error) => this.#report("redeem an invitation", error),

@@ -27,6 +27,7 @@ export async function openLabOnAnvil(t: TestContext) {
   };
   const served = await serveSelfSigned(t, async (request, response): Promise<unknown> => {
     if (request.url === "/join") return opened.server.handler(request, response);
+    if (request.url === "/names") return opened.server.namesHandler(request, response);
     response.setHeader("content-type", "application/json");
     if (request.url !== "/own-rpc") return response.end(JSON.stringify(lab.network));
     const calls = JSON.parse(await text(request));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { createMarket, newSpendingKey, walletClientOf } from "@dekuper/client/internal";
+import { createMarket, newSpendingKey, readMemberNames, walletClientOf } from "@dekuper/client/internal";
 import { nodeRegistryAbi } from "@dekuper/protocol";
 import { labFetch } from "@dekuper/protocol/internal";
 import { type Address, parseEther, slice } from "viem";
@@ -45,6 +45,22 @@ test("a lab on an existing chain", async (t) => {
   const first = await invite("--name", "ada", "--credits", "100");
   const address = await joinAs(ada, first);
   const intern = (await jsonHere<{ address: Address }>(ada, "allowance", "give", "intern", "10")).address;
+
+  await t.test("tells its members' names only to members", async () => {
+    const bea = newSpendingKey();
+    await redeemInvitation(await invited({ kind: "member", name: "bea" }), bea, t.signal);
+    const namesFor = (key: typeof bea) => readMemberNames(lab.network.lab ?? assert.fail(), key);
+    assert.deepEqual(
+      await namesFor(bea),
+      new Map([
+        [address, "ada"],
+        [bea.account.address, "bea"],
+      ]),
+    );
+    assert.equal(await namesFor(newSpendingKey()), undefined);
+    await outputHere(founder, "market", "remove", "bea", "--yes");
+    assert.equal(await namesFor(bea), undefined);
+  });
 
   await t.test("admits a member once, and stores no secret", async () => {
     assert.equal(await statusOf(address), "active");

@@ -59,6 +59,7 @@ export { type MarketFee, type PublicTask, readMarketFee, readPublicTasks } from 
 export { foldSteps, readTimeline, type TaskStep, timelineOf } from "./chain/explorer/timeline.ts";
 export { readTrackRecords, type TrackRecord } from "./chain/explorer/track-record.ts";
 export type { MarketFacts } from "./chain/inspect.ts";
+export { readMemberNames } from "./chain/lab-names.ts";
 export type { LogStore, ScanOptions } from "./chain/log-cache.ts";
 export { createMarket, type Market } from "./chain/market.ts";
 export {
@@ -312,6 +313,7 @@ export { runInputsOf } from "./task/sources/run-inputs.ts";
 export type { PreparedTask } from "./task/task.ts";
 export { describeTrial, maskTrialValues, type TrialValues, taskOfTrial, trialsOf } from "./task/trials.ts";
 export type { RunNotification } from "./task/webhook.ts";
+export { type Board, type BoardGap, boardOf, readFreeGpus, readQueues } from "./transport/board.ts";
 export { createConnections, type LogPiece, type PeerConnections } from "./transport/connections.ts";
 export { type OwnerConsole, openOwnerConsole } from "./transport/owner-console.ts";
 export { type NodeQueue, readQueue } from "./transport/read-queue.ts";

@@ -52,6 +52,13 @@ export {
   readGasPrices,
 } from "./chain/gas.ts";
 export { certificateFingerprint, labFetch, pinnedFetch, WrongCertificateError } from "./chain/lab-fetch.ts";
+export {
+  LAB_NAMES_PATH,
+  LAB_NAMES_SKEW_SECONDS,
+  labNamesRequestSchema,
+  labNamesSchema,
+  labNamesStatement,
+} from "./chain/lab-names.ts";
 export { SMALL_CONTROLLER } from "./chain/price.ts";
 export { readMany, readNumbersOrZeros } from "./chain/read-many.ts";
 export {

@@ -6,7 +6,7 @@ import { hash, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { buffer } from "node:stream/consumers";
 import type { Hex, Network } from "@dekuper/protocol";
-import { type Lab, labFetch } from "@dekuper/protocol/internal";
+import { LAB_NAMES_PATH, type Lab, labFetch } from "@dekuper/protocol/internal";
 
 const MAX_RPC_BYTES = 2 ** 20;
 const FORWARDED_HEADERS = ["content-type", "etag", "retry-after"];
@@ -42,9 +42,10 @@ export function labSite({ network, lab, token, memberKeys }: LabSite): RequestLi
       return fetchFromLab(`${lab.url}/app${pathname}`, {
         headers: { "if-none-match": headers["if-none-match"] ?? "" },
       });
-    if (pathname !== "/rpc" || request.method !== "POST") return new Response(null, { status: 405 });
+    if (!["/rpc", LAB_NAMES_PATH].includes(pathname) || request.method !== "POST")
+      return new Response(null, { status: 405 });
     if (!(Number(headers["content-length"]) <= MAX_RPC_BYTES)) return new Response(null, { status: 413 });
-    return fetchFromLab(`${lab.url}/rpc`, {
+    return fetchFromLab(`${lab.url}${pathname}`, {
       method: "POST",
       headers: { "content-type": "application/json" },
       body: await buffer(request),

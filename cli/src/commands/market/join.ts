@@ -104,6 +104,7 @@ async function joinLab(
         out.line();
         printMarket(out, { ...network, name }, facts);
       }
+      out.paragraph("All members see your name, and which GPUs your runs use or wait for.");
       if (before !== name && knownMarkets(stateDir).includes(before))
         out.paragraph(`Commands now use this market. \`dekuper market use ${before}\` switches back.`);
       if (env.DEKUPER_NETWORK && env.DEKUPER_NETWORK !== name)

@@ -1,12 +1,24 @@
-import { gpuLabelOf, listPriceOf, type MarketNode } from "@dekuper/client/internal";
+import {
+  type Board,
+  boardOf,
+  gpuLabelOf,
+  listPriceOf,
+  type Market,
+  type MarketNode,
+  readFreeGpus,
+  readMemberNames,
+  readQueues,
+} from "@dekuper/client/internal";
 import { type GpuWish, isGpuWanted, parseGpu, type Token } from "@dekuper/protocol";
 import type { Address } from "viem";
+import type { CommandContext } from "../../context/context.ts";
 import type { Handler } from "../../context/handler.ts";
 import { formatCost } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
 import { endorserCell, endorserColumn } from "../endorsement/format.ts";
 import { type Endorsed, readEndorsed } from "../endorsement/lookup.ts";
+import { printBoard } from "./board.ts";
 
 /** One machine type of a provider. See docs/reference/json.md for the fields. */
 interface GpuListing extends Endorsed {
@@ -16,6 +28,10 @@ interface GpuListing extends Endorsed {
   readonly isByNameOnly?: true;
   readonly gpusPerMachine: number;
   readonly machines: number;
+  /** Null if the provider is not heard. */
+  readonly freeGpus?: number | null;
+  /** True if `freeGpus` is an upper bound, because the provider reports one count for several types of machines. */
+  readonly isFreeShared?: true;
   readonly ratePerHour: bigint;
   readonly gpuHour: bigint;
   readonly vCpuHour: bigint;
@@ -28,26 +44,82 @@ interface GpuListing extends Endorsed {
 /** How many offers of each model the overview shows. */
 const OFFERS_PER_MODEL = 3;
 
-/** `dekuper gpus [GPUS]`: lists the GPUs and prices that providers publish. It needs no key, and contacts no provider. */
+/** `dekuper gpus [GPUS]`: lists the GPUs and prices that providers publish, and how many are free. Only a lab's board needs a key. */
 export const gpus: Handler = async (context, words) => {
   const wanted = words.length > 0 ? parseGpu(words.join(" ")) : undefined;
   const market = await context.readMarket();
   const [nodes, token] = await Promise.all([market.allNodes(), market.token()]);
   const offered = gpuListingsOf(nodes, wanted);
-  const endorsed = await readEndorsed(
-    context,
-    market,
-    offered.map(({ node }) => node),
-  );
-  const listings = offered.map((listing) => ({ ...listing, ...endorsed(listing.node) }));
+  const listed = [...new Set(offered.map(({ node }) => node))];
+  const [endorsed, { free, board, now }] = await Promise.all([
+    readEndorsed(context, market, listed),
+    readUse(context, market, listed),
+  ]);
+  const all = gpuListingsOf(nodes);
+  const listings = offered.map((listing) => ({
+    ...listing,
+    ...freeOf(listing, all, free),
+    ...endorsed(listing.node),
+  }));
+  const nodeName = (node: Address): string =>
+    offered.find((listing) => listing.node === node)?.provider ?? node;
   return {
-    json: { gpus: listings, currency: { symbol: token.symbol, decimals: token.decimals } },
+    json: { gpus: listings, ...board, currency: { symbol: token.symbol, decimals: token.decimals } },
     print: (out) => {
       if (listings.length === 0) return out.line(`No provider offers ${wanted ? "such " : ""}GPUs now.`);
-      printGpuListings(out, listings, token, wanted || out.isVerbose ? Infinity : OFFERS_PER_MODEL);
+      const perModel = wanted || board || out.isVerbose ? Infinity : OFFERS_PER_MODEL;
+      printGpuListings(
+        out,
+        listings,
+        token,
+        perModel,
+        board && (() => printBoard(out, board, nodeName, now)),
+      );
     },
   };
 };
+
+interface GpuUse {
+  readonly free: ReadonlyMap<Address, number>;
+  readonly board?: Board;
+  readonly now: number;
+}
+
+async function readUse(context: CommandContext, market: Market, nodes: readonly Address[]): Promise<GpuUse> {
+  const { network, directory } = market;
+  const { signal } = context;
+  if (nodes.length === 0) return { free: new Map(), now: 0 };
+  if (network.lab === undefined) {
+    const { createNodeConnections } = await import("@dekuper/client/node/internal");
+    const links = createNodeConnections({ network, directory });
+    return { free: await readFreeGpus(links, nodes, signal).finally(() => links.stop()), now: 0 };
+  }
+  const { links, key } = await context.session();
+  const [free, queues, names, head] = await Promise.all([
+    readFreeGpus(links, nodes, signal),
+    readQueues(links, nodes, signal),
+    readMemberNames(network.lab, key, { signal }),
+    market.head(),
+  ]);
+  return { free, board: boardOf(queues, names), now: Math.max(Number(head.timestamp), Date.now() / 1_000) };
+}
+
+/** Returns a listing's part of the free GPUs that its provider reports. `all` has that provider's other listings too. */
+export function freeOf(
+  { node, gpusPerMachine, machines }: GpuListing,
+  all: readonly GpuListing[],
+  free: ReadonlyMap<Address, number>,
+): Pick<GpuListing, "freeGpus" | "isFreeShared"> {
+  const reported = free.get(node);
+  if (reported === undefined) return { freeGpus: null };
+  const own = gpusPerMachine * machines;
+  const total = all.reduce(
+    (sum, one) => sum + (one.node === node ? one.gpusPerMachine * one.machines : 0),
+    0,
+  );
+  const isExact = own === total || reported === 0 || reported >= total;
+  return { freeGpus: Math.min(own, reported), ...(!isExact && { isFreeShared: true }) };
+}
 
 /** Returns the machine types that have the wanted GPUs, cheapest first. */
 export function gpuListingsOf(nodes: readonly MarketNode[], wanted?: GpuWish): GpuListing[] {
@@ -81,6 +153,7 @@ export function printGpuListings(
   listings: readonly GpuListing[],
   token: Token,
   perModel: number,
+  printBelow?: () => void,
 ): void {
   const shown = [...Map.groupBy(listings, gpuLabelOf).values()].flatMap((offers) => {
     // Cheaper strangers must not push the offers that the user can order off the list.
@@ -91,8 +164,9 @@ export function printGpuListings(
     out,
     [
       { title: "GPU" },
-      { title: "PER MACHINE", right: true, spare: 1 },
-      { title: "TOTAL", right: true, spare: 2 },
+      { title: "PER MACHINE", right: true, spare: 2 },
+      { title: "TOTAL", right: true, spare: 1 },
+      { title: "FREE", right: true },
       { title: "PER HOUR", right: true },
       { title: "PROVIDER" },
       { title: "NODE" },
@@ -103,6 +177,7 @@ export function printGpuListings(
       `${gpuLabelOf(listing)}${listing.interruptible ? "*" : ""}`,
       `${listing.gpusPerMachine}`,
       `${listing.gpusPerMachine * listing.machines}`,
+      `${listing.isFreeShared ? "≤" : ""}${listing.freeGpus ?? "?"}`,
       formatCost(listing.ratePerHour, token),
       listing.provider,
       listing.node.slice(0, 10),
@@ -113,6 +188,9 @@ export function printGpuListings(
   if (shown.length < listings.length)
     out.line(out.dim(`and ${listings.length - shown.length} more; name a model to see all its offers`));
   out.line();
+  printBelow?.();
+  if (shown.some(({ freeGpus }) => freeGpus === null))
+    out.paragraph("? The provider was not heard, and may be offline.");
   if (shown.some(({ interruptible }) => interruptible))
     out.paragraph("* Its owner may preempt runs. Accept that with --interruptible.");
   if (shown.some(({ isSimulated }) => isSimulated))
@@ -122,6 +200,6 @@ export function printGpuListings(
   );
   if (byName.size > 0)
     out.paragraph(`A task gets ${[...byName].join(" or ")} only if --gpu names that model.`);
-  out.paragraph("Prices are for one GPU with its default vCPUs. Some GPUs may be in use.");
+  out.paragraph("Prices are for one GPU with its default vCPUs.");
   out.next("dekuper plan --gpu MODEL -- COMMAND");
 }
