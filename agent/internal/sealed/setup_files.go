@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// maxHeldFiles stays far below the usual limit of open files.
-	maxHeldFiles = 256
+	// maxSetupFiles stays far below the usual limit of open files.
+	maxSetupFiles = 256
 	// holdFor is how long a restarted command has to fail on such a file. Its disk space is free only afterwards.
 	holdFor = 15 * time.Minute
 )
@@ -24,10 +24,10 @@ const (
 type setupFiles struct {
 	lock sync.Mutex
 	// held has the files at or below each deleted name.
-	held map[string][]heldFile
+	held map[string][]setupFile
 }
 
-type heldFile struct {
+type setupFile struct {
 	path string
 	info fs.FileInfo
 	file *os.File // nil for a folder
@@ -37,7 +37,7 @@ var errCannotHold = errors.New("too many or special files")
 
 // holdSetupFiles opens the named entries that have changed since the inputs arrived.
 func holdSetupFiles(root *os.Root, names []string, filled time.Time) *setupFiles {
-	s, room := &setupFiles{held: map[string][]heldFile{}}, maxHeldFiles
+	s, room := &setupFiles{held: map[string][]setupFile{}}, maxSetupFiles
 	for _, name := range names {
 		if info, err := root.Lstat(name); err != nil || !changedAt(info).After(filled) {
 			continue
@@ -54,7 +54,7 @@ func holdSetupFiles(root *os.Root, names []string, filled time.Time) *setupFiles
 }
 
 // openAll returns an entry and all below it, parents first.
-func openAll(root *os.Root, name string, room int) ([]heldFile, error) {
+func openAll(root *os.Root, name string, room int) ([]setupFile, error) {
 	info, err := root.Lstat(name)
 	if err != nil || room == 0 || !info.IsDir() && !info.Mode().IsRegular() {
 		return nil, cmp.Or(err, errCannotHold)
@@ -64,15 +64,15 @@ func openAll(root *os.Root, name string, room int) ([]heldFile, error) {
 		return nil, err
 	}
 	if !info.IsDir() {
-		return []heldFile{{name, info, file}}, nil
+		return []setupFile{{name, info, file}}, nil
 	}
 	defer file.Close()
-	files := []heldFile{{name, info, nil}}
+	files := []setupFile{{name, info, nil}}
 	children, _ := file.Readdirnames(room) // An empty folder gives io.EOF.
 	for _, child := range children {
 		below, err := openAll(root, path.Join(name, child), room-len(files))
 		if err != nil {
-			closeHeld(files)
+			closeSetupFiles(files)
 			return nil, err
 		}
 		files = append(files, below...)
@@ -92,7 +92,7 @@ func (s *setupFiles) bringBack(root *os.Root, recalled map[string]bool) error {
 			continue
 		}
 		delete(s.held, name)
-		defer closeHeld(files)
+		defer closeSetupFiles(files)
 		for _, one := range files {
 			// An entry that exists is an input, which the rollback has brought back.
 			if err := one.writeInto(root); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -103,7 +103,7 @@ func (s *setupFiles) bringBack(root *os.Root, recalled map[string]bool) error {
 	return nil
 }
 
-func (h heldFile) writeInto(root *os.Root) error {
+func (h setupFile) writeInto(root *os.Root) error {
 	if h.file == nil {
 		return root.Mkdir(h.path, h.info.Mode().Perm()|0o700)
 	}
@@ -122,12 +122,12 @@ func (s *setupFiles) release() {
 	s.lock.Lock()
 	defer s.lock.Unlock()
 	for _, files := range s.held {
-		closeHeld(files)
+		closeSetupFiles(files)
 	}
 	clear(s.held)
 }
 
-func closeHeld(files []heldFile) {
+func closeSetupFiles(files []setupFile) {
 	for _, one := range files {
 		if one.file != nil {
 			one.file.Close()
