@@ -12,6 +12,12 @@ export { SLICE } from "./machine/systemd.ts";
 export { type PrepareOptions, prepareCluster } from "./prepare.ts";
 export { type Progress, printProgress } from "./progress.ts";
 export type { ClusterImage, Distribution, Gpus, MachineSettings, OwnerReserve } from "./settings.ts";
+export {
+  mountsSharedFolders,
+  readSharedFolders,
+  type SharedFolder,
+  writeSharedFolders,
+} from "./shared-folders.ts";
 export { type RunningCluster, type StartOptions, startCluster } from "./start.ts";
 export { type ClusterStatus, clusterStatus, patienceWith } from "./status.ts";
 export { type StopOptions, stopCluster } from "./stop.ts";

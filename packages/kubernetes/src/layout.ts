@@ -24,6 +24,8 @@ export interface ClusterLayout {
   lifecycleLock: string;
   clusterFile: string;
   statusFile: string;
+  /** The folders that a workstation's owner shares with its pods. */
+  sharedFoldersFile: string;
   kubeconfig: string;
   logDir: string;
   pkiDir: string;
@@ -77,6 +79,7 @@ export function clusterLayout(folder: string): ClusterLayout {
     lifecycleLock: join(MACHINE_DIR, `${id}.lock`),
     clusterFile: under("cluster.json"),
     statusFile: under("status.json"),
+    sharedFoldersFile: under("shared-folders.json"),
     kubeconfig: under("kubeconfig"),
     logDir: under("log"),
     pkiDir: under("pki"),

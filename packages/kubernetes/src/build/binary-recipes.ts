@@ -43,16 +43,16 @@ export const CONTAINERD_RECIPE: BinaryRecipe = {
   links: [],
 };
 
-/** What stands in for NVIDIA's programs, and the other wrapper of runc. */
+/** What stands in for NVIDIA's programs, and the other wrappers of runc. */
 export const GPU_RECIPE: BinaryRecipe = {
   name: "gpus",
   moduleDir: join(BINARIES, "gpus"),
-  packages: ["./cmd/nvidia-runtime", "./cmd/nvidia-smi", "./cmd/tmpfs-runc"],
+  packages: ["./cmd/nvidia-runtime", "./cmd/nvidia-smi", "./cmd/sharing-runc", "./cmd/tmpfs-runc"],
   tags: "",
   compilesFast: true,
   variables: [],
   cgo: false,
-  programs: ["nvidia-runtime", "nvidia-smi", "tmpfs-runc"],
+  programs: ["nvidia-runtime", "nvidia-smi", "sharing-runc", "tmpfs-runc"],
   links: [],
 };
 

@@ -8,7 +8,7 @@ import { API_PORT, PUBLIC_RESOLVER } from "../network/addresses.ts";
 import { WAN_LINK } from "../network/ruleset.ts";
 import type { ClusterSettings } from "../settings.ts";
 import { proxyVariables } from "../workstation.ts";
-import { runcOf } from "./configuration.ts";
+import { runcOf, runtimeOf } from "./configuration.ts";
 import { SERVICE_CIDR } from "./pki.ts";
 import { withHiddenSysctls } from "./sysctls.ts";
 
@@ -136,9 +136,13 @@ export function planComponents(layout: ClusterLayout, settings: ClusterSettings)
         [`--config=${join(own.configDir, "containerd.toml")}`, "--log-level=info"],
         {
           TMPDIR: own.containerdTmpDir,
-          RUNC: runcOf(settings),
+          RUNC: runtimeOf(settings),
           CDI_DIR: gpus?.real?.cdiDir ?? machine.devicesDir,
-          ...(settings.workstation && proxyVariables(process.env)),
+          ...(settings.workstation && {
+            ...proxyVariables(process.env),
+            NEXT_RUNC: runcOf(settings),
+            SHARED_FOLDERS_FILE: layout.sharedFoldersFile,
+          }),
         },
       );
       const kubelet = part("kubelet", "api-and-runtime", [

@@ -5,6 +5,7 @@ import type { ClusterLayout } from "../layout.ts";
 import type { PlannedMachine } from "../machines.ts";
 import { PUBLIC_RESOLVER } from "../network/addresses.ts";
 import type { ClusterSettings } from "../settings.ts";
+import { sharingRuncOf } from "../shared-folders.ts";
 import { kubeletLimits } from "../workstation.ts";
 
 /** The reference under which containerd finds the sandbox image of every pod. */
@@ -27,6 +28,10 @@ export function runcOf(
   const [major = 0, minor = 0] = kernel.split(/\D/).map(Number);
   return major > 6 || (major === 6 && minor >= 3) ? join(binDir, "runc") : join(gpuBinDir, "tmpfs-runc");
 }
+
+/** Returns the program that containerd calls. On a workstation, it adds the shared folders before `runcOf` gets a container. */
+export const runtimeOf = (settings: ClusterSettings): string =>
+  settings.workstation ? sharingRuncOf(settings) : runcOf(settings);
 
 export function containerdConfig(layout: ClusterLayout, settings: ClusterSettings): string {
   const { binDir, gpuBinDir, nvidiaRuntime, moreMachines = [] } = settings;
@@ -72,7 +77,7 @@ disabled_plugins = [
   stats_collect_period = "1m"
 [${runtime}.containerd]
   default_runtime_name = "runc"
-${handler("runc", runcOf(settings))}
+${handler("runc", runtimeOf(settings))}
 ${handler("nvidia", nvidiaRuntime ?? join(gpuBinDir, "nvidia-runtime"))}
 [${runtime}.cni]
   bin_dirs = [${text(binDir)}]
