@@ -99,6 +99,16 @@ export {
 export { isLabImage, LAB_REGISTRY } from "./task/image.ts";
 export { MAX_NOTE_BYTES, type RunNote, runNoteSchema } from "./task/note.ts";
 export { describeGpu, markSimulated } from "./task/resources.ts";
+export {
+  MAX_NODE_FOLDERS,
+  MAX_NODE_FOLDERS_LENGTH,
+  MAX_SHARED_PATHS,
+  MAX_TASK_FOLDERS,
+  sharedFolderOf,
+  sharedFolderProblem,
+  sharedPathSchema,
+  unsharedPathOf,
+} from "./task/shared-folders.ts";
 export { balanceShares } from "./task/shares.ts";
 export { INHERITED_FOLDER, isInherited, MAX_INHERITED_TREES, MAX_LONG_GRACE_SECONDS } from "./task/spec.ts";
 export { LARGE_FILE_BYTES, lastWriteOf, stateFilesOf } from "./task/state-files.ts";
@@ -153,6 +163,7 @@ export {
 } from "./wire/queue.ts";
 export { type RefusalReason, refusalMessage } from "./wire/refusals.ts";
 export type { SnapshotInfo, SnapshotKind } from "./wire/run-status.ts";
+export type { PathFinding } from "./wire/shared-paths.ts";
 export { describeSnapshot, isFallbackBetter, overdueWarning, restartOutputOf } from "./wire/snapshots.ts";
 export { USAGE_GAP_SECONDS, type Usage, type UsageSample, withStats } from "./wire/usage.ts";
 export { ENVIRONMENT_CACHE, PROJECT_CACHES } from "./wire/volumes.ts";

@@ -78,6 +78,8 @@ export const featureWords = {
   "hub-links": "private Hugging Face inputs without your token",
   /** Adds the spec field `inherits`, and `runInputs` whose `to` is `INHERITED_FOLDER`. */
   inherit: "starting with the files of an earlier run",
+  /** Adds the spec fields `sharedFolders` and `sharedPaths`, and the `paths` channel. */
+  "shared-folders": "a lab's shared folders",
   /** Adds the spec field `signal`. */
   signal: "choosing the signal that ends a command",
 } as const;
