@@ -174,6 +174,7 @@ export async function startSimulatedNode(
       return statusOf(taskId, lease);
     },
     measure: (_, { consumer }) => measuredFor(market, consumer),
+    paths: async ({ paths }) => ({ found: paths.map(() => ({})) }),
     resolve: async () => ({ digest: `sha256:${"7".repeat(64)}` }),
     // It keeps nothing between runs.
     rerun: async () => ({ refused: { reason: "not-kept" } }),

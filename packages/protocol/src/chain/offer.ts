@@ -5,6 +5,7 @@ import { address, count, printable, uint } from "../base/codecs.ts";
 import { DekuperError } from "../base/errors.ts";
 import { destinationSchema } from "../task/destinations.ts";
 import { isolationClasses, machineSchema } from "../task/resources.ts";
+import { MAX_NODE_FOLDERS, sharedFolderSchema } from "../task/shared-folders.ts";
 import { linksOfferSchema } from "../wire/sites.ts";
 
 /** The largest offer that all revisions of the NodeRegistry contract accept, in bytes. Revision 2 accepts twice as much. */
@@ -49,6 +50,8 @@ export const nodeOfferSchema = z.object({
   relayBytesPerDay: z.int().min(0).optional(),
   /** True if the node reads the market's AllowanceRegistry, so that allowances need no voucher there. */
   readsAllowances: z.boolean().optional(),
+  /** The folders that a lab's workstation mounts in members' tasks. */
+  sharedFolders: z.array(sharedFolderSchema).max(MAX_NODE_FOLDERS).optional(),
 });
 export type NodeOffer = z.output<typeof nodeOfferSchema>;
 
@@ -67,13 +70,17 @@ export function encodeNodeOffer(offer: NodeOffer, maxBytes = MAX_OFFER_BYTES): H
 
 /**
  * Tolerates offers from newer Dekuper versions: an unknown isolation class counts as the weakest, and unknown destinations
- * are dropped.
+ * and folders are dropped.
  */
 const lenientOfferSchema = nodeOfferSchema.extend({
   isolation: z.string().transform((name) => isolationClasses.find((known) => known === name) ?? "container"),
   network: z
     .array(z.unknown())
     .transform((names) => names.flatMap((name) => destinationSchema.safeParse(name).data ?? []))
+    .optional(),
+  sharedFolders: z
+    .array(z.unknown())
+    .transform((paths) => paths.flatMap((path) => sharedFolderSchema.safeParse(path).data ?? []))
     .optional(),
 });
 

@@ -41,6 +41,7 @@ export const receiptSchema = z.object({
     taskRegistry: address,
     results: z.array(resultSchema).min(1).max(MAX_LEASES),
     earlierLeases: z.array(z.object({ taskId: hex32, index: count(MAX_LEASES - 1) })),
+    sharedFolders: z.array(z.string().max(255)).max(255).optional(),
   }),
   subject: z.array(subjectSchema),
 });

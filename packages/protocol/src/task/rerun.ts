@@ -10,6 +10,7 @@ const IMMUTABLE_POD_SETTINGS: Readonly<Record<string, (spec: TaskSpec) => unknow
   network: ({ network = [] }) => network.toSorted(),
   checkpoints: ({ checkpoints = "", bucketHost = "" }) => [checkpoints, bucketHost],
   volumes: ({ mounts = [], volumes = [] }) => [mounts, volumes],
+  "use of shared folders": ({ sharedFolders = [], sharedPaths = [] }) => [sharedFolders, sharedPaths],
   // Whether there are inputs matters, because without them commands start in the image's own working directory.
   inputs: ({ remoteInputs = [], runInputs = [], inputBytes }) => [
     remoteInputs,

@@ -22,6 +22,12 @@ import { isImageByDigest } from "./image.ts";
 import { MAX_VOLUMES, mountPathSchema } from "./mounts.ts";
 import { remoteInputsSchema } from "./remote-inputs.ts";
 import { resourcesSchema } from "./resources.ts";
+import {
+  MAX_SHARED_PATHS,
+  MAX_TASK_FOLDERS,
+  sharedFolderSchema,
+  sharedPathSchema,
+} from "./shared-folders.ts";
 import { stopSignalSchema } from "./stop-signal.ts";
 
 /** Maximum size of a canonical spec, in bytes. */
@@ -91,6 +97,10 @@ const plaintextFields = {
   remoteInputs: remoteInputsSchema.optional(),
   /** The mount paths of the task's volumes, if it has any. */
   mounts: z.array(mountPathSchema).min(1).max(MAX_VOLUMES).optional(),
+  /** The folders that the lab's workstations share. The node mounts those that are its own. */
+  sharedFolders: z.array(sharedFolderSchema).min(1).max(MAX_TASK_FOLDERS).optional(),
+  /** The paths in those folders that the task names. A node that lacks one declines the task. */
+  sharedPaths: z.array(sharedPathSchema).min(1).max(MAX_SHARED_PATHS).optional(),
   /** How long the node keeps the pods warm after the command ends, in seconds. If unset, they are not kept. */
   keep: count(MAX_KEEP_SECONDS).min(1).optional(),
   /** The host of the bucket for `checkpoints`. */

@@ -34,6 +34,7 @@ import {
   savedProgressSchema,
   targetRankSchema,
 } from "./run-status.ts";
+import { sharedPathsChannel } from "./shared-paths.ts";
 import { doorSchema, linksOfferSchema, measuredSchema, memberSchema } from "./sites.ts";
 import { MAX_VOLUME_IDS, volumeChannels, volumeKeysSchema } from "./volumes.ts";
 import { workerStatsSchema } from "./worker-stats.ts";
@@ -443,6 +444,7 @@ export const channels = {
     stream: "to-client",
   },
   heartbeats: heartbeatsChannel,
+  paths: sharedPathsChannel,
   ...volumeChannels,
   ...failoverChannels,
   ...historyChannels,
