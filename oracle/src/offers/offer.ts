@@ -31,6 +31,7 @@ export interface OfferSettings {
   readonly revision?: number;
   /** True if the node's network file names an allowance registry. */
   readonly readsAllowances?: boolean;
+  readonly sharedFolders?: readonly string[];
 }
 
 const MAX_ADDRESSES = 8;
@@ -76,6 +77,7 @@ export function buildEncodedOffer(
     ...(relays.length > 0 && { relays: [...relays] }),
     ...(relay !== undefined && relay.filesPerDay > 0 && { relayBytesPerDay: relay.filesPerDay }),
     ...(settings.readsAllowances && { readsAllowances: true }),
+    ...(settings.sharedFolders?.length && { sharedFolders: [...settings.sharedFolders] }),
   };
   return encodeWithinLimit(
     links === undefined ? offer : { ...offer, links: roundBandwidth(links) },

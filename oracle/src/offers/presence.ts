@@ -7,6 +7,7 @@
 import {
   DekuperError,
   type Deployment,
+  decodeNodeOffer,
   HEARTBEAT_INTERVAL_MS,
   isDekuperError,
   nodeRegistryAbi,
@@ -136,7 +137,10 @@ export class NodeAnnouncer {
     return this.mayChange() && (await this.offer(signal)) !== known.offer;
   }
 
+  /** The owner's change of the shared folders is never held back, because clients learn of them only from the offer. */
   private mayChange(): boolean {
+    const announced = (this.known && decodeNodeOffer(this.known.offer)?.sharedFolders) ?? [];
+    if (announced.join() !== (this.deps.settings().sharedFolders ?? []).join()) return true;
     this.changes = this.changes.filter((at) => at > this.deps.clock.now() - HOUR_MS);
     return this.changes.length < MAX_OFFER_CHANGES_PER_HOUR;
   }

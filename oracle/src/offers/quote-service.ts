@@ -30,6 +30,7 @@ import { systemClock } from "../base/clock.ts";
 import { leaseName } from "../base/lease-name.ts";
 import { sanitizeText } from "../base/log.ts";
 import type { ChainReader } from "../chain/reader.ts";
+import type { SharedFolders } from "../cluster/shared-folders.ts";
 import type { Caller, RequestHandlers } from "../peers/peer.ts";
 import type { VolumeService } from "../peers/volume-service.ts";
 import type { DiskAllocator } from "../storage/disk/disk-capacity.ts";
@@ -59,6 +60,7 @@ export interface QuoteServiceDeps {
   readonly accounts: Pick<Accounts, "freeOf" | "refusalOf">;
   readonly capacity: Pick<Capacity, "read">;
   readonly images: Pick<ImageChecker, "find" | "check">;
+  readonly sharedFolders?: Pick<SharedFolders, "refusalOf">;
   readonly hosts: Pick<HostCheck, "unreachable">;
   readonly volumes: Pick<VolumeService, "offerFor" | "hasRoom">;
   readonly slots: Pick<QuoteNonceAllocator, "choose">;
@@ -238,6 +240,8 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
     this.requireFeatures(envelope);
     if (envelope.mounts !== undefined && !this.deps.volumes.hasRoom(consumer))
       return { refused: { reason: "no-volumes" } };
+    const unshared = await this.deps.sharedFolders?.refusalOf(envelope);
+    if (unshared !== undefined) return { refused: unshared };
     const blocked = problem();
     if (blocked !== undefined) return { refused: { reason: blocked } };
     try {
