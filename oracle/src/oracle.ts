@@ -10,6 +10,7 @@ import { Lifetime } from "./base/lifetime.ts";
 import { errorFields, type OracleLog } from "./base/log.ts";
 import { createMetrics } from "./base/metrics.ts";
 import type { ClusterDriver } from "./cluster/driver.ts";
+import { type GrantedFolder, SharedFolders } from "./cluster/shared-folders.ts";
 import { networkOf } from "./config/load.ts";
 import type { OracleConfig } from "./config/schema.ts";
 import { activeLeasesOf, type ShutdownOptions } from "./leases/shutdown.ts";
@@ -43,6 +44,8 @@ export interface OracleOptions {
   readonly onStep?: (step: string) => void;
   /** @internal Measures the time limits of the self-test, for a cluster on this machine. */
   readonly newTimeLimit?: NewTimeLimit | undefined;
+  /** @internal Returns the folders that a workstation's container runtime grants to pods. Only a lab's node offers them. */
+  readonly sharedFolders?: (() => readonly GrantedFolder[]) | undefined;
   /** @internal Called as soon as the daemon looks after its runs, which may be minutes before it has started. */
   readonly onRuns?: (runs: NodeRuns) => void;
 }
@@ -172,6 +175,7 @@ async function startDaemon(
       clock,
       log,
       metrics: createMetrics(),
+      sharedFolders: new SharedFolders(() => (network.lab && options.sharedFolders?.()) ?? []),
       health,
       fail: (error) => {
         failure ??= error;

@@ -13,6 +13,7 @@ import type { LabRoster } from "../chain/lab-roster.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { TransactionQueue } from "../chain/transactions.ts";
 import type { ClusterDriver } from "../cluster/driver.ts";
+import type { SharedFolders } from "../cluster/shared-folders.ts";
 import type { OracleConfig } from "../config/schema.ts";
 import type { ClusterView } from "../leases/cluster-view.ts";
 import type { FormerKeyWatch } from "../monitoring/former-key-watch.ts";
@@ -38,6 +39,7 @@ export interface DaemonContext {
   readonly log: OracleLog;
   readonly metrics: Metrics;
   readonly health: Health;
+  readonly sharedFolders: SharedFolders;
   /** Shuts the daemon down with an error. */
   readonly fail: (error: unknown) => void;
   /** Called after each step is written to the state database. Tests use it to stop the daemon at that point. */

@@ -86,6 +86,11 @@ export async function startPeerService(
     spec: (request, caller) => runs.spec(request, caller),
     note: (request, caller) => runs.note(request, caller),
     usage: async (request, caller) => usage.of(runs.find(request, caller)),
+    paths: async ({ paths }, { consumer }) => {
+      if (consumer === undefined || (await accounts.refusalOf(consumer, undefined)))
+        throw new DekuperError("NOT_ALLOWED", "The node shows its shared folders only to the lab's members.");
+      return { found: await base.sharedFolders.find(paths) };
+    },
     resolve: ({ image }) => tags.resolve(image),
     stop: (request, caller) => runs.stop(request, caller),
     extend: (request, caller) => runs.extend(request, caller),
@@ -188,6 +193,7 @@ export async function registerAndAnnounce(
       ...base.settings(),
       ...peer.reachability,
       network: egressAllowlistOf(config.internet),
+      sharedFolders: base.sharedFolders.paths(),
       isLocalNetwork: network.local,
       readsAllowances: network.deployment.allowanceRegistry !== undefined,
     }),

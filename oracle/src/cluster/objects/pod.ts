@@ -9,6 +9,7 @@ import { MAX_GRACE_SECONDS, parseImage } from "@dekuper/protocol";
 import { isLabImage } from "@dekuper/protocol/internal";
 import type {
   V1Container,
+  V1EnvVar,
   V1OwnerReference,
   V1PodSecurityContext,
   V1PodSpec,
@@ -289,6 +290,13 @@ function pullPolicyOf({ image, isPrivate }: LeasePodsRequest["envelope"]): "Alwa
     : "IfNotPresent";
 }
 
+/** Asks a workstation's container runtime for its shared folders. Kubernetes would expand `$(NAME)` in a value. */
+function sharedFolderVariables({ sharedFolders, sharedPaths }: LeasePodsRequest["envelope"]): V1EnvVar[] {
+  return Object.entries({ DEKUPER_SHARED_FOLDERS: sharedFolders, DEKUPER_SHARED_PATHS: sharedPaths }).flatMap(
+    ([name, paths]) => (paths ? { name, value: paths.join(":").split("$").join("$$") } : []),
+  );
+}
+
 function mainContainer(
   { envelope }: LeasePodsRequest,
   resources: ContainerResources,
@@ -310,6 +318,7 @@ function mainContainer(
     env: [
       ...(envelope.resources.gpus === 0 ? [HIDE_GPUS_ENV] : NO_OTHER_DEVICES_ENV),
       ...(envelope.mounts ? [{ name: "DEKUPER_VOLUMES", value: envelope.mounts.join(":") }] : []),
+      ...sharedFolderVariables(envelope),
     ],
     securityContext: restrictedSecurityContext,
     resources,
