@@ -103,7 +103,12 @@ async function withInferredTask(draft: Draft, images: readonly string[] | undefi
       : draft;
   const updated = Object.keys(changes).length > 0 ? withFields(sized, changes) : sized;
   // The form words a warning from its parts, which are not enumerable and would be lost in storage.
-  const found = task.warnings.map((warning) => ({ ...warning, parts: warning.parts, path: warning.path }));
+  const found = task.warnings.map((warning) => ({
+    ...warning,
+    parts: warning.parts,
+    path: warning.path,
+    outsidePaths: warning.outsidePaths,
+  }));
   const warnings = [...(followsSetup ? found : []), ...closedNetworkWarnings(updated, unseenProgram)];
   return { ...updated, inferred: { fields, warnings } };
 }

@@ -19,7 +19,7 @@ import {
   misfitOf,
   type Refusal,
 } from "@dekuper/protocol";
-import { plainText, refusalMessage } from "@dekuper/protocol/internal";
+import { plainText, refusalMessage, unsharedPathOf } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import type { Market } from "../../chain/market.ts";
 import type { MarketNode } from "../../chain/nodes.ts";
@@ -256,6 +256,7 @@ async function askForOffers(
         ? { reason: "no-machines" }
         : (misfitOf(resources, fewest, node.offer) ??
           closedTo(destinationsOf(task.spec), node.offer.network) ??
+          unsharedPathOf(task.spec.sharedPaths, node.offer.sharedFolders) ??
           sizes?.refusal ??
           interruptionRefusal(node.offer));
     const reason = misfit ? toDeclineReason(misfit) : priceRefusal(task, candidate.announcedRate, token);

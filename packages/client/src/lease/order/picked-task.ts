@@ -18,6 +18,7 @@ import { pinInputs } from "../../task/sources/pin.ts";
 import { webSource } from "../../task/sources/web.ts";
 import { type PreparedTask, prepareTask } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
+import { readLabFolders } from "./lab-folders.ts";
 import { resolveImageAtNodes } from "./resolve-image.ts";
 
 /** Lists the local credentials that a task needs, such as `AWS`. None of them is available in a browser. */
@@ -87,6 +88,7 @@ export async function loadPickedTask(from: {
     runInputs,
     project,
     salt,
+    lab: await readLabFolders(from),
   });
   const leftOut = from.leftOut?.map((path) => path.replace(/\/$/, "")) ?? [];
   return {

@@ -67,6 +67,13 @@ async function search(
 const offered = (ratePerHour: bigint, workers = 1) => ({ workers, ratePerHour, hasImage: false });
 const cheap = (gpuHour: bigint) => ({ rates: { gpuHour, vCpuHour: 0n } });
 
+it("asks only the workstations that share a task's folders, however cheap the others are", async () => {
+  const answer = offered(5n);
+  const nodes = [{ answer: offered(1n) }, { offer: { sharedFolders: ["/mnt/data"] }, answer }];
+  const { asked, declined } = await search(nodes, { sharedPaths: ["/mnt/data/coco"] });
+  deepEqual([asked, declined[0]?.words], [[1], "needs /mnt/data/coco, which the node does not share"]);
+});
+
 describe("the GPUs of an offer", () => {
   const machine = { gpus: 8, vCpus: 512, memoryMiB: 2 ** 22, storageMiB: 2 ** 24, count: 2 };
   const machines = [
