@@ -40,6 +40,9 @@ var madeByTools = []string{".cache", ".git", ".ipynb_checkpoints", ".venv", "__p
 // packages/client/src/task/project/stand-ins.ts.
 const standInEnvironment = "/tmp/.dekuper-install/stand-in"
 
+// standInShared is where it points the project's symlinks into a lab's shared folders.
+const standInShared = standInEnvironment + "/shared/"
+
 // listing has the entries of a folder and of its working folder. Its files have no parts yet.
 type listing struct {
 	tree
@@ -170,7 +173,7 @@ func (l *listing) visit(from source, name string, entry fs.DirEntry) error {
 	reason := ""
 	switch {
 	case l.area != nil && (!isNew || !l.area.holds(name, info, target)):
-	case isWork && strings.HasSuffix(target, standInEnvironment):
+	case isWork && (strings.HasSuffix(target, standInEnvironment) || strings.Contains(target, standInShared)):
 	case !l.allows(name):
 		reason = badName
 	case !isNew || l.seen[at] || !isWork && l.isOutdated(name, info):

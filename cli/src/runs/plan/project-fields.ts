@@ -1,7 +1,8 @@
 import type { FoundOffer, PreparedTask } from "@dekuper/client/internal";
+import { sharedFolderOf } from "@dekuper/protocol/internal";
 import { formatBytes, formatSeconds, formatTime } from "../../output/format.ts";
 
-/** Returns the plan's lines about storage: where each named volume comes from, and what the chosen provider caches or keeps. */
+/** Returns the plan's lines about storage: where each named volume comes from, the shared folders, and what the chosen provider caches or keeps. */
 export function projectStorageFields(
   { project, spec }: PreparedTask,
   hired: FoundOffer | undefined,
@@ -15,6 +16,11 @@ export function projectStorageFields(
       : "new and empty";
     return ["volume", `${name} at ${spec.mounts?.[at]}: ${state}`];
   });
+  const { sharedFolders = [], sharedPaths } = spec;
+  if (sharedPaths !== undefined) {
+    const used = sharedFolders.filter((folder) => sharedPaths.some((path) => sharedFolderOf(path, [folder])));
+    fields.push(["reads", `${used.join(", ")} on the workstation, read-only`]);
+  }
   const { keptBytes = 0, volumeSeconds, provider } = hired ?? {};
   if (project !== undefined && volumeSeconds !== undefined) {
     const what = [

@@ -20,6 +20,7 @@ import { decidingResultOf } from "../model/whole-status.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 import { isConnectionFailure } from "../transport/retries.ts";
 import { type DownloadSummary, download } from "./download.ts";
+import { fetchSpec } from "./fetch-spec.ts";
 import { type IssuedReceipt, issueReceipt, writeReceipt } from "./receipt/issue.ts";
 import { type ResultSink, SNAPSHOT_PREFIX, subfolderSink } from "./sink.ts";
 
@@ -124,7 +125,9 @@ export async function fetchRun(options: {
       onListed: (listing) => {
         if (!sink.takesReceipt) return;
         const signed = new Map(found.map(({ site, result }) => [site, result]));
-        issuing = issueReceipt(market.network.deployment, signed, listing, run.former);
+        issuing = sharedFoldersOf(options, found[0]?.lease, until).then((folders) =>
+          issueReceipt(market.network.deployment, signed, listing, run.former, folders),
+        );
         issuing.catch(() => undefined); // it is awaited after the files
       },
     });
@@ -327,3 +330,15 @@ const mismatchError = (
   new DekuperError("RESULT_INVALID", `The result has the wrong ${what}.`, {
     details: { what, got: got ?? "none", expected: expected ?? "none" },
   });
+
+/** A machine that has not launched the run gets its spec from the node. */
+async function sharedFoldersOf(
+  { market, links, key, run }: Parameters<typeof fetchRun>[0],
+  lease: NodeLeaseRef | undefined,
+  signal: AbortSignal,
+): Promise<TaskSpec["sharedFolders"]> {
+  if (run.spec !== undefined || market.network.lab === undefined || lease === undefined)
+    return run.spec?.sharedFolders;
+  const { order } = await market.run(lease.taskId);
+  return (await fetchSpec({ links, key, lease, order, signal }))?.sharedFolders;
+}

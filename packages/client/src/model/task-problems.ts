@@ -11,6 +11,8 @@ export interface TaskWarning {
   readonly parts?: Message | undefined;
   /** @internal The file that the warning expects to be missing. */
   readonly path?: string | undefined;
+  /** @internal The paths that `message` lists as missing in a pod, which a lab's workstation may have after all. */
+  readonly outsidePaths?: readonly string[] | undefined;
   /** @internal The change that `message` suggests, unless it could give away a secret or a login. */
   readonly fix?: WarningFix | undefined;
 }
@@ -32,6 +34,9 @@ export const taskWarning = (kind: string, parts: Message): TaskWarning =>
 
 export const aboutPath = (path: string, warning: TaskWarning): TaskWarning =>
   Object.defineProperty(warning, "path", { value: path });
+
+export const aboutOutsidePaths = (paths: readonly string[], warning: TaskWarning): TaskWarning =>
+  Object.defineProperty(warning, "outsidePaths", { value: paths });
 
 /** Creates the error for an invalid field in a task file. */
 export function invalidFieldError(field: string, got: string, expected: string): DekuperError {

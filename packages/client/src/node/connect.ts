@@ -15,6 +15,7 @@ import { systemClock } from "../base/clock.ts";
 import type { ScanOptions } from "../chain/log-cache.ts";
 import { createMarket } from "../chain/market.ts";
 import { parseNetworkText, walletClientOf } from "../chain/network-client.ts";
+import { readLabFolders } from "../lease/order/lab-folders.ts";
 import { withOfferedRepairHosts } from "../lease/order/repair-hosts.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import { mergeProviderChoices, type ProviderChoice } from "../model/provider-choice.ts";
@@ -333,7 +334,8 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
           projects: this.#projects,
           access,
         };
-        const task = await loadTask({ ...from, network: market.network, token: await market.token() });
+        const lab = await readLabFolders(runs);
+        const task = await loadTask({ ...from, lab, network: market.network, token: await market.token() });
         const chosen = {
           ...task,
           choice: mergeProviderChoices(task.choice, { ...choice, onlySource: "option" }),

@@ -10,6 +10,7 @@ import { lfsPointersError } from "../task/inputs/lfs.ts";
 import { assignFilesToRanks, sharesOf } from "../task/inputs/split.ts";
 import { detectPathUsage, fileNamesInCommand } from "../task/inputs/uses.ts";
 import { type WalkContext, type WalkResult, walk } from "../task/inputs/walk.ts";
+import type { LabFolders, SharedLink } from "../task/project/shared/lab-folders.ts";
 import type { PreparedTask } from "../task/task.ts";
 import { resultFoldersAround } from "./folder-state.ts";
 import { localFileSystem, requireHeapSpace } from "./inputs/disk.ts";
@@ -18,6 +19,7 @@ import { gitMetadataOf } from "./inputs/git-metadata.ts";
 import { ignoredFilesOf } from "./inputs/git-rules.ts";
 import { listExcludedPaths } from "./inputs/left-out.ts";
 import { namedPathOf, resolveInputPaths } from "./inputs/named.ts";
+import { SharedLinks } from "./inputs/shared-links.ts";
 import { remoteInputPathOf, sourceOf } from "./sources/table.ts";
 
 /** A task's inputs, and the files that are excluded from the upload. */
@@ -39,6 +41,8 @@ export interface WalkedInput extends WalkResult, Pick<LocalInput, "split"> {
 /** The inputs on this machine. `finish` adds those that must be checked out first, which may use the user's logins. */
 export interface LocalInputs {
   readonly walked: readonly WalkedInput[];
+  /** The symlinks into a lab's shared folders, whose targets are not uploaded. */
+  readonly sharedLinks?: readonly SharedLink[] | undefined;
   finish(): Promise<FoundInputs>;
 }
 
@@ -68,12 +72,13 @@ export async function readInputs(
 
 const real = (path: string): Promise<string> => realpath(path).catch(() => resolve(path));
 
-/** Does the part of `readInputs` that contacts nobody. */
+/** Does the part of `readInputs` that needs no login. It contacts only the workstations of `lab`. */
 export async function walkLocalInputs(
   file: TaskFile,
   folder: string,
   own?: string,
   signal?: AbortSignal,
+  lab?: LabFolders,
 ): Promise<LocalInputs> {
   const warnings: TaskWarning[] = [];
   const context: InputContext = {
@@ -90,21 +95,28 @@ export async function walkLocalInputs(
       const message = `The folder behind the link ${path} is uploaded, unlike with ${context.tool}. To exclude it, name it in .dekuperignore.`;
       if (context.tool !== undefined) context.warn({ kind: "link-followed", message });
     },
+    keepsLink: async (absolute, path) => (await shared?.takesLink(absolute, path)) === true,
     onProgress: requireHeapSpace,
     signal,
   };
+  const shared: SharedLinks | undefined = lab && new SharedLinks(lab, context.project, context.warn);
   const inputs: WalkedInput[] = [];
   for (const input of (file.inputs ?? []).filter(({ from }) => !isRemote(from))) {
     const written = { named: namedPathOf(input.from, folder), split: input.split ? input : undefined };
     for (const root of await resolveInputPaths(input, folder, context.project))
-      inputs.push({ ...(await walk(root, context)), ...written });
+      if (input.split || !(await shared?.takesInput(written.named, root)))
+        inputs.push({ ...(await walk(root, context)), ...written });
   }
   const pointers = new Set(inputs.flatMap(({ pointers }) => pointers));
   if (pointers.size > 0) throw lfsPointersError([...pointers], LFS_PULL_HINT);
   if (context.tool === undefined) await warnOfIgnored(inputs, context);
   for (const { root, entries } of inputs)
     if (entries.length > 1) unusedIgnoreFileWarnings(root, context.tool).forEach(context.warn);
-  return { walked: inputs, finish: () => finishInputs(file, [...inputs], context, warnings) };
+  return {
+    walked: inputs,
+    sharedLinks: shared?.links,
+    finish: () => finishInputs(file, [...inputs], context, warnings),
+  };
 }
 
 async function finishInputs(

@@ -31,6 +31,9 @@ import { cudaInConfig, cudaOfImage } from "../task/image-cuda.ts";
 import { requireAvailableImage } from "../task/light-market.ts";
 import { excludedPathWarnings } from "../task/project/excluded-paths.ts";
 import { findMistakes } from "../task/project/mistakes.ts";
+import type { LabFolders } from "../task/project/shared/lab-folders.ts";
+import { sharedFoldersFor } from "../task/project/shared/plan.ts";
+import { canHaveStandIns } from "../task/project/stand-ins.ts";
 import type { EarlierRuns } from "../task/sources/run-inputs.ts";
 import { imageNameOf, imageOf, type PreparedTask, prepareTask } from "../task/task.ts";
 import { checkAccess } from "./access/check.ts";
@@ -115,6 +118,8 @@ export async function loadTask(from: {
   readonly projects?: KnownProjects | undefined;
   /** @internal */
   readonly access?: AccessOptions | undefined;
+  /** @internal */
+  readonly lab?: LabFolders | undefined;
   readonly signal?: AbortSignal | undefined;
 }): Promise<PreparedTask> {
   const { path, network, key, memoFolder, signal } = from;
@@ -125,9 +130,12 @@ export async function loadTask(from: {
     const envFiles = await readEnvFiles(read, folder, from.env);
     const file = { ...read, env: variablesOf(read, from.env, envFiles) };
     const given = from.inputs && { ...from.inputs, leftOut: [], commits: [], warnings: [] };
+    const sharedFolders = sharedFoldersFor(file, from.lab);
+    // The setup creates the links into shared folders, so they need a shell.
+    const lab = from.lab && canHaveStandIns(file) ? { ...from.lab, folders: sharedFolders } : undefined;
     const local = given
-      ? { walked: [], finish: async () => given }
-      : await walkLocalInputs(file, folder, path, signal);
+      ? { walked: [], sharedLinks: [], finish: async () => given }
+      : await walkLocalInputs(file, folder, path, signal, lab);
     const access = await checkAccess({ ...from, file: read, variables: file.env, envFiles, ...local });
     const copyTo = copyTargetOf(file);
     const isShared = read.project === undefined && (memoFolder ?? read.volumes) !== undefined;
@@ -154,11 +162,13 @@ export async function loadTask(from: {
       copyTo && checkOutputTarget(copyTo, from.env, signal),
     ]);
     await access.finish(inputs, project);
-    const layout = await readLayout({ file, folder, inputs, env: from.env, network });
+    const layout = await readLayout({ file, folder, inputs, env: from.env, network, sharedFolders });
     const task = await prepareTask({
       ...from,
       env: access.shell,
       layout,
+      sharedLinks: local.sharedLinks,
+      existsHere: existsSync,
       file: read,
       envFiles,
       image,

@@ -18,7 +18,7 @@ import type { Run } from "../model/run.ts";
 import { type Sizing, specAsWritten } from "../model/sizing.ts";
 import { withoutInstaller } from "./command/installer.ts";
 import { withoutMaskingVariables } from "./env/inline-secrets.ts";
-import { carriedPythonPathOf } from "./project/stand-ins.ts";
+import { carriedPythonPathOf, sharedLinkLinesOf } from "./project/stand-ins.ts";
 import type { LegacyWork } from "./released-work.ts";
 
 /** The fields of a run or a prepared task that determine what it computes. */
@@ -53,6 +53,9 @@ function hasEqualSpec(left: Work, right: Work): boolean {
     after: _after,
     shareBytes: _share,
     inputFiles: _files,
+    // These follow from what the lab shares today.
+    sharedFolders: _folders,
+    sharedPaths: _paths,
     ...spec
   }: TaskSpec) => {
     const { providers, inherits, runInputs = [], ...others } = spec;
@@ -77,7 +80,8 @@ function hasEqualSpec(left: Work, right: Work): boolean {
   const isSpread = one.minProviders === undefined || isEquallySpread;
   // A run of an earlier release, or from a shell without PYTHONPATH, has none to compare.
   const pythonPaths = new Set([one, other].flatMap(({ setup }) => carriedPythonPathOf(setup) ?? []));
-  return isSpread && pythonPaths.size < 2 && work(one) === work(other);
+  const isLinkedAlike = sharedLinkLinesOf(one.setup).join() === sharedLinkLinesOf(other.setup).join();
+  return isSpread && isLinkedAlike && pythonPaths.size < 2 && work(one) === work(other);
 }
 
 /**

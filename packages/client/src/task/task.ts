@@ -68,6 +68,8 @@ import { reviewForLightMarket } from "./light-market.ts";
 import { packageIndexHostsOf } from "./needed-hosts.ts";
 import { unsentPackageWarnings } from "./project/packages/unsent-packages.ts";
 import { unusedPackageFilesOf } from "./project/packages/unused-files.ts";
+import type { LabFolders, SharedLink } from "./project/shared/lab-folders.ts";
+import { planSharedFolders, withoutSharedPaths } from "./project/shared/plan.ts";
 import { type LocalLayout, planStandIns } from "./project/stand-ins.ts";
 import { type LegacyWork, legacyWorkOf } from "./released-work.ts";
 import type { HubLogin } from "./sources/hub-files.ts";
@@ -149,6 +151,12 @@ export async function prepareTask(
     readonly defaultIndex?: (() => Promise<readonly string[] | undefined>) | undefined;
     /** @internal How the task depends on its project's place on this machine. */
     readonly layout?: LocalLayout | undefined;
+    /** @internal The folders that the workstations share, if the market is a lab. */
+    readonly lab?: LabFolders | undefined;
+    /** @internal The project's symlinks into those folders, whose targets are not among `inputs`. */
+    readonly sharedLinks?: readonly SharedLink[] | undefined;
+    /** @internal Tells whether this machine has a path. */
+    readonly existsHere?: ((path: string) => boolean) | undefined;
     /** Inputs that the provider downloads from the Internet: see `pinRemoteInputs`. Default: none. */
     readonly remoteInputs?: readonly RemoteInput[] | undefined;
     /** @internal See `FetchedInputs`. */
@@ -237,7 +245,10 @@ export async function prepareTask(
     setup: setup ?? "",
     inputs: (from.remoteInputs ?? []).map((input) => input.from.replace(/#.*/s, "")).join("\n"),
   });
-  const standIns = await planStandIns({ file, env: variables, inputs: folder, local: from.layout });
+  const { lab, sharedLinks: links = [], existsHere } = from;
+  const shared = await planSharedFolders({ file, variables, inputs: folder, links, lab, existsHere });
+  if (shared.spec.sharedPaths !== undefined) needs.push("shared-folders");
+  const standIns = await planStandIns({ file, env: variables, inputs: folder, local: from.layout, links });
   const spec = validateSpec({
     version: 1,
     salt,
@@ -275,6 +286,7 @@ export async function prepareTask(
       volumes: mounts.map(([name]) => name),
       mounts: mounts.map(([, path]) => path),
     }),
+    ...shared.spec,
     ...(checkpoints !== undefined && { checkpoints, bucketHost: from.bucketHost }),
     grace: Math.min(grace, MAX_GRACE_SECONDS),
     ...(grace > MAX_GRACE_SECONDS && { longGrace: grace }),
@@ -314,8 +326,14 @@ export async function prepareTask(
     commandText: (file.translated ?? file.inferred)?.commandText ?? command.text,
     setupText: setup,
     warnings: [
-      ...(file.inferred?.warnings ?? (await unsentPackageWarnings(setup ?? "", folder))),
-      ...(file.flagWarnings ?? []),
+      ...withoutSharedPaths(
+        [
+          ...(file.inferred?.warnings ?? (await unsentPackageWarnings(setup ?? "", folder))),
+          ...(file.flagWarnings ?? []),
+        ],
+        spec.sharedFolders,
+      ),
+      ...shared.warnings,
       ...(file.translated?.notes.map((message) => ({ kind: "translated", message })) ??
         (await commandWarnings(command, spec, folder))),
       ...(await missingLauncherWarnings(file.translated?.commandText ?? command.text, spec, folder)),

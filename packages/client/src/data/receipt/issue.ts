@@ -45,6 +45,7 @@ export async function issueReceipt(
   signed: ReadonlyMap<number, SignedStatement>,
   listing: DownloadListing,
   former: readonly LeaseRef[] = [],
+  sharedFolders?: readonly string[],
 ): Promise<IssuedReceipt> {
   const outcomes = await Promise.all(
     listing.bundles.map((bundle) =>
@@ -64,7 +65,7 @@ export async function issueReceipt(
   // An entry whose name another worker has taken is not delivered, so it must not count as missing.
   const { files, links } = listing.layout;
   const ranks = new Map([...files, ...links].map(({ path, origin }) => [path, origin?.rank]));
-  const whole = { chainId, taskRegistry, results, earlierLeases };
+  const whole = { chainId, taskRegistry, results, earlierLeases, ...(sharedFolders && { sharedFolders }) };
   return { receipt: revealOnly(whole, (name, rank) => ranks.get(name) === rank), problem };
 }
 

@@ -22,6 +22,8 @@ export interface Receipt extends SigningDomain {
   readonly results: readonly ReceiptResult[];
   /** The leases that the run has moved away from or lost. Only the payer vouches for this list. */
   readonly earlierLeases: readonly LeaseRef[];
+  /** The lab's shared folders that the task could read. Nobody has signed their contents, and only the payer vouches for the list. */
+  readonly sharedFolders?: readonly string[] | undefined;
 }
 
 export interface ReceiptResult extends ResultShare {

@@ -92,12 +92,17 @@ function unexpectedOrigins({ results, verified }: Verification, { tasks, payer }
   return problems;
 }
 
-/** Names a result's logs and the files in its side folders. A crowded folder is named as a whole. */
-export function describeUnchecked({ unchecked }: Verification): string[] {
+/** Names a result's logs and the files in its side folders, and the shared folders. A crowded folder is named as a whole. */
+export function describeUnchecked({ unchecked, sharedFolders = [] }: Verification): string[] {
   const names = [...Map.groupBy(unchecked, (path) => path.split("/", 1).join())].flatMap(([folder, paths]) =>
     paths.length > MAX_NAMED_FILES ? `all ${counted(paths.length, "file")} in ${folder}/` : paths,
   );
-  return names.length === 0 ? [] : [printable(`Not signed, so not checked: ${names.join(", ")}.`)];
+  return [
+    ...(names.length > 0 ? [`Not signed, so not checked: ${names.join(", ")}.`] : []),
+    ...(sharedFolders.length > 0
+      ? [`Unverified inputs: the task could read the shared folders ${sharedFolders.join(", ")}.`]
+      : []),
+  ].map((line) => printable(line));
 }
 
 function listed<Item>(items: readonly Item[], noun: string, describe: (item: Item) => string): string[] {

@@ -49,6 +49,8 @@ export interface Verification extends FileComparison {
   readonly results: readonly VerifiedResult[];
   /** The leases before a move. They exist, but only the payer says that they belong to this run. */
   readonly earlierLeases: readonly BilledLease[];
+  /** The lab's shared folders that the task could read, by the payer's word. Their contents are not verified. */
+  readonly sharedFolders?: readonly string[] | undefined;
   /** The folder of the result that was verified, such as `output`. Undefined for single files. */
   readonly folder: string | undefined;
   /** A result's logs and the files in its side folders, which no provider signs. */
@@ -80,6 +82,7 @@ export async function verifyFiles(
     ...(await compareFiles(receipt, selection, options)),
     results,
     earlierLeases: earlier.flatMap((lease) => lease?.billed ?? []),
+    ...(receipt.sharedFolders && { sharedFolders: receipt.sharedFolders }),
     folder: entries[0]?.path === scope ? undefined : scope,
     unchecked,
     omitted: isScopeGuessed

@@ -7,14 +7,15 @@ import { existsSync, realpathSync } from "node:fs";
 import { realpath } from "node:fs/promises";
 import { delimiter, join, relative, resolve, sep } from "node:path";
 import type { SourceFile } from "@dekuper/protocol";
+import { sharedFolderOf } from "@dekuper/protocol/internal";
 import { baseNameOf } from "../../base/paths.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import { isWithinFolder } from "../../task/project/named-paths.ts";
 import type { LocalLayout } from "../../task/project/stand-ins.ts";
 import { POD_PATH } from "../../task/project/typed-paths.ts";
+import type { Usage } from "../../task/project/usage.ts";
 import { isWithin } from "../inputs/disk.ts";
 import { type Machine, outsideWarning, resolveHere } from "./machine.ts";
-import type { Usage } from "./usage.ts";
 
 /** Settings, lists of samples and code. A list that has absolute paths has one in its first lines. */
 const TEXT_FILE = /\.(ya?ml|jsonl?|toml|cfg|conf|config|ini|gin|xml|txt|[ct]sv|li?st|scp|data|py|sh)$/;
@@ -83,6 +84,8 @@ export function obstacleTo(
   { spec }: Pick<Machine, "spec">,
   isIsolated: boolean,
 ): string | undefined {
+  if (sharedFolderOf(path, spec.sharedFolders))
+    return "which is in a shared folder, so the task gets the workstation's files there, read-only";
   if (!/^~?\//.test(path) || POD_PATH.test(path) || spec.mounts?.some((mount) => isWithinFolder(path, mount)))
     return "which cannot lead to the project in a pod";
   return isIsolated || path.startsWith("~")

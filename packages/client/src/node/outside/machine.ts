@@ -1,5 +1,6 @@
 import { basename, relative, resolve } from "node:path";
 import type { SourceFolder, TaskSpec } from "@dekuper/protocol";
+import { sharedFolderOf } from "@dekuper/protocol/internal";
 import { shellQuoted } from "../../base/shell-syntax.ts";
 import { type TaskWarning, type WarningFix, withFix } from "../../model/task-problems.ts";
 import { isKeyPath } from "../../task/inputs/key-files.ts";
@@ -14,7 +15,7 @@ export interface Machine {
   readonly root: string;
   readonly start: string;
   readonly inputs: SourceFolder;
-  readonly spec: Pick<TaskSpec, "env" | "mounts" | "remoteInputs">;
+  readonly spec: Pick<TaskSpec, "env" | "mounts" | "remoteInputs" | "sharedFolders">;
   readonly setup: string;
 }
 
@@ -40,7 +41,8 @@ export function routeToPod(
   machine: Machine,
   path: string,
 ): { readonly inPod: string; readonly flags: string[] } {
-  const { root, inputs } = machine;
+  const { root, inputs, spec } = machine;
+  if (!isWithin(path, root) && sharedFolderOf(path, spec.sharedFolders)) return { inPod: path, flags: [] };
   const sent = inputs.files.find(({ onDisk = "" }) => onDisk === path || onDisk.startsWith(`${path}/`));
   if (isWithin(path, root) || sent?.onDisk === undefined)
     return {

@@ -5,8 +5,8 @@ import { basename, dirname, join } from "node:path";
 import { shellQuoted } from "../../base/shell-syntax.ts";
 import { tokensIn } from "../../task/env/is-secret.ts";
 import { isKeyPath } from "../../task/inputs/key-files.ts";
+import { isShell, SETTINGS_EXTENSION, type Usage } from "../../task/project/usage.ts";
 import { type Machine, resolveHere, routeToPod, typedPath } from "./machine.ts";
-import { isShell, SETTINGS_EXTENSION, type Usage } from "./usage.ts";
 
 /** A local path, and where a tool looks for it below the pod's home folder. */
 interface Place {

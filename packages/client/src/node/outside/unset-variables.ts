@@ -7,10 +7,10 @@ import { RESERVED_ENV } from "@dekuper/protocol";
 import { commandsIn, inlineScriptsOf } from "../../base/inline-scripts.ts";
 import { argumentsOf, parseShell } from "../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
+import { isShell, type Usage } from "../../task/project/usage.ts";
 import { SITE_FOLDERS, siteFoldersUsedBy } from "../../task/slurm/site-folders.ts";
 import { slurmNotes, slurmWarnings } from "../../task/slurm/warnings.ts";
 import type { Machine } from "./machine.ts";
-import { isShell, type Usage } from "./usage.ts";
 
 const SHELL_VARIABLE =
   /^(_|BASH\w*|COLUMNS|EPOCH\w+|E?UID|FUNCNAME|GROUPS|HOST(NAME|TYPE)|IFS|LINENO|MACHTYPE|MAPFILE|(OLD)?PWD|OPT(ARG|ERR|IND)|OSTYPE|PIPESTATUS|PPID|PS\d|S?RANDOM|REPLY|SECONDS|SHELL(OPTS)?|SHLVL|TERM)$/;

@@ -6,11 +6,11 @@ import { isVariableName, RESERVED_ENV } from "@dekuper/protocol";
 import { shellQuoted } from "../../base/shell-syntax.ts";
 import type { TaskWarning, WarningFix } from "../../model/task-problems.ts";
 import { hasSecretName, isSecret } from "../../task/env/is-secret.ts";
+import { isShell, type Usage } from "../../task/project/usage.ts";
 import { isWithin } from "../inputs/disk.ts";
 import { projectPathOf } from "./layout.ts";
 import { type Machine, mayHoldLogin, outsideWarning, resolveHere, routeToPod } from "./machine.ts";
 import { settingsAt } from "./settings.ts";
-import { isShell, type Usage } from "./usage.ts";
 
 /** Variables that describe a machine, a session or a process's place in a job. The pod has its own. */
 const MACHINE_VARIABLE =

@@ -8,6 +8,7 @@ import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
 import type { Network, SourceFolder, TaskFile } from "@dekuper/protocol";
+import { sharedFolderOf } from "@dekuper/protocol/internal";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import { LOGIN_VARIABLES } from "../../task/command/missing-logins.ts";
 import { usesSlurm } from "../../task/command/slurm-detection.ts";
@@ -21,6 +22,7 @@ import {
 } from "../../task/project/named-paths.ts";
 import { canHaveStandIns } from "../../task/project/stand-ins.ts";
 import { POD_PATH } from "../../task/project/typed-paths.ts";
+import { COMMAND, isShell, readUsage, type Usage } from "../../task/project/usage.ts";
 import { SITE_FOLDERS } from "../../task/slurm/site-folders.ts";
 import type { Env } from "../bucket/address.ts";
 import { isWithin } from "../inputs/disk.ts";
@@ -28,7 +30,6 @@ import { type ObservedLayout, observeLayout } from "./layout.ts";
 import { type Machine, mayHoldLogin, outsideWarning, resolveHere, routeToPod } from "./machine.ts";
 import { describeSavedSettings } from "./settings.ts";
 import { describeUnsetVariables } from "./unset-variables.ts";
-import { COMMAND, isShell, readUsage, type Usage } from "./usage.ts";
 import { describeVariables, isPassable } from "./variables.ts";
 
 const MAX_PATH_WARNINGS = 3;
@@ -72,10 +73,15 @@ export async function readLayout(from: {
   readonly inputs: SourceFolder & { readonly leftOut: readonly string[] };
   readonly env: Env | undefined;
   readonly network: Pick<Network, "light">;
+  readonly sharedFolders?: string[];
 }): Promise<ObservedLayout | undefined> {
   const { file, inputs, env = {}, network } = from;
   if (!canHaveStandIns(file)) return undefined;
-  const spec = { env: file.env, mounts: Object.values(file.volumes ?? {}) };
+  const spec = {
+    env: file.env,
+    mounts: Object.values(file.volumes ?? {}),
+    sharedFolders: from.sharedFolders,
+  };
   const { machine, usage } = await survey({ ...from, spec, env });
   return observeLayout(machine, usage, {
     leftOut: inputs.leftOut,
@@ -136,6 +142,7 @@ function describePaths(
     const isInPod =
       MACHINE_PATH.test(local) ||
       setup.includes(typed) ||
+      sharedFolderOf(typed, spec.sharedFolders) !== undefined ||
       spec.mounts?.some((mount) => isWithin(local, mount));
     const isAbove = local === home || (local !== root && isWithin(root, local));
     if (seen.has(local) || isInPod || isAbove || !existsSync(local)) continue;

@@ -61,6 +61,8 @@ export interface WalkContext {
   rulesAt(folder: string, kind: InputRoot["kind"], isLinked: boolean): Promise<FolderRules>;
   /** Called with the path of each symlink that is replaced by the folder it points to. */
   onLinkedFolder?(path: string): void;
+  /** Returns true if the pod will get the symlink at `absolute` as the link `path`, so that its target needs no upload. */
+  keepsLink?(absolute: string, path: string): Promise<boolean>;
   /** Called periodically with the number of entries found so far. It may throw to abort the walk. */
   onProgress?(entries: number): void;
   readonly signal?: AbortSignal | undefined;
@@ -160,6 +162,8 @@ class InputWalker {
         const verdict = position.own?.ignores(child, isFolder);
         const isLink = info.isSymbolicLink();
         const isByGit = verdict === undefined && isIgnored;
+        const isOwnLink = isLink && verdict !== true && this.input.kind !== "repository";
+        if (isOwnLink && (await this.context.keepsLink?.(child, this.shown(place)))) continue;
         if ((verdict ?? isIgnored) || this.isOnlyByName(child) || (await this.excludesAsKey(child, info)))
           this.leftOut.push({
             path: this.shown(place),

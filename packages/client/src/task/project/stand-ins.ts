@@ -19,6 +19,7 @@ import { usesSlurm } from "../command/slurm-detection.ts";
 import { commandOf } from "../command/task-command.ts";
 import { type EnvironmentUse, findEnvironmentUsage } from "./environments.ts";
 import { isWithinFolder, resolveInPod, startFolderOf } from "./named-paths.ts";
+import type { SharedLink } from "./shared/lab-folders.ts";
 import { POD_PATH } from "./typed-paths.ts";
 
 /** What the user's machine has, and the task depends on. Paths in the project are relative to its root. */
@@ -90,11 +91,21 @@ const LINK_PROJECT = `link_project() {
   else mkdir -p "\${1%/*}/" && ln -s /input "$1"; fi
 }`;
 
+/** The link takes a detour through the stand-ins' folder, so that snapshots leave it out without a warning. */
+const LINK_SHARED = `link_shared() {
+  mkdir -p "${STAND_IN}/shared" && ln -sfn "$3" "${STAND_IN}/shared/$2" || return
+  [ -L "$1" ] || rmdir "$1" 2>/dev/null
+  [ -e "$1" ] || { mkdir -p "\${1%/*}/" && ln -sfn "${STAND_IN}/shared/$2" "$1"; }
+}`;
+
 const LINK_PROJECT_LINE = /^(?:\[ -n \S+ \] \|\| )?link_project .*$/gm;
 const PYTHON_PATH_LINE = /^export PYTHONPATH=(.*) # from the user's shell$/m;
 
 /** Returns the folders that a spec's setup has taken from the user's PYTHONPATH, as shell text. */
 export const carriedPythonPathOf = (setup = ""): string | undefined => PYTHON_PATH_LINE.exec(setup)?.[1];
+
+/** Returns the lines of a spec's setup that link the project to shared folders. */
+export const sharedLinkLinesOf = (setup = ""): string[] => setup.match(/^link_shared .*$/gm) ?? [];
 
 /**
  * Gives a resumed task the earlier run's project paths, which its settings and saves may hold, although it may come from another
@@ -128,6 +139,7 @@ export async function planStandIns(from: {
   readonly env: Readonly<Record<string, string>>;
   readonly inputs: SourceFolder | undefined;
   readonly local: LocalLayout | undefined;
+  readonly links?: readonly SharedLink[];
 }): Promise<StandIns> {
   const { file, inputs, local } = from;
   if (!canHaveStandIns(file)) return { lines: [], warnings: [] };
@@ -162,6 +174,7 @@ export async function planStandIns(from: {
   return {
     lines: [
       ...projectLines(projectPaths),
+      ...sharedLinkLines(from.links ?? []),
       ...environmentLines(environments, programs),
       ...(pythonPath.length > 0
         ? [
@@ -214,6 +227,16 @@ function projectLines(paths: readonly string[]): string[] {
   return paths.length === 0
     ? []
     : [LINK_PROJECT, ...paths.map((path) => callWith("link_project", path, advice))];
+}
+
+/** Links to folders come before the paths that lead through them. */
+function sharedLinkLines(links: readonly SharedLink[]): string[] {
+  const lines = links
+    .toSorted((one, other) => one.path.length - other.path.length)
+    .map(
+      ({ path, target }, at) => `link_shared ${shellQuoted(inPod(path))} ${at} ${shellQuoted(target)} || :`,
+    );
+  return lines.length === 0 ? [] : [LINK_SHARED, ...lines];
 }
 
 function environmentLines(folders: readonly string[], programs: readonly string[]): string[] {

@@ -1,7 +1,7 @@
 import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import { folderOf, joinPaths } from "../../base/paths.ts";
 import { shellQuoted } from "../../base/shell-syntax.ts";
-import { aboutPath, type TaskWarning, taskWarning } from "../../model/task-problems.ts";
+import { aboutOutsidePaths, aboutPath, type TaskWarning, taskWarning } from "../../model/task-problems.ts";
 import { isKeyPath } from "../inputs/key-files.ts";
 import type { ProjectFiles } from "../inputs/project-files.ts";
 
@@ -96,16 +96,21 @@ export async function resolveCommandPaths(
       if (isInput && path !== "" && !isKeyPath(path, false)) named.push({ path, isIgnored });
     } else if (files.locate === undefined || POD_PATH.test(value)) continue;
     else if (isOutput && /^(?!~\/|\/tmp\/)[/~.]/.test(value))
-      warnings.push({
-        kind: "output-outside",
-        message: `${value} lies outside the project, so what is written there does not come back. Use a folder in the project, or /output.`,
-      });
+      warnings.push(
+        aboutOutsidePaths([value], {
+          kind: "output-outside",
+          message: `${value} lies outside the project, so what is written there does not come back. Use a folder in the project, or /output.`,
+        }),
+      );
     else if (isInput) {
       const name = value.replace(/\/+$/, "").replace(/.*\//s, "");
       warnings.push(
-        taskWarning(
-          "path-outside",
-          msg`${value} lies outside the project, and is not uploaded. Add ${onCommandLine(`--input ${shellQuoted(value)}`, "it to the files")}, and name it ${shellQuoted(`/input/${name}`)}.`,
+        aboutOutsidePaths(
+          [value],
+          taskWarning(
+            "path-outside",
+            msg`${value} lies outside the project, and is not uploaded. Add ${onCommandLine(`--input ${shellQuoted(value)}`, "it to the files")}, and name it ${shellQuoted(`/input/${name}`)}.`,
+          ),
         ),
       );
     }

@@ -1,7 +1,7 @@
 /** Names everything in a batch script that will not work as on a Slurm cluster, before anything is ordered. */
 
 import { argumentsOf, parseShell } from "../../base/shell-syntax.ts";
-import type { TaskWarning } from "../../model/task-problems.ts";
+import { aboutOutsidePaths, type TaskWarning } from "../../model/task-problems.ts";
 import type { SkippedActivations } from "./activations.ts";
 import { type Allocation, isGpuResource } from "./allocation.ts";
 import type { Directives } from "./directives.ts";
@@ -84,6 +84,15 @@ const CLUSTER_PATH =
 const KNOWN_VARIABLE =
   /^(ARRAY_\w+|JOB_?ID|JOB_(NAME|NODELIST|NUM_NODES|CPUS_PER_NODE|GPUS|ACCOUNT|PARTITION|QOS|START_TIME)|NODELIST|NNODES|NTASKS|NPROCS|N?TASKS_PER_NODE|(PROC|LOCAL|NODE|STEP_?)ID|GTIDS|[CG]PUS_ON_NODE|CPUS_PER_(TASK|GPU)|GPUS(_PER_(NODE|TASK))?|GPU_BIND|MEM_PER_\w+|SUBMIT_(DIR|HOST)|CLUSTER_NAME|RESTART_COUNT|TMPDIR|TASK_PID|STEP_(NUM_\w+|NODELIST|TASKS_PER_NODE|GPUS)|LAUNCH_NODE_IPADDR|SRUN_COMM_HOST)$/;
 
+export const clusterFileWarnings = (paths: readonly string[]): TaskWarning[] =>
+  slurmWarnings(
+    naming(
+      paths,
+      (list) =>
+        `A pod does not have your cluster's files: ${list}. Use paths in the project, and --input for data.`,
+    ),
+  ).map((warning) => aboutOutsidePaths(paths, warning));
+
 /** What a pod has of the paths in a batch script. */
 export interface KnownPaths {
   /** The activation scripts that get a stand-in, as typed. */
@@ -153,11 +162,9 @@ export async function scriptWarnings(
         (list) =>
           `A pod has your project's packages, but not your cluster's environments. Under \`set -e\`, add \`|| true\` to: ${list}.`,
       ),
-      naming(
-        paths,
-        (list) =>
-          `A pod does not have your cluster's files: ${list}. Use paths in the project, and --input for data.`,
-      ),
+    ),
+    ...clusterFileWarnings(paths),
+    ...slurmWarnings(
       naming(variables, (list) => `A pod does not set ${list}.`),
       nodes > 1 &&
         naming(

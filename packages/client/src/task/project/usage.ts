@@ -1,12 +1,12 @@
-/** Collects what a task's command runs and reads, for comparison with the user's machine. */
+/** Collects what a task's command runs and reads, for comparison with the user's machine and a lab's shared folders. */
 
 import type { SourceFolder } from "@dekuper/protocol";
 import { baseNameOf, folderOf } from "../../base/paths.ts";
 import { argumentsOf, parseShell } from "../../base/shell-syntax.ts";
-import { isShellSource, MAX_SOURCE_BYTES, type ProjectSource } from "../../task/command/script-search.ts";
-import { readShellScripts } from "../../task/command/shell-scripts.ts";
-import { findCommandSources } from "../../task/command/sources.ts";
-import { isStdlibModule } from "../../task/project/packages/import-names.ts";
+import { isShellSource, MAX_SOURCE_BYTES, type ProjectSource } from "../command/script-search.ts";
+import { readShellScripts } from "../command/shell-scripts.ts";
+import { findCommandSources } from "../command/sources.ts";
+import { isStdlibModule } from "./packages/import-names.ts";
 
 export interface Usage {
   /** The command, then the code that it reaches and the settings files that either names. Comment lines are removed. */
