@@ -11,7 +11,14 @@ import { acquireLock, clusterLayout, type Progress, patienceWith, stopCluster } 
 import { loadConfig, type NodeRuns, networkOf, readHoldings, runOracle } from "@dekuper/node";
 import { useProxy } from "@dekuper/protocol/node";
 import { type Handler, reduceBufferGcOverhead, workstationFiles } from "../../../cli/src/plugin-api.ts";
-import { findHardware, gainOfRestart, openCluster, type Workstation, workingCluster } from "./cluster.ts";
+import {
+  findHardware,
+  gainOfRestart,
+  openCluster,
+  sharedFoldersOf,
+  type Workstation,
+  workingCluster,
+} from "./cluster.ts";
 import { updatePrograms } from "./config.ts";
 import { requireRoot } from "./machine.ts";
 import { notJoined, readRecord } from "./record.ts";
@@ -90,6 +97,7 @@ async function runDaemon(workstation: Workstation, serving: Serving): Promise<st
     reload,
     signal: over.signal,
     newTimeLimit: isEmbedded ? (ms) => patienceWith(clusterLayout(workstation.files.cluster), ms) : undefined,
+    sharedFolders: () => sharedFoldersOf(workstation),
     onRuns: (given) => (runs = given),
   });
   const ended = starting.then(async (oracle) => {
