@@ -12,5 +12,7 @@ export const plugin: Plugin<LabCommand> = {
   "market issue": async () => (await import("./membership/commands/issue.ts")).issue,
   "node join": async () => (await import("./workstation/join.ts")).join,
   "node leave": async () => (await import("./workstation/leave.ts")).leave,
+  "node share": async () => (await import("./sharing/commands.ts")).share,
+  "node unshare": async () => (await import("./sharing/commands.ts")).unshare,
   "node serve": async () => (await import("./workstation/serve.ts")).serve,
 };

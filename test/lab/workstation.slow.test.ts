@@ -224,7 +224,9 @@ it("a workstation", { timeout: 1_800_000 }, async (t) => {
         );
         assert.equal((await joining.json()).node, node);
         assert.match(joining.stderr(), /copy \S+certs\.d\/lab\.dekuper\.internal/);
+        assert.match(joining.stderr(), /config_path/);
         assert.equal(existsSync(files.cluster), false);
+        assert.match(await machine.run("dekuper node share /mnt", 1), /join again without --kubeconfig/);
         await machine.run("dekuper node withdraw all --yes");
         assert.match(readFileSync(serviceOf(machine.env).file, "utf8"), /^After=multi-user.target$/m);
         await saveWhileFounderIsOff();

@@ -3,7 +3,7 @@ import type { HandlerLoader } from "./handler.ts";
 
 export type LabCommand =
   | `market ${"create" | "serve" | "backup" | "restore" | "invite" | "members" | "remove" | "issue"}`
-  | `node ${"join" | "leave" | "serve"}`;
+  | `node ${"join" | "leave" | "serve" | "share" | "unshare"}`;
 
 export type LocalMarketCommand = "start" | "up" | "down" | "demo" | "status";
 

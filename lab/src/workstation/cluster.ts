@@ -7,10 +7,13 @@ import {
   buildAgent,
   clusterLayout,
   defaultCacheDir,
+  mountsSharedFolders,
   offerRealGpus,
   type PrepareOptions,
   type Progress,
   prepareCluster,
+  readSharedFolders,
+  type SharedFolder,
   startCluster,
   stopCluster,
 } from "@dekuper/kubernetes";
@@ -114,6 +117,17 @@ export function workingCluster(
     return undefined;
   const { validFromDate, validToDate } = new X509Certificate(readFileSync(join(pkiDir, "ca.crt")));
   return validFromDate <= now && now < validToDate ? readJson(clusterFile) : undefined;
+}
+
+/** Returns the folders that pods get now. A damaged list shares nothing, and `dekuper node share` says why. */
+export function sharedFoldersOf({ files, record }: Pick<Workstation, "files" | "record">): SharedFolder[] {
+  if (record.kubeconfig !== undefined) return [];
+  const layout = clusterLayout(files.cluster);
+  try {
+    return mountsSharedFolders(layout) ? readSharedFolders(layout) : [];
+  } catch {
+    return [];
+  }
 }
 
 /** Says what a restart would gain. A loss is no reason: it may be brief, and the daemon's tests withhold broken GPUs. */

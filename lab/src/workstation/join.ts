@@ -153,6 +153,9 @@ async function askForRegistry(context: CommandContext, { files, network }: JoinP
   context.out.tell(
     `Your cluster must pull the lab's images. On each of its machines, copy ${folder} into /etc/containerd/certs.d, or for k3s into /var/lib/rancher/k3s/agent/etc/containerd/certs.d.`,
   );
+  context.out.tell(
+    `containerd reads that folder only if its config.toml has config_path = "/etc/containerd/certs.d", under [plugins."io.containerd.grpc.v1.cri".registry] in version 1, or [plugins."io.containerd.cri.v1.images".registry] in version 2. Restart containerd after adding it. k3s sets it by itself.`,
+  );
   if (context.isAttended) await askText(context.out, "Press Enter when it is there.", context.signal);
 }
 

@@ -26,6 +26,22 @@ const setupCommands: readonly CommandDefinition[] = [
     load: labHandlerLoader("node leave"),
   },
   {
+    usage: "share [folder]",
+    about: "let the lab's tasks read a folder of this workstation; without one, list them",
+    examples: ["sudo dekuper node share /mnt/datasets"],
+    options: [
+      ["--group <name>", "tasks also read what this group may read"],
+      ["--user <name>", "tasks also read this user's own files"],
+    ],
+    more: "Tasks find the folder at the same path, read-only. By default, they read only its world-readable files.",
+    load: labHandlerLoader("node share"),
+  },
+  {
+    usage: "unshare <folder>",
+    about: "stop sharing a folder with new tasks",
+    load: labHandlerLoader("node unshare"),
+  },
+  {
     usage: "serve",
     about: "run a workstation's cluster and daemon, as its systemd unit does",
     isHidden: true,

@@ -247,6 +247,7 @@ function nodeStatusFields(
         `${from}${amount(offer.rates.gpuHour)} a GPU hour, ${amount(offer.rates.vCpuHour)} a vCPU hour`,
     ],
     ...machines.map((words, at) => [at === 0 ? "machines" : "", words] as const),
+    ["shares", offer?.sharedFolders?.join(", ") || undefined],
     ["region", offer?.region],
     ["isolation", offer?.isolation],
     ["earned", `${out.bold(amount(node.paid))} in total, before the fee`],

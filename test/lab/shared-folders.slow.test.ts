@@ -1,0 +1,150 @@
+/** A workstation's shared folders, from the owner's command to a member's pod and receipt. */
+import assert from "node:assert/strict";
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { it } from "node:test";
+import { clusterLayout, defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
+import { workstationFiles } from "../../cli/src/commands/node/workstation.ts";
+import { workingCluster } from "../../lab/src/workstation/cluster.ts";
+import { bundleCommand } from "../../packages/provision/src/checkout.ts";
+import { ensureGeth } from "../../packages/provision/src/geth.ts";
+import { enterNewNetwork } from "../kit/own-network.ts";
+import { Lan } from "./lan.ts";
+
+await enterNewNetwork(async () => {
+  await bundleCommand(undefined);
+  await Promise.all([prepareCluster({ cacheDir: defaultCacheDir(), images: ["busybox"] }), ensureGeth()]);
+});
+
+/** Like NFS, ramfs has no ID-mapped mounts. The user 1000 is the one that a pod without a user namespace runs as. */
+const DISKS = `set -e; umask 022; mkdir ~/disk; mount --bind ~/disk /mnt; cd /mnt
+mkdir datasets team remote datasets/disk2
+mount -t tmpfs -o mode=777 disk2 datasets/disk2; mount -t ramfs -o mode=777 remote remote
+for folder in datasets datasets/disk2 team remote; do
+  for name in open roots owners groups; do echo "$folder/$name" > $folder/$name; chmod 600 $folder/$name; done
+  chmod 666 $folder/open; chown 1000:1000 $folder/owners; chgrp 4242 $folder/groups; chmod 660 $folder/groups
+done`;
+const PROBE = `for folder in datasets datasets/disk2 team remote; do
+  for name in open roots owners groups; do file=$(printf /%s mnt $folder $name)
+    cat $file 2>/dev/null | sed 's/^/READ:/'; (echo x >> $file) 2>/dev/null && echo WROTE:$file
+  done; touch $(printf /%s mnt $folder new) 2>/dev/null && echo WROTE:$folder
+done; echo "GOT:$DEKUPER_SHARED_FOLDERS"`;
+const RESOURCES = { cpu: 1, memory: "256Mi", storage: "256Mi", duration: "10m" };
+
+const found = (label: string, log: string): string[] =>
+  [...log.matchAll(new RegExp(`${label}:([\\w/:]+)`, "g"))].map(([, path = ""]) => path);
+
+it("a workstation's shared folders", { timeout: 1_200_000 }, async (t) => {
+  await using lan = new Lan();
+  const [machine, member] = [await lan.machine("gpu1"), await lan.machine("laptop")];
+  const files = workstationFiles(machine.env);
+  const project = join(member.home, "project");
+  await machine.run(DISKS);
+  const { invitation } = await machine.json(
+    "market create lab --host gpu1.example.org --no-app --images busybox,agent --yes",
+  );
+  await machine.run(`DEKUPER_REAL_GPUS=none dekuper node join ${invitation} --yes`);
+  await member.run(
+    `dekuper --yes market join ${(await machine.json("market invite --name ada --credits 50")).invitation}`,
+  );
+  const writeTask = (command: string): void =>
+    writeFileSync(
+      join(project, "task.yaml"),
+      JSON.stringify({ name: "reader", image: "busybox", command, inputs: ["."], resources: RESOURCES }),
+    );
+
+  await t.test("refuses the node's keys, and the folders of a pod", async () => {
+    await machine.run("mkdir /mnt/all && mount --bind ~ /mnt/all");
+    assert.match(await machine.run("dekuper node share /mnt/all", 1), /Dekuper keeps keys in/);
+    await machine.run("umount /mnt/all");
+    assert.match(await machine.run("dekuper node share /usr/lib", 1), /would cover a folder/);
+    assert.deepEqual(await machine.json("node share"), { folders: [] });
+  });
+
+  await t.test("lists the folders in the node's offer", async () => {
+    assert.match(await machine.run("dekuper node share /mnt/datasets/"), /New tasks find \/mnt\/datasets at/);
+    await machine.run("dekuper node share /mnt/team --group 4242 --yes && dekuper node share /mnt/remote");
+    assert.match(
+      await member.run("dekuper node status gpu1"),
+      /shares \/mnt\/datasets, \/mnt\/remote, \/mnt\/team/,
+    );
+  });
+
+  await t.test("warns before the order of paths that a task would not find", async () => {
+    writeTask("cat /mnt/datasets/opne /mnt/datasets/roots /data/imagenet /mnt/team/groups");
+    const said = await member.run("dekuper run task.yaml --dry-run");
+    assert.match(
+      said,
+      /opne, which no workstation has.*roots, which tasks may not read.*imagenet, which no workstation shares/,
+    );
+    assert.doesNotMatch(said, /names \/mnt\/team/);
+  });
+
+  await t.test(
+    "survive an upgrade, and let a task read only what is open to it, and write nothing",
+    async () => {
+      await machine.run("dekuper node join --yes");
+      mkdirSync(join(project, "data"));
+      symlinkSync("/mnt/datasets/disk2", join(project, "data/set"));
+      writeTask(
+        `${PROBE}; cat data/set/open /mnt/datasets/open > /output/copy; id -u; cat /proc/self/uid_map`,
+      );
+      const log = await member.run("dekuper run task.yaml --yes --wait --to ../result");
+      t.diagnostic(log);
+      assert.deepEqual(found("READ", log), [
+        "datasets/open",
+        "datasets/disk2/open",
+        "team/open",
+        "team/groups",
+        "remote/open",
+      ]);
+      assert.deepEqual(found("WROTE", log), []);
+      assert.match(log, / 0 0 \d{5,} 65536/, "The task is still root of a user namespace.");
+      assert.equal(
+        readFileSync(join(member.home, "result/output/copy"), "utf8"),
+        "datasets/disk2/open\ndatasets/open\n",
+      );
+      assert.match(
+        await member.run("dekuper verify ../result"),
+        /Unverified inputs: the task could read the shared folders \/mnt\/datasets, \/mnt\/remote, \/mnt\/team/,
+      );
+    },
+  );
+
+  await t.test(
+    "give a pod nothing that the owner has not listed, and hide the files of its user",
+    async () => {
+      await machine.run("dekuper node unshare /mnt/team");
+      const { binDir } = workingCluster(files) ?? assert.fail();
+      const kubectl = `${binDir}/kubectl --kubeconfig ${clusterLayout(files.cluster).kubeconfig}`;
+      const { images } = JSON.parse(readFileSync(files.network, "utf8"));
+      const container = {
+        name: "plain",
+        image: images.busybox,
+        command: ["sh", "-c", PROBE.replaceAll("$", "$$$$")],
+        env: [
+          { name: "DEKUPER_SHARED_FOLDERS", value: `/mnt/datasets:/mnt/team:/mnt/remote:${files.folder}` },
+        ],
+        securityContext: { runAsUser: 1000, runAsGroup: 1000 },
+      };
+      const spec = { restartPolicy: "Never", containers: [container] };
+      const pod = { apiVersion: "v1", kind: "Pod", metadata: { name: "plain" }, spec };
+      writeFileSync(join(machine.home, "pod.json"), JSON.stringify(pod));
+      await machine.run(`${kubectl} create -f ~/pod.json`);
+      await machine.run(`${kubectl} wait pod/plain --for=jsonpath={.status.phase}=Succeeded --timeout=300s`);
+      const log = await machine.run(`${kubectl} logs plain`);
+      assert.deepEqual(
+        ["GOT", "READ", "WROTE"].map((label) => found(label, log)),
+        [["/mnt/datasets"], ["datasets/open", "datasets/disk2/open"], []],
+      );
+    },
+  );
+
+  await t.test("keep their files when the workstation leaves", async () => {
+    const list = () => machine.run("find /mnt -type f -size +0 | sort");
+    const before = await list();
+    await machine.run("dekuper node leave --yes");
+    assert.equal(await list(), before);
+    assert.equal(before.trim().split(" ").length, 16);
+  });
+});
