@@ -17,10 +17,11 @@ const TIMEOUT_MS = 30_000;
 
 type Chain = Pick<Sequencer, "call" | "blockNumber">;
 
-/** `now` is a monotonic clock, in milliseconds. */
+/** `now` is a monotonic clock, in milliseconds. `onTransaction` gets the address of a client whose transaction geth has taken. */
 export function rpcGate(
   chain: Chain,
   now = (): number => performance.now(),
+  onTransaction?: (address: string | undefined) => void,
 ): (request: IncomingMessage, response: ServerResponse) => Promise<void> {
   const quotas = new Quotas();
   return async (request, response) => {
@@ -42,14 +43,20 @@ export function rpcGate(
     const cancel = new AbortController();
     using _timeout = setTimeout(() => cancel.abort(), TIMEOUT_MS);
     response.once("close", () => cancel.abort());
-    const replies = await answer(chain, calls, cancel.signal).catch(() => undefined);
+    const onSent = () => onTransaction?.(request.socket.remoteAddress);
+    const replies = await answer(chain, calls, cancel.signal, onSent).catch(() => undefined);
     if (replies === undefined) return fail(503, "The lab's chain does not answer.");
     response.writeHead(200, { "content-type": "application/json" });
     response.end(Array.isArray(content) ? `[${replies.join()}]` : replies[0]);
   };
 }
 
-async function answer(chain: Chain, calls: readonly unknown[], signal: AbortSignal): Promise<string[]> {
+async function answer(
+  chain: Chain,
+  calls: readonly unknown[],
+  signal: AbortSignal,
+  onSent: () => void,
+): Promise<string[]> {
   const replies: string[] = [];
   let room = MAX_RESPONSE_BYTES;
   for (const call of calls) {
@@ -59,6 +66,7 @@ async function answer(chain: Chain, calls: readonly unknown[], signal: AbortSign
       "method" in admitted
         ? await chain.call(admitted, { signal, maxBytes: Math.max(room, 1_024) })
         : admitted;
+    if ("method" in admitted && admitted.method === "eth_sendRawTransaction" && "result" in reply) onSent();
     const text = JSON.stringify({
       jsonrpc: "2.0",
       id: (call as { id?: unknown } | null)?.id ?? null,

@@ -3,10 +3,11 @@ import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer } from "node:https";
-import type { Server, Socket } from "node:net";
+import type { Server } from "node:net";
 import { DekuperError } from "@dekuper/protocol";
 import { rpcGate } from "../chain/gate.ts";
 import { Sequencer } from "../chain/sequencer.ts";
+import { PortSlots } from "../membership/port-slots.ts";
 import { hostOf, isLoopback, portOf } from "./address.ts";
 import { type Lab, lockServer, pathIn } from "./lab-folder.ts";
 
@@ -23,8 +24,6 @@ export interface ServerOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-const MAX_CONNECTIONS = 4_096;
-const MAX_CONNECTIONS_PER_ADDRESS = 512;
 const IDLE_TIMEOUT_MS = 300_000;
 /** Clients reuse a connection for 30 seconds. Responses have no limit, since an image may take long. */
 const TIMEOUTS = {
@@ -44,12 +43,13 @@ export async function startServer(lab: Lab, options: ServerOptions = {}): Promis
     cleanup.use(
       await Sequencer.start(pathIn(folder, "chain"), { deployment: network.deployment, log, signal }),
     );
+  const slots = new PortSlots();
   let routes: Routes = {
     "/network.json": async (_request, response) => {
       const content = await readFile(pathIn(folder, "network"));
       response.writeHead(200, { "content-type": "application/json" }).end(content);
     },
-    ...(chain && { "/rpc": rpcGate(chain) }),
+    ...(chain && { "/rpc": rpcGate(chain, undefined, (address) => slots.recognize(address)) }),
   };
   const pem = await readFile(pathIn(folder, "tls"));
   const server = createServer({ cert: pem, key: pem, ...TIMEOUTS }, async (request, response) => {
@@ -64,11 +64,11 @@ export async function startServer(lab: Lab, options: ServerOptions = {}): Promis
       else response.writeHead(500).end("The founder's log has the cause.\n");
     }
   }).setTimeout(IDLE_TIMEOUT_MS);
-  const sockets = limitConnections(server);
+  slots.guard(server);
   await listen(server, lab.url);
   server.on("error", ({ message }) => log?.(`A connection was not accepted: ${message}`));
   cleanup.defer(async () => {
-    for (const socket of sockets) socket.destroy();
+    slots.closeAll();
     await server[Symbol.asyncDispose]();
   });
   routes = { ...routes, ...options.routes?.(lab, cleanup) };
@@ -86,16 +86,4 @@ export async function listen(server: Server, url: string): Promise<void> {
       cause,
     });
   });
-}
-
-/** Returns the open connections. */
-function limitConnections(server: Server): ReadonlySet<Socket> {
-  const sockets = new Set<Socket>();
-  server.maxConnections = MAX_CONNECTIONS;
-  server.on("connection", (socket) => {
-    const others = [...sockets].filter(({ remoteAddress }) => remoteAddress === socket.remoteAddress);
-    if (others.length >= MAX_CONNECTIONS_PER_ADDRESS) socket.destroy();
-    else sockets.add(socket.once("close", () => sockets.delete(socket)));
-  });
-  return sockets;
 }
