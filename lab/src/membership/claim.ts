@@ -3,6 +3,7 @@
 import type { Address } from "viem";
 import { type JoinRefusal, type JoinRequest, NAME_PATTERN } from "../../../cli/src/plugin-api.ts";
 import { hashOfSecret, openInvitationsFor, stateOf } from "./invitations.ts";
+import { markRenewed } from "./renewals.ts";
 import { type Entry, findEntry, type Roster, type StoredInvitation } from "./roster.ts";
 import { type Endorsed, isAdmitted } from "./status.ts";
 
@@ -51,9 +52,16 @@ export function claim(
     if (isInvitedMember && isAdmitted(known, endorsed)) throw new Refused("key-in-use", known.name);
   }
   if (known !== undefined && known.kind !== kind) throw new Refused("key-in-use", known.name);
+  // The monthly credits belong to the name, so a new key neither loses them nor gets this month's again.
+  const { monthly, renewed } = holder ?? {};
   if (holder !== undefined && holder !== known) holder.pending = "revoke";
   const owed = String(BigInt(known?.owed ?? 0) + BigInt(invitation.credits));
   const entry: Entry = { refills: [], ...known, name, kind, address, owner, owed, pending: "endorse" };
+  Object.assign(entry, monthly && { monthly }, renewed && { renewed });
+  if (invitation.isMonthly) {
+    entry.monthly = invitation.credits;
+    markRenewed(entry, now);
+  }
   roster.entries = [...roster.entries.filter((one) => one !== known), entry];
   invitation.usedBy = address;
   return entry;

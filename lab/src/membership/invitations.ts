@@ -18,6 +18,7 @@ export interface InvitationTerms {
   readonly kind: InvitationKind;
   /** Without one, a node suggests its own. */
   readonly name?: string | undefined;
+  readonly isMonthly?: boolean | undefined;
   readonly credits?: bigint | undefined;
   readonly seconds?: number | undefined;
   /** Allows a name that is in use. Its open invitation ends now, and its key once another one redeems this. */
@@ -54,7 +55,7 @@ export async function createInvitation(
   const stored = { hash: hashOfSecret(secret), kind, name, credits: String(credits), expiresAt };
   await editRoster(lab.folder, (roster) => {
     if (name !== undefined) reserveName(roster, name, terms);
-    roster.invitations.push(stored);
+    roster.invitations.push({ ...stored, ...(terms.isMonthly && { isMonthly: true }) });
   });
   return { invitation, id: idOf(stored), expiresAt };
 }

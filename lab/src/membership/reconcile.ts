@@ -25,7 +25,7 @@ export function reconcile(treasury: Treasury, address: Address, signal: AbortSig
       // A removal or another invitation may have come meanwhile.
       if (current.pending !== pending || current.owner !== owner) return;
       current.wasRemoved = pending === "revoke";
-      if (current.wasRemoved) current.owed = "0";
+      if (current.wasRemoved) Object.assign(current, { owed: "0", monthly: undefined });
       if (current.owed === "0") current.pending = undefined;
     });
   });

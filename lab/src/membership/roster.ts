@@ -17,6 +17,8 @@ export interface StoredInvitation {
   readonly kind: InvitationKind;
   readonly name?: string | undefined;
   readonly credits: string;
+  /** True if the member gets these credits again each month. */
+  readonly isMonthly?: boolean | undefined;
   readonly expiresAt: number;
   isRevoked?: boolean;
   usedBy?: Address;
@@ -38,8 +40,12 @@ export interface Entry {
   pending?: "endorse" | "revoke" | undefined;
   /** True from a completed removal until the next endorsement. A restore needs it, because it rewinds the chain. */
   wasRemoved?: boolean;
-  /** Credits from invitations that have yet to be deposited. */
+  /** Credits from invitations and renewals that have yet to be deposited. */
   owed: string;
+  /** The credits that the member gets each month. */
+  monthly?: string | undefined;
+  /** The latest months for which those were added to `owed`, such as `2026-01`. */
+  renewed?: string[] | undefined;
   refills: Refill[];
 }
 

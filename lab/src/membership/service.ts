@@ -1,4 +1,4 @@
-/** The part of a lab's server that redeems invitations, finishes interrupted changes, endorses new nodes, and refills gas. */
+/** The part of a lab's server that redeems invitations, finishes interrupted changes, endorses new nodes, refills gas and renews credits. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { chainError, readNodes } from "@dekuper/client/internal";
@@ -11,7 +11,8 @@ import { joinHandler, type RequestHandler } from "./join-handler.ts";
 import { namesHandler } from "./names-handler.ts";
 import { reconcile } from "./reconcile.ts";
 import { Refills } from "./refills.ts";
-import { editRoster, isSameName, readRoster, requireEntry, unixNow } from "./roster.ts";
+import { isDue, renew } from "./renewals.ts";
+import { type Entry, editRoster, isSameName, readRoster, requireEntry, unixNow } from "./roster.ts";
 import { type Endorsed, isAdmitted, readMembership } from "./status.ts";
 import { Treasury } from "./treasury.ts";
 
@@ -56,6 +57,7 @@ export class Membership {
     this.#loops = [
       this.#repeat("update the members", reconcileMs, () => this.reconcileAll()),
       this.#repeat("refill gas", refillMs, () => this.refillAll()),
+      this.#repeat("renew credits", refillMs, () => this.renewAll(unixNow())),
     ];
     return this;
   }
@@ -79,6 +81,16 @@ export class Membership {
     for (const entry of roster.entries.filter((one) => isAdmitted(one, endorsed)))
       await this.#attempt(`refill ${entry.name}`, () =>
         this.#refills.topUp(entry, supply, this.#closing.signal),
+      );
+  }
+
+  async renewAll(now: number): Promise<void> {
+    const isWaiting = (entry: Entry): boolean => isDue(entry, now) || (!entry.pending && entry.owed !== "0");
+    if (!readRoster(this.#lab.folder).entries.some(isWaiting)) return;
+    const { roster, endorsed } = await readMembership(this.#lab, this.#treasury.market);
+    for (const entry of roster.entries.filter((one) => isWaiting(one) && isAdmitted(one, endorsed)))
+      await this.#attempt(`renew the credits of ${entry.name}`, () =>
+        renew(this.#treasury, entry.address, now, this.#closing.signal),
       );
   }
 

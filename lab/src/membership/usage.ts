@@ -22,6 +22,8 @@ export interface Usage {
 export interface MemberUsage extends Usage {
   readonly balance: bigint;
   readonly spent: bigint;
+  /** The credits that it gets each month, or 0. */
+  readonly monthly: bigint;
 }
 
 export interface NodeUsage extends Usage {
@@ -58,7 +60,8 @@ export async function readUsage(
     const { balance, runs } = await readAccounts(market, row.address);
     for (const run of runs) orders.set(run.taskId, run);
     const spent = sum(runs.map((run) => costSoFarOf(run, Number(head.timestamp))));
-    members.push({ ...row, balance, spent, ...count(runs) });
+    const monthly = BigInt(findEntry(roster, row.address)?.monthly ?? 0);
+    members.push({ ...row, balance, spent, monthly, ...count(runs) });
   }
   const leases = Map.groupBy(
     [...orders.values()].flatMap((run) => run.leases),

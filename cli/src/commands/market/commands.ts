@@ -62,6 +62,7 @@ export const marketCommands: readonly CommandDefinition[] = [
     options: [
       ["--name <name>", "who is invited (default with --node: its host name)"],
       ["--credits <amount>", "what the member starts with (default: 0)"],
+      ["--monthly", "give these credits again each month"],
       ["--node", "invite a workstation"],
       ["--expires <duration>", "how long the invitation is valid (default: 7d)"],
       ["--replace", "replace this name's lost key or invitation"],
@@ -85,7 +86,10 @@ export const marketCommands: readonly CommandDefinition[] = [
     usage: "issue <amount> <name|address>",
     about: "put new credits into a member's balance",
     more: "Outside a lab, give an address and the founder's --key.",
-    options: [["--coin <amount>", "also send this much of the chain's coin, for gas", "0"]],
+    options: [
+      ["--coin <amount>", "also send this much of the chain's coin, for gas", "0"],
+      ["--monthly", "in a lab: give this amount once in each month, from this one; 0 ends that"],
+    ],
     load: async () => (await import("./issue.ts")).issue,
   },
   {

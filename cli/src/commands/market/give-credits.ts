@@ -8,6 +8,7 @@ import { formatAmount, formatCoin } from "../../output/format.ts";
 
 export interface IssueOptions {
   readonly coin: string;
+  readonly monthly?: boolean;
 }
 
 /** `amount` and `coin` are as the user typed them. */

@@ -20,7 +20,9 @@ export const issue: Handler<IssueOptions> = async (context, args, options) => {
     throw new DekuperError("USAGE", "The amount comes first.", {
       hint: `Run \`dekuper market issue ${subject} ${shellQuote(amount)}\`.`,
     });
-  if (await usesLabKey(context, subject))
+  if (options.monthly && Number(options.coin) > 0)
+    throw new DekuperError("USAGE", "--monthly takes no --coin, because a lab refills gas by itself.");
+  if (options.monthly || (await usesLabKey(context, subject)))
     return (await labHandlerLoader("market issue")())(context, args, options as never);
   const to = readAddress(subject, "address");
   const { market, owner } = await context.ownersMarket("the market's founder");

@@ -16,6 +16,7 @@ import { isAdmitted, readMembership } from "../status.ts";
 interface InviteOptions {
   readonly name?: string;
   readonly credits?: string;
+  readonly monthly?: boolean;
   readonly node?: boolean;
   readonly expires?: string;
   readonly replace?: boolean;
@@ -23,14 +24,14 @@ interface InviteOptions {
   readonly revoke?: string;
 }
 
-const CREDITS = { symbol: "credits", decimals: TOKEN_DECIMALS };
-const MAX_CREDITS = 10n ** BigInt(12 + TOKEN_DECIMALS);
+export const CREDITS = { symbol: "credits", decimals: TOKEN_DECIMALS };
+export const MAX_CREDITS = 10n ** BigInt(12 + TOKEN_DECIMALS);
 const MAX_SECONDS = 365 * 86_400;
 
 /** `dekuper market invite`: creates, lists or revokes invitations to the lab that this machine has founded. */
 export const invite: Handler<InviteOptions> = async (context, _, options) => {
-  const { name, credits, node, expires, replace, list, revoke } = options;
-  const modes = [name ?? credits ?? node ?? expires ?? replace, list, revoke];
+  const { name, credits, monthly, node, expires, replace, list, revoke } = options;
+  const modes = [name ?? credits ?? monthly ?? node ?? expires ?? replace, list, revoke];
   if (modes.filter((mode) => mode !== undefined).length > 1)
     throw new DekuperError("USAGE", "--list and --revoke cannot be combined with other options.");
   const lab = await findLab(context);
@@ -53,19 +54,21 @@ async function create(lab: Lab, options: InviteOptions): Promise<CommandResult> 
   const kind = node ? "node" : "member";
   const credits = parseFlagValue("--credits", () => parseAmount(options.credits ?? "0", CREDITS));
   if (credits > MAX_CREDITS) throw new DekuperError("USAGE", "--credits: give at most a trillion.");
+  const { monthly: isMonthly = false } = options;
+  if (isMonthly && credits === 0n) throw new DekuperError("USAGE", "--monthly needs --credits above zero.");
   const seconds =
     expires === undefined ? undefined : parseFlagValue("--expires", () => parseSeconds(expires));
   if (seconds !== undefined && !(seconds > 0 && seconds <= MAX_SECONDS))
     throw new DekuperError("USAGE", "--expires: an invitation lasts between one second and 365 days.");
   const holder = name === undefined ? undefined : findEntry(readRoster(lab.folder), name);
   const replace = options.replace || (holder !== undefined && (await hasLeft(lab, holder.name)));
-  const created = await createInvitation(lab, { kind, name, credits, seconds, replace });
+  const created = await createInvitation(lab, { kind, name, credits, isMonthly, seconds, replace });
   return {
-    json: { ...created, kind, name: name ?? null, credits },
+    json: { ...created, kind, name: name ?? null, credits, isMonthly },
     print: (out) => {
       const action = node
         ? "Run this on the workstation"
-        : `Send this to ${name}, who gets ${formatAmount(credits, CREDITS)}`;
+        : `Send this to ${name}, who gets ${formatAmount(credits, CREDITS)}${isMonthly ? " each month" : ""}`;
       out.paragraph(`${action}:`);
       out.line(`\n  ${node ? "sudo dekuper node" : "dekuper market"} join ${created.invitation}\n`);
       out.paragraph(`It works once, for whoever has it, until ${formatTime(created.expiresAt)}.`);
@@ -91,6 +94,7 @@ function listInvitations({ folder }: Lab): CommandResult {
     kind: one.kind,
     name: one.name ?? (one.usedBy && findEntry(roster, one.usedBy)?.name) ?? null,
     credits: BigInt(one.credits),
+    isMonthly: one.isMonthly === true,
     state: stateOf(one, unixNow()),
     expiresAt: one.expiresAt,
     usedBy: one.usedBy ?? null,
@@ -108,10 +112,12 @@ function listInvitations({ folder }: Lab): CommandResult {
           { title: "STATE" },
           { title: "EXPIRES", spare: 2 },
         ],
-        invitations.map(({ id, kind, name, credits, state, expiresAt }) => [
+        invitations.map(({ id, kind, name, credits, isMonthly, state, expiresAt }) => [
           id,
           name ?? "",
-          kind === "node" ? "a workstation" : formatAmount(credits, CREDITS),
+          kind === "node"
+            ? "a workstation"
+            : `${formatAmount(credits, CREDITS)}${isMonthly ? " a month" : ""}`,
           state,
           state === "open" ? formatTime(expiresAt) : "",
         ]),

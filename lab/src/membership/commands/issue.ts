@@ -5,11 +5,17 @@ import { findLab } from "../../founder/lab-folder.ts";
 import { findEntry, requireEntry } from "../roster.ts";
 import { isAdmitted, readMembership } from "../status.ts";
 import { Treasury } from "../treasury.ts";
+import { setMonthly } from "./monthly.ts";
 
 /** `dekuper market issue AMOUNT NAME` in a lab, where the founder's key is on this machine and shared with the server. */
-export const issue: Handler<IssueOptions> = async (context, [amount = "", subject = ""], { coin }) => {
+export const issue: Handler<IssueOptions> = async (
+  context,
+  [amount = "", subject = ""],
+  { coin, monthly },
+) => {
   const lab = await findLab(context);
   const treasury = new Treasury(lab);
+  if (monthly) return setMonthly(context, treasury, amount, subject);
   const { market } = treasury;
   const { roster, endorsed } = await readMembership(lab, market);
   const to = /^0x/i.test(subject) ? readAddress(subject, "address") : requireEntry(roster, subject).address;

@@ -70,6 +70,7 @@ const useCells = ({ runs, running, gas }: Usage): string[] => [
 ];
 
 function printMembers(out: Terminal, rows: readonly MemberUsage[], token: Token): void {
+  const hasMonthly = rows.some(({ monthly }) => monthly > 0n);
   if (rows.length === 0)
     out.paragraph("No members yet: `dekuper market invite --name NAME --credits 100` invites one.");
   else
@@ -80,6 +81,7 @@ function printMembers(out: Terminal, rows: readonly MemberUsage[], token: Token)
         { title: "STATUS" },
         { title: "BALANCE", right: true },
         { title: "SPENT", right: true },
+        ...(hasMonthly ? [{ title: "MONTHLY", right: true }] : []),
         ...USE_COLUMNS,
       ],
       rows.map((row) => [
@@ -87,6 +89,7 @@ function printMembers(out: Terminal, rows: readonly MemberUsage[], token: Token)
         row.status,
         formatNumber(row.balance, token),
         formatNumber(row.spent, token),
+        ...(hasMonthly ? [row.monthly > 0n ? formatNumber(row.monthly, token) : "-"] : []),
         ...useCells(row),
       ]),
     );
