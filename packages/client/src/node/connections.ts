@@ -1,6 +1,8 @@
 import { lookup } from "node:dns/promises";
 import { holdDataChannels, openInThread, useProxy } from "@dekuper/protocol/node";
+import { proxyFor } from "@dekuper/protocol/thread";
 import { type ConnectionOptions, createConnections, type PeerConnections } from "../transport/connections.ts";
+import type { ResolveHost } from "../transport/lab-guard.ts";
 import type { LoadWebRtc } from "../transport/webrtc.ts";
 import { openChunkConnection } from "./chunk-connection.ts";
 import { withSocketCleanup } from "./owned-sockets.ts";
@@ -22,6 +24,12 @@ const loadWebRtc: LoadWebRtc = async () => {
   }
 };
 
+const resolveHost: ResolveHost = (host) =>
+  lookup(host, { all: true }).then(
+    (found) => found.map(({ address }) => address),
+    () => (proxyFor(host, 0, process.env) ? undefined : []),
+  );
+
 /**
  * Creates a client's peer connections with every transport available in Node.js: TCP, WebSockets, TLS for chunks, and
  * WebRTC if its package is installed. The connections honour `HTTPS_PROXY` and `HTTP_PROXY`, and after this call so does
@@ -37,8 +45,7 @@ export function createNodeConnections(
       options.userTrust ?? (() => readUserTrust(runsFolder(stateFolder(process.env), options.network))),
     transports: [proxiedTcp, proxiedWebSockets].map(withSocketCleanup),
     webRtc: loadWebRtc,
-    resolveHost: async (host) =>
-      (await lookup(host, { all: true }).catch(() => [])).map(({ address }) => address),
+    resolveHost,
     openPartLine: openChunkConnection,
     openPart: openInThread,
   });

@@ -5,10 +5,10 @@
 import { createHash } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 import { parentPort, workerData } from "node:worker_threads";
-import { DekuperError, type PartServerWay } from "@dekuper/protocol/thread";
+import { DekuperError, type PartServerWay, tunnelTo } from "@dekuper/protocol/thread";
 import { toUnreachableError } from "../transport/retries.ts";
 import { authHeadersOf, IDLE_TIMEOUT_MS, tlsOptionsOf } from "./chunk-server-agent.ts";
-import { connectTls, tunnelTo } from "./tunnel.ts";
+import { connectTls } from "./connect-tls.ts";
 
 /** A request to download one chunk. `memory` is large enough for any chunk. */
 export interface ChunkDownloadRequest {

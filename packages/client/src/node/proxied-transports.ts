@@ -1,13 +1,12 @@
 /** Adds proxy support to libp2p's transports. Each reports why the proxy failed, because libp2p's own error omits the cause. */
 import type { Socket } from "node:net";
-import { DekuperError, directHost, proxyFor } from "@dekuper/protocol/thread";
+import { DekuperError, directHost, proxyFor, type Target, tunnelTo } from "@dekuper/protocol/thread";
 import type { DialTransportOptions, Transport } from "@libp2p/interface";
 import { tcp } from "@libp2p/tcp";
 import { webSockets } from "@libp2p/websockets";
 import type { Multiaddr } from "@multiformats/multiaddr";
 import type { TransportFactory } from "../transport/libp2p.ts";
 import { PROXY_FAILED } from "../transport/retries.ts";
-import { type Target, tunnelTo } from "./tunnel.ts";
 
 /** The private method that both transports use to connect. It is overridden because they offer no option for that. */
 interface TransportInternals<Opened> {

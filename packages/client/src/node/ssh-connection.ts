@@ -1,8 +1,9 @@
 import type { OnReadOpts, Socket } from "node:net";
 import type { Writable } from "node:stream";
 import { type AnswerOf, DekuperError } from "@dekuper/protocol";
+import { tunnelTo } from "@dekuper/protocol/thread";
 import { BatchedPipe } from "./batched-pipe.ts";
-import { connectTls, tunnelTo } from "./tunnel.ts";
+import { connectTls } from "./connect-tls.ts";
 
 /** Time limit for connecting to the node, in milliseconds. If a firewall blocks the port, every SSH session waits this long. */
 const CONNECT_TIMEOUT_MS = 3_000;

@@ -8,8 +8,8 @@ import { DekuperError, type DirectoryNode } from "@dekuper/protocol";
 import { addressScopeOf } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 
-/** Returns a name's IP addresses, or none. */
-export type ResolveHost = (host: string) => Promise<readonly string[]>;
+/** Returns a name's IP addresses, or none. Returns undefined if only a proxy can resolve it, as in a controller's pod. */
+export type ResolveHost = (host: string) => Promise<readonly string[] | undefined>;
 
 export interface LabGuard {
   readonly wasEndorsed: (node: Address) => Promise<boolean>;
@@ -32,9 +32,8 @@ export async function permittedAddresses(
   const check = async (multiaddr: string): Promise<string[]> => {
     const [, host, rest, tls] = DIRECT_ADDRESS.exec(multiaddr) ?? [];
     if (host === undefined) return [];
-    if (resolveHost === undefined || addressScopeOf(host) !== undefined)
-      return isPermitted(host) ? [multiaddr] : [];
-    const found = await resolveHost(host);
+    const found = addressScopeOf(host) === undefined ? await resolveHost?.(host) : undefined;
+    if (found === undefined) return isPermitted(host) ? [multiaddr] : [];
     // A certificate is valid only for the name.
     if (tls) return found.length > 0 && found.every(isPermitted) ? [multiaddr] : [];
     return found.filter(isPermitted).map((ip) => `/${ip.includes(":") ? "ip6" : "ip4"}/${ip}${rest}`);

@@ -13,6 +13,7 @@ import {
   FramedStream,
   registryPublicKey,
 } from "@dekuper/protocol";
+import { tunnelTo } from "@dekuper/protocol/thread";
 import { circuitRelayServer, circuitRelayTransport } from "@libp2p/circuit-relay-v2";
 import { privateKeyFromRaw } from "@libp2p/crypto/keys";
 import { identify } from "@libp2p/identify";
@@ -21,7 +22,6 @@ import { tcp } from "@libp2p/tcp";
 import { webSockets } from "@libp2p/websockets";
 import { yamux } from "@libp2p/yamux";
 import { createLibp2p } from "libp2p";
-import { tunnelTo } from "../../src/node/tunnel.ts";
 import { aNetwork } from "../builders.ts";
 import { BEHIND, setProxy, startProxy } from "../connect-proxy.ts";
 

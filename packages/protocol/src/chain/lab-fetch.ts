@@ -12,6 +12,18 @@ const CONNECT_TIMEOUT_MS = 10_000;
 const IDLE_TIMEOUT_MS = 30_000;
 const BODILESS_STATUSES = [204, 205, 304];
 
+type Socket = ReturnType<ReturnType<typeof process.getBuiltinModule<"node:net">>["connect"]>;
+type Server = { readonly host: string; readonly port: number };
+/** Connects through the proxy for a server. Returns undefined if it has none. */
+type OpenTunnel = (server: Server, signal: AbortSignal) => Promise<Socket> | undefined;
+
+let openTunnel: OpenTunnel | undefined;
+
+/** Called by `useProxy`, because this module cannot import what a browser lacks. */
+export function setLabTunnel(open: OpenTunnel): void {
+  openTunnel = open;
+}
+
 /** The `cause` of a pinned request's failure when another server answered. */
 export class WrongCertificateError extends Error {
   constructor() {
@@ -31,7 +43,7 @@ export function labFetch(lab: Pick<Lab, "url" | "certificate"> | undefined): typ
   return pinnedFetch(lab.url, certificateFingerprint(lab.certificate));
 }
 
-/** Returns a `fetch` that accepts only one certificate from `url`'s origin, where it uses no proxy and follows no redirect. */
+/** Returns a `fetch` that accepts only one certificate from `url`'s origin, also behind a proxy. It follows no redirect there. */
 export function pinnedFetch(url: string, fingerprint: string): typeof fetch {
   const { origin } = new URL(url);
   let send: ReturnType<typeof pinnedSender> | undefined;
@@ -47,22 +59,13 @@ export function pinnedFetch(url: string, fingerprint: string): typeof fetch {
 
 function pinnedSender(fingerprint: string): (request: Request, signal: AbortSignal) => Promise<Response> {
   const https = process.getBuiltinModule("node:https");
-  const { connect } = process.getBuiltinModule("node:tls");
   const { Readable } = process.getBuiltinModule("node:stream");
   const agent = new https.Agent({ keepAlive: true, timeout: IDLE_TIMEOUT_MS });
   agent.createConnection = ({ host, port }, done) => {
-    const socket = connect({ host: `${host}`, port: Number(port), rejectUnauthorized: false }).setNoDelay();
-    const timer = setTimeout(() => socket.destroy(new Error("connection timed out")), CONNECT_TIMEOUT_MS);
-    const settle = (error: Error | null): void => {
-      clearTimeout(timer);
-      socket.off("error", settle);
-      done?.(error, socket);
-    };
-    socket.once("error", settle).once("secureConnect", () => {
-      const { raw } = socket.getPeerCertificate();
-      if (raw !== undefined && bytesToHex(sha256(raw)) === fingerprint) settle(null);
-      else socket.destroy(new WrongCertificateError());
-    });
+    connectPinned({ host: `${host}`, port: Number(port) }, fingerprint).then(
+      (socket) => done?.(null, socket),
+      done as (error: Error) => void,
+    );
     return undefined;
   };
   return async (request, signal) => {
@@ -94,4 +97,26 @@ function pinnedSender(fingerprint: string): (request: Request, signal: AbortSign
         .end(body);
     });
   };
+}
+
+/** Falls back to a direct connection if the proxy's tunnel leads elsewhere, as that of a proxy which inspects TLS does. */
+async function connectPinned(server: Server, fingerprint: string): Promise<Socket> {
+  const tunnel = await openTunnel?.(server, AbortSignal.timeout(CONNECT_TIMEOUT_MS));
+  if (tunnel === undefined) return handshake(server, fingerprint);
+  return handshake(server, fingerprint, tunnel).catch((error: unknown) =>
+    handshake(server, fingerprint).catch(() => Promise.reject(error)),
+  );
+}
+
+function handshake(server: Server, fingerprint: string, tunnel?: Socket): Promise<Socket> {
+  const { connect } = process.getBuiltinModule("node:tls");
+  const socket = connect({ ...server, socket: tunnel, rejectUnauthorized: false }).setNoDelay();
+  const timer = setTimeout(() => socket.destroy(new Error("connection timed out")), CONNECT_TIMEOUT_MS);
+  return new Promise<Socket>((resolve, reject) => {
+    socket.once("error", reject).once("secureConnect", () => {
+      const { raw } = socket.getPeerCertificate();
+      if (raw !== undefined && bytesToHex(sha256(raw)) === fingerprint) resolve(socket);
+      else socket.destroy(new WrongCertificateError());
+    });
+  }).finally(() => clearTimeout(timer));
 }

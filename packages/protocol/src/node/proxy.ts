@@ -4,6 +4,8 @@ import { Agent, type AgentOptions } from "node:https";
 import type { LookupFunction } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import { type Env, proxyFor, proxyVariablesOf, proxyWords } from "../base/proxy-choice.ts";
+import { setLabTunnel } from "../chain/lab-fetch.ts";
+import { tunnelTo } from "./tunnel.ts";
 
 /** Returns the normalized proxy variables, with localhost added to `NO_PROXY`, or undefined if no proxy is set. */
 export const proxyEnvOf = (env: Env = process.env): Record<string, string> | undefined =>
@@ -13,11 +15,12 @@ export const proxyEnvOf = (env: Env = process.env): Record<string, string> | und
 let activeProxyEnv: Env | undefined;
 
 /**
- * Makes `fetch`, `WebSocket` and Node's global HTTP agents honour `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`. Does nothing
- * before Node 24.14. Throws `CONFIG_INVALID` if a proxy URL is invalid.
+ * Makes `fetch`, `labFetch`, `WebSocket` and Node's global HTTP agents honour `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`. All but
+ * `labFetch` need Node 24.14. Throws `CONFIG_INVALID` if a proxy URL is invalid.
  */
 export function useProxy(env: Env = process.env): void {
   const proxyEnv = proxyEnvOf(env);
+  setLabTunnel(tunnelTo);
   const { setGlobalProxyFromEnv } = http as { setGlobalProxyFromEnv?(env: Env): unknown };
   if (
     proxyEnv === undefined ||

@@ -1,14 +1,14 @@
 /**
- * Opens connections to nodes, either directly or through the proxy set in the environment. This module imports no schemas,
+ * Opens connections to nodes and to a lab's server through the proxy set in the environment. This module imports no schemas,
  * so that worker threads can use it.
  */
 import { once } from "node:events";
 import { request as plainRequest } from "node:http";
 import { request as secureRequest } from "node:https";
-import { connect, isIP, isIPv6, type OnReadOpts, type Socket } from "node:net";
-import { type ConnectionOptions, connect as connectSecurely, type TLSSocket } from "node:tls";
-import { DekuperError, proxyFor, proxyWords } from "@dekuper/protocol/thread";
-import { pause } from "../base/clock.ts";
+import { connect, isIP, isIPv6, type Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import { DekuperError } from "../base/errors.ts";
+import { proxyFor, proxyWords } from "../base/proxy-choice.ts";
 
 /** How long to wait for the proxy before also trying a direct connection, in milliseconds. */
 const PROXY_HEAD_START_MS = 1_000;
@@ -37,20 +37,6 @@ export function tunnelTo(
   return proxy && raceProxyAndDirect(proxy, { host, port }, signal, onRefused);
 }
 
-/**
- * Starts TLS, inside the tunnel if there is one. Node.js ignores `onread` for a tunnel, so its callback is invoked here,
- * with buffers other than `onread.buffer`.
- */
-export function connectTls(
-  options: ConnectionOptions & Target & { readonly onread: OnReadOpts },
-  tunnel: Socket | undefined,
-): TLSSocket {
-  if (tunnel === undefined) return connectSecurely(options);
-  const { onread, ...others } = options;
-  const socket = connectSecurely({ ...others, socket: tunnel });
-  return socket.on("data", (bytes: Buffer) => onread.callback(bytes.length, bytes) || socket.pause());
-}
-
 async function raceProxyAndDirect(
   proxy: URL,
   target: Target,
@@ -67,7 +53,7 @@ async function raceProxyAndDirect(
       resolve();
     }),
   );
-  const direct = Promise.race([refused, pause(PROXY_HEAD_START_MS, until)]).then(() =>
+  const direct = Promise.race([refused, sleep(PROXY_HEAD_START_MS, undefined, { signal: until })]).then(() =>
     connectDirectly(target, until),
   );
   try {
