@@ -16,9 +16,15 @@ export interface NetworkPolicy {
 export interface Exits {
   readonly pods: readonly string[];
   readonly rules: readonly string[];
+  /** The TCP ports that a policy opens at exactly one address. */
+  readonly services?: readonly {
+    readonly pods: readonly string[];
+    readonly address: string;
+    readonly port: number;
+  }[];
 }
 
-export const NO_EXITS: Exits = { pods: [], rules: [] };
+export const NO_EXITS: Exits = { pods: [], rules: [], services: [] };
 
 /**
  * Renders the rules for pods that may leave the cluster. It uses only the policies' address blocks and ports,
@@ -35,12 +41,26 @@ export function renderExits(policies: readonly NetworkPolicy[], all: readonly Po
     const rules = (spec.egress ?? []).flatMap(({ to, ports }) =>
       destinations(to).flatMap((where) => services(ports).map((what) => `${pods} ${where}${what}accept`)),
     );
-    return from.length === 0 || rules.length === 0 ? [] : [{ pods: from, rules }];
+    const named = (spec.egress ?? []).flatMap(singleServices).map((service) => ({ ...service, pods: from }));
+    return from.length === 0 || rules.length === 0 ? [] : [{ pods: from, rules, services: named }];
   });
   return {
     pods: [...new Set(exits.flatMap((exit) => exit.pods))],
     rules: exits.flatMap((exit) => exit.rules),
+    services: exits.flatMap((exit) => exit.services),
   };
+}
+
+function singleServices({
+  to = [],
+  ports = [],
+}: NonNullable<NetworkPolicy["spec"]["egress"]>[number]): { address: string; port: number }[] {
+  const addresses = to.flatMap(({ ipBlock }) => /^([\d.]+)\/32$/.exec(ipBlock?.cidr ?? "")?.[1] ?? []);
+  return ports.flatMap(({ protocol = "TCP", port, endPort }) =>
+    protocol === "TCP" && typeof port === "number" && endPort === undefined
+      ? addresses.map((address) => ({ address, port }))
+      : [],
+  );
 }
 
 function services(ports: NonNullable<NetworkPolicy["spec"]["egress"]>[number]["ports"]): string[] {

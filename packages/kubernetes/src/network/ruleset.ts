@@ -62,6 +62,9 @@ export type PodsByNamespace = ReadonlyMap<string, readonly string[]>;
  * Only this machine may use the link to the cluster, even if it forwards packets for its LAN, as it does with Docker. With
  * `pullsImages`, the cluster's own processes reach the Internet too.
  *
+ * A pod reaches a port of this machine only if its policy names both that port and the machine's end of the link, never through a
+ * range. A lab's controllers reach their own workstation in that way.
+ *
  * A pod in the machines' own network reaches the agents in other pods, and the API server at its service's address.
  *
  * Conntrack follows only pods that may leave the cluster, so the others cannot fill its table. Each pod's new
@@ -77,6 +80,12 @@ export function renderRuleset(
 ): string {
   const host = addresses.hostCidr.split("/")[0];
   const answers = `iifname "${WAN_LINK}" ct state established accept`;
+  const toHost = (exits.services ?? [])
+    .filter(({ address }) => address === host)
+    .flatMap(({ pods: from, port }) => [
+      `oifname "${CLUSTER_LINK}" ip saddr { ${from.join(", ")} } ip daddr ${host} tcp dport ${port} accept`,
+      `iifname "${CLUSTER_LINK}" ip daddr { ${from.join(", ")} } tcp sport ${port} tcp flags & (syn | ack) != syn accept`,
+    ]);
   const groups = [...pods.values()].filter((ips) => ips.length > 0);
   const elements = groups.flatMap((ips, group) => ips.map((ip) => `${ip} : jump namespace_${group}`));
   return `table inet dekuper
@@ -119,7 +128,7 @@ ${pullsImages ? lines([answers]) : ""}${lines(exits.rules)}  }
     type filter hook forward priority filter; policy drop;
     iifname "${CLUSTER_LINK}" ip saddr ${host} tcp dport ${AGENT_PORT} accept
     oifname "${CLUSTER_LINK}" ip daddr ${host} tcp sport ${AGENT_PORT} tcp flags & (syn | ack) != syn accept
-    iifname "${CLUSTER_LINK}" drop
+${lines(toHost)}    iifname "${CLUSTER_LINK}" drop
     oifname "${CLUSTER_LINK}" drop
 ${hasInternet ? lines([answers, ...exits.rules.map((rule) => `oifname "${WAN_LINK}" ${rule}`)]) : ""}    ip saddr vmap @sender
   }
