@@ -211,6 +211,7 @@ export { recordedChoiceOf, rotationWarningsOf, withCurrentTrust } from "./run/he
 export { describeWorkAtRisk } from "./run/health/outside-copy.ts";
 export type { Host } from "./run/host.ts";
 export { bucketOf } from "./run/managed/bucket.ts";
+export { unmanageableSettingOf } from "./run/managed/manageable.ts";
 export type { ListedFile } from "./run/memory/copies.ts";
 export { listingSink, RunCopies } from "./run/memory/copies.ts";
 export { filesInMemory } from "./run/memory/host.ts";

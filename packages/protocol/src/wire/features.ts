@@ -82,6 +82,8 @@ export const featureWords = {
   "shared-folders": "a lab's shared folders",
   /** Adds the spec field `signal`. */
   signal: "choosing the signal that ends a command",
+  /** In a lab, a task whose `network` names `LOCAL_MARKET.host` reaches the founder's server and the endorsed nodes. */
+  "lab-access": "managed runs in a lab",
 } as const;
 export type Feature = keyof typeof featureWords;
 
