@@ -115,7 +115,7 @@ export async function saveWithoutChain(options: OracleOptions): Promise<void> {
     const chain = withoutChain(base);
     // A cluster gets no self-test if its driver is given.
     const cluster = await connectCluster(base, chain, {
-      driver: options.driver ?? kubernetesDriver(base, undefined),
+      driver: options.driver ?? kubernetesDriver(base, undefined, chain),
     });
     await cluster.view.look(signal);
     const stages = activeLeasesOf(base.state.leases).map((lease) => cluster.view.find(lease)?.stage);

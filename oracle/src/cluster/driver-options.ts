@@ -1,9 +1,13 @@
 import type { Address } from "viem";
 import type { Traffic } from "./driver.ts";
+import type { LabOptions } from "./lab-endpoints.ts";
 import type { PodOptions } from "./objects/pod.ts";
 import type { PrivateHostOptions } from "./private-hosts.ts";
 
-export interface KubernetesDriverOptions extends Omit<PodOptions, "userNamespaces">, PrivateHostOptions {
+export interface KubernetesDriverOptions
+  extends Omit<PodOptions, "userNamespaces">,
+    PrivateHostOptions,
+    LabOptions {
   /** Path of a kubeconfig. Default: the pod's own service account. */
   readonly kubeconfig?: string | undefined;
   /** The operator's address. Every object that this driver creates is labelled with it. */

@@ -20,6 +20,7 @@ import {
 } from "./api/kubernetes-api.ts";
 import { daemonSourceAddresses } from "./api/own-address.ts";
 import type { LeasePodsRequest } from "./driver.ts";
+import { type LabOptions, readLabAddresses, resolveLabEndpoints, wantsLabAccess } from "./lab-endpoints.ts";
 import { machinesForSale } from "./objects/for-sale.ts";
 import { renderGateway, renderGatewayPolicy } from "./objects/gateway.ts";
 import { defaultGpuRuntimeClass } from "./objects/gpus.ts";
@@ -50,7 +51,7 @@ export class LeaseStore {
   /** Creates all objects of a lease. Does nothing if they were created before, even if the Job has been deleted since. */
   async make(
     order: LeasePodsRequest,
-    options: PodOptions & { gangs: boolean },
+    options: PodOptions & LabOptions & { gangs: boolean },
     signal: AbortSignal,
   ): Promise<void> {
     const { api, node } = this;
@@ -73,6 +74,10 @@ export class LeaseStore {
       const hosts = ((await this.hosts?.read()) ?? []).filter(({ host }) =>
         isHostAllowlisted(host, order.envelope.network, options.networkSets),
       );
+      if (options.labEndpoints !== undefined && wantsLabAccess(order.envelope)) {
+        const addresses = await readLabAddresses(api, options.ownAddresses);
+        hosts.push(...(await resolveLabEndpoints(options.labEndpoints(), addresses)));
+      }
       const proxy = await this.hosts?.proxy();
       await api.apply(renderGatewayPolicy(node, order, proxy ? [...hosts, proxy] : hosts), signal);
       const token = randomBytes(24).toString("hex");

@@ -165,7 +165,7 @@ export async function findProxy(
 }
 
 /** Returns the IP addresses of the machines, the daemon and the API server (both as configured and as advertised). */
-async function clusterAddresses(api: KubernetesApi): Promise<string[]> {
+export async function clusterAddresses(api: KubernetesApi): Promise<string[]> {
   const signal = AbortSignal.timeout(API_TIMEOUT_MS);
   const [machines, about, daemon] = await Promise.all([
     api.list<KubeNodeJson>("/api/v1/nodes", {}, signal),
@@ -183,7 +183,7 @@ async function clusterAddresses(api: KubernetesApi): Promise<string[]> {
   return [...machineAddressesOf(machines), ...daemon, ...servers.flat()];
 }
 
-async function resolveHost(host: string): Promise<string[]> {
+export async function resolveHost(host: string): Promise<string[]> {
   if (host === LOCAL_MARKET.host) return [LOCAL_MARKET.address];
   return (await lookup(host, { all: true })).map(({ address }) => address);
 }

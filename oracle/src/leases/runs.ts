@@ -47,8 +47,8 @@ export interface RunServiceDeps {
   /** Reads the chain at once, and more often for some seconds, because a consumer is waiting. */
   readonly hurry: () => void;
   readonly extensions: Pick<ExtensionSigner, "sign">;
-  /** Returns the Unix time at which all commands will be stopped, if the node is being drained. */
-  readonly drainAt?: () => number | undefined;
+  /** Returns the Unix time at which a lease's commands will be stopped, if the node is being drained. */
+  readonly drainAt?: (record: LeaseRecord) => number | undefined;
   /** Returns the fields that other components of the daemon add to a run's status. */
   readonly moreOf?: (record: LeaseRecord) => Partial<RunStatus>;
   readonly reader: Pick<ChainReader, "now">;
@@ -109,7 +109,7 @@ export class RunService
       steps.has("started") && keepsUntil === undefined ? applied : terms?.extendedSeconds;
     const traffic = (run ?? this.deps.seen(lease))?.traffic;
     const wasKilled = this.deps.seen(lease)?.workers.some(({ exitCode }) => exitCode === SIGKILL_EXIT_CODE);
-    const drainAt = (result ?? left) === undefined ? this.deps.drainAt?.() : undefined;
+    const drainAt = (result ?? left) === undefined ? this.deps.drainAt?.(record) : undefined;
     const deletesAt = deletionTimeOf(record);
     return {
       phase: phaseOf(record),

@@ -16,6 +16,7 @@ import type { ContractCall } from "../chain/calls.ts";
 import type { ChainLease } from "../chain/leases.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { TransactionQueue } from "../chain/transactions.ts";
+import { drainDeadlineOf } from "../offers/availability/drain.ts";
 import type { Health } from "../offers/availability/health.ts";
 import type { MeshService } from "../peers/mesh/mesh.ts";
 import type { LeaseJournal, LeaseRecord } from "../storage/journal/leases.ts";
@@ -145,7 +146,7 @@ export class LeaseReconciler {
     const { taskId, index, stopCause, run, result, left, keepsUntil } = record;
     const isPreempted = isLeasePreempted({ record, cluster: cluster.factsOf(record) });
     const isDrained =
-      clock.now() / 1000 >= (health.drain?.by ?? Number.POSITIVE_INFINITY) &&
+      clock.now() / 1000 >= (drainDeadlineOf(health.drain, record.envelope) ?? Number.POSITIVE_INFINITY) &&
       (keepsUntil !== undefined || cluster.find(record)?.stage !== "ended");
     if (!isPreempted && !isDrained) return record;
     const cause = isPreempted ? "preempted" : "drained";

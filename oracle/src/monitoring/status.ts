@@ -1,5 +1,6 @@
 import type { LeaseRef, RunStatus } from "@dekuper/protocol";
 import type { Address } from "viem";
+import { isLabController } from "../cluster/objects/lab-controller.ts";
 import { phaseOf } from "../leases/runs.ts";
 import type { Drain } from "../offers/availability/drain.ts";
 import type { HealthProblem, HealthWarning } from "../offers/availability/health.ts";
@@ -48,6 +49,8 @@ export interface LeaseStatus extends LeaseRef {
   readonly ratePerHour: string | undefined;
   /** When the lease was ordered, as a Unix time. Undefined until then. */
   readonly hiredAt: number | undefined;
+  /** Set for the controller of a managed run in a lab. */
+  readonly isController?: boolean;
 }
 
 /** Tells whether a lease has been ordered and still has its pods. */
@@ -65,5 +68,6 @@ export function leaseStatusOf(record: LeaseRecord): LeaseStatus {
     gpus: envelope.resources.gpus * envelope.workers,
     model: leaseGpuModel(record),
     ratePerHour: quote?.ratePerHour.toString(),
+    ...(isLabController(envelope) && { isController: true }),
   };
 }

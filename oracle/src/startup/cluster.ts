@@ -7,6 +7,7 @@ import { announcedIpsOf } from "../cluster/api/own-address.ts";
 import type { ClusterDriver } from "../cluster/driver.ts";
 import type { GpuVerdict, GpuVerdicts } from "../cluster/gpu-verdicts.ts";
 import { createKubernetesDriver } from "../cluster/kubernetes-driver.ts";
+import { labEndpointsOf } from "../cluster/lab-endpoints.ts";
 import { ClusterView } from "../leases/cluster-view.ts";
 import { testCluster } from "../monitoring/doctor/doctor.ts";
 import { findFormerKeys } from "../monitoring/doctor/former-keys.ts";
@@ -35,7 +36,7 @@ export async function connectCluster(
   const { signal } = life;
   const isTested = given === undefined && (base.config.selfTest || !base.network.local);
   const gpuVerdicts = isTested ? new Map<string, GpuVerdict>() : undefined;
-  const driver = given ?? kubernetesDriver(base, gpuVerdicts);
+  const driver = given ?? kubernetesDriver(base, gpuVerdicts, chain);
   await retryUntilReachable(() => driver.start(signal), log, { signal });
   life.onStop(() => driver.stop());
   const { instanceId } = state;
@@ -105,7 +106,9 @@ function startSelfTest(
 export function kubernetesDriver(
   { config, settings, network, node, metrics }: DaemonContext,
   gpuVerdicts: GpuVerdicts | undefined,
+  { roster, directory }: Pick<ChainServices, "roster" | "directory">,
 ): ClusterDriver {
+  const endorsed = () => roster?.latest.nodes.flatMap((one) => directory.find(one) ?? []) ?? [];
   const enforcesPolicies =
     !network.local || (!network.light && (config.selfTest || config.awaitNetworkPolicy));
   return createKubernetesDriver({
@@ -125,6 +128,8 @@ export function kubernetesDriver(
     proxy: config.internet.proxy,
     ownAddresses: announcedIpsOf(config),
     closedSubnets: () => closedSubnetsOf(network),
+    labEndpoints:
+      roster && (() => labEndpointsOf(network, endorsed(), { node, partsPort: config.partsPort })),
     onTraffic: ({ sent, received }) => {
       metrics.traffic.inc({ direction: "sent" }, sent);
       metrics.traffic.inc({ direction: "received" }, received);

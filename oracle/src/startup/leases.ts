@@ -24,6 +24,7 @@ import { SnapshotScheduler } from "../leases/snapshots.ts";
 import { LeaseReconciler } from "../leases/steps.ts";
 import { TaskDataStore } from "../leases/task-data.ts";
 import { runCleanupLoop } from "../leases/upkeep.ts";
+import { drainDeadlineOf } from "../offers/availability/drain.ts";
 import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
 import type { MarketServices } from "./market.ts";
 import type { NodeMesh } from "./mesh.ts";
@@ -152,7 +153,7 @@ export function runLeases(
   const runs = new RunService({
     ...asked,
     extensions,
-    drainAt: () => base.health.drain?.by,
+    drainAt: ({ envelope }) => drainDeadlineOf(base.health.drain, envelope),
     moreOf: (record) => {
       const [bucket, attempts] = [buckets.statusOf(record), times.of(record)];
       const extendableSeconds = extensions.extendableSeconds({ record, terms: leases.termsOf(record) });

@@ -7,15 +7,30 @@ import { loadOwnNode } from "./own-node.ts";
 import { WORKSTATION_UNIT } from "./workstation.ts";
 
 /** `dekuper node drain`: stops accepting orders. With `--by`, current runs also end at that deadline. */
-export const drain: Handler<{ config: string; by?: string }> = async (context, _, options) => {
+export const drain: Handler<{ config: string; by?: string; controllers?: boolean }> = async (
+  context,
+  _,
+  options,
+) => {
   const { readDrain, writeDrain } = await loadDaemon();
   const node = await loadOwnNode(context, options.config);
   const { stateDir } = node.config;
-  const by = options.by === undefined ? readDrain(stateDir)?.by : readDeadline(options.by);
-  writeDrain(stateDir, by === undefined ? {} : { by });
-  const running = (await node.status())?.leases.filter(isRunning).length;
+  const before = options.by === undefined ? readDrain(stateDir) : undefined;
+  const by = options.by === undefined ? before?.by : readDeadline(options.by);
+  if (options.controllers && by === undefined)
+    throw new DekuperError("USAGE", "--controllers needs a deadline.", { hint: "Add --by now, or --by 2h." });
+  const endsControllers = options.controllers || before?.endsControllers;
+  writeDrain(stateDir, by === undefined ? {} : { by, endsControllers });
+  const active = (await node.status())?.leases.filter(isRunning);
+  const spared = endsControllers ? 0 : (active?.filter(({ isController }) => isController).length ?? 0);
+  const running = active && active.length - spared;
   return {
-    json: { isDraining: true, by: by ?? null, running: running ?? null },
+    json: {
+      isDraining: true,
+      by: by ?? null,
+      running: running ?? null,
+      ...(spared > 0 && { controllers: spared }),
+    },
     print: (out) => {
       out.line("The node takes no more orders.");
       if (running === undefined) out.warn("Its daemon does not answer. The drain begins when it starts.");
@@ -29,6 +44,10 @@ export const drain: Handler<{ config: string; by?: string }> = async (context, _
       else
         out.paragraph(
           `At ${formatTime(by)}, ${describeRunCount(running).toLowerCase()} will save and end. Consumers get notice.`,
+        );
+      if (spared > 0)
+        out.paragraph(
+          `${plural(spared, "controller")} of managed runs will stay, without a GPU. With --by and --controllers, members' own machines have to take over.`,
         );
       out.next(node.command("status"), node.command("resume"));
     },

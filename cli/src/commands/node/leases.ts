@@ -19,10 +19,10 @@ export function printLeases(out: Terminal, leases: readonly LeaseStatus[], token
       { title: "SINCE (UTC)", spare: 1 },
       { title: "CONSUMER", spare: 2 },
     ],
-    leases.map(({ taskId, phase, gpus, model = "-", ratePerHour, hiredAt = 0, consumer }) => [
+    leases.map(({ taskId, phase, gpus, model = "-", ratePerHour, hiredAt = 0, consumer, isController }) => [
       taskId.slice(0, 10),
       phase,
-      gpus > 0 ? `${gpus}x ${model}` : model,
+      gpus > 0 ? `${gpus}x ${model}` : isController ? "controller" : model,
       ratePerHour === undefined ? "-" : formatMoney(BigInt(ratePerHour), token),
       formatTime(hiredAt).replace(/^\d+-(.*):\d+Z$/, "$1"),
       consumer === undefined ? "-" : shortAddress(consumer),

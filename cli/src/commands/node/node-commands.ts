@@ -121,6 +121,7 @@ const ownNodeCommands: readonly CommandDefinition[] = [
     options: [
       configOption,
       ["--by <time>", "let the runs save and end then: now, 2h, or 2026-01-31T18:00Z (default: never)"],
+      ["--controllers", "in a lab, also end the controllers of managed runs at that time"],
     ],
     more: "A drain outlasts restarts, until `dekuper node resume`. Saving can take some minutes after the deadline.",
     load: async () => (await import("./drain.ts")).drain,

@@ -1,4 +1,5 @@
 import type { Envelope, Resources } from "@dekuper/protocol";
+import { isLabController, LAB_CONTROLLERS_PER_VCPU } from "./lab-controller.ts";
 
 /** Resource requests and limits of a container. */
 export interface ContainerResources {
@@ -98,13 +99,14 @@ export function processLimitOf({ vCpus }: Pick<Resources, "vCpus">, userNamespac
  * task's CPU request, up to its own limit, so that busy commands do not starve it.
  */
 export function podResourcesOf(
-  { resources, providers, workers }: Pick<Envelope, "resources" | "providers" | "workers">,
+  { resources, providers, workers, needs }: Pick<Envelope, "resources" | "providers" | "workers" | "needs">,
   gpuResource: string,
   cpuRequestShare = 1,
   storageHeadroomMiB = STORAGE_HEADROOM_MIB,
 ): { main: ContainerResources; helper: ContainerResources } {
   const { gpus, vCpus, memoryMiB, storageMiB } = resources;
-  const millis = Math.max(1, Math.ceil(vCpus * 1000 * cpuRequestShare));
+  const sharers = isLabController({ needs, workers, resources }) ? LAB_CONTROLLERS_PER_VCPU : 1;
+  const millis = Math.max(1, Math.ceil((vCpus * 1000 * cpuRequestShare) / sharers));
   const lent =
     providers === undefined ? 0 : Math.min(Math.floor(millis / 2), sidecarResources.cpuLimitMillis);
   const shared = {

@@ -1,18 +1,28 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { DekuperError, tryParseJson } from "@dekuper/protocol";
+import { DekuperError, type Envelope, tryParseJson } from "@dekuper/protocol";
 import { z } from "zod";
+import { isLabController } from "../../cluster/objects/lab-controller.ts";
 import { writeStateFile } from "../../storage/state-folder/state-file.ts";
 
 const drainSchema = z.object({
   /** The deadline at which running commands are stopped, as a Unix time. Without one, they run to completion. */
   by: z.int().min(0).optional(),
+  /** Whether the deadline also applies to a lab's controllers. */
+  endsControllers: z.boolean().optional(),
 });
 /**
  * The provider's request to stop taking orders. It is a file in the state folder, so it survives restarts and needs no
  * open port.
  */
 export type Drain = z.output<typeof drainSchema>;
+
+/**
+ * Returns when a drain stops a task. A lab's controller is spared, because it uses no GPU, and has to resume the run that the
+ * same drain stops.
+ */
+export const drainDeadlineOf = (drain: Drain | undefined, envelope: Envelope): number | undefined =>
+  isLabController(envelope) && !drain?.endsControllers ? undefined : drain?.by;
 
 const drainFilePath = (stateDir: string): string => join(stateDir, "drain.json");
 

@@ -5,6 +5,7 @@
  */
 import type { Envelope, Resources } from "@dekuper/protocol";
 import { SMALL_CONTROLLER } from "@dekuper/protocol/internal";
+import { isLabController, LAB_CONTROLLERS_PER_VCPU } from "../../cluster/objects/lab-controller.ts";
 
 export interface ControllerSlots {
   readonly count: number;
@@ -27,5 +28,7 @@ export function getsControllerSlot(
 ): boolean {
   const isController = ({ image, workers, resources }: Envelope): boolean =>
     image === slots?.image && workers === 1 && isControllerSized(resources);
-  return slots !== undefined && isController(envelope) && others().filter(isController).length < slots.count;
+  if (slots === undefined || !isController(envelope)) return false;
+  const sharers = isLabController(envelope) ? LAB_CONTROLLERS_PER_VCPU : 1;
+  return others().filter(isController).length < slots.count * sharers;
 }

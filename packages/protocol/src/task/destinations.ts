@@ -16,7 +16,7 @@ export const destinationSets = {
 
 /**
  * The host name by which tasks of a local market reach their host machine's loopback, and the IP address that their
- * gateways dial for it.
+ * gateways dial for it. In a lab, naming it opens the lab's own ports to a task, under their usual names.
  */
 export const LOCAL_MARKET = { host: "market.dekuper.internal", address: "198.19.255.1" } as const;
 
