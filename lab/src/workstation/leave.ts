@@ -88,7 +88,7 @@ async function endRuns(
   runs: Holdings["runs"],
 ): Promise<void> {
   const { stateDir } = node.config;
-  writeDrain(stateDir, { by: Math.floor(Date.now() / 1000) });
+  writeDrain(stateDir, { by: Math.floor(Date.now() / 1000), endsControllers: true });
   out.tell(STAYS_DRAINED);
   progress.step("waiting until the runs have saved");
   while (readHoldings(stateDir).runs.length > 0 && (await node.status()) !== undefined)

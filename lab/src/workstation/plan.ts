@@ -127,7 +127,7 @@ export function refuseActiveRuns(files: WorkstationFiles, { stateDir }: OracleCo
     "WRONG_STATE",
     `Joining again would interrupt ${plural(count, "run")} on this node.`,
     {
-      hint: "Run `sudo dekuper node drain`, and wait until `sudo dekuper node status` shows none.",
+      hint: "Run `sudo dekuper node drain`, and wait until `sudo dekuper node status` shows none. Controllers stay until you add --by and --controllers.",
     },
   );
 }
