@@ -52,7 +52,7 @@ export interface RunOptions extends ConfirmCallbacks, ControllerSettings {
   readonly trustSaved?: boolean | undefined;
   /** Waits if all providers are busy. */
   readonly wait?: boolean | undefined;
-  /** Launches a controller, which supervises the run while this machine is off. Needs a `budget`. See docs/guides/overnight.md. */
+  /** Launches a controller, which supervises the run while this machine is off. Outside a lab, it needs a `budget`. See docs/guides/overnight.md. */
   readonly managed?: boolean | undefined;
   /**
    * The nodes trusted to run the controller, which could steal the budget. Defaults to the task's `only`, the providers

@@ -21,17 +21,18 @@ export interface CliTaskSettings {
 
 /**
  * Returns everything except a key that a task needs to launch other runs on this market. `stateFolder` is where the CLI
- * keeps its records in the pod. Throws `CONFIG_INVALID` if the network file lists no CLI image, or is a lab's.
+ * keeps its records in the pod. Throws `CONFIG_INVALID` if the network file lists no CLI image.
  */
 export function cliTaskSettings(given: NetworkWithOwnRpcs, stateFolder: string): CliTaskSettings {
   const { publicRpcUrls = given.rpcUrls, ...network } = given;
-  refuseControllerInLab(network);
   if (!Object.hasOwn(network.images, CLI_IMAGE))
     throw new DekuperError("CONFIG_INVALID", `The market ${network.name} names no image with the command.`, {
       details: { key: `images.${CLI_IMAGE}` },
       hint: network.local
         ? "Stop the local market with `dekuper down`, and start it again."
-        : "Its founder makes the daemon's image public, and adds it with `npm run deploy`. Then join the market again.",
+        : network.lab
+          ? "Its founder adds it by repeating `dekuper market create` without --images."
+          : "Its founder makes the daemon's image public, and adds it with `npm run deploy`. Then join the market again.",
     });
   const isLocal = network.local && publicRpcUrls.some((url) => LOOPBACK.test(url));
   const rpcUrls = publicRpcUrls.map((url) =>
@@ -46,21 +47,9 @@ export function cliTaskSettings(given: NetworkWithOwnRpcs, stateFolder: string):
   ];
   return {
     image: CLI_IMAGE,
-    network: isLocal ? ["*", LOCAL_MARKET.host] : ["*"],
+    network: isLocal || network.lab !== undefined ? ["*", LOCAL_MARKET.host] : ["*"],
     prelude: prelude.join("\n"),
   };
-}
-
-export function refuseControllerInLab(network: Network): void {
-  if (network.lab !== undefined)
-    throw new DekuperError(
-      "CONFIG_INVALID",
-      "A lab has no managed runs, because a controller is a task, and tasks cannot reach the lab's network.",
-      {
-        details: { key: "lab" },
-        hint: "Launch an ordinary run from a machine that stays on, such as a workstation.",
-      },
-    );
 }
 
 const LOOPBACK = /^(https?:\/\/)(?:127\.0\.0\.1|localhost)(?=[:/]|$)/;

@@ -11,6 +11,7 @@ import {
   hideName,
   type InputLinks,
   isImageByDigest,
+  LOCAL_MARKET,
   leaseSeconds,
   MAX_GRACE_SECONDS,
   MAX_SPEC_BYTES,
@@ -217,6 +218,7 @@ export async function prepareTask(
   if (exclude.length > 0) needs.push("exclude");
   if (usesSlurm(command.text)) needs.push("slurm");
   if (file.shards === "own") needs.push("shards");
+  if (network.lab !== undefined && file.network?.includes(LOCAL_MARKET.host)) needs.push("lab-access");
   const signal = file.signal === undefined ? undefined : parseStopSignal(file.signal);
   // Nodes that lack this feature have always accepted Slurm scripts with `--signal`. The plan warns of them instead.
   if (signal !== undefined && !usesSlurm(command.text)) needs.push("signal");

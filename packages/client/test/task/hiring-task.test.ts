@@ -38,9 +38,10 @@ describe("a task that hires", () => {
     });
   });
 
-  it("is refused in a lab, whose network tasks cannot reach", () => {
+  it("asks for a lab's ports, and keeps the lab's addresses", () => {
     const lab = { url: "https://gpu1:4443", certificate: "", founder: "0x" } as const;
-    assert.throws(() => cliTaskSettings({ ...aNetwork(), lab }, "/state"), /cannot reach the lab's network/);
+    const file = { ...aNetwork(), local: false, rpcUrls: [`${lab.url}/rpc`], images, lab };
+    assert.deepEqual(seenBy(file), { network: ["*", "market.dekuper.internal"], loopback: "", file });
   });
 
   it("is refused on a market without the image", () => {

@@ -74,7 +74,7 @@ function requireUsable(after: unknown, { managed }: RunOptions): void {
       "USAGE",
       "A managed run cannot start after another, because its controller cannot reach that run's files.",
       {
-        hint: msg`${onCommandLine("Leave out --managed", "Run it unmanaged")}, or copy the files from the result folder into the project.`,
+        hint: msg`${onCommandLine("Leave out --managed", "Run it unmanaged")} and keep this machine on, or copy the files from the result folder into the project.`,
       },
     );
 }

@@ -57,6 +57,7 @@ export async function beginDelegation(
   const access = await open().catch((error: unknown) => Promise.reject(error).finally(release));
   const parent = addressOf(account.signers[0]);
   const { bucket, node, overtimeSeconds } = proposal;
+  const isInLab = access.market.network.lab !== undefined;
   const until =
     bucket?.seconds === undefined || bucket.hasFallback ? undefined : account.now() + bucket.seconds;
   return {
@@ -70,7 +71,10 @@ export async function beginDelegation(
         ...(await encryptSpecForOrder(access.key, task.spec, task.prepaid)),
         hubLogin: undefined,
         project: task.project && { ...task.project, isCached: false },
-        choice: mergeProviderChoices(task.choice, { never: [node], controllers: [node] }),
+        budget: task.budget ?? proposal.budget,
+        choice: isInLab
+          ? task.choice
+          : mergeProviderChoices(task.choice, { never: [node], controllers: [node] }),
       },
       managed: {
         parent,

@@ -1,4 +1,4 @@
-/** Checks that a task can run as a managed run, chooses its controller, and adds the controller to the price. */
+/** Chooses a managed run's controller, and adds it to the price. */
 
 import {
   costOf,
@@ -11,22 +11,21 @@ import {
   parseMiB,
 } from "@dekuper/protocol";
 import {
+  addFundsHint,
   formatCoinNeeded,
-  inTaskFile,
   lacksCoin,
-  type Message,
   msg,
   onCommandLine,
   SMALL_CONTROLLER,
-  setting,
 } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import { type Commitments, unfundedCostOf } from "../../chain/balance.ts";
 import { type FoundOffers, findOffers } from "../../lease/order/find.ts";
+import { smallestSpec } from "../../lease/order/fit.ts";
+import { totalRateOf } from "../../lease/order/limits.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import { mergeProviderChoices } from "../../model/provider-choice.ts";
-import { refuseControllerInLab } from "../../task/hiring-task.ts";
-import { needsHubLinks, SEND_TOKEN_HINT } from "../../task/sources/hub-token.ts";
+import { trustedNodesOf } from "../../model/trust.ts";
 import { type PreparedTask, prepareTask } from "../../task/task.ts";
 import { addressOf, type Signer } from "../../transport/signer.ts";
 import { trustOf } from "../../transport/trust-gate.ts";
@@ -35,6 +34,8 @@ import { type ControllerSize, controllerTaskFile } from "./brief.ts";
 import { type BucketPlan, ownerOf, planBucketAccess } from "./bucket.ts";
 import { budgetMarginOf } from "./budget.ts";
 import { expectedOrders, FEE_HEADROOM, readGasPlan } from "./gas.ts";
+import { defaultBudgetOf, fitsBesideController, planQueueWait } from "./in-lab.ts";
+import { requireManageable } from "./manageable.ts";
 import { negotiateOvertime, planOvertime } from "./overtime.ts";
 
 const [MIB, HOUR] = [2 ** 20, 3_600];
@@ -79,6 +80,8 @@ export interface ControllerProposal extends ControllerSize {
   readonly atMost: bigint;
   /** The sum of all trials' budgets. The controller's provider could steal this amount. */
   readonly allowance: bigint;
+  /** @internal The budget of each trial. In a lab, it has a default. */
+  readonly budget: bigint;
   /** The most that the account can spend: `allowance` plus `atMost`. */
   readonly total: bigint;
   /** For how long the run waits for its first provider. */
@@ -107,73 +110,6 @@ export interface ControllerProposal extends ControllerSize {
   readonly offer: FoundOffer;
 }
 
-/**
- * Throws one `USAGE` error with everything that prevents a managed run: a missing budget, no `trusted` node, and each setting
- * that needs the user's machine during the run.
- */
-export function requireManageable(
-  { spec, budget, copyTo, sources = [] }: PreparedTask,
-  trusted: readonly Address[],
-): void {
-  const source = sources[0]?.from;
-  const problems: { field: string; message: Message; hint: Message }[] = [];
-  const refuse = (field: string, why: Message, hint: Message): void => {
-    problems.push({ field, message: msg`A managed run ${why}.`, hint });
-  };
-  const own = "The controller gets none of your logins and keys.";
-  if (budget === undefined)
-    refuse(
-      "budget",
-      msg`needs a ${setting("budget")}`,
-      msg`Give --budget, or write it ${inTaskFile("into the task file")}. The controller gets only that.`,
-    );
-  if (trusted.length === 0)
-    refuse(
-      "controller",
-      "needs a provider that you trust: the controller's provider could take the budget, and read the data",
-      [
-        onCommandLine(
-          "Give --controller with its name or address. `dekuper plan --verbose` shows both. An endorsement is not enough.",
-          "An endorsement is not enough.",
-        ),
-      ],
-    );
-  if (spec.keep !== undefined)
-    refuse(
-      "keep",
-      "cannot `keep` its machine",
-      msg`It has a key of its own, so no next run could use that.${onCommandLine(" Give --keep 0.")}`,
-    );
-  if (spec.volumes !== undefined)
-    refuse(
-      "volumes",
-      "cannot have `volumes`",
-      msg`Only your own key opens them. Upload the files as ${setting("inputs")}.`,
-    );
-  if (copyTo !== undefined)
-    refuse("output.to", "cannot have `output.to`", `${own} Copy the result after \`dekuper fetch\`.`);
-  if (source !== undefined)
-    refuse(
-      "inputs",
-      `cannot read ${source.replace(/[?@].*/s, "")}`,
-      `${own} Download the files, and name their folder.`,
-    );
-  if (needsHubLinks(spec))
-    refuse(
-      "inputs",
-      "cannot read private hf:// inputs while your token stays here",
-      msg`${SEND_TOKEN_HINT} The controller gets it too.`,
-    );
-  const [first] = problems;
-  if (first === undefined) return;
-  const linesOf = (key: "message" | "hint"): Message =>
-    problems.map((problem) => problem[key]).reduce((lines, line) => msg`${lines}\n${line}`);
-  throw new DekuperError("USAGE", linesOf("message"), {
-    details: { field: first.field },
-    hint: linesOf("hint"),
-  });
-}
-
 /** Throws unless the names differ in the prefix stored on the chain, which a controller uses to find each trial's orders. */
 export function requireDistinctLabels(names: readonly string[]): void {
   if (new Set(names.map(labelOf)).size === names.length) return;
@@ -187,7 +123,7 @@ export function requireDistinctLabels(names: readonly string[]): void {
   );
 }
 
-/** Returns the nodes that are trusted with the budget and the data. An endorsement or `trust: "anyone"` is not enough. */
+/** Returns the nodes that are trusted with the budget and the data. `trust: "anyone"` is not enough, nor is an endorsement outside a lab. */
 export function trustedNodes(
   network: Network,
   task: PreparedTask,
@@ -226,8 +162,8 @@ interface BaseProposal extends FoundOffers {
 }
 
 /**
- * Proposes a run together with its controller. They never share a provider, because losing it would end both, and a pod
- * cannot reach its own node. `propose` gets the offers for the run itself.
+ * Proposes a run together with its controller. Outside a lab they never share a provider, because losing it would end
+ * both, and a pod cannot reach its own node. `propose` gets the offers for the run itself.
  */
 export async function proposeManaged<Proposal extends BaseProposal>(
   signer: Signer,
@@ -236,20 +172,24 @@ export async function proposeManaged<Proposal extends BaseProposal>(
   propose: (task: PreparedTask) => Promise<Proposal>,
 ): Promise<Proposal & { readonly controller?: ControllerProposal }> {
   const { network } = signer.market;
-  refuseControllerInLab(network);
+  const isInLab = network.lab !== undefined;
   const { controller: named, signal } = options;
   const diskMiB = parseControllerDisk(options.controllerDisk);
-  const only = trustedNodes(network, task, named, trustOf(signer).user().nodes);
-  requireManageable(task, only);
+  const trust = trustOf(signer);
+  const added = isInLab ? trustedNodesOf(await trust.policy()) : trust.user().nodes;
+  const only = trustedNodes(network, task, named, added);
+  requireManageable(task, only, isInLab);
   await signer.market.requireRevision(2, "have managed runs");
   const without = (nodes: readonly Address[]) => ({
     ...task,
     choice: mergeProviderChoices(task.choice, { never: nodes, controllers: nodes }),
   });
-  const first = await propose(only.length === 1 ? without(only) : task);
+  const first = await propose(only.length === 1 && !isInLab ? without(only) : task);
   if (first.offers.length === 0) return first;
   const { trials, token } = first;
-  const time = controllerTime(first.task.order.duration, trials, Boolean(options.wait || first.isWaiting));
+  // In a lab, the wait is added once the controller's price is known.
+  const waits = !isInLab && Boolean(options.wait || first.isWaiting);
+  const time = controllerTime(first.task.order.duration, trials, waits);
   const longest = time.waitSeconds + first.task.order.duration;
   const bucket = await proposeBucketAccess(task, longest, options);
   // A node that the user named for the controller does not have to be in the run's region.
@@ -259,32 +199,45 @@ export async function proposeManaged<Proposal extends BaseProposal>(
     readGasPlan(signer, expectedOrders(first.task.spec, trials)),
   ]);
   const hired = first.offers.slice(0, first.hires).map(({ node }) => node);
-  const offer = found.offers.find(({ node }) => !hired.includes(node)) ?? found.offers[0];
-  if (offer === undefined) return { ...first, problem: noControllerError(found, diskMiB) };
-  const apart = without([offer.node]);
-  const run = first.offers.some(({ node }) => node === offer.node)
-    ? await propose(apart)
-    : { ...first, task: { ...first.task, choice: apart.choice } };
+  const usable = isInLab ? await offersLeavingRoom(signer, first, found) : found.offers;
+  const offer = usable.find(({ node }) => !hired.includes(node)) ?? usable[0];
+  if (offer === undefined)
+    return {
+      ...first,
+      problem: found.offers[0] ? noRoomError(found.offers[0], found) : noControllerError(found, diskMiB),
+    };
   const { node, provider, ratePerHour } = offer;
-  const allowance = (task.budget ?? 0n) * BigInt(trials);
   const { roomMiB: freeMiB, memoryMiB, storageMiB } = found;
+  // Extra time never makes a launch unaffordable, nor takes what the account's other runs are going to need.
+  const spareOf = ({ account }: BaseProposal): bigint =>
+    account.free - unfundedCostOf(account.leases) - costOf(ratePerHour, found.orderSeconds);
+  const apart = without([node]);
+  const run = isInLab
+    ? withBudget(first, spareOf(first) - costOf(ratePerHour, LONG_WAIT_SECONDS))
+    : first.offers.some((one) => one.node === node)
+      ? await propose(apart)
+      : { ...first, task: { ...first.task, choice: apart.choice } };
+  const { budget = 0n } = run.task;
+  const allowance = budget * BigInt(trials);
   const { free } = run.account;
   const margin = budgetMarginOf(run.task, run, token);
-  // Overtime never makes a launch unaffordable, nor takes what the account's other runs are going to need.
-  const spareBalance =
-    free - unfundedCostOf(run.account.leases) - allowance - costOf(ratePerHour, found.orderSeconds);
-  const overtimeSeconds = await negotiateOvertime(
-    task.choice?.interruptible
-      ? planOvertime(time.seconds, ratePerHour, [margin.spare * BigInt(trials), spareBalance])
-      : 0,
-    async (more) => {
-      const search = { seconds: time.seconds + more, diskMiB: freeMiB, choice: { only: [node] }, signal };
-      return (await findController(signer, first, search)).offers.some(
-        (one) => one.ratePerHour <= ratePerHour,
-      );
-    },
-  );
-  const atMost = costOf(ratePerHour, found.orderSeconds + overtimeSeconds);
+  const spare = spareOf(run) - allowance;
+  const isAccepted = async (more: number): Promise<boolean> => {
+    const search = { seconds: time.seconds + more, diskMiB: freeMiB, choice: { only: [node] }, signal };
+    return (await findController(signer, first, search)).offers.some((one) => one.ratePerHour <= ratePerHour);
+  };
+  const queueSeconds = isInLab
+    ? await negotiateOvertime(planQueueWait({ ...time, ratePerHour, spare, bucket }), isAccepted)
+    : 0;
+  // After a preemption, a lab's controller waits with the time that the queue has left it.
+  const overtimeSeconds =
+    task.choice?.interruptible && !isInLab
+      ? await negotiateOvertime(
+          planOvertime(time.seconds, ratePerHour, [margin.spare * BigInt(trials), spare]),
+          isAccepted,
+        )
+      : 0;
+  const atMost = costOf(ratePerHour, found.orderSeconds + queueSeconds + overtimeSeconds);
   const bySetting = {
     budget: run.offers.length > 0 && margin.warning,
     controller:
@@ -305,8 +258,8 @@ export async function proposeManaged<Proposal extends BaseProposal>(
     typeof message === "string" ? { about, message, wantedGas: about === "gas" ? gas.wants : undefined } : [],
   );
   const controller = {
-    ...time,
-    seconds: time.seconds + overtimeSeconds,
+    seconds: time.seconds + queueSeconds + overtimeSeconds,
+    waitSeconds: time.waitSeconds + queueSeconds,
     overtimeSeconds,
     memoryMiB,
     storageMiB,
@@ -316,6 +269,7 @@ export async function proposeManaged<Proposal extends BaseProposal>(
     ratePerHour,
     offer,
     atMost,
+    budget,
     allowance,
     total: allowance + atMost,
     coin: gas.coin,
@@ -327,11 +281,54 @@ export async function proposeManaged<Proposal extends BaseProposal>(
   };
   const shortage =
     free < controller.total
-      ? insufficientFundsError(controller, free, token)
+      ? insufficientFundsError(controller, free, token, network)
       : gas.has < gas.needs
         ? lacksCoin(network, "launch this managed run", { ...gas, account: addressOf(signer) })
         : undefined;
   return { ...run, controller, problem: (run.offers.length > 0 && shortage) || run.problem };
+}
+
+/** Gives a lab's run the default budget, unless it has one. `spare` is what the balance can spare for all trials. */
+function withBudget<Proposal extends BaseProposal>(run: Proposal, spare: bigint): Proposal {
+  const { task, offers, hires, trials } = run;
+  const dearest = offers.toSorted((one, other) => Number(other.ratePerHour - one.ratePerHour));
+  const budget =
+    task.budget ??
+    defaultBudgetOf({
+      ratePerHour: totalRateOf(dearest.slice(0, hires)),
+      leaseSeconds: task.order.duration,
+      marginSeconds: controllerMarginSeconds(task.order.duration),
+      spare: spare / BigInt(trials),
+    });
+  return { ...run, task: { ...task, budget } };
+}
+
+/** Returns the offers at which a controller leaves room for its run, or else those without which the run has enough providers. */
+async function offersLeavingRoom(
+  { market }: Signer,
+  { task, offers, declined, hires }: BaseProposal,
+  controller: FoundOffers & ControllerSize,
+): Promise<readonly FoundOffer[]> {
+  const [{ resources }, size] = [smallestSpec(task), { ...controller, vCpus: 1 }];
+  const nodes = await Promise.all(controller.offers.map(({ node }) => market.node(node)));
+  const roomy = controller.offers.filter((_, at) =>
+    fitsBesideController(resources, nodes[at]?.offer?.machines ?? [], size),
+  );
+  if (roomy.length > 0) return roomy;
+  const possible = [...offers, ...declined.filter(({ isForNow }) => isForNow)];
+  return controller.offers.filter(({ node }) => possible.filter((one) => one.node !== node).length >= hires);
+}
+
+function noRoomError({ provider }: FoundOffer, { memoryMiB, storageMiB }: ControllerSize): DekuperError {
+  const needs = `1 vCPU, ${formatBytes(memoryMiB * MIB)} of memory and ${formatBytes(storageMiB * MIB)} of disk`;
+  return new DekuperError(
+    "NO_NODE_FITS",
+    `The run does not fit on ${provider} beside its controller, which needs ${needs}.`,
+    {
+      details: { field: "controller" },
+      hint: msg`Ask for that much less, or launch it without ${onCommandLine("--managed", "a controller")} and leave this machine on.`,
+    },
+  );
 }
 
 function parseControllerDisk(size: string | undefined): number | undefined {
@@ -428,14 +425,16 @@ function insufficientFundsError(
   { total: needs, atMost }: Pick<ControllerProposal, "total" | "atMost">,
   free: bigint,
   token: BaseProposal["token"],
+  network: Network,
 ): DekuperError {
   const money = (amount: bigint) => formatAmount(amount, token);
+  const missing = money(needs - free).replace(/ .*/, "");
   return new DekuperError(
     "INSUFFICIENT_FUNDS",
     `A managed run needs its budget and ${money(atMost)} for its controller in advance, ${money(needs)} in all; your balance is ${money(free)}.`,
     {
       details: { needs, free },
-      hint: `\`dekuper account deposit ${money(needs - free).split(" ")[0]}\` adds what is missing. Or lower the ${atMost < free ? "budget" : "duration"}.`,
+      hint: `${addFundsHint(network, missing)} Or lower the ${atMost < free && !network.lab ? "budget" : "duration"}.`,
     },
   );
 }

@@ -27,11 +27,11 @@ import { readOutputCopy } from "../../../src/node/output-copy.ts";
 import { CONTROLLER_PATHS, controllerInputsOf } from "../../../src/run/managed/brief.ts";
 import { expectedOrders, planGas } from "../../../src/run/managed/gas.ts";
 import { hasOutlivedRuns } from "../../../src/run/managed/lost.ts";
+import { requireManageable } from "../../../src/run/managed/manageable.ts";
 import {
   controllerTime,
   proposeManaged,
   requireDistinctLabels,
-  requireManageable,
   trustedNodes,
 } from "../../../src/run/managed/proposal.ts";
 import {
