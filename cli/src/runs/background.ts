@@ -192,6 +192,7 @@ export async function superviseInForeground<Result>(
       out.tell(
         `${typed} keeps running ${isManaged ? "under its controller" : "in the background"}${isWaiting ? ", and launches when a provider is free" : ""}.`,
       );
+      if (isWaiting && !isManaged) out.tell("This machine must stay on until then.");
       if (folder !== undefined) out.note(`result: ${displayPath(folder)}`);
       out.note(
         `follow: ${out.typed(`dekuper attach ${typed}`)}\nstop:   ${out.typed(`dekuper stop ${typed}`)}`,

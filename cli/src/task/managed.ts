@@ -47,7 +47,7 @@ export function controllerFields({ controller, token, trials }: Proposal): [stri
     ],
     [
       "risk",
-      `${provider} could take ${budget}, ${money(allowance)}, and read your data and secrets.${login}`,
+      `${provider} could take ${budget}, ${money(allowance)}, and read your data and secrets, because it holds this ${trials > 1 ? "sweep" : "run"}'s key. Your own key stays here.${login}`,
     ],
     [
       "gas",
@@ -60,7 +60,7 @@ export function controllerFields({ controller, token, trials }: Proposal): [stri
 /** Returns the `controller` field of a plan's JSON output, which is documented in docs/reference/json.md. */
 export function controllerJson({ controller }: Proposal): object {
   if (controller === undefined) return {};
-  const { offer: _, coinText: __, advice: ___, ...shown } = controller;
+  const { offer: _, coinText: __, advice: ___, budget: ____, ...shown } = controller;
   return { controller: shown };
 }
 

@@ -89,7 +89,7 @@ export const taskOptions = [
   "Managed runs:",
   [
     "--managed",
-    "launch a controller that supervises the run while this machine is off; needs --budget and --controller",
+    "launch a controller that supervises the run while this machine is off; outside a lab, needs --budget and --controller",
   ],
   [
     "--controller <node>",

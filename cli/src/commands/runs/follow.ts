@@ -14,6 +14,7 @@ import { formatCost, formatSeconds, formatTime } from "../../output/format.ts";
 import { type Field, printFields } from "../../output/table.ts";
 import { detach, ensureStandbyProcess } from "../../runs/background.ts";
 import { displayPath, shortRunId, unambiguousRunName } from "../../runs/find-run.ts";
+import { stayOnNoticeOf } from "../../runs/going-home.ts";
 import type { Reporter } from "../../runs/reporter.ts";
 import { describeWarmMachine, runSecondsOf } from "../../runs/run-view.ts";
 import { describeRetention } from "./copies.ts";
@@ -46,6 +47,9 @@ export async function detachAndReport(
     node: leases[0]?.node ?? null,
     provider: record?.run ? formatProviderNames(record.run) : null,
   };
+  const isWaiting = leases.length === 0 && run.isActive;
+  const notice =
+    isWaiting && !run.supervisor?.isController ? await stayOnNoticeOf(context, handle) : undefined;
   return {
     json: { name, taskId, id, phase, ...at, pid: pid ?? null, folder, log: logFile ?? null, ...told },
     print: (out) => {
@@ -57,6 +61,7 @@ export async function detachAndReport(
           ? `${typed} ${doing} under its controller, so this machine can be off. \`dekuper attach ${typed}\` downloads its result.`
           : `${typed} ${doing} in the background. Its result will be in ${folder && displayPath(folder)}.`,
       );
+      if (notice !== undefined) out.warningParagraph(notice);
       out.next(`dekuper logs ${typed} -f`, `dekuper show ${typed}`, `dekuper stop ${typed}`);
     },
   };

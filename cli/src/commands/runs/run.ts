@@ -3,6 +3,7 @@ import { DekuperError } from "@dekuper/protocol";
 import type { Handler } from "../../context/handler.ts";
 import { superviseInForeground } from "../../runs/background.ts";
 import { unambiguousRunName } from "../../runs/find-run.ts";
+import { launchWithManagedOffer } from "../../runs/going-home.ts";
 import { planSummaryJson } from "../../runs/plan/briefing.ts";
 import { explainRunExistsError, launchPrompts, type NameConflictFlags } from "../../runs/questions.ts";
 import { Reporter } from "../../runs/reporter.ts";
@@ -65,9 +66,9 @@ const submit: Handler<RunFlags> = async (context, args, flags) => {
     context,
     { runs, name, stopsOnExit: flags.stopOnExit },
     async (onFollowing) => {
-      const started = await session.dekuper
-        .run(wanted.path, { ...options, onSubmitted: (run) => runs.splice(0, 1, run) })
-        .catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));
+      const started = await launchWithManagedOffer(context, flags.detach, options, (chosen) =>
+        session.dekuper.run(wanted.path, { ...chosen, onSubmitted: (run) => runs.splice(0, 1, run) }),
+      ).catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));
       const { task, proposal } = started.admission;
       if (task !== undefined) await save();
       const record = await started.record();

@@ -47,6 +47,7 @@ import {
   unambiguousRunName,
 } from "../../runs/find-run.ts";
 import { describeWarmMachine, formatRunState, printConditions, runJson } from "../../runs/run-view.ts";
+import { isUnattended } from "../../runs/unattended.ts";
 import { describeController } from "../../task/managed.ts";
 import { providerNames } from "../account/provider-names.ts";
 import { explainEnd } from "./explain-end.ts";
@@ -361,13 +362,6 @@ function describeStateDetail(
 
 const isWorking = ({ state, phase }: RunOverview): boolean =>
   state === "running" && (phase === "running" || phase === "moving" || phase === "replacing");
-
-const isUnattended = ({ isActive, phase, supervisor, record }: RunOverview): boolean =>
-  isActive &&
-  phase !== "warm" &&
-  supervisor === undefined &&
-  record !== undefined &&
-  record.foreign === undefined;
 
 /** Suggests the extension that lets a run finish. In a terminal, `extend` asks before it raises the budget. */
 function extendCommandFor(out: Terminal, pace: Pace | undefined, name: string): string[] {

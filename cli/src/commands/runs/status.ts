@@ -16,6 +16,7 @@ import {
 } from "../../runs/find-run.ts";
 import { rentedGpusOf } from "../../runs/rented-gpus.ts";
 import { formatRunState, printConditions, runJson } from "../../runs/run-view.ts";
+import { printStrandedRuns } from "../../runs/unattended.ts";
 import { localMarketHandlerLoader } from "../plugins.ts";
 
 type ActiveRun = RunOverview & { readonly gpu: string | undefined };
@@ -122,4 +123,5 @@ export function printActiveRuns(out: Terminal, runs: readonly ActiveRun[], token
     `You are paying ${out.bold(formatCost(total, token))} an hour${controllers.size > 0 ? ", including controllers" : ""}.`,
   );
   for (const run of runs) printConditions(out, run, withAllowancePrefix(run));
+  printStrandedRuns(out, runs);
 }

@@ -17,6 +17,7 @@ import type { CommandResult } from "../../context/handler.ts";
 import { plural } from "../../output/format.ts";
 import { detach, superviseInForeground } from "../../runs/background.ts";
 import { displayPath } from "../../runs/find-run.ts";
+import { launchWithManagedOffer, stayOnNoticeOf } from "../../runs/going-home.ts";
 import { planSummaryJson } from "../../runs/plan/briefing.ts";
 import { explainRunExistsError, launchPrompts } from "../../runs/questions.ts";
 import { Reporter, WARNING_NOTICES } from "../../runs/reporter.ts";
@@ -54,21 +55,22 @@ export async function sweep(
   const reporter = new Reporter(context);
   const values = trialsOf(flags.sweep).map(maskTrialValues);
   let isSubmitted = false;
-  const runs = await session.dekuper
-    .sweep(wanted.path, flags.sweep, {
-      ...launchPrompts(context, session, flags, reporter, (proposal) =>
-        describeSweep(proposal, context.out.caller),
-      ),
-      ...(await taskOptionsOf(context, wanted)),
-      to: flags.to,
-      resume: flags.resume,
-      earlier: flags.earlier,
-      previous: flags.previous,
-      rerun: flags.rerun,
-      maxParallel: wanted.array?.maxParallel,
-      onEvent: (event) => (isSubmitted ? undefined : reporter.show(event)),
-    })
-    .catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));
+  const options = {
+    ...launchPrompts(context, session, flags, reporter, (proposal) =>
+      describeSweep(proposal, context.out.caller),
+    ),
+    ...(await taskOptionsOf(context, wanted)),
+    to: flags.to,
+    resume: flags.resume,
+    earlier: flags.earlier,
+    previous: flags.previous,
+    rerun: flags.rerun,
+    maxParallel: wanted.array?.maxParallel,
+    onEvent: (event: Parameters<Reporter["show"]>[0]) => (isSubmitted ? undefined : reporter.show(event)),
+  };
+  const runs = await launchWithManagedOffer(context, flags.detach, options, (chosen) =>
+    session.dekuper.sweep(wanted.path, flags.sweep, chosen),
+  ).catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));
   isSubmitted = true;
   const first = runs.find(({ admission }) => admission.isNew) ?? (runs[0] as RunHandle);
   const { task, proposal, sweep: plan } = first.admission;
@@ -113,6 +115,8 @@ export async function detachTrials(
     values: trial?.values ?? {},
     folder,
   }));
+  const waiting = runs.find((_, at) => pid !== undefined && !records[at]?.run && !records[at]?.isClosed);
+  const notice = waiting && (await stayOnNoticeOf(context, waiting));
   return {
     json: { name, trials, pid: pid ?? null, log: logFile ?? null, ...told },
     print: (out) => {
@@ -125,6 +129,7 @@ export async function detachTrials(
         ? "under a controller, so this machine can be off."
         : `in the background.${folder ?? ""}`;
       out.paragraph(`${name}: ${plural(runs.length, "run")} ${where}`);
+      if (notice !== undefined && !isManaged) out.warningParagraph(notice);
       const flag = metric === undefined ? "" : ` --metric ${shellQuote(metric)}`;
       out.next("dekuper list", `dekuper attach ${name}${flag}`, `dekuper stop ${name}`);
     },

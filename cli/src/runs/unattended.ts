@@ -1,0 +1,33 @@
+import type { RunOverview } from "@dekuper/client";
+import { plural } from "../output/format.ts";
+import type { Terminal } from "../output/terminal.ts";
+import { shortRunId, withAllowancePrefix } from "./find-run.ts";
+
+const MAX_NAMED_RUNS = 3;
+
+/** Tells whether this machine should supervise an active run, but no process does. */
+export const isUnattended = ({ isActive, phase, supervisor, record }: RunOverview): boolean =>
+  isActive &&
+  phase !== "warm" &&
+  supervisor === undefined &&
+  record !== undefined &&
+  record.foreign === undefined;
+
+/** Warns of the runs that wait for a provider and have no supervisor, as after a reboot. */
+export function printStrandedRuns(out: Terminal, runs: readonly RunOverview[]): void {
+  const stranded = runs.filter(
+    (run) =>
+      isUnattended(run) && run.phase !== "stopping" && !run.leases.some(({ state }) => state === "running"),
+  );
+  if (stranded.length === 0) return;
+  const subject =
+    stranded.length > MAX_NAMED_RUNS
+      ? plural(stranded.length, "run")
+      : new Intl.ListFormat("en").format(stranded.map((run) => withAllowancePrefix(run)));
+  const [waits, them] = stranded.length > 1 ? ["wait", "them"] : ["waits", "it"];
+  out.line();
+  out.warningParagraph(`${subject} ${waits} without a supervisor, so nothing will start ${them}.`);
+  out.paragraph(
+    `\`dekuper attach ${stranded.map(shortRunId).join(" ")} --detach\` supervises ${them} while this machine is on. A run that is launched with --managed starts without this machine.`,
+  );
+}
