@@ -167,6 +167,27 @@ describe("on a terminal of 80 columns", () => {
     assert.deepEqual(overlongLines(seen()), []);
   });
 
+  it("`status` warns of a waiting run only if this machine should supervise it, and no process does", () => {
+    const run = {
+      id: `0x${"12".repeat(32)}`,
+      name: "a",
+      cost: 0n,
+      phase: "hiring",
+      leases: [],
+      conditions: [],
+    };
+    const shown = (change: object): string => {
+      const { out, seen } = onScreen();
+      printActiveRuns(out, [{ ...run, isActive: true, record: {}, ...change }] as never, token);
+      assert.deepEqual(overlongLines(seen()), []);
+      return seen();
+    };
+    assert.match(shown({}), /^warning: a waits without a supervisor.*`dekuper attach 0x12121212 --detach`/ms);
+    const running = { phase: "running", leases: [{ state: "running", ratePerHour }] };
+    for (const change of [{ supervisor: { isController: true } }, { record: undefined }, running])
+      assert.doesNotMatch(shown(change), /warning/);
+  });
+
   it("`stats` fits the screen with many GPUs and workers", () => {
     const bytes = 500 * 2 ** 30;
     const gpus = Array(8).fill({ loadPercent: 100, memoryBytes: bytes });

@@ -50,6 +50,16 @@ it("dials no loopback or link-local address, even for an endorsed node", async (
   await assert.rejects(permitted([...hosts.map((host) => `${host}/tcp/1`), ...others]), /only loopback/);
 });
 
+it("leaves a name that only the proxy resolves to the proxy, if its node is endorsed", async () => {
+  const node = { node: "0x1" as const, multiaddrs: ["/dns4/gpu2/tcp/1"] };
+  const guard = (isEndorsed: boolean) => ({
+    wasEndorsed: async () => isEndorsed,
+    resolveHost: async () => undefined,
+  });
+  assert.deepEqual(await permittedAddresses(node, guard(true)), node.multiaddrs);
+  await assert.rejects(permittedAddresses(node, guard(false)), /has not endorsed it/);
+});
+
 it("dials the address that it has checked, instead of the name", async () => {
   assert.deepEqual(await permitted(["/dns4/both/tcp/1/ws", "/dns/gpu2/tcp/1"]), [
     "/ip4/10.0.0.2/tcp/1/ws",

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { clusterAddresses } from "../../src/network/addresses.ts";
+import { type NetworkPolicy, renderExits } from "../../src/network/exits.ts";
 import type { PodFacts } from "../../src/network/pod-facts.ts";
 import { groupPods, renderRuleset, resolvingPods } from "../../src/network/ruleset.ts";
 
@@ -93,6 +94,29 @@ describe("a cluster with a link to the Internet", () => {
     assert.match(forward, /oifname "wan" ip saddr \{ 10\.214\.3\.2 \} tcp dport 443-443 accept/);
     assert.match(forward, /iifname "wan" ct state established accept/);
     assert.equal(forward.match(/wan/g)?.length, 2);
+  });
+
+  it("opens a port of its machine only to a pod whose policy names that address and that port", () => {
+    const host = addresses.hostCidr.replace(/\/.*/, "");
+    const pod = { namespace: "a", ip: "10.214.3.2", phase: "Running", hostNetwork: false };
+    const toMachine = (egress: NonNullable<NetworkPolicy["spec"]["egress"]>): string[] => {
+      const own = renderExits([{ metadata: { namespace: "a" }, spec: { podSelector: {}, egress } }], [pod]);
+      const forward = chain("forward", renderRuleset(addresses, new Map(), [], own, true));
+      return forward.split("\n").flatMap((line) => (/"uplink".*10\.214\.3\.2/.test(line) ? line.trim() : []));
+    };
+    const to = (cidr: string) => [{ ipBlock: { cidr } }];
+    assert.deepEqual(toMachine([{ to: to(`${host}/32`), ports: [{ port: 4001 }] }]), [
+      `oifname "uplink" ip saddr { 10.214.3.2 } ip daddr ${host} tcp dport 4001 accept`,
+      'iifname "uplink" ip daddr { 10.214.3.2 } tcp sport 4001 tcp flags & (syn | ack) != syn accept',
+    ]);
+    const wider = [
+      { ports: [{ port: 53 }] },
+      { to: to("0.0.0.0/0"), ports: [{ port: 22 }] },
+      { to: to("10.0.0.7/32"), ports: [{ port: 22 }] },
+      { to: to(`${host}/32`), ports: [{ port: 1, endPort: 65_535 }] },
+      { to: to(`${host}/32`) },
+    ];
+    assert.deepEqual(toMachine(wider), []);
   });
 
   it("tracks the connections of pods that may leave, and of no other", () => {
