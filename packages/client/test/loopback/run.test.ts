@@ -151,6 +151,23 @@ describe("a run, from the search for a node to its result", () => {
     }
   });
 
+  it("returns to the provider that failed it after a pause, three times, if no other fits", async () => {
+    const store = memoryRuns();
+    const task = await prepare("rate: 2 dUSD\n");
+    let run = await start(task, { store });
+    const replace = () => replaceRun({ market, links, key, store, run, task });
+    for (const pause of [30, 60, 120]) {
+      await market.stopLeases(run.orders.at(-1) ?? "0x");
+      await rejects(replace(), /gets it back after a pause/);
+      await chain.pass(60 + pause);
+      run = await replace();
+      equal(run.leases[0]?.node, run.former?.[0]?.node);
+    }
+    await market.stopLeases(run.orders.at(-1) ?? "0x");
+    await chain.pass(600);
+    await rejects(replace(), /has failed the run 4 times/);
+  });
+
   it("refuses a result if its statement differs from the chain's, and writes nothing", async () => {
     const run = await start(await prepare());
     await cheap.finish(run.taskId, { a: "b" });

@@ -26,6 +26,7 @@ import {
 } from "../order/successor.ts";
 import { findSavedWork, type SavedWork } from "../resume/find-saved.ts";
 import { guessOriginalFolders } from "../resume/guess-places.ts";
+import { MAX_RETURNS, returnPauseOf } from "./returns.ts";
 
 export interface ReplaceOptions extends SuccessorOptions {
   /** The checkpoints that `watchRun` copied. */
@@ -43,7 +44,9 @@ export interface ReplaceOptions extends SuccessorOptions {
  * and files on this client or in the task's bucket. Providers that can restore files are preferred, and the new lease has
  * `output` if it received them. `watchRun` tells the run's other providers about the replacement.
  *
- * Throws `NO_NODE_FITS` if no other provider currently accepts the run, and `WRONG_STATE` if a run without a budget has
+ * If no other provider accepts the run, it returns to the lost one, after a pause and a few times at most.
+ *
+ * Throws `NO_NODE_FITS` if no provider currently accepts the run, and `WRONG_STATE` if a run without a budget has
  * reached the maximum cost of its first order.
  */
 export async function replaceRun(options: ReplaceOptions): Promise<Run> {
@@ -54,10 +57,13 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   // A node that still answers may not have uploaded its last checkpoint yet.
   const unasked = bucket === undefined || links.isSilent(lost.node) ? lost.node : undefined;
   const saved = await findSavedWork({ ...options, site, bucket, unasked });
-  const { spec, limits, without, members, isBlameless } = await planSuccessor(options, saved?.checkpointAt);
+  const plan = await planSuccessor(options, saved?.checkpointAt);
+  const { spec, limits, members, isBlameless, endedAt = 0 } = plan;
   // The old provider can be a candidate too. It may have lost only one machine, and still have capacity for fewer workers. And
   // if it delivered a result, it was merely partitioned from the other providers.
   const mayStay = spec.minWorkers !== undefined || isBlameless || options.wasTakenBack;
+  const pause = mayStay ? 0 : returnPauseOf(run, site);
+  const without = pause === undefined ? [...plan.without, lost.node] : plan.without;
   const restore = await chooseRestoreData(task, saved);
   const hasFiles = restore !== undefined && ranksOfSite(spec, site).some((rank) => restore.outputs[rank]);
   /** `refusal` is the error from a first attempt, in which no provider accepted the run with its files. */
@@ -83,11 +89,16 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
     const able = offers.filter((offer) => !hasFiles || restoresFiles(offer) === sendsFiles);
     if (refusal !== undefined && able.length === 0 && offers.length > 0) throw refusal;
     const [old, others] = partition(able, ({ node }) => node === lost.node);
-    if (mayStay) others.push(...old);
+    const isPaused = old.length > 0 && Boolean(pause) && !(await hasPassed(market, endedAt + (pause ?? 0)));
+    if (!isPaused) others.push(...old);
+    const words = isPaused
+      ? "has just failed the run, and gets it back after a pause"
+      : `has failed the run ${MAX_RETURNS + 1} times`;
+    const avoided = { node: lost.node, provider: lost.provider, words, isForNow: isPaused };
     if (others.length === 0)
       throw noSuccessorError(
         run,
-        declined,
+        isPaused || pause === undefined ? [avoided, ...declined] : declined,
         msg`Then resume ${onCommandLine("with `dekuper run --resume`", "the run")}.`,
       );
     return orderLeases({ ...options, task: next, offers: others, members }, async (_, [lease]) =>
@@ -100,6 +111,11 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   });
   await distributeTaskKey({ ...options, run: replaced }, [site]);
   return replaced;
+}
+
+/** Tells whether a time of the chain has come. The newest block of an idle chain is older than the present. */
+async function hasPassed(market: ReplaceOptions["market"], time: number): Promise<boolean> {
+  return Date.now() / 1000 >= time || Number((await market.head()).timestamp) >= time;
 }
 
 /** Chooses the data to restore. If the site has saved nothing yet, it reuses the data that the run was resumed from. */

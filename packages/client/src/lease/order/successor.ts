@@ -53,6 +53,8 @@ export interface SuccessorPlan {
   readonly members: readonly Address[];
   /** True if the old lease has a result, or was never mined. */
   readonly isBlameless: boolean;
+  /** The Unix time at which the old lease's billing ended, if it has. */
+  readonly endedAt?: number | undefined;
 }
 
 export function currentLeaseOf({ run, site = 0 }: Pick<SuccessorOptions, "run" | "site">): OrderedLease {
@@ -160,6 +162,7 @@ export async function planSuccessor(
     without: rest.map(({ node }) => node),
     members: going.map(({ node }) => node),
     isBlameless: own === undefined || own.state === "completed",
+    endedAt: own?.endedAt,
   };
 }
 
