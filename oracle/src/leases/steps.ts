@@ -55,6 +55,8 @@ export interface LeaseReconcilerDeps {
   readonly volumes: Pick<LeaseVolumes, "consider" | "settled">;
   /** The mesh that connects workers to other providers. Undefined if this node does not offer such connections. */
   readonly links: Pick<MeshService, "consider" | "isReady" | "cutOffAt" | "forget" | "settled"> | undefined;
+  /** See `WaitingPods.clearedAt`. */
+  readonly clearedAt?: () => number | undefined;
   readonly ledger: Pick<Ledger, "hired">;
   readonly metrics: Metrics;
   readonly health: Health;
@@ -231,6 +233,7 @@ export class LeaseReconciler {
         keepFinishedPods,
         isLinked: links?.isReady(record, cluster.find(record)) ?? true,
         cutOffAt: links?.cutOffAt(record),
+        clearedAt: this.deps.clearedAt?.(),
         copiedAgo: this.deps.progress.of(record)?.idleFor,
         silence: this.deps.idle.of(record),
         isClaiming: queue.isPending({ name: "claim", args }),

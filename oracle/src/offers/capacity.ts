@@ -115,8 +115,15 @@ export class Capacity {
       if (steps.has("torn_down") || result !== undefined || left !== undefined) return [];
       const lease = seen.get(leaseName({ taskId, index }));
       const { resources } = envelope;
-      if (lease === undefined) return [{ resources, workers: envelope.workers, pools }];
-      if (lease.reason !== "Unschedulable") return [];
+      const isRemade = !steps.has("started") && (lease?.terminating === true || lease?.stage === "gone");
+      if (lease === undefined || isRemade) return [{ resources, workers: envelope.workers, pools }];
+      if (lease.reason !== "Unschedulable") {
+        // A contender's pods could take the room before the scheduler has looked at these.
+        const isNew = !steps.has("started") && lease.stage === "pending";
+        const assigned = lease.workers.filter(({ state, machine }) => state !== "pending" || machine);
+        const workers = isNew ? envelope.workers - assigned.length : 0;
+        return workers > 0 ? [{ resources, workers, pools }] : [];
+      }
       const placed = lease.workers.filter(({ state }) => state !== "pending" && state !== "lost");
       return [{ resources, workers: envelope.workers - placed.length, pools }];
     });

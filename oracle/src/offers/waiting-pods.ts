@@ -48,6 +48,8 @@ export interface WaitingPodsDeps {
 
 /** How long a pod may have a problem before the node refuses the order, in seconds. */
 const POD_FAILURE_GRACE_SECONDS = 30;
+/** How long the cluster may take to show that pods are being deleted, in seconds. */
+const DELETION_LAG_SECONDS = 15;
 /** Number of chunks that are copied into the pods in one batch. */
 const PRELOAD_BATCH_SIZE = 512;
 
@@ -84,6 +86,9 @@ export class WaitingPods {
   private readonly deps: WaitingPodsDeps;
   private readonly entries = new Map<string, WaitingLeaseState>();
   private readonly busy = new Map<string, Promise<void>>();
+  /** When each lease's pods were deleted before its order. The entry stays until they are gone. */
+  private readonly leaving = new Map<string, number>();
+  private leftAt: number | undefined;
   private readonly startedAt: number;
   private agentFeatures: readonly string[] | undefined;
 
@@ -123,6 +128,11 @@ export class WaitingPods {
     if (lease.envelope.remoteInputs === undefined || lease.fetched !== undefined) return;
     entry.download = downloads.of({ ...lease, site: entry.site }, inputLinks, undefined, hubLinks);
     if (entry.download.kind === "ready") await pinDownloadsForLease(this.deps, lease, entry.download.trees);
+  }
+
+  /** Returns the last Unix time at which the pods of a contender were still being deleted, and so may have blocked an order. */
+  clearedAt(): number | undefined {
+    return this.leaving.size > 0 ? this.deps.now() : this.leftAt;
   }
 
   /** Marks a lease as abandoned by its client. */
@@ -182,12 +192,18 @@ export class WaitingPods {
     }
     if (seen === undefined) return;
     gpuHolds?.look(seen, signal);
+    this.leftAt = this.clearedAt();
+    const seenOf = new Map(seen.map((lease) => [leaseName(lease), lease]));
+    for (const [name, at] of this.leaving) {
+      const lease = seenOf.get(name);
+      if (lease === undefined || (!lease.terminating && now() > at + DELETION_LAG_SECONDS))
+        this.leaving.delete(name);
+    }
     const live = new Set(journal.live().map(leaseName));
     for (const lease of seen)
       if (!live.has(leaseName(lease)) && journal.find(lease) === undefined && !gpuHolds?.claims(lease))
         this.tearDown(lease, signal);
     if (waiting.length === 0) return;
-    const seenOf = new Map(seen.map((lease) => [leaseName(lease), lease]));
     const leases = waiting.map((record): WaitingLease & { readonly record: LeaseRecord } => ({
       record,
       resources: record.envelope.resources,
@@ -204,8 +220,10 @@ export class WaitingPods {
       (lease) => lease.reason === "Unschedulable" && journal.find(lease)?.steps.has("hired") === true,
     );
     const freeCapacity = await this.deps.freeCapacity(signal);
+    // A lease may have been ordered while the capacity was read, and its pods are then no longer this module's.
     for (const [{ record }, fate] of planWaitingLeases(leases, { ...freeCapacity, isStuck }, now()))
-      this.follow(record, fate, seenOf.get(leaseName(record)), signal);
+      if (journal.find(record)?.steps.has("hired") === false)
+        this.follow(record, fate, seenOf.get(leaseName(record)), signal);
   }
 
   /** Resolves when no pod is being created or deleted. */
@@ -324,6 +342,7 @@ export class WaitingPods {
   }
 
   private tearDown(lease: LeaseRef, signal: AbortSignal): void {
+    this.leaving.set(leaseName(lease), this.deps.now());
     this.inBackground("pod-not-deleted", lease, () => this.deps.driver.tearDown(lease, signal));
   }
 

@@ -124,6 +124,7 @@ export function runLeases(
     snapshots,
     volumes,
     links: nodeLinks?.links,
+    clearedAt: () => waiting.clearedAt(),
     keepFinishedPods: config.keepFinishedPods,
     onChange: () => loop.wake(),
   });

@@ -104,6 +104,21 @@ describe("pods that wait for a hire", () => {
     assert.deepEqual([...cluster.preloaded], [input]);
   });
 
+  it("count as being in an order's way until the cluster has deleted them", async () => {
+    await pods.ask(aLease(1));
+    await look();
+    assert.equal(pods.clearedAt(), undefined);
+    now += 61;
+    await act();
+    seen = seen.map((one) => ({ ...one, terminating: true }));
+    now += 100;
+    await act();
+    assert.equal(pods.clearedAt(), now);
+    await look();
+    now += 100;
+    assert.equal(pods.clearedAt(), now - 100);
+  });
+
   it("are deleted, and forgotten, a minute after their client fell silent", async () => {
     const lease = aLease(1);
     await pods.ask(lease);

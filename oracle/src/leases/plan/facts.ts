@@ -92,6 +92,8 @@ export interface NodeFacts {
   readonly isLinked: boolean;
   /** When a network partition left the workers with too few of the run's other providers to continue. */
   readonly cutOffAt?: ChainTimeSeconds | undefined;
+  /** When the pods of orders that were never placed last stood in the way of other pods. */
+  readonly clearedAt?: ChainTimeSeconds | undefined;
   /** Seconds since a chunk was last transferred from or to the pods. */
   readonly copiedAgo?: number | undefined;
   /** How long the run's logs have been silent. Undefined while no command is running, and until the task spec has been read. */

@@ -113,8 +113,11 @@ function planStart(facts: LeaseFacts, now: ChainTimeSeconds): Plan {
   if (now >= Math.max(since, now - copiedAgo) + START_TIMEOUT_SECONDS + loading)
     return abortPlan(record.key === undefined ? "no-key" : "not-started");
   if (chain.kind !== "hired") return waitPlan(chain.kind === "absent" ? "hire" : "chain-unreadable");
+  // It is no refusal if the node is still making room by deleting the pods of contenders.
+  const isCrowded = lease?.reason === "Unschedulable" || lease?.stage === "gone";
+  const hasRoomSince = Math.max(since, (isCrowded && facts.node.clearedAt) || 0);
   return cluster.isReachable
-    ? planWorkerStartup(facts, cluster.lease, now >= since + POD_REFUSAL_TIMEOUT_SECONDS)
+    ? planWorkerStartup(facts, cluster.lease, now >= hasRoomSince + POD_REFUSAL_TIMEOUT_SECONDS)
     : waitPlan("cluster-unreachable");
 }
 

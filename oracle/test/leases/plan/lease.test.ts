@@ -82,6 +82,17 @@ describe("a hired lease whose commands have not begun", () => {
     assert.ok(POD_REFUSAL_TIMEOUT_SECONDS <= 45);
   });
 
+  it("is not given back while the node deletes the pods of its contenders, or its own earlier ones", () => {
+    const cleared = T0 + 200;
+    const node = aNode({ clearedAt: cleared });
+    const crowded = workers("pending", { reason: "Unschedulable" });
+    const deleted = workers("gone", { reason: "JobDeleted", terminating: true });
+    for (const cluster of [crowded, deleted]) waits({ node, cluster }, "workers", cleared);
+    leaves({ node, cluster: crowded }, "pod-refused", cleared + POD_REFUSAL_TIMEOUT_SECONDS, "Unschedulable");
+    const unpulled = workers("pending", { reason: "ImagePullBackOff" });
+    leaves({ node, cluster: unpulled }, "pod-refused", cleared, "ImagePullBackOff");
+  });
+
   it("waits up to 10 minutes for pods that are being made", () => {
     waits({ cluster: workers("pending") }, "workers", T0 + START_TIMEOUT_SECONDS - 1);
     leaves({ cluster: workers("pending") }, "not-started", T0 + START_TIMEOUT_SECONDS);
