@@ -19,6 +19,7 @@ import type { Health, NotSellingReason } from "../offers/availability/health.ts"
 import type { Capacity } from "../offers/capacity.ts";
 import { type ControllerSlots, getsControllerSlot } from "../offers/plan/controller-slots.ts";
 import { placementOptionsFor } from "../offers/plan/prices.ts";
+import type { QueueService } from "../offers/queue/queue-service.ts";
 import type { LeaseContext } from "./actions.ts";
 
 export interface ExtensionSignerDeps {
@@ -29,6 +30,7 @@ export interface ExtensionSignerDeps {
   readonly gas: Pick<GasWatch, "refusalOf">;
   readonly accounts: Pick<Accounts, "refusalOf">;
   readonly capacity: Pick<Capacity, "read">;
+  readonly runQueue: Pick<QueueService, "mayExtend">;
   readonly controllerSlots?: ControllerSlots | undefined;
   readonly signal: AbortSignal;
   readonly settings: () => Pick<OracleConfig, "rates" | "consumers" | "maxDuration">;
@@ -95,6 +97,7 @@ export class ExtensionSigner {
     );
     if (choice === undefined) return { reason: "not-for-sale" };
     if (choice.rate * BigInt(envelope.workers) > terms.ratePerHour) return { reason: "price-risen" };
+    if (!(await this.deps.runQueue.mayExtend(record, terms.endsAt, endsAt))) return { reason: "reserved" };
     const end = endsAt - handOverSeconds(record.envelope);
     return (
       refuseIfTooLong(end - reader.now(), MAX_RUN_SECONDS) ??

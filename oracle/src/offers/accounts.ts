@@ -1,5 +1,6 @@
 import { type Deployment, isOpenAllowance, paymentEscrowAbi, type Refusal } from "@dekuper/protocol";
-import { type Address, getAddress } from "viem";
+import { allowanceRegistryAbi, MAX_ALLOWANCE_DEPTH } from "@dekuper/protocol/internal";
+import { type Address, getAddress, zeroAddress } from "viem";
 import { type RpcSet, readAgreed } from "../chain/agreement.ts";
 import type { LabRoster } from "../chain/lab-roster.ts";
 import type { ChainReader } from "../chain/reader.ts";
@@ -67,6 +68,27 @@ export class Accounts {
   async isServed(consumer: Address, consumers: readonly Address[] | undefined): Promise<boolean> {
     if (consumers === undefined || consumers.includes(consumer)) return true;
     return this.cached(`served ${consumer}`, () => this.isAllowanceOf(consumer, consumers));
+  }
+
+  /**
+   * Returns the member of the lab, or else the account among `consumers`, from which an allowance descends. Any other account
+   * stands for itself. Throws `RPC_UNAVAILABLE`.
+   */
+  async memberOf(consumer: Address, consumers: readonly Address[] | undefined): Promise<Address> {
+    const members = this.roster ? (await this.roster.read()).members : (consumers ?? []);
+    const { allowanceRegistry: address } = this.deployment;
+    let account = getAddress(consumer);
+    for (let depth = 0; address && depth < MAX_ALLOWANCE_DEPTH && !members.includes(account); depth++) {
+      const [parent] = await this.reader.read((client) =>
+        client.readContract({ address, abi: allowanceRegistryAbi, functionName: "records", args: [account] }),
+      );
+      if (parent === zeroAddress) break;
+      account = parent;
+    }
+    if (members.includes(account)) return account;
+    // The voucher of an early allowance can only be checked against a given parent.
+    for (const member of members) if (await this.isAllowanceOf(account, [member])) return member;
+    return consumer;
   }
 
   private async isMember(consumer: Address): Promise<boolean> {

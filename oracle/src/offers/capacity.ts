@@ -5,6 +5,7 @@ import type { LeaseJournal, LeaseRecord } from "../storage/journal/leases.ts";
 import type { ResourceDemand } from "./plan/demand.ts";
 import type { LeaseExpiry } from "./plan/expected-capacity.ts";
 import type { OfferContext } from "./plan/quote.ts";
+import type { Booking } from "./plan/timeline.ts";
 
 export interface CapacityDeps {
   readonly driver: Pick<ClusterDriver, "capacity">;
@@ -19,7 +20,10 @@ export interface CapacityDeps {
 }
 
 /** The resources that a node can sell. */
-export type SellableCapacity = Pick<OfferContext, "isolation" | "machines" | "free" | "owed"> & {
+export type SellableCapacity = Pick<OfferContext, "isolation" | "machines" | "free"> & {
+  readonly owed: readonly Booking[];
+  /** The names of the leases that were ordered when the cluster was read. */
+  readonly ordered?: ReadonlySet<string>;
   readonly expiries?: readonly LeaseExpiry[];
 };
 
@@ -51,6 +55,11 @@ export class Capacity {
   /** Reads the cluster's capacity, or returns a cached value younger than `maxAgeMs`. Throws `CLUSTER_UNREACHABLE`. */
   async read(signal: AbortSignal, maxAgeMs = CAPACITY_CACHE_TTL_MS): Promise<SellableCapacity> {
     const live = this.deps.journal.live();
+    const ordered = live.filter(isLeaseOrdered);
+    const owed = ordered.flatMap((lease) => {
+      const until = this.deps.endOf?.(lease);
+      return this.owed([lease]).map((demand) => ({ ...demand, ...(until !== undefined && { until }) }));
+    });
     const {
       isolation,
       machines,
@@ -59,17 +68,18 @@ export class Capacity {
       freeWithout,
     } = await this.look(
       [...live.filter((lease) => !isLeaseOrdered(lease)), ...(this.deps.probes?.() ?? [])],
+      owed,
       signal,
       maxAgeMs,
     );
     this.free = free;
     this.hasSimulatedGpus = hasSimulatedGpus;
-    const ordered = live.filter(isLeaseOrdered);
     return {
       isolation,
       machines,
       free,
-      owed: this.owed(ordered),
+      owed,
+      ordered: new Set(ordered.map(leaseName)),
       expiries: this.expiries(ordered, freeWithout),
     };
   }
@@ -93,11 +103,13 @@ export class Capacity {
 
   private look(
     waiting: readonly LeaseRef[],
+    owed: readonly ResourceDemand[],
     signal: AbortSignal,
     maxAgeMs: number,
   ): Promise<ClusterCapacity> {
     const { driver, clock } = this.deps;
-    const name = waiting.map(leaseName).join();
+    // Workers that are no longer owed have pods, which an earlier reading lacks.
+    const name = [...waiting.map(leaseName), ...owed.map(({ workers }) => workers)].join();
     const at = clock.now();
     if (this.newest?.waiting === name && at - this.newest.at < maxAgeMs) return this.newest.look;
     const asked = { at, waiting: name, look: driver.capacity(signal, waiting) };

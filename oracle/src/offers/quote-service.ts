@@ -2,7 +2,7 @@
  * Handles the three requests that precede an order. `offer` is anonymous, and says whether the node can run a task and at
  * what price. `prepare` creates the pods and loads their data before billing starts, and the client polls it until they
  * are ready. `quote` signs the price that the consumer then submits to the chain. Each step checks capacity, disk space
- * and gas again, because they can change in between.
+ * and gas again, because they can change in between. At a node with a queue, each also checks that it is the task's turn.
  */
 
 import {
@@ -12,6 +12,7 @@ import {
   type Envelope,
   FEATURES,
   isDekuperError,
+  isPassing,
   type LeaseRef,
   type LinksOffer,
   lacksFeatures,
@@ -37,15 +38,17 @@ import type { DiskAllocator } from "../storage/disk/disk-capacity.ts";
 import type { LeaseJournal, LeaseRecord } from "../storage/journal/leases.ts";
 import type { Accounts } from "./accounts.ts";
 import type { GasWatch } from "./availability/gas-watch.ts";
-import type { Capacity } from "./capacity.ts";
+import type { Capacity, SellableCapacity } from "./capacity.ts";
 import type { HostCheck } from "./host-check.ts";
 import type { ImageChecker } from "./images.ts";
 import { ClusterOutageTolerance } from "./patience.ts";
 import { type ControllerSlots, getsControllerSlot } from "./plan/controller-slots.ts";
+import type { ResourceDemand } from "./plan/demand.ts";
 import { expectedCapacityAt } from "./plan/expected-capacity.ts";
 import { placementOptionsFor } from "./plan/prices.ts";
 import { checkOrderTerms, type Offer, type OfferContext, planOffer } from "./plan/quote.ts";
 import { planLeaseAdmission, type UnpaidLease } from "./plan/turns.ts";
+import type { Asker, QueueService } from "./queue/queue-service.ts";
 import type { QuoteNonceAllocator } from "./slots.ts";
 import type { WaitingPods } from "./waiting-pods.ts";
 
@@ -64,6 +67,7 @@ export interface QuoteServiceDeps {
   readonly hosts: Pick<HostCheck, "unreachable">;
   readonly volumes: Pick<VolumeService, "offerFor" | "hasRoom">;
   readonly slots: Pick<QuoteNonceAllocator, "choose">;
+  readonly queue?: Omit<QueueService, "queue" | "shares" | "mayExtend">;
   readonly pods: Pick<
     WaitingPods,
     | "waiting"
@@ -95,14 +99,16 @@ type PrepareProgress = Omit<Extract<AnswerOf<"prepare">, { isReady: boolean }>, 
 type RequestedLease = Parameters<LeaseJournal["prepare"]>[0];
 
 type OfferDecision =
-  | (Exclude<Offer, { readonly refused: Refusal }> & { readonly allocator: OfferContext })
+  | (Exclude<Offer, { readonly refused: Refusal }> & { readonly allocator: OfferContext & SellableCapacity })
   | { readonly refused: Refusal };
 
 /** Clients that do not know this reason show it together with `has`. */
 const NOT_INTERRUPTIBLE: Refusal = { reason: "interruptible", has: "its owner may preempt runs" };
 
+const NOT_ITS_TURN: Refusal = { reason: "busy", hasQueue: true };
+
 /** Answers requests for offers, prepares orders, and signs prices. */
-export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" | "quote"> {
+export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "prepare" | "quote"> {
   private readonly deps: QuoteServiceDeps;
   private readonly patience = new ClusterOutageTolerance(systemClock);
 
@@ -116,10 +122,11 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
     volumes,
     hosts,
     acceptsInterruption,
+    ticket,
   }: RequestOf<"offer">): Promise<AnswerOf<"offer">> {
     const { interruptible } = this.deps.settings();
     if (interruptible && !acceptsInterruption) return this.refuse(NOT_INTERRUPTIBLE);
-    const judged = await this.judge(envelope);
+    const judged = await this.judge(envelope, { ticket });
     if ("refused" in judged) {
       const isOfDisk = /^disk(-reserved)?$/.test(judged.refused.reason);
       return { ...this.refuse(judged.refused), ...(isOfDisk && (await this.spareStorage(envelope))) };
@@ -136,10 +143,25 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
       features: [...(this.deps.pods.features() ?? FEATURES)],
       ...links,
       ...(interruptible && { interruptible }),
+      ...(this.deps.queue?.isOn && { hasQueue: true }),
       ...(unreachable && { unreachable }),
       ...(volumes && this.deps.volumes.offerFor(volumes)),
       ...(await this.spareStorage({ ...envelope, workers })),
     };
+  }
+
+  /** Renews a ticket. While something other than room is lacking, the ticket is skipped, so that it holds no GPUs. */
+  async wait(request: RequestOf<"wait">, caller: Caller): Promise<AnswerOf<"wait">> {
+    const { queue, settings } = this.deps;
+    const consumer = requireConsumer(caller);
+    if (!queue?.isOn) return { refused: { reason: "no-queue" } };
+    const judged =
+      settings().interruptible && !request.acceptsInterruption
+        ? { refused: NOT_INTERRUPTIBLE }
+        : await this.judge(request.envelope, { consumer, skipsQueue: true });
+    if (!("refused" in judged) || judged.refused.reason === "busy") return queue.wait(request, consumer);
+    await queue.leave({ ticket: request.ticket, keepsPlace: isPassing(judged.refused) }, caller);
+    return judged;
   }
 
   /** Reports the spare storage for a GPU task. Other tasks always ask for a fixed amount. */
@@ -152,7 +174,12 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
   async prepare(request: RequestOf<"prepare">, caller: Caller): Promise<AnswerOf<"prepare">> {
     const consumer = requireConsumer(caller);
     const lease = { taskId: taskIdOf(this.deps.deployment, consumer, request.order), index: request.index };
-    return this.patience.answer(leaseName(lease), this.prepareLease(lease, consumer, request));
+    const answer = await this.patience.answer(leaseName(lease), this.prepareLease(lease, consumer, request));
+    const { ticket } = request;
+    // The client goes on to another node, or tries again later.
+    if (ticket !== undefined && "refused" in answer && !answer.refused.hasQueue)
+      await this.deps.queue?.leave({ ticket, keepsPlace: true }, caller);
+    return answer;
   }
 
   private async prepareLease(
@@ -161,7 +188,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
     request: RequestOf<"prepare">,
   ): Promise<AnswerOf<"prepare">> {
     const { journal, images, pods, signal } = this.deps;
-    const { order, envelope, inputLinks, hubLinks, site } = request;
+    const { order, envelope, inputLinks, hubLinks, site, ticket } = request;
     // An older client, such as a managed run's controller, passes on a spec that it does not fully understand.
     if (site === undefined && (envelope.providers ?? 1) > 1 && envelope.needs?.includes("split-downloads"))
       return this.refuse({
@@ -174,7 +201,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
     const isInterruptible = this.deps.settings().interruptible !== undefined;
     if ((isInterruptible || known?.isInterruptible) && !request.acceptsInterruption)
       return this.refuse(NOT_INTERRUPTIBLE);
-    const judged = await this.judge(withAllWorkersRequired(envelope), consumer, known);
+    const judged = await this.judge(withAllWorkersRequired(envelope), { consumer, ticket, lease }, known);
     if ("refused" in judged) return this.refuse(judged.refused);
     const { ratePerHour, pools, allocator } = judged;
     const wanted = { ...lease, consumer, order, envelope, pools, isInterruptible };
@@ -191,6 +218,10 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
         isQueued: true,
         ratePerHour,
       };
+    // Another request may have been admitted since this one was judged.
+    const placed = { ...wanted, pools: known?.pools ?? pools };
+    if (this.queueFor(allocator)?.admit(allocator, placed, ticket) === false)
+      return this.refuse(NOT_ITS_TURN);
     const record = journal.prepare(wanted);
     await pods.ask(record, inputLinks, hubLinks, site);
     await pods.look(signal);
@@ -207,7 +238,11 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
     if (record === undefined || record.consumer !== caller.consumer || record.steps.has("hired"))
       return this.refuse({ reason: "not-prepared" });
     const { order, envelope } = record;
-    const judged = await this.judge(withAllWorkersRequired(envelope), caller.consumer, record);
+    const judged = await this.judge(
+      withAllWorkersRequired(envelope),
+      { consumer: record.consumer, lease },
+      record,
+    );
     if ("refused" in judged) return this.refuse(judged.refused);
     const { ratePerHour, allocator } = judged;
     const refused =
@@ -232,7 +267,12 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
    * Decides whether the node can run a task, and at what price. `consumer` is undefined for offers, which are anonymous.
    * `known` is the order's lease if it is being prepared, whose pods already wait on certain instance types.
    */
-  private async judge(envelope: Envelope, consumer?: Address, known?: LeaseRecord): Promise<OfferDecision> {
+  private async judge(
+    envelope: Envelope,
+    asker: Asker & { readonly skipsQueue?: boolean },
+    known?: LeaseRecord,
+  ): Promise<OfferDecision> {
+    const { consumer } = asker;
     const { capacity, links, problem, signal } = this.deps;
     const { consumers, ...settings } = this.deps.settings();
     const unserved = consumer && (await this.deps.accounts.refusalOf(consumer, consumers));
@@ -245,6 +285,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
     const blocked = problem();
     if (blocked !== undefined) return { refused: { reason: blocked } };
     try {
+      if (this.deps.queue?.isOn) await this.deps.queue.refresh(consumer);
       const allocator = {
         ...(await capacity.read(signal)),
         ...settings,
@@ -254,10 +295,20 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
           this.soldBeside(known),
         ),
       };
-      const offer = planOffer(envelope, allocator, known?.pools);
+      const queue = asker.skipsQueue ? undefined : this.queueFor(allocator);
+      const mayTake =
+        queue && ((demand: ResourceDemand) => queue.mayStart(allocator, asker, envelope, demand));
+      const offer = planOffer(envelope, { ...allocator, mayTake }, known?.pools);
       if ("refused" in offer) {
-        const freeAt = offer.refused.reason === "busy" ? expectedCapacityAt(envelope, allocator) : undefined;
-        return { refused: { ...offer.refused, ...(freeAt !== undefined && { freeAt }) } };
+        if (offer.refused.reason !== "busy" || asker.skipsQueue) return offer;
+        // A lease that has lost its turn must not keep its pods or its claim.
+        if (queue && known) this.deps.pods.dismiss(known);
+        const freeAt = queue
+          ? queue.expectedStart(allocator, asker, envelope)
+          : expectedCapacityAt(envelope, allocator);
+        return {
+          refused: { ...(queue ? NOT_ITS_TURN : offer.refused), ...(freeAt !== undefined && { freeAt }) },
+        };
       }
       const refused =
         (await this.deps.allocator.refusalOf({ ...envelope, workers: offer.workers })) ??
@@ -267,6 +318,11 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
       if (isDekuperError(error, "CLUSTER_UNREACHABLE")) return { refused: { reason: "cluster-unreachable" } };
       throw error;
     }
+  }
+
+  /** Controllers do not queue: they are how other runs wait, and they fit beside any GPU task. */
+  private queueFor({ hasControllerSlot }: OfferContext): QuoteServiceDeps["queue"] {
+    return this.deps.queue?.isOn && !hasControllerSlot ? this.deps.queue : undefined;
   }
 
   /** Returns the tasks of the other leases that are running, or whose quote can still be ordered. */

@@ -161,7 +161,7 @@ export class PeerNode {
   }
 
   /** Like `ask`, but for any kind of request between nodes. */
-  async call<Kind extends "link" | "ping">(
+  async call<Kind extends "link" | "ping" | "shares">(
     node: Address,
     kind: Kind,
     request: RequestOf<Kind>,

@@ -34,7 +34,17 @@ export function runLeases(
   base: DaemonContext,
   chain: ChainServices,
   cluster: ClusterServices,
-  { accounts, waiting, downloads, capacity, disk, allocator, volumeService, egress }: MarketServices,
+  {
+    accounts,
+    waiting,
+    runQueue,
+    downloads,
+    capacity,
+    disk,
+    allocator,
+    volumeService,
+    egress,
+  }: MarketServices,
   nodeLinks: NodeMesh | undefined,
 ): {
   readonly runs: RunService;
@@ -149,6 +159,7 @@ export function runLeases(
     ...shared,
     accounts,
     capacity,
+    runQueue,
     controllerSlots: { count: base.config.controllerSlots, image: base.network.images.dekuper },
   });
   const runs = new RunService({

@@ -11,6 +11,8 @@ import { Capacity } from "../offers/capacity.ts";
 import { HostCheck } from "../offers/host-check.ts";
 import { ImageChecker } from "../offers/images.ts";
 import { interruptionTermsOf } from "../offers/offer.ts";
+import { QueueService } from "../offers/queue/queue-service.ts";
+import { LabShares } from "../offers/queue/shares.ts";
 import { QuoteService } from "../offers/quote-service.ts";
 import { QuoteNonceAllocator } from "../offers/slots.ts";
 import { WaitingPods } from "../offers/waiting-pods.ts";
@@ -111,6 +113,22 @@ export function createMarketServices(
     if (!ok) log.warn({ detail, hint }, "private-host-closed");
   };
   privateHosts().then(warnOfProblems, () => undefined); // an unreachable cluster is reported elsewhere
+  const shares = new LabShares(clock);
+  const runQueue = new QueueService({
+    journal,
+    store: state.tickets,
+    accounts,
+    capacity,
+    pods: waiting,
+    shares,
+    isLab: network.lab !== undefined,
+    colleagues: () => roster?.latest.nodes ?? network.providers ?? [],
+    settings: base.settings,
+    endOf: (lease) => gas.termsOf(lease)?.endsAt,
+    now: () => reader.now(),
+    log,
+    signal: life.signal,
+  });
   const quotes = new QuoteService({
     hosts: new HostCheck({ clock: systemClock, sets: config.internet.sets, privateHosts, closedSubnets }),
     volumes: volumeService,
@@ -125,6 +143,7 @@ export function createMarketServices(
     }),
     slots: new QuoteNonceAllocator(shared),
     pods: waiting,
+    queue: runQueue,
     controllerSlots: { count: config.controllerSlots, image: network.images.dekuper },
     settings: () => {
       const { rates, consumers, maxDuration, maxInputBytes, internet } = base.settings();
@@ -143,5 +162,17 @@ export function createMarketServices(
     signal: life.signal,
   });
   const egress = { ownAddresses, closedSubnets, openedHosts };
-  return { accounts, capacity, downloads, waiting, quotes, disk, allocator, volumeService, egress };
+  return {
+    accounts,
+    capacity,
+    downloads,
+    waiting,
+    quotes,
+    runQueue,
+    shares,
+    disk,
+    allocator,
+    volumeService,
+    egress,
+  };
 }

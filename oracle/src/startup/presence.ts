@@ -39,7 +39,7 @@ export async function startPeerService(
 ): Promise<PeerNode> {
   const { config, network, state, clock, log, life, metrics, health, ledger } = base;
   const { deployment, lab } = network;
-  const { accounts, quotes, volumeService } = market;
+  const { accounts, quotes, runQueue, volumeService } = market;
   const { leases: journal, blobs } = state;
   const readPolicy = createAccessPolicy(journal, accounts, market.allocator);
   const count: IncrementPeerCounter = (event, by = 1) => metrics.peer.inc({ event }, by);
@@ -62,10 +62,10 @@ export async function startPeerService(
       return answer;
     },
     quote: (request, caller) => quotes.quote(request, caller),
-    wait: async () => ({ refused: { reason: "no-queue" } }),
-    leave: async () => ({}),
-    queue: async () => ({ refused: { reason: "no-queue" } }),
-    shares: async () => ({ shares: [] }),
+    wait: (request, caller) => quotes.wait(request, caller),
+    leave: (request, caller) => runQueue.leave(request, caller),
+    queue: (request, caller) => runQueue.queue(request, caller),
+    shares: (request, caller) => runQueue.shares(request, caller),
     start: (request, caller) => runs.start(request, caller),
     rerun: (request, caller) => reruns.rerun(request, caller),
     volumes: (request, caller) => volumeService.volumes(request, caller),
@@ -150,6 +150,7 @@ export async function startPeerService(
   });
   await peer.start();
   if (links !== undefined) links.peer = peer;
+  market.shares.peer = peer;
   life.onStop(() => peer.stop());
   life.onStop(() => witness.announceRestart());
   life.run(directory.run(life.signal));

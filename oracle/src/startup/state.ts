@@ -17,6 +17,7 @@ import { createBlobStore } from "../storage/chunks/blob-store.ts";
 import { migrateChunkRowsToPins } from "../storage/chunks/released-parts.ts";
 import { Database } from "../storage/journal/database.ts";
 import { LeaseJournal } from "../storage/journal/leases.ts";
+import { TicketJournal } from "../storage/journal/tickets.ts";
 import { TransactionJournal } from "../storage/journal/transactions.ts";
 import type { LogStore } from "../storage/logs/log-store.ts";
 import { createLogStore } from "../storage/logs/log-store.ts";
@@ -33,6 +34,7 @@ export interface DaemonState {
   /** Derives a 32-byte secret from the operator key. Each value of `use` gives a different secret. */
   readonly secretFor: (use: string) => Uint8Array;
   readonly leases: LeaseJournal;
+  readonly tickets: TicketJournal;
   readonly transactions: TransactionJournal;
   readonly sales: Database;
   readonly volumes: VolumeStore;
@@ -80,6 +82,7 @@ export async function openState(
     key,
     account: privateKeyToAccount(secret),
     leases,
+    tickets: new TicketJournal(db),
     transactions: new TransactionJournal(db, now),
     sales,
     volumes: new VolumeStore(volumes),

@@ -7,6 +7,8 @@ export type ResourceDemand = Pick<Envelope, "resources" | "workers"> & {
   readonly pools?: readonly string[] | undefined;
 };
 
+export const gpusOf = ({ resources, workers }: ResourceDemand): number => resources.gpus * workers;
+
 /**
  * Tells whether the workers of all these leases fit on the machines together. It places the largest workers first, each on
  * the machine where it leaves the least capacity free.
@@ -30,11 +32,11 @@ export function hasCapacityForAll(
   return true;
 }
 
-function subtractResources(
+export function subtractResources(
   machine: { -readonly [Key in keyof Machine]: Machine[Key] },
   each: Resources,
   workers: number,
-) {
+): void {
   if (each.gpus * workers > 0) machine.interconnect = undefined; // the interconnect needs all of the machine's GPUs to be free
   machine.gpus -= each.gpus * workers;
   machine.vCpus -= each.vCpus * workers;

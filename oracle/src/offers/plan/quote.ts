@@ -42,6 +42,8 @@ export interface OfferContext {
   readonly free: readonly ClusterMachine[];
   /** The workers of ordered leases that have not been scheduled on a machine yet. */
   readonly owed: readonly ResourceDemand[];
+  /** Tells whether the queue lets the task take free resources now. Unset if there is no queue. */
+  readonly mayTake?: ((demand: ResourceDemand) => boolean) | undefined;
   readonly maxInputBytes: number;
   /** The egress allowlist: the Internet destinations that tasks may reach. */
   readonly network: readonly string[];
@@ -65,8 +67,9 @@ export function planOffer(envelope: Envelope, node: OfferContext, only?: readonl
   const { needs = "", has = "" } = node.machines.find((machine) => !fits(machine))?.unfit ?? {};
   if (needs === "") return offer;
   const machines = node.machines.filter(fits);
+  const idle = { ...node, owed: [], mayTake: undefined };
   const isPossible = (among: readonly ClusterMachine[]) =>
-    !("refused" in planOfferOnMachines(envelope, { ...node, machines: among, free: among, owed: [] }, only));
+    !("refused" in planOfferOnMachines(envelope, { ...idle, machines: among, free: among }, only));
   if (isPossible(machines))
     return planOfferOnMachines(envelope, { ...node, machines, free: node.free.filter(fits) }, only);
   return isPossible(node.machines) ? refusedOffer("image-unfit", needs, has) : offer;
@@ -126,13 +129,14 @@ function planOfferOnMachines(envelope: Envelope, node: OfferContext, only?: read
 /** Returns how many of a task's workers fit now, or 0 if that is fewer than it needs. */
 function maxWorkersThatFit(
   envelope: Envelope & ResourceDemand,
-  { free, owed }: Pick<OfferContext, "free" | "owed">,
+  { free, owed, mayTake = () => true }: Pick<OfferContext, "free" | "owed" | "mayTake">,
 ): number {
   const { resources, pools } = envelope;
   let [fits, most] = [fewestOf(envelope) - 1, envelope.workers];
   while (fits < most) {
     const workers = Math.ceil((fits + most) / 2);
-    if (hasCapacityForAll(free, [...owed, { resources, workers, pools }])) fits = workers;
+    const demand = { resources, workers, pools };
+    if (hasCapacityForAll(free, [...owed, demand]) && mayTake(demand)) fits = workers;
     else most = workers - 1;
   }
   return fits < fewestOf(envelope) ? 0 : fits;

@@ -13,6 +13,9 @@ export const MAX_TICKETS = 2_048;
 /** A ticket whose client has not renewed it for this long is skipped, but keeps its place. */
 export const TICKET_SILENCE_SECONDS = 60;
 
+/** The `notBefore` of a group that cannot tell when its other nodes will have room. */
+export const UNKNOWN_TIME = 2 ** 32 - 1;
+
 const refusedSchema = z.object({ refused: refusalSchema });
 
 const placeFields = {

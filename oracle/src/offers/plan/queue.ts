@@ -1,0 +1,147 @@
+/**
+ * Decides whose turn it is at a node that knows its consumers. `planQueue` is a pure function. It sorts the waiting runs, and
+ * books each at the first time at which it delays none before it, like Slurm's conservative backfill. A run may start if
+ * that time is now. The order is:
+ *
+ * 1. runs that the node is already preparing
+ * 2. a run that has reached the front, and for which free GPUs are being held
+ * 3. runs that were overtaken at least `AGEING_SECONDS` ago
+ * 4. the member with the fewest GPUs in use across the lab, counting that member's runs further ahead
+ * 5. among equals, a member who has not just had a GPU here
+ * 6. the oldest run
+ *
+ * Nodes share no lock. A run for one node cannot deadlock, because it takes the first turn that it gets anywhere. Groups
+ * need several turns at once, so they keep the same order among themselves at every node.
+ */
+
+import type { TicketGroup } from "@dekuper/protocol/internal";
+import type { Address } from "viem";
+import { gpusOf, type ResourceDemand } from "./demand.ts";
+import { type CapacityOverTime, Timeline } from "./timeline.ts";
+
+/** How long after it was first overtaken a run goes ahead regardless of its member's share. */
+export const AGEING_SECONDS = 4 * 3_600;
+/** Only this many runs are booked in the future, which bounds the work. Those behind may still use what is free. */
+const MAX_RESERVATIONS = 64;
+
+/** A run that waits for a node's machines. Times are Unix times. */
+export interface Contender {
+  readonly key: string;
+  readonly member: Address;
+  readonly demand: ResourceDemand;
+  /** How long its lease lasts at most. */
+  readonly seconds: number;
+  readonly isSilent?: boolean | undefined;
+  /** True if it has no ticket, and so comes last. */
+  readonly isNewcomer?: boolean | undefined;
+  /** Set while the node prepares it. It stays `behind` the runs that it was allowed to pass, in case it no longer ends in time. */
+  readonly claim?: { readonly behind: readonly string[] } | undefined;
+  readonly holdsSince?: number | undefined;
+  readonly overtakenAt?: number | undefined;
+  /** True if it had an expected start a moment ago. Machines that are being vacated look as if their owner used them. */
+  readonly wasExpected?: boolean | undefined;
+  readonly group?: TicketGroup | undefined;
+  readonly notBefore?: number | undefined;
+}
+
+export interface QueueNode extends CapacityOverTime {
+  /** The GPUs of each member's running leases, at all nodes of the lab. */
+  readonly use: ReadonlyMap<Address, number>;
+  /** When each member last gave up a GPU here, if that was just now. */
+  readonly releasedAt: ReadonlyMap<Address, number>;
+}
+
+export interface Place {
+  readonly contender: Contender;
+  readonly isTurn: boolean;
+  /** When it can start. Undefined if that is unknown. */
+  readonly startsAt?: number | undefined;
+  /** When its reservation begins, which for a group may be later. */
+  readonly bookedAt?: number | undefined;
+  /** True if it is the first that has to wait, and free GPUs are held for it. */
+  readonly isHolding?: boolean | undefined;
+}
+
+/** Returns the places of `contenders`, who are given oldest first, in the order of the queue. */
+export function planQueue(contenders: readonly Contender[], node: QueueNode, now: number): Place[] {
+  const timeline = new Timeline(node, now);
+  const places: Place[] = [];
+  let reservations = 0;
+  let isFrozen = false;
+  for (const contender of inOrder(contenders, node, now)) {
+    const { demand, seconds, claim, notBefore = now } = contender;
+    if (contender.isSilent) {
+      places.push({ contender, isTurn: false });
+      continue;
+    }
+    const from: number = isFrozen && claim === undefined && gpusOf(demand) > 0 ? now + 1 : now;
+    const isFarBack = reservations >= MAX_RESERVATIONS;
+    const fitsNow = () => (from === now && timeline.fits(demand, seconds) ? now : undefined);
+    const startsAt = isFarBack ? fitsNow() : timeline.earliest(demand, seconds, from);
+    const isEarly = startsAt !== undefined && startsAt < notBefore;
+    const bookedAt = isEarly ? timeline.earliest(demand, seconds, notBefore) : startsAt;
+    const isReserved = bookedAt !== undefined && bookedAt > now;
+    const isHolding = isReserved && reservations === 0 && timeline.hasIdleGpuFor(demand);
+    if (bookedAt !== undefined) timeline.book({ ...demand, from: bookedAt, until: bookedAt + seconds });
+    else if (contender.wasExpected && !isFarBack && gpusOf(demand) > 0) isFrozen = true;
+    if (isReserved) reservations++;
+    places.push({ contender, isTurn: startsAt === now, startsAt, bookedAt, isHolding });
+  }
+  return places;
+}
+
+function inOrder(contenders: readonly Contender[], node: QueueNode, now: number): Contender[] {
+  const use = new Map(node.use);
+  const count = ({ member, demand, isSilent }: Contender): void =>
+    void use.set(member, (use.get(member) ?? 0) + (isSilent ? 0 : gpusOf(demand)));
+  const claims = contenders.filter(({ claim }) => claim !== undefined);
+  for (const claim of claims) count(claim);
+  const precedence = ({ holdsSince, overtakenAt = Infinity, isNewcomer }: Contender): number[] => {
+    if (holdsSince !== undefined) return [0, holdsSince];
+    return now >= overtakenAt + AGEING_SECONDS ? [1, overtakenAt] : [isNewcomer ? 3 : 2, 0];
+  };
+  const waiting = contenders
+    .filter(({ claim }) => claim === undefined)
+    .map((contender, age) => ({ contender, age, precedence: precedence(contender) }));
+  type Entry = (typeof waiting)[number];
+  const byPrecedence = (one: Entry, other: Entry): number => compare(one.precedence, other.precedence);
+  const share = ({ contender: { member }, age }: Entry): number[] => [
+    use.get(member) ?? 0,
+    node.releasedAt.get(member) ?? 0,
+    age,
+  ];
+  const lines = [
+    ...Map.groupBy(waiting.toSorted(byPrecedence), ({ contender }) => contender.member).values(),
+  ];
+  const sorted: Contender[] = [];
+  while (sorted.length < waiting.length) {
+    const heads = lines.flatMap((line) => (line[0] ? { line, head: line[0] } : []));
+    const { line, head } = heads.reduce((best, next) =>
+      (byPrecedence(next.head, best.head) || compare(share(next.head), share(best.head))) < 0 ? next : best,
+    );
+    line.shift();
+    sorted.push(head.contender);
+    count(head.contender);
+  }
+  const order = withGroupsInOrder(sorted);
+  for (const contender of claims.toReversed()) {
+    const passed = order.findLastIndex(({ key }) => contender.claim?.behind.includes(key));
+    order.splice(passed + 1, 0, contender);
+  }
+  return order;
+}
+
+/** Lets groups exchange their places, so that the oldest has the first of them. */
+function withGroupsInOrder(order: readonly Contender[]): Contender[] {
+  const groupOf = ({ group, isSilent }: Contender): TicketGroup | undefined => (isSilent ? undefined : group);
+  const grouped = order
+    .flatMap((contender) => {
+      const group = groupOf(contender);
+      return group ? { contender, ...group } : [];
+    })
+    .sort((one, other) => one.since - other.since || Number(one.id > other.id) - Number(one.id < other.id));
+  return order.map((contender) => (groupOf(contender) && grouped.shift()?.contender) || contender);
+}
+
+const compare = (one: readonly number[], other: readonly number[]): number =>
+  one.map((value, index) => value - (other[index] ?? 0)).find((difference) => difference !== 0) ?? 0;

@@ -1,0 +1,284 @@
+/**
+ * Keeps a node's tickets, and notes on them what `planQueue` needs to remember: who holds GPUs, and who was overtaken by whom.
+ * It does no I/O except `save`, and every method is synchronous, so that two requests cannot both get one turn.
+ */
+
+import { MAX_TICKETS, TICKET_SILENCE_SECONDS } from "@dekuper/protocol/internal";
+import type { Address, Hex } from "viem";
+import type { StoredTicket } from "../../storage/journal/tickets.ts";
+import { gpusOf } from "../plan/demand.ts";
+import { type Contender, type Place, planQueue, type QueueNode } from "../plan/queue.ts";
+import type { Booking, CapacityOverTime } from "../plan/timeline.ts";
+
+export const MAX_TICKETS_PER_MEMBER = 256;
+/** How long a silent ticket keeps its place. */
+export const TICKET_LIFETIME_SECONDS = 7 * 86_400;
+/** How long a run keeps its reservation while the node cannot tell when it will have room. */
+const UNFORESEEN_GRACE_SECONDS = 45;
+/** How long a member counts as having just had a GPU. */
+const HAND_OVER_SECONDS = 120;
+
+type Need = Pick<Contender, "member" | "demand" | "seconds">;
+
+/** A lease that is ordered, or that a client is preparing. */
+export interface QueueLease extends Need {
+  readonly name: string;
+  readonly consumer: Address;
+  readonly state: "preparing" | "quoted" | "running" | "over";
+}
+
+/** The node at the Unix time `now`. */
+export interface QueueFacts extends CapacityOverTime {
+  readonly leases: readonly QueueLease[];
+  /** The GPUs that members use at the lab's other nodes. */
+  readonly elsewhere: ReadonlyMap<Address, number>;
+  readonly now: number;
+}
+
+/** A request for machines. An offer has neither a consumer nor a lease. */
+export interface Request extends Pick<Need, "demand" | "seconds"> {
+  readonly ticket?: Hex | undefined;
+  readonly consumer?: Address | undefined;
+  readonly lease?: string | undefined;
+}
+
+export type NewTicket = Omit<StoredTicket, "since" | "holdsSince" | "overtakenAt" | "passedBy" | "lease">;
+
+export type Ticket = { -readonly [Key in keyof StoredTicket]: StoredTicket[Key] } & {
+  heardAt: number;
+  expectedAt?: number;
+  notBefore?: number | undefined;
+};
+
+export interface TicketPlace extends Place {
+  readonly ticket: Readonly<Ticket>;
+  readonly position: number;
+}
+
+const OWN_KEY = "request";
+const keyOf = ({ consumer, id }: Pick<Ticket, "consumer" | "id">): string => `${consumer} ${id}`;
+
+export class Tickets {
+  /** Oldest first. */
+  private readonly tickets: Map<string, Ticket>;
+  private readonly onChange: (tickets: readonly StoredTicket[]) => void;
+  /** The leases with GPUs, and when each was last seen running. */
+  private readonly lastUse = new Map<string, { readonly member: Address; readonly at: number }>();
+  /** Counts the changes that may alter a plan. */
+  revision = 0;
+
+  /** After a restart, every client gets the usual time to be heard again. */
+  constructor(stored: readonly StoredTicket[], save: Tickets["onChange"], now: number) {
+    this.tickets = new Map(stored.map((ticket) => [keyOf(ticket), { ...ticket, heardAt: now }]));
+    this.onChange = save;
+  }
+
+  members(): Set<Address> {
+    return new Set([...this.tickets.values()].map(({ member }) => member));
+  }
+
+  /** Returns the names of the leases that were prepared for tickets. */
+  leases(): string[] {
+    return [...this.tickets.values()].flatMap(({ lease }) => lease ?? []);
+  }
+
+  /** Takes or renews a ticket. Returns false if the queue is full. */
+  renew(wanted: NewTicket, now: number, notBefore?: number): boolean {
+    const known = this.tickets.get(keyOf(wanted));
+    const own = known ? [] : [...this.tickets.values()].filter(({ member }) => member === wanted.member);
+    if (!known && (own.length >= MAX_TICKETS_PER_MEMBER || this.tickets.size >= MAX_TICKETS)) return false;
+    const ticket = { since: now, ...known, ...wanted, isPaused: false, heardAt: now, notBefore };
+    this.tickets.set(keyOf(wanted), ticket);
+    if (JSON.stringify(known && toStored(known)) !== JSON.stringify(toStored(ticket))) this.save();
+    else if (known && (isSilent(known, now) || known.notBefore !== notBefore)) this.revision++;
+    return true;
+  }
+
+  /** Removes a ticket, or with `keepsPlace` skips it until it is renewed. Returns the lease that was prepared for it. */
+  leave(consumer: Address, id: Hex, keepsPlace = false): string | undefined {
+    const ticket = this.tickets.get(keyOf({ consumer, id }));
+    if (ticket === undefined || (keepsPlace && ticket.isPaused)) return undefined;
+    if (keepsPlace) ticket.isPaused = true;
+    else this.tickets.delete(keyOf(ticket));
+    this.save();
+    return ticket.lease;
+  }
+
+  /** Returns the tickets in their order. */
+  places(facts: QueueFacts): TicketPlace[] {
+    return this.plan(facts)
+      .flatMap((place) => {
+        const ticket = this.tickets.get(place.contender.key);
+        return ticket ? { ...place, ticket } : [];
+      })
+      .map((place, index) => ({ ...place, position: index + 1 }));
+  }
+
+  /** Tells when a request could be served, without changing anything for it. */
+  placeOf(facts: QueueFacts, request: Request): Place {
+    return this.planWith(facts, request).own;
+  }
+
+  /** Lets the node prepare a lease if it is its turn. From then on, the lease must be among the facts. */
+  admit(facts: QueueFacts, request: Request & NewLease): boolean {
+    const { now } = facts;
+    const { lease, consumer, member, demand, seconds, duration } = request;
+    const { places, own } = this.planWith(facts, request);
+    if (!own.isTurn) return false;
+    const known = this.ticketFor(request);
+    if (known?.lease === lease) known.heardAt = now;
+    if (own.contender.claim !== undefined) return true;
+    const at = places.indexOf(own);
+    const waiting = (some: readonly Place[]): Ticket[] =>
+      some.flatMap(({ contender, bookedAt = now }) =>
+        contender.claim === undefined && bookedAt > now ? (this.tickets.get(contender.key) ?? []) : [],
+      );
+    const passed = waiting(places.slice(0, at));
+    for (const ticket of passed) ticket.passedBy = [...new Set([...(ticket.passedBy ?? []), lease])];
+    const overtaken = gpusOf(demand) === 0 || !known ? [] : this.overtakenBy(known, waiting(places), passed);
+    for (const ticket of overtaken) ticket.overtakenAt ??= now;
+    const id = request.ticket;
+    if (id !== undefined && !known) this.renew({ id, consumer, member, demand, seconds, duration }, now);
+    const ticket = this.ticketFor(request);
+    if (ticket) Object.assign(ticket, { lease, heardAt: now, isPaused: false });
+    if (ticket || passed.length > 0) this.save();
+    return true;
+  }
+
+  /** Tells whether a lease may keep its machines for longer, which it may unless that delays a run that it has passed. */
+  mayExtend(facts: QueueFacts, lease: string, extension: Booking): boolean {
+    const passed = this.plan(facts).filter(({ contender: { key }, bookedAt }) => {
+      return bookedAt !== undefined && this.tickets.get(key)?.passedBy?.includes(lease);
+    });
+    if (passed.length === 0) return true;
+    const node = { ...this.nodeOf(facts), owed: [...facts.owed, extension] };
+    const after = planQueue(this.contendersOf(facts), node, facts.now);
+    return passed.every(({ contender: { key }, bookedAt = 0 }) => {
+      return (after.find(({ contender }) => contender.key === key)?.bookedAt ?? Infinity) <= bookedAt;
+    });
+  }
+
+  /** Only each member's oldest run ages, or a long list of runs would soon be ahead of everybody. */
+  private overtakenBy(winner: Ticket, waiting: readonly Ticket[], passed: readonly Ticket[]): Ticket[] {
+    const all = [...this.tickets.values()];
+    const older = all.slice(0, all.indexOf(winner)).filter((ticket) => waiting.includes(ticket));
+    return [...Map.groupBy(older, ({ member }) => member).values()]
+      .flatMap((own) => own.slice(0, 1))
+      .filter((ticket) => ticket.member !== winner.member && !passed.includes(ticket));
+  }
+
+  private plan(facts: QueueFacts): Place[] {
+    const { now } = facts;
+    let hasChanged = this.tidy(facts);
+    const places = planQueue(this.contendersOf(facts), this.nodeOf(facts), now);
+    for (const { contender, startsAt, isHolding } of places) {
+      const ticket = this.tickets.get(contender.key);
+      if (ticket === undefined) continue;
+      if (startsAt !== undefined) ticket.expectedAt = now;
+      if (!isHolding || ticket.holdsSince !== undefined) continue;
+      ticket.holdsSince = now;
+      hasChanged = true;
+    }
+    if (hasChanged) this.save();
+    return places;
+  }
+
+  private planWith(facts: QueueFacts, request: Request): { places: Place[]; own: Place } {
+    this.plan(facts);
+    const { demand, seconds, lease, consumer } = request;
+    const ticket = this.ticketFor(request);
+    // `planLeaseAdmission` decides among the orders of one account, and an offer without a ticket promises nothing.
+    const isOwnRival = ({ name, consumer: other }: QueueLease): boolean =>
+      name !== lease && !ticket && request.ticket === undefined && (consumer ?? other) === other;
+    const contenders = this.contendersOf(facts, isOwnRival);
+    const key = ticket ? keyOf(ticket) : (lease ?? OWN_KEY);
+    const known = contenders.find((contender) => contender.key === key);
+    const own: Contender = {
+      ...(known ?? { key, member: consumer ?? "0x", isNewcomer: true }),
+      ...(ticket && ticket.lease !== lease && { claim: undefined }),
+      demand,
+      seconds,
+      isSilent: false,
+    };
+    const all = known ? contenders.with(contenders.indexOf(known), own) : [...contenders, own];
+    const places = planQueue(all, this.nodeOf(facts), facts.now);
+    return { places, own: places.find(({ contender }) => contender === own) as Place };
+  }
+
+  private ticketFor({ ticket: id, consumer, lease }: Request): Ticket | undefined {
+    return [...this.tickets.values()].find((ticket) =>
+        id === undefined
+          ? lease !== undefined && ticket.lease === lease
+          : ticket.id === id && (consumer ?? ticket.consumer) === ticket.consumer,
+      );
+  }
+
+  /** `isIgnored` is asked about the leases that are being prepared without a ticket. */
+  private contendersOf({ leases, now }: QueueFacts, isIgnored?: (lease: QueueLease) => boolean): Contender[] {
+    const tickets = [...this.tickets.values()];
+    const claims = leases.filter(({ state }) => state === "preparing" || state === "quoted");
+    const asClaim = ({ name, state, demand, seconds }: QueueLease) => {
+      const passed = state === "quoted" ? [] : tickets.filter(({ passedBy }) => passedBy?.includes(name));
+      return { demand, seconds, isSilent: false, notBefore: undefined, claim: { behind: passed.map(keyOf) } };
+    };
+    const ticketless = claims.filter(
+      (claim) => !tickets.some(({ lease }) => lease === claim.name) && !isIgnored?.(claim),
+    );
+    return [
+      ...ticketless.map((claim) => ({ key: claim.name, member: claim.member, ...asClaim(claim) })),
+      ...tickets.map((ticket) => {
+        const claim = claims.find(({ name }) => name === ticket.lease);
+        return {
+          ...ticket,
+          key: keyOf(ticket),
+          isSilent: isSilent(ticket, now),
+          wasExpected: now <= (ticket.expectedAt ?? -Infinity) + UNFORESEEN_GRACE_SECONDS,
+          ...(claim && asClaim(claim)),
+        };
+      }),
+    ];
+  }
+
+  private nodeOf({ free, owed, expiries, leases, elsewhere, now }: QueueFacts): QueueNode {
+    const use = new Map(elsewhere);
+    const running = leases.filter(({ state, demand }) => state === "running" && gpusOf(demand) > 0);
+    for (const { name, member, demand } of running) {
+      use.set(member, (use.get(member) ?? 0) + gpusOf(demand));
+      this.lastUse.set(name, { member, at: now });
+    }
+    const releasedAt = new Map<Address, number>();
+    for (const [name, { member, at }] of this.lastUse)
+      if (now > at + HAND_OVER_SECONDS) this.lastUse.delete(name);
+      else if (!running.some((lease) => lease.name === name))
+        releasedAt.set(member, Math.max(at, releasedAt.get(member) ?? 0));
+    return { free, owed, expiries, use, releasedAt };
+  }
+
+  /** Drops the tickets that are served or abandoned. Returns true if there were any. */
+  private tidy({ leases, now }: QueueFacts): boolean {
+    const before = this.tickets.size;
+    const states = new Map(leases.map(({ name, state }) => [name, state]));
+    for (const [key, ticket] of this.tickets) {
+      const state = states.get(ticket.lease ?? "");
+      if (state === "running" || state === "over" || now > ticket.heardAt + TICKET_LIFETIME_SECONDS)
+        this.tickets.delete(key);
+      ticket.passedBy &&= ticket.passedBy.filter((name) => states.has(name));
+    }
+    return this.tickets.size < before;
+  }
+
+  private save(): void {
+    this.revision++;
+    this.onChange([...this.tickets.values()].map(toStored));
+  }
+}
+
+interface NewLease extends Pick<NewTicket, "member" | "duration"> {
+  readonly consumer: Address;
+  readonly lease: string;
+}
+
+const isSilent = ({ isPaused, heardAt }: Ticket, now: number): boolean =>
+  isPaused === true || now > heardAt + TICKET_SILENCE_SECONDS;
+
+const toStored = ({ heardAt: _, expectedAt: __, notBefore: ___, ...ticket }: Ticket): StoredTicket => ticket;
