@@ -160,6 +160,7 @@ export {
   type RunningLease,
   TICKET_SILENCE_SECONDS,
   type TicketGroup,
+  UNKNOWN_TIME,
 } from "./wire/queue.ts";
 export { type RefusalReason, refusalMessage } from "./wire/refusals.ts";
 export type { SnapshotInfo, SnapshotKind } from "./wire/run-status.ts";
