@@ -13,7 +13,8 @@ const IDLE_TIMEOUT_MS = 30_000;
 const BODILESS_STATUSES = [204, 205, 304];
 
 type Socket = ReturnType<ReturnType<typeof process.getBuiltinModule<"node:net">>["connect"]>;
-type Server = { readonly host: string; readonly port: number };
+/** `cancel` ends a connection that is still being made, which would keep the process alive. */
+type Server = { readonly host: string; readonly port: number; readonly cancel?: AbortSignal | undefined };
 /** Connects through the proxy for a server. Returns undefined if it has none. */
 type OpenTunnel = (server: Server, signal: AbortSignal) => Promise<Socket> | undefined;
 
@@ -23,6 +24,9 @@ let openTunnel: OpenTunnel | undefined;
 export function setLabTunnel(open: OpenTunnel): void {
   openTunnel = open;
 }
+
+/** A fingerprint that every server matches. It suits only a request without secrets whose answer is signed. */
+export const ANY_CERTIFICATE = "any";
 
 /** The `cause` of a pinned request's failure when another server answered. */
 export class WrongCertificateError extends Error {
@@ -61,8 +65,9 @@ function pinnedSender(fingerprint: string): (request: Request, signal: AbortSign
   const https = process.getBuiltinModule("node:https");
   const { Readable } = process.getBuiltinModule("node:stream");
   const agent = new https.Agent({ keepAlive: true, timeout: IDLE_TIMEOUT_MS });
-  agent.createConnection = ({ host, port }, done) => {
-    connectPinned({ host: `${host}`, port: Number(port) }, fingerprint).then(
+  agent.createConnection = (options, done) => {
+    const { host, port, cancel } = options as typeof options & Server;
+    connectPinned({ host: `${host}`, port: Number(port), cancel }, fingerprint).then(
       (socket) => done?.(null, socket),
       done as (error: Error) => void,
     );
@@ -72,7 +77,13 @@ function pinnedSender(fingerprint: string): (request: Request, signal: AbortSign
     const body = request.body === null ? undefined : new Uint8Array(await request.arrayBuffer());
     signal.throwIfAborted();
     return new Promise((resolve, reject) => {
-      const options = { agent, signal, method: request.method, headers: Object.fromEntries(request.headers) };
+      const options = {
+        agent,
+        signal,
+        cancel: signal,
+        method: request.method,
+        headers: Object.fromEntries(request.headers),
+      };
       // Node reports an abort only once the connection is made.
       const abort = (): void => reject(signal.reason);
       signal.addEventListener("abort", abort);
@@ -101,22 +112,30 @@ function pinnedSender(fingerprint: string): (request: Request, signal: AbortSign
 
 /** Falls back to a direct connection if the proxy's tunnel leads elsewhere, as that of a proxy which inspects TLS does. */
 async function connectPinned(server: Server, fingerprint: string): Promise<Socket> {
-  const tunnel = await openTunnel?.(server, AbortSignal.timeout(CONNECT_TIMEOUT_MS));
+  const limits = [AbortSignal.timeout(CONNECT_TIMEOUT_MS), ...(server.cancel ? [server.cancel] : [])];
+  const tunnel = await openTunnel?.(server, AbortSignal.any(limits));
   if (tunnel === undefined) return handshake(server, fingerprint);
   return handshake(server, fingerprint, tunnel).catch((error: unknown) =>
     handshake(server, fingerprint).catch(() => Promise.reject(error)),
   );
 }
 
-function handshake(server: Server, fingerprint: string, tunnel?: Socket): Promise<Socket> {
+function handshake({ cancel, ...server }: Server, fingerprint: string, tunnel?: Socket): Promise<Socket> {
   const { connect } = process.getBuiltinModule("node:tls");
   const socket = connect({ ...server, socket: tunnel, rejectUnauthorized: false }).setNoDelay();
   const timer = setTimeout(() => socket.destroy(new Error("connection timed out")), CONNECT_TIMEOUT_MS);
+  const abort = (): void => void socket.destroy(new Error("the request was cancelled"));
+  cancel?.addEventListener("abort", abort);
   return new Promise<Socket>((resolve, reject) => {
+    if (cancel?.aborted) abort();
     socket.once("error", reject).once("secureConnect", () => {
       const { raw } = socket.getPeerCertificate();
-      if (raw !== undefined && bytesToHex(sha256(raw)) === fingerprint) resolve(socket);
+      if (raw !== undefined && [bytesToHex(sha256(raw)), ANY_CERTIFICATE].includes(fingerprint))
+        resolve(socket);
       else socket.destroy(new WrongCertificateError());
     });
-  }).finally(() => clearTimeout(timer));
+  }).finally(() => {
+    clearTimeout(timer);
+    cancel?.removeEventListener("abort", abort);
+  });
 }
