@@ -79,6 +79,10 @@ export function addFundsHint({ lab }: Pick<Network, "lab">, amount: string, mayB
     : hint;
 }
 
+/** Says how a lab's founder lets tasks use images from a registry. */
+export const allowRegistryHint = (host: string): string =>
+  `If ${host} is the lab's own registry, ask its founder to run \`dekuper market allow --registry ${host}\`.`;
+
 /** An account's native coin balance and the amount that it needs, both in wei. */
 export interface GasShortfall {
   readonly account: Address;

@@ -50,7 +50,9 @@ const endorserSchema = z.object({
 });
 export type Endorser = z.infer<typeof endorserSchema>;
 
-/** The founder's server of a lab's market. */
+const HOST_AND_PORT = String.raw`([a-z0-9_-]+\.)+[a-z][a-z0-9-]*(:[1-9]\d{0,4})?`;
+
+/** The founder's server of a lab's market, and the settings that hold for all its workstations. */
 const labSchema = z.object({
   url: z
     .string()
@@ -68,6 +70,16 @@ const labSchema = z.object({
     ),
   /** The account whose endorsements say who is a member or a workstation. */
   founder: typedAddress,
+  /** Grows with each version of the file. */
+  serial: z.int().positive().optional(),
+  /** Images that an upgrade has replaced. Runs that began with one, and clients with an older file, still use them. */
+  formerImages: z.array(z.string()).optional(),
+  /** The hosts of the lab's own network that tasks may reach, as `HOST` for port 443 or `HOST:PORT`. */
+  privateHosts: z.array(z.string().regex(new RegExp(`^${HOST_AND_PORT}$`))).optional(),
+  /** The origins of the lab's own image registries. */
+  registries: z.array(z.string().regex(new RegExp(`^https?://${HOST_AND_PORT}$`))).optional(),
+  /** The authorities that sign for those hosts and registries, in PEM format. */
+  privateCa: z.string().optional(),
 });
 export type Lab = z.infer<typeof labSchema>;
 

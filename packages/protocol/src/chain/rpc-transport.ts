@@ -1,6 +1,6 @@
 import { createTransport, type Hex, http, keccak256, type Transport } from "viem";
 import type { Lab } from "./deployment.ts";
-import { labFetch } from "./lab-fetch.ts";
+import { followingFetch } from "./lab-updates.ts";
 import { rpcFaultOf, rpcWordsOf } from "./rpc-faults.ts";
 
 export interface RpcOptions {
@@ -38,7 +38,7 @@ const DUPLICATE_TRANSACTION_PATTERN = /already known|already imported|known tran
  */
 export function rpcTransport(urls: readonly string[], options: RpcOptions): Transport {
   const batch = { batchSize: BATCH_SIZE };
-  const fetchFn = labFetch(options.lab);
+  const fetchFn = followingFetch(options.lab);
   const endpoints = urls.map((url): RpcEndpoint => {
     const { request } = http(url, { batch, fetchFn, retryCount: 0, timeout: options.timeoutMs })({});
     return { request, restsUntil: 0 };

@@ -5,12 +5,16 @@
  */
 
 import { createHash } from "node:crypto";
+import { Agent as PlainAgent, request as plainRequest } from "node:http";
 import { request } from "node:https";
 import { isIP } from "node:net";
+import { getCACertificates } from "node:tls";
 import { z } from "zod";
+import { addressScopeOf } from "../base/address-scope.ts";
 import { tryParseJson } from "../base/canonical-json.ts";
 import { DekuperError, isDekuperError } from "../base/errors.ts";
 import { inTaskFile, msg } from "../base/message.ts";
+import type { Lab } from "../chain/deployment.ts";
 import { isImageByDigest, parseImage, parseTag, type RegistryLogin } from "../task/image.ts";
 import { guardedAgent } from "./proxy.ts";
 import { isPublicAddress, openLookup } from "./public-addresses.ts";
@@ -290,26 +294,55 @@ const basicAuthHeader = ({ username, password }: RegistryLogin) =>
   `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`;
 
 /** Sends HTTPS requests to public addresses only. It resolves the name once and connects to the address that it has checked. */
-export async function fetchPublic(
+export const fetchPublic: RegistryFetch = (url, headers, method, signal) =>
+  fetchFollowing({}, url, headers, method, signal);
+
+type LabHosts = Pick<Lab, "registries" | "privateHosts" | "privateCa">;
+
+/**
+ * Returns how to ask a registry that a lab's founder has named, or undefined for any other. Only such a registry can send
+ * requests on to the lab's private hosts, as for a token.
+ */
+export function labRegistryFetch(lab: LabHosts | undefined, host: string): RegistryFetch | undefined {
+  const origin = lab?.registries?.find((one) => one.replace(/^https?:\/\//, "") === host);
+  if (lab === undefined || origin === undefined) return undefined;
+  return (url, headers, method, signal) => {
+    const named = url.host === host ? new URL(`${origin}${url.pathname}${url.search}`) : url;
+    return fetchFollowing(lab, named, headers, method, signal);
+  };
+}
+
+function isLabHost({ registries = [], privateHosts = [] }: LabHosts, url: URL): boolean {
+  const port = url.port || (url.protocol === "http:" ? "80" : "443");
+  const entry = port === "443" ? url.hostname : `${url.hostname}:${port}`;
+  return registries.includes(url.origin) || (/^https?:$/.test(url.protocol) && privateHosts.includes(entry));
+}
+
+async function fetchFollowing(
+  lab: LabHosts,
   url: URL,
   headers: Record<string, string>,
   method: "GET" | "HEAD",
   signal?: AbortSignal,
   redirects = 0,
 ): Promise<RegistryAnswer> {
-  if (url.protocol !== "https:") throw registryUnreachableError(url, "only https is used");
+  const own = isLabHost(lab, url) ? lab : undefined;
+  if (url.protocol !== "https:" && own === undefined)
+    throw registryUnreachableError(url, "only https is used");
   if (isIP(url.hostname.replace(/^\[|\]$/g, "")) !== 0)
     throw registryUnreachableError(url, "address literals are refused");
-  const answer = await fetchOnce(url, headers, method, signal);
+  const answer = await fetchOnce(own, url, headers, method, signal);
   const location = getHeader(answer, "location");
   if (![301, 302, 303, 307, 308].includes(answer.status) || location === undefined) return answer;
   if (redirects >= MAX_REDIRECTS) throw registryUnreachableError(url, "too many redirects");
   const next = new URL(location, url);
   const { authorization: _, ...rest } = headers; // a token is only for the host that asked for it
-  return fetchPublic(next, next.host === url.host ? headers : rest, method, signal, redirects + 1);
+  return fetchFollowing(lab, next, next.host === url.host ? headers : rest, method, signal, redirects + 1);
 }
 
+/** `lab` is set if `url` is one of its hosts. */
 async function fetchOnce(
+  lab: LabHosts | undefined,
   url: URL,
   headers: Record<string, string>,
   method: "GET" | "HEAD",
@@ -319,17 +352,20 @@ async function fetchOnce(
   const { promise, resolve, reject } = Promise.withResolvers<RegistryAnswer>();
   const fail = (cause: Error) =>
     reject(cause instanceof DekuperError ? cause : registryUnreachableError(url, cause.message, cause));
-  const { agent, check } = guardedAgent(lookupPublic);
+  const lookup = lab === undefined ? lookupPublic : lookupInLab;
+  const trusted = lab?.privateCa === undefined ? {} : { ca: [...getCACertificates(), lab.privateCa] };
+  const { agent, check } = guardedAgent(lookup, trusted);
+  const isPlain = url.protocol === "http:";
   await check(url.hostname).catch((cause: Error) =>
     Promise.reject(registryUnreachableError(url, cause.message, cause)),
   );
-  const call = request(
+  const call = (isPlain ? plainRequest : request)(
     url,
     {
       method,
       headers,
       signal: signal === undefined ? limit : AbortSignal.any([signal, limit]),
-      agent,
+      agent: isPlain ? new PlainAgent({ lookup }) : agent,
     },
     (answer) => {
       const parts: Buffer[] = [];
@@ -357,6 +393,12 @@ async function fetchOnce(
 const lookupPublic = openLookup(
   isPublicAddress,
   (host, address) => new Error(`${host} is at ${address}, not a public address`),
+);
+
+/** A machine's own name leads to loopback on Debian and Ubuntu. */
+const lookupInLab = openLookup(
+  (address) => address.startsWith("127.") || addressScopeOf(address) !== "closed",
+  (host, address) => new Error(`${host} is at ${address}, a reserved address`),
 );
 
 /** For images that do not exist, Docker Hub answers 401, and other registries 403. */
