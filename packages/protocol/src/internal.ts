@@ -24,6 +24,7 @@ export { checksummed, hasWrongChecksum, typedAddress } from "./base/typed-addres
 export { allowanceTypedData, MAX_ALLOWANCE_DEPTH } from "./chain/allowance.ts";
 export {
   addFundsHint,
+  allowRegistryHint,
   chainName,
   chainNameAndId,
   chainOfMarket,
@@ -59,6 +60,16 @@ export {
   labNamesSchema,
   labNamesStatement,
 } from "./chain/lab-names.ts";
+export { type LabFile, parseLabFile, serialOf, signLabFile, verifyLabFile } from "./chain/lab-file.ts";
+export {
+  currentNetwork,
+  followingFetch,
+  learnLabFile,
+  onLabFile,
+  refreshLab,
+  SERIAL_HEADER,
+  withLabFile,
+} from "./chain/lab-updates.ts";
 export { SMALL_CONTROLLER } from "./chain/price.ts";
 export { readMany, readNumbersOrZeros } from "./chain/read-many.ts";
 export {

@@ -13,6 +13,7 @@ export { resultName } from "./host/files.ts";
 export { backgroundSupervisorsIn, withFileLock } from "./host/locks.ts";
 export { readHubLoginForInputs } from "./hub-login.ts";
 export { namedPathOf } from "./inputs/named.ts";
+export { pollLab, storeLabUpdates } from "./lab-updates.ts";
 export type { LocalCopy } from "./local-copies.ts";
 export { logFolder } from "./log-folder.ts";
 export { originHere, originOf } from "./origin.ts";

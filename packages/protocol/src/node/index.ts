@@ -16,6 +16,7 @@ export { closedAddresses, isPublicAddress, openLookup } from "./public-addresses
 export {
   fetchPublic,
   findImage,
+  labRegistryFetch,
   type RegistryAnswer,
   type RegistryFetch,
   type RegistryImage,
