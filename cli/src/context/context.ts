@@ -6,7 +6,9 @@
 
 import type { Market, ScanOptions, SpendingKey, TokenInfo } from "@dekuper/client/internal";
 import type { NodeDekuper } from "@dekuper/client/node";
+import { storeLabUpdates } from "@dekuper/client/node/internal";
 import { DekuperError, type Hex } from "@dekuper/protocol";
+import { currentNetwork } from "@dekuper/protocol/internal";
 import { SUPERVISOR_LOG_ENV_VAR } from "../base/interrupt.ts";
 import { invocationOf } from "../base/invocation.ts";
 import { callerOf } from "../output/caller-messages.ts";
@@ -79,6 +81,7 @@ export class CommandContext {
   /** Called with the ids of managed runs that this machine takes over because their controller was lost. */
   onTakeover: ((ids: readonly Hex[]) => void) | undefined;
   private found: Promise<FoundNetwork> | undefined;
+  private stopStoring: (() => void) | undefined;
   private connected: Promise<NodeDekuper> | undefined;
   private opened: Promise<Session> | undefined;
 
@@ -102,9 +105,14 @@ export class CommandContext {
     this.signal = signal;
   }
 
-  findNetwork(): Promise<FoundNetwork> {
-    this.found ??= findNetwork(this.options.network, this.env);
-    return this.found;
+  /** A lab's network may be newer at a later call, because the lab's answers announce its updates. */
+  async findNetwork(): Promise<FoundNetwork> {
+    this.found ??= findNetwork(this.options.network, this.env).then((found) => {
+      this.stopStoring = storeLabUpdates(found.network, found.stateDir, found.joinedFile);
+      return found;
+    });
+    const found = await this.found;
+    return { ...found, network: currentNetwork(found.network) };
   }
 
   /** Returns the SDK client for the consumer's account. Works even while the chain is unreachable. */
@@ -183,6 +191,7 @@ export class CommandContext {
   /** Closes the SDK client. A standby process keeps it open for reuse if the command ran to completion (`hasAnswered`). */
   async close(hasAnswered = false): Promise<void> {
     this.progress.clear();
+    this.stopStoring?.();
     const dekuper = await this.connected?.catch(() => undefined);
     if (dekuper === undefined || this.held === undefined || !hasAnswered) return dekuper?.close();
     await dekuper.release();

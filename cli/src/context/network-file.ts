@@ -20,6 +20,8 @@ export interface FoundNetwork {
   readonly stateDir: string;
   /** The throwaway key that a local network generates to pay for runs. */
   readonly burnerKey?: Hex | undefined;
+  /** The file of a joined market. Unlike a file that the user names, it is Dekuper's to update. */
+  readonly joinedFile?: string | undefined;
 }
 
 /** A parsed network file. `content` is the raw JSON, including fields that this Dekuper version does not know. */
@@ -35,10 +37,8 @@ export interface NetworkFile {
 export async function findNetwork(named: string | undefined, env: NodeJS.ProcessEnv): Promise<FoundNetwork> {
   const stateDir = stateFolder(env);
   const wanted = named ?? (env.DEKUPER_NETWORK || readDefaultMarket(stateDir));
-  const path =
-    wanted !== undefined && /[/\\]|\.json$/.test(wanted)
-      ? wanted
-      : networkFileOf(stateDir, wanted ?? LOCAL_MARKET_NAME);
+  const isPath = wanted !== undefined && /[/\\]|\.json$/.test(wanted);
+  const path = isPath ? wanted : networkFileOf(stateDir, wanted ?? LOCAL_MARKET_NAME);
   const text = await readFile(path)
     .then(decodeText)
     .catch((cause) => {
@@ -52,7 +52,7 @@ export async function findNetwork(named: string | undefined, env: NodeJS.Process
   const { network: found, content } = parseNetworkFile(text, path, isHere);
   const own = isHere && found.local ? undefined : ownRpcUrls(env);
   const network = own === undefined ? found : { ...found, rpcUrls: own, publicRpcUrls: found.rpcUrls };
-  if (!network.local) return { network, stateDir };
+  if (!network.local) return { network, stateDir, ...(network.lab && !isPath && { joinedFile: path }) };
   const { burnerKey } = content;
   const isKey = isHex(burnerKey) && size(burnerKey) === 32;
   return { network, stateDir: dirname(resolve(path)), burnerKey: isKey ? burnerKey : undefined };

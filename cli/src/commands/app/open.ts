@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { homedir } from "node:os";
 import { DekuperError, type Network } from "@dekuper/protocol";
-import { type Lab, labFetch } from "@dekuper/protocol/internal";
+import { followingFetch, type Lab } from "@dekuper/protocol/internal";
 import { bytesToHex, type Hex } from "viem";
 import type { CommandContext } from "../../context/context.ts";
 import type { Handler } from "../../context/handler.ts";
@@ -59,13 +59,15 @@ function readPort(text: string): number {
 }
 
 async function requireApp(lab: Lab, signal: AbortSignal): Promise<void> {
-  const { ok } = await labFetch(lab)(`${lab.url}/app/`, { method: "HEAD", signal }).catch((cause: Error) => {
-    signal.throwIfAborted();
-    throw new DekuperError("RPC_UNAVAILABLE", `No answer from ${lab.url}: ${cause.message}.`, {
-      hint: "Check that the founder's machine is on, and that you are in the lab's network.",
-      cause,
-    });
-  });
+  const { ok } = await followingFetch(lab)(`${lab.url}/app/`, { method: "HEAD", signal }).catch(
+    (cause: Error) => {
+      signal.throwIfAborted();
+      throw new DekuperError("RPC_UNAVAILABLE", `No answer from ${lab.url}: ${cause.message}.`, {
+        hint: "Check that the founder's machine is on, and that you are in the lab's network.",
+        cause,
+      });
+    },
+  );
   if (!ok)
     throw new DekuperError("PART_MISSING", "This lab serves no app.", {
       hint: "Its founder can add it by repeating `dekuper market create` without `--no-app`.",
@@ -80,7 +82,8 @@ async function keysFor(context: CommandContext, found: FoundNetwork, lab: Lab): 
   const others: string[] = [];
   for (const name of knownMarkets(found.stateDir).filter((name) => name !== LOCAL_MARKET_NAME)) {
     const file = await readNetworkFile(networkFileOf(found.stateDir, name)).catch(() => undefined);
-    if (!file?.network.rpcUrls.includes(`${lab.url}/rpc`)) others.push(name);
+    const { lab: known, rpcUrls } = file?.network ?? {};
+    if (known?.founder !== lab.founder || !rpcUrls?.includes(`${known.url}/rpc`)) others.push(name);
   }
   if (others.length > 0) {
     out.warn(

@@ -6,7 +6,7 @@ import { hash, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { buffer } from "node:stream/consumers";
 import type { Hex, Network } from "@dekuper/protocol";
-import { LAB_NAMES_PATH, type Lab, labFetch } from "@dekuper/protocol/internal";
+import { currentNetwork, followingFetch, LAB_NAMES_PATH, type Lab } from "@dekuper/protocol/internal";
 
 const MAX_RPC_BYTES = 2 ** 20;
 const FORWARDED_HEADERS = ["content-type", "etag", "retry-after"];
@@ -25,7 +25,7 @@ interface LabSite {
 }
 
 export function labSite({ network, lab, token, memberKeys }: LabSite): RequestListener {
-  const fetchFromLab = labFetch(lab);
+  const fetchFromLab = followingFetch(lab);
   const digest = (text = ""): Buffer => hash("sha256", text, "buffer");
   const answer = async (request: IncomingMessage): Promise<Response> => {
     const { headers, url = "/" } = request;
@@ -36,7 +36,8 @@ export function labSite({ network, lab, token, memberKeys }: LabSite): RequestLi
     const { pathname } = new URL(url, origin);
     if (pathname === "/network.json") {
       const hasToken = timingSafeEqual(digest(headers.authorization), digest(`Bearer ${token}`));
-      return Response.json(hasToken ? { ...network, memberKeys } : network);
+      const current = currentNetwork(network);
+      return Response.json(hasToken ? { ...current, memberKeys } : current);
     }
     if (request.method === "GET" || request.method === "HEAD")
       return fetchFromLab(`${lab.url}/app${pathname}`, {

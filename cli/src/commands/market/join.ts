@@ -20,6 +20,7 @@ import { formatMoney, plural } from "../../output/format.ts";
 import { printFields } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
 import { isInvitation, readInvitation } from "./invitation.ts";
+import { orMovedLab, requireLabSuccessor } from "./joined-lab.ts";
 import { readResponse } from "./read-response.ts";
 import { fetchLabNetwork, redeemInvitation } from "./redeem.ts";
 
@@ -43,8 +44,11 @@ export const join: Handler<{ name?: string }> = async (context, [source = ""], o
   if (isInvitation(source)) return joinLab(context, source, options.name);
   const stateDir = stateFolder(context.env);
   context.progress.step("reading the network file");
-  const given = parseNetworkFile(await readFileOrUrl(source, context.signal), source);
-  const checked = await checkMarket(context, given, source, options.name);
+  const { file: given, name = options.name } = await orMovedLab(source, stateDir, context.signal, async () =>
+    parseNetworkFile(await readFileOrUrl(source, context.signal), source),
+  );
+  await requireLabSuccessor(stateDir, name ?? given.network.name, given);
+  const checked = await checkMarket(context, given, source, name);
   const isFirst =
     readDefaultMarket(stateDir) === undefined && !knownMarkets(stateDir).includes(LOCAL_MARKET_NAME);
   const json = saveMarket(stateDir, checked, isFirst);

@@ -15,6 +15,7 @@ import {
   type Quote,
   readRevision,
 } from "@dekuper/protocol";
+import { currentNetwork } from "@dekuper/protocol/internal";
 import type { Address, Hex, PublicClient } from "viem";
 import { type AccountInfo, type Funds, readFunds, readToken, type TokenInfo } from "./account.ts";
 import { checkNetwork } from "./check.ts";
@@ -163,7 +164,9 @@ export function createMarket(options: MarketOptions): Market {
   const withSuccessors = () => requireRevision(2, "have successors");
 
   return {
-    network,
+    get network() {
+      return currentNetwork(network);
+    },
     publicClient: client,
     wallet,
     directory,

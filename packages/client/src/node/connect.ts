@@ -8,7 +8,7 @@ import { readFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { DekuperError, type Network, type TaskFile } from "@dekuper/protocol";
-import { decodeText } from "@dekuper/protocol/internal";
+import { currentNetwork, decodeText } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { readKeyFile } from "../account/key-file.ts";
 import { systemClock } from "../base/clock.ts";
@@ -39,6 +39,7 @@ import { LegacyRecords } from "./host/former-records.ts";
 import { FileLocks } from "./host/locks.ts";
 import { recordFolder } from "./host/record-folder.ts";
 import { RecordIndex } from "./host/record-index.ts";
+import { followLab } from "./lab-updates.ts";
 import { LocalCopies } from "./local-copies.ts";
 import { logFolder } from "./log-folder.ts";
 import { derivedNameOf, originHere, originOf } from "./origin.ts";
@@ -106,15 +107,17 @@ export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
   const { publicRpcUrls } = options;
   const parsed =
     typeof given === "string" ? parseNetworkText(await readConfigFile(given, "network"), given) : given;
-  const network = publicRpcUrls === undefined ? parsed : { ...parsed, publicRpcUrls };
   // A local market keeps its runs beside its network file.
-  const usual = typeof given === "string" && network.local ? dirname(resolve(given)) : stateFolder(env);
-  const folder = runsFolder(resolve(options.stateFolder ?? usual), network);
+  const usual = typeof given === "string" && parsed.local ? dirname(resolve(given)) : stateFolder(env);
+  const stateDir = resolve(options.stateFolder ?? usual);
+  const folder = runsFolder(stateDir, parsed);
   const keys = await Promise.all(
     [options.key, ...formerKeys].map(async (key) =>
       typeof key === "string" ? readKeyFile(await readConfigFile(key, "key")) : key,
     ),
   );
+  const unfollow = followLab(parsed, stateDir);
+  const network = currentNetwork(publicRpcUrls === undefined ? parsed : { ...parsed, publicRpcUrls });
   const logStore = logFolder(join(folder, "chain-logs"));
   const own = keys.filter(
     ({ account }, at) => keys.findIndex((key) => key.account.address === account.address) === at,
@@ -152,7 +155,7 @@ export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
     host,
     signers as [Signer],
     { signerOf, store: logStore },
-    { folder, index, env },
+    { folder, index, env, unfollow },
   );
   if (before !== undefined) dekuper.account.checkedBy(before);
   return dekuper;
@@ -197,18 +200,20 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
   /** The checkpoints, inputs and logs that this machine stores outside result folders, as listed by `dekuper copies`. */
   readonly copies: LocalCopies;
   readonly #env: Env;
+  readonly #unfollow: (() => void) | undefined;
 
   /** @internal */
   constructor(
-    ...[host, signers, allowances, { folder, index, env }]: [
+    ...[host, signers, allowances, { folder, index, env, unfollow }]: [
       ...Required<ConstructorParameters<typeof Dekuper>>,
-      { readonly folder: string; readonly index: RecordIndex; readonly env: Env },
+      { readonly folder: string; readonly index: RecordIndex; readonly env: Env; unfollow?(): void },
     ]
   ) {
     super(host, signers, allowances);
     this.folder = folder;
     this.index = index;
     this.#env = env;
+    this.#unfollow = unfollow;
     this.copies = new LocalCopies(this.account, folder);
   }
 
@@ -290,6 +295,12 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
     return { path: join(this.folder, "projects", "names.json"), records: () => this.account.records() };
   }
 
+  /** @internal */
+  override release(): Promise<void> {
+    this.#unfollow?.();
+    return super.release();
+  }
+
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
@@ -334,8 +345,9 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
           projects: this.#projects,
           access,
         };
+        const token = await market.token();
         const lab = await readLabFolders(runs);
-        const task = await loadTask({ ...from, lab, network: market.network, token: await market.token() });
+        const task = await loadTask({ ...from, lab, network: market.network, token });
         const chosen = {
           ...task,
           choice: mergeProviderChoices(task.choice, { ...choice, onlySource: "option" }),

@@ -9,17 +9,13 @@ import { basename, dirname, parse, relative, resolve } from "node:path";
 import {
   DekuperError,
   isDekuperError,
-  isImageByDigest,
   type Network,
-  parseGpu,
   parseTaskFile,
-  type RegistryLogin,
   type SourceFolder,
   type TaskFile,
   withLine,
 } from "@dekuper/protocol";
-import { msg, subject } from "@dekuper/protocol/internal";
-import { readImageConfig, registryOf, resolveImage, threadSealer } from "@dekuper/protocol/node";
+import { threadSealer } from "@dekuper/protocol/node";
 import type { Hex } from "viem";
 import type { TokenInfo } from "../chain/account.ts";
 import { locateVolumes } from "../data/volumes/project.ts";
@@ -27,20 +23,17 @@ import type { SpendingKey } from "../model/keys.ts";
 import { copyTargetOf } from "../task/client-settings.ts";
 import { missingGpuWarnings } from "../task/command/missing-gpu.ts";
 import { variablesOf } from "../task/env/task-variables.ts";
-import { cudaInConfig, cudaOfImage } from "../task/image-cuda.ts";
-import { requireAvailableImage } from "../task/light-market.ts";
 import { excludedPathWarnings } from "../task/project/excluded-paths.ts";
 import { findMistakes } from "../task/project/mistakes.ts";
 import type { LabFolders } from "../task/project/shared/lab-folders.ts";
 import { sharedFoldersFor } from "../task/project/shared/plan.ts";
 import { canHaveStandIns } from "../task/project/stand-ins.ts";
 import type { EarlierRuns } from "../task/sources/run-inputs.ts";
-import { imageNameOf, imageOf, type PreparedTask, prepareTask } from "../task/task.ts";
+import { type PreparedTask, prepareTask } from "../task/task.ts";
 import { checkAccess } from "./access/check.ts";
 import type { AccessOptions } from "./access/gate.ts";
 import { checkCheckpointBucket, checkpointBucket } from "./bucket/checkpoints.ts";
 import { chunkCache } from "./chunk-cache.ts";
-import { dockerLogin } from "./docker-login.ts";
 import { readEnvFiles } from "./env-files.ts";
 import { summariseInputs, walkLocalInputs } from "./inputs.ts";
 import { outsideProjectWarnings, readLayout } from "./outside/warnings.ts";
@@ -49,6 +42,7 @@ import { chooseProject, existingVolumes, type KnownProjects } from "./project-na
 import { checkOutputTarget } from "./results.ts";
 import { readSettingsFile, whyUnreadable } from "./settings-file.ts";
 import { pinRemoteInputs } from "./sources/table.ts";
+import { resolveTaskImage } from "./task-image.ts";
 
 /** File names that say nothing about a task. The folder's name is used instead. */
 const GENERIC_FILE_NAME = /^(task|dekuper|job|config)$/i;
@@ -226,41 +220,4 @@ export async function loadTask(from: {
 function localPathFormatter({ inputs = [] }: TaskFile, folder: string): (path: string) => string {
   const root = resolve(folder, inputs.find(({ to }) => to === "")?.from ?? ".");
   return (path) => relative(".", resolve(root, path)) || ".";
-}
-
-/** Resolves the image to a digest and finds its registry login. For a tag, the registry also supplies the CUDA version. */
-async function resolveTaskImage(
-  file: TaskFile,
-  network: Network,
-  env: Readonly<Record<string, string | undefined>> | undefined,
-): Promise<{
-  readonly image: string;
-  readonly login?: RegistryLogin;
-  readonly imageCuda?: string | undefined;
-}> {
-  const named = imageNameOf(file);
-  requireAvailableImage(named, network);
-  const isKnown = Object.hasOwn(network.images, named);
-  const login = file.login && !isKnown ? await dockerLogin(registryOf(named), env) : undefined;
-  const image =
-    isKnown || isImageByDigest(named)
-      ? imageOf(file, network)
-      : await resolveImage(named, undefined, login).catch((cause) => {
-          if (/[/:]/.test(named)) throw cause;
-          // A single word may be a misspelt name from the network file.
-          const known = Object.keys(network.images).join(", ") || "none";
-          throw new DekuperError(
-            "IMAGE_NOT_FOUND",
-            msg`${subject("image")}there is no image ${named}, and this network only has ${known}.`,
-            {
-              details: { field: "image", image: named },
-              hint: cause.message,
-              cause,
-            },
-          );
-        });
-  const { gpu = 0, cuda = cudaOfImage(named, network) } = file.resources;
-  const isAsked = !isKnown && !named.includes("@") && cuda === undefined && parseGpu(gpu).count > 0;
-  const config = isAsked ? await readImageConfig(image, undefined, login) : undefined;
-  return { image, ...(login && { login }), imageCuda: config && cudaInConfig(config) };
 }

@@ -12,7 +12,7 @@ import {
   type TaskSpec,
   workersOfSite,
 } from "@dekuper/protocol";
-import { isInherited } from "@dekuper/protocol/internal";
+import { isInherited, isLabImage } from "@dekuper/protocol/internal";
 import { bytesToHex, zeroHash } from "viem";
 import type { Run } from "../model/run.ts";
 import { type Sizing, specAsWritten } from "../model/sizing.ts";
@@ -64,6 +64,8 @@ function hasEqualSpec(left: Work, right: Work): boolean {
       encodeSpec({
         ...others,
         ...(providers === undefined || isVague ? {} : { providers }),
+        // A lab renews its images without the user's doing, which must not make them pay for the same work again.
+        ...(isLabImage(spec.image) && { image: spec.image.replace(/[0-9a-f]{64}$/, zeroHash.slice(2)) }),
         // Each release has its own installer.
         ...(spec.setup !== undefined && { setup: withoutInstaller(spec.setup) }),
         ...(inherits && { inherits: { run: inherits.run } }),

@@ -58,6 +58,17 @@ describe("the same work", () => {
     equal(await isSameWork(run, await from(["/home/ada/study"], ["src2"])), false);
   });
 
+  it("includes a run whose image a lab has renewed since, but no other change of the image", async () => {
+    const task = await taskOf("command: ls");
+    const on = (name: string, digit: string) => ({
+      spec: { ...task.spec, image: `${name}@sha256:${digit.repeat(64)}` },
+    });
+    const [torch, own] = ["lab.dekuper.internal/torch", "ghcr.io/ada/torch"];
+    equal(await isSameWork(on(torch, "1"), on(torch, "2")), true);
+    equal(await isSameWork(on(torch, "1"), on("lab.dekuper.internal/busybox", "1")), false);
+    equal(await isSameWork(on(own, "1"), on(own, "2")), false);
+  });
+
   it("includes a run that resumed an earlier one", async () => {
     const task = await taskOf("command: ls", folderOf("x"));
     const run = await runOf(task, { after: zeroHash, needs: ["restore"], inputBytes: 2 ** 20 });
