@@ -62,6 +62,8 @@ export interface DeclinedOffer {
   readonly exceedsLimit?: true | undefined;
   /** Set if the trust policy rules the node out. */
   readonly distrust?: TrustVerdict["reason"] | undefined;
+  /** @internal Set if the node takes no images from the task's registry. */
+  readonly refusesRegistry?: true | undefined;
   /** @internal Which limit the price exceeds. */
   readonly limit?: "rate" | "budget" | undefined;
   /** @internal The structured form of `words`, if the message mentions a setting. */

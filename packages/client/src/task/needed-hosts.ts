@@ -73,6 +73,7 @@ export function neededHosts(task: {
 /** Only a warning, because the task may not need the host, and the node's DNS resolver may differ from its gateway's. */
 export function unreachableWarning(
   hired: readonly Pick<FoundOffer, "provider" | "unreachable">[],
+  isInLab = false,
 ): TaskWarning[] {
   const lacking = hired.filter(({ unreachable }) => unreachable?.length);
   if (lacking.length === 0) return [];
@@ -81,7 +82,9 @@ export function unreachableWarning(
   const [have, them] = hosts.length === 1 ? ["has", "the host"] : ["have", "the hosts"];
   const problem = `Tasks at ${list.format(lacking.map(({ provider }) => provider))} cannot reach ${list.format(hosts)}, which ${have} no public address there.`;
   const locally = onCommandLine(" (a local market: `dekuper up --private-host`)");
-  const advice = msg`Send what you need as inputs, such as wheels, or ask the provider to name ${them} in \`internet.privateHosts\`${locally}.`;
+  const advice = isInLab
+    ? `Ask the lab's founder to run \`dekuper market allow ${hosts.length === 1 ? hosts[0] : "HOST"}:PORT\`.`
+    : msg`Send what you need as inputs, such as wheels, or ask the provider to name ${them} in \`internet.privateHosts\`${locally}.`;
   return [
     taskWarning("unreachable-host", msg`${problem} ${advice} Plain HTTP, which apt uses, needs HOST:80.`),
   ];

@@ -26,6 +26,7 @@ type PreviewTask = Pick<
   | "sizing"
   | "hubLogin"
   | "featureWarnings"
+  | "isInLab"
 >;
 
 /** Formats a task's command for display, with secrets masked and control characters escaped. */
@@ -58,7 +59,7 @@ export function warningsOf(
       hired.some(({ features }) => !features?.includes(feature)) ? warning : [],
     ),
     ...volumeWarnings(task.project, task.spec),
-    ...unreachableWarning(hired),
+    ...unreachableWarning(hired, task.isInLab),
     ...hubTokenWarnings(task, hired),
     ...hired.flatMap((offer) => fitWarnings(task, offer)),
     ...hired.flatMap((offer) => shortNoticeWarnings(task.spec, offer)),

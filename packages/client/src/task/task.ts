@@ -117,6 +117,8 @@ export interface PreparedTask extends ClientSettings {
   readonly missingNetwork?: MissingNetwork | undefined;
   /** @internal Hosts of the package indexes that the task uses without naming them in `network`. */
   readonly indexHosts?: readonly string[] | undefined;
+  /** @internal Set in a lab, whose founder opens private hosts and registries. */
+  readonly isInLab?: true | undefined;
   /** The spec and inputs that release 0.1.0 builds from the same task file. See `isSameWork`. */
   readonly asReleased?: LegacyWork | undefined;
   /** Warnings to show the user before ordering. */
@@ -319,6 +321,7 @@ export async function prepareTask(
       { ...spec, command: [command.script ?? spec.command.join(" ")], setup },
       folder,
     ),
+    ...(network.lab && { isInLab: true }),
     indexHosts: await packageIndexHostsOf(
       { ...spec, script: `${setup ?? ""}\n${command.script ?? spec.command.join(" ")}` },
       folder,

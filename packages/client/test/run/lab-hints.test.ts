@@ -1,9 +1,10 @@
-import { equal, match } from "node:assert/strict";
+import { doesNotMatch, equal, match } from "node:assert/strict";
 import { it } from "node:test";
-import type { Network } from "@dekuper/protocol";
+import type { Network, TaskSpec } from "@dekuper/protocol";
 import { chainOfMarket } from "@dekuper/protocol/internal";
 import { noProviderError } from "../../src/lease/order/no-provider.ts";
 import { insufficientFundsError, type Proposal } from "../../src/run/proposal.ts";
+import { unreachableWarning } from "../../src/task/needed-hosts.ts";
 
 const lab = { name: "lab", lab: {}, chain: { name: "lab" }, deployment: { chainId: 7 } } as Network;
 
@@ -24,4 +25,18 @@ it("an empty market asks for a provider", () => {
 
 it("a lab's chain does not repeat its name", () => {
   equal(chainOfMarket(lab), "chain 7");
+});
+
+it("a declined registry or a private host names the founder's command, but only in a lab", () => {
+  const spec = { image: `hub.example.org:5000/app@sha256:${"0".repeat(64)}` } as TaskSpec;
+  const declined = [
+    { node: "0x", provider: "gpu1", words: "", isForNow: false, refusesRegistry: true },
+  ] as const;
+  match(
+    noProviderError({ spec, isInLab: true }, declined).hint,
+    /market allow --registry hub\.example\.org:5000/,
+  );
+  doesNotMatch(noProviderError({ spec }, declined).hint, /founder/);
+  const [warning] = unreachableWarning([{ provider: "gpu1", unreachable: ["git.example.org"] }], true);
+  match(`${warning?.message}`, /market allow git\.example\.org:PORT/);
 });

@@ -24,8 +24,15 @@ export function unreachableHostRemedy(
   who: string,
   { host, port }: Pick<RefusedHost, "host" | "port">,
   isPrivate: boolean,
+  isLab = false,
 ): Remedy {
   const entry = port === HTTPS_PORT ? host : `${host}:${port}`;
+  // A name that only the workstations' own files know has no address for the gateway.
+  if (isLab)
+    return {
+      cause: `${who} could not reach ${entry}, which has no ${isPrivate ? "public " : ""}address that tasks may use.`,
+      step: `if it is one of the lab's servers, ask the founder to run \`dekuper market allow ${entry}\``,
+    };
   return isPrivate
     ? {
         cause: `${who} could not reach ${host}, which has a private address at this provider.`,

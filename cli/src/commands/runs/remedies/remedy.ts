@@ -64,7 +64,7 @@ async function diagnosedRemedy(failure: Failure): Promise<Remedy | undefined> {
     case "host":
       return closedHostRemedy(advice, failure);
     case "unreachable-host":
-      return unreachableHostRemedy("The command", advice, advice.isPrivate);
+      return unreachableHostRemedy("The command", advice, advice.isPrivate, failure.isLab);
     case "login":
       return passVariable(
         advice.variable,
@@ -150,7 +150,7 @@ async function setupRemedy(failure: Failure): Promise<Remedy> {
   if (found?.setting?.name === "apt") return found;
   const { refused } = observationsOf(failure.incidents, error?.lines.join("\n") ?? "");
   const privateHost = refused.find(({ reason }) => reason === "private");
-  if (privateHost !== undefined) return unreachableHostRemedy("The setup", privateHost, true);
+  if (privateHost !== undefined) return unreachableHostRemedy("The setup", privateHost, true, failure.isLab);
   if (CONNECTION_FAILURE.test(error?.message ?? "") || refused.some(({ reason }) => reason !== "unlisted"))
     return {
       cause: "The setup could not reach a host, so the command did not start.",

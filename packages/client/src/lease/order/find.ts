@@ -384,6 +384,7 @@ function toDeclineReason(refusal: Refusal): DeclineReason {
     isForNow: isPassing(refusal),
     ...(refusal.freeAt !== undefined && { freeAt: refusal.freeAt }),
     ...(refusal.reason === "interruptible" && { isInterruptible: true }),
+    ...(refusal.reason === "image-host" && { refusesRegistry: true }),
     ...(typeof parts !== "string" && { parts }),
   };
 }

@@ -1,5 +1,13 @@
-import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { inTaskFile, type Message, msg, onCommandLine, option, setting } from "@dekuper/protocol/internal";
+import { DekuperError, isDekuperError, parseImage } from "@dekuper/protocol";
+import {
+  allowRegistryHint,
+  inTaskFile,
+  type Message,
+  msg,
+  onCommandLine,
+  option,
+  setting,
+} from "@dekuper/protocol/internal";
 import type { DeclinedOffer, FoundOffer } from "../../model/offer.ts";
 import { TRUST_REMEDIES } from "../../model/trust.ts";
 import { needsHubLinks, SEND_TOKEN_HINT } from "../../task/sources/hub-token.ts";
@@ -19,7 +27,8 @@ export function noProviderError(
     budget,
     rateCap,
     spec,
-  }: Pick<PreparedTask, "choice" | "budget" | "rateCap"> & Partial<Pick<PreparedTask, "spec">>,
+    isInLab,
+  }: Pick<PreparedTask, "choice" | "budget" | "rateCap"> & Partial<Pick<PreparedTask, "spec" | "isInLab">>,
   declined: readonly DeclinedOffer[],
 ): DekuperError {
   const busy = firstToBeFree(declined);
@@ -56,6 +65,12 @@ export function noProviderError(
         : declined.length === 1
           ? "The only provider on the market cannot run this task."
           : `None of the ${declined.length} providers can run this task.`;
+  if (busy === undefined && isInLab && spec && declined.some(({ refusesRegistry }) => refusesRegistry))
+    return new DekuperError("NO_NODE_FITS", message, {
+      details,
+      hint: allowRegistryHint(parseImage(spec.image).host),
+      retryable: false,
+    });
   const change =
     budget === undefined
       ? msg`, or raise ${inTaskFile("`rate`")}`

@@ -1,5 +1,5 @@
 import { DekuperError, isImageByDigest, parseTag, refusalWords, type TaskFile } from "@dekuper/protocol";
-import { msg, subject } from "@dekuper/protocol/internal";
+import { allowRegistryHint, msg, subject } from "@dekuper/protocol/internal";
 import type { Market } from "../../chain/market.ts";
 import { providerChoiceOf } from "../../model/provider-choice.ts";
 import { requireAvailableImage } from "../../task/light-market.ts";
@@ -43,11 +43,13 @@ export async function resolveImageAtNodes(from: {
     .slice(0, MAX_QUERIED_NODES);
   const untrusted = asked.length === 0 && declined.some(({ distrust }) => distrust);
   let why = untrusted ? "no provider that you trust has looked it up" : "no provider has looked it up";
+  let isUnlisted = false;
   while (asked.length > 0) {
     const answers = asked.splice(0, CONCURRENT_LOOKUPS).map(async (node) => {
       const answer = await links.ask(node, "resolve", { image }, AbortSignal.timeout(REQUEST_TIMEOUT_MS));
       if ("digest" in answer) return answer.digest;
       why = refusalWords(answer.refused);
+      isUnlisted = answer.refused.reason === "image-host";
       throw new Error(why);
     });
     const digest = await Promise.any(answers).catch(() => undefined); // other nodes are tried, and `why` has the refusal
@@ -55,6 +57,9 @@ export async function resolveImageAtNodes(from: {
   }
   throw new DekuperError("IMAGE_NOT_FOUND", msg`${subject("image")}${image}: ${why}.`, {
     details: { field: "image", image, ...(untrusted && { untrusted }) },
-    hint: `Check the name, or write it by digest. This market also knows ${Object.keys(market.network.images).join(", ") || "no names"}.`,
+    hint:
+      isUnlisted && market.network.lab
+        ? allowRegistryHint(host)
+        : `Check the name, or write it by digest. This market also knows ${Object.keys(market.network.images).join(", ") || "no names"}.`,
   });
 }
