@@ -59,6 +59,6 @@ export {
   shortId,
 } from "./output/format.ts";
 export { MergedLog } from "./output/merged-log.ts";
-export { askText } from "./output/prompt.ts";
+export { askPassword, askText } from "./output/prompt.ts";
 export { type Column, printFields, printTable } from "./output/table.ts";
 export type { Terminal } from "./output/terminal.ts";

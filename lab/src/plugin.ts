@@ -6,6 +6,7 @@ export const plugin: Plugin<LabCommand> = {
   "market serve": async () => (await import("./founder/serve.ts")).serve,
   "market backup": async () => (await import("./founder/backup.ts")).backup,
   "market restore": async () => (await import("./founder/restore.ts")).restore,
+  "market allow": async () => (await import("./founder/allow.ts")).allow,
   "market invite": async () => (await import("./membership/commands/invite.ts")).invite,
   "market members": async () => (await import("./membership/commands/members.ts")).members,
   "market remove": async () => (await import("./membership/commands/remove.ts")).remove,

@@ -2,7 +2,7 @@
 import type { HandlerLoader } from "./handler.ts";
 
 export type LabCommand =
-  | `market ${"create" | "serve" | "backup" | "restore" | "invite" | "members" | "remove" | "issue"}`
+  | `market ${"create" | "serve" | "backup" | "restore" | "allow" | "invite" | "members" | "remove" | "issue"}`
   | `node ${"join" | "leave" | "serve" | "share" | "unshare"}`;
 
 export type LocalMarketCommand = "start" | "up" | "down" | "demo" | "status";

@@ -1,14 +1,18 @@
 /** A lab's backup: a tar archive of its folder with the chain as exported blocks, and a manifest with every file's digest. */
-import { execFile } from "node:child_process";
+import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
+import { once } from "node:events";
 import { createReadStream, mkdirSync, rmSync } from "node:fs";
-import { open, readdir, rename, rm } from "node:fs/promises";
+import { open, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { join, relative } from "node:path";
-import { promisify } from "node:util";
+import type { Readable, Writable } from "node:stream";
+import { text } from "node:stream/consumers";
+import { pipeline } from "node:stream/promises";
 import { LAB_BACKUP_MANIFEST, type RecordFormat } from "@dekuper/client/internal";
 import { readRecord, writeRecord } from "@dekuper/client/node/internal";
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Head } from "../chain/geth.ts";
+import { decrypt, encrypt } from "./age.ts";
 import { labsFolder } from "./lab-folder.ts";
 
 export const BLOCKS_FILE = "blocks.rlp.gz";
@@ -35,12 +39,13 @@ export function stagingFolder(env: NodeJS.ProcessEnv): Disposable & { readonly p
   return { path, [Symbol.dispose]: remove };
 }
 
-/** `file` appears only when it is complete, and only its owner can read it. */
+/** `file` appears only when it is complete, and only its owner can read it. With a `password`, no plain byte reaches it. */
 export async function pack(
   folder: string,
   file: string,
   facts: BackupFacts,
   signal: AbortSignal,
+  password?: string,
 ): Promise<void> {
   writeRecord(MANIFEST_FORMAT, join(folder, LAB_BACKUP_MANIFEST), {
     ...facts,
@@ -51,7 +56,9 @@ export async function pack(
   const draft = `${file}.${process.pid}.draft`;
   try {
     await using written = await open(draft, "wx", 0o600);
-    await tar(["--create", "--file", draft, "--directory", folder, ...entries], signal);
+    const create = (to: string): string[] => ["--create", "--file", to, "--directory", folder, ...entries];
+    if (password === undefined) await tar(create(draft), signal);
+    else await tar(create("-"), signal, ({ stdout }) => writeFile(written, encrypt(stdout, password)));
     await written.sync();
     await rename(draft, file);
   } catch (cause) {
@@ -64,12 +71,21 @@ export async function pack(
 }
 
 /** Throws unless `folder` then holds exactly what was packed. */
-export async function unpack(file: string, folder: string, signal: AbortSignal): Promise<BackupFacts> {
-  await tar(
-    ["--extract", "--no-same-owner", "--no-overwrite-dir", "--file", file, "--directory", folder],
-    signal,
-  ).catch(({ message }: Error) => {
-    throw unusableBackup(file, message);
+export async function unpack(
+  file: string,
+  folder: string,
+  signal: AbortSignal,
+  password?: string,
+): Promise<BackupFacts> {
+  const extract = ["--extract", "--no-same-owner", "--no-overwrite-dir", "--directory", folder, "--file"];
+  await (password === undefined
+    ? tar([...extract, file], signal)
+    : // With --ignore-zeros, tar reads to the end, where the last chunk shows that none is missing.
+      tar([...extract, "-", "--ignore-zeros"], signal, ({ stdin }) =>
+        pipeline(decrypt(file, password), stdin),
+      )
+  ).catch((error: Error) => {
+    throw isDekuperError(error) ? error : unusableBackup(file, error.message);
   });
   const manifest = readRecord(MANIFEST_FORMAT, join(folder, LAB_BACKUP_MANIFEST));
   if (manifest === undefined) throw unusableBackup(file, "it is not a whole backup of a lab");
@@ -105,11 +121,24 @@ async function digestOf(path: string, signal: AbortSignal): Promise<string> {
   return hash.digest("hex");
 }
 
-async function tar(args: readonly string[], signal: AbortSignal): Promise<void> {
-  await promisify(execFile)("tar", ["--force-local", ...args], {
-    signal,
-    env: { PATH: process.env.PATH },
-  }).catch((cause) => {
-    throw new Error(cause.stderr?.split("\n")[0] || cause.message, { cause });
+/** `transfer` feeds or reads the archive. It returns only once tar has ended, so that the caller can delete its folder. */
+async function tar(
+  args: readonly string[],
+  signal: AbortSignal,
+  transfer?: (streams: { stdin: Writable; stdout: Readable }) => Promise<void>,
+): Promise<void> {
+  const child = spawn("tar", ["--force-local", ...args], { signal, env: { PATH: process.env.PATH } });
+  const ended = Promise.all([once(child, "close"), text(child.stderr)]);
+  let failure: NodeJS.ErrnoException | undefined;
+  const transferred = transfer?.(child).catch((error: Error) => {
+    failure = error;
+    child.stdout.destroy();
+    child.kill();
   });
+  const [[[code], log]] = await Promise.all([ended, transferred]);
+  // If tar has given up first, its own message says why.
+  const isConsequence = log !== "" && /^(EPIPE|ERR_STREAM_\w+)$/.test(failure?.code ?? "");
+  if (failure !== undefined && !isConsequence) throw failure;
+  if (failure !== undefined || code !== 0)
+    throw new Error(log.split("\n")[0] || `tar has ended with ${code}`);
 }

@@ -7,12 +7,13 @@ import { GENESIS_FILE, Geth, readHead, requireDeployment } from "../chain/geth.t
 import { exportChain } from "../chain/transfer.ts";
 import { type BackupFacts, BLOCKS_FILE, pack, stagingFolder } from "./archive.ts";
 import { findLab, LAB_FILES, type Lab, lockLabs, lockServer, pathIn } from "./lab-folder.ts";
+import { readNewPassword } from "./password.ts";
 
 const NOT_COPIED: readonly string[] = [LAB_FILES.chain, LAB_FILES.locks, LAB_FILES.service];
 const UNFINISHED = /\.(draft|part|new)$/;
 
 /** `dekuper market backup FILE`: works whether or not the server runs. */
-export const backup: Handler = async (context, [typed = ""]) => {
+export const backup: Handler<{ encrypt?: boolean }> = async (context, [typed = ""], { encrypt = false }) => {
   const { env, progress, signal } = context;
   const file = resolve(typed);
   const lab = await findLab(context);
@@ -21,6 +22,7 @@ export const backup: Handler = async (context, [typed = ""]) => {
     throw new DekuperError("PATH_INVALID", `${file} exists already.`, {
       hint: "A backup replaces nothing. Give the name of a new file.",
     });
+  const password = encrypt ? await readNewPassword(context) : undefined;
   using staging = stagingFolder(env);
   const createdAt = Math.floor(Date.now() / 1_000);
   progress.step("copying the lab");
@@ -30,14 +32,16 @@ export const backup: Handler = async (context, [typed = ""]) => {
       await copyTree(join(lab.folder, name), join(staging.path, name), name === LAB_FILES.images);
   const head = lab.isEmbedded ? await copyChain(lab, staging.path, signal) : undefined;
   progress.step("writing the backup");
-  await pack(staging.path, file, { createdAt, head }, signal);
+  await pack(staging.path, file, { createdAt, head }, signal, password);
   const { size: bytes } = await stat(file);
   return {
-    json: { name: lab.name, file, bytes, createdAt, block: head?.number ?? null },
+    json: { name: lab.name, file, bytes, createdAt, block: head?.number ?? null, isEncrypted: encrypt },
     print: (out) => {
       out.paragraph(`Saved ${lab.name} in ${typed} (${formatBytes(bytes)}).`);
       out.warningParagraph(
-        "The file holds the founder's keys, unencrypted: whoever reads it controls the lab. Keep it private, and on another machine.",
+        encrypt
+          ? "Nobody can restore it without its password. Keep both on other machines, and apart."
+          : "The file holds the founder's keys, unencrypted: whoever reads it controls the lab. Keep it private, and on another machine, or add --encrypt.",
       );
     },
   };

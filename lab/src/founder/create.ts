@@ -17,8 +17,9 @@ import { firewallWarning } from "../service/firewall.ts";
 import { checkRpcUrl, hostOf, isLoopback, mayHoldSecret, originOf, portOf } from "./address.ts";
 import { buildApp, buildGeth, buildImages, readImageNames } from "./builds.ts";
 import { foundLab, type LabRequest, markPublished, requireSameLab } from "./found.ts";
-import { type Lab, labsFolder, lockLabs, pathIn, readSettings } from "./lab-folder.ts";
+import { type Lab, labsFolder, lockLabs, openLab, pathIn, readSettings } from "./lab-folder.ts";
 import { checkMachine, requireFreePort, serviceOf, startService, whyUnreachable } from "./lab-service.ts";
+import { changeAddress, describeChange } from "./move.ts";
 import { requireFreeName, useAsOwnMarket } from "./own-market.ts";
 
 interface CreateOptions {
@@ -27,13 +28,15 @@ interface CreateOptions {
   readonly rpcUrl?: string;
   readonly images?: string;
   readonly app: boolean;
+  readonly move?: boolean;
+  readonly newCertificate?: boolean;
 }
 
 const EMBEDDED_CHAIN_NOTICE =
   "The chain runs on this machine, so you, the founder, could rewrite it. It is for credits only, never for money. " +
   "If members should not have to trust you with it, found the lab with --rpc-url.";
 
-/** `dekuper market create`: founds a lab. For one that exists, it renews only geth, the app and the unit. */
+/** `dekuper market create`: founds a lab. For one that exists, it renews geth, the images, the app and the unit. */
 export const create: Handler<CreateOptions> = async (context, [typedName = ""], options) => {
   const { env, progress, signal } = context;
   const request = readRequest(context, typedName, options);
@@ -46,8 +49,10 @@ export const create: Handler<CreateOptions> = async (context, [typedName = ""], 
   const isNew = !before?.isPublished;
   requireSameLab(folder, request);
   await requireFreeName(env, name, before?.deployment);
+  if (isNew || before.url !== url) await checkHost(context, url);
   if (isNew) await checkAddresses(context, folder, request);
-  const lab = await foundLab(folder, request, {
+  const former = isNew ? undefined : await openLab(folder);
+  const founded = await foundLab(folder, request, {
     geth: () => buildGeth(context),
     images: (into) => buildImages(context, into, imageNames),
     onDeploy: () => progress.step("deploying the contracts"),
@@ -56,6 +61,8 @@ export const create: Handler<CreateOptions> = async (context, [typedName = ""], 
   if (options.app) await buildApp(context, pathIn(folder, "app"));
   // Programs and images count as complete once they have their names, so a power cut must not empty them.
   await runCommand("sync", ["--file-system", folder, defaultCacheDir(env)], { signal });
+  const isNewCertificate = !isNew && options.newCertificate === true;
+  const { lab, revoked } = await changeAddress(context, founded, { url, isNewCertificate });
   const service = await startService(lab, context);
   await checkAsMember(lab);
   markPublished(folder);
@@ -64,6 +71,9 @@ export const create: Handler<CreateOptions> = async (context, [typedName = ""], 
   useAsOwnMarket(env, lab);
   const { invitation, expiresAt } = await createInvitation(lab, { kind: "node" });
   const { isEmbedded, network } = lab;
+  const renewed = Object.keys(network.images).filter(
+    (image) => former !== undefined && former.network.images[image] !== network.images[image],
+  );
   const [founder, { chainId }] = [lab.key.account.address, network.deployment];
   return {
     json: {
@@ -75,6 +85,9 @@ export const create: Handler<CreateOptions> = async (context, [typedName = ""], 
       founder,
       isEmbedded,
       isNew,
+      serial: network.lab?.serial,
+      renewed,
+      revoked,
       invitation,
       expiresAt,
     },
@@ -82,8 +95,14 @@ export const create: Handler<CreateOptions> = async (context, [typedName = ""], 
       out.paragraph(
         isNew
           ? `Founded ${name}. Your commands now use it.`
-          : `${name} exists already, and keeps its chain, keys and images. Its server has restarted.`,
+          : `${name} exists already, and keeps its chain and its members. Its server has restarted.`,
       );
+      if (renewed.length > 0)
+        out.paragraph(
+          `New images: ${renewed.join(", ")}. Members and workstations switch to them by themselves. Upgrade Dekuper on the workstations too, because an old release refuses them.`,
+        );
+      for (const text of former === undefined ? [] : describeChange(former, lab, revoked))
+        out.warningParagraph(text);
       printFields(out, [
         ["server", url],
         ["chain", chainNameAndId(network)],
@@ -111,7 +130,7 @@ export const create: Handler<CreateOptions> = async (context, [typedName = ""], 
 function readRequest(
   { env, options }: CommandContext,
   name: string,
-  { host, port, rpcUrl }: CreateOptions,
+  { host, port, rpcUrl, move: isMove }: CreateOptions,
 ): LabRequest {
   try {
     validateMarketName(name);
@@ -123,12 +142,22 @@ function readRequest(
   if (options.key !== undefined)
     throw new DekuperError("USAGE", "A lab's server gets a key of its own, so this command takes no --key.");
   const url = originOf(host, port);
-  if (rpcUrl === undefined) return { name, url };
+  if (rpcUrl === undefined) return { name, url, isMove };
   checkRpcUrl(rpcUrl, url);
   const proxyEnv = Object.fromEntries(
     Object.entries(env).filter(([variable]) => /^(https?|no)_proxy$/i.test(variable)),
   );
-  return { name, url, rpcUrl, ownRpcUrls: ownRpcUrls(env), proxyEnv };
+  return { name, url, isMove, rpcUrl, ownRpcUrls: ownRpcUrls(env), proxyEnv };
+}
+
+async function checkHost(context: CommandContext, url: string): Promise<void> {
+  await lookup(hostOf(url)).catch((cause) => {
+    throw new DekuperError("USAGE", `--host: ${hostOf(url)} does not resolve (${cause.code}).`, {
+      hint: "Correct the name, or give this machine's IP address.",
+      cause,
+    });
+  });
+  if (isLoopback(url)) context.out.warn(`No other machine can reach ${url}.`);
 }
 
 /** Finds what can be found before the builds, which take minutes. */
@@ -137,13 +166,6 @@ async function checkAddresses(
   folder: string,
   { name, url, rpcUrl }: LabRequest,
 ): Promise<void> {
-  await lookup(hostOf(url)).catch((cause) => {
-    throw new DekuperError("USAGE", `--host: ${hostOf(url)} does not resolve (${cause.code}).`, {
-      hint: "Correct the name, or give this machine's IP address.",
-      cause,
-    });
-  });
-  if (isLoopback(url)) context.out.warn(`No other machine can reach ${url}.`);
   const before = readSettings(folder);
   if (before !== undefined) await serviceOf({ name, folder }, context.env).stop();
   await requireFreePort(url);

@@ -1,6 +1,5 @@
 /** Fills a lab's folder. Each step stores its result before the next begins, and a repetition keeps what it finds. */
-import { X509Certificate } from "node:crypto";
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { newSpendingKey, type SpendingKey, writeKeyFile } from "@dekuper/client/internal";
 import { mirrorForTasks } from "@dekuper/kubernetes";
 import { DekuperError, type Network } from "@dekuper/protocol";
@@ -19,8 +18,12 @@ import {
   readSettings,
   writeSettings,
 } from "./lab-folder.ts";
+import { publishFirstNetwork, publishNetwork, withImages } from "./publish.ts";
 
-export type LabRequest = Pick<LabSettings, "name" | "url" | "rpcUrl" | "ownRpcUrls" | "proxyEnv">;
+export interface LabRequest extends Pick<LabSettings, "name" | "url" | "rpcUrl" | "ownRpcUrls" | "proxyEnv"> {
+  /** Allows a published lab to get another `url`, which `changeAddress` then gives it. */
+  readonly isMove?: boolean | undefined;
+}
 
 export interface FoundingSteps {
   /** Returns the path of geth. */
@@ -31,26 +34,31 @@ export interface FoundingSteps {
 }
 
 /** Throws if the request would change what others rely on, or abandon contracts. Until then, a typo can be corrected. */
-export function requireSameLab(folder: string, { name, url, rpcUrl }: LabRequest): void {
+export function requireSameLab(folder: string, { name, url, rpcUrl, isMove }: LabRequest): void {
   const before = readSettings(folder);
   if (before === undefined && existsSync(pathIn(folder, "key")))
     throw missingFileError(pathIn(folder, "settings"));
   if (before?.deployment === undefined) return;
   const isSame = before.isPublished
-    ? before.url === url && before.rpcUrl === rpcUrl
+    ? (isMove || before.url === url) && before.rpcUrl === rpcUrl
     : (before.rpcUrl === undefined) === (rpcUrl === undefined);
   if (isSame) return;
   const chain = before.rpcUrl === undefined ? "its own chain" : `an RPC at ${new URL(before.rpcUrl).origin}`;
   throw new DekuperError("WRONG_STATE", `The lab ${name} exists already, at ${before.url} with ${chain}.`, {
     details: { folder },
-    hint: "A lab is never overwritten. Repeat its options, or choose another name and port.",
+    hint:
+      before.rpcUrl === rpcUrl
+        ? `Repeat its options, or add --move to move it to ${url}. Another lab needs another name and port.`
+        : "A lab is never overwritten. Repeat its options, or choose another name and port.",
   });
 }
 
+/** For a published lab, it renews geth and the images, and keeps the address. */
 export async function foundLab(folder: string, request: LabRequest, steps: FoundingSteps): Promise<Lab> {
   requireSameLab(folder, request);
-  const { name, url, rpcUrl } = request;
+  const { name, rpcUrl } = request;
   const before = readSettings(folder);
+  const url = before?.isPublished ? before.url : request.url;
   if (before?.isPublished) await openLab(folder); // A lost key or certificate must not be replaced.
   const tls = pathIn(folder, "tls");
   if (before?.url !== url) rmSync(tls, { force: true });
@@ -61,9 +69,10 @@ export async function foundLab(folder: string, request: LabRequest, steps: Found
   const founder = key.account.address;
   if (!existsSync(tls)) writePrivateFile(tls, await newCertificate(hostOf(url)));
   // The images come first, because only their build may need root.
-  const images = settings.isPublished ? undefined : await steps.images(pathIn(folder, "images"));
+  const images = await steps.images(pathIn(folder, "images"));
   if (rpcUrl === undefined) await prepareChain(pathIn(folder, "chain"), await steps.geth(), founder);
-  if (images === undefined) return openLab(folder);
+  if (settings.isPublished)
+    return publishNetwork(folder, (network) => ({ ...withImages(network, images), ...mirrorForTasks() }));
 
   let { deployment, chain } = settings;
   if (deployment === undefined) {
@@ -73,7 +82,7 @@ export async function foundLab(folder: string, request: LabRequest, steps: Found
       : deployOnExistingChain(folder, ownRpcUrls ?? [rpcUrl], steps.signal)));
     writeSettings(folder, { ...settings, deployment, chain });
   }
-  const network: Network = {
+  const network = {
     name,
     local: false,
     rpcUrls: [rpcUrl ?? `${url}/rpc`],
@@ -82,13 +91,11 @@ export async function foundLab(folder: string, request: LabRequest, steps: Found
     images,
     ...mirrorForTasks(),
     endorsers: [{ address: founder, name }],
-    lab: { url, certificate: new X509Certificate(readFileSync(tls)).toString(), founder },
   };
-  writePrivateFile(pathIn(folder, "network"), `${JSON.stringify(network, null, 2)}\n`);
-  return openLab(folder);
+  return publishFirstNetwork(folder, network);
 }
 
-/** Fixes the lab's address, certificate and network file, before anybody else learns of them. */
+/** From then on, others may rely on the lab's address, certificate and images. */
 export function markPublished(folder: string): void {
   const settings = readSettings(folder);
   if (settings !== undefined) writeSettings(folder, { ...settings, isPublished: true });

@@ -31,6 +31,8 @@ export interface LabSettings {
   readonly name: string;
   /** The server's https origin. */
   readonly url: string;
+  /** Its origins before each move. The server still listens on their ports, for those who have not followed. */
+  readonly formerUrls?: readonly string[] | undefined;
   /** The members' RPC of an existing chain. Unset for the embedded one. */
   readonly rpcUrl?: string | undefined;
   /** The founder's own RPCs of that chain, which may hold secrets. */
@@ -49,6 +51,7 @@ const SETTINGS_FORMAT: RecordFormat<LabSettings> = {
   fields: {
     name: "string",
     url: "string",
+    formerUrls: "array?",
     rpcUrl: "string?",
     ownRpcUrls: "array?",
     proxyEnv: "object?",
@@ -137,10 +140,10 @@ export function lockServer(folder: string): Promise<Disposable> {
   return lock(join(pathIn(folder, "locks"), "server"), `is already serving ${folder}`);
 }
 
-/** Lets one command at a time create, back up or restore this account's labs. */
+/** Lets one command at a time create, change, back up or restore this account's labs. */
 export function lockLabs(env: NodeJS.ProcessEnv): Promise<Disposable> {
   mkdirSync(labsFolder(env), { recursive: true, mode: 0o700 });
-  return lock(join(labsFolder(env), ".lock"), "is creating, backing up or restoring a lab");
+  return lock(join(labsFolder(env), ".lock"), "is creating, changing, backing up or restoring a lab");
 }
 
 async function lock(path: string, activity: string): Promise<Disposable> {

@@ -17,11 +17,15 @@ import { importChain } from "../chain/transfer.ts";
 import { revokeOpenInvitations } from "../membership/invitations.ts";
 import { carryOverRemovals, rosterFile } from "../membership/roster.ts";
 import { hostOf } from "./address.ts";
+import { isEncrypted } from "./age.ts";
 import { type BackupFacts, BLOCKS_FILE, stagingFolder, unpack, unusableBackup } from "./archive.ts";
 import { buildGeth } from "./builds.ts";
 import { type Lab, labsFolder, lockLabs, lockServer, openLab, pathIn, readFounderKey } from "./lab-folder.ts";
 import { checkMachine, requireFreePort, serviceOf, startService, whyUnreachable } from "./lab-service.ts";
+import { keepAddress } from "./move.ts";
 import { requireFreeName, useAsOwnMarket } from "./own-market.ts";
+import { readPassword } from "./password.ts";
+import { renumberNetwork } from "./publish.ts";
 
 /** `dekuper market restore FILE` */
 export const restore: Handler = async (context, [typed = ""]) => {
@@ -30,15 +34,18 @@ export const restore: Handler = async (context, [typed = ""]) => {
   checkMachine(context);
   using _lock = await lockLabs(env);
   using staging = stagingFolder(env);
+  const password = (await isEncrypted(file))
+    ? await readPassword(context, `Password of ${typed}:`)
+    : undefined;
   progress.step("checking the backup");
-  const { createdAt, head } = await unpack(file, staging.path, signal);
+  const { createdAt, head } = await unpack(file, staging.path, signal, password);
   const staged = await openLab(staging.path);
-  const { name, url, isEmbedded } = staged;
+  const { name, isEmbedded } = staged;
   const folder = join(labsFolder(env), validateMarketName(name));
   const exists = existsSync(folder);
   await requireSameFounder(folder, staged);
   await requireFreeName(env, name, staged.network.deployment);
-  if (!exists) await requireFreePort(url);
+  if (!exists) await requireFreePort(staged.url);
   progress.done();
   context.out.warn(
     `This returns ${name} to ${formatTime(createdAt)}. Whoever has joined since then needs a new invitation.` +
@@ -53,10 +60,15 @@ export const restore: Handler = async (context, [typed = ""]) => {
   const { replaced = null, removed = null } = exists ? await setAside(env, folder, staged) : {};
   await rename(staging.path, folder);
   const lab = await openLab(folder);
+  const { url } = lab;
   useAsOwnMarket(env, lab);
   const { file: unit } = await startService(lab, context);
-  if ((await whyUnreachable(lab)) !== undefined)
-    context.out.warn(`${url} does not lead here yet. Give this machine the address ${hostOf(url)}.`);
+  // The others may have a later file than the backup, but must not be sent to an address that leads elsewhere.
+  if ((await whyUnreachable(lab)) === undefined) useAsOwnMarket(env, await renumberNetwork(folder));
+  else
+    context.out.warn(
+      `${url} does not lead here yet. Give this machine the address ${hostOf(url)}, or run \`dekuper market create ${name} --host HOST --move\`.`,
+    );
   return {
     json: { name, url, folder, unit, createdAt, block: head?.number ?? null, revoked, removed, replaced },
     print: (out) => {
@@ -114,6 +126,7 @@ async function setAside(
   const removed = existsSync(rosterFile(folder))
     ? await carryOverRemovals(folder, staged.folder).catch(() => null)
     : null;
+  await keepAddress(folder, staged.folder);
   const replaced = join(
     labsFolder(env),
     ".replaced",

@@ -5,11 +5,14 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer } from "node:https";
 import type { Server } from "node:net";
 import { DekuperError } from "@dekuper/protocol";
+import { SERIAL_HEADER } from "@dekuper/protocol/internal";
 import { rpcGate } from "../chain/gate.ts";
 import { Sequencer } from "../chain/sequencer.ts";
 import { PortSlots } from "../membership/port-slots.ts";
 import { hostOf, isLoopback, portOf } from "./address.ts";
+import { listenAtFormerPorts } from "./former-ports.ts";
 import { type Lab, lockServer, pathIn } from "./lab-folder.ts";
+import { serialReader } from "./publish.ts";
 
 /** Handlers by path. One that ends with a slash also gets everything below it. */
 export type Routes = Readonly<
@@ -51,10 +54,12 @@ export async function startServer(lab: Lab, options: ServerOptions = {}): Promis
     },
     ...(chain && { "/rpc": rpcGate(chain, undefined, (address) => slots.recognize(address)) }),
   };
+  const readSerial = serialReader(folder);
   const pem = await readFile(pathIn(folder, "tls"));
   const server = createServer({ cert: pem, key: pem, ...TIMEOUTS }, async (request, response) => {
     const [path = ""] = /^\/[^/?]*\/?/.exec(request.url ?? "") ?? [];
     try {
+      response.setHeader(SERIAL_HEADER, readSerial());
       if (routes[path] === undefined) response.writeHead(404).end("Not found.\n");
       else await routes[path](request, response);
     } catch (error) {
@@ -67,6 +72,7 @@ export async function startServer(lab: Lab, options: ServerOptions = {}): Promis
   slots.guard(server);
   await listen(server, lab.url);
   server.on("error", ({ message }) => log?.(`A connection was not accepted: ${message}`));
+  cleanup.use(await listenAtFormerPorts(lab, server, listen, log));
   cleanup.defer(async () => {
     slots.closeAll();
     await server[Symbol.asyncDispose]();

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { readFileSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { newHome, Project, pathsOf } from "../../../packages/client/test/project-folder.ts";
@@ -17,5 +18,22 @@ describe("a lab's backup", () => {
     assert.deepEqual(pathsOf(found), ["data.tar"]);
     assert.ok(found.leftOut.includes("monday.bin"));
     assert.equal((await unpack(file, scratchFolder(), signal)).createdAt, 1);
+  });
+
+  it("holds no plain byte if it is encrypted, and opens only whole and with its password", async ({
+    signal,
+  }) => {
+    const [file, restored] = [join(scratchFolder(), "lab.age"), scratchFolder()];
+    const lab = scratchFolder({ "a-key": "a secret", "images/layer": "x".repeat(300_000) });
+    await pack(lab, file, { createdAt: 1 }, signal, "password");
+    assert.doesNotMatch(readFileSync(file, "latin1"), /a secret|a-key/);
+    await unpack(file, restored, signal, "password");
+    assert.equal(readFileSync(join(restored, "a-key"), "utf8"), "a secret");
+    await assert.rejects(unpack(file, scratchFolder(), signal, "other"), { code: "KEYSTORE_INVALID" });
+    truncateSync(file, 200_000);
+    await assert.rejects(unpack(file, scratchFolder(), signal, "password"), {
+      code: "STATE_DAMAGED",
+      message: /damaged or incomplete/,
+    });
   });
 });

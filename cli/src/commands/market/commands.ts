@@ -6,7 +6,7 @@ export const marketCommands: readonly CommandDefinition[] = [
     usage: "join <invitation|file|url>",
     about: "join a lab by invitation, or any market by its network file",
     options: [["--name <name>", "what to call it here (default: its own name)"]],
-    more: "`-` reads the invitation from stdin. A lab, or the first market that you join, is used from then on. Join again to get a newer list of providers or images.",
+    more: "`-` reads the invitation from stdin. A lab, or the first market that you join, is used from then on. Join again to get a newer list of providers or images; a lab's are refreshed by themselves. If your lab has moved, give its new https address.",
     load: async () => (await import("./join.ts")).join,
   },
   {
@@ -34,10 +34,12 @@ export const marketCommands: readonly CommandDefinition[] = [
       ["--host <host>", "name or IP address at which the others reach this machine"],
       ["--port <port>", "the lab's one TCP port", "4443"],
       ["--rpc-url <url>", "use this existing chain, which the founder cannot rewrite"],
-      ["--images <names>", "serve only these, such as busybox,agent, or `none`"],
+      ["--images <names>", "build only these, such as busybox,agent, or `none`"],
       ["--no-app", "do not build the app"],
+      ["--move", "move an existing lab to this --host and --port"],
+      ["--new-certificate", "replace an existing lab's TLS key and certificate"],
     ],
-    more: "Repeat the command to continue after an interruption, or to upgrade the server. It never overwrites a lab.",
+    more: "Repeat the command to continue after an interruption, or to upgrade the server and its images. It never overwrites a lab.",
     load: labHandlerLoader("market create"),
   },
   {
@@ -48,12 +50,29 @@ export const marketCommands: readonly CommandDefinition[] = [
   {
     usage: "backup <file>",
     about: "save your lab with its keys, while it runs",
+    options: [["--encrypt", "encrypt it with a password, in the format of age"]],
+    more: "The password is asked for, or read from the file that DEKUPER_PASSWORD_FILE names.",
     load: labHandlerLoader("market backup"),
   },
   {
     usage: "restore <file>",
     about: "return a lab to its backup, here or on a new machine",
     load: labHandlerLoader("market restore"),
+  },
+  {
+    usage: "allow [host]",
+    about: "let tasks reach a host or a registry in your lab's network",
+    examples: [
+      "dekuper market allow mlflow.example.org:5000",
+      "dekuper market allow --registry registry.example.org --ca ca.pem",
+    ],
+    options: [
+      ["--registry", "it has images; write http://HOST:PORT if it has no TLS"],
+      ["--ca <file>", "the authorities that sign for all of them, or `none`"],
+      ["--remove", "close it again"],
+    ],
+    more: "Without a port, 443 is opened. Workstations follow within a minute. Without arguments, it lists what is allowed.",
+    load: labHandlerLoader("market allow"),
   },
   {
     usage: "invite",

@@ -17,7 +17,7 @@ const setupCommands: readonly CommandDefinition[] = [
       ["--address <host>", "where the lab reaches this machine (default: found by itself)"],
       ["--kubeconfig <file>", "use this cluster instead of setting one up"],
     ],
-    more: "It needs sudo, and asks before it changes anything. Without an invitation, it continues an interrupted join, or upgrades the node to the clone's version.",
+    more: "It needs sudo, and asks before it changes anything. Without an invitation, it continues an interrupted join, or upgrades the node to the clone's version. If the lab has moved while this machine was off, give its new https address instead.",
     load: labHandlerLoader("node join"),
   },
   {

@@ -1,7 +1,7 @@
 import {
   LAB_NAMES_PATH,
   type Lab,
-  labFetch,
+  followingFetch,
   labNamesSchema,
   labNamesStatement,
 } from "@dekuper/protocol/internal";
@@ -24,7 +24,7 @@ export async function readMemberNames(
 ): Promise<MemberNames | undefined> {
   const at = Math.floor(Date.now() / 1_000);
   const signature = await account.signMessage({ message: labNamesStatement(lab.founder, at) });
-  const answer = await labFetch(lab)(`${origin}${LAB_NAMES_PATH}`, {
+  const answer = await followingFetch(lab)(`${origin}${LAB_NAMES_PATH}`, {
     method: "POST",
     headers: { "content-type": "application/json" },
     body: JSON.stringify({ at, signature }),
