@@ -66,6 +66,8 @@ export interface ImageRegistry {
   readonly url: string;
   /** Its self-signed certificate, as PEM. */
   readonly certificate: string;
+  /** The host in the references. Default: that of the first one. */
+  readonly host?: string | undefined;
   /** References by digest, all with one host. */
   readonly images: Readonly<Record<string, string>>;
 }

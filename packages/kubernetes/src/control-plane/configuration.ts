@@ -1,6 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { release } from "node:os";
 import { join } from "node:path";
+import { hostsDirOf } from "../images/pull.ts";
 import type { ClusterLayout } from "../layout.ts";
 import type { PlannedMachine } from "../machines.ts";
 import { PUBLIC_RESOLVER } from "../network/addresses.ts";
@@ -28,6 +29,12 @@ export function runcOf(
   const [major = 0, minor = 0] = kernel.split(/\D/).map(Number);
   return major > 6 || (major === 6 && minor >= 3) ? join(binDir, "runc") : join(gpuBinDir, "tmpfs-runc");
 }
+
+/** Adds the lab's registries to containerd's default folders. Its transfer service would take the list for one path. */
+const registryConfig = (layout: ClusterLayout): string => `  use_local_image_pull = true
+[plugins.'io.containerd.cri.v1.images'.registry]
+  config_path = ${text(`${hostsDirOf(layout)}:/etc/containerd/certs.d:/etc/docker/certs.d`)}
+`;
 
 /** Returns the program that containerd calls. On a workstation, it adds the shared folders before `runcOf` gets a container. */
 export const runtimeOf = (settings: ClusterSettings): string =>
@@ -66,7 +73,7 @@ disabled_plugins = [
   snapshotter = "overlayfs"
   # Seconds between two counts of each container's files. See the kubelet's periods.
   stats_collect_period = ${moreMachines.length === 0 ? 10 : 60}
-[plugins.'io.containerd.cri.v1.images'.pinned_images]
+${settings.workstation ? registryConfig(layout) : ""}[plugins.'io.containerd.cri.v1.images'.pinned_images]
   sandbox = ${text(PAUSE_TAG)}
 [${runtime}]
   # A pod in a user namespace may not lower the score below what its parent has.

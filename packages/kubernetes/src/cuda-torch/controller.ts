@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ApiClient } from "../control-plane/api-client.ts";
 import { nodePath } from "../control-plane/node.ts";
 import { GPU_RESOURCE } from "../devices/gpus.ts";
+import { pullIfMissing, registryHostOf } from "../images/pull.ts";
 import type { ClusterLayout } from "../layout.ts";
 import type { ClusterSettings } from "../settings.ts";
 import { CudaTorchGate, TEST_POD_LABEL } from "./gate.ts";
@@ -20,42 +21,49 @@ const POLICY = "dekuper-cuda-torch";
 const ADMISSION = "admissionregistration.k8s.io";
 const POLL_MS = 500;
 
-/** Returns the torch image, if the cluster needs a CUDA variant of it. Only the first machine can have real GPUs. */
-const baseImageOf = ({ gpus, images, registry }: ClusterSettings): string | undefined =>
-  gpus?.real && (registry?.images.torch ?? images.find(({ name }) => name === "torch")?.reference);
+/**
+ * Returns how the references of the torch images begin, if the cluster needs CUDA variants of them. A lab has one for each upgrade
+ * that changed it. Only the first machine can have real GPUs.
+ */
+function torchPrefixOf({ gpus, images, registry }: ClusterSettings): string | undefined {
+  if (!gpus?.real) return undefined;
+  if (registry && (registry.host ?? registry.images.torch)) return `${registryHostOf(registry)}/torch@`;
+  return images.find(({ name }) => name === "torch")?.reference.replace(/@.*/, "@");
+}
 
 /** Mutating admission policies are a beta in conda's Kubernetes 1.34, and stable from 1.36. */
 export function admissionFlags(settings: ClusterSettings): string[] {
-  if (settings.distribution !== "conda" || baseImageOf(settings) === undefined) return [];
+  if (settings.distribution !== "conda" || torchPrefixOf(settings) === undefined) return [];
   return ["--feature-gates=MutatingAdmissionPolicy=true", `--runtime-config=${ADMISSION}/v1beta1=true`];
 }
 
 /** Applies the policy, and returns whether it is in force yet. */
 export async function applyGatePolicy(api: ApiClient, settings: ClusterSettings): Promise<boolean> {
-  const image = baseImageOf(settings);
+  const prefix = torchPrefixOf(settings);
   const apiVersion = `${ADMISSION}/${settings.distribution === "conda" ? "v1beta1" : "v1"}`;
   const pathOf = (resource: string): string => `/apis/${apiVersion}/${resource}/${POLICY}`;
-  if (image === undefined) return true;
+  if (prefix === undefined) return true;
   const apply = (resource: string, kind: string, spec: object): Promise<unknown> =>
     api.call(`${pathOf(resource)}?fieldManager=${POLICY}`, {
       method: "PATCH",
       contentType: "application/apply-patch+yaml",
       body: { apiVersion, kind, metadata: { name: POLICY }, spec },
     });
-  await apply("mutatingadmissionpolicies", "MutatingAdmissionPolicy", policyFor(image));
+  await apply("mutatingadmissionpolicies", "MutatingAdmissionPolicy", policyFor(prefix));
   await apply("mutatingadmissionpolicybindings", "MutatingAdmissionPolicyBinding", { policyName: POLICY });
   await api.call(nodePath(settings.name), {
     method: "PATCH",
     contentType: "application/merge-patch+json",
     body: { metadata: { labels: { [GATE]: "true" } } },
   });
+  const image = `${prefix}sha256:${"0".repeat(64)}`;
   const containers = [{ name: "main", image, resources: { limits: { [GPU_RESOURCE]: "1" } } }];
   const body = { metadata: { name: POLICY }, spec: { containers } };
   return isGated(await api.call("/api/v1/namespaces/default/pods?dryRun=All", { method: "POST", body }));
 }
 
-function policyFor(image: string): object {
-  const needsCuda = `object.spec.containers.exists(c, c.image == "${image}" && has(c.resources.limits) && "${GPU_RESOURCE}" in c.resources.limits)`;
+function policyFor(prefix: string): object {
+  const needsCuda = `object.spec.containers.exists(c, c.image.startsWith("${prefix}") && has(c.resources.limits) && "${GPU_RESOURCE}" in c.resources.limits)`;
   const addGate = `Object{spec: Object.spec{schedulingGates: [Object.spec.schedulingGates{name: "${GATE}"}]}}`;
   return {
     matchConstraints: {
@@ -89,17 +97,23 @@ export async function followGatedPods({
   signal,
 }: ControllerOptions): Promise<void> {
   const { gpus, binDir, cacheDir } = settings;
-  const base = baseImageOf(settings);
-  if (gpus === undefined || base === undefined) return;
-  const gate = new CudaTorchGate(gpus, (build, onProgress) =>
-    addCudaImage(build, { base, binDir, cacheDir, layout, onProgress, signal }),
-  );
+  const prefix = torchPrefixOf(settings);
+  if (gpus === undefined || prefix === undefined) return;
+  const gates = new Map<string, CudaTorchGate<string>>();
+  const newGate = (base: string): CudaTorchGate<string> =>
+    new CudaTorchGate(gpus, async (build, onProgress) => {
+      if (settings.registry) await pullIfMissing(base, binDir, layout, signal);
+      return addCudaImage(build, { base, binDir, cacheDir, layout, onProgress, signal });
+    });
   while (!signal.aborted) {
     try {
       const { items } = await api.call<{ items: Pod[] }>("/api/v1/pods?fieldSelector=spec.nodeName=", {
         signal,
       });
       for (const { metadata, spec } of items.filter(isGated)) {
+        const base = spec.containers.find(({ image }) => image.startsWith(prefix))?.image ?? prefix;
+        const gate = gates.get(base) ?? newGate(base);
+        gates.set(base, gate);
         const update = gate.updateFor(metadata.annotations);
         if (update === undefined) continue;
         const body: Pod = {
