@@ -59,6 +59,8 @@ import type {
 import type { KubernetesDriverOptions } from "./driver-options.ts";
 import { readGpuLoads } from "./gpu-loads.ts";
 import { withDriverErrors } from "./guard.ts";
+import { readLabAddresses } from "./lab-endpoints.ts";
+import { labHostReader } from "./lab-hosts.ts";
 import { LeaseInformer } from "./lease-informer.ts";
 import { LeaseStore } from "./lease-objects.ts";
 import { gatewayEndpointOf, machineAddressesOf, setGatewayRequest } from "./objects/gateway.ts";
@@ -104,7 +106,11 @@ class KubernetesDriver implements ClusterDriver {
     this.api = api;
     this.options = options;
     this.takesUserNamespaces = options.userNamespaces ?? true;
-    this.hosts = PrivateHostResolver.of(api, options);
+    this.hosts = PrivateHostResolver.of(
+      api,
+      options,
+      labHostReader(options, () => readLabAddresses(api, options.ownAddresses)),
+    );
     this.leases = new LeaseStore(api, options.node, this.hosts);
     this.informer = new LeaseInformer(api, options, (podUid) => this.agents.holdsWork(podUid));
     this.agents = new AgentConnections(

@@ -6,6 +6,7 @@
 
 import { lookup } from "node:dns/promises";
 import { closedTo, DekuperError, LOCAL_MARKET, namesOf } from "@dekuper/protocol";
+import type { Lab } from "@dekuper/protocol/internal";
 import { isPublicAddress } from "@dekuper/protocol/node";
 import { containsAddress, toBlockList } from "../base/ip-ranges.ts";
 import { parsePrivateHost } from "../config/private-hosts.ts";
@@ -26,7 +27,7 @@ const METADATA_SERVICE_RANGES = toBlockList([
   ...["fd00:c1::a9fe:a9fe", "fd00:a9fe:a9fe::1", "fd00:42::42"],
 ]);
 /** How long the resolved addresses of private hosts are cached. */
-const ADDRESS_CACHE_TTL_MS = 30_000;
+export const ADDRESS_CACHE_TTL_MS = 30_000;
 const API_TIMEOUT_MS = 15_000;
 
 /**
@@ -53,21 +54,30 @@ export function isHostAllowlisted(
   return closedTo([host], namesOf(network, sets)) === undefined;
 }
 
-/** Returns the provider's CA certificates if the task may reach a private host or the proxy, and so must trust them. */
+/** Returns the provider's and its lab's CA certificates if the task may reach a private host or the proxy, and so must trust them. */
 export function caCertificatesFor(
   network: readonly string[] | undefined,
-  { privateHosts = [], privateCa, proxy, networkSets }: PrivateHostOptions,
+  { privateHosts = [], privateCa, proxy, networkSets, labHosts }: PrivateHostOptions,
 ): string | undefined {
   const isReached = (entry: string) => isHostAllowlisted(parsePrivateHost(entry).host, network, networkSets);
   const isProxied = proxy !== undefined && network !== undefined;
-  return isProxied || privateHosts.some(isReached) ? privateCa : undefined;
+  const lab = labHosts?.();
+  return joinAuthorities(
+    isProxied || privateHosts.some(isReached) ? privateCa : undefined,
+    lab?.privateHosts?.some(isReached) ? lab.privateCa : undefined,
+  );
 }
+
+export const joinAuthorities = (...pems: readonly (string | undefined)[]): string | undefined =>
+  pems.filter((pem) => pem !== undefined).join("\n") || undefined;
 
 export interface PrivateHostOptions extends Pick<PodOptions, "networkSets" | "ownAddresses"> {
   /** Hosts of the provider's own network that tasks may reach, as `HOST` or `HOST:PORT`. */
   readonly privateHosts?: readonly string[] | undefined;
   /** The CA certificates of the private hosts, in PEM format. */
   readonly privateCa?: string | undefined;
+  /** @internal Returns the private hosts and CA certificates that a lab's founder names at present. */
+  readonly labHosts?: (() => Pick<Lab, "privateHosts" | "privateCa"> | undefined) | undefined;
   /** The URL of the proxy through which gateways reach all other hosts. */
   readonly proxy?: string | undefined;
 }
@@ -76,6 +86,8 @@ interface ResolverDependencies {
   readonly lookUp: (host: string) => Promise<readonly string[]>;
   /** Returns the cluster's own addresses, which stay blocked whatever the provider lists. */
   readonly cluster: () => Promise<readonly string[]>;
+  /** Returns a lab's hosts with their addresses. */
+  readonly ofLab?: (() => Promise<readonly PrivateHost[]>) | undefined;
   /** Returns the current time in milliseconds. */
   readonly now: () => number;
 }
@@ -94,12 +106,17 @@ export class PrivateHostResolver {
     this.sources = sources;
   }
 
-  static of(api: KubernetesApi, options: PrivateHostOptions): PrivateHostResolver {
+  static of(
+    api: KubernetesApi,
+    options: PrivateHostOptions,
+    ofLab?: ResolverDependencies["ofLab"],
+  ): PrivateHostResolver {
     return new PrivateHostResolver(
       options.privateHosts ?? [],
       {
         lookUp: resolveHost,
         cluster: async () => [...(options.ownAddresses ?? []), ...(await clusterAddresses(api))],
+        ofLab,
         now: () => performance.now(),
       },
       options.proxy,
@@ -108,6 +125,10 @@ export class PrivateHostResolver {
 
   /** Returns the private hosts with their allowed addresses. Throws if the cluster's own addresses cannot be determined. */
   async read(): Promise<readonly PrivateHost[]> {
+    return (await Promise.all([this.readOwn(), this.sources.ofLab?.() ?? []])).flat();
+  }
+
+  private async readOwn(): Promise<readonly PrivateHost[]> {
     if (this.entries.length === 0) return [];
     const at = this.sources.now();
     if (this.kept === undefined || at - this.kept.at >= ADDRESS_CACHE_TTL_MS)

@@ -1,6 +1,6 @@
-import { isDekuperError, parseImage, type Refusal } from "@dekuper/protocol";
-import { isLabImage } from "@dekuper/protocol/internal";
-import { findImage, type RegistryImage } from "@dekuper/protocol/node";
+import { isDekuperError, type Network, parseImage, type Refusal } from "@dekuper/protocol";
+import { isLabImage, type Lab } from "@dekuper/protocol/internal";
+import { findImage, labRegistryFetch, type RegistryImage } from "@dekuper/protocol/node";
 import type { Clock } from "../base/clock.ts";
 import type { ClusterDriver, ClusterImages } from "../cluster/driver.ts";
 
@@ -12,12 +12,12 @@ export interface ImageCheckerDeps {
   readonly clock: Pick<Clock, "now">;
   readonly settings: {
     readonly isLocalNetwork: boolean;
-    /** The network file's images. */
-    readonly marketImages?: readonly string[];
     readonly imageHosts: readonly string[];
     readonly maxImageBytes: number;
   };
-  /** Looks up the image in its registry. The default connects only to public addresses. */
+  /** Returns the network file as it is now. */
+  readonly currentNetwork?: () => { readonly images: Network["images"]; readonly lab?: Lab | undefined };
+  /** Looks up the image in its registry. The default connects only to public addresses and to a lab's registries. */
   readonly find?: (image: string, signal: AbortSignal, isHere: boolean) => Promise<RegistryImage>;
 }
 
@@ -63,7 +63,7 @@ export class ImageChecker {
     const { imageHosts, isLocalNetwork } = this.deps.settings;
     const { host } = parseImage(image);
     const isLocal = host === "localhost";
-    if (isLocal ? !isLocalNetwork : !imageHosts.some((pattern) => matchesHostPattern(pattern, host)))
+    if (isLocal ? !isLocalNetwork : !takesImagesFrom(host, imageHosts, this.deps.currentNetwork?.().lab))
       return { refused: { reason: "image-host", needs: host } };
     try {
       const { names, isComplete } = await this.clusterImages(signal);
@@ -89,9 +89,9 @@ export class ImageChecker {
       ({ names }) => names.has(image),
       () => false, // an unreachable cluster is reported elsewhere
     );
-    return isHere || this.deps.settings.marketImages?.includes(image)
-      ? { isHere }
-      : imageRefusal("image-missing");
+    const { images = {}, lab } = this.deps.currentNetwork?.() ?? {};
+    const isPublished = [...Object.values(images), ...(lab?.formerImages ?? [])].includes(image);
+    return isHere || isPublished ? { isHere } : imageRefusal("image-missing");
   }
 
   private clusterImages(signal: AbortSignal): Promise<ClusterImages> {
@@ -125,9 +125,10 @@ export class ImageChecker {
     failures: number,
     signal: AbortSignal,
   ): Promise<ImageCheckResult> {
-    const { find = queryRegistry, settings } = this.deps;
+    const fetch = labRegistryFetch(this.deps.currentNetwork?.().lab, parseImage(image).host);
+    const { find = () => findImage(image, limited, fetch, isHere), settings } = this.deps;
+    const limited = AbortSignal.any([signal, AbortSignal.timeout(REGISTRY_TIMEOUT_MS)]);
     try {
-      const limited = AbortSignal.any([signal, AbortSignal.timeout(REGISTRY_TIMEOUT_MS)]);
       const found = await find(image, limited, isHere);
       const { maxImageBytes } = settings;
       if (found.kind === "missing")
@@ -165,8 +166,10 @@ export class ImageChecker {
   }
 }
 
-const queryRegistry = (image: string, signal: AbortSignal, isHere: boolean) =>
-  findImage(image, signal, undefined, isHere);
+/** Tells whether the node's owner or its lab's founder has named a registry. */
+export const takesImagesFrom = (host: string, imageHosts: readonly string[], lab: Lab | undefined): boolean =>
+  imageHosts.some((pattern) => matchesHostPattern(pattern, host)) ||
+  labRegistryFetch(lab, host) !== undefined;
 
 /** Matches a host against a pattern in which each `*` stands for one DNS label. */
 export function matchesHostPattern(pattern: string, host: string): boolean {

@@ -1,12 +1,14 @@
 import { type AnswerOf, isDekuperError, parseImage, parseTag } from "@dekuper/protocol";
-import { type RegistryFetch, resolveImage } from "@dekuper/protocol/node";
+import type { Lab } from "@dekuper/protocol/internal";
+import { labRegistryFetch, type RegistryFetch, resolveImage } from "@dekuper/protocol/node";
 import type { Clock } from "../base/clock.ts";
-import { matchesHostPattern } from "./images.ts";
+import { takesImagesFrom } from "./images.ts";
 
 interface TagResolverDeps {
   readonly clock: Pick<Clock, "now">;
   readonly imageHosts: readonly string[];
-  /** Sends requests to registries. The default connects only to public addresses. */
+  readonly lab?: () => Lab | undefined;
+  /** Sends requests to registries. The default connects only to public addresses and to a lab's registries. */
   readonly fetch?: RegistryFetch;
 }
 
@@ -28,7 +30,7 @@ export class TagResolver {
 
   async resolve(image: string): Promise<AnswerOf<"resolve">> {
     const { host } = parseTag(image);
-    if (!this.deps.imageHosts.some((pattern) => matchesHostPattern(pattern, host)))
+    if (!takesImagesFrom(host, this.deps.imageHosts, this.deps.lab?.()))
       return { refused: { reason: "image-host", needs: host.slice(0, 128) } };
     const now = this.deps.clock.now();
     for (const [name, { at }] of this.known) if (now - at >= TAG_CACHE_TTL_MS) this.known.delete(name);
@@ -39,7 +41,8 @@ export class TagResolver {
 
   private async ask(image: string): Promise<AnswerOf<"resolve">> {
     try {
-      return { digest: parseImage(await resolveImage(image, this.deps.fetch)).digest };
+      const { fetch = labRegistryFetch(this.deps.lab?.(), parseTag(image).host) } = this.deps;
+      return { digest: parseImage(await resolveImage(image, fetch)).digest };
     } catch (error) {
       if (!isDekuperError(error)) throw error;
       const isMissing = [401, 403, 404].includes(Number(error.details.status));

@@ -1,4 +1,5 @@
 import { DekuperError } from "@dekuper/protocol";
+import { currentNetwork } from "@dekuper/protocol/internal";
 import { closedSubnetsOf } from "../base/own-subnets.ts";
 import { retryUntilReachable } from "../base/retry.ts";
 import { reloadingKubeconfig } from "../cluster/api/kubeconfig.ts";
@@ -47,7 +48,12 @@ export async function connectCluster(
   const onLost = () =>
     fail(new DekuperError("LEADER_LOCK_HELD", "The leader lock was lost: another daemon may use this key."));
   lock.lost.addEventListener("abort", onLost, { once: true });
-  const images = { agent: base.config.agentImage, torch: base.network.images.torch };
+  const images = {
+    agent: base.config.agentImage,
+    get torch() {
+      return currentNetwork(base.network).images.torch;
+    },
+  };
   const gpuHolds = new GpuHolds({ driver, images, clock, log });
   life.onStop(() => gpuHolds.stop(AbortSignal.timeout(RELEASE_TIMEOUT_MS)));
   const selfTest = gpuVerdicts && startSelfTest(base, driver, gpuVerdicts, gpuHolds, newTimeLimit);
@@ -72,7 +78,6 @@ function startSelfTest(
   newTimeLimit: NewTimeLimit | undefined,
 ): SelfTest {
   const { config, settings, network, life } = base;
-  const kernel = { torchImage: network.images.torch, pullSeconds: PULL_TIMEOUT_SECONDS };
   const selfTest = new SelfTest({
     ...base,
     driver,
@@ -87,7 +92,8 @@ function startSelfTest(
       const found = await testGpus(
         {
           ...settings(),
-          ...kernel,
+          torchImage: currentNetwork(network).images.torch,
+          pullSeconds: PULL_TIMEOUT_SECONDS,
           isQuick,
           onGpusInUse,
           userNamespaces: userNamespaces && config.userNamespaces,
@@ -125,11 +131,13 @@ export function kubernetesDriver(
     networkSets: config.internet.sets,
     privateHosts: config.internet.privateHosts,
     privateCa: config.internet.privateCa,
+    labHosts: () => currentNetwork(network).lab,
     proxy: config.internet.proxy,
     ownAddresses: announcedIpsOf(config),
     closedSubnets: () => closedSubnetsOf(network),
     labEndpoints:
-      roster && (() => labEndpointsOf(network, endorsed(), { node, partsPort: config.partsPort })),
+      roster &&
+      (() => labEndpointsOf(currentNetwork(network), endorsed(), { node, partsPort: config.partsPort })),
     onTraffic: ({ sent, received }) => {
       metrics.traffic.inc({ direction: "sent" }, sent);
       metrics.traffic.inc({ direction: "received" }, received);

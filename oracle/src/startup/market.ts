@@ -1,9 +1,10 @@
 import { formatBytes, namesOf } from "@dekuper/protocol";
+import { currentNetwork } from "@dekuper/protocol/internal";
 import { systemClock } from "../base/clock.ts";
 import { sanitizeText } from "../base/log.ts";
 import { closedSubnetsOf } from "../base/own-subnets.ts";
 import { announcedIpsOf } from "../cluster/api/own-address.ts";
-import { isHostAllowlisted } from "../cluster/private-hosts.ts";
+import { isHostAllowlisted, joinAuthorities } from "../cluster/private-hosts.ts";
 import type { OracleConfig } from "../config/schema.ts";
 import { judgePrivateHosts } from "../monitoring/doctor/private-hosts.ts";
 import { Accounts } from "../offers/accounts.ts";
@@ -87,7 +88,10 @@ export function createMarketServices(
     maxBytes: disk.downloadBytes,
     allowedHosts: namesOf(config.internet.allow, config.internet.sets),
     ownAddresses: async () => [...(await ownAddresses()), ...closedSubnets()],
-    openedHosts: async () => ({ hosts: await openedHosts(), ca: config.internet.privateCa }),
+    openedHosts: async () => ({
+      hosts: await openedHosts(),
+      ca: joinAuthorities(config.internet.privateCa, currentNetwork(network).lab?.privateCa),
+    }),
     now: () => Math.floor(clock.now() / 1000),
     log,
   });
@@ -139,7 +143,8 @@ export function createMarketServices(
     capacity,
     images: new ImageChecker({
       ...shared,
-      settings: { ...config, isLocalNetwork: network.local, marketImages: Object.values(network.images) },
+      settings: { ...config, isLocalNetwork: network.local },
+      currentNetwork: () => currentNetwork(network),
     }),
     slots: new QuoteNonceAllocator(shared),
     pods: waiting,

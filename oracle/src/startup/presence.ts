@@ -6,6 +6,7 @@ import {
   rtcConfigurationOf,
   TOKEN_DECIMALS,
 } from "@dekuper/protocol";
+import { currentNetwork } from "@dekuper/protocol/internal";
 import { formatUnits, type Hex } from "viem";
 import { WorkerSessions } from "../leases/sessions.ts";
 import type { OwnerService } from "../monitoring/console/owner-service.ts";
@@ -46,7 +47,11 @@ export async function startPeerService(
   const { partsHost: host, partsPort: port } = config;
   const parts = await startChunkServer({ host, port, store: blobs, policy: readPolicy, count });
   const sessions = new WorkerSessions(driver, runs, parts);
-  const tags = new TagResolver({ clock, imageHosts: config.imageHosts });
+  const tags = new TagResolver({
+    clock,
+    imageHosts: config.imageHosts,
+    lab: () => currentNetwork(network).lab,
+  });
   const witness: PeerProber = new PeerProber(() => peer);
   const answers: RequestHandlers = {
     offer: async (request) => {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { DekuperError } from "@dekuper/protocol";
+import type { Lab } from "@dekuper/protocol/internal";
 import type { RegistryImage } from "@dekuper/protocol/node";
 import { ImageChecker } from "../../src/offers/images.ts";
 
@@ -18,6 +19,7 @@ function aChecker(world: {
   isComplete?: boolean;
   isLocalNetwork?: boolean;
   cluster?: "unreachable";
+  lab?: Lab;
   registry?: () => Promise<RegistryImage>;
 }) {
   const state = { ...world, nowMs: 0, lists: 0, asked: [] as string[] };
@@ -33,9 +35,9 @@ function aChecker(world: {
     settings: {
       isLocalNetwork: state.isLocalNetwork ?? true,
       imageHosts: ["ghcr.io", "*.pkg.dev"],
-      marketImages: [ofLab],
       maxImageBytes: 1_000,
     },
+    currentNetwork: () => ({ images: { torch: ofLab }, lab: state.lab }),
     find: (image) => {
       state.asked.push(image);
       return state.registry?.() ?? Promise.resolve({ kind: "found", bytes: 1_000 });
@@ -204,4 +206,26 @@ it("accepts a lab's image that the network file names or the cluster has, withou
     refused("image-missing"),
   ]);
   assert.deepEqual(state.asked, []);
+});
+
+describe("in a lab whose network file changes", () => {
+  const lab: Lab = { url: "https://gpu1.example.org:4443", certificate: "", founder: "0x" };
+
+  it("an image that an upgrade has replaced still runs, and one that was never published does not", async () => {
+    const { state, check } = aChecker({ isLocalNetwork: false, lab });
+    const former = ofLab.replaceAll("abab", "cdcd");
+    assert.deepEqual(await check(former), refused("image-missing"));
+    state.lab = { ...lab, formerImages: [former] };
+    assert.deepEqual(await check(former), elsewhere);
+  });
+
+  it("a registry counts from the moment at which the founder names it, and only at that port", async () => {
+    const { state, check } = aChecker({ isLocalNetwork: false, lab });
+    const imageAt = (host: string) => check(`${host}/app@${digest}`);
+    const closed = (needs: string) => ({ refused: { reason: "image-host", needs } });
+    assert.deepEqual(await imageAt("hub.example.org:5000"), closed("hub.example.org:5000"));
+    state.lab = { ...lab, registries: ["http://hub.example.org:5000"] };
+    assert.deepEqual(await imageAt("hub.example.org:5000"), elsewhere);
+    assert.deepEqual(await imageAt("hub.example.org"), closed("hub.example.org"));
+  });
 });

@@ -4,7 +4,7 @@
  * order the controller's image, so their size and number are limited.
  */
 import type { Envelope, Resources } from "@dekuper/protocol";
-import { SMALL_CONTROLLER } from "@dekuper/protocol/internal";
+import { LAB_REGISTRY, SMALL_CONTROLLER } from "@dekuper/protocol/internal";
 import { isLabController, LAB_CONTROLLERS_PER_VCPU } from "../../cluster/objects/lab-controller.ts";
 
 export interface ControllerSlots {
@@ -12,6 +12,9 @@ export interface ControllerSlots {
   /** The market's image with the `dekuper` command, if it names one. */
   readonly image: string | undefined;
 }
+
+/** A lab has one such image for each upgrade, and a node accepts only those that the founder has published. */
+const LAB_CONTROLLER_PREFIX = `${LAB_REGISTRY}/dekuper@`;
 
 export const isControllerSized = ({ gpus, vCpus, memoryMiB, storageMiB, interconnect }: Resources): boolean =>
   gpus === 0 &&
@@ -27,7 +30,9 @@ export function getsControllerSlot(
   others: () => readonly Envelope[] = () => [],
 ): boolean {
   const isController = ({ image, workers, resources }: Envelope): boolean =>
-    image === slots?.image && workers === 1 && isControllerSized(resources);
+    (image === slots?.image || image.startsWith(LAB_CONTROLLER_PREFIX)) &&
+    workers === 1 &&
+    isControllerSized(resources);
   if (slots === undefined || !isController(envelope)) return false;
   const sharers = isLabController(envelope) ? LAB_CONTROLLERS_PER_VCPU : 1;
   return others().filter(isController).length < slots.count * sharers;

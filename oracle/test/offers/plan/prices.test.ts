@@ -148,6 +148,16 @@ describe("a controller of managed runs", () => {
     assert.deepEqual(answer({ memoryMiB: 1_000 }, [h100]), [1_001, H100]);
   });
 
+  it("shares the slots with the controllers of a lab's earlier and later images", () => {
+    const ofLab = (digit: string) => ({
+      ...controller,
+      image: `lab.dekuper.internal/dekuper@sha256:${digit.repeat(64)}`,
+    });
+    const own = { ...slots, image: ofLab("1").image };
+    assert.ok(getsControllerSlot(ofLab("2"), own));
+    assert.ok(!getsControllerSlot(ofLab("2"), own, () => [ofLab("1"), ofLab("3")]));
+  });
+
   it("gets no slot if it is large, has another image, or all are taken", () => {
     const larger = [{ gpus: 1 }, { vCpus: 2 }, { memoryMiB: 2_049 }, { storageMiB: 16_385 }];
     const changes = [
