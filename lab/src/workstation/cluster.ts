@@ -18,6 +18,7 @@ import {
   stopCluster,
 } from "@dekuper/kubernetes";
 import { DekuperError, type Network } from "@dekuper/protocol";
+import { LAB_REGISTRY } from "@dekuper/protocol/internal";
 import type { WorkstationFiles } from "../../../cli/src/plugin-api.ts";
 import { runCommand } from "../../../packages/kubernetes/src/machine/command.ts";
 import { lockHolder } from "../../../packages/kubernetes/src/machine/file-lock.ts";
@@ -59,7 +60,7 @@ export async function findHardware(
 
 /** The embedded cluster keeps colleagues' mistakes apart. It has not been reviewed for tasks of strangers. */
 export function registryOf({ lab, images }: Network): ImageRegistry {
-  if (lab !== undefined) return { url: lab.url, certificate: lab.certificate, images };
+  if (lab !== undefined) return { url: lab.url, certificate: lab.certificate, host: LAB_REGISTRY, images };
   throw new DekuperError(
     "NOT_ALLOWED",
     "A workstation serves only a lab, and this market is open to strangers.",

@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { clusterLayout, defaultCacheDir, describeGpus } from "@dekuper/kubernetes";
 import { nodeAddressOf, type OracleConfig, readHoldings } from "@dekuper/node";
 import { DekuperError, type Network, networkSchema } from "@dekuper/protocol";
+import { refreshLab } from "@dekuper/protocol/internal";
 import {
   type CommandContext,
   checkInvitation,
@@ -29,6 +30,7 @@ import { kubernetesBlockers } from "../../../packages/machine/check.mjs";
 import { firewallWarning } from "../service/firewall.ts";
 import { findHardware, registryOf, type Workstation } from "./cluster.ts";
 import { previewConfig } from "./config.ts";
+import { refreshIfReachable, textOf } from "./follow-lab.ts";
 import {
   checkCapacity,
   checkFolder,
@@ -68,7 +70,7 @@ export interface JoinPlan extends Workstation {
   readonly warnings: readonly string[];
 }
 
-/** `text` is the invitation, `-`, or empty to go on with what an earlier join has recorded. */
+/** `text` is the invitation, `-`, the address to which the lab has moved, or empty to go on with what an earlier join has recorded. */
 export async function planJoin(
   context: CommandContext,
   text: string,
@@ -76,7 +78,8 @@ export async function planJoin(
 ): Promise<JoinPlan> {
   const files = workstationFiles(context.env);
   const earlier = readRecord(files);
-  const given = text || earlier?.invitation;
+  const movedTo = text.startsWith("https://") ? URL.parse(text)?.origin : undefined;
+  const given = movedTo === undefined ? text || earlier?.invitation : undefined;
   if (given === undefined && !(earlier && existsSync(files.network))) throw notJoined();
   const invitation =
     given === undefined
@@ -109,7 +112,7 @@ export async function planJoin(
   refuseActiveRuns(files, config);
   if (!lockHolder(serviceLockOf(files))) await checkPorts([...labPortsOf(config), config.httpPort]);
   warnings.push(...(await findRisks(files, config, kubeconfig, env)));
-  const { network, networkText } = await findLab(files, invitation, context.signal);
+  const { network, networkText } = await findLab(files, invitation, movedTo, context.signal);
   const sells =
     kubeconfig === undefined
       ? hardware?.gpus
@@ -167,13 +170,21 @@ async function findRisks(
 async function findLab(
   files: WorkstationFiles,
   invitation: Invitation | undefined,
+  movedTo: string | undefined,
   signal: AbortSignal,
 ): Promise<Pick<JoinPlan, "network" | "networkText">> {
   const readOwn = () => {
     const networkText = readFileSync(files.network, "utf8");
     return { network: networkSchema.parse(JSON.parse(networkText)), networkText };
   };
-  if (invitation === undefined) return readOwn();
+  if (invitation === undefined) {
+    const own = readOwn();
+    const { lab, deployment } = own.network;
+    const newest = await (lab && movedTo
+      ? refreshLab({ lab, deployment }, { origin: movedTo, signal })
+      : refreshIfReachable(own.network, signal));
+    return newest === undefined ? own : { network: newest.network, networkText: textOf(newest.content) };
+  }
   const { network, content } = await fetchLabNetwork(invitation, signal);
   const own = existsSync(files.config) ? readOwn().network : network;
   if (
@@ -184,7 +195,7 @@ async function findLab(
       hint: "Run `sudo dekuper node leave` first.",
     });
   await checkInvitation(invitation, existsSync(files.keystore) ? nodeAddressOf(files) : undefined, signal);
-  return { network, networkText: `${JSON.stringify(content, undefined, 2)}\n` };
+  return { network, networkText: textOf(content) };
 }
 
 async function describeCluster(

@@ -9,6 +9,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { acquireLock, clusterLayout, type Progress, patienceWith, stopCluster } from "@dekuper/kubernetes";
 import { loadConfig, type NodeRuns, networkOf, readHoldings, runOracle } from "@dekuper/node";
+import { currentNetwork } from "@dekuper/protocol/internal";
 import { useProxy } from "@dekuper/protocol/node";
 import { type Handler, reduceBufferGcOverhead, workstationFiles } from "../../../cli/src/plugin-api.ts";
 import {
@@ -20,6 +21,7 @@ import {
   workingCluster,
 } from "./cluster.ts";
 import { updatePrograms } from "./config.ts";
+import { followLab, keepNetworkFile, refreshIfReachable } from "./follow-lab.ts";
 import { requireRoot } from "./machine.ts";
 import { notJoined, readRecord } from "./record.ts";
 import { Shutdown } from "./shutdown.ts";
@@ -41,12 +43,23 @@ export const serve: Handler = async ({ env, out, signal }) => {
   const isEmbedded = record.kubeconfig === undefined;
   const onProgress = (line: string): void => out.tell(line);
   const config = loadConfig(files.config);
-  const workstation = { files, record, network: networkOf(config) };
+  const joined = networkOf(config);
+  const workstation = {
+    files,
+    record,
+    get network() {
+      return currentNetwork(joined);
+    },
+  };
   const shutdown = new Shutdown(workstation, config, onProgress);
   const lock = await acquireLock(serviceLockOf(files));
   try {
-    if (isEmbedded && workingCluster(files) === undefined)
+    using _updates = keepNetworkFile(files, joined, onProgress);
+    if (isEmbedded && workingCluster(files) === undefined) {
       await awaitHardware(workstation, onProgress, signal);
+      // The cluster pulls the images that it lacks, and the lab may have changed while this machine was off.
+      await refreshIfReachable(joined, signal);
+    }
     updatePrograms(files, await openCluster(workstation, { onProgress, signal }));
     onProgress(`Restarting, because ${await runDaemon(workstation, { onProgress, signal, shutdown })}.`);
     await stopCluster(files.cluster);
@@ -107,6 +120,7 @@ async function runDaemon(workstation: Workstation, serving: Serving): Promise<st
   });
   // A daemon that waits for the founder's chain may have runs too.
   const hasRuns = () => runs?.exist() ?? readHoldings(config.stateDir).runs.length > 0;
+  const following = followLab(workstation, serving.onProgress, over.signal);
   using inhibitor = new SleepInhibitor(serving.onProgress);
   try {
     const signal = AbortSignal.any([serving.signal, over.signal]);
@@ -114,6 +128,7 @@ async function runDaemon(workstation: Workstation, serving: Serving): Promise<st
   } finally {
     if (serving.signal.aborted && runs !== undefined) await serving.shutdown.saveRuns(runs);
     over.abort();
+    await following;
     await (await starting.catch(() => undefined))?.stop();
   }
 }
