@@ -19,13 +19,13 @@ type Allowed = Pick<LabFields, "privateHosts" | "registries" | "privateCa">;
 const MAX_ENTRIES = 64;
 
 /** `dekuper market allow [HOST]`: changes or lists the lab's private hosts and registries. */
-export const allow: Handler<AllowOptions> = async (context, [typed], options) => {
+export const allow: Handler<AllowOptions> = async (context, [typed = ""], options) => {
   const { registry, remove, ca } = options;
-  if (typed === undefined && (registry || remove))
+  if (typed === "" && (registry || remove))
     throw new DekuperError("USAGE", `--${remove ? "remove" : "registry"} needs a host.`, {
       hint: "`dekuper market allow` lists those that are allowed.",
     });
-  const entry = typed === undefined ? undefined : (registry ? readRegistry : readPrivateHost)(typed);
+  const entry = typed === "" ? undefined : (registry ? readRegistry : readPrivateHost)(typed);
   const authorities = ca === undefined ? {} : { privateCa: ca === "none" ? undefined : await readCaFile(ca) };
   const isChange = entry !== undefined || ca !== undefined;
   let lab = await findLab(context);
