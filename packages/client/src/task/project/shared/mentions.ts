@@ -22,7 +22,7 @@ export interface Mention {
 }
 
 /** Also finds the path in `${DATA:-/mnt/data}` and in `file:///mnt/data`, but not in `$ROOT/mnt` or `https://host/mnt`. */
-const ABSOLUTE_PATH = /(?:(?<![\p{L}\p{N}_.~/$)}*-])|(?<=:-|file:\/\/))(?:\/+[\p{L}\p{N}_.@+=-]+)+/gu;
+const ABSOLUTE_PATH = /(?:(?<![\p{L}\p{N}_.~/$)}*-])|(?<=:-))(?:\/+[\p{L}\p{N}_.@+=-]+)+/gu;
 /** What continues a name with a pattern, a variable or an escape. */
 const OPEN_END = /^(?:[*?[{$%\\]|["']\s*[+%$])/;
 /** Folders that images have, and in which tasks make their own files. */
@@ -39,7 +39,7 @@ export function mentionsWithin(folders: readonly string[], texts: readonly TaskT
       const isQuotedWithSpace = /["']$/.test(before) && after.startsWith(" ");
       const isOpen = !folders.includes(whole) && (isQuotedWithSpace || OPEN_END.test(after));
       const path = isOpen ? whole.slice(0, whole.lastIndexOf("/")) : whole;
-      if (before.endsWith(":") && typed.startsWith("//")) continue; // a URL's host
+      if (before.endsWith(":") && /^\/\/[^/]/.test(typed)) continue; // a URL's host
       if (!sharedFolderOf(path, folders) || !sharedPathSchema.safeParse(path).success || found.has(path))
         continue;
       const key = /([\w.-]+)["']?[ \t]*[=: ][ \t]*["']?$/.exec(before)?.[1] ?? "";

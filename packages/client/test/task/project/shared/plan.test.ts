@@ -41,7 +41,9 @@ const LAB = {
   gpu2: ["/mnt/data", "/mnt/data/imagenet"],
   gpu3: ["/srv/models"],
 };
-const settings = { network: aNetwork(), token: { symbol: "USDC", decimals: 6 }, key: newSpendingKey() };
+const IMAGE = `localhost/image@sha256:${"0".repeat(64)}`;
+const network = { ...aNetwork(), images: { busybox: IMAGE, torch: IMAGE } };
+const settings = { network, token: { symbol: "USDC", decimals: 6 }, key: newSpendingKey() };
 
 const fileOf = (fields: object): TaskFile =>
   parseTaskFile(JSON.stringify({ name: "job", template: "batch", duration: "1m", inputs: ["."], ...fields }));
@@ -119,7 +121,7 @@ describe("a task in a lab", () => {
 
   it("is not warned of paths that it makes, or that an image of its own may have", async () => {
     const command = "mkdir /work && sed /a/d /work/x /tmp/y /notes/z";
-    assert.equal(said(await load({ command, volumes: { notes: "/notes" }, project: "p" })), "");
+    assert.equal(said(await load({ command, volumes: { notes: "/notes" } })), "");
     assert.equal(said(await load({ command: "ls /app", image: `ghcr.io/a/b@sha256:${"0".repeat(64)}` })), "");
   });
 
@@ -133,7 +135,7 @@ describe("a task in a lab", () => {
   });
 
   it("keeps its volume where a folder would be", async () => {
-    const { spec } = await load({ command: "ls /mnt/data", volumes: { own: "/mnt/data" }, project: "p" });
+    const { spec } = await load({ command: "ls /mnt/data", volumes: { own: "/mnt/data" } });
     assert.deepEqual([spec.sharedFolders, spec.sharedPaths], [["/srv/models"], undefined]);
   });
 
