@@ -32,7 +32,7 @@ done; echo "GOT:$DEKUPER_SHARED_FOLDERS"`;
 const RESOURCES = { cpu: 1, memory: "256Mi", storage: "256Mi", duration: "10m" };
 
 const found = (label: string, log: string): string[] =>
-  [...log.matchAll(new RegExp(`${label}:([\\w/:]+)`, "g"))].map(([, path = ""]) => path);
+  [...log.matchAll(new RegExp(`${label}:(/?\\w[\\w/:]*)`, "g"))].map(([, path = ""]) => path);
 
 it("a workstation's shared folders", { timeout: 1_200_000 }, async (t) => {
   await using lan = new Lan();
@@ -65,8 +65,8 @@ it("a workstation's shared folders", { timeout: 1_200_000 }, async (t) => {
     assert.match(await machine.run("dekuper node share /mnt/datasets/"), /New tasks find \/mnt\/datasets at/);
     await machine.run("dekuper node share /mnt/team --group 4242 --yes && dekuper node share /mnt/remote");
     assert.match(
-      await member.run("dekuper node status gpu1"),
-      /shares \/mnt\/datasets, \/mnt\/remote, \/mnt\/team/,
+      await member.run("dekuper node status all"),
+      /gpu1 shares \/mnt\/datasets, \/mnt\/remote, \/mnt\/team/,
     );
   });
 

@@ -293,5 +293,8 @@ function printNodeTable(out: Terminal, nodes: readonly (MarketNode & Endorsed)[]
       ...endorserCell(node),
     ]),
   );
+  for (const { offer } of nodes)
+    if (offer?.sharedFolders?.length)
+      out.paragraph(`${offer.name} shares ${offer.sharedFolders.join(", ")}.`);
   out.next(`dekuper node status ${nodes[0]?.address}`);
 }
