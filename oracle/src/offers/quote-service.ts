@@ -31,6 +31,7 @@ import { systemClock } from "../base/clock.ts";
 import { leaseName } from "../base/lease-name.ts";
 import { sanitizeText } from "../base/log.ts";
 import type { ChainReader } from "../chain/reader.ts";
+import { isLabController } from "../cluster/objects/lab-controller.ts";
 import type { SharedFolders } from "../cluster/shared-folders.ts";
 import type { Caller, RequestHandlers } from "../peers/peer.ts";
 import type { VolumeService } from "../peers/volume-service.ts";
@@ -220,7 +221,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
       };
     // Another request may have been admitted since this one was judged.
     const placed = { ...wanted, pools: known?.pools ?? pools };
-    if (this.queueFor(allocator)?.admit(allocator, placed, ticket) === false)
+    if (this.queueFor(envelope, allocator)?.admit(allocator, placed, ticket) === false)
       return this.refuse(NOT_ITS_TURN);
     const record = journal.prepare(wanted);
     await pods.ask(record, inputLinks, hubLinks, site);
@@ -295,7 +296,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
           this.soldBeside(known),
         ),
       };
-      const queue = asker.skipsQueue ? undefined : this.queueFor(allocator);
+      const queue = asker.skipsQueue ? undefined : this.queueFor(envelope, allocator);
       const mayTake =
         queue && ((demand: ResourceDemand) => queue.mayStart(allocator, asker, envelope, demand));
       const offer = planOffer(envelope, { ...allocator, mayTake }, known?.pools);
@@ -321,8 +322,10 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
   }
 
   /** Controllers do not queue: they are how other runs wait, and they fit beside any GPU task. */
-  private queueFor({ hasControllerSlot }: OfferContext): QuoteServiceDeps["queue"] {
-    return this.deps.queue?.isOn && !hasControllerSlot ? this.deps.queue : undefined;
+  private queueFor(envelope: Envelope, { hasControllerSlot }: OfferContext): QuoteServiceDeps["queue"] {
+    // One with large inputs gets no slot, and its member is still waiting at the terminal.
+    const isController = hasControllerSlot || isLabController(envelope);
+    return this.deps.queue?.isOn && !isController ? this.deps.queue : undefined;
   }
 
   /** Returns the tasks of the other leases that are running, or whose quote can still be ordered. */
