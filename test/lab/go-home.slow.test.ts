@@ -1,0 +1,186 @@
+/** Submit, and go home: a lab whose founder is its only workstation, with one card on the stand-in driver, and three members. */
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { it } from "node:test";
+import { defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
+import type { LeaseStatus, NodeStatus } from "../../oracle/src/monitoring/status.ts";
+import { bundleCommand } from "../../packages/provision/src/checkout.ts";
+import { ensureGeth } from "../../packages/provision/src/geth.ts";
+import { RTX_4090 } from "../gpu/driver/cards.ts";
+import { useStandInDriver } from "../gpu/driver/stand-in.ts";
+import { enterNewNetwork } from "../kit/own-network.ts";
+import { until } from "../kit/until.ts";
+import { installTinyproxy } from "../provider/programs.ts";
+import { Lan } from "./lan.ts";
+
+await enterNewNetwork(async () => {
+  await useStandInDriver({ cards: [RTX_4090] });
+  await bundleCommand(undefined);
+  await Promise.all([
+    prepareCluster({ cacheDir: defaultCacheDir(), images: ["busybox", "dekuper"] }),
+    ensureGeth(),
+    installTinyproxy(),
+  ]);
+});
+
+const DISK = `set -e; umask 022; mkdir ~/disk; mount --bind ~/disk /mnt
+mkdir /mnt/datasets; echo "the lab's data" > /mnt/datasets/rows`;
+const MEMBERS = ["ada", "bo", "cy"];
+const RESOURCES = { gpu: 1, cpu: 1, memory: "256Mi", storage: "256Mi", duration: "1h" };
+/** The workstation's founder, node and status page, and a port of the laptop. */
+const TARGETS = ["gpu1.example.org:4443", "192.168.77.11:4001", "192.168.77.11:9464", "192.168.77.21:4001"];
+const KNOCK = `(printf 'CONNECT %s HTTP/1.1\\r\\nHost: lab\\r\\n\\r\\n' $to; sleep 3000) | nc 127.0.0.1 29398 | (read -r answer; echo "$to $answer")`;
+const TASKS = {
+  hold: {
+    command: `trap "exit 0" TERM; for to in ${TARGETS.join(" ")}; do ${KNOCK} & done; sleep 3000 & wait`,
+    network: ["*", "market.dekuper.internal"],
+  },
+  train: {
+    command: "(date +%s; cat who /mnt/datasets/rows; nvidia-smi -L) > /output/result",
+    inputs: ["who"],
+  },
+};
+
+it("a lab with one workstation", { timeout: 1_800_000 }, async (t) => {
+  await using lan = new Lan();
+  const [workstation, laptop] = [await lan.machine("gpu1"), await lan.machine("laptop")];
+  const project = join(laptop.home, "project");
+  /** The members take turns at one laptop, each with a key and records of their own. */
+  const as = (member: string, words: string): string =>
+    `DEKUPER_STATE=~/${member} XDG_CONFIG_HOME=~/${member}/config dekuper ${words}`;
+  const resultIn = (folder: string): string[] =>
+    readFileSync(join(laptop.home, folder, "output/result"), "utf8").split("\n");
+  const switchLaptopOff = async (): Promise<void> => {
+    await laptop.cutPower();
+    await laptop.boot();
+  };
+  /** The leases that have been ordered and have not ended. The daemon answers faster than `dekuper node status`. */
+  const leases = async (): Promise<LeaseStatus[]> => {
+    const status = await workstation
+      .start("curl --silent --noproxy '*' 127.0.0.1:9464/status")
+      .json<NodeStatus>();
+    return status.leases.filter(({ phase, hiredAt }) => hiredAt !== undefined && phase !== "over");
+  };
+  const step = async (name: string, work: () => Promise<void>): Promise<void> => {
+    let hasPassed = false;
+    await t.test(name, async () => {
+      await work();
+      hasPassed = true;
+    });
+    assert.ok(hasPassed, await workstation.run("grep -hv '\"level\":30' ~/node/service/*.log | tail -n 20"));
+  };
+
+  await workstation.run(DISK);
+  const { invitation } = await workstation.json(
+    "market create lab --host gpu1.example.org --images busybox,agent,dekuper --no-app --yes",
+  );
+  await workstation.run(`dekuper node join ${invitation} --yes && dekuper node share /mnt/datasets`);
+  for (const member of MEMBERS) {
+    const invited = await workstation.json(`market invite --name ${member} --credits 100`);
+    await laptop.run(as(member, `market join ${invited.invitation} --yes`));
+  }
+  for (const [name, settings] of Object.entries(TASKS)) {
+    const task = { name, image: "busybox", resources: RESOURCES, ...settings };
+    writeFileSync(join(project, `${name}.yaml`), JSON.stringify(task));
+  }
+  await laptop.run(as("ada", "run hold.yaml --wait --detach --yes"));
+  await until("the GPU is taken", async () => (await leases()).length > 0, {
+    intervalMs: 2_000,
+  });
+
+  await step(
+    "tells a member whose run waits on the laptop that it must stay on, and later that it did not",
+    async () => {
+      const said = await laptop.run(as("bo", "run hold.yaml --wait --detach --yes"));
+      assert.match(said, /This machine must stay on.* --managed/);
+      await switchLaptopOff();
+      assert.match(await laptop.run(as("bo", "status")), /hold waits without a supervisor.*dekuper attach/);
+      await laptop.run(as("bo", "stop hold --yes"));
+    },
+  );
+
+  await step(
+    "takes managed runs without further flags while its GPU is busy, and offers one at a terminal",
+    async () => {
+      for (const member of MEMBERS) {
+        writeFileSync(join(project, "who"), `${member}\n`);
+        const isAsked = member === "cy";
+        const flags = isAsked ? "--wait" : "--managed";
+        const run = laptop.start(as(member, `run train.yaml --detach ${flags}`), { hasTerminal: isAsked });
+        for (const question of isAsked ? [/can\s+be\s+off\?.*\[y\/N\]/s, /in\s+total\?.*\[y\/N\]/s] : []) {
+          await run.until(question);
+          run.type("y\n");
+        }
+        const said = await run.said();
+        assert.match(said, /It waits up to 14d .* gpu1 could take the budget.* holds this run's key/);
+        assert.match(said, /waits for a provider under its controller, so this machine can be off/);
+      }
+      await switchLaptopOff();
+    },
+  );
+
+  await step(
+    "keeps the controllers through a drain that frees the GPU, and runs all three with the laptop off",
+    async () => {
+      await laptop.cutPower();
+      assert.match(
+        await workstation.run("dekuper node drain --by now"),
+        /3 controllers of managed runs will stay/,
+      );
+      await until("the GPU is free", async () => (await leases()).every(({ gpus }) => gpus === 0), {
+        intervalMs: 2_000,
+      });
+      assert.equal((await leases()).length, MEMBERS.length);
+      await workstation.run("dekuper node resume");
+      await until("the end of all controllers", async () => (await leases()).length === 0, {
+        intervalMs: 3_000,
+      });
+    },
+  );
+
+  const starts: number[] = [];
+  await step(
+    "hands each member their result afterwards, with what it has read in the shared folder",
+    async () => {
+      const bootedAt = Date.now() / 1000;
+      await laptop.boot();
+      for (const member of MEMBERS) {
+        const said = await laptop.run(as(member, `fetch train --to ~/${member}-result`));
+        const [at, who, data, gpu = ""] = resultIn(`${member}-result`);
+        assert.deepEqual([who, data], [member, "the lab's data"], said);
+        assert.match(gpu, /4090/);
+        starts.push(Number(at));
+      }
+      assert.ok(Math.max(...starts) <= bootedAt);
+    },
+  );
+
+  await t.test("has started the runs in the order of their submission", () => {
+    assert.deepEqual(
+      starts,
+      [...new Set(starts)].toSorted((one, other) => one - other),
+    );
+  });
+
+  await t.test("has let a task reach the lab's ports, and no others", async () => {
+    const log = await laptop.run(as("ada", "logs hold"));
+    const answers = TARGETS.map((target) => new RegExp(`${target} HTTP/1.1 (\\d+)`).exec(log)?.[1]);
+    assert.deepEqual(answers, ["200", "200", "403", "403"], log);
+  });
+
+  await step("admits a member and hands out a result through a proxy, with no other route", async () => {
+    const gate = await lan.machine("gpu2");
+    writeFileSync(join(gate.home, "project/proxy.conf"), "Port 3128\nBasicAuth ada secret\nLogLevel Info\n");
+    await gate.start(`exec ${await installTinyproxy()} -d -c proxy.conf`).until(/Accepting connections/);
+    await laptop.run(`ip route add unreachable ${workstation.address}`);
+    const invited = await workstation.json("market invite --name di --credits 1");
+    const joining = as("di", `market join ${invited.invitation} --yes`);
+    const proxy = (login: string): string =>
+      `https_proxy=http://${login}@${gate.address}:3128 no_proxy= NO_PROXY=`;
+    assert.match(await laptop.run(`${proxy("ada:wrong")} ${joining}`, 1), /The proxy \S+ refuses/);
+    await laptop.run(`${proxy("ada:secret")} ${joining}`);
+    await laptop.run(`${proxy("ada:secret")} ${as("cy", "fetch train --to ~/from-home")}`);
+    assert.equal(resultIn("from-home")[1], "cy");
+  });
+});
