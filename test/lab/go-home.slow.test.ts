@@ -1,6 +1,6 @@
 /** Submit, and go home: a lab whose founder is its only workstation, with one card on the stand-in driver, and three members. */
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import { defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
@@ -25,19 +25,21 @@ await enterNewNetwork(async () => {
 });
 
 const DISK = `set -e; umask 022; mkdir ~/disk; mount --bind ~/disk /mnt
-mkdir /mnt/datasets; echo "the lab's data" > /mnt/datasets/rows`;
+mkdir /mnt/datasets; echo "the lab's data" > /mnt/datasets/rows; echo closed > /mnt/datasets/gate`;
 const MEMBERS = ["ada", "bo", "cy"];
 const RESOURCES = { gpu: 1, cpu: 1, memory: "256Mi", storage: "256Mi", duration: "1h" };
 /** The workstation's founder, node and status page, and a port of the laptop. */
 const TARGETS = ["gpu1.example.org:4443", "192.168.77.11:4001", "192.168.77.11:9464", "192.168.77.21:4001"];
 const KNOCK = `(printf 'CONNECT %s HTTP/1.1\\r\\nHost: lab\\r\\n\\r\\n' $to; sleep 3000) | nc 127.0.0.1 29398 | (read -r answer; echo "$to $answer")`;
+/** A task goes on until the test writes its name into the shared folder. */
+const gate = (name: string): string => `until grep -qw ${name} /mnt/datasets/gate; do sleep 1; done`;
 const TASKS = {
   hold: {
-    command: `trap "exit 0" TERM; for to in ${TARGETS.join(" ")}; do ${KNOCK} & done; sleep 3000 & wait`,
+    command: `for to in ${TARGETS.join(" ")}; do ${KNOCK} & done; ${gate("hold")}`,
     network: ["*", "market.dekuper.internal"],
   },
   train: {
-    command: "(date +%s; cat who /mnt/datasets/rows; nvidia-smi -L) > /output/result",
+    command: `(date +%s; cat who /mnt/datasets/rows; nvidia-smi -L) > /output/result; ${gate("$(cat who)")}`,
     inputs: ["who"],
   },
 };
@@ -120,24 +122,37 @@ it("a lab with one workstation", { timeout: 1_800_000 }, async (t) => {
     },
   );
 
-  await step(
-    "keeps the controllers through a drain that frees the GPU, and runs all three with the laptop off",
-    async () => {
-      await laptop.cutPower();
-      assert.match(
-        await workstation.run("dekuper node drain --by now"),
-        /3 controllers of managed runs will stay/,
-      );
-      await until("the GPU is free", async () => (await leases()).every(({ gpus }) => gpus === 0), {
-        intervalMs: 2_000,
-      });
-      assert.equal((await leases()).length, MEMBERS.length);
-      await workstation.run("dekuper node resume");
-      await until("the end of all controllers", async () => (await leases()).length === 0, {
-        intervalMs: 3_000,
-      });
-    },
-  );
+  const untilLeases = (what: string, count: number, gpus: number) =>
+    until(
+      what,
+      async () => {
+        const found = await leases();
+        return (
+          found.length === count &&
+          found.filter((lease) => lease.gpus > 0 && lease.phase === "running").length === gpus
+        );
+      },
+      { intervalMs: 2_000 },
+    );
+  const letEnd = (names: string): void =>
+    appendFileSync(join(workstation.home, "disk/datasets/gate"), `${names}\n`);
+
+  await step("runs them in their turn with the laptop off", async () => {
+    await laptop.cutPower();
+    letEnd("hold ada bo");
+    await untilLeases("the last member's run, beside only its own controller", 2, 1);
+  });
+
+  await step("keeps a controller through a drain, which then resumes its run", async () => {
+    assert.match(
+      await workstation.run("dekuper node drain --by now"),
+      /1 controller of managed runs will stay/,
+    );
+    await untilLeases("the end of the drained run", 1, 0);
+    letEnd("cy");
+    await workstation.run("dekuper node resume");
+    await untilLeases("the end of the controller", 0, 0);
+  });
 
   const starts: number[] = [];
   await step(
@@ -170,14 +185,14 @@ it("a lab with one workstation", { timeout: 1_800_000 }, async (t) => {
   });
 
   await step("admits a member and hands out a result through a proxy, with no other route", async () => {
-    const gate = await lan.machine("gpu2");
-    writeFileSync(join(gate.home, "project/proxy.conf"), "Port 3128\nBasicAuth ada secret\nLogLevel Info\n");
-    await gate.start(`exec ${await installTinyproxy()} -d -c proxy.conf`).until(/Accepting connections/);
+    const relay = await lan.machine("gpu2");
+    writeFileSync(join(relay.home, "project/proxy.conf"), "Port 3128\nBasicAuth ada secret\nLogLevel Info\n");
+    await relay.start(`exec ${await installTinyproxy()} -d -c proxy.conf`).until(/Accepting connections/);
     await laptop.run(`ip route add unreachable ${workstation.address}`);
     const invited = await workstation.json("market invite --name di --credits 1");
     const joining = as("di", `market join ${invited.invitation} --yes`);
     const proxy = (login: string): string =>
-      `https_proxy=http://${login}@${gate.address}:3128 no_proxy= NO_PROXY=`;
+      `https_proxy=http://${login}@${relay.address}:3128 no_proxy= NO_PROXY=`;
     assert.match(await laptop.run(`${proxy("ada:wrong")} ${joining}`, 1), /The proxy \S+ refuses/);
     await laptop.run(`${proxy("ada:secret")} ${joining}`);
     await laptop.run(`${proxy("ada:secret")} ${as("cy", "fetch train --to ~/from-home")}`);
