@@ -312,7 +312,7 @@ async function proposeNew(
   const start: StartingPoint = options.resume
     ? await prepareResume(account, runsToResume(runs, entry, options), entry, options)
     : { access: account.access(), task };
-  const waits = mayWait(submission, start.task, options);
+  const waits = mayWait(submission, start.task, options) || options.waitIfBusy === true;
   const advised = await withEarlierFileWarnings(account, start.task, submission.origin);
   await reportActivity(options, "asking providers");
   const proposing = (own: PreparedTask) =>
@@ -417,7 +417,7 @@ async function recordNewRun(
   const { warm, stopped, price, isWaiting } = proposal;
   const id = taskIdOf(access.market.network.deployment, addressOf(access), task.order);
   const inputs = shared?.inputs ?? id;
-  const waits = !warm && mayWait({ trial }, task, options);
+  const waits = !warm && (isWaiting || mayWait({ trial }, task, options));
   const record = await account.create(
     newRecord({
       id,

@@ -10,6 +10,7 @@ import { type Address, type Hex, zeroHash } from "viem";
 import { mergeOrders, type NamedRun } from "../chain/list-runs.ts";
 import { costSoFarOf, maxOrderCostOf, type RunState, type RunSummary } from "../chain/runs.ts";
 import { commandDeadlineOf, leaseExtensionSecondsOf } from "../chain/time-limit.ts";
+import type { QueuePlace } from "../lease/order/queue-ticket.ts";
 import type { Condition } from "../model/conditions.ts";
 import { endRuleOf } from "../model/ends.ts";
 import { runName, type SpendingKey } from "../model/keys.ts";
@@ -17,6 +18,7 @@ import { leaseKey } from "../model/run.ts";
 import { conditionsOf } from "./health/run-conditions.ts";
 import type { LockHolder } from "./host.ts";
 import { isStopAwaitingOrder, phaseOf } from "./phase.ts";
+import { queuePlaceOf } from "./queue-place.ts";
 import { isOpenRequest, ordersIn, type Phase, type RunEnd, type RunRecord, runOf } from "./record.ts";
 
 /** The current or former controller of a managed run. Amounts are in token base units. */
@@ -58,6 +60,8 @@ export interface RunOverview extends Omit<NamedRun, "state"> {
   /** The total time added by extensions, including those at former providers. */
   readonly extendedSeconds: number;
   readonly end?: (RunEnd & { readonly isFailure: boolean; readonly label: string }) | undefined;
+  /** Set while the run waits in a provider's queue. Without a supervisor it keeps its place, but is skipped. */
+  readonly queue?: QueuePlace | undefined;
   /** When the kept machine stops waiting for the next run. */
   readonly warmUntil?: number | undefined;
   /** True if a later run has reused this run's kept machine. */
@@ -181,6 +185,7 @@ export function overviewOf(known: OverviewSources, now: number): RunOverview {
     (phase === "running" || (phase === "delivering" && record?.phase !== "stopping" && end === undefined));
   const { isFailure, label } = endRuleOf(end?.kind ?? "");
   const { controller, paid = 0n } = controllerOf(known, now) ?? {};
+  const queue = record && ORDERING_PHASES.includes(phase) ? queuePlaceOf(record) : undefined;
   const billed = tasks.flatMap(({ leases }) =>
     leases.filter(({ state }) => state === "running").map(leaseKey),
   );
@@ -198,6 +203,7 @@ export function overviewOf(known: OverviewSources, now: number): RunOverview {
     timeLimitAt: isPaid && end === undefined ? timeLimitOf(known) : undefined,
     extendedSeconds: extendedSecondsOf(known),
     end: end && { ...end, isFailure, label },
+    ...(queue && { queue }),
     warmUntil: phase === "warm" ? record?.warmUntil : undefined,
     isSuperseded: next !== undefined,
     sweep: trial?.sweep,

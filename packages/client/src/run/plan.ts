@@ -201,7 +201,10 @@ export function planRetry(
     (step.kind === "hire" && !isAwaitingRun(error)) || ("site" in step && !("request" in step))
       ? searchBackoff
       : defaultBackoff;
-  return { tries, error, ...(shouldRetry(record, step, error, now) && { againAt: now + wait(tries) }) };
+  // A run that stays away from its queue for long is skipped.
+  const isQueued = (error.details.position ?? error.details.wasOvertaken) !== undefined;
+  const againAt = now + wait(isQueued ? 1 : tries);
+  return { tries, error, ...(shouldRetry(record, step, error, now) && { againAt }) };
 }
 
 function shouldRetry(

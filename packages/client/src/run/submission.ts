@@ -52,6 +52,8 @@ export interface RunOptions extends ConfirmCallbacks, ControllerSettings {
   readonly trustSaved?: boolean | undefined;
   /** Waits if all providers are busy. */
   readonly wait?: boolean | undefined;
+  /** @internal Like `wait`, but only if they are busy at submission. A run that fails to launch on a free one then fails at once. */
+  readonly waitIfBusy?: boolean | undefined;
   /** Launches a controller, which supervises the run while this machine is off. Outside a lab, it needs a `budget`. See docs/guides/overnight.md. */
   readonly managed?: boolean | undefined;
   /**

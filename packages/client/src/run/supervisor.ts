@@ -49,7 +49,7 @@ import { moveEndedSite, moveSite, replaceLostProvider, unassignSites } from "./s
 import { extend, MOVE_UNCONFIRMED_ERROR, stop, withSettledRequest } from "./steps/requests.ts";
 import { withLegacyTask } from "./stored-task.ts";
 import { awaitTrialSlot } from "./trial-limit.ts";
-import { describeAwaited, describeWait, isAwaitingRun } from "./waiting.ts";
+import { waitingActivity } from "./waiting.ts";
 
 /** These steps change a run's leases, so only one process may take them at a time. A stop request aborts them. */
 const LEASE_CHANGING_STEPS: readonly Step["kind"][] = [
@@ -107,7 +107,7 @@ export class Supervisor {
   /** Leaves the run to the next supervisor. No step may be in progress. */
   async release(): Promise<void> {
     await this.#observer.close();
-    await this.#health.close();
+    await Promise.all([this.#health.close(), this.#searches.settled()]);
     for (const release of [this.#turn, this.#lock]) release?.();
     this.#turn = undefined;
     this.#lock = undefined;
@@ -243,6 +243,7 @@ export class Supervisor {
       try {
         const step = await plan(record, this.#account.now());
         if (isReached(record, step)) return record;
+        if (step.kind === "wait" && this.#lock) await this.#searches.record(this.#contextFor(record, signal));
         if (step.kind === "wait") await this.#observer.wait(POLL_INTERVAL_MS, signal);
         else await this.#take(step, record, signal);
         isFull &&= step.kind === "wait";
@@ -278,6 +279,7 @@ export class Supervisor {
     const over = new AbortController();
     const signal = AbortSignal.any([outer, over.signal]);
     const releases: ReleaseLock[] = [];
+    const links = () => this.#account.access(record.consumer).links;
     let pending: readonly PendingOffer[] = [];
     const onSearched = (requests: readonly PendingOffer[]): void => {
       pending = requests;
@@ -285,12 +287,11 @@ export class Supervisor {
     try {
       this.#endIfOvertaken(step, record, over, signal);
       if (!(await this.#enter(step, record, releases, signal))) return;
+      const ticket = this.#searches.resume(key, step, record, links());
+      void ticket?.keepAlive(this.#account.host.clock, signal);
+      const context = { ...this.#contextFor(record, signal), onSearched, ticket };
+      await this.#act(step, context, record.retries[key] === undefined);
       this.#searches.end(key);
-      await this.#act(
-        step,
-        { ...this.#contextFor(record, signal), onSearched },
-        record.retries[key] === undefined,
-      );
       await this.#update((now) => {
         const { [key]: failed, ...retries } = now.retries;
         return failed || (now.isPreparing && LEASE_CHANGING_STEPS.includes(step.kind))
@@ -301,8 +302,9 @@ export class Supervisor {
       if (condition !== undefined) this.#health.announce({ kind: "recovered", condition });
     } catch (error) {
       outer.throwIfAborted();
-      if (!over.signal.aborted) await this.#fail(step, record, key, error);
-      this.#searches.pause(key, this.#account.access(record.consumer).links, pending, this.#account.now());
+      if (over.signal.aborted) return;
+      await this.#searches.pause(key, links(), pending, this.#account.now());
+      await this.#fail(step, record, key, error);
     } finally {
       over.abort(null);
       for (const release of releases) release();
@@ -412,7 +414,7 @@ export class Supervisor {
 
   async #fail(step: Step, planned: RunRecord, key: string, thrown: unknown): Promise<void> {
     const account = this.#account;
-    const error = storedError(thrown);
+    const error = this.#searches.placed(key, storedError(thrown));
     this.#lastError = thrown;
     let before: string | undefined;
     const redact = await redactorOf(planned, account.access(planned.consumer).key);
@@ -433,19 +435,7 @@ export class Supervisor {
     const isSearch = step.kind === "replace" || step.kind === "move";
     if (step.kind === "drain" && step.request === undefined) {
       if (before !== error.message) emitMessage(context, `The run cannot move now. ${error.message}`, true);
-    } else if (isRepeated) {
-      const activity =
-        step.kind === "hire"
-          ? `waiting for ${describeAwaited(record)}`
-          : isSearch
-            ? "looking for another provider"
-            : "trying again";
-      this.#emit({
-        kind: "activity",
-        doing: activity,
-        detail: isAwaitingRun(error) ? "unbilled" : describeWait(error, account.now()),
-      });
-    }
+    } else if (isRepeated) this.#emit(waitingActivity(record, key, error, account.now()));
     const { condition } = record.retries[key] ?? {};
     if (isSearch && error.code === "INSUFFICIENT_FUNDS") {
       if (before === error.message) return;

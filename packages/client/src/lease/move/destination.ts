@@ -27,7 +27,8 @@ export async function prepareDestination(
   { checkpoint, output, result, ended }: Pick<RunStatus, "checkpoint" | "output" | "result" | "ended">,
   freeFunds: (prepayment: bigint) => Promise<void>,
 ): Promise<PrepareNodeOptions & { readonly task: PreparedTask }> {
-  const { market, links, key, otherKeys, run, to, outcomes, onProgress, onSearched, signal } = options;
+  const { market, links, key, otherKeys, run, to, outcomes, onProgress, onSearched, ticket, signal } =
+    options;
   // A provider that has taken its machines back is a candidate once it sells again. After a failed move, it is the last resort.
   const end = result === undefined ? undefined : kindOfReason(ended);
   const mayStay = isTakenBack(end) || end === "moved";
@@ -65,6 +66,7 @@ export async function prepareDestination(
     without,
     outcomes,
     onSearched,
+    ticket,
     signal,
   });
   const declined = [...found.declined];
@@ -74,7 +76,7 @@ export async function prepareDestination(
     await options.fund?.({ ...task.order, ratePerHour: offer.ratePerHour });
     await freeFunds(costOf(offer.ratePerHour, task.order.prepaid));
     const lease = { taskId: taskIdOf(market.network.deployment, key.account.address, task.order), index: 0 };
-    const preparation = { market, links, key, otherKeys, offer, lease, task, onProgress, signal };
+    const preparation = { market, links, key, otherKeys, offer, lease, task, ticket, onProgress, signal };
     try {
       await prepareNode(preparation);
       return preparation;

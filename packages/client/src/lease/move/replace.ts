@@ -82,6 +82,7 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
       members,
       without,
       onSearched,
+      ticket: options.ticket,
       outcomes: options.outcomes,
       signal,
     });

@@ -53,6 +53,7 @@ export interface NegotiateOptions
     | "otherKeys"
     | "task"
     | "offers"
+    | "ticket"
     | "onProgress"
     | "confirmRate"
     | "confirmProvider"
@@ -203,7 +204,11 @@ async function requestQuote(
     timeoutSignal(REQUEST_TIMEOUT_MS, signal),
   );
   if ("refused" in answer)
-    throw nodeNotReadyError(offer, refusalMessage(answer.refused, (await market.token()).symbol));
+    throw nodeNotReadyError(
+      offer,
+      refusalMessage(answer.refused, (await market.token()).symbol),
+      answer.refused.reason,
+    );
   const { quote } = answer;
   const signer = await quoteSigner(market.network.deployment, lease, quote);
   if (signer === undefined || !isAddressEqual(signer, offer.node))

@@ -21,6 +21,10 @@ export interface PendingOffer {
   readonly node: Address;
   readonly request: RequestOf<"offer">;
   readonly choice?: ProviderChoice | undefined;
+  readonly provider?: string | undefined;
+  readonly hasQueue?: boolean | undefined;
+  /** Set if the run should wait in this node's queue: at how many such nodes it must be its turn. */
+  readonly turnsNeeded?: number | undefined;
 }
 
 type Load = Pick<Presence["heartbeat"], "freeGpus" | "leases">;
@@ -53,7 +57,7 @@ export class CapacityWatch {
   /** Sends the requests that are due, in the background. Returns true once a node has made an offer or refused for good. */
   poll(now: number): boolean {
     // A command that is about to detach need not subscribe to heartbeats.
-    if (this.#hasNews || now < this.#startsAt) return this.#hasNews;
+    if (this.#hasNews || this.#nodes.length === 0 || now < this.#startsAt) return this.#hasNews;
     const present = this.#links.presence();
     for (const watched of this.#nodes) {
       const load = present.get(watched.node)?.heartbeat;
@@ -74,6 +78,10 @@ export class CapacityWatch {
       .ask(watched.node, "offer", watched.request, timeoutSignal(REQUEST_TIMEOUT_MS))
       .catch(() => undefined); // a silent node has no room to offer, and is asked again
     watched.isAsking = false;
-    if (answer !== undefined && !("refused" in answer && isPassing(answer.refused))) this.#hasNews = true;
+    if (answer === undefined) return;
+    // A node that was down or drained at the search turns out to have a queue, which the run must join.
+    const mayJoin =
+      "refused" in answer && answer.refused.hasQueue && watched.request.ticket && !watched.hasQueue;
+    if (mayJoin || !("refused" in answer && isPassing(answer.refused))) this.#hasNews = true;
   }
 }

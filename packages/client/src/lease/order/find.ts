@@ -20,7 +20,7 @@ import {
   type Refusal,
 } from "@dekuper/protocol";
 import { plainText, refusalMessage, unsharedPathOf } from "@dekuper/protocol/internal";
-import type { Address } from "viem";
+import type { Address, Hex } from "viem";
 import type { Market } from "../../chain/market.ts";
 import type { MarketNode } from "../../chain/nodes.ts";
 import type { Project } from "../../data/volumes/project.ts";
@@ -84,6 +84,7 @@ export interface FoundOffers {
 }
 
 interface AskedOffers extends Pick<FoundOffers, "offers" | "declined" | "cheaperGpu"> {
+  /** The requests that were refused for now, and those that got offers. */
   readonly pending: readonly PendingOffer[];
   readonly strangers: readonly MarketNode[];
 }
@@ -105,6 +106,8 @@ interface FindOffersOptions {
   readonly without?: readonly Address[] | undefined;
   /** @internal Called after the search with the requests worth repeating. There are none if it found providers. */
   readonly onSearched?: ((pending: readonly PendingOffer[]) => void) | undefined;
+  /** @internal The id of the run's ticket, with which nodes that have a queue serve it in its turn. */
+  readonly ticket?: Hex | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -118,7 +121,7 @@ export async function findOffers(from: FindOffersOptions): Promise<FoundOffers> 
   const pending: PendingOffer[] = [];
   for (const shape of workerLayoutsOf(from.task.spec)) {
     const asked = await askForOffers(from, shape);
-    pending.push(...asked.pending);
+    pending.push(...pendingOffersOf(asked, shape, pending));
     found = await chooseProviders(from, shape, asked);
     // The steadiest providers may exceed the price limits together, although cheaper ones would not.
     if (found.hires === 0 && shape.fewest > 1 && asked.offers.some(({ record }) => record?.failed))
@@ -145,6 +148,26 @@ export async function findOffers(from: FindOffersOptions): Promise<FoundOffers> 
   }
   from.onSearched?.(found.offers.length > 0 ? [] : pending);
   return found;
+}
+
+/**
+ * Returns the requests worth repeating. A run has one ticket at a node, so it queues for the first layout that nodes with a
+ * queue can complete. If it has enough offers already, something other than room is lacking.
+ */
+function pendingOffersOf(
+  { offers, pending }: AskedOffers,
+  { fewest }: WorkerLayout,
+  earlier: readonly PendingOffer[],
+): PendingOffer[] {
+  const turnsNeeded = fewest - offers.filter(({ hasQueue }) => !hasQueue).length;
+  const isQueueing =
+    offers.length < fewest &&
+    pending.filter(({ hasQueue }) => hasQueue).length >= turnsNeeded &&
+    !earlier.some((one) => one.turnsNeeded !== undefined);
+  return pending.flatMap((one) => {
+    if (isQueueing && one.hasQueue && one.request.ticket) return { ...one, turnsNeeded };
+    return offers.some(({ node }) => node === one.node) ? [] : one;
+  });
 }
 
 /** Chooses providers that reach each other and that the task can pay for together. */
@@ -220,7 +243,7 @@ async function askForOffers(
   shape: WorkerLayout,
   isFrugal = false,
 ): Promise<AskedOffers> {
-  const { market, without = [], signal } = from;
+  const { market, without = [], ticket, signal } = from;
   const { choice } = from.task;
   const links = connectionsFor(from.links, choice);
   const task = { ...from.task, spec: withWorkerLayout(smallestSpec(from.task), shape.most, shape.each) };
@@ -265,7 +288,7 @@ async function askForOffers(
   }
 
   const answers = new Map<Candidate, FoundOffer | DeclineReason>();
-  const lastRequests = new Map<Address, PendingOffer["request"]>();
+  const lastRequests = new Map<Address, Pick<PendingOffer, "request" | "hasQueue">>();
   const isOffer = (answer: FoundOffer | DeclineReason): answer is FoundOffer => !("words" in answer);
   const countOffers = (counts = (_: FoundOffer) => true) =>
     [...answers.values()].filter((answer) => isOffer(answer) && !hasFailedRecently(answer) && counts(answer))
@@ -285,9 +308,12 @@ async function askForOffers(
           ...(volumes?.length && { volumes }),
           ...(hosts.length > 0 && { hosts }),
           ...(acceptsInterruption && { acceptsInterruption }),
+          ...(ticket && { ticket }),
         };
-        lastRequests.set(address, request);
+        lastRequests.set(address, { request });
         const answer = await links.ask(address, "offer", request, inTime);
+        if (("refused" in answer ? answer.refused : answer).hasQueue)
+          lastRequests.set(address, { request, hasQueue: true });
         const refused = "refused" in answer ? undefined : interruptionRefusal(answer);
         return refused === undefined ? answer : { refused };
       };
@@ -348,10 +374,12 @@ async function askForOffers(
   const offers = rankOffers([...answers.values()].filter(isOffer), task.spec.duration);
   for (const [{ address: node, provider }, answer] of answers)
     if (!isOffer(answer)) declined.push({ node, provider, ...answer });
-  const pending = declined.flatMap(({ node, isForNow }) => {
-    const request = lastRequests.get(node);
-    return isForNow && request !== undefined ? { node, request, ...(choice && { choice }) } : [];
-  });
+  const pending = [...declined.filter(({ isForNow }) => isForNow), ...offers].flatMap(
+    ({ node, provider }) => {
+      const last = lastRequests.get(node);
+      return last === undefined ? [] : { node, provider, ...last, ...(choice && { choice }) };
+    },
+  );
   const advertised = [...answers].flatMap(([{ offer }, answer]) => (isOffer(answer) && offer) || []);
   const cheaperGpu = cheaperGpuThan(offers[0], resources, advertised);
   return { offers, declined, pending, strangers: chosen.strangers, cheaperGpu };

@@ -165,6 +165,7 @@ export function preparationFailedError(
   };
   return new DekuperError("NO_NODE_FITS", `${summary()}. Nothing was ordered.`, {
     cause,
+    ...(isDekuperError(cause) && cause.details.reason === "busy" && { details: { wasOvertaken: true } }),
     hint: isDownload && needsHubLinks(task.spec) ? msg`${hint} ${SEND_TOKEN_HINT}` : hint,
   });
 }

@@ -25,6 +25,7 @@ import {
   toleratedAbsenceSeconds,
   withoutSubject,
 } from "@dekuper/protocol/internal";
+import type { Hex } from "viem";
 import { pause } from "../../base/clock.ts";
 import type { Market } from "../../chain/market.ts";
 import { volumesForOffer } from "../../data/volumes/project.ts";
@@ -63,6 +64,8 @@ export interface PrepareNodeOptions extends Partial<Pick<ProjectUploadContext, "
   readonly key?: SpendingKey;
   readonly offer: FoundOffer;
   readonly lease: LeaseRef;
+  /** @internal */
+  readonly ticket?: Hex | undefined;
   readonly task: Pick<
     PreparedTask,
     | "order"
@@ -130,12 +133,13 @@ export async function keepReady(from: PrepareNodeOptions, done: AbortSignal): Pr
   }
 }
 
-const buildPrepareRequest = ({ task, lease, offer }: PrepareNodeOptions) => ({
+const buildPrepareRequest = ({ task, lease, offer, ticket }: PrepareNodeOptions) => ({
   order: task.order,
   index: lease.index,
   envelope: envelopeOf(task.spec),
   ...(task.spec.needs?.includes("split-downloads") && { site: siteOf(task.spec, lease.index) }),
   ...(offer.interruptible && { acceptsInterruption: true }),
+  ...(offer.hasQueue && ticket && { ticket }),
 });
 
 /** Uploads a task's data, and uploads it again if the node loses it. */

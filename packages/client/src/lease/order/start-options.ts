@@ -53,6 +53,8 @@ export interface StartOptions {
   readonly onSearched?: ((pending: readonly PendingOffer[]) => void) | undefined;
   /** @internal Passed on to `findOffers`. */
   readonly outcomes?: OutcomeSource | undefined;
+  /** @internal Passed on to `findOffers`, and to the nodes that prepare the run. */
+  readonly ticket?: Hex | undefined;
   /** Offers from `findOffers`, the preferred ones first. */
   readonly offers: readonly FoundOffer[];
   readonly onProgress?: ((progress: StartProgress) => void) | undefined;

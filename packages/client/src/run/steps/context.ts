@@ -1,6 +1,7 @@
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Message } from "@dekuper/protocol/internal";
 import type { ResumableTask } from "../../data/restore.ts";
+import type { QueueTicket } from "../../lease/order/queue-ticket.ts";
 import type { StartOptions } from "../../lease/order/start-options.ts";
 import type { SuccessorOptions } from "../../lease/order/successor.ts";
 import type { RunWatch } from "../../lease/watch/run-watch.ts";
@@ -39,6 +40,8 @@ export interface StepContext<Planned extends RunRecord = RunRecord>
   /** The record as it was when the step was planned. */
   readonly record: Planned;
   readonly watch?: RunWatch | undefined;
+  /** Set if the step may wait for a provider. */
+  readonly ticket?: QueueTicket | undefined;
   readonly health: HealthReporter;
   /** Also aborts when the user stops the run. */
   readonly signal: AbortSignal;
@@ -109,9 +112,11 @@ export function orderOptionsFor(
     overheadFor: (seconds) => readOvertimeCost(access.market, planned, context.account.now() + seconds),
     confirmRate: context.confirmRate,
     onSearched: context.onSearched,
+    ticket: context.ticket?.id,
     confirmProvider: async (offer: FoundOffer): Promise<void> => {
       await context.confirmProvider?.(offer, task);
       await consentToOffer(context, task, offer);
+      context.ticket?.choose(offer);
       // The flag only changes the phase of a moving or waiting run, so other orders do not need to set it.
       if (kind === "move" || planned.phase === "waiting")
         await context.update((record) => (record.isPreparing ? record : { ...record, isPreparing: true }));

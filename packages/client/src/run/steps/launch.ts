@@ -90,8 +90,8 @@ function withAgreedRate<Task extends PreparedTask>(task: Task, { terms }: RunRec
 }
 
 async function offersFor(context: StepContext, task: PreparedTask): Promise<readonly FoundOffer[]> {
-  const { access, record, signal } = context;
-  const found = await findOffers({ ...access, task, signal, onSearched: context.onSearched });
+  const { access, record, signal, onSearched, ticket } = context;
+  const found = await findOffers({ ...access, task, signal, onSearched, ticket: ticket?.id });
   const [first] = found.offers;
   if (first === undefined) throw noProviderError(task, found.declined);
   const rate = totalRateOf(found.offers.slice(0, found.hires));

@@ -7,6 +7,7 @@ import { leaseKey } from "../../model/run.ts";
 import type { StoredError } from "../../model/stored-error.ts";
 import { catchUp } from "../managed/catch-up.ts";
 import { isManagedStop, stopManagedRun } from "../managed/stop.ts";
+import { leaveRecordedQueues } from "../queue-place.ts";
 import {
   budgetOf,
   type ExtendRequest,
@@ -24,6 +25,7 @@ import type { StepContext } from "./context.ts";
 export async function stop(context: StepContext, request: StopRequest): Promise<void> {
   const stopRecorded = (own: StepContext) => stopRecordedLeases(own, request);
   await (isManagedStop(context) ? stopManagedRun(context, request, stopRecorded) : stopRecorded(context));
+  await leaveRecordedQueues(context.access.links, context.record);
   const settled = (one: RunRequest) =>
     one.kind === "stop" && isOpenRequest(one) ? { ...one, settledAt: context.account.now() } : one;
   await context.update((latest) => ({ ...latest, wishes: latest.wishes.map(settled) }));
