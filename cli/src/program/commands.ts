@@ -32,6 +32,11 @@ const sweepOptions = [
   ["--rerun", "run the trials that have succeeded again, instead of keeping them"],
 ] as const;
 
+const waitOption = [
+  "--wait",
+  "if all providers are busy, wait until one is free (default at a terminal in a lab)",
+] as const;
+
 const runOptions = [
   ...taskOptions,
   ["--dry-run", "show the price and launch nothing, like `dekuper plan`"],
@@ -42,7 +47,7 @@ const runOptions = [
   ...resumeOptions,
   ["--replace", "stop a running run of this name first; its output is saved"],
   ["--new", "start another run even if one with this name is still running"],
-  ["--wait", "if all providers are busy, wait until one is free"],
+  waitOption,
   ...sweepOptions,
 ] as const;
 
@@ -91,6 +96,7 @@ export const launchCommands: readonly CommandDefinition[] = [
     options: [
       ["--worker <number>", "in which worker, from 0 (default: 0)"],
       resultFolderOption,
+      waitOption,
       ...machineOptions({
         gpu: "rent a machine with these GPUs until you leave the shell; 0 for none",
         duration: "time limit of that machine (default: 2h)",
@@ -105,6 +111,7 @@ export const launchCommands: readonly CommandDefinition[] = [
     options: [
       ["--port <number>", "port on this machine (default: 8888, or a free one)"],
       resultFolderOption,
+      waitOption,
       ...machineOptions({
         gpu: "which GPUs, such as H100; 0 for none (default: 1)",
         duration: "time limit (default: 2h)",
