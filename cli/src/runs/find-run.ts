@@ -7,6 +7,7 @@
 import { basename, isAbsolute, relative, resolve, sep } from "node:path";
 import type { RunOverview } from "@dekuper/client";
 import {
+  describeWait,
   escapeControls,
   findRunByNameOrId,
   NameOfGroup,
@@ -155,6 +156,9 @@ async function findOnChain(
     const handle = session.dekuper.handle(record.id);
     const look = async (): Promise<boolean> => {
       run = await handle.overview();
+      const { error } = run.record?.retries.hire ?? {};
+      if (error && run.queue)
+        context.progress.step("waiting for a free provider", describeWait(error, Date.now() / 1000));
       return isOrdered();
     };
     await poll(look, { everyMs: POLL_INTERVAL_MS, signal: context.signal });

@@ -29,6 +29,10 @@ export interface NameConflictFlags {
   readonly new?: boolean | undefined;
 }
 
+/** In a lab, somebody at a terminal waits for their turn. A script fails at once, unless it passes `--wait`. */
+export const waitsByDefault = ({ out }: CommandContext, { market }: Session): boolean =>
+  out.isInteractive && market.network.lab !== undefined;
+
 /** Returns the SDK callbacks that prompt the user and report progress during a launch. `more` adds lines below the plan. */
 export function launchPrompts(
   context: CommandContext,
@@ -46,6 +50,7 @@ export function launchPrompts(
     ...providerPrompts(context),
     signal,
     by: "command",
+    waitIfBusy: waitsByDefault(context, session),
     trustSaved: (context.options as { readonly trustSaved?: boolean }).trustSaved,
     onEvent: reporter.show,
     ifRunning: flags.replace

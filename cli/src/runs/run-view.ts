@@ -37,10 +37,11 @@ export function runJson({
 /** Returns a coloured label for a run's phase, or for how it ended. Pass `kind` to use the outcome that the provider reports. */
 export function formatRunState(
   out: Terminal,
-  run: Pick<RunOverview, "phase" | "state" | "end">,
+  run: Pick<RunOverview, "phase" | "state" | "end" | "queue">,
   kind = run.end?.kind,
 ): string {
   if (run.phase === "warm") return out.paint("cyan", "kept");
+  if (run.queue && kind === undefined) return out.paint("yellow", `${run.phase} (#${run.queue.position})`);
   if (run.phase !== "ended") return out.paint(run.phase === "running" ? "cyan" : "yellow", run.phase);
   if (kind === undefined || kind === "unknown") {
     if (run.state === "completed") return "ended";

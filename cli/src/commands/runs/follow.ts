@@ -2,6 +2,7 @@
 
 import type { RunHandle } from "@dekuper/client";
 import {
+  describeWait,
   endMessage,
   formatProviderNames,
   rotationWarningsOf,
@@ -40,7 +41,7 @@ export async function detachAndReport(
   const session = await context.session();
   const { pid, logFile } = await detach(context, [handle]);
   const run = await handle.overview();
-  const { id, name, taskId, phase, leases, record } = run;
+  const { id, name, taskId, phase, leases, record, queue } = run;
   const typed = await unambiguousRunName(session, run);
   const folder = record && (record.folder ?? session.dekuper.account.host.files.defaultFolder?.(record));
   const at = {
@@ -51,9 +52,11 @@ export async function detachAndReport(
   const notice =
     isWaiting && !run.supervisor?.isController ? await stayOnNoticeOf(context, handle) : undefined;
   return {
-    json: { name, taskId, id, phase, ...at, pid: pid ?? null, folder, log: logFile ?? null, ...told },
+    json: { name, taskId, id, phase, ...at, pid: pid ?? null, folder, log: logFile ?? null, queue, ...told },
     print: (out) => {
       if (out.isQuiet) return;
+      if (queue && record?.retries.hire)
+        out.paragraph(describeWait(record.retries.hire.error, Date.now() / 1000));
       const doing =
         leases.length === 0 && run.isActive ? "waits for a provider" : run.isActive ? "runs" : "ends";
       out.paragraph(

@@ -7,12 +7,12 @@ import { shellQuote } from "../../base/invocation.ts";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult } from "../../context/handler.ts";
 import {
-  detach,
   FOREGROUND_RETRY_TIMEOUT_MS,
   superviseInForeground,
   withBackgroundRetry,
 } from "../../runs/background.ts";
 import { displayPath } from "../../runs/find-run.ts";
+import { launchAttended } from "../../runs/launch-attended.ts";
 import { explainRunExistsError, launchPrompts } from "../../runs/questions.ts";
 import { Reporter } from "../../runs/reporter.ts";
 import { projectAt, taskForCommand } from "../../task/find-task.ts";
@@ -24,7 +24,7 @@ import { waitForWorker } from "./worker.ts";
 export async function newShell(
   context: CommandContext,
   command: readonly string[],
-  flags: TaskFlags & { readonly to?: string | undefined },
+  flags: TaskFlags & { readonly to?: string | undefined; readonly wait?: boolean | undefined },
 ): Promise<CommandResult> {
   const { out, progress } = context;
   const here = process.cwd();
@@ -41,21 +41,22 @@ export async function newShell(
   const inferred = { hasFile: false, warnings: [], ...task.file?.inferred, commandText };
   const session = await context.session();
   const questions = launchPrompts(context, session, { new: true }, new Reporter(context));
-  const started = await session.dekuper
-    .run(found.path, {
+  const started = await launchAttended(context, (onSubmitted) =>
+    session.dekuper.run(found.path, {
       ...questions,
       confirm: async (proposal) => questions.confirm?.({ ...proposal, unused: undefined }), // omit the hint about --resume
       ...task,
       file: task.file && { ...task.file, inferred },
       to: flags.to,
-    })
-    .catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));
+      wait: flags.wait,
+      onSubmitted,
+    }),
+  ).catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));
   const { id, record } = await started.overview();
   const name = id.slice(0, 10);
   const runs = [started];
   return superviseInForeground(context, { runs, name: async () => name, stopsOnExit: true }, async () => {
     const open = async (): Promise<CommandResult> => {
-      await detach(context, runs);
       const worker = await waitForWorker(context, id, "0");
       progress.step("setting up", `dekuper logs ${name} -f shows that`);
       const waiting = await worker.session.links.shell(

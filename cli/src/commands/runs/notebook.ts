@@ -5,8 +5,8 @@ import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { Handler } from "../../context/handler.ts";
 import { sessionForConsumer } from "../../context/session.ts";
-import { detach } from "../../runs/background.ts";
 import { unambiguousRunName } from "../../runs/find-run.ts";
+import { launchAttended } from "../../runs/launch-attended.ts";
 import { explainRunExistsError, launchPrompts } from "../../runs/questions.ts";
 import { Reporter } from "../../runs/reporter.ts";
 import { projectAt } from "../../task/find-task.ts";
@@ -18,6 +18,7 @@ import { waitForRunEnd } from "./forward.ts";
 interface Options extends TaskFlags {
   readonly port?: string;
   readonly to?: string;
+  readonly wait?: boolean;
 }
 
 const NOTEBOOK_TASK_FILE = "notebook.task.yaml";
@@ -116,16 +117,18 @@ async function launchNotebook(
   flags: Options,
 ): Promise<RunOverview> {
   const session = await context.session();
-  const run = await session.dekuper
-    .run(wanted.path, {
-      ...launchPrompts(context, session, { new: true }, new Reporter(context)),
-      ...(await taskOptionsOf(context, wanted, { overrides: flags })),
-      to: flags.to,
-    })
-    .catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));
-  context.progress.clear();
-  await saveTask(wanted, (line) => context.out.note(line));
-  await detach(context, [run]);
+  const options = {
+    ...launchPrompts(context, session, { new: true }, new Reporter(context)),
+    ...(await taskOptionsOf(context, wanted, { overrides: flags })),
+    to: flags.to,
+    wait: flags.wait,
+  };
+  const run = await launchAttended(context, async (onSubmitted) => {
+    const started = await session.dekuper.run(wanted.path, { ...options, onSubmitted });
+    context.progress.clear();
+    await saveTask(wanted, (line) => context.out.note(line));
+    return started;
+  }).catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));
   return run.overview();
 }
 

@@ -7,6 +7,7 @@ import { planSummaryJson, printPlanSummary } from "../../runs/plan/briefing.ts";
 import { offersJson } from "../../runs/plan/offers.ts";
 import { printPlan } from "../../runs/plan/print-plan.ts";
 import { addResumeFlag } from "../../runs/plan/resume-messages.ts";
+import { waitsByDefault } from "../../runs/questions.ts";
 import { Reporter } from "../../runs/reporter.ts";
 import { taskOptionsOf } from "../../task/launch-options.ts";
 import { normalizeResumeFlags, type ResumeFlags } from "../../task/resume-flag.ts";
@@ -40,6 +41,7 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
     earlier,
     previous,
     wait,
+    waitIfBusy: waitsByDefault(context, session),
     sweep: values,
     to: flags.to,
     rerun: flags.rerun,

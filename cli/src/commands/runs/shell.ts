@@ -6,6 +6,7 @@ import { waitForWorker } from "./worker.ts";
 
 interface Options extends TaskFlags {
   readonly worker?: string;
+  readonly wait?: boolean;
   readonly afterDashes?: number;
 }
 

@@ -161,7 +161,10 @@ const showRun: Handler<{ payments?: boolean; metric?: string[] }> = async (conte
         ["id", run.id],
         ["project", otherProject],
         ["allowance", run.allowance],
-        ["state", `${formatRunState(out, details, kind)}${describeStateDetail(run, status, ended)}`],
+        [
+          "state",
+          `${formatRunState(out, { ...details, queue: undefined }, kind)}${describeStateDetail(run, status, ended)}`,
+        ],
         ["error", error],
         ["cause", advice?.cause],
         ...run.leases.map(({ node }, site) => {
