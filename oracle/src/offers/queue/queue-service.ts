@@ -184,7 +184,8 @@ export class QueueService implements Pick<RequestHandlers, "leave" | "queue" | "
     if (!this.isOn || node === undefined || !this.deps.colleagues().includes(node))
       throw new DekuperError("NOT_ALLOWED", "Only the nodes of the same lab learn who uses this one.");
     await this.lookUpMembers();
-    const leases = this.leasesOf().filter(({ state }) => state !== "over");
+    // Leases that are being prepared do not count, or a group's turn here would cost it its turn at the next node.
+    const leases = this.leasesOf().filter(({ state }) => state === "running");
     const shares = [...Map.groupBy(leases, ({ member }) => member)].map(([member, own]) => ({
       member,
       gpus: own.reduce((sum, { demand }) => sum + gpusOf(demand), 0),
