@@ -221,7 +221,7 @@ export class QueueService implements Pick<RequestHandlers, "leave" | "queue" | "
       if (lease.steps.has("hired"))
         return counted?.has(leaseName(lease)) === false ? "quoted" : isRunning(lease) ? "running" : "over";
       if ((lease.quote?.expiry ?? 0) >= now) return "quoted";
-      const isWanted = now <= pods.lastAsked(lease) + TICKET_SILENCE_SECONDS;
+      const isWanted = Math.abs(now - pods.lastAsked(lease)) <= TICKET_SILENCE_SECONDS;
       return isWanted && pods.standingOf(lease).kind !== "refused" ? "preparing" : undefined;
     };
     // A ticket's lease may have come and gone since the last plan.

@@ -207,10 +207,10 @@ export class Tickets {
 
   private ticketFor({ ticket: id, consumer, lease }: Request): Ticket | undefined {
     return [...this.tickets.values()].find((ticket) =>
-        id === undefined
-          ? lease !== undefined && ticket.lease === lease
-          : ticket.id === id && (consumer ?? ticket.consumer) === ticket.consumer,
-      );
+      id === undefined
+        ? lease !== undefined && ticket.lease === lease
+        : ticket.id === id && (consumer ?? ticket.consumer) === ticket.consumer,
+    );
   }
 
   /** `isIgnored` is asked about the leases that are being prepared without a ticket. */
@@ -232,7 +232,7 @@ export class Tickets {
           ...ticket,
           key: keyOf(ticket),
           isSilent: isSilent(ticket, now),
-          wasExpected: now <= (ticket.expectedAt ?? -Infinity) + UNFORESEEN_GRACE_SECONDS,
+          wasExpected: Math.abs(now - (ticket.expectedAt ?? -Infinity)) <= UNFORESEEN_GRACE_SECONDS,
           ...(claim && asClaim(claim)),
         };
       }),
@@ -248,7 +248,7 @@ export class Tickets {
     }
     const releasedAt = new Map<Address, number>();
     for (const [name, { member, at }] of this.lastUse)
-      if (now > at + HAND_OVER_SECONDS) this.lastUse.delete(name);
+      if (Math.abs(now - at) > HAND_OVER_SECONDS) this.lastUse.delete(name);
       else if (!running.some((lease) => lease.name === name))
         releasedAt.set(member, Math.max(at, releasedAt.get(member) ?? 0));
     return { free, owed, expiries, use, releasedAt };
@@ -278,7 +278,8 @@ interface NewLease extends Pick<NewTicket, "member" | "duration"> {
   readonly lease: string;
 }
 
+/** A time in the future is as stale as one in the past, because the clock was wrong then. */
 const isSilent = ({ isPaused, heardAt }: Ticket, now: number): boolean =>
-  isPaused === true || now > heardAt + TICKET_SILENCE_SECONDS;
+  isPaused === true || Math.abs(now - heardAt) > TICKET_SILENCE_SECONDS;
 
 const toStored = ({ heardAt: _, expectedAt: __, notBefore: ___, ...ticket }: Ticket): StoredTicket => ticket;
