@@ -84,7 +84,7 @@ export function offersJson(found: Proposal): Record<string, unknown> {
     keep: task.spec.keep ?? null,
     unusedPackageFiles: task.unusedPackageFiles ?? [],
     missingNetwork: task.missingNetwork ?? null,
-    offers: offers.map((offer) => ({ ...offer, ...estimateCostAtRate(offer, found) })),
+    offers: offers.map(({ hasQueue: _, ...offer }) => ({ ...offer, ...estimateCostAtRate(offer, found) })),
     declined: declined.map(({ parts: _parts, limit: _limit, ...offer }) => offer),
     balance: account.free,
     lastsSeconds,
