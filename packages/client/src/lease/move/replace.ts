@@ -58,7 +58,8 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   const unasked = bucket === undefined || links.isSilent(lost.node) ? lost.node : undefined;
   const saved = await findSavedWork({ ...options, site, bucket, unasked });
   const plan = await planSuccessor(options, saved?.checkpointAt);
-  const { spec, limits, members, isBlameless, endedAt = 0 } = plan;
+  // A lease that fails at once is still billed for its first minute.
+  const { spec, limits, members, isBlameless, endedAt = Number.POSITIVE_INFINITY } = plan;
   // The old provider can be a candidate too. It may have lost only one machine, and still have capacity for fewer workers. And
   // if it delivered a result, it was merely partitioned from the other providers.
   const mayStay = spec.minWorkers !== undefined || isBlameless || options.wasTakenBack;
