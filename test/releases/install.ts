@@ -23,18 +23,23 @@ export const WORKSPACES: readonly string[] = [
 /**
  * Returns the folder with a release's sources and the packages of its own lock file. The folder appears only when it is
  * complete, so an interrupted installation starts again. `repository`: the clone whose history has the release.
- * `isApp`: with all that the build of its app needs.
+ * `isApp`: with all that the build of its app needs. `isLab`: with the commands of a lab's founder and workstations.
  */
 export function installRelease(
   release: Release,
   {
     repository = root,
     isApp = false,
+    isLab = false,
     ...cache
-  }: Partial<CacheOptions> & { readonly repository?: string; readonly isApp?: boolean } = {},
+  }: Partial<CacheOptions> & {
+    readonly repository?: string;
+    readonly isApp?: boolean;
+    readonly isLab?: boolean;
+  } = {},
 ): Promise<string> {
   const { cacheDir = defaultCacheDir() } = cache;
-  const folder = join(cacheDir, "releases", `${release.commit}${isApp ? "-app" : ""}`);
+  const folder = join(cacheDir, "releases", `${release.commit}${isApp ? "-app" : ""}${isLab ? "-lab" : ""}`);
   return makeOnce(
     folder,
     { ...cache, cacheDir, lockFile: `${folder}.lock` },
@@ -52,7 +57,11 @@ export function installRelease(
         ...options,
         cwd: draft,
       });
-      const workspaces = [...WORKSPACES, ...(isApp ? ["frontend"] : [])]
+      const workspaces = [
+        ...WORKSPACES,
+        ...(isApp ? ["frontend"] : []),
+        ...(isLab ? ["lab", "packages/provision"] : []),
+      ]
         .map((name) => pathIn(draft, name))
         .filter((path) => existsSync(join(draft, path)))
         .map((path) => `--workspace=${path}`);

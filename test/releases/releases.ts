@@ -7,6 +7,12 @@ export interface Release {
 
 export const firstRelease: Release = { version: "0.1.0", commit: "3badc76f6cf3f5d17c5c833020c406c0c03ab6cb" };
 
+/** The first release with labs. */
+export const firstLabRelease: Release = {
+  version: "0.5.0",
+  commit: "7fec32f8d1d0b17d0a53f65f148f6262645c0829",
+};
+
 /** The releases that the checkout must work with, oldest first. After adding one, run `node test/releases/snapshot.ts VERSION`. */
 export const releases: readonly Release[] = [
   firstRelease,
@@ -14,5 +20,5 @@ export const releases: readonly Release[] = [
   { version: "0.2.0", commit: "1e19721ed29e2cb4f53a64b16f985f44e8d776c2" },
   { version: "0.3.0", commit: "e24d7bd1145859c6ce08b6963ed3fd63e0e4acea" },
   { version: "0.4.0", commit: "e018e807f9dbf9202237c16a5a52ecbd8cc5a180" },
-  { version: "0.5.0", commit: "7fec32f8d1d0b17d0a53f65f148f6262645c0829" },
+  firstLabRelease,
 ];
