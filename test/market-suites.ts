@@ -182,12 +182,18 @@ export const marketSuites: readonly Suite[] = [
     { group: "managed", files: ["test/managed/*.test.ts"], needs: [...realPods, "python"] },
     { lab: { needs: lightPods }, money: { needs: lightPods }, bucket: { needs: [...lightPods, "root"] } },
   ),
-  eachFile({ group: "lab", files: ["lab/test/integration/*.test.ts"], needs: [...lightPods, "geth"] }),
-  eachFile({
-    group: "lab",
-    files: ["test/lab/*.slow.test.ts"],
-    needs: [...realPods, "geth", "program:ip", "program:systemd-analyze", "chromium"],
-  }),
+  eachFile(
+    { group: "lab", files: ["lab/test/integration/*.test.ts"], needs: [...lightPods, "geth"] },
+    { released: { needs: [...lightPods, "geth", "git-history"] } },
+  ),
+  eachFile(
+    {
+      group: "lab",
+      files: ["test/lab/*.slow.test.ts"],
+      needs: [...realPods, "geth", "program:ip", "program:systemd-analyze", "chromium"],
+    },
+    { upgrade: { needs: [...realPods, "geth", "program:ip", "git-history"] } },
+  ),
   eachFile(
     { group: "bench", files: ["bench/test/*.slow.test.ts"], needs: realPods },
     {
