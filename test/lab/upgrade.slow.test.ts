@@ -115,8 +115,9 @@ it("a lab of release 0.5.0 with a workstation", { timeout: 1_800_000 }, async (t
 
   const refusal = async (words: string): Promise<string> => {
     const program = member.start(`dekuper ${words}`);
-    assert.notEqual(await program.ended, 0, program.tail());
-    return program.stderr().replace(/\s+/g, " ");
+    const code = await program.ended;
+    assert.ok(code, program.tail());
+    return program.said(code);
   };
 
   await step("names the founder's command for a registry or a host that is closed", async () => {
@@ -137,7 +138,7 @@ it("a lab of release 0.5.0 with a workstation", { timeout: 1_800_000 }, async (t
     "--registry gpu1.example.org:5000 --ca ~/ca.pem",
     "--registry http://gpu2.example.org:5000",
   ])
-    t.diagnostic(await founder.start(`dekuper market allow ${words}`).output());
+    await founder.run(`dekuper market allow ${words}`);
   await untilFollowed();
 
   await step("lets a task use the registry on its workstation, and only the named ports", async () => {
@@ -179,11 +180,7 @@ it("a lab of release 0.5.0 with a workstation", { timeout: 1_800_000 }, async (t
       const refused = founder.start(`dekuper ${create} --host gpu2.example.org --move`);
       assert.notEqual(await refused.ended, 0);
       assert.match(refused.stderr().replace(/\s+/g, " "), /does not lead to this machine/);
-      t.diagnostic(
-        await founder
-          .start(`dekuper ${create} --host lab.example.org --port 4444 --move --new-certificate`)
-          .output(),
-      );
+      await founder.run(`dekuper ${create} --host lab.example.org --port 4444 --move --new-certificate`);
       await untilFollowed();
       await member.start(`dekuper shell held -- ${RELEASE.map(shellQuote).join(" ")}`).ended;
       assert.match(await running.said(), /done 42/);
