@@ -11,6 +11,7 @@ const ROLE_LABELS: Readonly<Record<Role, string>> = {
   messages: "Messages column",
   system: "System prompt column",
   context: "Context column",
+  image: "Image column",
 };
 
 /** Shows which column plays which role, and lets the user change that. */

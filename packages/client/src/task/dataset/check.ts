@@ -2,42 +2,49 @@
  * Checks a data set before anything is uploaded or paid. The same pass writes the rows in the one form that recipes read, so
  * a pod never parses the user's file, and trains on exactly what was checked. Memory use does not grow with a file's size.
  */
-import type { DekuperError } from "@dekuper/protocol";
-import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import { hashOf } from "./hash.ts";
-import { copyOf, HoldOut, keyOf } from "./hold-out.ts";
-import type { DataFolder } from "./images.ts";
-import { type BadRow, counted, dataError, describeBadRow, excerpt, quoted } from "./problems.ts";
-import type { Layout, RoleChoices } from "./roles.ts";
-import type { Row, RowReader } from "./rows.ts";
-import { type DataFile, readTextFile } from "./text-file.ts";
+import { copyOf } from "./hold-out.ts";
+import {
+  combinedLabelsError,
+  FEW_ROWS_OF_A_LABEL,
+  type LabelCount,
+  labelWarnings,
+  tooManyLabelsError,
+} from "./labels.ts";
+import { languageOf } from "./language.ts";
+import type { DataSource } from "./parts.ts";
+import { type BadRow, counted, quotedList, type Unsupported } from "./problems.ts";
+import type { GoodRow, ReadFacts, RowOptions } from "./read-rows.ts";
+import type { Row } from "./rows.ts";
+import { type Division, type Split, Splitter } from "./splits.ts";
 
-const MIN_ROWS = 10;
 const MAX_LABELS = 5_000;
-const FEW_ROWS_OF_A_LABEL = 5;
-const LISTED_LABELS = 12;
 const PREVIEW_ROWS = 5;
 const LISTED_BAD_ROWS = 20;
 
-export type DataSource = DataFile | DataFolder;
-
-export interface DataOptions extends RoleChoices {
-  /** Default: UTF-8 or UTF-16. */
-  readonly encoding?: string | undefined;
+export interface DataOptions extends RowOptions {
   /** Appends to a file of the task's folder, such as `data/train.jsonl`. Without it, the data is only checked. */
   readonly append?: ((path: string, content: string | Uint8Array) => void | Promise<void>) | undefined;
   readonly onProgress?: ((rows: number) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface CheckedData extends Layout {
-  readonly format: string;
+export interface CheckedData extends Omit<ReadFacts, "texts"> {
   readonly rows: { readonly training: number; readonly heldOut: number; readonly bad: number };
+  /** Set if the held-out rows are the user's own. */
+  readonly ownSplit: Split | undefined;
   /** The commonest comes first. */
-  readonly labels: readonly { readonly label: string; readonly rows: number }[];
+  readonly labels: readonly LabelCount[];
+  /** A BCP 47 code, or "mul" for several. */
+  readonly language: string | undefined;
+  /** What a chat template must be able to render. */
+  readonly conversations: { readonly hasSystem: boolean; readonly hasSeveralAnswers: boolean };
   readonly preview: readonly Row[];
   /** Only the first ones. */
   readonly badRows: readonly BadRow[];
+  /** How many of the bad rows belong to each unsupported kind of task. */
+  readonly unsupportedRows: Readonly<Partial<Record<Unsupported, number>>>;
+  /** The questions' messages are among them. */
   readonly warnings: readonly string[];
   /** The characters of all rows, plus the bytes of their images. */
   readonly size: number;
@@ -45,70 +52,98 @@ export interface CheckedData extends Layout {
   readonly digest: string;
 }
 
+function splitWarnings({
+  overlap,
+  distinctHeldOut,
+  untrainedLabels,
+  validationRowsTrained,
+}: Division): string[] {
+  const unknown = untrainedLabels.filter(Boolean);
+  return [
+    overlap > 0
+      ? `The training rows have ${overlap.toLocaleString("en")} of the ${counted(distinctHeldOut, "held-out input")} too, which flatters the score.`
+      : [],
+    unknown.length > 0
+      ? `Only held-out rows have these labels, so they cannot be learned: ${quotedList(unknown)}.`
+      : [],
+    validationRowsTrained > 0
+      ? `The test rows are held out, and the training rows include ${counted(validationRowsTrained, "validation row")}.`
+      : [],
+  ].flat();
+}
+
 /** Throws `DATA_INVALID` if the data cannot be read as rows at all. For other faults, ask `objectionTo`. */
 export async function checkData(source: DataSource, options: DataOptions = {}): Promise<CheckedData> {
   const { append, onProgress, signal } = options;
-  const holdOut = new HoldOut();
+  const splitter = new Splitter();
   const preview: Row[] = [];
   const badRows: BadRow[] = [];
+  const unsupportedRows: Partial<Record<Unsupported, number>> = {};
+  const conversations = { hasSystem: false, hasSeveralAnswers: false };
   const firstPlaces = new Map<string, BadRow["at"][]>();
-  let [good, bad, size, offset, digest] = [0, 0, 0, 0, 0];
+  let [good, bad, heldOut, size, offset, digest] = [0, 0, 0, 0, 0, 0];
 
   const reject = (row: BadRow): void => {
+    if (row.unsupported) unsupportedRows[row.unsupported] = (unsupportedRows[row.unsupported] ?? 0) + 1;
     if (bad++ < LISTED_BAD_ROWS) badRows.push(row);
   };
-  const accept = (row: Row, key: number, at: BadRow["at"]): void => {
+  const severalLabels = (labels: readonly string[]) =>
+    options.combinesLabels ? undefined : combinedLabelsError(labels);
+  const accept = (row: Row, key: number, { at, split }: GoodRow): void => {
     if ("label" in row) {
       const places = firstPlaces.get(row.label) ?? [];
       if (places.length < FEW_ROWS_OF_A_LABEL) firstPlaces.set(copyOf(row.label), [...places, at]);
+    } else if ("messages" in row) {
+      conversations.hasSystem ||= row.messages[0]?.role === "system";
+      conversations.hasSeveralAnswers ||= row.messages.length > 3;
     }
     if (good++ < PREVIEW_ROWS) preview.push(row);
-    holdOut.add(key, `${JSON.stringify(row)}\n`, "label" in row ? row.label : "");
-    if (holdOut.counts.size > MAX_LABELS)
-      throw tooManyLabelsError(`more than ${counted(MAX_LABELS, "label")}`);
+    splitter.add({ key, json: `${JSON.stringify(row)}\n`, label: "label" in row ? row.label : "" }, split);
+    if (firstPlaces.size > MAX_LABELS)
+      throw (
+        severalLabels([...firstPlaces.keys()]) ??
+        tooManyLabelsError(`more than ${counted(MAX_LABELS, "label")}`)
+      );
+  };
+  const acceptImage = async (read: Extract<GoodRow, { content: unknown }>): Promise<void> => {
+    const { at, image, label, content } = read;
+    const problem = (await import("./images.ts")).imageProblemOf(content);
+    if (problem) return reject({ at, problem });
+    const hash = hashOf(content);
+    accept({ image, label, offset, size: content.length, hash }, hash, read);
+    offset += content.length;
+    await append?.("data/images.bin", content);
   };
   const write = async (name: string, rows: readonly string[]): Promise<void> => {
-    signal?.throwIfAborted();
     // Row by row, so that the digest does not depend on where the file's chunks end.
     for (const json of rows) digest = (digest * 3 + (hashOf(json) % 2 ** 48)) % 2 ** 48;
     const text = rows.join("");
     size += text.length;
     await append?.(`data/${name}.jsonl`, text);
+  };
+  const flush = async (isLast = false): Promise<void> => {
+    signal?.throwIfAborted();
+    await write("train", splitter.takeTraining());
+    const test = splitter.takeTest();
+    heldOut += test.length;
+    if (isLast || test.length > 0) await write("test", test);
     onProgress?.(good + bad);
   };
 
-  let facts: Omit<RowReader, "read">;
-  if ("files" in source) {
-    const warnings = await (await import("./images.ts")).readImages(source, async (read) => {
-      if ("problem" in read) return reject(read);
-      const { content, ...image } = read;
-      const hash = hashOf(content);
-      accept({ ...image, offset, size: content.length, hash }, hash, image.image);
-      offset += content.length;
-      await append?.("data/images.bin", content);
-      await write("train", holdOut.takeTraining());
-    });
-    facts = {
-      kind: "labelled-images",
-      format: "a folder for each label",
-      columns: {},
-      unusedColumns: [],
-      warnings,
-    };
-  } else
-    facts = await readTextFile(source, options, (batch) => {
-      for (const read of batch)
-        if ("problem" in read) reject(read);
-        else accept(read.row, keyOf(read.row), read.at);
-      return write("train", holdOut.takeTraining());
-    });
+  const { readRows } = await import("./read-rows.ts");
+  const { texts, ...facts } = await readRows(source, options, async (batch) => {
+    for (const read of batch)
+      if ("problem" in read) reject(read);
+      else if ("row" in read) accept(read.row, read.key, read);
+      else await acceptImage(read);
+    await flush();
+  });
+  const combined = facts.kind === "labelled-text" && severalLabels([...firstPlaces.keys()]);
+  if (combined) throw combined;
 
-  const groups = holdOut.finish(good);
-  // The first test rows become the samples, so copies go to the end.
-  const test = [...groups.flatMap((rows) => rows.slice(0, 1)), ...groups.flatMap((rows) => rows.slice(1))];
-  await write("train", holdOut.takeTraining());
-  await write("test", test);
-  const labels = [...holdOut.counts]
+  const division = splitter.finish();
+  await flush(true);
+  const labels = [...division.counts]
     .flatMap(([label, rows]) => (label === "" ? [] : { label, rows }))
     .sort((one, other) => other.rows - one.rows || (one.label < other.label ? -1 : 1));
   const manifest = {
@@ -116,102 +151,27 @@ export async function checkData(source: DataSource, options: DataOptions = {}): 
     kind: facts.kind,
     labels: labels.map(({ label }) => label),
     skipped: bad,
-    distinctHeldOut: groups.length,
+    distinctHeldOut: division.distinctHeldOut,
+    input: facts.input,
   };
   await append?.("data/dataset.json", `${JSON.stringify(manifest, null, 2)}\n`);
   return {
     ...facts,
-    rows: { training: good - test.length, heldOut: test.length, bad },
+    rows: { training: good - heldOut, heldOut, bad },
+    ownSplit: division.own,
     labels,
+    language: await languageOf(texts),
+    conversations,
     preview,
     badRows,
-    warnings: [...facts.warnings, ...labelWarnings(labels, firstPlaces)],
+    unsupportedRows,
+    warnings: [
+      ...facts.warnings,
+      ...splitWarnings(division),
+      ...labelWarnings(labels, firstPlaces),
+      ...facts.questions.map(({ message }) => message),
+    ],
     size: size + offset,
-    digest: digest.toString(16).padStart(12, "0"),
+    digest: ((digest + (division.own ? heldOut : 0)) % 2 ** 48).toString(16).padStart(12, "0"),
   };
-}
-
-const tooManyLabelsError = (labels: string): DekuperError =>
-  dataError(
-    "labels",
-    `The data has ${labels}, too many for a classifier.`,
-    msg`${onCommandLine("Choose another column with --label. For free answers, use --prompt and --answer.")}`,
-  );
-
-/** Names all lines of a rare label, and the first line of any other. */
-function describePlaces(places: readonly BadRow["at"][]): string {
-  const [first] = places;
-  if (typeof first === "string") return `as in ${excerpt(first, 120)}`;
-  if (places.length >= FEW_ROWS_OF_A_LABEL) return `first in line ${first}`;
-  return `${places.length === 1 ? "line" : "lines"} ${places.join(", ")}`;
-}
-
-function labelWarnings(
-  labels: CheckedData["labels"],
-  firstPlaces: ReadonlyMap<string, readonly BadRow["at"][]>,
-): string[] {
-  const listed = (names: readonly string[]): string =>
-    names
-      .slice(0, LISTED_LABELS)
-      .map((name) => `${quoted(name)} (${describePlaces(firstPlaces.get(name) ?? [])})`)
-      .join(", ") + (names.length > LISTED_LABELS ? ` and ${names.length - LISTED_LABELS} more` : "");
-  const spellings = Map.groupBy(
-    labels.map(({ label }) => label),
-    (label) =>
-      label
-        .normalize("NFKC")
-        .toLowerCase()
-        .replace(/[\s\p{Cf}]|(?<=\d)\.0+$/gu, ""),
-  );
-  const alike = [...spellings.values()].filter((names) => names.length > 1).flat();
-  const rare = labels.flatMap(({ label, rows }) => (rows < FEW_ROWS_OF_A_LABEL ? label : []));
-  return [
-    alike.length > 0 ? `These labels look alike, but count as different ones: ${listed(alike)}.` : [],
-    rare.length > 0
-      ? `Labels with fewer than ${FEW_ROWS_OF_A_LABEL} rows can hardly be learned: ${listed(rare)}. Correct any that are mistakes.`
-      : [],
-  ].flat();
-}
-
-export function describeBadRows({ rows, badRows }: CheckedData): string {
-  const more = rows.bad - badRows.length;
-  return [...badRows.map(describeBadRow), ...(more > 0 ? [`and ${counted(more, "more row")}`] : [])].join(
-    "\n",
-  );
-}
-
-/** Returns why the data must not be trained on, if there is a reason. */
-export function objectionTo(data: CheckedData, skipsBadRows = false): DekuperError | undefined {
-  const { rows, labels } = data;
-  const good = rows.training + rows.heldOut;
-  if (rows.bad > 0 && (!skipsBadRows || good === 0))
-    return dataError(
-      "bad-rows",
-      `${counted(rows.bad, "row")} cannot be used:\n${describeBadRows(data)}`,
-      good < MIN_ROWS
-        ? "Correct the data."
-        : msg`Correct the data${onCommandLine(", or train on the other rows with --skip-bad-rows")}.`,
-    );
-  const advice = "Add more examples. A few hundred are a good start.";
-  if (good < MIN_ROWS)
-    return dataError(
-      "too-few-rows",
-      `The data has ${counted(good, "usable row")}, but training and testing need ${MIN_ROWS}.`,
-      advice,
-    );
-  if (labels[0]?.rows === good)
-    return dataError(
-      "labels",
-      `All rows have the label ${quoted(labels[0].label)}.`,
-      "A classifier needs two labels or more. Check the label's column or folders.",
-    );
-  if (labels.length > good / 2)
-    return tooManyLabelsError(`${labels.length} labels in ${counted(good, "row")}`);
-  if (rows.heldOut === 0)
-    return dataError(
-      "too-few-rows",
-      "The rows repeat each other so much that none can be held out for the test.",
-      advice,
-    );
-  return undefined;
 }

@@ -109,6 +109,11 @@ export class HoldOut {
     return test;
   }
 
+  /** Makes all waiting rows training rows, because the user has test rows of their own. */
+  releaseAll(): void {
+    for (const [key, group] of this.#sorted()) this.#release(key, group);
+  }
+
   #sorted(): [number, Group][] {
     return [...this.#groups].sort(([one], [other]) => one - other);
   }

@@ -1,14 +1,27 @@
 /** How the data check reports faults. Only hints name flags, so that the app can show each message as it is. */
 import { DekuperError } from "@dekuper/protocol";
 import type { Message } from "@dekuper/protocol/internal";
+import { shellQuoted } from "../../base/shell-syntax.ts";
+
+/** The kinds of task that no recipe trains. */
+export type Unsupported = "preference-pairs" | "tool-calls" | "several-labels";
 
 export interface BadRow {
-  /** The line on which the row begins, or an image's path. */
+  /** The line on which the row begins, or its place in words: an image's path, or "row 7 of test.parquet". */
   readonly at: number | string;
   readonly problem: string;
+  /** Set if the row is valid data for another kind of task. */
+  readonly unsupported?: Unsupported;
 }
 
-export type DataFault = "format" | "encoding" | "columns" | "labels" | "bad-rows" | "too-few-rows";
+export type DataFault =
+  | "format"
+  | "encoding"
+  | "columns"
+  | "labels"
+  | "bad-rows"
+  | "too-few-rows"
+  | "unsupported";
 
 export const dataError = (fault: DataFault, message: string, hint: Message): DekuperError =>
   new DekuperError("DATA_INVALID", message, { hint, details: { fault } });
@@ -24,6 +37,10 @@ export const quoted = (text: string): string => `"${excerpt(text)}"`;
 export const quotedList = (texts: readonly string[], most = 12): string =>
   texts.slice(0, most).map(quoted).join(", ") +
   (texts.length > most ? ` and ${texts.length - most} more` : "");
+
+/** Writes a flag whose value comes from the data, so that it is safe to paste. */
+export const flag = (name: string, value: string): string =>
+  `--${name} ${shellQuoted(value.replace(/[\p{Cc}\p{Bidi_Control}]/gu, "?").slice(0, 400))}`;
 
 export const counted = (count: number, noun: string): string =>
   `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;

@@ -1,6 +1,5 @@
 /** Decides from the columns' names, and the user's choices, what a table holds. Names match in any letter case. */
-import { DekuperError } from "@dekuper/protocol";
-import { quoted, quotedList } from "./problems.ts";
+import { columnsIn, isTemplate } from "./template.ts";
 
 export type DataKind = "chat" | "text" | "labelled-text" | "labelled-images";
 
@@ -13,11 +12,12 @@ const USUAL_NAMES = {
   answer: ["completion", "response", "answer", "output", "assistant", "reply"],
   text: ["text", "sentence", "content", "review", "message", "body", "comment", "tweet", "description"],
   label: ["label", "labels", "class", "category", "sentiment", "intent", "target", "topic"],
+  image: ["image", "img"],
 } as const;
 
 export type Role = keyof typeof USUAL_NAMES;
 export const ROLES = Object.keys(USUAL_NAMES) as readonly Role[];
-/** The name of the column that plays each role. */
+/** The column that plays each role: its name, or a template that combines several. */
 export type Columns = { readonly [Name in Role]?: string | undefined };
 
 export interface RoleChoices {
@@ -26,9 +26,13 @@ export interface RoleChoices {
   readonly kinds?: readonly DataKind[] | undefined;
 }
 
-export interface Layout {
+/** All that is needed to build a model's input from a record. `data/dataset.json` stores it as `input`. */
+export interface InputSpec {
   readonly kind: DataKind;
   readonly columns: Columns;
+}
+
+export interface Layout extends InputSpec {
   readonly unusedColumns: readonly string[];
 }
 
@@ -36,6 +40,7 @@ const LAYOUTS: readonly { kind: DataKind; needs: readonly Role[]; allows: readon
   { kind: "chat", needs: ["messages"], allows: ["system"] },
   { kind: "chat", needs: ["prompt", "answer"], allows: ["system", "context"] },
   { kind: "labelled-text", needs: ["text", "label"], allows: [] },
+  { kind: "labelled-images", needs: ["image", "label"], allows: [] },
   { kind: "text", needs: ["text"], allows: [] },
 ];
 
@@ -50,6 +55,38 @@ export const foldName = (name: string): string =>
         .toLowerCase()
         .replace(/[\s\p{Cf}_"-]/gu, "");
 
+export const isPosition = (column: string): boolean => /^\d{1,3}$/.test(column);
+
+export const isUsualName = (role: Role, name: string): boolean =>
+  (USUAL_NAMES[role] as readonly string[]).includes(foldName(name));
+
+/** Returns the file's spelling of a column that the user names, or counts from 1. */
+export function findColumn(names: readonly string[], wanted: string): string | undefined {
+  const found = names.includes(wanted) ? wanted : names.find((name) => foldName(name) === foldName(wanted));
+  if (found) return found;
+  if (isPosition(wanted)) return names[Number(wanted) - 1];
+  const dot = wanted.lastIndexOf(".");
+  const outer = dot > 0 && !isPosition(wanted.slice(0, dot)) && findColumn(names, wanted.slice(0, dot));
+  return outer ? outer + wanted.slice(dot) : undefined;
+}
+
+/** Returns the plain columns that the roles read. */
+export const columnsUsedBy = (columns: Columns): string[] =>
+  Object.values(columns).flatMap((column) => (column === undefined ? [] : columnsIn(column)));
+
+export const chosenColumnsOf = ({ columns = {} }: RoleChoices): string[] => columnsUsedBy(columns);
+
+/** Returns a column or a template in the file's spelling, or undefined if the file lacks a part of it. */
+export function resolveColumn(names: readonly string[], column: string): string | undefined {
+  if (!isTemplate(column) || names.includes(column)) return findColumn(names, column);
+  let resolved: string | undefined = column;
+  for (const part of columnsIn(column)) {
+    const found = findColumn(names, part);
+    resolved = found && resolved?.replaceAll(`{${part}}`, () => `{${found}}`);
+  }
+  return resolved;
+}
+
 export function findLayout(
   names: readonly string[],
   { columns = {}, kinds }: RoleChoices,
@@ -58,40 +95,24 @@ export function findLayout(
   for (const { kind, needs, allows } of LAYOUTS) {
     const roles = [...needs, ...allows];
     if (kinds?.includes(kind) === false || chosen.some((role) => !roles.includes(role))) continue;
-    const free = names.filter((name) => name !== "");
-    const found: { [Name in Role]?: string | undefined } = {};
+    // Most columns called "image" hold only a file's name, so the caller must have seen the bytes.
+    if (kind === "labelled-images" && !chosen.includes("image")) continue;
+    let free = names.filter((name) => name !== "");
+    const found: { [Name in Role]?: string } = {};
     for (const role of new Set([...chosen, ...roles])) {
       const own = columns[role];
-      const wanted = own === undefined ? USUAL_NAMES[role] : [foldName(own)];
-      const folded = free.map(foldName);
-      const places = [free.indexOf(own ?? ""), ...wanted.map((name) => folded.indexOf(name))];
-      const place = places.find((at) => at >= 0);
-      if (place !== undefined) [found[role]] = free.splice(place, 1);
+      const column =
+        own === undefined
+          ? USUAL_NAMES[role].map((name) => findColumn(free, name)).find(Boolean)
+          : resolveColumn(names, own);
+      if (column === undefined || Object.values(found).includes(column)) continue;
+      found[role] = column;
+      free = free.filter((name) => name !== column && !columnsIn(column).includes(name));
     }
     // Beside a text, any other column might be a label whose name we do not know.
-    const isAmbiguous = kind === "text" && kinds === undefined && names.length > 1;
+    const isAmbiguous = kind === "text" && kinds === undefined && free.length > 0;
     if (!isAmbiguous && [...needs, ...chosen].every((role) => role in found))
       return { kind, columns: found, unusedColumns: free };
   }
   return undefined;
-}
-
-/** `details.columns` has the names as JSON, for a client that lets the user choose among them. */
-export function unknownRolesError(names: readonly string[], { columns = {} }: RoleChoices): DekuperError {
-  const missing = Object.values(columns).find(
-    (name) => name !== undefined && !names.map(foldName).includes(foldName(name)),
-  );
-  const cause =
-    missing === undefined
-      ? "It is unclear which columns to train on"
-      : `There is no column ${quoted(missing)}`;
-  return new DekuperError("DATA_INVALID", `${cause}. The file has ${quotedList(names) || "none"}.`, {
-    details: { fault: "columns", columns: JSON.stringify(names) },
-    hint: [
-      "A table needs a header row. Name the columns to use:",
-      "for a classifier: --text COLUMN --label COLUMN",
-      "for a chat model: --prompt COLUMN --answer COLUMN",
-      "for plain text:   --text COLUMN --recipe chat",
-    ].join("\n"),
-  });
 }

@@ -1,6 +1,8 @@
 /** Turns a record's fields into the row that a recipe reads, or says what is wrong with them. */
-import { type BadRow, quoted } from "./problems.ts";
-import { foldName, type Layout, type Role } from "./roles.ts";
+import { cellText, type Fields, fieldOf, isEmpty, isNested, valueAt } from "./fields.ts";
+import { type BadRow, quoted, type Unsupported } from "./problems.ts";
+import type { Columns, InputSpec, Role } from "./roles.ts";
+import { columnsIn, fillTemplate, isTemplate } from "./template.ts";
 
 export interface Turn {
   readonly role: "system" | "user" | "assistant";
@@ -23,15 +25,10 @@ export type Row =
       readonly hash: number;
     };
 
-export type ReadRow = BadRow | { readonly at: number; readonly row: TextRow };
+/** What a model is given: a text, or a conversation that ends with the user's turn. */
+export type ModelInput = { readonly text: string } | { readonly messages: readonly Turn[] };
 
-/** Reads one format of text file. `read` gets all of its lines in order, and then `undefined`. */
-export interface RowReader extends Layout {
-  readonly format: string;
-  /** What the reader has passed over, or doubts. */
-  readonly warnings: readonly string[];
-  read(text: string | undefined, line: number): ReadRow[];
-}
+export type RowProblem = Omit<BadRow, "at">;
 
 const MAX_LABEL_LENGTH = 256;
 const SPEAKERS = new Map<string, Turn["role"]>([
@@ -39,51 +36,79 @@ const SPEAKERS = new Map<string, Turn["role"]>([
   ...["user", "human"].map((name) => [name, "user"] as const),
   ...["assistant", "gpt", "model", "bot"].map((name) => [name, "assistant"] as const),
 ]);
+const TOOL_SPEAKER = /^(tool|function|observation|ipython)/i;
 
 /** Not an `Error`, because a million bad rows would spend their time on stack traces. */
 class Problem {
-  readonly text: string;
-  constructor(text: string) {
-    this.text = text;
+  readonly facts: RowProblem;
+  constructor(problem: string, unsupported?: Unsupported) {
+    this.facts = unsupported ? { problem, unsupported } : { problem };
   }
 }
 
-export const isBlank = (text: string): boolean => !/\S/.test(text);
-const isEmpty = (value: unknown): boolean =>
-  value === undefined || value === null || (typeof value === "string" && isBlank(value));
-
-/** Returns the first of these fields that an object has, in any letter case. */
-export function fieldOf(record: unknown, ...names: string[]): unknown {
-  if (typeof record !== "object" || record === null) return undefined;
-  const key =
-    names.find((name) => Object.hasOwn(record, name)) ??
-    Object.keys(record).find((own) => names.map(foldName).includes(foldName(own)));
-  return key === undefined ? undefined : Reflect.get(record, key);
+function catching<Result>(build: () => Result): Result | RowProblem {
+  try {
+    return build();
+  } catch (error) {
+    if (error instanceof Problem) return error.facts;
+    throw error;
+  }
 }
 
 function textOf(value: unknown, what: string): string {
   if (isEmpty(value)) throw new Problem(`${what} is ${value === undefined ? "missing" : "empty"}`);
-  if (typeof value === "object") throw new Problem(`${what} is a list or an object, not text`);
-  const text = String(value);
+  if (isNested(value)) throw new Problem(`${what} is a list or an object, not text`);
+  const text = cellText(value);
   if (!text.isWellFormed() || text.includes("\0")) throw new Problem(`${what} has an invalid character`);
   return text;
+}
+
+/** In a template, each item of a list or an object gets a line. So does each position of parallel lists. */
+function spelledOut(value: unknown): string {
+  if (value instanceof Uint8Array) throw new Problem("a column of the template is not text");
+  if (!isNested(value)) return cellText(value);
+  const line = (item: unknown): string =>
+    isNested(item) ? Object.values(item).map(cellText).join(": ") : cellText(item);
+  if (Array.isArray(value)) return value.map(line).join("\n");
+  const lists: unknown[] = Object.values(value);
+  const [first] = lists;
+  if (Array.isArray(first) && lists.every((list) => Array.isArray(list) && list.length === first.length))
+    return first.map((_, at) => line(lists.map((list) => (list as unknown[])[at]))).join("\n");
+  return Object.entries(value)
+    .flatMap(([key, item]) => (isEmpty(item) ? [] : `${key}: ${cellText(item)}`))
+    .join("\n");
+}
+
+function roleValue(columns: Columns, fields: Fields, role: Role): unknown {
+  const column = columns[role];
+  if (column === undefined) return undefined;
+  if (!isTemplate(column) || Object.hasOwn(fields, column)) return valueAt(fields, column);
+  if (columnsIn(column).every((name) => isEmpty(valueAt(fields, name)))) return "";
+  return fillTemplate(column, (name) => spelledOut(valueAt(fields, name))).trim();
+}
+
+function partOf(part: unknown, what: string): string {
+  const type = cellText(fieldOf(part, "type"));
+  if (TOOL_SPEAKER.test(type)) throw new Problem(`${what} calls a tool`, "tool-calls");
+  const text = fieldOf(part, "text") ?? (type === "text" ? fieldOf(part, "value", "content") : undefined);
+  if (text === undefined && type !== "")
+    throw new Problem(`${what} has a part of the type ${quoted(type)}, not text`);
+  return textOf(text ?? part, `a part of ${what}`);
 }
 
 function turnOf(message: unknown, index: number): Turn | [] {
   const what = `message ${index + 1}`;
   const speaker = textOf(fieldOf(message, "role", "from"), `the role of ${what}`);
+  const { tool_calls: calls, function_call: call, weight } = message as Record<string, unknown>;
+  if (call || (Array.isArray(calls) && calls.length > 0) || TOOL_SPEAKER.test(speaker))
+    throw new Problem(`${what} calls a tool, or is a tool's reply`, "tool-calls");
   const role = SPEAKERS.get(speaker.trim().toLowerCase());
   if (role === undefined) throw new Problem(`${what} has the unsupported role ${quoted(speaker)}`);
-  const { tool_calls: calls, function_call: call, weight } = message as Record<string, unknown>;
-  if (call || (Array.isArray(calls) && calls.length > 0))
-    throw new Problem(`${what} calls a tool, which is not supported`);
   if (weight === 0 && role === "assistant")
     throw new Problem(`${what} has weight 0, but all answers are trained on`);
   const given = fieldOf(message, "content", "value", "parts");
   if (role === "system" && isEmpty(given)) return [];
-  const content = Array.isArray(given)
-    ? given.map((part) => textOf(fieldOf(part, "text") ?? part, `a part of ${what}`)).join("")
-    : given;
+  const content = Array.isArray(given) ? given.map((part) => partOf(part, what)).join("") : given;
   return { role, content: textOf(content, `the content of ${what}`) };
 }
 
@@ -99,42 +124,80 @@ function turnsOf(value: unknown): Turn[] {
   return list.flatMap(turnOf);
 }
 
-function conversationOf({ columns }: Layout, field: (role: Role) => unknown): Turn[] {
-  const said = (role: Turn["role"], source: Role, more = ""): Turn[] =>
-    Array.isArray(field(source))
-      ? turnsOf(field(source))
-      : [{ role, content: textOf(field(source), `the ${source}`) + more }];
+const isMessage = (value: unknown): boolean => fieldOf(value, "role", "from") !== undefined;
+
+function saidBy(role: Turn["role"], source: Role, value: unknown, more = ""): Turn[] {
+  const list = [value].flat();
+  if (list.some(isMessage)) return turnsOf(list);
+  return [{ role, content: textOf(list.length === 1 ? list[0] : value, `the ${source}`) + more }];
+}
+
+/** Returns the turns before the answer's column, or the whole conversation if one column has it. */
+function openingOf(columns: Columns, fields: Fields): Turn[] {
+  const field = (role: Role): unknown => roleValue(columns, fields, role);
   const context = isEmpty(field("context")) ? "" : `\n\n${textOf(field("context"), "the context")}`;
-  const turns = [
-    ...(isEmpty(field("system")) ? [] : said("system", "system")),
+  return [
+    ...(isEmpty(field("system")) ? [] : saidBy("system", "system", field("system"))),
     ...(columns.messages === undefined
-      ? [...said("user", "prompt", context), ...said("assistant", "answer")]
+      ? saidBy("user", "prompt", field("prompt"), context)
       : turnsOf(field("messages"))),
   ];
-  if (turns.at(-1)?.role !== "assistant") throw new Problem("it does not end with the assistant's answer");
+}
+
+function requireAlternation(turns: Turn[]): Turn[] {
   // Many chat templates fail on any other order, and only once the run is paid for.
   const dialogue = turns.slice(turns[0]?.role === "system" ? 1 : 0);
-  if (dialogue.some(({ role }, at) => role !== (at % 2 === 0 ? "user" : "assistant")))
+  if (
+    dialogue.length === 0 ||
+    dialogue.some(({ role }, at) => role !== (at % 2 === 0 ? "user" : "assistant"))
+  )
     throw new Problem("user and assistant must take turns, beginning with the user");
   return turns;
 }
 
-/** `cell` returns the value in a column. Space around a classifier's text and label is removed; nothing else changes. */
-export function rowOf(layout: Layout, line: number, cell: (column: string) => unknown): ReadRow {
-  const field = (role: Role): unknown => {
-    const column = layout.columns[role];
-    return column === undefined ? undefined : cell(column);
-  };
-  try {
-    if (layout.kind === "chat") return { at: line, row: { messages: conversationOf(layout, field) } };
-    const text = textOf(field("text"), "the text");
-    if (layout.kind === "text") return { at: line, row: { text } };
-    const label = textOf(field("label"), "the label").trim();
-    if (label.length > MAX_LABEL_LENGTH)
-      throw new Problem(`the label has more than ${MAX_LABEL_LENGTH} characters`);
-    return { at: line, row: { text: text.trim(), label } };
-  } catch (error) {
-    if (error instanceof Problem) return { at: line, problem: error.text };
-    throw error;
-  }
+function conversationOf(columns: Columns, fields: Fields): Turn[] {
+  const turns = openingOf(columns, fields);
+  if (columns.messages === undefined)
+    turns.push(...saidBy("assistant", "answer", roleValue(columns, fields, "answer")));
+  if (turns.at(-1)?.role !== "assistant") throw new Problem("it does not end with the assistant's answer");
+  return requireAlternation(turns);
 }
+
+function labelIn(columns: Columns, fields: Fields, combinesLabels: boolean): string {
+  const value = roleValue(columns, fields, "label");
+  const labels = Array.isArray(value) ? value : [value];
+  if (labels.length > 1 && !combinesLabels)
+    throw new Problem(`it has ${labels.length} labels`, "several-labels");
+  const names = (labels.length > 0 ? labels : [""]).map((label) => textOf(label, "the label").trim());
+  const label = names.sort().join(",");
+  if (label.length > MAX_LABEL_LENGTH)
+    throw new Problem(`the label has more than ${MAX_LABEL_LENGTH} characters`);
+  return label;
+}
+
+function plainTextOf({ kind, columns }: InputSpec, fields: Fields): string {
+  const text = textOf(roleValue(columns, fields, "text"), "the text");
+  return kind === "text" ? text : text.trim();
+}
+
+export const labelOf = (
+  { columns }: InputSpec,
+  fields: Fields,
+  combinesLabels = false,
+): string | RowProblem => catching(() => labelIn(columns, fields, combinesLabels));
+
+/** Space around a classifier's text and label is removed; nothing else changes. */
+export const rowOf = (spec: InputSpec, fields: Fields, combinesLabels = false): TextRow | RowProblem =>
+  catching(() => {
+    if (spec.kind === "chat") return { messages: conversationOf(spec.columns, fields) };
+    const text = plainTextOf(spec, fields);
+    return spec.kind === "text" ? { text } : { text, label: labelIn(spec.columns, fields, combinesLabels) };
+  });
+
+/** Builds a model's input exactly as `rowOf` did in training. The record needs no label or answer, and a last answer is left out. */
+export const inputOf = (spec: InputSpec, fields: Fields): ModelInput | RowProblem =>
+  catching(() => {
+    if (spec.kind !== "chat") return { text: plainTextOf(spec, fields) };
+    const turns = openingOf(spec.columns, fields);
+    return { messages: requireAlternation(turns.at(-1)?.role === "assistant" ? turns.slice(0, -1) : turns) };
+  });

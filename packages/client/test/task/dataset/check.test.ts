@@ -1,11 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import {
-  checkData,
-  type DataOptions,
-  type DataSource,
-  objectionTo,
-} from "../../../src/task/dataset/check.ts";
+import { checkData, type DataOptions } from "../../../src/task/dataset/check.ts";
+import { objectionTo } from "../../../src/task/dataset/objections.ts";
+import type { DataSource } from "../../../src/task/dataset/parts.ts";
 
 const times = <Item>(count: number, make: (index: number) => Item): Item[] =>
   Array.from({ length: count }, (_, index) => make(index));

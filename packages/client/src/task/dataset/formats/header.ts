@@ -1,0 +1,148 @@
+/** Finds a table's header among its first rows, or finds that it has none, and turns rows of cells into records. */
+import { contentOf, isNumber } from "../column-content.ts";
+import { type DataRecord, isBlank, type ReadOptions, type RecordFacts } from "../fields.ts";
+import { type BadRow, counted, dataError, quoted } from "../problems.ts";
+import { chosenColumnsOf, columnsUsedBy, findColumn, findLayout, isPosition } from "../roles.ts";
+
+const MAX_TITLE_ROWS = 30;
+const MAX_NAME_LENGTH = 40;
+
+export interface Cells {
+  readonly at: number;
+  readonly cells: readonly string[];
+}
+
+export interface Header {
+  /** 0 if the table has none, and its names are then empty. */
+  readonly at: number;
+  readonly names: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+const widthOf = (cells: readonly string[]): number => cells.findLastIndex((cell) => !isBlank(cell)) + 1;
+
+export const trimmedRows = (records: readonly (Cells | BadRow)[]): Cells[] =>
+  records
+    .filter((record): record is Cells => "cells" in record && widthOf(record.cells) > 0)
+    .map(({ at, cells }) => ({ at, cells: cells.slice(0, widthOf(cells)).map((cell) => cell.trim()) }));
+
+const headerAt = ({ at, cells }: Cells, titles: number): Header => ({
+  at,
+  names: cells,
+  warnings: titles > 0 ? [`The header is in line ${at}, so the text above it is ignored.`] : [],
+});
+
+/** Whether the first row is more like the rows below it than like their names. */
+function beginsWithData([first, ...body]: readonly Cells[]): boolean {
+  if (first === undefined) return false;
+  // pandas numbers the columns that have no names.
+  const names = first.cells.filter(Boolean);
+  if (names.length > 1 && names.every((name, at) => name === String(at))) return false;
+  const votes = first.cells.map((cell, column) => {
+    const { content, distinct, isNumeric, length } = contentOf(body.map(({ cells }) => cells[column]));
+    if (cell === "" || content === "empty") return 0;
+    if (isNumeric) return isNumber(cell) ? 2 : -3;
+    if (content === "category" || content === "constant") return distinct.has(cell) ? 3 : -1;
+    if (content === "code") return /\d/.test(cell) ? 1 : -1;
+    const isName = cell.length <= MAX_NAME_LENGTH && /^[\p{L}\p{N}_]+([ -][\p{L}\p{N}_]+){0,2}$/u.test(cell);
+    return isName ? (cell.length < length / 2 ? -1 : 0) : cell.length > length / 2 ? 1.5 : 0.5;
+  });
+  return votes.reduce((sum: number, vote) => sum + vote, 0) > 0;
+}
+
+/** Returns the first row that names the chosen columns, or those of a layout. `isWide`: most rows have several cells. */
+export function findHeader(
+  rows: readonly Cells[],
+  options: ReadOptions,
+  isWide: boolean,
+): Header | undefined {
+  if (options.format === "headerless") return undefined;
+  const chosen = chosenColumnsOf(options);
+  // Any row of data may have a cell "1".
+  if (chosen.length > 0 && chosen.every(isPosition)) return undefined;
+  const headers = rows.slice(0, MAX_TITLE_ROWS + 1).flatMap((row, titles) => {
+    const { at, cells } = row;
+    const layout = findLayout(cells, options);
+    if (chosen.length > 0 ? !chosen.every((name) => findColumn(cells, name)) : layout === undefined)
+      return [];
+    // A title or a row of data may happen to have such words as "Review" or "question".
+    const above = rows[titles - 1];
+    const isBelowData =
+      cells.length > 2 && above?.at === at - 1 && above.cells.filter(Boolean).length >= cells.length;
+    if (chosen.length === 0 && (cells.length === 1 ? isWide : isBelowData)) return [];
+    return { ...headerAt(row, titles), used: columnsUsedBy(layout?.columns ?? {}) };
+  });
+  // A lone cell such as "Text" may be a title.
+  const header = headers.find(({ names }) => names.length > 1) ?? headers[0];
+  const twice = header?.used.find((name) => header.names.indexOf(name) !== header.names.lastIndexOf(name));
+  if (twice !== undefined)
+    throw dataError(
+      "format",
+      `Line ${header?.at} names two columns ${quoted(twice)}.`,
+      "Rename one of them.",
+    );
+  return header;
+}
+
+/** For a table whose columns' names say nothing. Most of its rows have `width` cells. */
+export function headerByContent(rows: readonly Cells[], width: number, options: ReadOptions): Header {
+  const titles = Math.max(
+    0,
+    rows.findIndex(({ cells }) => cells.length >= width),
+  );
+  const first = rows[titles];
+  const isData = options.format ? options.format === "headerless" : beginsWithData(rows.slice(titles));
+  if (isData || first === undefined) return { at: 0, names: Array(width).fill(""), warnings: [] };
+  const header = headerAt(first, titles);
+  const isByPosition = chosenColumnsOf(options).some(
+    (name) => isPosition(name) && !first.cells.includes(name),
+  );
+  return isByPosition && options.format === undefined
+    ? {
+        ...header,
+        warnings: [...header.warnings, `Line ${first.at} looks like a header, so it is not a row.`],
+      }
+    : header;
+}
+
+/** `doubtAbout` may find something to warn of in a row. */
+export function cellReader(
+  { at: start, names, warnings: first }: Header,
+  format: string,
+  doubtAbout?: (cells: readonly string[]) => string | undefined,
+): RecordFacts & { read(record: Cells | BadRow): DataRecord | BadRow | [] } {
+  const columns = names.map((name, at) =>
+    name === "" && !names.includes(String(at + 1))
+      ? String(at + 1)
+      : name !== "" && names.indexOf(name) === at
+        ? name
+        : `${name}(${at + 1})`,
+  );
+  const warnings = [...first];
+  const warned = new Set<string>();
+  const warnOnce = (at: number, what: string | undefined): void => {
+    if (what === undefined || warned.has(what)) return;
+    warned.add(what);
+    warnings.push(`Line ${at} ${what}.`);
+  };
+  const expected = `${start > 0 ? "the header has" : "most rows have"} ${names.length}`;
+  return {
+    format: start > 0 ? format : `${format} without a header`,
+    columns,
+    isPositional: start === 0,
+    warnings,
+    read(record) {
+      if (Number(record.at) <= start) return [];
+      if ("problem" in record) return record;
+      const { at, cells } = record;
+      if (widthOf(cells) === 0) return [];
+      warnOnce(at, doubtAbout?.(cells));
+      if (cells.length < names.length || widthOf(cells) > names.length)
+        return { at, problem: `it has ${counted(cells.length, "cell")}, but ${expected}` };
+      if (names.some((name, column) => cells[column]?.trim() !== name))
+        return { at, fields: Object.fromEntries(columns.map((name, column) => [name, cells[column]])) };
+      warnOnce(at, "repeats the header, and all such lines are ignored");
+      return [];
+    },
+  };
+}
