@@ -251,15 +251,14 @@ export { interpreterPrefixFor } from "./task/command/interpreter.ts";
 export { describeMissingNetwork, networkMessage } from "./task/command/missing-network.ts";
 export { SCRIPT_EXTENSION } from "./task/command/script-search.ts";
 export { SLURM_EXTENSION } from "./task/command/slurm-detection.ts";
-export {
-  type CheckedData,
-  checkData,
-  type DataOptions,
-  type DataSource,
-  describeBadRows,
-  objectionTo,
-} from "./task/dataset/check.ts";
+export { type CheckedData, checkData, type DataOptions } from "./task/dataset/check.ts";
+export { FILE_FORMATS, type FileFormat } from "./task/dataset/fields.ts";
+export { describeLanguage, isForeign } from "./task/dataset/language.ts";
+export { describeBadRows, objectionTo } from "./task/dataset/objections.ts";
+export type { DataSource } from "./task/dataset/parts.ts";
 export { counted, excerpt, quotedList } from "./task/dataset/problems.ts";
+export { hintFor, type Question } from "./task/dataset/questions.ts";
+export { isTemplate } from "./task/dataset/template.ts";
 export { credentialsOf, secretLabelsOf } from "./task/env/credentials.ts";
 export {
   holdsWrittenSecret,
