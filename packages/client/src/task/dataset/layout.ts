@@ -12,7 +12,7 @@ import {
   type RecordFacts,
   valueAt,
 } from "./fields.ts";
-import { flag, quoted, quotedList } from "./problems.ts";
+import { dataError, flag, quoted, quotedList } from "./problems.ts";
 import {
   type Columns,
   chosenColumnsOf,
@@ -209,6 +209,8 @@ export function layoutOf(facts: RecordFacts, head: readonly Fields[], choices: L
     findLayout(visible, { kinds, columns: { ...columns, ...evidentColumns(facts, contents, columns) } }) ??
     // Ids, dates and addresses beside a text are no labels.
     findLayout(hiding([...ignored, splitColumn, ...codes]), choices);
+  if (layout === undefined && !image && kinds?.join() === "labelled-images")
+    throw dataError("format", "The file has no images.", "Choose a folder or a ZIP archive of images.");
   if (layout === undefined)
     throw (
       (chosen.length === 0 && (preferencePairsError(names, head) ?? labelColumnsError(names, contents))) ||

@@ -51,6 +51,7 @@ export interface ReadFacts extends Layout {
   readonly format: string;
   readonly input: InputSpec;
   readonly ignoredColumns: readonly string[];
+  readonly splitColumn?: string | undefined;
   /** What the user can choose among. */
   readonly names: readonly string[];
   readonly sheets?: readonly string[] | undefined;
@@ -219,6 +220,7 @@ class RowReader {
       columns: isBareText ? {} : columns,
       unusedColumns,
       ignoredColumns: ignored,
+      splitColumn: layout.splitColumn,
       input: { kind, columns },
       names: isBareText ? [] : names,
       sheets: records.sheets,

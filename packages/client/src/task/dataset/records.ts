@@ -103,7 +103,7 @@ export async function openFile(file: DataFile, options: ReadOptions): Promise<Re
     return (await import("./formats/parquet.ts")).openParquet(await blobOf(content, all));
   if (signature !== "PK\x03\x04") return openTextFile(name, all, options);
   const { listZip, isWorkbook } = await import("./formats/zip.ts");
-  const entries = await listZip(await blobOf(content, all));
+  const entries = await listZip(await blobOf(content, all), file.onRead);
   if (isWorkbook(entries)) return (await import("./formats/workbook.ts")).openWorkbook(entries, options);
   if (entries.some(({ path }) => path === "mimetype" || path === "[Content_Types].xml"))
     throw dataError(

@@ -30,15 +30,22 @@ function streamOf(entry: FileEntry): ReadableStream<Uint8Array> {
   return readable;
 }
 
-export async function listZip(archive: Blob): Promise<ZipFile[]> {
+/** `onRead` is told the packed size of all files that have been opened. */
+export async function listZip(archive: Blob, onRead?: (bytes: number) => void): Promise<ZipFile[]> {
   const reader = new ZipReader(new BlobReader(archive), { useWebWorkers: false, checkSignature: true });
   const entries = await reader.getEntries().catch((cause) => Promise.reject(damagedError(cause)));
+  let opened = 0;
   return entries.flatMap((entry) => {
     if (entry.directory) return [];
     if (entry.encrypted) throw dataError("format", "The ZIP archive has a password.", "Unpack it first.");
     // Old versions of PowerShell write backslashes.
     const path = entry.filename.replaceAll("\\", "/").replace(/^\.\//, "");
-    return { path, size: entry.uncompressedSize, stream: () => streamOf(entry) };
+    const stream = (): ReadableStream<Uint8Array> => {
+      onRead?.(Math.min(opened, archive.size));
+      opened += entry.compressedSize;
+      return streamOf(entry);
+    };
+    return { path, size: entry.uncompressedSize, stream };
   });
 }
 
