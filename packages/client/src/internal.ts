@@ -252,6 +252,7 @@ export { describeMissingNetwork, networkMessage } from "./task/command/missing-n
 export { SCRIPT_EXTENSION } from "./task/command/script-search.ts";
 export { SLURM_EXTENSION } from "./task/command/slurm-detection.ts";
 export { type CheckedData, checkData, type DataOptions } from "./task/dataset/check.ts";
+export { exampleOf } from "./task/dataset/example.ts";
 export { FILE_FORMATS, type FileFormat } from "./task/dataset/fields.ts";
 export { describeLanguage, isForeign } from "./task/dataset/language.ts";
 export { describeBadRows, objectionTo } from "./task/dataset/objections.ts";
