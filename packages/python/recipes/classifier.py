@@ -1,18 +1,40 @@
-"""Trains all weights of a classifier, and compares it with always guessing the commonest label."""
+"""Fits a linear head on the frozen model, trains the whole classifier from there, and delivers the best of them.
 
+With few rows, a head that starts from random weights distorts the pretrained features before it learns to use them.
+"""
+
+import math
 from collections import Counter
 from collections.abc import Callable
 from typing import Any
 
+import numpy as np
 import torch
+from linear_head import fit_head, max_head_rows, output_layer
 from report import finish, judge
-from training import CHECKPOINT, DATASET, HAS_GPU, LEARNING_RATE, MODEL, PROCESS, REVISION, TEST, once, train
+from training import (
+    CHECKPOINT,
+    DATASET,
+    HAS_GPU,
+    LEARNING_RATE,
+    MODEL,
+    PROCESS,
+    REVISION,
+    TEST,
+    TRAIN,
+    Rows,
+    once,
+    train,
+)
+from validation import BestWeights, set_aside
 
 LABELS = DATASET["labels"]  # the commonest comes first
 LABEL_IDS = {label: index for index, label in enumerate(LABELS)}
 ROWS_AT_ONCE = 16 if HAS_GPU else 8
-HEAD_LEARNING_RATE = 1e-3
+RANDOM_HEAD_LEARNING_RATE = 1e-3
+MAX_VALIDATION_ROWS = 1000
 SAMPLES = 50
+CONFUSIONS = 10
 
 
 def load(auto_class: Any) -> Any:
@@ -34,32 +56,80 @@ def score(guesses: list[str], truth: list[str]) -> dict:
     return {"accuracy": hits.total() / len(truth), "macro_f1": sum(f1) / len(f1)}
 
 
-def fit(task: str, model: Any, processor: Any, encode: Callable, shown: str, truncated: int = 0) -> None:
+def confusions(guesses: list[str], truth: list[str]) -> list[dict]:
+    mistakes = Counter((label, guess) for guess, label in zip(guesses, truth) if guess != label)
+    commonest = mistakes.most_common(CONFUSIONS)
+    return [{"expected": label[:200], "predicted": guess[:200], "rows": count} for (label, guess), count in commonest]
+
+
+def targets_of(rows: list[dict] | Rows) -> torch.Tensor:
+    return torch.tensor([LABEL_IDS[rows[index]["label"]] for index in range(len(rows))], dtype=torch.long)
+
+
+def labels_of(logits: torch.Tensor) -> list[str]:
+    return [LABELS[index] for index in logits.argmax(-1).tolist()]
+
+
+def fit(task: str, model: Any, processor: Any, encode: Callable, shown: str, truncated: int = 0, **more: Any) -> None:
     """`encode` turns rows into the model's inputs. `shown` is the field that stands for a row in the samples."""
 
     def collate(rows: list[dict]) -> dict:
-        return {**encode(rows), "labels": torch.tensor([LABEL_IDS[row["label"]] for row in rows])}
+        return {**encode(rows), "labels": targets_of(rows)}
 
-    def predict(rows: list[dict]) -> list[str]:
-        logits = model.eval()(**encode(rows).to(PROCESS.device)).logits
-        return [LABELS[index] for index in logits.argmax(-1).tolist()]
+    def outputs(rows: Rows) -> torch.Tensor:
+        def run(batch: list[dict]) -> list:
+            return list(model.eval()(**encode(batch).to(PROCESS.device)).logits.float().cpu().numpy())
 
-    # The head starts from random weights, so it must learn faster than the pretrained body.
+        return torch.from_numpy(np.array(rows.map(run, ROWS_AT_ONCE)))
+
+    def validate(rows: Rows) -> dict:
+        logits, targets = outputs(rows), targets_of(rows)
+        accuracy = int((logits.argmax(-1) == targets).sum()) / len(rows)
+        return {"accuracy": accuracy, "loss": torch.nn.functional.cross_entropy(logits, targets).item()}
+
+    def start() -> dict:
+        """Fits the head, and returns the guesses for the held-out rows before and after that."""
+        layer = output_layer(model, len(LABELS))
+        if layer is None:
+            PROCESS.print("This model does not end in one linear layer, so no linear head is fitted first.")
+            return {"before": labels_of(outputs(TEST))}
+        sample = TRAIN.select(range(0, len(TRAIN), math.ceil(len(TRAIN) / max_head_rows(len(LABELS)))))
+        PROCESS.print(f"Fitting a linear head on the frozen model, with {len(sample)} rows.")
+        # With this hook, the model returns what its last layer is given.
+        with layer.register_forward_hook(lambda _, given, __: given[0]):
+            training, checking = ((outputs(rows), targets_of(rows)) for rows in (sample, validation))
+            features = outputs(TEST).to(PROCESS.device)
+        before = labels_of(layer(features))
+        fit_head(layer, training, checking)
+        return {"before": before, "head": labels_of(layer(features))}
+
+    validation = set_aside(MAX_VALIDATION_ROWS)
+    # A checkpoint from before there was a head has only the first guesses, in a file of their own.
+    earlier = once("start", start) or {"before": once("before", list)}
+
+    # Random weights must learn faster than the pretrained body, but a fitted head must not be shaken.
     body = dict.fromkeys(model.base_model.parameters())
     head = [weight for weight in model.parameters() if weight not in body]
-    groups = [{"params": list(body)}, {"params": head, "lr": max(LEARNING_RATE, HEAD_LEARNING_RATE)}]
-
-    before = once("before", lambda: TEST.map(predict, ROWS_AT_ONCE))
-    facts = train(model, collate, ROWS_AT_ONCE, torch.optim.AdamW(groups, LEARNING_RATE, fused=True))
-    after = TEST.map(predict, ROWS_AT_ONCE)
+    head_rate = LEARNING_RATE if "head" in earlier else max(LEARNING_RATE, RANDOM_HEAD_LEARNING_RATE)
+    optimizer = torch.optim.AdamW(
+        [{"params": list(body)}, {"params": head, "lr": head_rate}], LEARNING_RATE, fused=True
+    )
+    best = BestWeights(model, validation, validate, does_start_compete="head" in earlier)
+    facts = train(model, collate, ROWS_AT_ONCE, best, optimizer)
+    after = labels_of(outputs(TEST))
 
     truth = [TEST[index]["label"] for index in range(len(TEST))]
-    guesses = {"majority": [LABELS[0]] * len(truth), "before": before, "after": after}
+    guesses = {"majority": [LABELS[0]] * len(truth), **earlier, "after": after}
     scores = {stage: score(own, truth) for stage, own in guesses.items()}
-    rival = guesses[max("majority", "before", key=lambda stage: scores[stage]["accuracy"])]
-    verdict = judge([(new == label) - (old == label) for old, new, label in zip(rival, after, truth)])
+
+    def against(rival: str) -> str:
+        return judge([(new == label) - (old == label) for old, new, label in zip(guesses[rival], after, truth)])
+
+    facts["verdict"] = against(max("majority", "before", key=lambda stage: scores[stage]["accuracy"]))
+    if "head" in guesses:
+        facts["headVerdict"] = against("head") if facts["deliveredStep"] > 0 else "not-improved"
     samples = [
-        {"input": TEST[index][shown], "expected": label, "before": before[index], "after": after[index]}
+        {"input": TEST[index][shown], "expected": label, "before": guesses["before"][index], "after": after[index]}
         for index, label in enumerate(truth[:SAMPLES])
     ]
-    finish(task, [model, processor], scores, samples, truncated, verdict=verdict, **facts)
+    finish(task, [model, processor], scores, samples, truncated, confusions=confusions(after, truth), **facts, **more)

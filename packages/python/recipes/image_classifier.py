@@ -1,12 +1,12 @@
 """Trains a model that gives each image a label. A row names the bytes of data/images.bin that hold its file."""
 
 from concurrent.futures import ThreadPoolExecutor
-from io import BytesIO
 from pathlib import Path
 
 import torch
 from classifier import fit, load
-from PIL import Image, ImageOps
+from images import DECODING_ERRORS, decode
+from PIL import Image
 from training import MODEL, PROCESS, REVISION, TEST, TRAIN, Rows, once
 from transformers import AutoImageProcessor, AutoModelForImageClassification, BatchFeature
 
@@ -23,21 +23,13 @@ threads = ThreadPoolExecutor(torch.get_num_threads())
 def image_of(row: dict) -> Image.Image:
     with open("data/images.bin", "rb") as file:
         file.seek(row["offset"])
-        image = ImageOps.exif_transpose(Image.open(BytesIO(file.read(row["size"]))))
-    # A plain conversion would turn a 16-bit scan white, and a drawing on a transparent ground black.
-    if image.mode.startswith(("I", "F")):
-        image = image.convert("F")
-        low, high = image.getextrema()
-        image = image.point(lambda value: (value - low) * (255 / (high - low or 1)))
-    elif image.has_transparency_data:
-        image = Image.alpha_composite(Image.new("RGBA", image.size, "white"), image.convert("RGBA"))
-    return image.convert("RGB")
+        return decode(file.read(row["size"]))
 
 
 def is_damaged(row: dict) -> bool:
     try:
         image_of(row)
-    except (OSError, SyntaxError, ValueError, EOFError):
+    except DECODING_ERRORS:
         return True
     return False
 

@@ -1,5 +1,6 @@
 """Reads the checked rows, and runs Trainer on all GPUs with checkpoints that survive a stop or a move."""
 
+import copy
 import hashlib
 import json
 import math
@@ -9,7 +10,7 @@ import sys
 import time
 import warnings
 from array import array
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from itertools import accumulate
 from pathlib import Path
 from typing import Any
@@ -23,6 +24,8 @@ from transformers import PrinterCallback, Trainer, TrainerCallback, TrainingArgu
 MODEL = os.environ["MODEL"]
 REVISION = os.environ["MODEL_REVISION"]
 LEARNING_RATE = float(os.environ["LEARNING_RATE"])
+VALIDATION_PERCENT = int(os.environ.get("VALIDATION_PERCENT", "10"))
+BITS = int(os.environ.get("BITS", "16"))
 DATASET = json.loads(Path("data/dataset.json").read_bytes())
 SAVE_EVERY_SECONDS = 300
 
@@ -66,8 +69,16 @@ class Rows:
             file.seek(self.offsets[index])
             return json.loads(file.readline())
 
-    def skip(self, indexes: set[int]) -> None:
+    def select(self, indexes: Iterable[int]) -> "Rows":
+        rows = copy.copy(self)
+        rows.offsets = array("q", (self.offsets[index] for index in (*indexes, -1)))
+        return rows
+
+    def remove(self, indexes: set[int]) -> None:
         self.offsets = array("q", (offset for index, offset in enumerate(self.offsets) if index not in indexes))
+
+    def skip(self, indexes: set[int]) -> None:
+        self.remove(indexes)
         self.skipped += len(indexes)
 
     def map(self, function: Callable[[list[dict]], list], batch_size: int, limit: int = sys.maxsize) -> list:
@@ -86,6 +97,9 @@ TEST = Rows("data/test.jsonl")
 
 # A checkpoint fits only the data and the settings that made it, although the number of epochs may grow.
 _settings = [os.environ.get(name) for name in ("BATCH_SIZE", "MAX_LENGTH", "LORA_RANK", "DATA_VERSION")]
+# Checkpoints from before these two settings existed must still be found.
+if (VALIDATION_PERCENT, BITS) != (10, 16):
+    _settings += [str(VALIDATION_PERCENT), str(BITS)]
 _identity = repr([MODEL, REVISION, LEARNING_RATE, _settings, TRAIN.digest.digest(), TEST.digest.digest()])
 SAVES = Path(os.environ.get("CHECKPOINT_DIR", "checkpoints"), hashlib.sha256(_identity.encode()).hexdigest()[:12])
 # Trainer writes trainer_state.json last, so a checkpoint that contains it is complete.
@@ -96,10 +110,10 @@ CHECKPOINT = str(SAVES / f"checkpoint-{_step}") if _step else None
 
 
 def once(name: str, compute: Callable[[], Any]) -> Any:
-    """Computes a value before the first step, and saves it with the checkpoints."""
+    """Computes a value before the first step, and saves it with the checkpoints. Older ones may lack it."""
     path = SAVES / f"{name}.json"
     if CHECKPOINT:
-        return json.loads(path.read_text())
+        return json.loads(path.read_text()) if path.exists() else None
     value = compute()
     if PROCESS.is_main_process:
         SAVES.mkdir(parents=True, exist_ok=True)
@@ -107,8 +121,8 @@ def once(name: str, compute: Callable[[], Any]) -> Any:
     return value
 
 
-def max_length_of(model: Any, tokenizer: Any) -> int:
-    positions = getattr(model.config, "max_position_embeddings", 0)
+def max_length_of(config: Any, tokenizer: Any) -> int:
+    positions = getattr(config.get_text_config(), "max_position_embeddings", 0)
     return min(limit for limit in (int(os.environ["MAX_LENGTH"]), tokenizer.model_max_length, positions) if limit > 0)
 
 
@@ -147,6 +161,7 @@ class Checkpoints(TrainerCallback):
         # All processes must decide alike, whatever their own clocks and signals say.
         votes = gather_object([(self.has_signal, time.monotonic() >= self.due)])
         self.is_stopping, is_due = map(any, zip(*votes))
+        control.should_training_stop |= self.is_stopping
         control.should_save = self.is_stopping or is_due or state.global_step >= state.max_steps
 
     def on_save(self, args: Any, state: Any, control: Any, **_: Any) -> None:
@@ -169,8 +184,11 @@ class Progress(TrainerCallback):
             PROCESS.print(f"step {state.global_step}/{state.max_steps} loss {logs['loss']:.4f}")
 
 
-def train(model: Any, collate: Callable, rows_at_once: int, optimizer: Any = None, **settings: Any) -> dict:
-    """Trains on TRAIN, and returns facts for the report. `rows_at_once` is how many rows fit into one GPU."""
+def train(model: Any, collate: Callable, rows_at_once: int, best: Any, optimizer: Any = None, **settings: Any) -> dict:
+    """Trains on TRAIN, leaves the model with the `best` weights, and returns facts for the report.
+
+    `rows_at_once` is how many rows fit into one GPU.
+    """
     share = math.ceil(int(os.environ["BATCH_SIZE"]) / PROCESS.num_processes)
     micro_batch = max(size for size in range(1, rows_at_once + 1) if share % size == 0)
     args = TrainingArguments(
@@ -193,11 +211,15 @@ def train(model: Any, collate: Callable, rows_at_once: int, optimizer: Any = Non
         remove_unused_columns=False,
         **settings,
     )
-    trainer = Trainer(model, args, collate, TRAIN, callbacks=[Checkpoints(), Progress()], optimizers=(optimizer, None))
+    callbacks = [Checkpoints(), Progress(), best]
+    trainer = Trainer(model, args, collate, TRAIN, callbacks=callbacks, optimizers=(optimizer, None))
     # A classifier ignores the row count that Trainer passes, which would then scale its loss wrongly.
     trainer.model_accepts_loss_kwargs &= not DATASET["labels"]
     trainer.remove_callback(PrinterCallback)
     start = f"Resuming from {Path(CHECKPOINT).name}" if CHECKPOINT else f"Starting from {MODEL}"
     PROCESS.print(f"{start}, with {len(TRAIN)} rows on {args.world_size}x {'GPU' if HAS_GPU else 'CPU'}.")
     trainer.train(resume_from_checkpoint=CHECKPOINT)
-    return {"steps": trainer.state.global_step, "epochs": round(trainer.state.epoch), "processes": args.world_size}
+    # The final scores must be those of the saved weights, without Trainer's mixed precision.
+    trainer.accelerator.unwrap_model(model, keep_fp32_wrapper=False)
+    steps = trainer.state.global_step
+    return {"steps": steps, "epochs": round(trainer.state.epoch), "processes": args.world_size, **best.facts(steps)}

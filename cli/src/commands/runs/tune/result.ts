@@ -3,6 +3,8 @@ import { lstat, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Delivery } from "@dekuper/client";
 import {
+  describeDelivered,
+  HEAD_VERDICTS,
   parseRecipeReport,
   parseRecipeSamples,
   RECIPE_RESULT,
@@ -12,6 +14,7 @@ import {
   VERDICTS,
 } from "@dekuper/client/internal";
 import type { CommandResult } from "../../../context/handler.ts";
+import { drawChart } from "../../../output/chart.ts";
 import { formatCount, plural } from "../../../output/format.ts";
 import { printFields, printTable } from "../../../output/table.ts";
 import type { Terminal } from "../../../output/terminal.ts";
@@ -21,6 +24,7 @@ import { fitted } from "./preview.ts";
 
 const MAX_FILE_BYTES = 4 * 2 ** 20;
 const SHOWN_SAMPLES = 3;
+const SHOWN_CONFUSIONS = 5;
 
 async function readSmallFile(path: string): Promise<string> {
   const facts = await lstat(path).catch(() => undefined);
@@ -37,7 +41,7 @@ export async function tunedModelOf({
   const report = parseRecipeReport(await readSmallFile(pathOf("report")));
   if (report === undefined) return undefined;
   const samples = parseRecipeSamples(await readSmallFile(pathOf("samples")));
-  const { kind, verdict, rows, damaged } = report;
+  const { kind, verdict, headVerdict, rows, damaged } = report;
   const folder = displayPath(pathOf("model"));
   return {
     json: {
@@ -47,7 +51,9 @@ export async function tunedModelOf({
       usage: usageOf(kind, pathOf("model")),
     },
     print: (out) => {
+      printCurve(out, report);
       printScores(out, report);
+      printConfusions(out, report);
       printSamples(out, samples.slice(0, SHOWN_SAMPLES));
       const counts = {
         "trained on": rows.trained,
@@ -56,12 +62,12 @@ export async function tunedModelOf({
         skipped: rows.skipped,
       };
       const advice = "Read the samples, then try more rows, more epochs or another model.";
+      const overall =
+        verdict === "improved" ? VERDICTS.improved : `${out.paint("yellow", VERDICTS[verdict])} ${advice}`;
       out.line();
       printFields(out, [
-        [
-          "verdict",
-          verdict === "improved" ? VERDICTS.improved : `${out.paint("yellow", VERDICTS[verdict])} ${advice}`,
-        ],
+        ["verdict", headVerdict ? `${overall}\n${HEAD_VERDICTS[headVerdict]}` : overall],
+        ["best", describeDelivered(report)],
         [
           "rows",
           Object.entries(counts)
@@ -88,8 +94,10 @@ export async function tunedModelOf({
 
 function printScores(out: Terminal, { scores, kind }: RecipeReport): void {
   const isClassifier = kind.startsWith("labelled");
-  const stages = (["majority", "before", "after"] as const).slice(isClassifier ? 0 : 1);
-  const format = (value: number | null): string =>
+  const stages = (["majority", "before", "head", "after"] as const)
+    .slice(isClassifier ? 0 : 1)
+    .filter((stage) => scores.some((score) => stage in score));
+  const format = (value: number | null = null): string =>
     value === null ? "diverged" : isClassifier ? `${(100 * value).toFixed(1)}%` : value.toFixed(3);
   out.line();
   printTable(
@@ -99,6 +107,32 @@ function printScores(out: Terminal, { scores, kind }: RecipeReport): void {
       score.metric.replace("_f1", " F1"),
       ...stages.map((stage) => format(score[stage])),
     ]),
+  );
+}
+
+function printCurve(out: Terminal, { validation }: RecipeReport): void {
+  if (validation === undefined || validation.curve.length < 2) return;
+  const points = validation.curve.map(({ step, value }) => ({ step, value: value ?? Number.NaN }));
+  const width = Math.min(Math.max(out.columns || 80, 40), 60);
+  out.line();
+  const [, ...plot] = drawChart(points, { title: "", width, height: 5 });
+  for (const line of [`validation ${validation.metric}, by step`, ...plot]) out.line(line);
+}
+
+function printConfusions(out: Terminal, { confusions = [] }: RecipeReport): void {
+  if (confusions.length === 0) return;
+  const room = (Math.max(out.columns || 80, 40) - "ROWS".length - 4) >> 1;
+  out.line();
+  printTable(
+    out,
+    [{ title: "LABEL" }, { title: "MISTAKEN FOR" }, { title: "ROWS", right: true }],
+    confusions
+      .slice(0, SHOWN_CONFUSIONS)
+      .map(({ expected, predicted, rows }) => [
+        fitted(expected, room),
+        fitted(predicted, room),
+        formatCount(rows),
+      ]),
   );
 }
 

@@ -2,7 +2,7 @@ import type { CheckedData } from "../dataset/check.ts";
 import { type BaseModel, type LookupOptions, lookUpModel } from "./base-model.ts";
 import type { RecipeOrder } from "./recipe-task.ts";
 import { parametersOf, type Recipe, recipeFor, type TypedParameters } from "./recipes.ts";
-import { defaultModelOf, gpusOf, type SizingRequest, sizeRecipe } from "./sizing.ts";
+import { defaultModelOf, gpusOf, type SizingRequest, sizeRecipe, withFittingBits } from "./sizing.ts";
 
 export interface RecipeRequest extends Pick<SizingRequest, "gpu" | "offered"> {
   readonly data: Pick<CheckedData, "kind" | "rows" | "size">;
@@ -24,16 +24,17 @@ export async function planRecipe(
   options?: LookupOptions,
 ): Promise<RecipePlan> {
   const recipe = recipeFor(data.kind);
-  const request = { recipe, parameters: parametersOf(recipe, typed), gpu, offered };
+  const areBitsFixed = typed.bits !== undefined;
+  const request = { recipe, parameters: parametersOf(recipe, typed), areBitsFixed, gpu, offered };
   const model = await lookUpModel(recipe, name ?? defaultModelOf(request), options);
   const isSmall = model.id === recipe.models.small;
   const defaults = {
-    ...recipe.defaults,
+    ...withFittingBits(request, model),
     ...(isSmall && recipe.smallModelDefaults),
     ...(!gpusOf(request).isReal && recipe.cpuDefaults),
   };
   const parameters = parametersOf({ ...recipe, defaults }, typed);
-  const { resources, warnings } = sizeRecipe({ ...request, parameters }, model.weights, data);
+  const { resources, warnings } = sizeRecipe({ ...request, parameters }, model, data);
   return {
     recipe,
     model,

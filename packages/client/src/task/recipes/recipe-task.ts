@@ -4,8 +4,21 @@ import { Document, isScalar } from "yaml";
 import { ACTIVATE, INSTALLER } from "../command/installer.ts";
 import type { CheckedData } from "../dataset/check.ts";
 import type { BaseModel } from "./base-model.ts";
-import { PARAMETER_NAMES, type ParameterValues, RECIPE_PARAMETERS, recipeFor } from "./recipes.ts";
+import {
+  PARAMETER_NAMES,
+  type ParameterValues,
+  RECIPE_PARAMETERS,
+  type RecipeName,
+  type RecipeParameter,
+  recipeFor,
+} from "./recipes.ts";
 import { usageOf } from "./usage.ts";
+
+const MODULES: Readonly<Record<RecipeName, readonly string[]>> = {
+  chat: ["conversation.py"],
+  "text-classifier": ["classifier.py", "linear_head.py", "pooling.py"],
+  "image-classifier": ["classifier.py", "linear_head.py", "images.py"],
+};
 
 export interface RecipeOrder {
   readonly name: string;
@@ -33,15 +46,11 @@ export async function recipeTaskOf({
 }: RecipeOrder): Promise<RecipeTask> {
   const recipe = recipeFor(data.kind);
   const { RECIPE_SOURCES } = await import("./sources.ts");
-  const shared = [
-    ...(recipe.name === "chat" ? [] : ["classifier.py"]),
-    "training.py",
-    "report.py",
-    "requirements.txt",
-  ];
+  const shared = [...MODULES[recipe.name], "training.py", "validation.py", "report.py"];
   const files = {
     "train.py": RECIPE_SOURCES[`${recipe.name.replace("-", "_")}.py`] as string,
     ...Object.fromEntries(shared.map((file) => [file, RECIPE_SOURCES[file] as string])),
+    "requirements.txt": `${RECIPE_SOURCES["requirements.txt"]}${parameters.bits === 4 ? RECIPE_SOURCES["requirements-4bit.txt"] : ""}`,
     "usage.txt": usageOf(data.kind, "."),
   };
   const values = PARAMETER_NAMES.filter((one) => one in parameters).map((one) => [
@@ -53,7 +62,11 @@ export async function recipeTaskOf({
     to: "base-model",
     // Many repositories have the same weights in several formats.
     include: ["*.json", "*.txt", "*.jinja", "*.model", "model*.safetensors"],
-    exclude: ["*/*"],
+    // A sentence embedding model declares its pooling in 1_Pooling/config.json.
+    exclude:
+      recipe.name === "text-classifier"
+        ? ["*/*/*", "*/*.txt", "*/*.model", "*/*.safetensors", "*/tokenizer.json"]
+        : ["*/*"],
   };
   return {
     files,
@@ -101,9 +114,12 @@ export function changesSince(
   now: Readonly<Record<string, string>>,
 ): string[] {
   const { epochs: _, ...fixed } = RECIPE_PARAMETERS;
-  return [
+  const fields: Pick<RecipeParameter, "variable" | "title" | "implied">[] = [
     { variable: "DATA_VERSION", title: "data" },
     { variable: "MODEL_REVISION", title: "model" },
     ...Object.values(fixed),
-  ].flatMap(({ variable, title }) => (earlier[variable] === now[variable] ? [] : title));
+  ];
+  return fields.flatMap(({ variable, title, implied }) =>
+    (earlier[variable] ?? implied) === (now[variable] ?? implied) ? [] : title,
+  );
 }

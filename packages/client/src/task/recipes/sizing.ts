@@ -1,7 +1,7 @@
 /** Chooses a recipe's default model, machine and time limit. The figures are estimates from the model's size, with a margin. */
 import { type GpuKind, isGpuWanted, parseGpu, type TaskFile } from "@dekuper/protocol";
 import type { CheckedData } from "../dataset/check.ts";
-import type { ParameterValues, Recipe } from "./recipes.ts";
+import type { ParameterValues, Recipe, SizedModel } from "./recipes.ts";
 
 /** What a modest GPU and a core achieve, in operations per second. */
 const SPEED = { gpu: 10e12, cpu: 10e9 } as const;
@@ -14,6 +14,8 @@ const MAX_HOURS = 48;
 export interface SizingRequest {
   readonly recipe: Recipe;
   readonly parameters: ParameterValues;
+  /** The user has chosen `parameters.bits`. */
+  readonly areBitsFixed?: boolean;
   /** The user's wish, such as `2`, `H100` or `0`. */
   readonly gpu?: string | undefined;
   /** The market's GPUs, or undefined if the market is not known. */
@@ -22,16 +24,19 @@ export interface SizingRequest {
 
 /** Each GPU holds a whole copy of the model. */
 function gpuGigabytes(
-  { recipe, parameters: { maxLength = 0, loraRank = 0 } }: SizingRequest,
-  weights: number,
+  { recipe, parameters: { maxLength = 0, loraRank = 0, bits } }: SizingRequest,
+  { id, weights }: SizedModel,
 ): number {
   const billions = weights / 1e9;
   if (recipe.name !== "chat")
     // Weights, gradients and Adam's moments, and the activations of 16 rows.
     return Math.ceil(1 + 18 * billions + 18 * Math.sqrt(billions) * Math.max(0.5, maxLength / 512));
-  // Frozen 16-bit weights and the adapter. Logits dominate the rest, and the smallest models have small vocabularies.
-  const activations = Math.min(7, 2 + 20 * billions) + 0.2 * billions;
-  return Math.ceil(1 + (2.1 + loraRank / 128) * billions + activations * Math.max(1, maxLength / 2048));
+  // The embeddings, which grow with the model's width, are never quantized.
+  const frozen = bits === 4 ? 0.56 * billions + 0.7 * Math.sqrt(billions) : 2.1 * billions;
+  // Logits dominate the rest, and the smallest models have small vocabularies.
+  const isNarrow = recipe.mediumModels?.find((model) => model.id === id)?.hasSmallVocabulary;
+  const activations = Math.min(isNarrow ? 2.5 : 7, 2 + 20 * billions) + 0.2 * billions;
+  return Math.ceil(1 + frozen + (loraRank / 128) * billions + activations * Math.max(1, maxLength / 2048));
 }
 
 export function gpusOf({ gpu, offered }: SizingRequest): {
@@ -53,21 +58,36 @@ export function gpusOf({ gpu, offered }: SizingRequest): {
   };
 }
 
+/** Returns the parameters, with 4 bits for a language model that fits no wanted GPU in 16. */
+export function withFittingBits(request: SizingRequest, model: SizedModel): ParameterValues {
+  const { parameters, areBitsFixed } = request;
+  const isTooLarge = !gpusOf(request).fits(gpuGigabytes(request, model));
+  // A small model's memory is nearly all activations, which quantizing does not shrink.
+  return isTooLarge && parameters.bits && !areBitsFixed && model.weights > 1e9
+    ? { ...parameters, bits: 4 }
+    : parameters;
+}
+
+/** Returns the best default that fits a wanted GPU, if need be in 4 bits. */
 export function defaultModelOf(request: SizingRequest): string {
-  const { usual, usualWeights, small } = request.recipe.models;
+  const { models, mediumModels = [] } = request.recipe;
   const { isReal, fits } = gpusOf(request);
-  return isReal && fits(gpuGigabytes(request, usualWeights)) ? usual : small;
+  const fitting = [{ id: models.usual, weights: models.usualWeights }, ...mediumModels].find((model) =>
+    fits(gpuGigabytes({ ...request, parameters: withFittingBits(request, model) }, model)),
+  );
+  return isReal && fitting ? fitting.id : models.small;
 }
 
 /** A GPU that the user has named is never replaced. A bare count gets the memory that the model needs. */
 export function sizeRecipe(
   request: SizingRequest,
-  weights: number,
+  base: SizedModel,
   { kind, rows, size }: Pick<CheckedData, "kind" | "rows" | "size">,
 ): { readonly resources: TaskFile["resources"]; readonly warnings: readonly string[] } {
   const { count, model, isReal, fits } = gpusOf(request);
   const { epochs = 1, maxLength = 0 } = request.parameters;
-  const gigabytes = gpuGigabytes(request, weights);
+  const { weights } = base;
+  const gigabytes = gpuGigabytes(request, base);
   const processes = Math.max(1, count);
   const tokens =
     kind === "labelled-images"
@@ -75,7 +95,7 @@ export function sizeRecipe(
       : Math.min(size / CHARACTERS_PER_TOKEN, rows.training * maxLength);
   const seconds = (8 * weights * tokens * epochs) / (SPEED[isReal ? "gpu" : "cpu"] * processes);
   const hours = Math.ceil(SETUP_HOURS + seconds / 3600);
-  const trainedBytes = (request.recipe.name === "chat" ? 6 : 20) * weights;
+  const trainedBytes = (request.recipe.name === "chat" ? 6 : 24) * weights;
   const gibibytes = (bytes: number): number => Math.ceil(bytes / 2 ** 30);
   return {
     resources: {
