@@ -300,6 +300,8 @@ export {
   recipeFor,
 } from "./task/recipes/recipes.ts";
 export {
+  describeDelivered,
+  HEAD_VERDICTS,
   parseRecipeReport,
   parseRecipeSamples,
   RECIPE_RESULT,

@@ -8,6 +8,8 @@ export const recipeOptions = [
   ["--batch-size <rows>", "rows in each step, on all GPUs together"],
   ["--max-length <tokens>", "truncate longer rows"],
   ["--lora-rank <rank>", "rank of a language model's adapter"],
+  ["--bits <bits>", "16, or 4 to quantize a language model (default: 4 if it does not fit in 16)"],
+  ["--validation-percent <percent>", "training rows that choose the best checkpoint; 0 delivers the last"],
   "Data:",
   ["--text <column>", "the column with the text"],
   ["--label <column>", "the column with the label"],
