@@ -78,9 +78,14 @@ def fit(task: str, model: Any, processor: Any, encode: Callable, shown: str, tru
 
     def outputs(rows: Rows) -> torch.Tensor:
         def run(batch: list[dict]) -> list:
-            return list(model.eval()(**encode(batch).to(PROCESS.device)).logits.float().cpu().numpy())
+            # Texts of similar length need little padding.
+            order = np.argsort([len(row.get("text", "")) for row in batch])
+            parts = np.array_split(order, math.ceil(len(batch) / ROWS_AT_ONCE))
+            inputs = (encode([batch[index] for index in part]).to(PROCESS.device) for part in parts)
+            logits = torch.cat([model.eval()(**own).logits for own in inputs])
+            return list(logits.float().cpu().numpy()[np.argsort(order)])
 
-        return torch.from_numpy(np.array(rows.map(run, ROWS_AT_ONCE)))
+        return torch.from_numpy(np.array(rows.map(run, 256)))
 
     def validate(rows: Rows) -> dict:
         logits, targets = outputs(rows), targets_of(rows)
