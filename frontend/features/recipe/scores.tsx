@@ -1,4 +1,5 @@
-import type { RecipeReport } from "@dekuper/client/internal";
+import { describeDelivered, HEAD_VERDICTS, type RecipeReport } from "@dekuper/client/internal";
+import { LineChart } from "../charts/line-chart.tsx";
 import styles from "./recipe.module.css";
 
 const METRICS = {
@@ -10,8 +11,10 @@ const METRICS = {
 const STAGES = [
   ["majority", "Majority label"],
   ["before", "Before"],
+  ["head", "Linear head"],
   ["after", "After"],
 ] as const;
+const SHOWN_CONFUSIONS = 5;
 
 /** Draws each held-out score as bars, before and after training. */
 export function Scores({ scores, isClassifier }: Pick<RecipeReport, "scores"> & { isClassifier: boolean }) {
@@ -28,21 +31,70 @@ export function Scores({ scores, isClassifier }: Pick<RecipeReport, "scores"> & 
               {title} <span className="muted">{about}</span>
             </figcaption>
             <dl>
-              {STAGES.slice(isClassifier ? 0 : 1).map(([stage, name]) => (
-                <div key={stage} data-stage={stage}>
-                  <dt>{name}</dt>
-                  <dd>
-                    <span className={styles.bar}>
-                      <span style={{ width: `${Math.max(0, (100 * (score[stage] ?? 0)) / full)}%` }} />
-                    </span>
-                    {score[stage] === null ? "diverged" : format(score[stage])}
-                  </dd>
-                </div>
-              ))}
+              {STAGES.slice(isClassifier ? 0 : 1)
+                .filter(([stage]) => stage in score)
+                .map(([stage, name]) => (
+                  <div key={stage} data-stage={stage}>
+                    <dt>{name}</dt>
+                    <dd>
+                      <span className={styles.bar}>
+                        <span style={{ width: `${Math.max(0, (100 * (score[stage] ?? 0)) / full)}%` }} />
+                      </span>
+                      {score[stage] === null ? "diverged" : format(score[stage] ?? 0)}
+                    </dd>
+                  </div>
+                ))}
             </dl>
           </figure>
         );
       })}
     </div>
+  );
+}
+
+/** Shows how the delivered weights were chosen, and which labels they confuse. An older report has none of it. */
+export function Findings({ report }: { report: RecipeReport }) {
+  const { headVerdict, validation, deliveredStep = 0, confusions = [] } = report;
+  const summary = [headVerdict && HEAD_VERDICTS[headVerdict], describeDelivered(report)].join(" ").trim();
+  const points = validation?.curve.map(({ step, value }) => ({ step, value: value ?? Number.NaN })) ?? [];
+  return (
+    <>
+      {summary && <p>{summary}</p>}
+      {(points.length > 1 || confusions.length > 0) && (
+        <div className={styles.findings}>
+          {points.length > 1 && (
+            <LineChart
+              name={`Validation ${validation?.metric}`}
+              series={[{ points }]}
+              marks={[deliveredStep]}
+            />
+          )}
+          {confusions.length > 0 && (
+            <table className={styles.texts} aria-label="Most confused labels">
+              <thead>
+                <tr>
+                  <th scope="col">Label</th>
+                  <th scope="col">Mistaken for</th>
+                  <th scope="col">Rows</th>
+                </tr>
+              </thead>
+              <tbody>
+                {[...confusions.slice(0, SHOWN_CONFUSIONS).entries()].map(([at, confusion]) => (
+                  <tr key={at}>
+                    <td>
+                      <bdi>{confusion.expected}</bdi>
+                    </td>
+                    <td>
+                      <bdi>{confusion.predicted}</bdi>
+                    </td>
+                    <td>{confusion.rows.toLocaleString("en")}</td>
+                  </tr>
+                ))}
+              </tbody>
+            </table>
+          )}
+        </div>
+      )}
+    </>
   );
 }
