@@ -1,5 +1,11 @@
 /** Connects a draft to the SDK's recipes: what the draft asks for, and how a generated task goes back into it. */
-import { changesSince, PARAMETER_NAMES, type RecipeTask, renderRecipeTask } from "@dekuper/client/internal";
+import {
+  changesSince,
+  PARAMETER_NAMES,
+  RECIPE_PARAMETERS,
+  type RecipeTask,
+  renderRecipeTask,
+} from "@dekuper/client/internal";
 import { slugify } from "@dekuper/protocol/internal";
 import type { Draft } from "../draft/draft.ts";
 import { fieldOf, formatGpuField, gpuOf, isFormEditable, parseEnvField, withFields } from "../draft/edit.ts";
@@ -32,7 +38,13 @@ export function recipeRequestOf(draft: Draft) {
     name: slugify(slugify(stem).slice(0, MAX_NAME_LENGTH)) || "tune",
     // The model's main branch may have moved since the resumed run.
     model: resumed && model === resumed.MODEL ? `${model}@${resumed.MODEL_REVISION}` : model,
-    typed: Object.fromEntries(PARAMETER_NAMES.map((name) => [name, choices[name]?.trim() || undefined])),
+    // Defaults may have changed since the resumed run.
+    typed: Object.fromEntries(
+      PARAMETER_NAMES.map((name) => [
+        name,
+        choices[name]?.trim() || resumed?.[RECIPE_PARAMETERS[name].variable],
+      ]),
+    ),
     gpu: String(formatGpuField(wantedGpuOf(draft)) ?? 0),
   };
 }

@@ -15,7 +15,7 @@ import { Notice } from "../../ui/notice.tsx";
 import { Card, Skeleton } from "../../ui/page.tsx";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import styles from "./recipe.module.css";
-import { Scores } from "./scores.tsx";
+import { Findings, Scores } from "./scores.tsx";
 import { TextTable } from "./text-table.tsx";
 import { useTunedModel } from "./use-tuned-model.ts";
 
@@ -49,6 +49,7 @@ export function TunedModel(shown: RunSectionProps) {
             </Notice>
           )}
           <Scores scores={scores} isClassifier={isClassifier} />
+          <Findings report={report.data} />
         </div>
         <div className={styles.part}>
           <div className="row spread">
