@@ -5,13 +5,14 @@ import hashlib
 import json
 import math
 import os
+import random
 import signal
 import sys
 import time
 import warnings
 from array import array
-from collections.abc import Callable, Iterable
-from itertools import accumulate
+from collections.abc import Callable, Iterable, Iterator
+from itertools import accumulate, chain
 from pathlib import Path
 from typing import Any
 
@@ -184,6 +185,32 @@ class Progress(TrainerCallback):
             PROCESS.print(f"step {state.global_step}/{state.max_steps} loss {logs['loss']:.4f}")
 
 
+class SimilarLengths(torch.utils.data.Sampler):
+    """Shuffles labelled texts so that those of one step have similar lengths, since padding can double the work."""
+
+    STEPS_SORTED_TOGETHER = 16
+
+    def __init__(self, trainer: Trainer, rows_per_step: int) -> None:
+        self.trainer, self.rows_per_step = trainer, rows_per_step
+        self.lengths = TRAIN.map(lambda rows: [len(row["text"]) for row in rows], 256)
+
+    def __len__(self) -> int:
+        return len(self.lengths)
+
+    def __iter__(self) -> Iterator[int]:
+        # The order depends only on the epoch, so all processes and a resumed run agree on it.
+        draw = random.Random(int(self.trainer.state.epoch or 0))
+        order = draw.sample(range(len(self)), len(self))
+        size, span = self.rows_per_step, self.rows_per_step * self.STEPS_SORTED_TOGETHER
+        whole = len(order) - len(order) % size
+        steps = []
+        for first in range(0, whole, span):
+            part = sorted(order[first : min(first + span, whole)], key=self.lengths.__getitem__)
+            steps += [part[at : at + size] for at in range(0, len(part), size)]
+        draw.shuffle(steps)
+        return chain(*steps, order[whole:])
+
+
 def train(model: Any, collate: Callable, rows_at_once: int, best: Any, optimizer: Any = None, **settings: Any) -> dict:
     """Trains on TRAIN, leaves the model with the `best` weights, and returns facts for the report.
 
@@ -215,6 +242,9 @@ def train(model: Any, collate: Callable, rows_at_once: int, best: Any, optimizer
     trainer = Trainer(model, args, collate, TRAIN, callbacks=callbacks, optimizers=(optimizer, None))
     # A classifier ignores the row count that Trainer passes, which would then scale its loss wrongly.
     trainer.model_accepts_loss_kwargs &= not DATASET["labels"]
+    if DATASET["kind"] == "labelled-text":
+        sampler = SimilarLengths(trainer, share * PROCESS.num_processes)
+        trainer._get_train_sampler = lambda *_: sampler
     trainer.remove_callback(PrinterCallback)
     start = f"Resuming from {Path(CHECKPOINT).name}" if CHECKPOINT else f"Starting from {MODEL}"
     PROCESS.print(f"{start}, with {len(TRAIN)} rows on {args.world_size}x {'GPU' if HAS_GPU else 'CPU'}.")

@@ -144,7 +144,7 @@ export const RECIPES: Readonly<Record<RecipeName, Recipe>> = {
       small: "sentence-transformers/all-MiniLM-L6-v2",
     },
     defaults: { epochs: 3, learningRate: 5e-5, batchSize: 16, maxLength: 512, validationPercent: 10 },
-    smallModelDefaults: { learningRate: 2e-4 },
+    smallModelDefaults: { learningRate: 1e-4 },
   },
   "image-classifier": {
     name: "image-classifier",
