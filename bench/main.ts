@@ -1,5 +1,5 @@
 /**
- * Measures the market: `npm run bench [-- NAME...] [--runs N] [--rounds N] [--json] [--write]`. A name is a bench, such as `across`, or one of its
+ * Measures the market: `npm run bench [-- NAME...] [--runs N] [--rounds N] [--data FOLDER] [--json] [--write]`. A name is a bench, such as `across`, or one of its
  * parts, such as `across/link`; without a name it measures everything. Prints tables, or with `--json` one JSON value on stdout. `--write`
  * rewrites the parts' sections of docs/reference/benchmarks.md.
  */
@@ -29,10 +29,11 @@ function readArguments(): { parts: readonly Part[]; size: Size; json: boolean; w
         write: { type: "boolean", default: false },
         runs: { type: "string" },
         rounds: { type: "string" },
+        data: { type: "string", multiple: true },
       },
     });
     const size = { runs: countOf("--runs", values.runs, 0), rounds: countOf("--rounds", values.rounds, 1) };
-    return { ...values, parts: selectParts(positionals), size };
+    return { ...values, parts: selectParts(positionals), size: { ...size, data: values.data } };
   } catch (error) {
     console.error(error instanceof Error ? error.message : error);
     process.exit(2);

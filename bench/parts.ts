@@ -6,6 +6,8 @@ export interface Size {
   readonly runs?: number | undefined;
   /** Rounds of a training's speed, turns of the link, syncs of `train-across`, saves of a checkpoint, MiB of a shard, or hours of a lab's chain. */
   readonly rounds?: number | undefined;
+  /** The data sets of `tune`. */
+  readonly data?: readonly string[] | undefined;
 }
 
 /** A measurement that runs by itself, on a market of its own. */
@@ -40,6 +42,7 @@ const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   "data/reservations": async () => (await import("./data/reservations.ts")).measureReservations(),
   "data/receipts": async ({ rounds }) => (await import("./data/receipts.ts")).measureReceipts(rounds),
   "data/first-line": async ({ runs }) => (await import("./latency.ts")).measureFirstLine(runs),
+  tune: async ({ data }) => (await import("./tune/accuracy.ts")).measureAccuracy(data),
   nat: async () => (await import("./nat.ts")).measureNat(),
   "across/link": async ({ rounds }) => (await import("./across/link.ts")).measureLink(rounds),
   "across/training": async ({ rounds }) => (await import("./across/training.ts")).measureTraining(rounds),

@@ -26,6 +26,7 @@ test("without a name, all benches run", () => {
       "scale",
       "training",
       "data",
+      "tune",
       "nat",
       "across",
       "long",
