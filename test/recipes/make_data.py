@@ -1,4 +1,4 @@
-"""Writes small sets of real data into the working folder. The argument is a folder with scikit-learn.
+"""Writes small sets of real data into the working folder.
 
 The texts are docstrings of Python's standard library (PSF licence). The images are E. Alpaydin and C. Kaynak's
 "Optical Recognition of Handwritten Digits" (UCI Machine Learning Repository), as scikit-learn ships them.
@@ -9,8 +9,8 @@ import csv
 import gzip
 import json
 import random
-import sys
 import sysconfig
+from importlib.util import find_spec
 from pathlib import Path
 
 from PIL import Image
@@ -44,7 +44,7 @@ with open("support.jsonl", "w") as file:
 
 Path("notes.txt").write_text("".join(f"{text}\n" for text, _ in summaries("tkinter", 50)))
 
-with gzip.open(Path(sys.argv[1], "sklearn/datasets/data/digits.csv.gz"), "rt") as file:
+with gzip.open(Path(find_spec("sklearn").origin).parent / "datasets/data/digits.csv.gz", "rt") as file:
     digits = [row for row in csv.reader(file) if row[-1] in "047"]
 for index, (*pixels, digit) in enumerate(random.sample(digits, 75)):
     image = Image.frombytes("L", (8, 8), bytes(15 * int(pixel) for pixel in pixels)).resize((64, 64))

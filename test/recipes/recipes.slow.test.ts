@@ -3,12 +3,14 @@ import assert from "node:assert/strict";
 import { globSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import { ensureLightImage } from "../../devnet/light/src/images/images.ts";
 import { privateHostsOf } from "../../devnet/market/src/private-hosts.ts";
 import { indexHostsOf } from "../../packages/client/src/node/package-index.ts";
-import { defaultCacheDir } from "../../packages/kubernetes/src/layout.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { TestMarket } from "../kit/market.ts";
+import { whyMissing } from "../releases/history.ts";
+import { releases } from "../releases/releases.ts";
+import { checkout, versionOf } from "../releases/version.ts";
+import { recipePython } from "./python.ts";
 
 const market = await TestMarket.open({
   mode: "light",
@@ -21,18 +23,10 @@ const { user: outsider } = market;
 
 /** The user's own Python, which knows nothing of Dekuper. */
 const own = scratchFolder();
-const { folder: torch = "" } = await ensureLightImage("torch", { cacheDir: defaultCacheDir() });
-await outsider
-  .program(join(torch, "bin/python"), ["-m", "venv", "--system-site-packages", "--without-pip", own])
-  .output();
+const interpreter = await recipePython();
 const python = (...args: string[]): Promise<string> =>
-  outsider
-    .program(join(own, "bin/python"), args, { env: { HF_HOME: join(own, "hub"), OMP_NUM_THREADS: "1" } })
-    .output();
-const install = (...args: string[]) => python("-m", "pip", "install", "--no-compile", ...args);
-await install("--no-deps", "--target", join(own, "data"), "scikit-learn==1.10.0");
-await python(join(import.meta.dirname, "make_data.py"), join(own, "data"));
-await install("-r", join(import.meta.dirname, "../../packages/python/recipes/requirements.txt"));
+  outsider.program(interpreter, args, { env: { HF_HOME: join(own, "hub"), OMP_NUM_THREADS: "1" } }).output();
+await python(join(import.meta.dirname, "make_data.py"));
 
 const printedLines = (output: string): string =>
   /^# pip install.*?^print.*?$/ms.exec(output)?.[0] ?? assert.fail(output);
@@ -57,6 +51,9 @@ const newUser = async () => (await market.consumer()).user.with({ project: outsi
 
 const words = (line: string): string[] => line.split(" ");
 
+const release = releases.find(({ version }) => version === "0.5.0") ?? assert.fail();
+const skip = await whyMissing(release);
+
 describe("dekuper tune", { concurrency: 2 }, () => {
   it("a spreadsheet becomes a classifier on two GPUs, across a move", async (t) => {
     const user = await newUser();
@@ -76,12 +73,16 @@ describe("dekuper tune", { concurrency: 2 }, () => {
     const output = await run.output();
     t.diagnostic(await run.said());
 
-    assert.match(output, /Resuming from checkpoint-21, with 192 rows on 2x CPU/);
-    const lossAt = (step: number): number =>
-      Number(new RegExp(`step ${step}/36 loss (\\S+)`).exec(output)?.[1]);
-    assert.ok(lossAt(25) < 0.8 * lossAt(1), "the weights have moved along");
+    assert.match(output, /Resuming from checkpoint-21, with 172 rows on 2x CPU/);
+    const { scores, validation } = reportOf("moved");
+    assert.ok(scores.head.accuracy > 0.8, "the frozen model's features are used");
+    assert.deepEqual(
+      validation.curve.map(({ step }: { step: number }) => step),
+      [0, 4, 8, 12, 16, 20, 24, 28, 32, 33],
+    );
+    assert.match(output, /^HELD OUT +MAJORITY +BEFORE +HEAD +AFTER$/m);
     assertImproved(output);
-    assert.match(output, /^rows +192 trained on, 49 held out, 1 truncated, 1 skipped$/m);
+    assert.match(output, /^rows +172 trained on, 49 held out, 1 truncated, 1 skipped$/m);
     assert.match(
       await python("-c", printedLines(output).replace("Your text", "Decode the MIME header")),
       /'label': '007'/,
@@ -126,10 +127,11 @@ describe("dekuper tune", { concurrency: 2 }, () => {
     assert.match(run.stderr(), /0\/cut\.jpg: the file is cut short/);
     assert.match(output, /2 skipped\ndamaged +1 image could not be decoded/);
     assert.equal(user.read("resumed/private/home/damaged.txt"), "0/garbled.png\n");
-    assert.match(output, /Resuming from checkpoint-8,.*step 24\/24 /s);
+    assert.match(output, /Resuming from checkpoint-7,.*step 21\/21 /s);
     assert.doesNotMatch(run.stderr(), /all public hosts/);
     assertImproved(output);
-    assert.deepEqual(reportOf("resumed").scores.before, reportOf("first").scores.before);
+    for (const stage of ["before", "head"])
+      assert.deepEqual(reportOf("resumed").scores[stage], reportOf("first").scores[stage] ?? assert.fail());
     assert.match(await python("-c", printedLines(output)), /^\[\{'label': '0'/);
   });
 
@@ -144,7 +146,7 @@ describe("dekuper tune", { concurrency: 2 }, () => {
     assert.match(await python("-c", printedLines(output)), /'generated_text': .The/);
   });
 
-  it("two workers share the training, and the result says so if the model has not improved", async (t) => {
+  it("two workers share the training, and the result is the linear head if training ruins it", async (t) => {
     const user = await newUser();
     const output = await user.run(
       ...words("tune tickets.csv --text subject --label team --skip-bad-rows"),
@@ -152,6 +154,25 @@ describe("dekuper tune", { concurrency: 2 }, () => {
     );
     t.diagnostic(output);
     assert.match(output, /rows on 2x CPU/);
-    assert.match(output, /^verdict +The model did not (clearly )?improve/m);
+    assert.match(output, /^ +Training did not beat a linear head.*\nbest +The linear head scored best/m);
+  });
+
+  it("a run of 0.5.0 resumes, and a task folder of 0.5.0 runs", { skip }, async () => {
+    const user = await newUser();
+    user.write({ "old.csv": user.read("tickets.csv") });
+    const tune = words("tune old.csv --text subject --label team --skip-bad-rows --cpu 1 --max-length 16");
+    user.command = (await versionOf(release)).command;
+    await user.run(...tune, ...words("--epochs 1 --to old"));
+    await user.run(...tune, ...words("--epochs 1 --eject old-task"));
+    user.command = checkout.command;
+    const output = await user.run(...words("tune old.csv --resume --epochs 2 --to continued"));
+    assert.match(
+      output,
+      /Resuming from checkpoint-\d+, with 19\d rows.*^HELD OUT +MAJORITY +BEFORE +AFTER$/ms,
+    );
+    assertImproved(output);
+    assert.deepEqual(reportOf("continued").scores.before, reportOf("old").scores.before);
+    await user.run(...words("run old-task/task.yaml --to again"));
+    assert.deepEqual(reportOf("again").rows, reportOf("old").rows);
   });
 });

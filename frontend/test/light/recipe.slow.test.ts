@@ -87,14 +87,16 @@ it("a spreadsheet's CSV becomes a classifier that beats the majority label, with
     assert.equal(await endOfRun(page), "Done");
 
     const model = page.getByRole("region", { name: "Model" });
-    await model.getByText("96 rows trained on, 24 held out, 0 truncated, 1 skipped").waitFor();
+    await model.getByText("86 rows trained on, 24 held out, 0 truncated, 1 skipped").waitFor();
     const scores = await model
       .getByRole("figure", { name: "Accuracy" })
       .getByRole("definition")
       .allInnerTexts();
-    t.diagnostic(`accuracy of the majority label, before and after: ${scores.join(", ")}`);
-    const [majority = 100, before = 100, tuned = 0] = scores.map(Number.parseFloat);
-    assert.ok(tuned > Math.max(majority, before) + 20);
+    t.diagnostic(`accuracy of the majority label, before, the linear head and after: ${scores.join(", ")}`);
+    const [majority = 100, before = 100, head = 0, tuned = 0] = scores.map(Number.parseFloat);
+    assert.ok(Math.min(head, tuned) > Math.max(majority, before) + 20);
+    await model.getByText(/a linear head on the frozen model.* scored best on 10 validation rows/).waitFor();
+    await model.getByRole("slider", { name: "Validation accuracy, by step" }).waitFor({ state: "attached" });
     assert.match(await model.innerText(), /The model improved.*pipeline\("text-classification"/s);
     const sample = await model
       .getByRole("table", { name: "Sample answers" })

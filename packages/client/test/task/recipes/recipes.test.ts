@@ -4,12 +4,20 @@ import { parseTaskFile } from "@dekuper/protocol";
 import { isSecret } from "../../../src/task/env/is-secret.ts";
 import { lookUpModel } from "../../../src/task/recipes/base-model.ts";
 import { planRecipe } from "../../../src/task/recipes/plan.ts";
-import { recipeTaskOf, renderRecipeTask } from "../../../src/task/recipes/recipe-task.ts";
+import { changesSince, recipeTaskOf, renderRecipeTask } from "../../../src/task/recipes/recipe-task.ts";
 import { parametersOf, RECIPES, recipeFor } from "../../../src/task/recipes/recipes.ts";
 import { defaultModelOf, type SizingRequest, sizeRecipe } from "../../../src/task/recipes/sizing.ts";
+import { RECIPE_SOURCES } from "../../../src/task/recipes/sources.ts";
 
 const { chat } = RECIPES;
 const COMMIT = "12fd25f77366fa6b3b4b768ec3050bf629380bac";
+
+const MODEL_INFO = {
+  sha: COMMIT,
+  config: { architectures: ["LlamaForCausalLM"] },
+  safetensors: { total: 5 },
+  siblings: ["config.json", "model.safetensors", "tokenizer.json"].map((rfilename) => ({ rfilename })),
+};
 
 describe("sizing", () => {
   const [H100, T4] = [
@@ -23,11 +31,15 @@ describe("sizing", () => {
     ...more,
   });
   const size = (weights: number, more = {}, rows = 500) =>
-    sizeRecipe(request(more), weights, {
-      kind: "chat",
-      rows: { training: rows, heldOut: 50, bad: 0 },
-      size: rows * 1_000,
-    });
+    sizeRecipe(
+      request(more),
+      { id: "org/m", weights },
+      {
+        kind: "chat",
+        rows: { training: rows, heldOut: 50, bad: 0 },
+        size: rows * 1_000,
+      },
+    );
 
   it("asks for the GPU memory that the model needs, also with a count", () => {
     assert.deepEqual(size(135e6), { resources: { gpu: "1x 7GB+", duration: "1h" }, warnings: [] });
@@ -45,13 +57,48 @@ describe("sizing", () => {
 
   it("defaults to a small model unless a real GPU has room for the usual one", () => {
     assert.equal(defaultModelOf(request({})), chat.models.usual);
-    for (const more of [
-      { offered: [{ ...H100, isSimulated: true }] },
-      { offered: [] },
-      { gpu: "0" },
-      { gpu: "T4" },
-    ])
+    for (const more of [{ offered: [{ ...H100, isSimulated: true }] }, { offered: [] }, { gpu: "0" }])
       assert.equal(defaultModelOf(request(more)), chat.models.small);
+  });
+
+  const planFor = async (gigabytes: number, more = {}) => {
+    const totals = {
+      "Qwen3-4B": 4_022_468_096,
+      "Qwen3-1.7B": 2_031_739_904,
+      "SmolLM2-1.7B": 1_711_376_384,
+      "135M": 134_515_008,
+      "8B": 8.19e9,
+    };
+    const request = async (url: unknown) =>
+      Response.json({
+        ...MODEL_INFO,
+        safetensors: { total: Object.entries(totals).find(([name]) => String(url).includes(name))?.[1] },
+      });
+    const data = { kind: "chat", rows: { training: 450, heldOut: 50, bad: 0 }, size: 1e5 } as const;
+    const offered = [{ gpuModel: "card", gpuMemoryMiB: gigabytes * 1024 }];
+    return planRecipe({ data, offered, ...more }, { request });
+  };
+
+  for (const [gigabytes, name, bits] of [
+    [24, "Qwen3-4B", 16],
+    [15, "Qwen3-4B", 4],
+    [12, "Qwen3-1.7B", 4],
+    [8, "SmolLM2-1.7B", 16],
+    [6, "SmolLM2-1.7B", 4],
+  ] as const)
+    it(`a card of ${gigabytes} GB gets ${name} in ${bits} bits, which fits`, async () => {
+      const { model, parameters, warnings } = await planFor(gigabytes);
+      assert.deepEqual([model.id.includes(name), parameters.bits, warnings], [true, bits, []]);
+    });
+
+  it("loads a named model in 4 bits if it does not fit, unless the user has said 16", async () => {
+    const plan = await planFor(24, { model: "org/8B" });
+    assert.deepEqual([plan.parameters.bits, plan.resources.gpu, plan.warnings], [4, "1x 18GB+", []]);
+    const { files } = await recipeTaskOf({ ...plan, name: "a", data: { kind: "chat", digest: "1" } });
+    assert.match(files["requirements.txt"] ?? "", /^transformers==.*^bitsandbytes==/ms);
+    const fixed = await planFor(24, { model: "org/8B", typed: { bits: "16" } });
+    assert.deepEqual([fixed.parameters.bits, fixed.warnings.length], [16, 1]);
+    assert.match((await planFor(15, { typed: { bits: "16" } })).model.id, /Qwen3-1.7B/);
   });
 });
 
@@ -60,17 +107,18 @@ it("parameters are checked against their types and the recipe", () => {
   for (const epochs of ["1.5", "0", "", "two"])
     assert.throws(() => parametersOf(chat, { epochs }), /whole number from 1/);
   assert.throws(() => parametersOf(RECIPES["image-classifier"], { loraRank: 4 }), /has no LoRA rank/);
+  assert.throws(() => parametersOf(chat, { bits: "8" }), /must be 4 or 16, not "8"/);
+  assert.throws(() => parametersOf(chat, { validationPercent: "" }), /from 0 to 50/);
+});
+
+it("a run from before a parameter existed resumes with its default, and with no other value", () => {
+  assert.deepEqual(changesSince({}, { BITS: "16", VALIDATION_PERCENT: "10" }), []);
+  assert.deepEqual(changesSince({}, { BITS: "4" }), ["number of bits"]);
 });
 
 describe("a model", () => {
-  const info = {
-    sha: COMMIT,
-    config: { architectures: ["LlamaForCausalLM"] },
-    safetensors: { total: 5 },
-    siblings: ["config.json", "model.safetensors", "tokenizer.json"].map((rfilename) => ({ rfilename })),
-  };
   const hub = (more = {}, status = 200) => ({
-    request: async () => Response.json({ ...info, ...more }, { status }),
+    request: async () => Response.json({ ...MODEL_INFO, ...more }, { status }),
   });
 
   it("is pinned to its commit", async () =>
@@ -131,6 +179,10 @@ for (const kind of ["chat", "labelled-text", "labelled-images"] as const)
     });
     const { env, inputs } = parseTaskFile(renderRecipeTask(task), "task.yaml");
     assert.deepEqual([env, inputs], [task.env, task.inputs]);
+    for (const [, module] of Object.values(files)
+      .join("\n")
+      .matchAll(/^from (\w+) import/gm))
+      assert.equal(`${module}.py` in files, `${module}.py` in RECIPE_SOURCES, module);
     for (const [name, value] of Object.entries(task.env)) {
       assert.ok(!isSecret(name, value), name);
       assert.ok(

@@ -1,0 +1,106 @@
+"""Tiny random models, and a way to run a recipe's script on them in a second or two."""
+
+import json
+import os
+import runpy
+import socket
+import string
+import sys
+import tempfile
+import traceback
+from pathlib import Path
+
+import peft  # noqa: F401  Each run is a fork, which inherits the slow imports.
+import torch
+from tokenizers import Tokenizer, models, processors
+from transformers import AutoConfig, AutoModel, AutoModelForCausalLM, PreTrainedTokenizerFast, Trainer  # noqa: F401
+
+RECIPES = Path(__file__).resolve().parents[2] / "packages/python/recipes"
+SPECIALS = ["<pad>", "<s>", "</s>", "<|user|>", "<|assistant|>", "<|system|>", "<|end|>", "<|return|>"]
+SIZES = {"hidden_size": 64, "num_hidden_layers": 2, "num_attention_heads": 2, "intermediate_size": 64}
+CLOSING_TEMPLATE = (
+    "{% for m in messages %}<|{{ m.role }}|>{{ m.content }}<|end|>\n{% endfor %}"
+    "{{ '<|assistant|>' if add_generation_prompt else '' }}"
+)
+torch.set_num_threads(1)
+
+
+def tokenizer_of(template=None):
+    """Has a token for each character."""
+    vocabulary = {token: id for id, token in enumerate([*SPECIALS, *string.printable])}
+    backend = Tokenizer(models.BPE(vocabulary, []))
+    backend.post_processor = processors.TemplateProcessing(single="<s> $A", special_tokens=[("<s>", 1)])
+    backend.add_special_tokens(SPECIALS)
+    names = {"pad_token": "<pad>", "bos_token": "<s>", "eos_token": "</s>"}
+    return PreTrainedTokenizerFast(tokenizer_object=backend, chat_template=template, **names)
+
+
+def save_model(folder, kind, template=CLOSING_TEMPLATE):
+    tokenizer = tokenizer_of(template)
+    config = AutoConfig.for_model(kind, vocab_size=len(tokenizer), pad_token_id=0, **SIZES)
+    torch.manual_seed(0)
+    (AutoModelForCausalLM if kind == "llama" else AutoModel).from_config(config).save_pretrained(folder)
+    tokenizer.save_pretrained(folder)
+    return str(folder)
+
+
+class Task:
+    """A task folder, whose checkpoints stay from one run to the next."""
+
+    def __init__(self, folder, script, model, train, test, **env):
+        self.folder, self.script = Path(folder), script
+        labels = sorted({row["label"] for row in train if "label" in row})
+        kind = "labelled-text" if labels else "chat"
+        manifest = {"version": 1, "kind": kind, "labels": labels, "skipped": 0, "distinctHeldOut": len(test)}
+        (self.folder / "data").mkdir(parents=True)
+        (self.folder / "data/dataset.json").write_text(json.dumps(manifest))
+        for name, rows in (("train", train), ("test", test)):
+            (self.folder / f"data/{name}.jsonl").write_text("".join(f"{json.dumps(row)}\n" for row in rows))
+        (self.folder / "usage.txt").write_text("")
+        self.env = {"MODEL": model, "MODEL_REVISION": "main", "HOME": str(folder), "HF_HUB_OFFLINE": "1"}
+        self.env |= {"EPOCHS": "2", "BATCH_SIZE": "8", "MAX_LENGTH": "64", "LORA_RANK": "4", **env}
+
+    def run(self, processes=1, recipes=RECIPES, stop_at=None, **env):
+        """Returns the first exit code and all output. At step `stop_at`, the processes get SIGTERM."""
+        with socket.create_server(("127.0.0.1", 0)) as server:
+            port = server.getsockname()[1]
+        with tempfile.TemporaryFile("a+") as log:
+            pids = []
+            for rank in range(processes):
+                group = {"RANK": rank, "LOCAL_RANK": rank, "WORLD_SIZE": processes, "LOCAL_WORLD_SIZE": processes}
+                group |= {"MASTER_ADDR": "127.0.0.1", "MASTER_PORT": port}
+                variables = {**self.env, **env, **(group if processes > 1 else {})}
+                pids.append(os.fork() or self._become_script(variables, recipes, stop_at, log))
+            codes = [os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) for pid in pids]
+            log.seek(0)
+            return codes[0], log.read()
+
+    def _become_script(self, variables, recipes, stop_at, log):
+        code = 1
+        try:
+            sys.stdout = sys.stderr = log
+            os.chdir(self.folder)
+            os.environ.update({name: str(value) for name, value in variables.items()})
+            sys.path.insert(0, str(recipes))
+            for script in Path(recipes).glob("*.py"):
+                sys.modules.pop(script.stem, None)
+            import training
+
+            def signal_at_step(checkpoints, args, state, *_, **__):
+                checkpoints.has_signal |= state.global_step + 1 == stop_at
+
+            training.Checkpoints.on_step_begin = signal_at_step
+            runpy.run_path(str(Path(recipes, self.script)))
+            code = 0
+        except SystemExit as end:
+            print(end.code)
+            code = end.code if isinstance(end.code, int) else 1
+        except BaseException:  # noqa: BLE001  The fork must never return into the test.
+            traceback.print_exc()
+        finally:
+            log.flush()
+            os._exit(code)
+
+    @property
+    def report(self):
+        return json.loads((self.folder / "output/report.json").read_text())
