@@ -6,15 +6,17 @@ import random
 import sys
 import tempfile
 import unittest
+from io import BytesIO
 from pathlib import Path
 
 import torch
+from PIL import Image
 from tiny import CLOSING_TEMPLATE, RECIPES, Task, save_model, tokenizer_of
-from transformers import AutoModelForSequenceClassification, pipeline
+from transformers import AutoModelForSequenceClassification, ResNetConfig, ResNetModel, ViTImageProcessor, pipeline
 
 sys.path.insert(0, str(RECIPES))
 from conversation import IGNORED, ChatFormat, RenderError
-from pooling import use_mean_pooling
+from pooling import encoder_layers, use_mean_pooling
 
 LABELS = {"<b>|x": "abcdef", "<b>|y": "defghi", "<b>|z": "ghiabc"}
 NO_SYSTEM = "{{ raise_exception('System role not supported') if messages[0].role == 'system' }}" + CLOSING_TEMPLATE
@@ -121,8 +123,9 @@ class Pooling(Case):
         self.assertEqual(self.pooled(path).config.num_hidden_layers, 2)
 
     def test_a_model_whose_layer_cannot_compute_the_mean_is_unchanged(self):
-        model = self.pooled(save_model(self.folder, "gpt_neox"))
-        self.assertEqual((model.config.num_hidden_layers, len(model.base_model.layers)), (2, 2))
+        for kind in ("gpt_neox", "opt"):
+            model = self.pooled(save_model(self.folder / kind, kind))
+            self.assertEqual((model.config.num_hidden_layers, len(encoder_layers(model))), (2, 2))
 
 
 class Classifier(Case):
@@ -157,6 +160,28 @@ class Classifier(Case):
         chosen = json.loads(next(task.folder.glob("checkpoints/*/validation.json")).read_text())
         self.assertEqual((len(chosen), len({index % 40 for index in chosen})), (8, 4))
         self.assert_loads_with_its_score(task)
+
+    def test_images_get_a_head_too_which_survives_a_resume(self):
+        draw, content, rows, images = random.Random(1), BytesIO(), [], []
+        for index in range(60):
+            colour = [draw.randint(0, 90) + 160 * (channel == index % 3) for channel in range(3)]
+            images.append(Image.new("RGB", (32, 32), tuple(colour)))
+            offset = content.tell()
+            images[-1].save(content, "png")
+            place = {"offset": offset, "size": content.tell() - offset, "hash": index}
+            rows.append({"image": f"{index}.png", "label": "rgb"[index % 3], **place})
+        path = str(self.folder / "resnet")
+        torch.manual_seed(0)
+        ResNetModel(ResNetConfig(embedding_size=8, hidden_sizes=[16], depths=[1])).save_pretrained(path)
+        ViTImageProcessor(size={"height": 32, "width": 32}).save_pretrained(path)
+        task = Task(self.folder / "task", "image_classifier.py", path, rows[:45], rows[45:], LEARNING_RATE="1e-4")
+        (task.folder / "data/images.bin").write_bytes(content.getvalue())
+        self.stop(task, 3)
+        self.finish(task)
+        scores = task.report["scores"]
+        self.assertEqual((scores["head"]["accuracy"], scores["after"]["accuracy"]), (1, 1))
+        guesses = pipeline("image-classification", str(task.folder / "output/model"))(images[45:])
+        self.assertEqual([guess[0]["label"] for guess in guesses], [row["label"] for row in rows[45:]])
 
     def test_without_validation_rows_the_last_step_is_delivered(self):
         task = self.classifier(LEARNING_RATE="1e-3", VALIDATION_PERCENT="0", EPOCHS="1")

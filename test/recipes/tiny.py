@@ -50,7 +50,7 @@ class Task:
     def __init__(self, folder, script, model, train, test, **env):
         self.folder, self.script = Path(folder), script
         labels = sorted({row["label"] for row in train if "label" in row})
-        kind = "labelled-text" if labels else "chat"
+        kind = "labelled-images" if "image" in train[0] else "labelled-text" if labels else "chat"
         manifest = {"version": 1, "kind": kind, "labels": labels, "skipped": 0, "distinctHeldOut": len(test)}
         (self.folder / "data").mkdir(parents=True)
         (self.folder / "data/dataset.json").write_text(json.dumps(manifest))

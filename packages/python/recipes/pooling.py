@@ -76,8 +76,12 @@ def use_mean_pooling(model: Any, tokenizer: Any, name: str, revision: str) -> No
     total = (model.eval().base_model(**probe)[0] * probe.attention_mask[..., None]).sum(1)
     layers.append(layer)
     model.config.num_hidden_layers += 1
-    first = model.base_model(**probe)[0][:, 0]
-    if not nn.functional.cosine_similarity(first, total - total.mean(-1, keepdim=True)).min() > 0.99:
+    try:
+        first = model.base_model(**probe)[0][:, 0]
+        is_mean = nn.functional.cosine_similarity(first, total - total.mean(-1, keepdim=True)).min() > 0.99
+    except (RuntimeError, IndexError, ValueError):  # a decoder's layers cannot be copied, since each owns a cache
+        is_mean = False
+    if not is_mean:
         del layers[-1]
         model.config.num_hidden_layers -= 1
         return
