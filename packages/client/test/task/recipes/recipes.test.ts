@@ -82,7 +82,7 @@ describe("sizing", () => {
   for (const [gigabytes, name, bits] of [
     [24, "Qwen3-4B", 16],
     [15, "Qwen3-4B", 4],
-    [12, "Qwen3-1.7B", 4],
+    [11, "Qwen3-1.7B", 4],
     [8, "SmolLM2-1.7B", 16],
     [6, "SmolLM2-1.7B", 4],
   ] as const)
