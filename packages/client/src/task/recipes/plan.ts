@@ -5,7 +5,7 @@ import { parametersOf, type Recipe, recipeFor, type TypedParameters } from "./re
 import { defaultModelOf, gpusOf, type SizingRequest, sizeRecipe, withFittingBits } from "./sizing.ts";
 
 export interface RecipeRequest extends Pick<SizingRequest, "gpu" | "offered"> {
-  readonly data: Pick<CheckedData, "kind" | "rows" | "size">;
+  readonly data: Pick<CheckedData, "kind" | "rows" | "size"> & LookupOptions["data"];
   readonly typed?: TypedParameters | undefined;
   readonly model?: string | undefined;
 }
@@ -23,11 +23,11 @@ export async function planRecipe(
   { data, typed = {}, model: name, gpu, offered }: RecipeRequest,
   options?: LookupOptions,
 ): Promise<RecipePlan> {
-  const recipe = recipeFor(data.kind);
+  const recipe = recipeFor(data.kind, data.language);
   const areBitsFixed = typed.bits !== undefined;
   const request = { recipe, parameters: parametersOf(recipe, typed), areBitsFixed, gpu, offered };
-  const model = await lookUpModel(recipe, name ?? defaultModelOf(request), options);
-  const isSmall = model.id === recipe.models.small;
+  const model = await lookUpModel(recipe, name ?? defaultModelOf(request), { ...options, data });
+  const isSmall = [recipe, recipeFor(data.kind)].some(({ models }) => models.small === model.id);
   const defaults = {
     ...withFittingBits(request, model),
     ...(isSmall && recipe.smallModelDefaults),

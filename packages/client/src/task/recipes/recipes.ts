@@ -1,5 +1,6 @@
 /** The recipes that turn a data set into a model, and their parameters. Their scripts are in packages/python/recipes. */
 import { DekuperError } from "@dekuper/protocol";
+import { isForeign } from "../dataset/language.ts";
 import { quoted } from "../dataset/problems.ts";
 import type { DataKind } from "../dataset/roles.ts";
 
@@ -100,6 +101,8 @@ export interface Recipe {
   readonly models: { readonly usual: string; readonly usualWeights: number; readonly small: string };
   /** The defaults for GPUs that are too small for `usual`, the best first. */
   readonly mediumModels?: readonly SizedModel[];
+  /** Replaces `models` for text that is not English. */
+  readonly multilingualModels?: Recipe["models"];
   /** The parameters that the recipe has. */
   readonly defaults: ParameterValues;
   /** The small model hardly learns at the usual one's rate. */
@@ -143,6 +146,11 @@ export const RECIPES: Readonly<Record<RecipeName, Recipe>> = {
       usualWeights: 150e6,
       small: "sentence-transformers/all-MiniLM-L6-v2",
     },
+    multilingualModels: {
+      usual: "FacebookAI/xlm-roberta-base",
+      usualWeights: 279e6,
+      small: "sentence-transformers/paraphrase-multilingual-MiniLM-L12-v2",
+    },
     defaults: { epochs: 3, learningRate: 5e-5, batchSize: 16, maxLength: 512, validationPercent: 10 },
     smallModelDefaults: { learningRate: 1e-4 },
   },
@@ -156,8 +164,12 @@ export const RECIPES: Readonly<Record<RecipeName, Recipe>> = {
   },
 };
 
-export const recipeFor = (kind: DataKind): Recipe =>
-  Object.values(RECIPES).find(({ kinds }) => kinds.includes(kind)) as Recipe;
+/** The recipe's default models know `language`, if it has any that do. */
+export function recipeFor(kind: DataKind, language?: string): Recipe {
+  const recipe = Object.values(RECIPES).find(({ kinds }) => kinds.includes(kind)) as Recipe;
+  const { multilingualModels: models } = recipe;
+  return models && isForeign(language) ? { ...recipe, models } : recipe;
+}
 
 /** Checks typed values, and fills in the recipe's defaults. Throws `USAGE`, with the parameter in `details.field`. */
 export function parametersOf(recipe: Recipe, typed: TypedParameters): ParameterValues {
