@@ -5,7 +5,8 @@ const PROJECT_ONLY_FLAG = /^--(save|slurm|ask-network|extra|after)\b/;
 
 export const tuneCommand = (runOptions: NonNullable<CommandDefinition["options"]>): CommandDefinition => ({
   usage: "tune <data>",
-  about: "fine-tune a model on a JSONL, CSV, TSV or text file, or on a folder of images for each label",
+  about:
+    "fine-tune a model on a CSV, JSON, Parquet, XLSX or text file, or on a folder or ZIP archive of images",
   summary: "fine-tune a model on your data, without writing code",
   examples: [
     "dekuper tune support.jsonl --model HuggingFaceTB/SmolLM2-135M-Instruct",

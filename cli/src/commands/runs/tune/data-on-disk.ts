@@ -1,5 +1,5 @@
 import { appendFileSync, createReadStream, mkdirSync, openAsBlob } from "node:fs";
-import { readdir, realpath, stat } from "node:fs/promises";
+import { access, constants, readdir, realpath, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { type CheckedData, checkData, type DataSource } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
@@ -19,11 +19,16 @@ async function* filesBelow(root: string, folder = "", above: readonly string[] =
   }
 }
 
-async function sourceAt(path: string, isFolder: boolean): Promise<DataSource> {
-  if (!isFolder)
+async function sourceAt(path: string): Promise<DataSource> {
+  const facts = await stat(path);
+  // A blob would not say why it cannot be read.
+  await access(path, constants.R_OK);
+  if (!facts.isDirectory())
     return {
       name: basename(path),
-      content: ReadableStream.from(createReadStream(path, { highWaterMark: 2 ** 18 })),
+      content: facts.isFile()
+        ? await openAsBlob(path)
+        : ReadableStream.from(createReadStream(path, { highWaterMark: 2 ** 18 })),
     };
   const files = [];
   for await (const file of filesBelow(path))
@@ -53,19 +58,31 @@ export async function checkDataAt(
   };
   const onProgress = (rows: number): void =>
     progress.step("checking the data", `${formatCount(rows)} rows`, { mayBeLong: true });
+  let current = flags.test ?? path;
   try {
-    const isFolder = (await stat(path)).isDirectory();
-    const options = { ...dataOptionsOf(flags, isFolder), append, onProgress, signal };
-    return await checkData(await sourceAt(path, isFolder), options);
+    const test = flags.test === undefined ? undefined : await sourceAt(flags.test);
+    current = path;
+    return await checkData(await sourceAt(path), {
+      ...dataOptionsOf(flags),
+      test,
+      append,
+      onProgress,
+      signal,
+    });
   } catch (cause) {
+    if ((cause as Error).name === "NotReadableError")
+      throw new DekuperError("INPUT_MISSING", `${path} changed while it was read.`, {
+        cause,
+        hint: "Try again.",
+      });
     const { code, syscall } = cause as NodeJS.ErrnoException;
     if (syscall === undefined) throw cause;
     throw new DekuperError(
       "INPUT_MISSING",
-      code === "ENOENT" ? `There is no file or folder ${path}.` : `${path} cannot be read: ${code}.`,
+      code === "ENOENT" ? `There is no file or folder ${current}.` : `${current} cannot be read: ${code}.`,
       {
         cause,
-        details: { path },
+        details: { path: current },
         hint: "Give the path of a data file on this machine, or of a folder of images.",
       },
     );

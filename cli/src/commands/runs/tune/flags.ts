@@ -1,6 +1,7 @@
 /** The flags of `dekuper tune`, and their way into and out of the command line in a run's record. */
 import {
   type DataOptions,
+  FILE_FORMATS,
   PARAMETER_NAMES,
   type ParameterName,
   RECIPE_PARAMETERS,
@@ -24,10 +25,17 @@ type ValueFlag =
   | "prompt"
   | "answer"
   | "messages"
+  | "system"
+  | "ignore"
+  | "where"
+  | "test"
+  | "format"
+  | "sheet"
   | "encoding";
 
 export interface TuneFlags extends RunFlags, Readonly<Partial<Record<ValueFlag, string>>> {
   readonly skipBadRows?: boolean;
+  readonly combineLabels?: boolean;
   readonly check?: boolean;
   readonly eject?: string;
 }
@@ -36,25 +44,32 @@ const OWN_FLAGS = recipeOptions.flatMap((option) => {
   if (typeof option === "string") return [];
   const [flag = ""] = option[0].split(" ");
   const key = flag.slice(2).replace(/-(.)/g, (_, letter: string) => letter.toUpperCase());
-  return { flag, key: key as ValueFlag | "skipBadRows" };
+  return { flag, key: key as ValueFlag | "skipBadRows" | "combineLabels", hasValue: flag !== option[0] };
 });
 
-export function dataOptionsOf(flags: TuneFlags, isFolder: boolean): DataOptions {
-  const { recipe, text, label, prompt, answer, messages, encoding } = flags;
-  const columns = { text, label, prompt, answer, messages };
-  const possible = Object.values(RECIPES).filter(
-    ({ kinds }) => kinds.includes("labelled-images") === isFolder,
+function oneOf<Name extends string>(flag: string, names: readonly Name[], value?: string): Name | undefined {
+  if (value === undefined || names.includes(value as Name)) return value as Name | undefined;
+  const expected = new Intl.ListFormat("en-GB", { type: "disjunction" }).format(names);
+  throw new DekuperError("USAGE", `${flag}: got ${value}, expected ${expected}.`);
+}
+
+export function dataOptionsOf(flags: TuneFlags): DataOptions {
+  const { text, label, prompt, answer, messages, system, encoding, sheet, where } = flags;
+  const recipe = oneOf(
+    "--recipe",
+    Object.values(RECIPES).map(({ name }) => name),
+    flags.recipe,
   );
-  const kinds = possible.find(({ name }) => name === recipe)?.kinds;
-  if (recipe !== undefined && kinds === undefined)
-    throw new DekuperError(
-      "USAGE",
-      `--recipe: got ${recipe}, expected ${possible.map(({ name }) => name).join(" or ")} for a ${isFolder ? "folder" : "file"}.`,
-    );
-  const [misplaced] = Object.entries({ ...columns, encoding }).find(([, value]) => value !== undefined) ?? [];
-  if (isFolder && misplaced)
-    throw new DekuperError("USAGE", `--${misplaced} goes with a file, not a folder.`);
-  return { columns, kinds, encoding };
+  return {
+    columns: { text, label, prompt, answer, messages, system },
+    kinds: recipe && RECIPES[recipe].kinds,
+    format: oneOf("--format", FILE_FORMATS, flags.format),
+    ignore: flags.ignore?.split(",").flatMap((name) => name.trim() || []),
+    combinesLabels: flags.combineLabels,
+    encoding,
+    sheet,
+    where,
+  };
 }
 
 export function formatTuneCommand(data: string, flags: TuneFlags, shell: Shell): string {
@@ -70,9 +85,9 @@ export function formatTuneCommand(data: string, flags: TuneFlags, shell: Shell):
 export function recipeFlagsOf({ origin }: Pick<RunRecord, "origin">): TuneFlags {
   const words = splitLine(origin.again ?? "").options.map((word) => word.replace(QUOTED_PART, "$1$2"));
   return Object.fromEntries(
-    OWN_FLAGS.filter(({ flag }) => words.includes(flag)).map(({ flag, key }) => [
+    OWN_FLAGS.filter(({ flag }) => words.includes(flag)).map(({ flag, key, hasValue }) => [
       key,
-      key === "skipBadRows" || words[words.indexOf(flag) + 1],
+      !hasValue || words[words.indexOf(flag) + 1],
     ]),
   );
 }

@@ -5,6 +5,7 @@ import {
   type CheckedData,
   counted,
   describeBadRows,
+  hintFor,
   objectionTo,
   planRecipe,
   type RecipeTask,
@@ -12,8 +13,9 @@ import {
 } from "@dekuper/client/internal";
 import { indexHostsOf, readHubLoginForInputs } from "@dekuper/client/node/internal";
 import { isDekuperError } from "@dekuper/protocol";
-import { slugify } from "@dekuper/protocol/internal";
+import { plainText, slugify } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../../../context/context.ts";
+import { confirm } from "../../../output/prompt.ts";
 import { type Field, formatFields } from "../../../output/table.ts";
 import type { Terminal } from "../../../output/terminal.ts";
 import { gpuListingsOf } from "../gpus.ts";
@@ -45,7 +47,11 @@ export async function requireGoodData(
   const data = await checkDataAt(context, path, flags, folder);
   const objection = objectionTo(data, flags.skipBadRows);
   if (!flags.check || objection) noteFields(out, dataFields(data));
-  for (const warning of data.warnings) out.warn(warning);
+  for (const warning of data.warnings) {
+    const question = data.questions.find(({ message }) => message === warning);
+    if (warning === objection?.message) continue;
+    out.warn(question ? `${warning}\n${plainText(hintFor(question, data.ignoredColumns))}` : warning);
+  }
   if (objection) throw objection;
   if (data.rows.bad > 0) out.warn(`Skipping ${counted(data.rows.bad, "row")}:\n${describeBadRows(data)}`);
   return data;
@@ -59,6 +65,9 @@ export async function prepareRecipe(
 ): Promise<Pick<RecipeTask, "task"> & { readonly data: CheckedData }> {
   const { out, env, signal } = context;
   const data = await requireGoodData(context, path, flags, folder);
+  // A script has had the warning, and must keep working.
+  if (data.questions.length > 0 && out.isInteractive && flags.eject === undefined && !flags.dryRun)
+    await confirm(out, "Train on the rows as shown?", Boolean(context.options.yes), signal);
   const market = await context.readMarket().catch((error: unknown) => {
     // The code can be had without a market.
     if (flags.eject === undefined || !isDekuperError(error, "NETWORK_UNKNOWN")) throw error;

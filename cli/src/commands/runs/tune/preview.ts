@@ -1,4 +1,12 @@
-import { type CheckedData, counted, excerpt, quotedList } from "@dekuper/client/internal";
+import {
+  type CheckedData,
+  counted,
+  describeLanguage,
+  exampleOf,
+  excerpt,
+  isForeign,
+  quotedList,
+} from "@dekuper/client/internal";
 import { formatCount } from "../../../output/format.ts";
 import type { Field } from "../../../output/table.ts";
 import { displayWidth } from "../../../output/width.ts";
@@ -29,30 +37,43 @@ function describeRow(row: CheckedData["preview"][number]): string {
   return fitted(input, ROW_WIDTH - displayWidth(end)) + end;
 }
 
-export function dataFields({
-  kind,
-  format,
-  columns,
-  unusedColumns,
-  rows,
-  labels,
-  preview,
-}: CheckedData): Field[] {
-  const roles = Object.entries(columns).map(([role, name = ""]) => `${role}: "${excerpt(name)}"`);
+/** A text of several lines begins below its name. */
+const describeExample = (row: CheckedData["preview"][number]): string =>
+  exampleOf(row)
+    .map(
+      ({ name, text, isLearned }) =>
+        `[${name}${isLearned ? ", learned" : ""}]${text.includes("\n") ? "\n" : " "}${text}`,
+    )
+    .join("\n");
+
+function describeRows({ rows, ownSplit, excluded }: CheckedData): string {
+  return [
+    `${formatCount(rows.training)} to train on`,
+    `${formatCount(rows.heldOut)} held out${ownSplit ? ` (your ${ownSplit} rows)` : ""}`,
+    excluded > 0 ? `${formatCount(excluded)} left out by --where` : [],
+    rows.bad > 0 ? `${formatCount(rows.bad)} bad` : [],
+  ]
+    .flat()
+    .join(", ");
+}
+
+export function dataFields(data: CheckedData): Field[] {
+  const { kind, format, columns, splitColumn, unusedColumns, language, labels, preview } = data;
+  const roles = Object.entries({ ...columns, split: splitColumn }).flatMap(([role, name]) =>
+    name === undefined ? [] : `${role}: "${excerpt(name, 120)}"`,
+  );
   const counts = labels
     .slice(0, LISTED_LABELS)
     .map(({ label, rows }) => `${excerpt(label)} (${formatCount(rows)})`);
   if (labels.length > LISTED_LABELS)
     counts.push(`and ${counted(labels.length - LISTED_LABELS, "more label")}`);
   return [
-    ["data", `${KINDS[kind]} (${format})`],
+    ["data", `${KINDS[kind]}${isForeign(language) ? ` ${describeLanguage(language)}` : ""} (${format})`],
     ["columns", roles.join(", ") || undefined],
     ["unused", quotedList(unusedColumns) || undefined],
-    [
-      "rows",
-      `${formatCount(rows.training)} to train on, ${formatCount(rows.heldOut)} held out${rows.bad > 0 ? `, ${formatCount(rows.bad)} bad` : ""}`,
-    ],
+    ["rows", describeRows(data)],
     ["labels", counts.join(", ") || undefined],
     ["preview", preview.slice(0, SHOWN_ROWS).map(describeRow).join("\n") || undefined],
+    ["example", preview[0] && describeExample(preview[0])],
   ];
 }

@@ -13,6 +13,7 @@ import { variableNamesOf } from "../../../task/typed-task.ts";
 import { run } from "../run.ts";
 import { eject } from "./eject.ts";
 import { formatTuneCommand, parametersIn, recipeFlagsOf, type TuneFlags } from "./flags.ts";
+import { formerReadingOf } from "./former-reading.ts";
 import { prepareRecipe, requireGoodData } from "./prepare.ts";
 import { dataFields } from "./preview.ts";
 import { clearStagingFolders, createStagingFolder } from "./staging.ts";
@@ -55,6 +56,7 @@ async function launch(
   const resumed = basename(record?.origin.file ?? "") === basename(taskPath) ? record : undefined;
   const flags = resumed ? withFlagsOf(resumed, typed, context) : { ...typed };
   const earlier = resumed?.run?.spec.env;
+  Object.assign(flags, await formerReadingOf(context, path, flags, earlier));
   // Defaults may have changed since that run, and so may the model's main branch.
   const isSameModel = earlier?.MODEL !== undefined && (flags.model ?? earlier.MODEL) === earlier.MODEL;
   const pinned = {
