@@ -1,5 +1,5 @@
-/** What the user has chosen in the data panel. It is stored with the draft, so it has column names but no cells. */
-import type { CheckedData, DataOptions, ParameterName } from "@dekuper/client/internal";
+/** What the user has chosen in the data panel. It is stored with the draft, so it has column names, and no cells except in a condition. */
+import type { CheckedData, DataOptions, ParameterName, Question } from "@dekuper/client/internal";
 import type { Draft } from "../draft/draft.ts";
 
 type Columns = CheckedData["columns"];
@@ -15,23 +15,25 @@ export const GOALS = {
   },
   chat: { title: "Hold conversations", kind: "chat", needs: ["messages"], allows: ["system"] },
   write: { title: "Continue texts", kind: "text", needs: ["text"], allows: [] },
+  see: { title: "Label images", kind: "labelled-images", needs: ["image", "label"], allows: [] },
 } as const;
 export type Goal = keyof typeof GOALS;
 
 export type Choices = {
   readonly goal?: Goal | undefined;
-  readonly columns?: Columns | undefined;
-  readonly encoding?: string | undefined;
   readonly skipsBadRows?: boolean | undefined;
   readonly model?: string | undefined;
-} & { readonly [Name in ParameterName]?: string | undefined };
+} & Omit<ReadOptions, "kinds"> & { readonly [Name in ParameterName]?: string | undefined };
 
 export interface ChoiceProps {
   readonly choices: Choices;
   readonly choose: (update: (choices: Choices) => Choices) => void;
 }
 
-export type ReadOptions = Pick<DataOptions, "columns" | "kinds" | "encoding">;
+export type ReadOptions = Pick<
+  DataOptions,
+  "columns" | "kinds" | "encoding" | "format" | "sheet" | "ignore" | "where" | "combinesLabels"
+>;
 
 /** A goal that only a newer app knows resets the choices. The SDK validates the rest. */
 export function choicesOf({ recipe }: Draft): Choices {
@@ -39,17 +41,46 @@ export function choicesOf({ recipe }: Draft): Choices {
   return choices.goal === undefined || Object.hasOwn(GOALS, choices.goal) ? choices : {};
 }
 
-export const readOptionsOf = ({ goal, columns, encoding }: Choices): ReadOptions => ({
-  kinds: goal && [GOALS[goal].kind],
-  columns,
-  encoding,
-});
+export function readOptionsOf(choices: Choices): ReadOptions {
+  const { goal, columns, encoding, format, sheet, ignore, where, combinesLabels } = choices;
+  return {
+    kinds: goal && [GOALS[goal].kind],
+    columns,
+    encoding,
+    format,
+    sheet,
+    ignore,
+    where,
+    combinesLabels,
+  };
+}
 
 export const goalOf = ({ columns }: Pick<CheckedData, "columns">): Goal | undefined =>
   (Object.keys(GOALS) as Goal[]).find((goal) => GOALS[goal].needs.every((role) => role in columns));
 
 /** Another goal has other roles, models and parameters. */
-export const withGoal = ({ encoding }: Choices, goal: Goal): Choices => ({ encoding, goal });
+export const withGoal = ({ encoding, format, sheet }: Choices, goal: Goal): Choices => ({
+  encoding,
+  format,
+  sheet,
+  goal,
+});
+
+export const withIgnored = (choices: Choices, columns: readonly string[]): Choices => ({
+  ...choices,
+  ignore: [...(choices.ignore ?? []), ...columns],
+});
+
+/** Answers a question by using its columns. */
+export function withRemedy(choices: Choices, data: CheckedData, { remedy }: Question): Choices {
+  if (remedy?.where) return { ...choices, where: remedy.where };
+  return {
+    ...choices,
+    goal: goalOf(data),
+    columns: { ...data.columns, ...remedy?.columns },
+    skipsBadRows: false,
+  };
+}
 
 /** Gives a column a role. If it had another, the two columns swap. Other rows may be bad now, so skipping needs new consent. */
 export function withRole(choices: Choices, role: Role, column: string | undefined): Choices {

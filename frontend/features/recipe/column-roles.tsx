@@ -1,6 +1,7 @@
-import { type CheckedData, excerpt } from "@dekuper/client/internal";
+import { type CheckedData, excerpt, isTemplate } from "@dekuper/client/internal";
 import { SelectField } from "../../ui/field.tsx";
 import { type ChoiceProps, GOALS, type Goal, goalOf, type Role, withGoal, withRole } from "./choices.ts";
+import { SettledField } from "./data-reading.tsx";
 import styles from "./recipe.module.css";
 
 const ROLE_LABELS: Readonly<Record<Role, string>> = {
@@ -14,6 +15,8 @@ const ROLE_LABELS: Readonly<Record<Role, string>> = {
   image: "Image column",
 };
 
+const COMBINABLE: readonly Role[] = ["text", "prompt", "answer", "system"];
+
 /** Shows which column plays which role, and lets the user change that. */
 export function ColumnRoles({
   names,
@@ -25,25 +28,42 @@ export function ColumnRoles({
   const columns = data?.columns ?? choices.columns ?? {};
   const { needs, allows } = GOALS[goal];
   const options = [...new Set(names)].filter(Boolean).sort();
-  const select = (role: Role, isOptional: boolean) => (
-    <SelectField
-      key={role}
-      label={ROLE_LABELS[role]}
-      value={columns[role] ?? ""}
-      onChange={({ target: { value } }) =>
-        choose((now) => withRole({ ...now, goal, columns }, role, value || undefined))
-      }
-    >
-      <option value="" disabled={!isOptional}>
-        {isOptional ? "Automatic" : "Choose"}
-      </option>
-      {options.map((name) => (
-        <option key={name} value={name}>
-          {excerpt(name)}
+  const set = (role: Role, column: string): void =>
+    choose((now) => withRole({ ...now, goal, columns }, role, column || undefined));
+  const select = (role: Role, isOptional: boolean) => {
+    const column = columns[role] ?? "";
+    // A template stays editable while a mistake in it keeps the data from being read.
+    if (isTemplate(column) && !names.includes(column))
+      return (
+        <SettledField
+          key={role + column}
+          label={ROLE_LABELS[role].replace("column", "template")}
+          hint="Write a column as {name}, and a line break as \n."
+          value={column}
+          onSettle={(text) => set(role, text)}
+        />
+      );
+    return (
+      <SelectField
+        key={role}
+        label={ROLE_LABELS[role]}
+        value={column}
+        onChange={({ target }) => set(role, target.value)}
+      >
+        <option value="" disabled={!isOptional}>
+          {isOptional ? "Automatic" : "Choose"}
         </option>
-      ))}
-    </SelectField>
-  );
+        {[...new Set([...options, column])].filter(Boolean).map((name) => (
+          <option key={name} value={name}>
+            {excerpt(name)}
+          </option>
+        ))}
+        {COMBINABLE.includes(role) && options.length > needs.length && (
+          <option value={`{${column || options[0]}}`}>Several columns…</option>
+        )}
+      </SelectField>
+    );
+  };
   return (
     <div className={styles.fields}>
       <SelectField

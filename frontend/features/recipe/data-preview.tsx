@@ -1,8 +1,16 @@
-import { type CheckedData, excerpt } from "@dekuper/client/internal";
+import {
+  type CheckedData,
+  describeLanguage,
+  exampleOf,
+  excerpt,
+  isForeign,
+  quotedList,
+} from "@dekuper/client/internal";
 import { useEffect, useState } from "react";
 import { counted } from "../../ui/count.ts";
 import { Notice } from "../../ui/notice.tsx";
 import type { CheckedRows } from "./check-files.ts";
+import example from "./data-example.module.css";
 import styles from "./recipe.module.css";
 import { TextTable } from "./text-table.tsx";
 
@@ -17,9 +25,11 @@ const TITLES = {
 
 /** The first rows as the recipe will read them, with the counts of rows and labels. */
 export function DataPreview({ data, files }: CheckedRows) {
-  const { kind, rows, labels, preview, warnings } = data;
+  const { kind, rows, labels, preview, ownSplit, excluded, language, unusedColumns, questions } = data;
+  const warnings = data.warnings.filter((warning) => !questions.some(({ message }) => message === warning));
+  const [first] = preview;
   const images = files.find(({ path }) => path === "data/images.bin")?.blob;
-  if (preview.length === 0) return null;
+  if (first === undefined) return null;
   return (
     <div className={styles.part}>
       <TextTable
@@ -31,7 +41,12 @@ export function DataPreview({ data, files }: CheckedRows) {
       <p role="status">
         {counted(rows.training, images ? "image" : "row")} to train on, and{" "}
         {rows.heldOut.toLocaleString("en")} held out to score the model.
+        {ownSplit && ` Those are your own ${ownSplit} rows.`}
+        {excluded > 0 && ` The condition leaves out ${counted(excluded, "row")}.`}
+        {isForeign(language) && ` The text is ${describeLanguage(language)}.`}
+        {unusedColumns.length > 0 && ` The model does not see ${quotedList(unusedColumns)}.`}
       </p>
+      {!images && <Example row={first} />}
       {labels.length > 0 && (
         <ul className={`row ${styles.labels}`} aria-label="Labels">
           {labels.slice(0, LISTED_LABELS).map(({ label, rows }) => (
@@ -50,6 +65,22 @@ export function DataPreview({ data, files }: CheckedRows) {
         </Notice>
       ))}
     </div>
+  );
+}
+
+function Example({ row }: { row: CheckedData["preview"][number] }) {
+  return (
+    <figure className={example.example} aria-label="Example">
+      <figcaption>The first row, as the model will see it</figcaption>
+      <dl tabIndex={0}>
+        {[...exampleOf(row).entries()].map(([at, { name, text, isLearned }]) => (
+          <div key={at} data-learned={isLearned}>
+            <dt>{isLearned ? `${name}, which the model learns` : name}</dt>
+            <dd dir="auto">{text}</dd>
+          </div>
+        ))}
+      </dl>
+    </figure>
   );
 }
 

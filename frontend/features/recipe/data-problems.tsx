@@ -5,7 +5,7 @@ import { hintForApp } from "../../ui/describe-error.ts";
 import { SelectField } from "../../ui/field.tsx";
 import { InlineCode } from "../../ui/inline-code.tsx";
 import { Notice } from "../../ui/notice.tsx";
-import type { DataProblem } from "./check-files.ts";
+import { type DataProblem, describeProblem } from "./check-files.ts";
 import type { ChoiceProps } from "./choices.ts";
 import styles from "./recipe.module.css";
 
@@ -31,7 +31,7 @@ const ENCODINGS = {
 
 /** Replaces the SDK's hints where the panel has a control for the remedy. */
 const HINTS: Readonly<Record<string, string>> = {
-  columns: "Choose their roles above. If these are not the columns' names, add a header row to the file.",
+  columns: "Choose their roles above. If the header was judged wrongly, choose the file's layout.",
   encoding: "Choose the file's encoding above, and check the preview.",
 };
 
@@ -51,7 +51,14 @@ export function EncodingField({ choices, choose }: ChoiceProps) {
   );
 }
 
-export function ProblemNotice({ fault, message, hint, onRetry }: DataProblem & { onRetry?: () => void }) {
+export function ProblemNotice({
+  fault,
+  task,
+  message,
+  hint,
+  choose,
+  onRetry,
+}: DataProblem & Pick<ChoiceProps, "choose"> & { onRetry?: () => void }) {
   const advice =
     HINTS[fault] ??
     (hintForApp(hint) || (fault === "labels" ? "Check which column or folders hold the labels." : ""));
@@ -60,6 +67,13 @@ export function ProblemNotice({ fault, message, hint, onRetry }: DataProblem & {
       <p>
         {message} <InlineCode text={advice} />
       </p>
+      {task === "several-labels" && (
+        <div>
+          <Button size="small" onClick={() => choose((now) => ({ ...now, combinesLabels: true }))}>
+            Make each combination a label
+          </Button>
+        </div>
+      )}
       {fault === "browser" && (
         <div>
           <Button size="small" onClick={onRetry}>
@@ -73,7 +87,13 @@ export function ProblemNotice({ fault, message, hint, onRetry }: DataProblem & {
 
 /** Lists the bad rows, and whatever else keeps the data from being trained on. */
 export function Objections({ data, choices: { skipsBadRows }, choose }: ChoiceProps & { data: CheckedData }) {
-  const other = objectionTo(data, true);
+  // The questions have their own notices.
+  const objection = (skips: boolean) => objectionTo({ ...data, questions: [] }, skips);
+  const other = objection(true);
+  const unsupported = [objection(Boolean(skipsBadRows))].find(
+    (error) => error?.details.fault === "unsupported",
+  );
+  const shown = unsupported ?? (other?.details.fault === "bad-rows" ? undefined : other);
   const bad = counted(data.rows.bad, data.kind === "labelled-images" ? "image" : "row");
   const them = data.rows.bad === 1 ? "it" : "them";
   return (
@@ -92,9 +112,7 @@ export function Objections({ data, choices: { skipsBadRows }, choose }: ChoicePr
           )}
         </Notice>
       )}
-      {other && other.details.fault !== "bad-rows" && (
-        <ProblemNotice fault={String(other.details.fault)} message={other.message} hint={other.parts.hint} />
-      )}
+      {shown && <ProblemNotice {...describeProblem(shown)} choose={choose} />}
     </>
   );
 }

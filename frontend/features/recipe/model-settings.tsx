@@ -21,7 +21,7 @@ export function ModelSettings({
   ...panel
 }: RecipePanelProps & ChoiceProps & { rows: CheckedRows }) {
   const { plan, conflicts, error, retry } = useRecipeTask(panel, rows);
-  const recipe = recipeFor(rows.data.kind);
+  const recipe = recipeFor(rows.data.kind, rows.data.language);
   const names = PARAMETER_NAMES.filter((name) => name in recipe.defaults);
   // The draft changes asynchronously, which would move the caret.
   const [typed, setTyped] = useState(choices);

@@ -16,14 +16,16 @@ import { type ChoiceProps, choicesOf, goalOf } from "./choices.ts";
 import { ColumnRoles } from "./column-roles.tsx";
 import { DataPreview } from "./data-preview.tsx";
 import { EncodingField, Objections, ProblemNotice } from "./data-problems.tsx";
+import { DataQuestions } from "./data-questions.tsx";
+import { ReadingOptions } from "./data-reading.tsx";
 import { ModelSettings } from "./model-settings.tsx";
 import styles from "./recipe.module.css";
 import { useDataCheck } from "./use-data-check.ts";
 
 const FORMATS = {
-  "Labelled text": "A CSV, TSV or JSONL file with a text and a label in each row trains a classifier.",
-  "Chats or plain text": "Conversations, prompts with answers, or lines of text tune a language model.",
-  "Labelled images": "A folder with a subfolder for each label trains an image classifier.",
+  "Labelled text": "A CSV, Excel, JSON or Parquet file with texts and labels trains a classifier.",
+  "Chats or plain text": "Conversations, prompts with answers, or prose tune a language model.",
+  "Labelled images": "A folder or ZIP archive with a subfolder for each label trains an image classifier.",
 };
 
 export function RecipePanel({ draft, change }: RecipePanelProps) {
@@ -120,7 +122,7 @@ function AddedData({
   };
   // The roles stay on screen, and keep the focus, while the data is checked again.
   const [names, setNames] = useState<readonly string[]>([]);
-  if (outcome && outcome.columnNames.length > 0 && outcome.columnNames !== names)
+  if (outcome && (outcome.rows || outcome.columnNames.length > 0) && outcome.columnNames !== names)
     setNames(outcome.columnNames);
   // Two goals share a kind of data, so the check may have found the columns of the other one.
   const rows =
@@ -137,16 +139,20 @@ function AddedData({
       </div>
       {(choices.encoding || outcome?.problem?.fault === "encoding") && <EncodingField {...choosing} />}
       {names.length > 0 && <ColumnRoles names={names} data={rows?.data} {...choosing} />}
+      {outcome?.rows?.data.kind !== "labelled-images" && (
+        <ReadingOptions sheets={outcome?.rows?.data.sheets} {...choosing} />
+      )}
       {outcome === undefined && (
         <label className="muted">
           Checking the data: {percent}%
           <progress className={styles.progress} value={percent} max={100} />
         </label>
       )}
-      {outcome?.problem && <ProblemNotice {...outcome.problem} onRetry={retry} />}
+      {outcome?.problem && <ProblemNotice {...outcome.problem} choose={choosing.choose} onRetry={retry} />}
       {rows && <Objections data={rows.data} {...choosing} />}
+      {rows && <DataQuestions data={rows.data} {...choosing} />}
       {rows && <DataPreview {...rows} />}
-      {rows && !objectionTo(rows.data, choices.skipsBadRows) && (
+      {rows?.data.questions.length === 0 && !objectionTo(rows.data, choices.skipsBadRows) && (
         <ModelSettings key={goalOf(rows.data)} rows={rows} {...panel} {...choosing} />
       )}
     </>
