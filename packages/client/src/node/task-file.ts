@@ -35,6 +35,7 @@ import type { AccessOptions } from "./access/gate.ts";
 import { checkCheckpointBucket, checkpointBucket } from "./bucket/checkpoints.ts";
 import { chunkCache } from "./chunk-cache.ts";
 import { readEnvFiles } from "./env-files.ts";
+import { expiringLoginWarnings } from "./hub-login.ts";
 import { summariseInputs, walkLocalInputs } from "./inputs.ts";
 import { outsideProjectWarnings, readLayout } from "./outside/warnings.ts";
 import { indexHostsOf } from "./package-index.ts";
@@ -183,6 +184,7 @@ export async function loadTask(from: {
       ...(task.warnings ?? []),
       ...(layout?.warnings ?? []),
       ...warnings,
+      ...(await expiringLoginWarnings(task, from.env)),
       ...(inputs.warnings ?? []),
       ...(project?.warnings ?? []),
       ...(await missingGpuWarnings(read, inputs)),
