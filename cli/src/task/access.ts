@@ -22,9 +22,14 @@ export function inferredAccessOf({ inputs = [] }: TaskFile, path: string, folder
 }
 
 /** Returns the access of a task that Dekuper has written from the user's flags alone. */
-export function generatedAccessOf({ inputs = [] }: TaskFile): TypedAccess {
+export function generatedAccessOf({ inputs = [], after, output }: TaskFile): TypedAccess {
   const sources = inputs.map(({ from }) => from);
-  return { inputs: sources.filter(isRemote), generated: sources.filter((from) => !isRemote(from)) };
+  return {
+    inputs: sources.filter(isRemote),
+    generated: sources.filter((from) => !isRemote(from)),
+    after,
+    output: output?.to,
+  };
 }
 
 export function typedAccessOf({ typed }: Pick<ResolvedTask, "typed">, flags: TaskFlags): TypedAccess {
@@ -36,7 +41,7 @@ export function typedAccessOf({ typed }: Pick<ResolvedTask, "typed">, flags: Tas
     ...typed,
     inputs: [...(typed?.inputs ?? []), ...inputs],
     variables: flags.env?.filter((flag) => !flag.includes("=")),
-    after: flags.after,
+    after: flags.after ?? typed?.after,
   };
 }
 

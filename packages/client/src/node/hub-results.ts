@@ -60,6 +60,48 @@ export async function checkHubTarget(address: string, env?: Env, signal?: AbortS
     );
 }
 
+/**
+ * Makes sure that a repository exists, and that it is private unless `isPublic` allows otherwise. Returns true if it was
+ * missing. With `isDryRun`, it stays so. Throws `LOGIN_MISSING` or `BUCKET_REFUSED`.
+ */
+export async function ensureHubRepository(
+  address: string,
+  options: Pick<CopyResultOptions, "env" | "signal"> & {
+    readonly isPublic: boolean;
+    readonly isDryRun?: boolean;
+  },
+): Promise<boolean> {
+  const { isPublic, isDryRun, env, signal } = options;
+  const { repo } = parseHubAddress(address);
+  const login = await loginOf(env);
+  const { createRepo, repoExists } = await import("@huggingface/hub");
+  const until = AbortSignal.any([AbortSignal.timeout(CHECK_TIMEOUT_MS), ...(signal ? [signal] : [])]);
+  const access = {
+    repo,
+    ...login,
+    fetch: ((url, init) => fetch(url, { ...init, signal: until })) as typeof fetch,
+  };
+  try {
+    if (!(await repoExists(access))) {
+      if (!isDryRun) await createRepo({ ...access, visibility: isPublic ? "public" : "private" });
+      return true;
+    }
+  } catch (error) {
+    signal?.throwIfAborted();
+    throw hubRefusedError(
+      address,
+      error,
+      "Check its name, and that your token may create repositories there.",
+    );
+  }
+  if (isPublic || (await isPrivate(address, login, signal))) return false;
+  throw hubRefusedError(
+    address,
+    new Error("the repository is public, and a model can reveal the data on which it was trained"),
+    "Name a new or a private repository, or add --public.",
+  );
+}
+
 /** Uploads the files of a result as one commit, with the user's own token. Throws `BUCKET_REFUSED`. */
 export async function copyToHub(options: CopyResultOptions): Promise<CopiedResult> {
   const { to, env, signal } = options;

@@ -12,6 +12,7 @@ export { type ForwardState, forwardPort } from "./forward.ts";
 export { resultName } from "./host/files.ts";
 export { backgroundSupervisorsIn, withFileLock } from "./host/locks.ts";
 export { readHubLoginForInputs } from "./hub-login.ts";
+export { ensureHubRepository } from "./hub-results.ts";
 export { namedPathOf } from "./inputs/named.ts";
 export { pollLab, storeLabUpdates } from "./lab-updates.ts";
 export type { LocalCopy } from "./local-copies.ts";

@@ -1,3 +1,6 @@
+import { realpath, stat } from "node:fs/promises";
+import { join } from "node:path";
+import type { FetchedRun } from "../data/fetch-result.ts";
 import type { Env } from "./bucket/address.ts";
 import { checkHubTarget, copyToHub } from "./hub-results.ts";
 import { type CopiedResult, type CopyResultOptions, resultFiles } from "./result-files.ts";
@@ -26,4 +29,23 @@ export async function copyResult(
     ...options,
     files,
   });
+}
+
+/**
+ * Returns the path of a task's `output.folder`, or undefined if there is nothing to copy. Its files replace those at the
+ * destination, so a failed run copies none. A provider could make it a symlink to any folder of this machine.
+ */
+export async function publishedFolder(
+  outputPath: string,
+  name: string,
+  { statement }: { readonly statement: Pick<FetchedRun["statement"], "outcome"> },
+): Promise<string | undefined> {
+  if (statement.outcome !== "Success") return undefined;
+  try {
+    const path = join(await realpath(outputPath), name);
+    return (await realpath(path)) === path && (await stat(path)).isDirectory() ? path : undefined;
+  } catch (error) {
+    if (["ENOENT", "ENOTDIR"].includes(String((error as NodeJS.ErrnoException).code))) return undefined;
+    throw error;
+  }
 }

@@ -16,6 +16,8 @@ export interface ClientSettings {
   readonly choice?: ProviderChoice | undefined;
   /** The bucket or repository that gets a copy of the result. */
   readonly copyTo?: string | undefined;
+  /** The folder below /output whose files go straight into `copyTo`, instead of the whole result. */
+  readonly copyFolder?: string | undefined;
   /** Copies the log too, even if `copyTo` is public. */
   readonly publicLog?: boolean | undefined;
   /** The URL to call when the run ends, fails or is short of money. */
@@ -33,6 +35,7 @@ const SETTING_READERS: {
   after: ({ after }) => after,
   choice: (file) => providerChoiceOf(file),
   copyTo: copyTargetOf,
+  copyFolder: ({ output }) => output?.folder,
   publicLog: ({ output }) => output?.publicLog,
   notify: ({ notify }, env) => (notify === undefined ? undefined : resolveWebhookUrl(notify, env)),
 };

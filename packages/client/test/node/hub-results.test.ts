@@ -1,12 +1,15 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
+import { realpathSync, symlinkSync } from "node:fs";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
+import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { after, before, beforeEach, describe, it } from "node:test";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
-import { checkOutputTarget, copyResult } from "../../src/node/results.ts";
+import { ensureHubRepository } from "../../src/node/hub-results.ts";
+import { checkOutputTarget, copyResult, publishedFolder } from "../../src/node/results.ts";
 
 /** Files from this size on go to the hub's large-file store. */
 const LARGE_BYTES = 1_000;
@@ -15,6 +18,7 @@ describe("a result goes to a repository of Hugging Face", () => {
   const objects = new Map<string, Buffer>();
   const commits: { readonly title: string; readonly files: ReadonlyMap<string, string> }[] = [];
   let access: { readonly private?: boolean; readonly gated?: string };
+  const created: { readonly name: string; readonly visibility: string }[] = [];
   let server: Server;
   let env: Readonly<Record<string, string>>;
   const weights = Buffer.alloc(3_000_000, "weights ");
@@ -23,8 +27,9 @@ describe("a result goes to a repository of Hugging Face", () => {
 
   /** Answers as the hub does: its commit API for small files, and Git LFS for large ones. */
   const answer = (url: string, body: Buffer): object | undefined => {
-    if (url === "/api/models/org/results") return { id: "org/results", ...access };
+    if (url.replace(/\?.*/, "") === "/api/models/org/results") return { id: "org/results", ...access };
     const json = () => JSON.parse(body.toString());
+    if (url === "/api/repos/create") return { url: "", id: created.push(json()) };
     if (url === "/api/models/org/results/preupload/main")
       return {
         files: json().files.map(({ path, size }: { path: string; size: number }) => ({
@@ -113,6 +118,38 @@ describe("a result goes to a repository of Hugging Face", () => {
     for (access of [{ private: false }, { private: false, gated: "manual" }, {}])
       assert.deepEqual(await copy(), [true, ["output/log"]]);
     assert.deepEqual(await copy(true), whole);
+  });
+
+  it("which an export creates as a private one, and uses only on request if it is public", async () => {
+    const ensure = (name: string, more = {}) =>
+      ensureHubRepository(`hf://org/${name}`, { env, isPublic: false, ...more });
+    assert.deepEqual(
+      [
+        await ensure("planned", { isDryRun: true }),
+        await ensure("new"),
+        await ensure("open", { isPublic: true }),
+      ],
+      [true, true, true],
+    );
+    assert.equal(await ensure("results"), false);
+    access = { private: false };
+    await assert.rejects(ensure("results"), { message: /is public/, hint: /--public/ });
+    assert.equal(await ensure("results", { isPublic: true }), false);
+    assert.deepEqual(
+      created.map(({ name, visibility }) => `${name} ${visibility}`),
+      ["new private", "open public"],
+    );
+  });
+
+  it("as one folder only after a success, and never through a symlink", async () => {
+    const output = realpathSync(scratchFolder({ "model/config.json": "{}", file: "" }));
+    symlinkSync(scratchFolder({ "keys/own": "secret" }), join(output, "link"));
+    const find = (name: string, outcome: "Success" | "Failure" = "Success") =>
+      publishedFolder(output, name, { statement: { outcome } });
+    assert.equal(await find("model"), join(output, "model"));
+    assert.equal(await find("model", "Failure"), undefined);
+    for (const name of ["link", "link/keys", "file", "file/below", "none"])
+      assert.equal(await find(name), undefined);
   });
 
   it("unless the token may only read, which shows before anything is paid", async () => {

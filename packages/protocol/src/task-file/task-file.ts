@@ -319,6 +319,14 @@ export const taskFileSchema = z
             .describe(
               "Folder in your bucket, or repository of Hugging Face, that gets a copy of the result, with your own login.",
             ),
+          folder: z
+            .string()
+            .regex(/^\w[\w.-]*(\/\w[\w.-]*)*$/, "expected a folder below /output, such as model")
+            .optional()
+            .meta({ examples: ["model"] })
+            .describe(
+              "Copies only the files in this folder below /output, straight into `output.to`, and only after a success.",
+            ),
           publicLog: z
             .boolean("expected true or false")
             .optional()

@@ -44,9 +44,13 @@ type Lister = (facts: LocalFacts) => AccessRequest[] | Promise<AccessRequest[]>;
 const NOTHING: Lister = () => [];
 
 const OUTPUT_FIELDS: Readonly<Record<keyof NonNullable<TaskFile["output"]>, Lister>> = {
-  to: ({ file }) => [copyTargetOf(file) ?? []].flat().map((source) => ({ kind: "output", source })),
+  to: ({ file, typed }) =>
+    [copyTargetOf(file) ?? []]
+      .flat()
+      .map((source) => ({ kind: "output", source, ...(typed.output === source && { grant: "typed" }) })),
   maxSize: NOTHING,
   exclude: NOTHING,
+  folder: NOTHING,
   publicLog: NOTHING,
 };
 

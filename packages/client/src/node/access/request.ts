@@ -21,6 +21,7 @@ export interface TypedAccess {
   readonly after?: string | undefined;
   readonly only?: readonly string[] | undefined;
   readonly project?: string | undefined;
+  readonly output?: string | undefined;
 }
 
 export const keyOf = ({ kind, source, digest }: Pick<AccessRequest, "kind" | "source" | "digest">): string =>

@@ -19,7 +19,7 @@ import { copyInputs, readInputsCopy } from "../inputs-copy.ts";
 import { readOutputCopy } from "../output-copy.ts";
 import { indexHostsOf } from "../package-index.ts";
 import { legacyProjectNameOf } from "../project-name.ts";
-import { copyResult } from "../results.ts";
+import { copyResult, publishedFolder } from "../results.ts";
 import { outputOnDisk } from "../saved-output.ts";
 import { pinRemoteInputs } from "../sources/table.ts";
 import { loadTask, readTaskFile } from "../task-file.ts";
@@ -162,10 +162,13 @@ export function createDiskFiles(state: string, store: RecordStore, env: Env): Ho
         earlierLogsPath,
         ...(fetched.hasReceipt && { receiptPath: join(folder, RECEIPT_PATH) }),
       };
-      const copiedTo = task?.copyTo && `${task.copyTo}/${resultNameOf(record)}`;
-      if (!copiedTo || record.isDelivered) return { ...fetched, ...paths, copiedTo };
+      const part = task?.copyFolder && (await publishedFolder(paths.outputPath, task.copyFolder, fetched));
+      const copiedTo = task?.copyFolder
+        ? part && task.copyTo
+        : task?.copyTo && `${task.copyTo}/${resultNameOf(record)}`;
+      if (!task || !copiedTo || record.isDelivered) return { ...fetched, ...paths, copiedTo };
       const { isLogWithheld } = await copyResult({
-        folder,
+        folder: part || folder,
         to: copiedTo,
         publicLog: task.publicLog,
         env,
