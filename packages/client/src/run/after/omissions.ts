@@ -29,9 +29,11 @@ export function omissionsOf(
     return skipped.filter(({ path }) => !paths.has(path));
   });
   const volumes = spec?.volumes?.filter((name) => !own.volumes?.includes(name)) ?? [];
+  // A recipe takes only the model from an earlier one.
+  const isRecipe = own.env.RECIPE !== undefined && spec?.env.RECIPE !== undefined;
   const omitted = [
-    run.record?.saved?.hasCheckpoint && "its CHECKPOINT_DIR",
-    present.some(hasPrivateWork) && "its files in ~ and /tmp",
+    !isRecipe && run.record?.saved?.hasCheckpoint && "its CHECKPOINT_DIR",
+    !isRecipe && present.some(hasPrivateWork) && "its files in ~ and /tmp",
     spec?.output.exclude && `${formatPathList(spec.output.exclude)} (excluded from its output)`,
     ...[...Map.groupBy(skipped, describeSkippedFile)].map(
       ([reason, entries]) => `${formatPathList(entries.map(({ path }) => path))} (${reason})`,
