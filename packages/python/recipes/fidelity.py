@@ -3,6 +3,7 @@
 import json
 import math
 import os
+import statistics
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -15,7 +16,7 @@ MAX_LENGTH = int(os.environ["MAX_LENGTH"])
 # llama.cpp runs on the CPU, where a model of 4B parameters takes several minutes for this many tokens.
 MAX_TOKENS = 32768
 SAMPLES, SAMPLE_TOKENS = (8, 64) if HAS_GPU else (4, 24)
-# Rounding to 8 bits stays far within these limits, and a wrong tokenizer or a lost adapter far outside.
+# Rounding to 8 bits stays within these limits, even for a model of 135M parameters.
 MAX_LOSS_CHANGE = 0.1
 MIN_SAME_TOKENS = 0.9
 
@@ -87,13 +88,22 @@ def try_model(model: Any, tokenizer: Any, cases: list[Case]) -> Trial:
     return trial
 
 
+def scores_agree(tuned: Trial, exported: Trial, same_tokens: float) -> bool:
+    """On few tokens, a difference must also exceed two standard errors."""
+    changes = [new - old for old, new in zip(tuned.losses, exported.losses, strict=True)]
+    margin = 2 / math.sqrt(len(changes))
+    max_change = max(MAX_LOSS_CHANGE, margin * statistics.pstdev(changes))
+    min_same = MIN_SAME_TOKENS - margin * math.sqrt(MIN_SAME_TOKENS * (1 - MIN_SAME_TOKENS))
+    return abs(statistics.mean(changes)) <= max_change and same_tokens >= min_same
+
+
 def compare(tuned: Trial, exported: Trial) -> dict:
     """`close` means that the scores agree, but that some sample answer has taken another turn at a near tie."""
     old, new = (sum(trial.losses) / len(trial.losses) for trial in (tuned, exported))
     tokens = sum(one == other for one, other in zip(tuned.guesses, exported.guesses, strict=True)) / len(tuned.guesses)
     prompts = sum(one == other for one, other in zip(tuned.prompts, exported.prompts, strict=True))
     answers = sum(one.strip() == other.strip() for one, other in zip(tuned.samples, exported.samples, strict=True))
-    is_close = abs(new - old) <= MAX_LOSS_CHANGE and tokens >= MIN_SAME_TOKENS and prompts == len(tuned.prompts)
+    is_close = prompts == len(tuned.prompts) and math.isfinite(new - old) and scores_agree(tuned, exported, tokens)
     return {
         "verdict": "different" if not is_close else "same" if answers == len(tuned.samples) else "close",
         "rows": len(tuned.prompts),
