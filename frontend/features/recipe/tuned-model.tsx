@@ -1,19 +1,14 @@
 /** A recipe's result. A provider wrote its files, so they are shown as plain text, and the code to copy is the app's own. */
-import {
-  RECIPE_RESULT,
-  type RecipeReport,
-  type RecipeSample,
-  usageOf,
-  VERDICTS,
-} from "@dekuper/client/internal";
+import { RECIPE_RESULT, type RecipeReport, type RecipeSample, VERDICTS } from "@dekuper/client/internal";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
-import { CopyButton } from "../../ui/copy.tsx";
 import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { Card, Skeleton } from "../../ui/page.tsx";
 import type { RunSectionProps } from "../watch/run-view.ts";
+import { FollowUpResult } from "./follow-up-result.tsx";
+import { ModelUses } from "./model-uses.tsx";
 import styles from "./recipe.module.css";
 import { Findings, Scores } from "./scores.tsx";
 import { TextTable } from "./text-table.tsx";
@@ -25,9 +20,8 @@ const MAX_SAMPLES = 100;
 export function TunedModel(shown: RunSectionProps) {
   const { report, samples } = useTunedModel(shown);
   if (report.error) return <ErrorNotice error={report.error} onRetry={() => void report.refetch()} />;
-  if (!report.data) return null;
+  if (!report.data) return <FollowUpResult {...shown} />;
   const { kind, verdict, scores, rows, damaged, card } = report.data;
-  const usage = usageOf(kind, RECIPE_RESULT.model);
   const isClassifier = kind.startsWith("labelled");
   return (
     <section aria-label="Model" className={styles.result} data-verdict={verdict}>
@@ -65,14 +59,7 @@ export function TunedModel(shown: RunSectionProps) {
           )}
         </div>
         <div className={styles.part}>
-          <div className="row spread">
-            <div className={styles.heading}>
-              <h3>Use the model</h3>
-              <p className="muted">Download the result, unzip it, and run this Python in its folder.</p>
-            </div>
-            <CopyButton label="Copy" text={() => usage} />
-          </div>
-          <pre className={styles.code}>{usage}</pre>
+          <ModelUses {...shown} kind={kind} />
           <details>
             <summary>Model card</summary>
             <pre className={styles.code}>{card}</pre>

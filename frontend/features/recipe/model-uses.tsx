@@ -1,0 +1,54 @@
+import { isClassifier, RECIPE_RESULT, type RecipeReport, usageOf } from "@dekuper/client/internal";
+import dynamic from "next/dynamic";
+import { useState } from "react";
+import { Button } from "../../ui/button.tsx";
+import { CopyButton } from "../../ui/copy.tsx";
+import { Dialog } from "../../ui/dialog.tsx";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { Skeleton } from "../../ui/page.tsx";
+import type { RunSectionProps } from "../watch/run-view.ts";
+import styles from "./recipe.module.css";
+import { useTunedRun } from "./use-follow-up.ts";
+
+const PredictForm = dynamic(async () => (await import("./predict-form.tsx")).PredictForm);
+const ExportForm = dynamic(async () => (await import("./export-form.tsx")).ExportForm);
+
+/** The ways on from a tuned model: a run that predicts, a run that exports, and the Python that loads it. */
+export function ModelUses({ kind, ...shown }: RunSectionProps & Pick<RecipeReport, "kind">) {
+  const { data: tuned, error, refetch } = useTunedRun(shown);
+  const [opened, setOpened] = useState<"predict" | "export">();
+  const close = (): void => setOpened(undefined);
+  const titles = {
+    predict: isClassifier({ kind }) ? "Label a new file" : "Answer a new file",
+    export: "Export the model",
+  };
+  const Form = opened === "export" ? ExportForm : PredictForm;
+  const usage = usageOf(kind, RECIPE_RESULT.model, { system: tuned?.system });
+  return (
+    <>
+      <h3>Use the model</h3>
+      {!shown.view.isDeleted && (
+        <div className="row">
+          <Button onClick={() => setOpened("predict")}>{titles.predict}</Button>
+          {!isClassifier({ kind }) && <Button onClick={() => setOpened("export")}>{titles.export}</Button>}
+        </div>
+      )}
+      <div className="row spread">
+        <p className="muted">To load it yourself, download the result, and run this Python in its folder.</p>
+        <CopyButton label="Copy" text={() => usage} />
+      </div>
+      <pre className={styles.code}>{usage}</pre>
+      {opened && (
+        <Dialog open title={titles[opened]} onClose={close}>
+          {tuned ? (
+            <Form tuned={tuned} onPlaced={close} />
+          ) : error ? (
+            <ErrorNotice error={error} onRetry={() => void refetch()} />
+          ) : (
+            <Skeleton height="8rem" />
+          )}
+        </Dialog>
+      )}
+    </>
+  );
+}
