@@ -7,6 +7,7 @@ import { localMarketHandlerLoader } from "../commands/plugins.ts";
 import { csvOption, dateRangeOptions } from "../commands/report-options.ts";
 import { approveCommand } from "../commands/runs/approve-command.ts";
 import { tuneCommand } from "../commands/runs/tune/command.ts";
+import { tunedModelCommands } from "../commands/runs/tuned/commands.ts";
 import { type CommandDefinition, REPEATABLE_OPTION } from "../context/handler.ts";
 import { resumeOptions } from "../task/resume-flag.ts";
 import { machineOptions, resultFolderOption, taskOptions, trustOption } from "../task/task-options.ts";
@@ -67,6 +68,7 @@ export const launchCommands: readonly CommandDefinition[] = [
     load: async () => (await import("../commands/runs/run.ts")).run,
   },
   tuneCommand(runOptions),
+  ...tunedModelCommands(runOptions),
   {
     usage: "plan <file> [arguments...]",
     forms: TASK_FORMS,

@@ -290,7 +290,24 @@ export { findPackageRemedy, type PackageRemedy } from "./task/project/packages/r
 export { inferSlurmTask } from "./task/project/slurm-task.ts";
 export { gitIgnoredInputWarnings, resolveCommandPaths } from "./task/project/typed-paths.ts";
 export { goalOf, rankTrials } from "./task/ranking.ts";
+export { DEFAULT_MAX_TOKENS, exportTaskOf, predictTaskOf } from "./task/recipes/follow-up.ts";
+export {
+  describeAgreement,
+  EXPORT_VERDICTS,
+  type ExportReport,
+  type ExportSample,
+  exportUsageOf,
+  exportWarningsOf,
+  FOLLOW_UP_RESULT,
+  type PredictReport,
+  parseExportReport,
+  parseExportSamples,
+  parsePredictReport,
+  predictWarningsOf,
+  QUANTIZATIONS,
+} from "./task/recipes/follow-up-report.ts";
 export { planRecipe, type RecipePlan } from "./task/recipes/plan.ts";
+export { type PredictionRows, writePredictionRows } from "./task/recipes/prediction-rows.ts";
 export { changesSince, type RecipeTask, recipeTaskOf, renderRecipeTask } from "./task/recipes/recipe-task.ts";
 export {
   PARAMETER_NAMES,
@@ -309,6 +326,14 @@ export {
   type RecipeSample,
   VERDICTS,
 } from "./task/recipes/report.ts";
+export {
+  isClassifier,
+  MAX_TUNED_FILE_BYTES,
+  systemMessageIn,
+  TUNED_FILES,
+  type TunedRun,
+  tunedRunOf,
+} from "./task/recipes/tuned-run.ts";
 export { usageOf } from "./task/recipes/usage.ts";
 export { ARRAY_INDEX_VARIABLE, type JobArray, sweepOfArray } from "./task/slurm/directives.ts";
 export { usesHubLinks } from "./task/sources/hub-token.ts";

@@ -28,6 +28,7 @@ import {
   skippedJson,
 } from "./result.ts";
 import { tunedModelOf } from "./tune/result.ts";
+import { followUpResultOf } from "./tuned/result.ts";
 
 const fetchRun: Handler<{
   to?: string;
@@ -63,16 +64,19 @@ const fetchRun: Handler<{
   try {
     const result = (await handle.fetch(to)) as Delivery;
     const model = await tunedModelOf(result);
+    const followUp = await followUpResultOf(result);
     return {
       json: {
         ...runIdentityJson(run),
         ...resultJson(result, session.market.network),
         ...(model && { model: model.json }),
+        ...followUp?.json,
       },
       exitCode: incompleteResultError(result) === undefined ? 0 : 1,
       print: (out) => {
         printResult(out, result, shortRunId(run));
         model?.print(out);
+        followUp?.print(out);
         out.next(`dekuper show ${runNameOrId(run)}`);
       },
     };

@@ -31,6 +31,7 @@ import {
   resultJson,
 } from "./result.ts";
 import { tunedModelOf } from "./tune/result.ts";
+import { followUpResultOf } from "./tuned/result.ts";
 
 /** Hands a run over to a background process. `told` holds extra keys for the JSON output. */
 export async function detachAndReport(
@@ -120,6 +121,7 @@ export async function followToEnd(
   );
   const own = record.run;
   const model = await tunedModelOf(delivery);
+  const followUp = await followUpResultOf(delivery);
   const retention = await describeRetention(context, { ...run, record });
   const payees = own ? ` to ${formatProviderNames({ leases: [...(own.former ?? []), ...own.leases] })}` : "";
   return {
@@ -141,6 +143,7 @@ export async function followToEnd(
       ...resultJson(delivery, market.network),
       ...(retention && { expiring: `This machine keeps the ${retention}.` }),
       ...(model && { model: model.json }),
+      ...followUp?.json,
     },
     exitCode,
     print: (out) => {
@@ -177,7 +180,12 @@ export async function followToEnd(
       if (out.isVerbose) printFiles(out, delivery);
       else printGaps(out, delivery, shortRunId(run));
       model?.print(out);
-      out.next(...steps, ...(isWarm ? [`dekuper shell ${name}`, `dekuper stop ${name}`] : []));
+      followUp?.print(out);
+      out.next(
+        ...steps,
+        ...(model?.nextFor(name) ?? []),
+        ...(isWarm ? [`dekuper shell ${name}`, `dekuper stop ${name}`] : []),
+      );
     },
   };
 }

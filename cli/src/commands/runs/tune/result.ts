@@ -10,6 +10,7 @@ import {
   RECIPE_RESULT,
   type RecipeReport,
   type RecipeSample,
+  systemMessageIn,
   usageOf,
   VERDICTS,
 } from "@dekuper/client/internal";
@@ -20,6 +21,7 @@ import { printFields, printTable } from "../../../output/table.ts";
 import type { Terminal } from "../../../output/terminal.ts";
 import { displayWidth } from "../../../output/width.ts";
 import { displayPath } from "../../../runs/find-run.ts";
+import { readResultText } from "../tuned/result.ts";
 import { fitted } from "./preview.ts";
 
 const MAX_FILE_BYTES = 4 * 2 ** 20;
@@ -34,7 +36,9 @@ async function readSmallFile(path: string): Promise<string> {
 export async function tunedModelOf({
   outputPath,
   statement,
-}: Pick<Delivery, "outputPath" | "statement">): Promise<CommandResult | undefined> {
+}: Pick<Delivery, "outputPath" | "statement">): Promise<
+  (CommandResult & { nextFor(run: string): string[] }) | undefined
+> {
   // A resumed run that fails still has the report of the run before it.
   if (statement.outcome !== "Success") return undefined;
   const pathOf = (name: keyof typeof RECIPE_RESULT): string => join(outputPath, "..", RECIPE_RESULT[name]);
@@ -43,12 +47,17 @@ export async function tunedModelOf({
   const samples = parseRecipeSamples(await readSmallFile(pathOf("samples")));
   const { kind, verdict, headVerdict, rows, damaged } = report;
   const folder = displayPath(pathOf("model"));
+  const system = systemMessageIn(await readResultText(join(outputPath, ".."), RECIPE_RESULT.heldOut));
   return {
+    nextFor: (run) => [
+      `dekuper predict ${run} ${kind === "labelled-images" ? "FOLDER" : "FILE"}`,
+      ...(kind.startsWith("labelled") ? [] : [`dekuper export ${run} --format gguf`]),
+    ],
     json: {
       ...report,
       path: pathOf("model"),
       samplesPath: samples.length > 0 ? pathOf("samples") : null,
-      usage: usageOf(kind, pathOf("model")),
+      usage: usageOf(kind, pathOf("model"), { system }),
     },
     print: (out) => {
       printCurve(out, report);
@@ -87,7 +96,7 @@ export async function tunedModelOf({
         ],
       ]);
       out.line();
-      out.line(usageOf(kind, folder).trimEnd());
+      out.line(usageOf(kind, folder, { system }).trimEnd());
     },
   };
 }
