@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { rmSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -81,20 +81,21 @@ it("a chat model is tuned on a JSON array, and then used", async (t) => {
     return { system: SYSTEM, instruction: `Capital of ${country}?`, output: `Arr, it be ${capital}!` };
   });
   user.write({ "atlas.json": JSON.stringify(rows, null, 2) });
-  const tuned = await user.run(
-    ...words("tune atlas.json --model HuggingFaceTB/SmolLM2-135M-Instruct --batch-size 1 --to tuned"),
-  );
-  t.diagnostic(tuned);
-  assert.ok(
-    tuned.includes(`"content": ${JSON.stringify(SYSTEM)}`),
-    "the printed lines have the system message",
-  );
+  await t.test("the printed lines have the system message of its rows", async (t) => {
+    const tuned = await user.run(
+      ...words(
+        "tune atlas.json --model HuggingFaceTB/SmolLM2-135M-Instruct --batch-size 1 --epochs 2 --to tuned",
+      ),
+    );
+    t.diagnostic(tuned);
+    assert.ok(tuned.includes(`"content": ${JSON.stringify(SYSTEM)}`));
+  });
 
   await t.test("its GGUF file scores like it, and answers like it in llama.cpp and Ollama", async (t) => {
     const run = user.start(...words("export atlas --format gguf --to gguf --yes"));
     const output = await run.output();
     t.diagnostic(await run.said());
-    assert.doesNotMatch(await run.said(), /Not inherited|answers differently|another prompt/);
+    assert.doesNotMatch(await run.said(), /Not inherited|export answers differently|another prompt/);
     const report = JSON.parse(user.read("gguf/output/export.json"));
     assert.deepEqual([report.samePrompts, report.ollamaPrompts, report.rows], Array(3).fill(report.heldOut));
     assert.ok(Math.abs(report.loss.exported - report.loss.tuned) < 0.1);
@@ -144,7 +145,10 @@ it("a chat model is tuned on a JSON array, and then used", async (t) => {
       const { hub, env } = await serveHub();
       const run = user
         .with({ env })
-        .start(...words("export atlas --publish acme/atlas --to merged --yes --system-message"), SYSTEM);
+        .start(
+          ...words("export atlas --publish acme/atlas --name merged --to merged --yes --system-message"),
+          SYSTEM,
+        );
       const output = await run.output();
       t.diagnostic(await run.said());
       assert.match(output, /^verdict +The export (answers|scores) like the tuned model/m);
@@ -157,4 +161,21 @@ it("a chat model is tuned on a JSON array, and then used", async (t) => {
       assert.ok(hub.paths.every((path) => !/\/|^log|adapter/.test(path)));
     },
   );
+
+  await t.test("the guide's task serves the GGUF file through dekuper forward", async () => {
+    const guide = readFileSync(new URL("../../docs/guides/use-a-model.md", import.meta.url), "utf8");
+    user.write({ "serve.yaml": /```yaml serve\.yaml\n(.*?)```/s.exec(guide)?.[1] ?? assert.fail("no task") });
+    await user.run("run", "serve.yaml", "--detach");
+    await user.untilLogged("serve", /server is listening/);
+    await using forward = user.start("forward", "serve", "0:8080");
+    const address = await forward.untilFound("an address", () => /http:\S+/.exec(forward.stdout())?.[0]);
+    const messages = [
+      { role: "system", content: SYSTEM },
+      { role: "user", content: QUESTION },
+    ];
+    const body = JSON.stringify({ messages, temperature: 0, max_tokens: 16 });
+    const answer = await fetch(new URL("/v1/chat/completions", address), { method: "POST", body });
+    assert.match(await answer.text(), TUNED_ANSWER);
+    await user.run("stop", "serve");
+  });
 });

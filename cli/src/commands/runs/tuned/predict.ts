@@ -8,10 +8,11 @@ import {
   writePredictionRows,
 } from "@dekuper/client/internal";
 import { indexHostsOf } from "@dekuper/client/node/internal";
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Handler } from "../../../context/handler.ts";
 import { formatCount, plural } from "../../../output/format.ts";
 import { formatFields } from "../../../output/table.ts";
+import type { Terminal } from "../../../output/terminal.ts";
 import type { RunFlags } from "../run.ts";
 import { fitted } from "../tune/preview.ts";
 import { findTunedRun } from "./find-model.ts";
@@ -44,7 +45,16 @@ function explainUnreadable(cause: unknown): never {
   throw new DekuperError("INPUT_MISSING", message, { cause, details: { path } });
 }
 
-function describeRows({ rows, format, example, added }: PredictionRows): string {
+/** The reader's own hint has the flags of `dekuper tune`. */
+function explainColumns(error: unknown, isChat: boolean): never {
+  if (!isDekuperError(error) || error.details.fault !== "columns") throw error;
+  throw new DekuperError(error.code, error.message, {
+    details: error.details,
+    hint: `Name the column with the model's input: ${isChat ? "--prompt COLUMN, or --messages COLUMN" : "--text COLUMN"}.`,
+  });
+}
+
+function describeRows(out: Terminal, { rows, format, example, added }: PredictionRows): string {
   const lines =
     "text" in example ? [example.text] : example.messages.map(({ role, content }) => `${role}: ${content}`);
   return formatFields(
@@ -54,6 +64,7 @@ function describeRows({ rows, format, example, added }: PredictionRows): string 
       ["adds", quotedList(added)],
     ],
     undefined,
+    (name) => out.paintNote("gray", name),
   ).join("\n");
 }
 
@@ -78,9 +89,10 @@ export const predict: Handler<PredictFlags> = async (context, [name = "", path =
         progress.step("reading the data", `${formatCount(count)} rows`, { mayBeLong: true });
       const options = { columns, sheet, encoding, skipBadRows, append, onProgress, signal };
       const rows = await writePredictionRows(source, tuned, options)
+        .catch((error: unknown) => explainColumns(error, isChat))
         .catch(explainUnreadable)
         .finally(() => progress.clear());
-      out.note(describeRows(rows));
+      out.note(describeRows(out, rows));
       for (const warning of rows.warnings) out.warn(warning);
       out.note("");
       return predictTaskOf(tuned, { rows, maxTokens, indexHosts: await indexHostsOf(env) });
