@@ -5,7 +5,7 @@ import { button, download, endOfRun, field, PAY, RUN_PAGE } from "./task-path.ts
 
 /**
  * Starts on the page of a run that has tuned a text classifier, labels a new file with its button, and ends on the page of
- * that second run. The file's column has a name of its own. Returns the predicted label of each text.
+ * that second run. The file's column has a name of its own. The texts must have no commas or quotes. Returns their labels.
  */
 export async function labelNewFile(page: Page, texts: readonly string[]): Promise<string[]> {
   const rows = texts.map((text, at) => `00${at},${text},=1+1`);
