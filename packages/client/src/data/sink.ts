@@ -4,7 +4,7 @@
  * only when it is committed, and unchanged files are not downloaded again.
  */
 
-import type { Digest } from "@dekuper/protocol";
+import type { Digest, SourceFile } from "@dekuper/protocol";
 import { type DekuperError, isDekuperError } from "@dekuper/protocol";
 import { PRIVATE_TREE_PREFIX } from "@dekuper/protocol/internal";
 import { concatBytes, type Hex } from "viem";
@@ -129,30 +129,30 @@ export function memorySink(): MemorySink {
       for (const [path, { bytes }] of shown)
         if (path.startsWith(OUTPUT_PREFIX)) files.set(path.slice(OUTPUT_PREFIX.length), bytes);
     },
-    copy: async () => {
-      const locate = restartLocatorOf([...shown.keys()]);
-      const filesOf = (isShadowed: boolean) =>
-        [...shown.values()].flatMap(({ path, bytes, mode, mtime, origin }) => {
-          const place = locate(path);
-          return place?.isShadowed === isShadowed
-            ? { ...bytesFile(place.path, bytes), mode, mtime, origin }
-            : [];
-        });
-      return (
-        salt && {
-          salt,
-          files: filesOf(false),
-          shadowed: filesOf(true),
-          links: [],
-          folders: [],
-          edited: [],
-        }
-      );
-    },
+    copy: async () =>
+      salt && outputCopyOf(salt, [...shown.values()], ({ path, bytes }) => bytesFile(path, bytes)),
     abort: async () => {
       next = new Map();
     },
   };
+}
+
+/** Returns those of a result's files from which a run restarts. */
+export function outputCopyOf<Stored extends ResultFile>(
+  salt: Hex,
+  stored: readonly Stored[],
+  contentOf: (file: Stored) => Pick<SourceFile, "size" | "read">,
+): OutputCopy {
+  const locate = restartLocatorOf(stored.map(({ path }) => path));
+  const filesOf = (isShadowed: boolean) =>
+    stored.flatMap((file) => {
+      const { mode, mtime, origin } = file;
+      const place = locate(file.path);
+      return place?.isShadowed === isShadowed
+        ? { ...contentOf(file), path: place.path, mode, mtime, origin }
+        : [];
+    });
+  return { salt, files: filesOf(false), shadowed: filesOf(true), links: [], folders: [], edited: [] };
 }
 
 /** The folder of a result that holds what the workers wrote to /output. */

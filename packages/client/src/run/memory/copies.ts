@@ -1,10 +1,13 @@
 import { DekuperError, type Digest, type RunStatus } from "@dekuper/protocol";
 import type { CheckpointStore, StoredCheckpoint } from "../../data/checkpoint.ts";
-import { type MemorySink, memorySink, OUTPUT_PREFIX } from "../../data/sink.ts";
+import { type MemorySink, memorySink, OUTPUT_PREFIX, type ResultSink } from "../../data/sink.ts";
+import { backedUpCheckpoints } from "../backup/checkpoints.ts";
+import { backedUpOutput } from "../backup/output.ts";
+import type { Backup } from "../backup/storage.ts";
 import { mayHoldMetrics } from "../read/metrics.ts";
 
-/** The maximum size of one run's files that a page keeps in memory. */
-const MAX_COPY_BYTES = 256 * 2 ** 20;
+/** The maximum size of one run's files that a page keeps in memory. A backup on disk is limited only by the quota. */
+export const MAX_COPY_BYTES = 256 * 2 ** 20;
 
 /** An output file of a run. Its path is relative to `output/`. */
 export interface ListedFile {
@@ -17,11 +20,22 @@ export class RunCopies {
   /** False if this tab cannot hand the run to another provider. Only metrics files are copied then. */
   isWanted = true;
   #savedBytes = 0;
-  readonly output = listingSink(() => this.fits);
+  readonly output: ListingSink;
   readonly #stores: CheckpointStore[] = [];
+  readonly #backup: Backup | undefined;
+
+  /** Without a backup, the copies are in memory. */
+  constructor(backup?: Backup) {
+    this.#backup = backup;
+    const fits = (): boolean => this.fits;
+    this.output = backup ? withBackup(backedUpOutput(backup), fits) : listingSink(fits);
+  }
 
   readonly checkpoints = (site: number): CheckpointStore => {
-    this.#stores[site] ??= memoryCheckpoints(() => this.fits);
+    this.#stores[site] ??= limitedCheckpoints(
+      this.#backup ? backedUpCheckpoints(this.#backup.storage, site) : memoryCheckpoints(),
+      () => this.fits,
+    );
     return this.#stores[site];
   };
 
@@ -33,12 +47,14 @@ export class RunCopies {
 
   /** True while this page holds everything that another provider would need. */
   get fits(): boolean {
-    return this.isWanted && this.#savedBytes <= MAX_COPY_BYTES;
+    return this.isWanted && (this.#backup !== undefined || this.#savedBytes <= MAX_COPY_BYTES);
   }
 }
 
+type ListingSink = MemorySink & { listing(): readonly ListedFile[] };
+
 /** Returns a sink that lists all of a run's files. It stores metrics files, and other files only while `wantsAll` is true. */
-export function listingSink(wantsAll: () => boolean): MemorySink & { listing(): readonly ListedFile[] } {
+export function listingSink(wantsAll: () => boolean): ListingSink {
   const sink = memorySink();
   const empty = () => ({ listing: [] as ListedFile[], room: MAX_COPY_BYTES, isWhole: true });
   let [shown, next] = [empty(), empty()];
@@ -66,21 +82,65 @@ export function listingSink(wantsAll: () => boolean): MemorySink & { listing(): 
   };
 }
 
-/** Holds one site's newest checkpoint in memory. It rejects further chunks once `fits` returns false. */
-function memoryCheckpoints(fits: () => boolean): CheckpointStore {
-  const parts = new Map<Digest, Uint8Array>();
-  let newest: StoredCheckpoint | undefined;
+/** Returns a sink with the listing and the metrics files in memory, which also gives each wanted version to `backup`. */
+function withBackup(backup: ResultSink, isWanted: () => boolean): ListingSink {
+  const listing = listingSink(() => false);
+  let sinks: readonly ResultSink[] = [];
+  const lacking = new Map<string, readonly ResultSink[]>();
+  const inTurn = async <Item>(items: readonly Item[], act: (item: Item) => Promise<void>): Promise<void> => {
+    for (const item of items) await act(item);
+  };
   return {
-    size: async (name) => parts.get(name)?.length,
-    read: async (name) => parts.get(name) ?? new Uint8Array(),
+    ...listing,
+    begin: (salt) => {
+      sinks = isWanted() ? [backup, listing] : [listing];
+      lacking.clear();
+      return inTurn(sinks, (sink) => sink.begin(salt));
+    },
+    has: async (file) => {
+      const held = await Promise.all(sinks.map((sink) => sink.has(file)));
+      const without = sinks.filter((_, at) => !held[at]);
+      lacking.set(file.path, without);
+      return without.length === 0;
+    },
+    file: async (file) => {
+      const opened = await Promise.all((lacking.get(file.path) ?? sinks).map((sink) => sink.file(file)));
+      if (opened.length === 1 && opened[0]) return opened[0];
+      return {
+        write: (bytes) => inTurn(opened, (to) => to.write(bytes)),
+        close: () => inTurn(opened, (to) => to.close()),
+        abort: () => inTurn(opened, (to) => to.abort()),
+      };
+    },
+    commit: () => inTurn(sinks, (sink) => sink.commit()),
+    copy: async () => backup.copy?.(),
+    abort: () => inTurn(sinks, (sink) => sink.abort()),
+  };
+}
+
+/** Rejects further chunks once `fits` returns false. */
+function limitedCheckpoints(store: CheckpointStore, fits: () => boolean): CheckpointStore {
+  return {
+    ...store,
     save: async (name, bytes) => {
       if (!fits())
         throw new DekuperError("WRONG_STATE", "The checkpoint is too large for a page.", {
           details: { isHostLimit: true },
           hint: "A lost provider would cost all work. To protect it, stop the run and resume it as a managed run.",
         });
-      parts.set(name, bytes);
+      await store.save(name, bytes);
     },
+  };
+}
+
+/** Holds one site's newest checkpoint in memory. */
+function memoryCheckpoints(): CheckpointStore {
+  const parts = new Map<Digest, Uint8Array>();
+  let newest: StoredCheckpoint | undefined;
+  return {
+    size: async (name) => parts.get(name)?.length,
+    read: async (name) => parts.get(name) ?? new Uint8Array(),
+    save: async (name, bytes) => void parts.set(name, bytes),
     retain: async (wanted) => {
       const held = new Set(newest?.parts.map(({ name }) => name));
       for (const name of parts.keys()) if (!wanted.has(name) && !held.has(name)) parts.delete(name);

@@ -7,7 +7,7 @@ import type { Host, HostFiles, LockHolder, Locks, OutcomeLog, ReleaseLock } from
 import type { RunRecord } from "../record.ts";
 import { RunCopies } from "./copies.ts";
 
-/** The part of a host that copies each run's output and checkpoints into memory, so that the run can outlive its provider. */
+/** The part of a host that gives a page its own copies of each run's output and checkpoints, so that the run can outlive its provider. */
 export const filesInMemory = (
   copiesOf: (id: Hex) => RunCopies,
 ): Omit<HostFiles, "saveInputs" | "loadInputs" | "dropInputs"> => ({
