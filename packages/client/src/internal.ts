@@ -201,6 +201,7 @@ export {
 export { mergeSiteStatuses } from "./model/whole-status.ts";
 export type { AccountSigner } from "./run/account.ts";
 export { findRunThatWrote } from "./run/after/earlier-files.ts";
+export type { BackupStorage } from "./run/backup/storage.ts";
 export { exposureWarningsOf } from "./run/consent/recorded.ts";
 export type { ExtensionProposal } from "./run/extension.ts";
 export { findPreviousWork, hasFailedToResume } from "./run/failed-resume.ts";
@@ -213,7 +214,7 @@ export type { Host } from "./run/host.ts";
 export { bucketOf } from "./run/managed/bucket.ts";
 export { unmanageableSettingOf } from "./run/managed/manageable.ts";
 export type { ListedFile } from "./run/memory/copies.ts";
-export { listingSink, RunCopies } from "./run/memory/copies.ts";
+export { listingSink, MAX_COPY_BYTES, RunCopies } from "./run/memory/copies.ts";
 export { filesInMemory } from "./run/memory/host.ts";
 export type { IfRunningChoice, Namesake } from "./run/namesakes.ts";
 export { readNote } from "./run/note.ts";
