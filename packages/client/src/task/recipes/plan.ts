@@ -2,7 +2,14 @@ import type { CheckedData } from "../dataset/check.ts";
 import { type BaseModel, type LookupOptions, lookUpModel } from "./base-model.ts";
 import type { RecipeOrder } from "./recipe-task.ts";
 import { parametersOf, type Recipe, recipeFor, type TypedParameters } from "./recipes.ts";
-import { defaultModelOf, gpusOf, type SizingRequest, sizeRecipe, withFittingBits } from "./sizing.ts";
+import {
+  defaultModelOf,
+  gpusOf,
+  type RecipeEstimate,
+  type SizingRequest,
+  sizeRecipe,
+  withFittingBits,
+} from "./sizing.ts";
 
 export interface RecipeRequest extends Pick<SizingRequest, "gpu" | "offered"> {
   readonly data: Pick<CheckedData, "kind" | "rows" | "size"> & LookupOptions["data"];
@@ -15,6 +22,7 @@ export interface RecipePlan extends Pick<RecipeOrder, "parameters" | "resources"
   readonly model: BaseModel;
   /** The user named no model, and the run has no real GPU for the usual one. */
   readonly isSmallDefault: boolean;
+  readonly estimate: RecipeEstimate;
   readonly warnings: readonly string[];
 }
 
@@ -34,12 +42,13 @@ export async function planRecipe(
     ...(!gpusOf(request).isReal && recipe.cpuDefaults),
   };
   const parameters = parametersOf({ ...recipe, defaults }, typed);
-  const { resources, warnings } = sizeRecipe({ ...request, parameters }, model, data);
+  const { resources, warnings, estimate } = sizeRecipe({ ...request, parameters }, model, data);
   return {
     recipe,
     model,
     parameters,
     resources,
+    estimate,
     isSmallDefault: isSmall && name === undefined,
     warnings: [...model.warnings, ...warnings],
   };

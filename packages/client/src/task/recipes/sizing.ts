@@ -11,6 +11,12 @@ const SETUP_HOURS = 0.5;
 /** Providers accept no longer runs unless they say so. */
 const MAX_HOURS = 48;
 
+export interface RecipeEstimate {
+  /** On a modest machine, without the setup. */
+  readonly trainingSeconds: number;
+  readonly checkpointBytes: number;
+}
+
 export interface SizingRequest {
   readonly recipe: Recipe;
   readonly parameters: ParameterValues;
@@ -83,9 +89,13 @@ export function sizeRecipe(
   request: SizingRequest,
   base: SizedModel,
   { kind, rows, size }: Pick<CheckedData, "kind" | "rows" | "size">,
-): { readonly resources: TaskFile["resources"]; readonly warnings: readonly string[] } {
+): {
+  readonly resources: TaskFile["resources"];
+  readonly warnings: readonly string[];
+  readonly estimate: RecipeEstimate;
+} {
   const { count, model, isReal, fits } = gpusOf(request);
-  const { epochs = 1, maxLength = 0 } = request.parameters;
+  const { epochs = 1, maxLength = 0, loraRank } = request.parameters;
   const { weights } = base;
   const gigabytes = gpuGigabytes(request, base);
   const processes = Math.max(1, count);
@@ -97,7 +107,11 @@ export function sizeRecipe(
   const hours = Math.ceil(SETUP_HOURS + seconds / 3600);
   const trainedBytes = (request.recipe.name === "chat" ? 6 : 24) * weights;
   const gibibytes = (bytes: number): number => Math.ceil(bytes / 2 ** 30);
+  // An adapter grows with its model's width and depth, and so roughly with the root of its size.
+  const trainedWeights = loraRank === undefined ? weights : 30 * loraRank * Math.sqrt(weights);
   return {
+    // A checkpoint has the weights, Adam's two moments and the best weights, in 32 bits.
+    estimate: { trainingSeconds: Math.ceil(seconds), checkpointBytes: Math.ceil(16 * trainedWeights) },
     resources: {
       ...(count > 0 ? { gpu: model ? (request.gpu as string) : `${count}x ${gigabytes}GB+` } : { cpu: 2 }),
       // A real GPU comes with its share of the machine's memory and disk.
