@@ -62,7 +62,7 @@ export function browserStore<Value>(name: (typeof STORE_NAMES)[number]) {
   };
 }
 
-const prefixRange = (prefix: string): IDBKeyRange => IDBKeyRange.bound(prefix, `${prefix}\uffff`);
+export const prefixRange = (prefix: string): IDBKeyRange => IDBKeyRange.bound(prefix, `${prefix}\uffff`);
 
 let database: Promise<IDBDatabase> | undefined;
 let currentDatabaseError: DekuperError | undefined;
@@ -82,7 +82,7 @@ export async function databaseProblem(): Promise<DekuperError | undefined> {
 }
 
 /** Resolves with a request's result after its transaction commits, since a full disk or a reload can undo it until then. */
-function awaitCommit<Result>(request: IDBRequest<Result>): Promise<Result> {
+export function awaitCommit<Result>(request: IDBRequest<Result>): Promise<Result> {
   return new Promise((resolve, reject) => {
     const { transaction } = request;
     transaction?.addEventListener("complete", () => resolve(request.result));

@@ -12,7 +12,7 @@ const doNothing = async (): Promise<void> => undefined;
 
 /**
  * The supervisor's file storage in a browser. A run's inputs come from its encrypted draft, which is retained for "Run
- * again". The files that the run saves are copied into this tab's memory.
+ * again". The files that the run saves are backed up by `copiesOf`.
  */
 export function browserFiles(copiesOf: (id: Hex) => RunCopies, account: () => Dekuper["account"]): Files {
   return {

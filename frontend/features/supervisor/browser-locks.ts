@@ -5,7 +5,7 @@ type Release = () => void;
 /** Interval between calls of `onHeld` while a tab waits for a lock, in milliseconds. */
 const WAIT_NOTICE_INTERVAL_MS = 1_000;
 
-function requestLock(name: string, options: LockOptions): Promise<Release | undefined> {
+export function requestLock(name: string, options: LockOptions): Promise<Release | undefined> {
   return new Promise((resolve, reject) => {
     const hold = (lock: Lock | null): Promise<void> | void =>
       lock === null ? resolve(undefined) : new Promise<void>((release) => resolve(release));

@@ -5,6 +5,7 @@ import { createContext, type ReactNode, use, useEffect, useEffectEvent, useState
 import { useKey } from "../key/key-provider.tsx";
 import { useMarket } from "../market/market-provider.tsx";
 import { useConnectionsContext } from "../peers/links-provider.tsx";
+import { openBackups } from "./backups.ts";
 import type { Supervision } from "./supervision.ts";
 
 const SupervisionContext = createContext<Supervision | undefined>(undefined);
@@ -33,9 +34,10 @@ export function SupervisionProvider({ children }: { children: ReactNode }) {
     const closed = new AbortController();
     const onChange = (): void => void queries.invalidateQueries({ queryKey: ["runs"] });
     const opening = { market, links, keys: keysOf(), onChange, signal: closed.signal };
-    void import("./supervision.ts").then(({ Supervision }) => {
+    const loading = [import("./supervision.ts"), openBackups(closed.signal)] as const;
+    void Promise.all(loading).then(([{ Supervision }, backups]) => {
       if (closed.signal.aborted) return;
-      const supervision = new Supervision(opening);
+      const supervision = new Supervision({ ...opening, backups });
       supervision.repeatStops();
       setMade({ links, supervision });
     });

@@ -9,14 +9,16 @@ import {
   RunCopies,
   type SpendingKey,
   systemClock,
+  taskKeyOf,
   walletClientOf,
 } from "@dekuper/client/internal";
-import type { Address, Hex } from "viem";
+import { type Address, type Hex, sha256, stringToBytes } from "viem";
 import { browserConnections } from "../peers/browser-connections.ts";
 import { browserChainLogStore } from "../storage/browser-logs.ts";
 import { browserRunRecordStore } from "../storage/browser-records.ts";
 import { idOf } from "../watch/run-states.ts";
 import { RunViewStore } from "../watch/view-store.ts";
+import type { Backups } from "./backups.ts";
 import { browserFiles } from "./browser-files.ts";
 import { browserLocks } from "./browser-locks.ts";
 import { listPendingStops, type PendingStop, savePendingStop, sendStop } from "./stops.ts";
@@ -26,6 +28,8 @@ export interface SupervisionOptions {
   readonly links: PeerConnections;
   /** The account's keys, starting with the one that places new orders. Empty before sign-in. */
   readonly keys: readonly SpendingKey[];
+  /** Undefined if the browser's storage is blocked. The runs' files are then copied into memory. */
+  readonly backups: Backups | undefined;
   /** Called when a run's phase has changed. */
   readonly onChange: () => void;
   /** Ends this tab's work on all runs. */
@@ -34,6 +38,7 @@ export interface SupervisionOptions {
 
 /** Delay between attempts to send a pending stop request, in milliseconds. */
 const RETRY_DELAY_MS = 5_000;
+const BACKUP_SALT = sha256(stringToBytes("backups of runs"));
 
 /** Manages the account's runs in this tab. It hosts the SDK's supervisor, and has a view store for each run on display. */
 export class Supervision {
@@ -42,14 +47,16 @@ export class Supervision {
   readonly newsListeners = new Set<(title: string) => void>();
   readonly onChange: () => void;
   readonly signal: AbortSignal;
-  /** The in-memory copies of each run's files, keyed by `idOf(run)`. */
-  readonly copies = new Map<Hex, RunCopies>();
+  readonly #backups: Backups | undefined;
+  /** The copies of each run's files, keyed by `idOf(run)`. */
+  readonly #copies = new Map<Hex, RunCopies>();
   readonly #keys: SupervisionOptions["keys"];
   readonly #watches = new Map<Hex, RunViewStore>();
   /** The stop requests that this tab is sending. */
   readonly #sending = new Set<PendingStop>();
 
-  constructor({ market, links, keys, onChange, signal }: SupervisionOptions) {
+  constructor({ market, links, keys, backups, onChange, signal }: SupervisionOptions) {
+    this.#backups = backups;
     this.#keys = keys;
     this.onChange = onChange;
     this.signal = signal;
@@ -72,6 +79,8 @@ export class Supervision {
       signerOf,
       store: browserChainLogStore(network.deployment),
     });
+    const isActive = async (id: Hex) => ((await store.load(id))?.phase ?? "ended") !== "ended";
+    backups?.deleteExpired(isActive).catch(() => undefined); // the next page tries again
   }
 
   /** Returns the key and connections for a consumer address, or undefined if it belongs to another account. */
@@ -83,10 +92,25 @@ export class Supervision {
       : undefined;
   }
 
+  /** False if the copies are in memory. */
+  get hasBackups(): boolean {
+    return this.#backups !== undefined;
+  }
+
   copiesOf(id: Hex): RunCopies {
-    const copies = this.copies.get(id) ?? new RunCopies();
-    this.copies.set(id, copies);
+    const [key] = this.#keys;
+    const copies =
+      this.#copies.get(id) ??
+      new RunCopies(
+        key && this.#backups && { storage: this.#backups.storageOf(id), key: taskKeyOf(key, BACKUP_SALT) },
+      );
+    this.#copies.set(id, copies);
     return copies;
+  }
+
+  deleteCopies(id: Hex): void {
+    this.#copies.delete(id);
+    this.#backups?.delete(id).catch(() => undefined); // what is left expires
   }
 
   watchOf(run: RunOverview): RunViewStore {

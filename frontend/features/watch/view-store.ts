@@ -47,6 +47,8 @@ const RENDER_INTERVAL_MS = 200;
 const METRICS_INTERVAL_MS = 1_000;
 const USAGE_POLL_INTERVAL_MS = 10_000;
 const RETRY_DELAY_MS = 5_000;
+/** The page derives these from the run's status, so that they last only as long as their cause. */
+const NOTICES_SHOWN_ELSEWHERE = ["restarted", "gpu-unused", "gpu-throttled", "snapshot-overdue", "slow-copy"];
 const now = (): number => Math.floor(Date.now() / 1000);
 
 /** The state that all run view stores in a browser tab share. */
@@ -54,8 +56,8 @@ export interface TabContext {
   readonly dekuper: Dekuper;
   readonly signal: AbortSignal;
   readonly newsListeners: ReadonlySet<(title: string) => void>;
-  readonly copies: Map<Hex, RunCopies>;
   copiesOf(id: Hex): RunCopies;
+  deleteCopies(id: Hex): void;
   onChange(): void;
 }
 
@@ -141,8 +143,8 @@ export class RunViewStore {
       await this.#fetch();
     }
     const { log, status } = this.view;
-    // Keep the in-memory copies only if the provider delivered no result, because then they are the only ones.
-    if (status?.result !== undefined) this.#tab.copies.delete(this.#id);
+    // Keep the copies only if the provider delivered no result, because then they are the only ones.
+    if (status?.result !== undefined) this.#tab.deleteCopies(this.#id);
     // Providers delete the files before the log, so fill in missing metrics from the cache.
     const kept = await summaries.get(this.#id);
     const figures = withMissingMetrics(await collectMetrics(this.#files, log), kept?.figures ?? new Map());
@@ -218,11 +220,9 @@ export class RunViewStore {
       case "notice":
         if (event.condition !== undefined) return this.#tab.onChange(); // the page shows the record's conditions
         if (event.notice === "unreachable" || event.notice === "reachable") return;
-        // Restarts, the GPUs' state and a low balance are shown elsewhere on the page, so they need no warning here.
         if (event.notice === "money-short")
           for (const listener of this.#tab.newsListeners) listener(`${this.run.name}: Low balance`);
-        else if (!["restarted", "gpu-unused", "gpu-throttled"].includes(event.notice))
-          this.warn(event.parts ?? event.words);
+        else if (!NOTICES_SHOWN_ELSEWHERE.includes(event.notice)) this.warn(event.parts ?? event.words);
         return;
       case "replaced": {
         const { provider, output, checkpoint } = event.run.leases[event.site] ?? {};

@@ -7,6 +7,7 @@ import { browserRunRecordStore } from "../../features/storage/browser-records.ts
 import { browserStore } from "../../features/storage/browser-store.ts";
 import { openDatabase } from "../../features/storage/open-database.ts";
 import { StorageNotice } from "../../features/storage/storage-notice.tsx";
+import { openBackups } from "../../features/supervisor/backups.ts";
 
 /** Returns the version of a database and the entries of its stores, without the app's code. */
 async function dump(name = "dekuper") {
@@ -27,6 +28,7 @@ const run = aRun();
 /** What a test can call in the page. */
 const app = {
   browserStore,
+  openBackups: () => openBackups(new AbortController().signal),
   openDatabase,
   keepKey: storeCurrentKey,
   readKey,

@@ -10,6 +10,7 @@ import { encodeRun } from "@dekuper/client";
 import { build, transform } from "esbuild";
 import type { Page } from "playwright-core";
 import { aNetwork, aRun } from "../../../packages/client/test/builders.ts";
+import { until } from "../../../test/kit/until.ts";
 import { whyMissing } from "../../../test/releases/history.ts";
 import { firstRelease } from "../../../test/releases/releases.ts";
 import { launchHeadlessShell, looksRight, newProfile } from "../browser.ts";
@@ -313,5 +314,74 @@ describe("the key in localStorage", () => {
     await setKeyText(page, '{"secret":"0x07');
     await signIn(page);
     assert.equal((await localTexts(page))[`${KEY_SLOT}.damaged.backup`], '{"secret":"0x07');
+  });
+});
+
+describe("the backups of runs", () => {
+  /** Stores a byte in a tab's backup of a run, and returns the one that was there. */
+  const swap = (page: Page, id: `0x${string}`, byte: number) =>
+    page.evaluate(
+      async ({ id, byte }) => {
+        const storage = (await app.openBackups())?.storageOf(id);
+        const before = await storage?.read("chunk");
+        await storage?.write("chunk", Uint8Array.of(0, byte).subarray(1));
+        return before && [...new Uint8Array(before.buffer)];
+      },
+      { id, byte },
+    );
+  const close = async (closing: Page, other: Page, locksLeft: number): Promise<void> => {
+    await closing.close();
+    await until("the tab's locks are free", () =>
+      other.evaluate(async (count) => (await navigator.locks.query()).held?.length === count, locksLeft),
+    );
+  };
+  const keysOf = async (page: Page) =>
+    ((await page.evaluate(() => app.dump("dekuper-backups"))).stores.entries as [string][]).map(
+      ([key]) => key,
+    );
+
+  it("belong to one tab each, and pass to the next tab once it has closed", async (t) => {
+    const open = await profile(t);
+    const [first, second] = [await open("/app"), await open("/app")];
+    assert.deepEqual([await swap(first, "0x12", 1), await swap(second, "0x12", 2)], [undefined, undefined]);
+    await close(first, second, 1);
+    assert.deepEqual(await swap(await open("/app"), "0x12", 3), [1]);
+  });
+
+  it("are deleted on request, or a week after the run's end, but never under an open tab", async (t) => {
+    const open = await profile(t);
+    const [closed, page] = [await open("/app"), await open("/app")];
+    for (const id of ["0x1", "0x12", "0x13"] as const) await swap(closed, id, 1);
+    await swap(page, "0x14", 1);
+    await close(closed, page, 1);
+    const expire = (days: number) =>
+      page.evaluate(
+        async (days) =>
+          (await app.openBackups())?.deleteExpired(
+            async (id) => id === "0x13",
+            Date.now() + days * 86_400_000,
+          ),
+        days,
+      );
+    await page.evaluate(async () => (await app.openBackups())?.delete("0x1"));
+    await expire(6);
+    assert.deepEqual(await keysOf(page), ["0x12/0/chunk", "0x13/0/chunk", "0x14/0/chunk"]);
+    await expire(8);
+    assert.deepEqual(await keysOf(page), ["0x13/0/chunk", "0x14/0/chunk"]);
+  });
+
+  it("report a full disk at the quota", async (t) => {
+    const page = await (await profile(t))("/app");
+    const session = await page.context().newCDPSession(page);
+    await session.send("Storage.overrideQuotaForOrigin", {
+      origin: new URL(page.url()).origin,
+      quotaSize: 100_000,
+    });
+    const code = await page.evaluate(async () => {
+      const storage = (await app.openBackups())?.storageOf("0x12");
+      const bytes = Uint8Array.from({ length: 1_000_000 }, () => 256 * Math.random());
+      return storage?.write("chunk", bytes).catch(({ code }) => code);
+    });
+    assert.equal(code, "DISK_FULL");
   });
 });
