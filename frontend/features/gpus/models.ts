@@ -2,6 +2,7 @@ import { listPriceOf, type MarketNode } from "@dekuper/client/internal";
 import type { NodeOffer, Presence } from "@dekuper/protocol";
 import { advertisedGpuGb, markSimulated } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
+import { counted } from "../../ui/count.ts";
 
 type OfferedMachine = NodeOffer["machines"][number];
 
@@ -97,3 +98,10 @@ export function gpuModelsOf(
 
 export const countGpus = (machines: readonly OfferedMachine[] = []): number =>
   machines.reduce((sum, { gpus, count }) => sum + gpus * count, 0);
+
+/** Words a number of GPUs of a model, such as `2 × H100`. A request for a memory size alone is no model's name. */
+export function describeGpus(count: number, model: string): string {
+  const [, gigabytes] = /^(\d+)GB\+$/.exec(model) ?? [];
+  if (gigabytes) return `${counted(count, "GPU")} with ${gigabytes} GB+`;
+  return model === "" ? counted(count, "GPU") : `${count} × ${model}`;
+}

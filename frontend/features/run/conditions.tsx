@@ -1,10 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import {
-  describeConditionAge,
-  exposureWarningsOf,
-  rotationWarningsOf,
-  withCurrentTrust,
-} from "@dekuper/client/internal";
+import { describeConditionAge, rotationWarningsOf, withCurrentTrust } from "@dekuper/client/internal";
 import { skipToken } from "@tanstack/react-query";
 import { useState } from "react";
 import { Button, LinkButton } from "../../ui/button.tsx";
@@ -20,14 +15,14 @@ import { StopButton } from "./stop-button.tsx";
 
 type Conditions = RunOverview["conditions"];
 
-interface Props extends Omit<RunSectionProps, "spec"> {
+interface ConditionProps extends Omit<RunSectionProps, "spec"> {
+  readonly condition: Conditions[number];
   readonly now: number;
   readonly onMove: () => void;
 }
-type ConditionProps = Props & { readonly condition: Conditions[number] };
 
 /** Adds the providers that have lost trust to a run's recorded conditions. A kept machine has no supervisor to record them. */
-function useConditions(run: RunOverview): Conditions {
+export function useConditions(run: RunOverview): Conditions {
   const account = useSupervision()?.dekuper.account;
   const isWatched = useAccess(run) !== undefined && run.isActive;
   const read =
@@ -42,7 +37,7 @@ function useConditions(run: RunOverview): Conditions {
 }
 
 /** Names the secrets to rotate because of providers that the run has left. */
-function useRotationWarnings(run: RunOverview): string[] {
+export function useRotationWarnings(run: RunOverview): string[] {
   const account = useSupervision()?.dekuper.account;
   const read = account ? () => rotationWarningsOf(account, run) : skipToken;
   const key = [
@@ -55,22 +50,12 @@ function useRotationWarnings(run: RunOverview): string[] {
   return usePolledQuery(key, read, 60_000, 60_000).data ?? [];
 }
 
-/** Shows what is failing in a run, and which untrusted nodes have its secrets. */
-export function RunConditions(props: Props) {
-  const { run } = props;
+/** Shows what is failing in a run, and what to do about it. */
+export function ConditionNotice(props: ConditionProps) {
   return (
-    <>
-      {useConditions(run).map((condition) => (
-        <Notice key={`${condition.type} ${condition.lease}`} tone="bad">
-          <ConditionText {...props} condition={condition} />
-        </Notice>
-      ))}
-      {[...exposureWarningsOf(run.record), ...useRotationWarnings(run)].map((warning) => (
-        <Notice key={warning} tone="warning">
-          {warning}
-        </Notice>
-      ))}
-    </>
+    <Notice tone="bad">
+      <ConditionText {...props} />
+    </Notice>
   );
 }
 

@@ -1,29 +1,14 @@
-import {
-  describeIncidents,
-  describeWorkAtRisk,
-  exposureWarningsOf,
-  shortfallOfRunning,
-  throttledGpuWarnings,
-  UNUSED_GPU_WARNING,
-} from "@dekuper/client/internal";
-import { costOf, formatCost, formatSeconds, type Token } from "@dekuper/protocol";
-import {
-  describeSnapshot,
-  formatExactAmount,
-  overdueWarning,
-  USAGE_GAP_SECONDS,
-} from "@dekuper/protocol/internal";
+import { describeWorkAtRisk, shortfallOfRunning } from "@dekuper/client/internal";
+import { formatCost, formatSeconds, type Token } from "@dekuper/protocol";
+import { describeSnapshot, USAGE_GAP_SECONDS } from "@dekuper/protocol/internal";
 import Link from "next/link";
 import { Fragment, useState } from "react";
 import { Button } from "../../ui/button.tsx";
-import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { formatTime } from "../../ui/format-time.ts";
 import { InlineCode } from "../../ui/inline-code.tsx";
-import { Notice } from "../../ui/notice.tsx";
 import { Card } from "../../ui/page.tsx";
 import { Title } from "../../ui/title.tsx";
 import { useNow } from "../../ui/use-now.ts";
-import { LowBalanceNotice } from "../account/short-balance.tsx";
 import { ResultDownload } from "../files/result.tsx";
 import { SignatureCheck } from "../files/signature-check.tsx";
 import { formatMbOrGb } from "../gpus/models.ts";
@@ -33,15 +18,14 @@ import { useRunNote } from "../supervisor/use-lineage.ts";
 import { useRunViewStore } from "../supervisor/use-watch.ts";
 import { runHeadline } from "../watch/run-headline.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
-import { idleSeconds } from "../watch/usage.ts";
 import { RerunActions } from "./again.tsx";
-import { RunConditions } from "./conditions.tsx";
 import { ExtendButton } from "./extend-button.tsx";
 import { MoveButton } from "./move-button.tsx";
+import { RunNotices } from "./notices.tsx";
 import { RunOrigin } from "./origin.tsx";
 import { RunPace } from "./pace.tsx";
 import styles from "./run.module.css";
-import { hasOnlySimulated } from "./simulated.ts";
+import { hasOnlySimulated, onlyModelOf } from "./simulated.ts";
 import { StopButton } from "./stop-button.tsx";
 import { describeMachine } from "./use-spec.ts";
 
@@ -54,15 +38,13 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
   const machines = useNodeOffers(run.leases.map(({ node }) => node)).flatMap(
     (offer) => offer?.machines ?? [],
   );
-  const isSimulated = note && note.resources.gpus > 0 && hasOnlySimulated(machines, note.resources.gpuModel);
+  const isSimulated =
+    note !== undefined && note.resources.gpus > 0 && hasOnlySimulated(machines, note.resources.gpuModel);
   const now = useNow();
   const isMine = watch !== undefined;
   const words = runHeadline(run, view, now, isMine);
   const [isMoveOpen, setMoveOpen] = useState(false);
-  const isPaid = run.state === "running";
-  // Its condition says more than the notice of an unconfirmed stop.
-  const isStopFailing = run.conditions.some(({ type }) => type === "stop");
-  const isNoticeShown = isStopFailing || exposureWarningsOf(run.record).includes(view.notice ?? "");
+  const isRunning = isMine && words.isLive && run.state === "running";
   const keptUntil = run.isActive ? (run.warmUntil ?? view.status?.keepsUntil) : undefined;
   const { gpu, samples = [] } = view.usage ?? {};
   const [sampledAt = 0, , percent = null, usedMiB] = samples.at(-1) ?? [];
@@ -96,8 +78,16 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
             </p>
           </div>
           <p className="muted">
-            <strong>{note ? describeMachine(note, gpu?.name, run.leases.length) : "Machine"}</strong> at{" "}
-            {providers}
+            <strong>
+              {note
+                ? describeMachine(
+                    note,
+                    gpu?.name ?? onlyModelOf(machines, note.resources.gpuModel),
+                    run.leases.length,
+                  )
+                : "Machine"}
+            </strong>{" "}
+            at {providers}
             {isSimulated && " (simulated GPU)"}
             {gpu &&
               percent !== null &&
@@ -106,33 +96,18 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
               `. GPU ${Math.round(percent)} %, ${formatMbOrGb(usedMiB ?? 0)} of ${formatMbOrGb(gpu.memoryMiB)}`}
           </p>
           <p className="muted">
-            <strong>{(run.isActive ? formatCost : formatExactAmount)(run.cost, token)}</strong>{" "}
-            {run.isActive ? "so far" : "in total"}, at {formatCost(run.ratePerHour, token)} an hour
+            <strong>{formatCost(run.cost, token)}</strong> {run.isActive ? "so far" : "in total"}, at{" "}
+            {formatCost(run.ratePerHour, token)} an hour
             {run.controller && " plus its controller"}. <BillLinks run={run} />
           </p>
         </div>
         {view.end?.kind !== "succeeded" && <RunPace {...shown} token={token} now={now} />}
-        <RunConditions run={run} view={view} now={now} onMove={() => setMoveOpen(true)} />
-        {isMine && words.isLive && isPaid && <ActiveRunNotices {...shown} token={token} now={now} />}
-        {keptUntil && (
-          <Notice tone="warning">
-            The machine is kept for {formatSeconds(keptUntil - now)}. Billing continues.
-          </Notice>
-        )}
-        {view.notice !== undefined && !isNoticeShown && (
-          <Notice tone="warning">
-            <InlineCode text={view.notice} />
-          </Notice>
-        )}
-        {describeIncidents(view.incidents ?? [], {
-          workers: view.status?.workers.length,
-          isKept: Boolean(keptUntil),
-        }).map((text) => (
-          <Notice key={text} tone="warning">
-            <InlineCode text={text} />
-          </Notice>
-        ))}
-        {view.error !== undefined && <ErrorNotice error={view.error} onRetry={() => watch?.follow()} />}
+        <RunNotices
+          {...shown}
+          {...{ token, now, isRunning, isSimulated, keptUntil }}
+          onMove={() => setMoveOpen(true)}
+        />
+        {isRunning && <RunOutlook {...shown} now={now} />}
         {isMine && !words.isLive && <ResultDownload {...shown} isMain={!words.hasFailed} now={now} />}
         {isMine && <SignatureCheck {...shown} />}
         {isMine && words.hasFailed && <RerunActions {...shown} words={words} />}
@@ -153,15 +128,12 @@ function BillLinks({ run: { tasks } }: Pick<RunSectionProps, "run">) {
   ));
 }
 
-/** Shows when an active run will end, and warns about a low balance, an overdue snapshot or idle or throttled GPUs. */
-function ActiveRunNotices({ run, view, token, now }: RunSectionProps & { token: Token; now: number }) {
+/** Says when an active run will end, and what a lost provider would cost. */
+function RunOutlook({ run, view, now }: RunSectionProps & { now: number }) {
   const { data: commitments } = useCommitments(run.consumer);
   const [permission, setPermission] = useState(globalThis.Notification?.permission);
   const shortfall = commitments && shortfallOfRunning(commitments, run.leases);
-  const idle = idleSeconds(view.usage, now);
-  const isGpuUnused = view.sites?.some((site) => site?.isGpuUnused);
   const snapshot = describeSnapshot(view.sites ?? [], now);
-  const overdue = view.sites?.map((site) => site && overdueWarning(site, now)).find(Boolean);
   const whoReplaces = run.supervisor?.isController
     ? "If the provider fails, the run's controller moves it to another."
     : view.canReplace
@@ -182,33 +154,13 @@ function ActiveRunNotices({ run, view, token, now }: RunSectionProps & { token: 
       `You may close this page. ${whoReplaces}`,
   ];
   return (
-    <>
-      {shortfall && <LowBalanceNotice shortfall={shortfall} token={token} />}
-      {overdue && (
-        <Notice tone="warning">
-          <InlineCode text={overdue} />
-        </Notice>
+    <div className="row spread">
+      <p className="muted">{sentences.filter(Boolean).join(" ")}</p>
+      {permission === "default" && (
+        <Button size="small" onClick={() => void Notification.requestPermission().then(setPermission)}>
+          Notify me
+        </Button>
       )}
-      {isGpuUnused && <Notice tone="warning">{UNUSED_GPU_WARNING}</Notice>}
-      {throttledGpuWarnings(view.sites ?? []).map((warning) => (
-        <Notice key={warning} tone="warning">
-          {warning}
-        </Notice>
-      ))}
-      {idle && !isGpuUnused && (
-        <Notice tone="warning">
-          {(view.status?.workers.length ?? 1) > 1 ? "The GPUs of worker-0" : "GPUs"} idle for{" "}
-          {formatSeconds(idle)}: {formatCost(costOf(run.ratePerHour, idle), token)} spent.
-        </Notice>
-      )}
-      <div className="row spread">
-        <p className="muted">{sentences.filter(Boolean).join(" ")}</p>
-        {permission === "default" && (
-          <Button size="small" onClick={() => void Notification.requestPermission().then(setPermission)}>
-            Notify me
-          </Button>
-        )}
-      </div>
-    </>
+    </div>
   );
 }

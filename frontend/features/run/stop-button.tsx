@@ -9,20 +9,21 @@ import type { RunSectionProps } from "../watch/run-view.ts";
 
 /**
  * Stops a run after a confirmation, giving the provider time to save. If the run is already stopping or the provider is
- * unresponsive, a single click ends the billing on the chain.
+ * unresponsive, it offers to end the billing on the chain, without a save.
  */
 export function StopButton({
   run,
   view,
   size = "medium",
-  label,
+  label = "Stop",
 }: Omit<RunSectionProps, "spec"> & { size?: "small" | "medium"; label?: string }) {
   const supervision = useSupervision();
-  const [isAsking, setAsking] = useState(false);
+  // The question is fixed at the click, so that a change of the run's state never swaps the button under the pointer.
+  const [question, setQuestion] = useState<"save" | "now">();
   const [sent, setSent] = useState<{ now: boolean }>();
   const stop = (now: boolean): void => {
     supervision?.stop({ consumer: run.consumer, id: idOf(run), now });
-    setAsking(false);
+    setQuestion(undefined);
     setSent({ now });
   };
   const [notebook, setNotebook] = useState<"saving" | "unsaved">();
@@ -37,7 +38,7 @@ export function StopButton({
     saving.abort();
     setNotebook(isSaved ? undefined : "unsaved");
     if (isSaved) stop(false);
-    else setAsking(true);
+    else setQuestion("save");
   };
   const isUrgent = view.silentSince !== undefined || sent !== undefined || run.phase === "stopping";
   return (
@@ -46,23 +47,41 @@ export function StopButton({
         variant="danger"
         size={size}
         busy={sent?.now === true}
-        onClick={() => (isUrgent ? stop(true) : setAsking(true))}
+        onClick={() => setQuestion(isUrgent ? "now" : "save")}
       >
-        {label ?? (isUrgent && run.state === "running" ? "Stop paying now" : "Stop")}
+        {isUrgent && run.state === "running" ? "Stop paying now" : label}
       </Button>
-      <Dialog open={isAsking} title={`Stop ${run.name}?`} onClose={() => setAsking(false)}>
-        <div className="stack">
-          <p>You keep what it has written, and can resume it. You pay until the provider has saved that.</p>
-          {notebook === "unsaved" && (
-            <Notice tone="warning" alert>
-              JupyterLab could not save your changes, so the run has not been stopped. Billing continues.
-            </Notice>
-          )}
-          <Button variant="danger" busy={notebook === "saving"} onClick={() => void saveAndStop()}>
-            Stop and save
-          </Button>
-          {notebook === "unsaved" && <Button onClick={() => stop(false)}>Stop without these changes</Button>}
-        </div>
+      <Dialog
+        open={question !== undefined}
+        title={`Stop ${run.name}${question === "now" ? " without saving" : ""}?`}
+        onClose={() => setQuestion(undefined)}
+      >
+        {question === "now" ? (
+          <div className="stack">
+            <p>
+              Billing ends at once, and does not wait for a last save. You may lose all work since the last
+              snapshot, or since the last backup if the provider never answers.
+            </p>
+            <Button variant="danger" onClick={() => stop(true)}>
+              Stop without saving
+            </Button>
+          </div>
+        ) : (
+          <div className="stack">
+            <p>You keep what it has written, and can resume it. You pay until the provider has saved that.</p>
+            {notebook === "unsaved" && (
+              <Notice tone="warning" alert>
+                JupyterLab could not save your changes, so the run has not been stopped. Billing continues.
+              </Notice>
+            )}
+            <Button variant="danger" busy={notebook === "saving"} onClick={() => void saveAndStop()}>
+              Stop and save
+            </Button>
+            {notebook === "unsaved" && (
+              <Button onClick={() => stop(false)}>Stop without these changes</Button>
+            )}
+          </div>
+        )}
       </Dialog>
     </>
   );

@@ -4,6 +4,7 @@ import { fetchSpec } from "@dekuper/client/internal";
 import type { TaskSpec } from "@dekuper/protocol";
 import { skipToken, useQuery } from "@tanstack/react-query";
 import { counted } from "../../ui/count.ts";
+import { describeGpus } from "../gpus/models.ts";
 import { useAccess } from "../supervisor/supervision-provider.tsx";
 
 const REQUEST_TIMEOUT_MS = 20_000;
@@ -44,5 +45,5 @@ export function describeMachine(
   if (gpus === 0) return counted(workers * vCpus, "vCPU");
   // `found` comes from the first worker, and other providers may have a different model.
   const model = (providers <= 1 && found?.replace(/^NVIDIA (GeForce )?/, "")) || gpuModel;
-  return model === "" ? counted(workers * gpus, "GPU") : `${workers * gpus} × ${model}`;
+  return describeGpus(workers * gpus, model);
 }

@@ -24,6 +24,7 @@ it("shows the work at risk, and a stop that lacks gas until the gas has come", a
   await button(page, "Stop").click();
   await button(page, "Stop and save").click();
   await button(page, "Stop paying now").click();
+  await button(page, "Stop without saving").click();
   const failure = page.getByText(/billing continues: too little gas/).first();
   await failure.waitFor();
   assert.match(await failure.innerText(), new RegExp(`Send .*${address}`));

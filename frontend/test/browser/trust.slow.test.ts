@@ -247,6 +247,7 @@ it("shows a run's pace and throttling, extends it to its end, and remembers the 
   });
   await page.getByText("0.72s per step, 0.10 dUSD per 1,000 steps").waitFor();
   await page.getByText(/^in about 3h 3\dm/).waitFor();
+  await page.getByText(/^\d more notices?$/).click();
   await page.getByText("limited to 250 W of its default 450 W").waitFor();
   await looksRight(page, "pace");
   await button(page, /^Extend by \dh/).click();

@@ -44,7 +44,7 @@ export function describeLosses({ fixture, providers, url, visitor }: AppMarket):
   });
 
   describe("a provider that is switched off", () => {
-    it("is not green, is stopped with one click and one transaction, and is replaced once for a run that goes on", async () => {
+    it("is not green, is stopped with one transaction, and is replaced once for a run that goes on", async () => {
       await using stopper = await visitor(20);
       await using stayer = await visitor(20);
       await orderRun(stopper.page, url, { script: "sleep 1800", resources: { gpu: "H100" } });
@@ -69,6 +69,7 @@ export function describeLosses({ fixture, providers, url, visitor }: AppMarket):
       const sent = () => stopper.market.publicClient.getTransactionCount({ address: stopper.address });
       const before = await sent();
       await button(stopper.page, "Stop paying now").click();
+      await button(stopper.page, "Stop without saving").click();
       assert.equal(await endOfRun(stopper.page), "Stopped");
       assert.deepEqual(
         [await sent(), (await stopper.runs()).map(({ state }) => state)],
