@@ -1,4 +1,5 @@
 import type { Locator, Page } from "../frontend/test/browser.ts";
+import { chooseStart } from "../frontend/test/form-page.ts";
 import { type AppMarket, openAppMarket } from "../frontend/test/pods/app-market.ts";
 import { serveReleasedApp } from "../frontend/test/pods/released-app.ts";
 import { firstViewKb, kilobytesOf } from "../frontend/test/scripts-size.ts";
@@ -79,6 +80,7 @@ async function timeFirstRun({ visitor, network, url }: AppMarket): Promise<numbe
   const landed = performance.now();
   await page.goto(url);
   await page.getByRole("link", { name: "Use H100" }).click();
+  await chooseStart(page, "Your script");
   await runDraft(page, "Browser wallet");
   await page.getByRole("log").waitFor();
   const ms = Math.round(performance.now() - landed);

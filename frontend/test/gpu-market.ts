@@ -41,7 +41,8 @@ export async function startGpuMarket(names: readonly string[], more: object = {}
       );
       await context.route("**/network.json", (route) => route.fulfill({ json }));
       const page = await context.newPage();
-      await page.goto(`${dapp.url}/submit`);
+      await page.goto(`${dapp.url}/submit?start=script`);
+      await page.waitForURL(`${dapp.url}/submit`); // the draft is open
       return page;
     },
     addLender: async (gpuModel) => {

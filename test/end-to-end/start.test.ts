@@ -108,6 +108,8 @@ async function runInBrowser(url: string): Promise<void> {
     .first()
     .waitFor();
   await page.getByRole("link", { name: "Use L40S" }).click();
+  await page.getByRole("radio", { name: "Your script" }).click();
+  await field(page, "train.py").waitFor();
   await page.getByRole("radio", { name: "task.yaml" }).click();
   await field(page, "task.yaml").getByText("1x L40S").waitFor();
   const script = `echo step 5 loss 0.2; echo '{"steps": 5}' > /output/metrics.json`;

@@ -47,6 +47,8 @@ export interface RecipeState {
   readonly choices?: object | undefined;
   /** The task file as it was last generated. Any difference from the draft's is the user's. */
   readonly generated?: string | undefined;
+  /** What the recipe expects of the generated task. `trainingSeconds` is for a modest machine. */
+  readonly estimate?: { readonly trainingSeconds: number; readonly checkpointBytes: number } | undefined;
   /** True while the draft's task and files are those of `data` and `choices`. */
   readonly isChecked?: boolean | undefined;
 }

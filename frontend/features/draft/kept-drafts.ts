@@ -106,14 +106,14 @@ export function draftNames(): DraftName[] {
   return [...new Set([...Object.keys(STARTS), ...[...others, ...legacy].sort()])];
 }
 
-/** Loads a draft and decrypts its secrets with `key`. Without a name, it opens the most recently used draft. */
+/** Loads a draft and decrypts its secrets with `key`. Without a name, it opens the most recently used draft, or else the one for data. */
 export async function openDraft(wanted?: DraftName, key?: SpendingKey): Promise<readonly [DraftName, Draft]> {
   const released = await readLegacyDrafts();
   legacyNames = Object.keys(released.drafts);
   const last = [tabDraftName(), readText(CURRENT_DRAFT_KEY), released.current].find(
     (one) => one !== undefined && draftNames().includes(one),
   );
-  const name = wanted ?? last ?? "Script";
+  const name = wanted ?? last ?? "Data";
   const legacy = released.drafts[name];
   const draft =
     (await readStoredDraft(name, key)) ??

@@ -82,7 +82,7 @@ export const withRecipeChoices = (draft: Draft, choices: RecipeState["choices"])
 /** Takes over the task that a recipe has generated from checked data, and preserves the user's own settings. */
 export function withRecipeTask(
   draft: Draft,
-  { yaml, texts, files }: Pick<Draft, "yaml" | "texts" | "files">,
+  { yaml, texts, files, estimate }: Pick<Draft, "yaml" | "texts" | "files"> & Pick<RecipeState, "estimate">,
   now = Date.now(),
 ): Draft {
   if (!isFormEditable(draft)) return draft; // a half-typed task.yaml cannot be merged
@@ -97,7 +97,7 @@ export function withRecipeTask(
     files: [...withoutCheckedData(draft).files, ...checked],
     sources: [{ name: CHECKED_FOLDER, isProject: false, addedAt: now, leftOut: [] }],
     inferred: undefined,
-    recipe: { ...draft.recipe, generated: yaml, isChecked: true },
+    recipe: { ...draft.recipe, generated: yaml, estimate, isChecked: true },
   };
 }
 

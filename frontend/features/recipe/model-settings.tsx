@@ -8,6 +8,7 @@ import { Notice } from "../../ui/notice.tsx";
 import type { RecipePanelProps } from "../draft/recipe.ts";
 import type { CheckedRows } from "./check-files.ts";
 import type { ChoiceProps } from "./choices.ts";
+import { ModelChoices } from "./model-choices.tsx";
 import styles from "./recipe.module.css";
 import { useRecipeTask } from "./use-recipe-task.ts";
 
@@ -52,6 +53,11 @@ export function ModelSettings({
             : "A model's name on Hugging Face."
         }
         {...control("model")}
+      />
+      <ModelChoices
+        recipe={recipe.name}
+        chosen={typed.model || plan?.model.id}
+        onChoose={(model) => set("model", model)}
       />
       {hasLookupFailed && (typed.model || wrongField === undefined) && (
         <div>

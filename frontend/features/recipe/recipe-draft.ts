@@ -7,7 +7,7 @@ import {
   renderRecipeTask,
 } from "@dekuper/client/internal";
 import { slugify } from "@dekuper/protocol/internal";
-import type { Draft } from "../draft/draft.ts";
+import type { Draft, RecipeState } from "../draft/draft.ts";
 import { fieldOf, formatGpuField, gpuOf, isFormEditable, parseEnvField, withFields } from "../draft/edit.ts";
 import { withRecipeTask } from "../draft/recipe.ts";
 import type { CheckedRows } from "./check-files.ts";
@@ -57,11 +57,13 @@ export function resumeConflictsOf(draft: Draft, { task }: RecipeTask): string[] 
 
 export function withGeneratedTask(
   draft: Draft,
-  { task, files: texts }: RecipeTask,
+  { task, files: texts, estimate }: RecipeTask & Pick<RecipeState, "estimate">,
   { files }: Pick<CheckedRows, "files">,
 ): Draft {
   const { count, model } = wantedGpuOf(draft);
   // A GPU that the user has named stays out of the generated task, where it would pass for the recipe's choice.
   const yaml = renderRecipeTask(model ? { ...task, resources: { ...task.resources, gpu: count } } : task);
-  return withFields(withRecipeTask(draft, { yaml, texts, files }), { "resources.gpu": task.resources.gpu });
+  return withFields(withRecipeTask(draft, { yaml, texts, files, estimate }), {
+    "resources.gpu": task.resources.gpu,
+  });
 }

@@ -20,6 +20,7 @@ import { DataQuestions } from "./data-questions.tsx";
 import { ReadingOptions } from "./data-reading.tsx";
 import { ModelSettings } from "./model-settings.tsx";
 import styles from "./recipe.module.css";
+import { SampleData } from "./sample-data.tsx";
 import { useDataCheck } from "./use-data-check.ts";
 
 const FORMATS = {
@@ -81,14 +82,14 @@ export function RecipePanel({ draft, change }: RecipePanelProps) {
             pickers={pickers}
           />
         ) : (
-          <DropZone pickers={pickers} />
+          <DropZone pickers={pickers} sample={<SampleData onPick={add} />} />
         )}
       </Card>
     </section>
   );
 }
 
-function DropZone({ pickers }: { pickers: ReactNode }) {
+function DropZone({ pickers, sample }: { pickers: ReactNode; sample: ReactNode }) {
   return (
     <>
       <div className={styles.dropZone}>
@@ -96,6 +97,7 @@ function DropZone({ pickers }: { pickers: ReactNode }) {
         <p className="muted">It is checked in this browser, before anything is uploaded or paid.</p>
         {pickers}
       </div>
+      {sample}
       <dl className={styles.formats}>
         {Object.entries(FORMATS).map(([title, about]) => (
           <div key={title}>

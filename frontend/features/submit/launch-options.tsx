@@ -58,6 +58,7 @@ function ManagedFields({ draft, onChange, problems, plan: { task, ratePerHour } 
       <label className={styles.switch}>
         <input
           type="checkbox"
+          name="managed"
           checked={managed !== undefined}
           onChange={({ target }) => (target.checked ? turnOn() : onChange({ ...draft, managed: undefined }))}
         />

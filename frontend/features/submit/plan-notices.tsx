@@ -11,7 +11,9 @@ import { type Draft, TASK_FILE } from "../draft/draft.ts";
 import { isFormEditable, lacksScript, withFields, withGpu } from "../draft/edit.ts";
 import { ExplorerLink } from "../explorer/links.tsx";
 import { useNodes, usePaymentToken } from "../market/market-queries.ts";
+import { useNetwork } from "../network/network-provider.tsx";
 import { formatRoundedUp, listRatesOf } from "./amounts.ts";
+import { BackupForecast } from "./forecast.tsx";
 import {
   allowHosts,
   goTo,
@@ -62,6 +64,7 @@ export function warningsOfPlan({ task, found, controller, error }: Plan, draft: 
 /** Everything that stands between a draft and a good run, each with the buttons that resolve it. */
 export function PlanNotices(props: Props) {
   const { plan, draft } = props;
+  const isLab = useNetwork().lab !== undefined;
   return (
     <>
       <PlanError {...props} />
@@ -75,6 +78,9 @@ export function PlanNotices(props: Props) {
           {wantedGas !== undefined && <AddGasButton atLeast={wantedGas} />}
         </Notice>
       ))}
+      <BackupForecast draft={draft} plan={plan}>
+        {!isLab && <RemedyButtons {...props} remedies={[goTo("managed")]} />}
+      </BackupForecast>
       <Strangers plan={plan} />
       {plan.ratePerHour !== undefined && plan.task?.budget === undefined && (
         <p className="muted">

@@ -39,6 +39,7 @@ const CONTROL_LABELS: ReadonlyMap<string, string> = new Map([
   ["resources.duration", "Change the time limit"],
   ["budget", "Change the budget"],
   ["sweep", "Edit the sweep"],
+  ["managed", "Make it a managed run"],
   ["controller", "Choose the controller's provider"],
   ["controllerDisk", "Change the controller's disk"],
 ]);

@@ -4,9 +4,10 @@ import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
 import { isFormEditable, lacksScript, withFields } from "../draft/edit.ts";
 import { describeUncheckedData } from "../draft/recipe.ts";
-import { formatMbOrGb } from "../gpus/models.ts";
+import { describeGpus, formatMbOrGb } from "../gpus/models.ts";
 import { usePaymentToken } from "../market/market-queries.ts";
 import { suggestBudget } from "./amounts.ts";
+import { CostEstimate } from "./forecast.tsx";
 import { warningsOfPlan } from "./plan-notices.tsx";
 import styles from "./submit.module.css";
 import type { DraftEditorProps } from "./use-draft.ts";
@@ -57,6 +58,7 @@ export function OrderSummary({ onShowNotices, ...props }: Props & { onShowNotice
           <pre className={styles.command}>{describeCommand(task)}</pre>
         )}
       </figure>
+      <CostEstimate draft={draft} plan={plan} token={token} />
       <div className="row spread" role="status">
         <Price {...props} token={token} />
         {warnings > 0
@@ -83,7 +85,7 @@ export function describeMachine({ task, found, error }: Plan): string | undefine
   const providers = found.hires;
   const { workers, resources } = sizedSpec(task, found.offers.slice(0, providers));
   const { gpus, gpuModel, vCpus, memoryMiB, storageMiB } = resources;
-  const gpu = gpus === 0 ? "No GPU" : gpuModel === "" ? counted(gpus, "GPU") : `${gpus} × ${gpuModel}`;
+  const gpu = gpus === 0 ? "No GPU" : describeGpus(gpus, gpuModel);
   const one = `${gpu}, ${counted(vCpus, "vCPU")}, ${formatMbOrGb(memoryMiB)} memory, ${formatMbOrGb(storageMiB)} disk`;
   return workers === 1
     ? one

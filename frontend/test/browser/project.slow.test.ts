@@ -293,6 +293,7 @@ it("drafts of release 0.2.0 open with their files", async () => {
     isEdited: true,
   };
   await page.evaluate(`new Promise((done) => {
+    sessionStorage.clear();
     localStorage.setItem("dekuper.draft.3", "Shell");
     localStorage.setItem("dekuper.draft.3.Shell", ${JSON.stringify(JSON.stringify(record))});
     indexedDB.open("dekuper").onsuccess = ({ target }) => {

@@ -10,7 +10,7 @@ export function describeExamples({ url, visitor }: AppMarket): void {
     it("trains one model at two providers, from the folder of an example", async () => {
       await using user = await visitor(20);
       const { page } = user;
-      await page.goto(`${url}/submit`);
+      await page.goto(`${url}/submit?start=script`);
       await page
         .getByLabel("Add a folder")
         .setInputFiles(join(import.meta.dirname, "../../../examples/train-across"));

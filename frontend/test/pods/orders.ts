@@ -6,7 +6,7 @@ import { parseEther } from "viem";
 import { mint } from "../../../packages/client/test/chain.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { User } from "../../../test/kit/user.ts";
-import { setTaskFields } from "../form-page.ts";
+import { chooseStart, setTaskFields } from "../form-page.ts";
 import {
   button,
   download,
@@ -36,6 +36,7 @@ export function describeOrders({ chain, network, url, visitor }: AppMarket): voi
       const windows = await injectWallet(user.context, { network, key: user.secret, batches: true });
       await page.goto(url);
       await page.getByRole("link", { name: "Use L40S" }).click();
+      await chooseStart(page, "Your script");
       await runDraft(page, "Browser wallet");
       await page.getByText("1 × L40S at Oslo").waitFor();
       assert.equal(await endOfRun(page), "Done");

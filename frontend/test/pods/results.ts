@@ -7,7 +7,7 @@ import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { sized } from "../../../test/kit/sizes.ts";
 import { until } from "../../../test/kit/until.ts";
 import { looksRight } from "../browser.ts";
-import { setTaskFields } from "../form-page.ts";
+import { chooseStart, setTaskFields } from "../form-page.ts";
 import {
   button,
   download,
@@ -142,6 +142,7 @@ printf ' at 7' > $CHECKPOINT_DIR/step; printf "$(cat data/*)" > saved.txt; sleep
         "data/notes.private": "stays here",
       });
       await openPage(page, url, "New run");
+      await chooseStart(page, "Your script");
       await page.getByLabel("Add a folder").setInputFiles(project);
       await page.getByText("Excluded, as ignored or secret: data/notes.private").waitFor();
       await runDraft(page);

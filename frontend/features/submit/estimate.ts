@@ -1,0 +1,34 @@
+import { MAX_COPY_BYTES } from "@dekuper/client/internal";
+import { formatBytes } from "@dekuper/protocol";
+
+const MINUTE_SECONDS = 60;
+/** How long it takes to install the packages, download the model and score it, with a warm cache and without. */
+const SETUP_SECONDS = [60, 600] as const;
+/** A recipe's estimate is for a modest machine. A fast one does the work in this fraction of the time. */
+const FAST_MACHINE_FRACTION = 0.1;
+
+/** Returns the range of a recipe's running time, in whole minutes and within its time limit. */
+export function expectedSeconds(
+  trainingSeconds: number,
+  limitSeconds: number,
+): [least: number, most: number] {
+  const rounded = (seconds: number): number =>
+    Math.min(limitSeconds, Math.ceil(seconds / MINUTE_SECONDS) * MINUTE_SECONDS);
+  return [
+    rounded(SETUP_SECONDS[0] + FAST_MACHINE_FRACTION * trainingSeconds),
+    rounded(SETUP_SECONDS[1] + trainingSeconds),
+  ];
+}
+
+/** Says why a browser may be unable to back up checkpoints of this size. `storage` is undefined if it is blocked. */
+export function backupProblemOf(bytes: number, storage: StorageEstimate | undefined): string | undefined {
+  if (storage === undefined)
+    return bytes > MAX_COPY_BYTES
+      ? `This browser's storage is blocked, and a checkpoint of about ${formatBytes(bytes)} is too large for its memory.`
+      : undefined;
+  const free = Math.max(0, (storage.quota ?? Number.POSITIVE_INFINITY) - (storage.usage ?? 0));
+  // The previous checkpoint stays until the next one is whole.
+  return 2 * bytes > free
+    ? `The backup needs about ${formatBytes(2 * bytes)}, but this browser promises only ${formatBytes(free)}.`
+    : undefined;
+}
