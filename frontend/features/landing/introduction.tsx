@@ -51,7 +51,7 @@ export function Introduction() {
         <div>
           <h2>Have idle GPUs?</h2>
           <p>
-            Rent out a Kubernetes cluster or a single machine. You set the prices, need no open port, and can
+            Rent out a single machine or a Kubernetes cluster. You set the prices, need no open port, and can
             take your GPUs back when you need them.
           </p>
         </div>

@@ -25,7 +25,10 @@ import { useOwnedNodes } from "./use-owned-nodes.ts";
 export function ProvidePage() {
   return (
     <WalletProvider>
-      <PageHeader title="Provide" lead="Rent out the GPUs of your Kubernetes cluster, at your own prices." />
+      <PageHeader
+        title="Provide"
+        lead="Rent out a single machine or a Kubernetes cluster, at your own prices."
+      />
       <ProvidePageContent />
     </WalletProvider>
   );
@@ -52,11 +55,15 @@ function ProvidePageContent() {
       <Skeleton height="8rem" />
     ));
   const isConsoleOpen = useConsoleAccess(owner) !== undefined;
+  const start = !isConsoleOpen && <StartNode owner={owner} />;
+  // Typing an address moves nothing.
+  const isNewcomer = query.owner === undefined && (address === undefined || nodes?.length === 0);
   return (
     <div className="stack">
       {isConsoleOpen && <WalletConnection />}
-      {/* Until a wallet is connected, the card that connects one comes first. */}
+      {/* Until a wallet is connected, the nodes follow the card that connects one. */}
       {address !== undefined && owned}
+      {isNewcomer && start}
       <Cards>
         {!isConsoleOpen && (
           <Card className="stack">
@@ -88,7 +95,7 @@ function ProvidePageContent() {
         </Card>
       </Cards>
       {address === undefined && owned}
-      {!isConsoleOpen && <StartNode owner={owner} />}
+      {!isNewcomer && start}
       {owner && nodes && nodes.length > 0 && (
         <div className={styles.block}>
           <StatementSection key={owner} title="Payments" account={owner} token={token} />

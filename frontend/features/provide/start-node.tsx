@@ -1,12 +1,19 @@
 import Link from "next/link";
+import { useState } from "react";
 import type { Address } from "viem";
+import { Choices } from "../../ui/choices.tsx";
 import { Snippet } from "../../ui/copy.tsx";
 import { Card } from "../../ui/page.tsx";
 import { useNetwork } from "../network/network-provider.tsx";
+import styles from "./provide.module.css";
+import { SINGLE_MACHINE_SETUP } from "./single-machine.ts";
+
+const HARDWARE = { machine: "A single machine", cluster: "A Kubernetes cluster" };
 
 /** Shows how a new node joins this market. */
 export function StartNode({ owner }: { owner: Address | undefined }) {
   const { chart, light, lab } = useNetwork();
+  const [hardware, setHardware] = useState<keyof typeof HARDWARE>("machine");
   if (light)
     return (
       <Card className="stack">
@@ -30,26 +37,46 @@ export function StartNode({ owner }: { owner: Address | undefined }) {
   ].join(" \\\n  ");
   return (
     <Card className="stack">
-      <h2>Start a node</h2>
-      <p>
-        Install the chart with this market's{" "}
-        <a href="/network.json" download>
-          network.json
-        </a>
-        . You need no open port.
-      </p>
-      {chart === undefined && (
-        <p>
-          This market has no published chart. Ask its founder for the <code>CHART</code>, or build one with{" "}
-          <code>npm run images</code> in Dekuper's repository.
-        </p>
-      )}
-      <Snippet text={install} />
-      <p>
-        Send gas to the address that the next command prints. The node then tests your cluster and starts
-        taking orders.
-      </p>
-      <Snippet text="kubectl exec -n dekuper-system deploy/dekuper -- dekuper node status" />
+      <div className="row spread">
+        <h2>Start a node</h2>
+        <Choices label="What you have" options={HARDWARE} value={hardware} onChange={setHardware} />
+      </div>
+      <ol className={styles.steps}>
+        {hardware === "machine" && (
+          <li>
+            <p>
+              <strong>Prepare the machine.</strong> It needs Ubuntu, NVIDIA's driver and{" "}
+              <Link href="/docs/providers/one-box">two more prerequisites</Link>. Run this as root. These
+              commands are untested, and so is the isolation of tasks on k3s.
+            </p>
+            <Snippet text={`export KUBECONFIG=/etc/rancher/k3s/k3s.yaml\n${SINGLE_MACHINE_SETUP}`} />
+          </li>
+        )}
+        <li>
+          <p>
+            <strong>Install the node,</strong> with this market's{" "}
+            <a href="/network.json" download>
+              network.json
+            </a>{" "}
+            and your own prices. You need no open port.
+            {chart === undefined && (
+              <>
+                {" "}
+                This market has no published chart, so ask its founder for the <code>CHART</code>, or{" "}
+                <Link href="/docs/providers/chart">build one</Link>.
+              </>
+            )}
+          </p>
+          <Snippet text={install} />
+        </li>
+        <li>
+          <p>
+            <strong>Send gas</strong> to the address that this prints. The node then tests your {hardware} and
+            starts taking orders.
+          </p>
+          <Snippet text="kubectl exec -n dekuper-system deploy/dekuper -- dekuper node status" />
+        </li>
+      </ol>
       <Guides />
     </Card>
   );
@@ -58,8 +85,8 @@ export function StartNode({ owner }: { owner: Address | undefined }) {
 function Guides() {
   return (
     <p className="muted">
-      The manual covers <Link href="/docs/providers/install">a cluster</Link>,{" "}
-      <Link href="/docs/providers/one-box">a single machine</Link> and{" "}
+      The manual covers <Link href="/docs/providers/one-box">a single machine</Link>,{" "}
+      <Link href="/docs/providers/install">a cluster</Link> and{" "}
       <Link href="/docs/providers/lab">a lab's workstations</Link>.
     </p>
   );
