@@ -1,5 +1,7 @@
 /** A page of the manual as plain data, which the build hands to the browser. */
 
+export const SEARCH_ROUTE = "/docs/search";
+
 export type Content = string | ContentElement;
 
 export interface ContentElement {

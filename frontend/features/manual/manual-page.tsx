@@ -1,7 +1,9 @@
 import Link from "next/link";
+import Router from "next/router";
 import { createElement, type ReactNode } from "react";
+import { SearchField } from "../../ui/field.tsx";
 import { Title } from "../../ui/title.tsx";
-import type { Article, Chapter, Content } from "./article.ts";
+import { type Article, type Chapter, type Content, SEARCH_ROUTE } from "./article.ts";
 import styles from "./manual.module.css";
 
 export interface ManualPageProps {
@@ -9,19 +11,48 @@ export interface ManualPageProps {
   readonly chapters: readonly Chapter[];
 }
 
-/** One page of the manual, with the table of contents beside it, or below it on a phone. */
 export function ManualPage({ article, chapters }: ManualPageProps) {
   return (
-    <div key={article.route} className={styles.manual}>
+    <ManualFrame key={article.route} route={article.route} chapters={chapters} search={<SearchBox />}>
       <Title text={article.title} />
       {createElement("div", { className: styles.article }, ...article.content.map(render))}
+    </ManualFrame>
+  );
+}
+
+/** Leads to the page of results, which alone loads the manual's text. */
+function SearchBox() {
+  const search = (form: FormData): void =>
+    void Router.push({ pathname: SEARCH_ROUTE, query: { q: `${form.get("q")}` } });
+  return (
+    <form
+      onSubmit={(event) => {
+        event.preventDefault();
+        search(new FormData(event.currentTarget));
+      }}
+    >
+      <SearchField label="Search the manual" name="q" />
+    </form>
+  );
+}
+
+interface FrameProps extends Pick<ManualPageProps, "chapters"> {
+  readonly route: string;
+  readonly search: ReactNode;
+  readonly children: ReactNode;
+}
+
+/** Puts the search and the table of contents beside a page, or above and below it on a phone. */
+export function ManualFrame({ route: current, chapters, search, children }: FrameProps) {
+  return (
+    <div className={styles.manual}>
+      <search className={styles.search}>{search}</search>
+      {children}
       <nav className={styles.contents} aria-label="Manual">
         {chapters.map(({ title, pages }, position) => (
           <details
             key={title}
-            open={
-              article.route === "/docs" ? position === 0 : pages.some(({ route }) => route === article.route)
-            }
+            open={current === "/docs" ? position === 0 : pages.some(({ route }) => route === current)}
           >
             <summary>{title}</summary>
             {pages.map(({ title, route }) => (
@@ -29,7 +60,7 @@ export function ManualPage({ article, chapters }: ManualPageProps) {
                 key={route}
                 href={route}
                 prefetch={false}
-                aria-current={route === article.route ? "page" : undefined}
+                aria-current={route === current ? "page" : undefined}
               >
                 {title}
               </Link>

@@ -49,6 +49,8 @@ describe("the dApp while the chain does not answer", () => {
 
   it("keeps a draft with its files over a reload, one for each choice", async () => {
     await page.goto(`${dapp.url}/submit`);
+    await page.getByText("Drop your data here").waitFor();
+    await chooseStart(page, "Your script");
     await field(page, "Command").fill("echo mine");
     const file = { name: "words.txt", mimeType: "text/plain", buffer: Buffer.from("forty-two") };
     await page.getByLabel("Add files").setInputFiles([file]);
@@ -64,7 +66,7 @@ describe("the dApp while the chain does not answer", () => {
   });
 
   it("shows task.yaml in the form, and the command for what needs a login", async () => {
-    await page.goto(`${dapp.url}/submit`);
+    await page.goto(`${dapp.url}/submit?start=script`);
     await page.getByRole("radio", { name: "task.yaml" }).check();
     await field(page, "task.yaml").fill("{ template: pytorch, timeout: 6h, inputs: [s3://bucket/data] }");
     await page.getByText("This needs your login for AWS").waitFor();
@@ -73,7 +75,7 @@ describe("the dApp while the chain does not answer", () => {
   });
 
   it("names a mistake at its field, or leads to it in task.yaml", async () => {
-    await page.goto(`${dapp.url}/submit`);
+    await page.goto(`${dapp.url}/submit?start=script`);
     await setTaskFields(page, { "resources.memory": "lots" });
     await page.getByRole("radio", { name: "train.py" }).check();
     await page.getByRole("listitem").getByText("memory: lots").waitFor();
@@ -137,6 +139,20 @@ describe("the dApp while the chain does not answer", () => {
     await looksRight(page, "sign-in");
     await page.route("**/network.json", (route) => route.fulfill({ json: { ...NETWORK, local: false } }));
     assert.equal(await choices(), 0);
+  });
+
+  it("searches the manual, and returns to the results", async () => {
+    await page.goto(`${dapp.url}/docs/guides/app`);
+    await page.getByRole("banner").getByRole("button", { name: "Sign in" }).waitFor(); // the app has started
+    await field(page, "Search the manual").fill("walletconnect");
+    await page.keyboard.press("Enter");
+    const result = page
+      .getByRole("list", { name: "Results" })
+      .getByRole("link", { name: "Use the app › Limits" });
+    await result.click();
+    await page.waitForURL(/\/docs\/guides\/app#limits$/);
+    await page.goBack();
+    await result.waitFor();
   });
 
   it("says so when the site has no network file", async () => {

@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { findElements, textOf } from "../../../features/manual/article.ts";
+import { findElements, SEARCH_ROUTE, textOf } from "../../../features/manual/article.ts";
 import { parseMarkdown } from "../../../features/manual/parse-markdown.ts";
 import { readManual } from "../../../features/manual/read-manual.ts";
+import { passagesOf, searchOf } from "../../../features/manual/search.ts";
+import { SINGLE_MACHINE_SETUP } from "../../../features/provide/single-machine.ts";
 import { ROUTE } from "../../../features/shell/routes.ts";
 import { appSources } from "../../app-sources.ts";
 
@@ -26,6 +28,7 @@ describe("the manual in the app", () => {
         ...findElements(content, /^h\d$/).map(({ attributes }) => `${route}#${attributes?.id}`),
       ]),
     );
+    targets.add(SEARCH_ROUTE);
     const inManual = pages.flatMap(({ content }) =>
       findElements(content, /^a$/).map(({ attributes }) => `${attributes?.href}`),
     );
@@ -35,6 +38,20 @@ describe("the manual in the app", () => {
       [...inManual, ...inApp].filter((href) => href.startsWith("/") && !targets.has(href)),
       [],
     );
+  });
+
+  it("finds a section by its words, their starts or a typo, and marks them", () => {
+    const search = searchOf(articles.flatMap(passagesOf));
+    for (const query of ["rent single machine", "singl machin rent", "rent a single mashine"])
+      assert.equal(search(query)[0]?.id, "/docs/providers/one-box", query);
+    const found = search("WalletConnect").find(({ id }) => id === "/docs/guides/app#limits");
+    assert.equal(found?.excerpt[1], "WalletConnect");
+    assert.deepEqual([search("qqqzzz"), search(".*(")], [[], []]);
+  });
+
+  it("has the commands with which Provide prepares a single machine", () => {
+    const page = articles.find(({ route }) => route === "/docs/providers/one-box");
+    assert.equal(textOf(findElements(page?.content ?? [], /^pre$/).slice(0, 1)), SINGLE_MACHINE_SETUP);
   });
 
   it("names a linked file that the app does not have", () => {
