@@ -10,6 +10,7 @@ import {
   type VerifiedResult,
   verdictOf,
 } from "@dekuper/client/internal";
+import type { Token } from "@dekuper/protocol";
 import { formatExactAmount } from "@dekuper/protocol/internal";
 import Link from "next/link";
 import type { Hex } from "viem";
@@ -25,8 +26,15 @@ const MAX_OPEN_FINDINGS = 25;
 
 const leaseKey = ({ taskId, index }: BilledLease): string => `${taskId}/${index}`;
 
+interface Props {
+  readonly found: Verification;
+  readonly taskId: Hex | undefined;
+  /** The token of another market, if the result is a recording from there. Its task then has no page here. */
+  readonly recordedToken?: Token | undefined;
+}
+
 /** Shows the verdict, and for files that have passed, who signed them and was paid. */
-export function VerificationReport({ found, taskId }: { found: Verification; taskId: Hex | undefined }) {
+export function VerificationReport({ found, taskId, recordedToken }: Props) {
   const { isVerified, headline, problems, warnings } = verdictOf(found, { tasks: taskId && [taskId] });
   const passedTone = warnings.length > 0 ? "warning" : "good";
   const findings = [...problems, ...warnings];
@@ -55,7 +63,12 @@ export function VerificationReport({ found, taskId }: { found: Verification; tas
       {isVerified && (
         <>
           {found.results.map((result) => (
-            <SignedResult key={leaseKey(result)} result={result} share={describeSignedShare(found, result)} />
+            <SignedResult
+              key={leaseKey(result)}
+              result={result}
+              share={describeSignedShare(found, result)}
+              recordedToken={recordedToken}
+            />
           ))}
           {found.earlierLeases.map((lease) => (
             <p key={leaseKey(lease)}>
@@ -70,13 +83,17 @@ export function VerificationReport({ found, taskId }: { found: Verification; tas
   );
 }
 
-function SignedResult({ result, share }: { result: VerifiedResult; share: string | undefined }) {
+function SignedResult({
+  result,
+  share,
+  recordedToken,
+}: Pick<Props, "recordedToken"> & { result: VerifiedResult; share: string | undefined }) {
   const { payer, statement, record, orderedAt, endedAt, paid, ratePerHour } = result;
   return (
     <Card>
       <Facts
         facts={[
-          ["Task", <TaskLink key="task" lease={result} />],
+          ["Task", recordedToken ? shortHex(result.taskId) : <TaskLink key="task" lease={result} />],
           ["Provider", <Provider key="provider" lease={result} />],
           ...(share === undefined ? [] : [["Signed", share] as const]),
           ["Payer", <HexText key="payer" value={payer} label="payer's address" />],
@@ -89,7 +106,8 @@ function SignedResult({ result, share }: { result: VerifiedResult; share: string
           [
             record === "pending" ? "Paid so far" : "Paid",
             <span key="paid">
-              <Cost amount={paid} />, at <Cost amount={ratePerHour} /> an hour
+              <Cost amount={paid} token={recordedToken} />, at{" "}
+              <Cost amount={ratePerHour} token={recordedToken} /> an hour
             </span>,
           ],
         ]}
@@ -110,7 +128,8 @@ function Provider({ lease }: { lease: BilledLease }) {
   );
 }
 
-function Cost({ amount }: { amount: bigint }) {
-  const token = usePaymentToken();
+function Cost({ amount, token: given }: { amount: bigint; token?: Token | undefined }) {
+  const own = usePaymentToken();
+  const token = given ?? own;
   return token ? formatExactAmount(amount, token) : "…";
 }

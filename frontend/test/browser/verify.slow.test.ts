@@ -95,6 +95,13 @@ it("a result from the app is verified by a visitor, after its provider has gone"
     await button(page, "Start over").click();
     await page.getByText("Your browser reads the files.").waitFor();
   });
+
+  await t.test("the example passes, and fails once the visitor edits its model", async () => {
+    await button(page, "Try an example").click();
+    await page.getByText(/^Verified: 2 files/).waitFor();
+    await page.getByLabel("output/model.json").fill("{}");
+    await page.getByText(/^output\/model\.json was changed/).waitFor();
+  });
 });
 
 it("an archive of the app can be read with more files than its 16-bit count holds", async () => {

@@ -95,6 +95,7 @@ describe("at 390 and 1366 px, light and dark", () => {
 
   it("New run, and a run that fails, by keyboard", async () => {
     await byKeyboard(page.getByRole("link", { name: "Use H100" }));
+    await chooseStart(page, "Your script");
     await button(page, RUN).click({ trial: true });
     await page.getByText("import torch").waitFor();
     await look("new-run", button(page, RUN));
@@ -121,6 +122,9 @@ describe("at 390 and 1366 px, light and dark", () => {
     await chooseStart(page, "Your data");
     await page.getByText("Drop your data here").waitFor();
     await look("your-data");
+    await button(page, "Use the sample").click();
+    await page.getByText(/^Roughly .* dUSD, for/).waitFor();
+    await look("sample-data", button(page, RUN));
   });
 
   it("an order that waits", async () => {
@@ -208,12 +212,19 @@ describe("at 390 and 1366 px, light and dark", () => {
     await openPage(page, url, "Verify");
     await page.getByRole("heading", { name: "Verify a result" }).waitFor();
     await look("verify");
+    await button(page, "Try an example").click();
+    await page.getByText(/^Verified:/).waitFor();
+    await look("verify-example");
   });
 
   it("Balance and Docs", async () => {
     await openPage(page, url, "Docs");
     await page.getByRole("region", { name: "This market" }).waitFor();
     await look("docs");
+    await field(page, "Search the manual").fill("resume a checkpoint");
+    await page.keyboard.press("Enter");
+    await page.getByRole("list", { name: "Results" }).getByRole("link").first().waitFor();
+    await look("docs-search");
     await button(page, /^Balance /).click();
     await look("balance-panel");
     await page.keyboard.press("Escape");
