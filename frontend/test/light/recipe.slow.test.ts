@@ -1,15 +1,15 @@
-/** The app trains a real pretrained model, with the real package index and Hub. `npm run pictures:readme` saves the result for the README. */
+/** The app trains a real pretrained model, with the real package index and Hub. */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, it } from "node:test";
-import { privateHostsOf } from "../../../devnet/market/src/private-hosts.ts";
-import { indexHostsOf } from "../../../packages/client/src/node/package-index.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import { TestMarket } from "../../../test/kit/market.ts";
-import { launchBrowser, looksRight, newProfile, type Page, signedIn } from "../browser.ts";
-import { serveDapp } from "../dapp-server.ts";
-import { dataPanelOf, draftTaskOf, explained } from "../data-panel.ts";
+import { loseProvider } from "../../../test/kit/faults.ts";
+import { HOLD } from "../../../test/kit/tasks.ts";
+import { until } from "../../../test/kit/until.ts";
+import { looksRight, type Page } from "../browser.ts";
+import { dataPanelOf, draftTaskOf } from "../data-panel.ts";
+import { logs, setTaskFields } from "../form-page.ts";
 import {
   button,
   download,
@@ -23,35 +23,66 @@ import {
   stopRun,
   storedText,
 } from "../task-path.ts";
+import { openRecipeMarket } from "./recipe-market.ts";
 
-const picture = process.env.DEKUPER_README_PICTURE;
 const stack = new AsyncDisposableStack();
 after(() => stack.disposeAsync());
-const market = stack.use(
-  await TestMarket.open({
-    mode: "light",
-    providers: 2,
-    images: ["torch", "busybox"],
-    hosts: await privateHostsOf(["huggingface.co", ...((await indexHostsOf(process.env)) ?? [])]),
-  }),
-);
-const { network } = market.record;
-const { url } = stack.adopt(await serveDapp(network), (app) => app.stop());
-const browser = stack.use(await launchBrowser());
+const { market, url, visit } = await openRecipeMarket(stack, 2);
 
-async function visit(steps: (page: Page) => Promise<void>): Promise<void> {
-  await using profile = await newProfile(browser, {
-    ...signedIn(url, network, (await market.account()).privateKey),
-    deviceScaleFactor: picture ? 1.5 : 1,
-  });
-  const errors: string[] = [];
-  profile.on("weberror", (thrown) => errors.push(thrown.error().message));
-  // Only the provider needs to reach the Hub.
-  await profile.route("https://huggingface.co/**", (route) => route.abort());
-  const page = await profile.newPage();
-  await explained(page, () => steps(page))();
-  assert.deepEqual(errors, []);
-}
+/** Notes the text of each warning and failure that the page ever shows. */
+const WATCH_ALARMS = `window.alarms = new Set();
+new MutationObserver(() => {
+  for (const notice of document.querySelectorAll("main div:is([data-tone=warning], [data-tone=bad])"))
+    alarms.add(notice.textContent);
+}).observe(document.body, { childList: true, subtree: true })`;
+
+/** Returns the names in the browser's backups. That of a checkpoint's chunk ends with its size. */
+const backedUp = (page: Page): Promise<string[]> =>
+  page.evaluate(`new Promise((done) => {
+    indexedDB.open("dekuper-backups").onsuccess = ({ target }) =>
+      (target.result.transaction("entries").objectStore("entries").getAllKeys().onsuccess = ({ target }) => done(target.result));
+  })`);
+
+const untilBackedUp = (page: Page): Promise<void> =>
+  until("the backup of a checkpoint", async () =>
+    (await backedUp(page)).some((name) => name.endsWith("/checkpoint 0")),
+  );
+
+it("a default run on the sample outlasts its first backup without a warning, and labels a new file", (t) =>
+  visit(async (page, user) => {
+    await page.goto(url);
+    await page.evaluate(WATCH_ALARMS);
+    await page.getByRole("link", { name: "Start a run" }).click();
+    await button(page, "Use the sample").click();
+    await page.getByText(/^Roughly [\d.]+ to [\d.]+ dUSD, for \d+m to/).waitFor();
+    await page.getByText(/your browser backs up the run's checkpoint, of about \d+ MiB/).waitFor();
+    await page.getByRole("button", { name: /all-MiniLM-L6-v2/, pressed: true }).waitFor();
+    await looksRight(page, "sample-plan");
+    // So few rows may be trained before the backup is whole, so the command waits at its end.
+    const { command } = await draftTaskOf(page);
+    await setTaskFields(page, { command: `${command} && ${HOLD}` });
+    await runDraft(page);
+
+    await logs(page, "Saved checkpoint-1.");
+    await page.getByText(/the newest copy is on this machine, from step/).waitFor();
+    await untilBackedUp(page);
+    const sizes = (await backedUp(page)).map((name) =>
+      Number(/checkpoint 0 0x\w+ (\d+)$/.exec(name)?.[1] ?? 0),
+    );
+    const mebibytes = sizes.reduce((sum, size) => sum + size) / 2 ** 20;
+    t.diagnostic(`the backup has ${Math.round(mebibytes)} MiB`);
+    assert.ok(mebibytes > 256);
+    await looksRight(page, "sample-running");
+    await user.release(page.url().slice(-66));
+    assert.equal(await endOfRun(page), "Done");
+    await page
+      .getByRole("region", { name: "Model" })
+      .getByRole("figure", { name: "Accuracy", exact: true })
+      .waitFor();
+    assert.deepEqual(await page.evaluate("[...alarms]"), []);
+    await until("the backup is deleted", async () => (await backedUp(page)).length === 0);
+    await looksRight(page, "sample-result");
+  }));
 
 it("a spreadsheet's CSV becomes a classifier that beats the majority label, without typed code", (t) =>
   visit(async (page) => {
@@ -59,7 +90,6 @@ it("a spreadsheet's CSV becomes a classifier that beats the majority label, with
     writeFileSync(csv, readFileSync(new URL("tickets.csv", import.meta.url)));
     const panel = dataPanelOf(page);
     await page.goto(`${url}/submit?start=data`);
-    if (picture) await button(page, "Move to the balance").click();
     await dropFolder(page, csv, "Drop your data here");
     await field(page, "Text column").selectOption("Subject");
     await field(page, "Label column").selectOption("Team");
@@ -73,17 +103,15 @@ it("a spreadsheet's CSV becomes a classifier that beats the majority label, with
     writeFileSync(csv, "Subject;Team\nA later edit;Nobody\n");
     await runDraft(page);
     await page.getByRole("heading", { name: /^Installing|^Running for/ }).waitFor();
-    if (!picture) {
-      // The second provider can get the rows only from the browser's stored copy.
-      await page.reload();
-      await button(page, "Move").click();
-      await button(page, "Show the price").click();
-      await button(page, PAY).click();
-      await page
-        .getByText(/The run has moved from/)
-        .first()
-        .waitFor();
-    }
+    // The second provider can get the rows only from the browser's stored copy.
+    await page.reload();
+    await button(page, "Move").click();
+    await button(page, "Show the price").click();
+    await button(page, PAY).click();
+    await page
+      .getByText(/The run has moved from/)
+      .first()
+      .waitFor();
     assert.equal(await endOfRun(page), "Done");
 
     const model = page.getByRole("region", { name: "Model" });
@@ -105,11 +133,6 @@ it("a spreadsheet's CSV becomes a classifier that beats the majority label, with
       .innerText();
     await page.getByText(/ in total, at/).waitFor();
     await looksRight(page, "recipe-result", { isThorough: true });
-    if (picture) {
-      const { y = 0, height = 0 } = (await button(page, /^Show all/).boundingBox()) ?? {};
-      await page.setViewportSize({ width: 1200, height: Math.round(y + height + 18) });
-      await page.screenshot({ path: picture });
-    }
     const result = readFileSync(await download(page, /^Download the result/));
     assert.deepEqual(
       ["output/model/model.safetensors", "output/model/README.md", sample].map((text) =>
@@ -163,4 +186,27 @@ it("says that packages are being installed while a setup prints nothing", () =>
     await page.getByRole("heading", { name: "Installing packages" }).waitFor();
     assert.doesNotMatch(await page.locator("main").innerText(), /Running for|No output yet|Goodput/);
     assert.equal(await stopRun(page), "Stopped");
+  }));
+
+it("resumes from the backup of an earlier page when the provider is lost", () =>
+  visit(async (page) => {
+    const script = `if [ -e $CHECKPOINT_DIR/step ]; then echo "found $(cat $CHECKPOINT_DIR/step /output/rows)"; exit; fi
+printf 'step 7, ' > $CHECKPOINT_DIR/step; printf forty-two > /output/rows; dekuper-commit; sleep 1800`;
+    await orderRun(page, url, { script });
+    const provider = /at (provider\d)/.exec(
+      await page
+        .getByText(/ at provider\d/)
+        .first()
+        .innerText(),
+    )?.[1];
+    await untilBackedUp(page);
+    await page.getByText(/the newest copy is on this machine/).waitFor();
+    const address = page.url();
+    await page.goto("about:blank");
+    await loseProvider(
+      market,
+      market.record.providers.find(({ name }) => name === provider) ?? assert.fail(),
+    );
+    await page.goto(address);
+    await logs(page, "found step 7, forty-two");
   }));
