@@ -33,7 +33,7 @@ interface Props extends RunSectionProps {
 export function RunNotices(props: Props) {
   const { run, view, token, now, isRunning, keptUntil, onMove } = props;
   const watch = useRunViewStore(run);
-  const { data: commitments } = useCommitments(run.consumer);
+  const { data: commitments } = useCommitments(isRunning ? run.consumer : undefined);
   const shortfall = isRunning && commitments && shortfallOfRunning(commitments, run.leases);
   // A stop that fails is billed.
   const conditions = useConditions(run).toSorted(
