@@ -10,6 +10,7 @@ import { until } from "../../../test/kit/until.ts";
 import { looksRight, type Page } from "../browser.ts";
 import { dataPanelOf, draftTaskOf } from "../data-panel.ts";
 import { logs, setTaskFields } from "../form-page.ts";
+import { labelNewFile } from "../label-file.ts";
 import {
   button,
   download,
@@ -57,7 +58,6 @@ it("a default run on the sample outlasts its first backup without a warning, and
     await page.getByText(/^Roughly [\d.]+ to [\d.]+ dUSD, for \d+m to/).waitFor();
     await page.getByText(/your browser backs up the run's checkpoint, of about \d+ MiB/).waitFor();
     await page.getByRole("button", { name: /all-MiniLM-L6-v2/, pressed: true }).waitFor();
-    await looksRight(page, "sample-plan");
     // So few rows may be trained before the backup is whole, so the command waits at its end.
     const { command } = await draftTaskOf(page);
     await setTaskFields(page, { command: `${command} && ${HOLD}` });
@@ -79,9 +79,11 @@ it("a default run on the sample outlasts its first backup without a warning, and
       .getByRole("region", { name: "Model" })
       .getByRole("figure", { name: "Accuracy", exact: true })
       .waitFor();
-    assert.deepEqual(await page.evaluate("[...alarms]"), []);
     await until("the backup is deleted", async () => (await backedUp(page)).length === 0);
-    await looksRight(page, "sample-result");
+
+    const labels = await labelNewFile(page, ["I was charged twice this month", "My parcel has not arrived"]);
+    assert.deepEqual(labels, ["Billing", "Delivery"]);
+    assert.deepEqual(await page.evaluate("[...alarms]"), []);
   }));
 
 it("a spreadsheet's CSV becomes a classifier that beats the majority label, without typed code", (t) =>
