@@ -49,6 +49,11 @@ const USAGE_POLL_INTERVAL_MS = 10_000;
 const RETRY_DELAY_MS = 5_000;
 /** The page derives these from the run's status, so that they last only as long as their cause. */
 const NOTICES_SHOWN_ELSEWHERE = ["restarted", "gpu-unused", "gpu-throttled", "snapshot-overdue", "slow-copy"];
+/** Replaces the notices whose advice is about a script, which a recipe's user does not have. */
+const RECIPE_NOTICES: Readonly<Record<string, string>> = {
+  "began-again": "The training has begun again, although it had saved its progress.",
+  "provider-disk-full": "The provider's disk is full, so it takes no copy of what the run saves.",
+};
 const now = (): number => Math.floor(Date.now() / 1000);
 
 /** The state that all run view stores in a browser tab share. */
@@ -110,6 +115,10 @@ export class RunViewStore {
 
   warn(notice: Message): void {
     this.#update({ notice: wordForApp(notice) });
+  }
+
+  get #isRecipe(): boolean {
+    return this.run.record?.run?.spec.env.RECIPE !== undefined;
   }
 
   /** A run on a kept machine counts as active only once a tab supervises it. */
@@ -222,7 +231,8 @@ export class RunViewStore {
         if (event.notice === "unreachable" || event.notice === "reachable") return;
         if (event.notice === "money-short")
           for (const listener of this.#tab.newsListeners) listener(`${this.run.name}: Low balance`);
-        else if (!NOTICES_SHOWN_ELSEWHERE.includes(event.notice)) this.warn(event.parts ?? event.words);
+        else if (!NOTICES_SHOWN_ELSEWHERE.includes(event.notice))
+          this.warn((this.#isRecipe && RECIPE_NOTICES[event.notice]) || (event.parts ?? event.words));
         return;
       case "replaced": {
         const { provider, output, checkpoint } = event.run.leases[event.site] ?? {};

@@ -11,7 +11,7 @@ import { button, endOfRun, runDraft } from "../task-path.ts";
 import { openRecipeMarket } from "./recipe-market.ts";
 
 const PICTURE = join(import.meta.dirname, "../../../docs/images/app-sample.png");
-/** The README's caption repeats it. */
+/** Few enough for a CPU. State it in the README's caption, with the data's credit. */
 const ROWS_PER_LABEL = 12;
 const TRAINING_TIMEOUT_MS = 3_600_000;
 

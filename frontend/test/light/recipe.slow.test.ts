@@ -23,6 +23,7 @@ import {
   runDraft,
   stopRun,
   storedText,
+  untilRunning,
 } from "../task-path.ts";
 import { openRecipeMarket } from "./recipe-market.ts";
 
@@ -63,7 +64,7 @@ it("a default run on the sample outlasts its first backup without a warning, and
     await setTaskFields(page, { command: `${command} && ${HOLD}` });
     await runDraft(page);
 
-    await logs(page, "Saved checkpoint-1.");
+    await untilRunning(page);
     await page.getByText(/the newest copy is on this machine, from step/).waitFor();
     await untilBackedUp(page);
     const sizes = (await backedUp(page)).map((name) =>

@@ -68,7 +68,7 @@ export function describeLosses({ fixture, providers, url, visitor }: AppMarket):
       await stopper.page.getByText("Billing continues.").waitFor();
       const sent = () => stopper.market.publicClient.getTransactionCount({ address: stopper.address });
       const before = await sent();
-      await button(stopper.page, "Stop paying now").click();
+      await button(stopper.page, "Stop paying now").first().click();
       await button(stopper.page, "Stop without saving").click();
       assert.equal(await endOfRun(stopper.page), "Stopped");
       assert.deepEqual(
