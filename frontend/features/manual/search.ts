@@ -22,6 +22,8 @@ const EXCERPT_LENGTH = 220;
 /** How much of an excerpt comes before its first match, in characters. */
 const EXCERPT_LEAD = 60;
 const INLINE_TAG = /^(a|code|strong|em|del)$/;
+/** Words that a question has, but that say nothing about its subject. */
+const STOP_WORDS = new Set("a an and are can do does how i in is it my of on the to what".split(" "));
 const WORD = /[\p{L}\p{N}]+/gu;
 
 /** Like `textOf`, with spaces between cells, items and paragraphs. */
@@ -52,6 +54,7 @@ export function searchOf(passages: readonly Passage[]): (query: string) => Searc
   const index = new MiniSearch<Passage>({
     fields: ["page", "heading", "text"],
     tokenize: (text) => text.match(WORD) ?? [],
+    processTerm: (term) => !STOP_WORDS.has(term.toLowerCase()) && term.toLowerCase(),
     searchOptions: {
       boost: { heading: 3, page: 2 },
       prefix: (term) => term.length > 2,

@@ -45,9 +45,9 @@ export function StartNode({ owner }: { owner: Address | undefined }) {
         {hardware === "machine" && (
           <li>
             <p>
-              <strong>Prepare the machine.</strong> It needs Ubuntu, NVIDIA's driver and{" "}
-              <Link href="/docs/providers/one-box">two more prerequisites</Link>. Run this as root. These
-              commands are untested, and so is the isolation of tasks on k3s.
+              <strong>Prepare the machine.</strong> It needs Ubuntu, NVIDIA's driver,{" "}
+              <Link href="/docs/providers/one-box">Helm and NVIDIA's apt repository</Link>. Run this as root.
+              These commands are untested, and so is the isolation of tasks on k3s.
             </p>
             <Snippet text={`export KUBECONFIG=/etc/rancher/k3s/k3s.yaml\n${SINGLE_MACHINE_SETUP}`} />
           </li>

@@ -19,7 +19,7 @@ export function SampleData({ onPick }: { onPick(picked: Promise<PickedItem[]>): 
         <a href={SAMPLE_URL} download>
           {SAMPLE_NAME}
         </a>{" "}
-        has 120 made-up tickets, each labelled with its team.
+        has 120 made-up tickets.
       </p>
       <Button size="small" onClick={() => onPick(fetchSample())}>
         Use the sample

@@ -1,5 +1,4 @@
 import { MAX_COPY_BYTES } from "@dekuper/client/internal";
-import { formatBytes } from "@dekuper/protocol";
 
 const MINUTE_SECONDS = 60;
 /** How long it takes to install the packages, download the model and score it, with a warm cache and without. */
@@ -20,15 +19,21 @@ export function expectedSeconds(
   ];
 }
 
+/** Formats an estimate, without a precision that it does not have. */
+export function formatRoughBytes(bytes: number): string {
+  const [unit, size] = bytes < 1e9 ? ["MB", bytes / 1e6] : ["GB", bytes / 1e9];
+  return `${Number(size.toPrecision(2))} ${unit}`;
+}
+
 /** Says why a browser may be unable to back up checkpoints of this size. `storage` is undefined if it is blocked. */
 export function backupProblemOf(bytes: number, storage: StorageEstimate | undefined): string | undefined {
   if (storage === undefined)
     return bytes > MAX_COPY_BYTES
-      ? `This browser's storage is blocked, and a checkpoint of about ${formatBytes(bytes)} is too large for its memory.`
+      ? `This browser's storage is blocked, and a checkpoint of about ${formatRoughBytes(bytes)} is too large for its memory.`
       : undefined;
   const free = Math.max(0, (storage.quota ?? Number.POSITIVE_INFINITY) - (storage.usage ?? 0));
   // The previous checkpoint stays until the next one is whole.
   return 2 * bytes > free
-    ? `The backup needs about ${formatBytes(2 * bytes)}, but this browser promises only ${formatBytes(free)}.`
+    ? `The backup needs about ${formatRoughBytes(2 * bytes)}, but this browser promises only ${formatRoughBytes(free)}.`
     : undefined;
 }

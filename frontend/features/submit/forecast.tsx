@@ -1,12 +1,12 @@
 /** What a recipe's plan can foresee: how long the run will take, and whether this browser can back it up. */
 
-import { costOf, formatBytes, formatCost, formatNumber, formatSeconds, type Token } from "@dekuper/protocol";
+import { costOf, formatCost, formatNumber, formatSeconds, type Token } from "@dekuper/protocol";
 import { useQuery } from "@tanstack/react-query";
 import type { ReactNode } from "react";
 import { Notice } from "../../ui/notice.tsx";
 import type { Draft } from "../draft/draft.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
-import { backupProblemOf, expectedSeconds } from "./estimate.ts";
+import { backupProblemOf, expectedSeconds, formatRoughBytes } from "./estimate.ts";
 import type { Plan } from "./use-plan.ts";
 
 interface Props {
@@ -44,7 +44,8 @@ export function BackupForecast({ draft, plan, children }: Props & { children: Re
   if (problem === undefined)
     return (
       <p className="muted">
-        While this site is open, your browser backs up the run's checkpoint, of about {formatBytes(bytes)}.
+        While this site is open, your browser backs up the run's checkpoint, of about{" "}
+        {formatRoughBytes(bytes)}.
       </p>
     );
   return (

@@ -57,7 +57,7 @@ it("a default run on the sample outlasts its first backup without a warning, and
     await page.getByRole("link", { name: "Start a run" }).click();
     await button(page, "Use the sample").click();
     await page.getByText(/^Roughly [\d.]+ to [\d.]+ dUSD, for \d+m to/).waitFor();
-    await page.getByText(/your browser backs up the run's checkpoint, of about \d+ MiB/).waitFor();
+    await page.getByText(/your browser backs up the run's checkpoint, of about \d+ MB/).waitFor();
     await page.getByRole("button", { name: /all-MiniLM-L6-v2/, pressed: true }).waitFor();
     // So few rows may be trained before the backup is whole, so the command waits at its end.
     const { command } = await draftTaskOf(page);

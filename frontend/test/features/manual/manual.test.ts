@@ -42,7 +42,7 @@ describe("the manual in the app", () => {
 
   it("finds a section by its words, their starts or a typo, and marks them", () => {
     const search = searchOf(articles.flatMap(passagesOf));
-    for (const query of ["rent single machine", "singl machin rent", "rent a single mashine"])
+    for (const query of ["rent single machine", "singl machin rent", "how do I rent out a single mashine"])
       assert.equal(search(query)[0]?.id, "/docs/providers/one-box", query);
     const found = search("WalletConnect").find(({ id }) => id === "/docs/guides/app#limits");
     assert.equal(found?.excerpt[1], "WalletConnect");

@@ -18,7 +18,10 @@ it("the smallest classifier's backup is a problem only without storage, or with 
   const bytes = estimate.checkpointBytes;
   assert.equal(backupProblemOf(bytes, { quota: 2_000 * MIB, usage: 0 }), undefined);
   assert.equal(backupProblemOf(bytes, {}), undefined);
-  assert.match(backupProblemOf(bytes, { quota: 2_000 * MIB, usage: 1_500 * MIB }) ?? "", /only 500 MiB/);
+  assert.match(
+    backupProblemOf(bytes, { quota: 2_000 * MIB, usage: 1_500 * MIB }) ?? "",
+    /about 730 MB, .* only 520 MB/,
+  );
   assert.match(backupProblemOf(bytes, undefined) ?? "", /storage is blocked/);
   assert.equal(backupProblemOf(MIB, undefined), undefined);
 });
