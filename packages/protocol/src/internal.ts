@@ -53,6 +53,7 @@ export {
   readGasPrices,
 } from "./chain/gas.ts";
 export { certificateFingerprint, labFetch, pinnedFetch, WrongCertificateError } from "./chain/lab-fetch.ts";
+export { type LabFile, parseLabFile, serialOf, signLabFile, verifyLabFile } from "./chain/lab-file.ts";
 export {
   LAB_NAMES_PATH,
   LAB_NAMES_SKEW_SECONDS,
@@ -60,7 +61,6 @@ export {
   labNamesSchema,
   labNamesStatement,
 } from "./chain/lab-names.ts";
-export { type LabFile, parseLabFile, serialOf, signLabFile, verifyLabFile } from "./chain/lab-file.ts";
 export {
   currentNetwork,
   followingFetch,

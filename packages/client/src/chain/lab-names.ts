@@ -1,7 +1,7 @@
 import {
+  followingFetch,
   LAB_NAMES_PATH,
   type Lab,
-  followingFetch,
   labNamesSchema,
   labNamesStatement,
 } from "@dekuper/protocol/internal";
