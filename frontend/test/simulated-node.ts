@@ -69,6 +69,7 @@ export async function startSimulatedNode(
     isBusyFor,
     health,
     mayStart,
+    queue = { refused: { reason: "no-queue" } },
   }: SimulatedOptions = {},
 ) {
   const { deployment } = chain.network;
@@ -101,7 +102,7 @@ export async function startSimulatedNode(
   const answers: RequestHandlers = {
     wait: async () => ({ refused: { reason: "no-queue" } }),
     leave: async () => ({}),
-    queue: async () => ({ refused: { reason: "no-queue" } }),
+    queue: async () => queue,
     shares: async () => ({ shares: [] }),
     offer: async ({ envelope, acceptsInterruption }) => {
       const { resources, workers } = envelope;

@@ -1,4 +1,4 @@
-import type { Envelope } from "@dekuper/protocol";
+import type { AnswerOf, Envelope } from "@dekuper/protocol";
 import type { NodeHealth } from "@dekuper/protocol/internal";
 import { anOffer } from "../../packages/client/test/operator.ts";
 
@@ -17,6 +17,8 @@ export interface SimulatedOptions {
   readonly slots?: number;
   /** Makes it refuse an offer for now. */
   readonly isBusyFor?: (envelope: Envelope) => boolean;
+  /** What it says about its queue. Without this, it keeps none. */
+  readonly queue?: AnswerOf<"queue">;
   /** Its commands do not start before this resolves. */
   readonly mayStart?: Promise<void>;
 }

@@ -144,6 +144,12 @@ it("a lab shares two workstations, and has everything after a power cut", {
     await orderRun(page, new URL(link).origin, { script: "echo $((6 * 7)) from the app" });
     await logs(page, "42 from the app");
     await looksRight(page, "lab-run");
+    const named = page.waitForResponse("**/names");
+    await page.getByRole("link", { name: "GPUs", exact: true }).click();
+    await page.getByRole("link", { name: "Who has the GPUs" }).click();
+    assert.match(await (await named).text(), /"name":"MEMBER"/);
+    await page.getByText("No run waits.").waitFor();
+    assert.doesNotMatch(await page.getByRole("table", { name: "Workstations" }).innerText(), /It /);
     const [, key = ""] =
       /^key:\s*0x(\w+)/m.exec(readFileSync(join(member.home, ".config/dekuper/spending-key"), "utf8")) ?? [];
     assert.equal(await page.evaluate(`JSON.stringify(localStorage).includes("${key}")`), false);
