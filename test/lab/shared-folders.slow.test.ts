@@ -63,10 +63,19 @@ it("a workstation's shared folders", { timeout: 1_200_000 }, async (t) => {
 
   await t.test("lists the folders in the node's offer", async () => {
     assert.match(await machine.run("dekuper node share /mnt/datasets/"), /New tasks find \/mnt\/datasets at/);
-    await machine.run("dekuper node share /mnt/team --group 4242 --yes && dekuper node share /mnt/remote");
+    await machine.run(
+      "dekuper node share /mnt/team --user 1000 --group 4242 --yes && dekuper node share /mnt/remote",
+    );
     assert.match(
       await member.run("dekuper node status all"),
       /gpu1 shares \/mnt\/datasets, \/mnt\/remote, \/mnt\/team/,
+    );
+  });
+
+  await t.test("lists them for their owner", async () => {
+    assert.match(
+      await machine.run("dekuper node share"),
+      /datasets the world-readable files .*team .* the group 4242/,
     );
   });
 
@@ -90,11 +99,11 @@ it("a workstation's shared folders", { timeout: 1_200_000 }, async (t) => {
         `${PROBE}; cat data/set/open /mnt/datasets/open > /output/copy; id -u; cat /proc/self/uid_map`,
       );
       const log = await member.run("dekuper run task.yaml --yes --wait --to ../result");
-      t.diagnostic(log);
       assert.deepEqual(found("READ", log), [
         "datasets/open",
         "datasets/disk2/open",
         "team/open",
+        "team/owners",
         "team/groups",
         "remote/open",
       ]);
@@ -127,7 +136,8 @@ it("a workstation's shared folders", { timeout: 1_200_000 }, async (t) => {
         ],
         securityContext: { runAsUser: 1000, runAsGroup: 1000 },
       };
-      const spec = { restartPolicy: "Never", containers: [container] };
+      // Tasks with GPUs have this runtime.
+      const spec = { runtimeClassName: "nvidia", restartPolicy: "Never", containers: [container] };
       const pod = { apiVersion: "v1", kind: "Pod", metadata: { name: "plain" }, spec };
       writeFileSync(join(machine.home, "pod.json"), JSON.stringify(pod));
       await machine.run(`${kubectl} create -f ~/pod.json`);

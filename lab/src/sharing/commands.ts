@@ -39,10 +39,10 @@ const POLL_MS = 500;
 /** The daemon looks at its offer every ten seconds. */
 const ANNOUNCE_TIMEOUT_MS = 60_000;
 
-export const share: Handler<ShareOptions> = async (context, [typed], { user, group }) => {
+export const share: Handler<ShareOptions> = async (context, [typed = ""], { user, group }) => {
   const files = openWorkstation(context, "share");
   const layout = clusterLayout(files.cluster);
-  if (typed === undefined) {
+  if (typed === "") {
     if ((user ?? group) !== undefined) throw new DekuperError("USAGE", "--user and --group need a folder.");
     return resultOf(readSharedFolders(layout));
   }
@@ -54,7 +54,6 @@ export const share: Handler<ShareOptions> = async (context, [typed], { user, gro
         hint: "Drain the node, and upgrade it with `sudo dekuper node join`.",
       },
     );
-  if (typed === "") throw new DekuperError("USAGE", "The folder's path is empty.");
   const node = await loadOwnNode(context, files.config);
   const path = resolve(typed);
   const folder: SharedFolder = {
