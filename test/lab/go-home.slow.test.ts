@@ -27,6 +27,8 @@ await enterNewNetwork(async () => {
 const DISK = `set -e; umask 022; mkdir ~/disk; mount --bind ~/disk /mnt
 mkdir /mnt/datasets; echo "the lab's data" > /mnt/datasets/rows; echo closed > /mnt/datasets/gate`;
 const MEMBERS = ["ada", "bo", "cy"];
+/** Somebody else has the GPU first, because a member whose run has just ended goes to the back. */
+const HOLDER = "di";
 const RESOURCES = { gpu: 1, cpu: 1, memory: "256Mi", storage: "256Mi", duration: "1h" };
 /** The workstation's founder, node and status page, and a port of the laptop. */
 const TARGETS = ["gpu1.example.org:4443", "192.168.77.11:4001", "192.168.77.11:9464", "192.168.77.21:4001"];
@@ -78,7 +80,7 @@ it("a lab with one workstation", { timeout: 1_800_000 }, async (t) => {
     "market create lab --host gpu1.example.org --images busybox,agent,dekuper --no-app --yes",
   );
   await workstation.run(`dekuper node join ${invitation} --yes && dekuper node share /mnt/datasets`);
-  for (const member of MEMBERS) {
+  for (const member of [HOLDER, ...MEMBERS]) {
     const invited = await workstation.json(`market invite --name ${member} --credits 100`);
     await laptop.run(as(member, `market join ${invited.invitation} --yes`));
   }
@@ -86,7 +88,7 @@ it("a lab with one workstation", { timeout: 1_800_000 }, async (t) => {
     const task = { name, image: "busybox", resources: RESOURCES, ...settings };
     writeFileSync(join(project, `${name}.yaml`), JSON.stringify(task));
   }
-  await laptop.run(as("ada", "run hold.yaml --wait --detach --yes"));
+  await laptop.run(as(HOLDER, "run hold.yaml --wait --detach --yes"));
   await until("the GPU is taken", async () => (await leases()).length > 0, {
     intervalMs: 2_000,
   });
@@ -118,7 +120,6 @@ it("a lab with one workstation", { timeout: 1_800_000 }, async (t) => {
         assert.match(said, /It waits up to 14d .* gpu1 could take the budget.* holds this run's key/);
         assert.match(said, /waits for a provider under its controller, so this machine can be off/);
       }
-      await switchLaptopOff();
     },
   );
 
@@ -179,7 +180,7 @@ it("a lab with one workstation", { timeout: 1_800_000 }, async (t) => {
   });
 
   await t.test("has let a task reach the lab's ports, and no others", async () => {
-    const log = await laptop.run(as("ada", "logs hold"));
+    const log = await laptop.run(as(HOLDER, "logs hold"));
     const answers = TARGETS.map((target) => new RegExp(`${target} HTTP/1.1 (\\d+)`).exec(log)?.[1]);
     assert.deepEqual(answers, ["200", "200", "403", "403"], log);
   });
@@ -189,8 +190,8 @@ it("a lab with one workstation", { timeout: 1_800_000 }, async (t) => {
     writeFileSync(join(relay.home, "project/proxy.conf"), "Port 3128\nBasicAuth ada secret\nLogLevel Info\n");
     await relay.start(`exec ${await installTinyproxy()} -d -c proxy.conf`).until(/Accepting connections/);
     await laptop.run(`ip route add unreachable ${workstation.address}`);
-    const invited = await workstation.json("market invite --name di --credits 1");
-    const joining = as("di", `market join ${invited.invitation} --yes`);
+    const invited = await workstation.json("market invite --name eve --credits 1");
+    const joining = as("eve", `market join ${invited.invitation} --yes`);
     const proxy = (login: string): string =>
       `https_proxy=http://${login}@${relay.address}:3128 no_proxy= NO_PROXY=`;
     assert.match(await laptop.run(`${proxy("ada:wrong")} ${joining}`, 1), /The proxy \S+ refuses/);
