@@ -46,7 +46,8 @@ class Station extends Workstation {
   readonly endedAt = new Map<Address, number>();
   /** When each ticket for which GPUs are held must have started. */
   readonly promises = new Map<string, number>();
-  readonly backfilled = new Set<string>();
+  /** The tickets that each lease has passed because it ends in time. */
+  readonly backfilled = new Map<string, readonly string[]>();
   /** Since when each ticket has let its turn go unused. */
   readonly unused = new Map<string, number>();
   address: Address = "0x";
@@ -141,7 +142,9 @@ class Lab {
         node.endedAt.set(job.member, this.now);
       } else if (endsAt - this.now <= 2 * TICK_SECONDS && this.below(5) === 0) {
         if (!node.extend(name, 600)) this.events.add("extension refused");
-        else if (!node.backfilled.has(name)) node.promises.clear(); // a run that had its turn may go on
+        else
+          for (const id of node.promises.keys())
+            if (!node.backfilled.get(name)?.includes(id)) node.promises.delete(id); // its turn came before that run's
       }
     }
     if (this.below(200) > 0) return;
@@ -191,8 +194,12 @@ class Lab {
     if (ticket && !node.arrivals.includes(name)) node.arrivals.push(name);
     const at = places.findIndex((place) => place.ticket.id === name);
     const blocked = (place: TicketPlace) => isWaiting(place) && place.bookedAt !== this.now;
-    if (places.slice(0, at < 0 ? undefined : at).some(blocked)) {
-      node.backfilled.add(name);
+    const passed = places.slice(0, at < 0 ? undefined : at).filter(blocked);
+    if (passed.length > 0) {
+      node.backfilled.set(
+        name,
+        passed.map(({ ticket }) => ticket.id),
+      );
       this.events.add("backfill");
     }
     if (places.slice(0, at).some(({ contender }) => contender.isSilent))
