@@ -15,6 +15,7 @@ import { serviceLockOf, serviceOf } from "../../lab/src/workstation/unit.ts";
 import { ctrOf } from "../../packages/kubernetes/src/images/ctr.ts";
 import { digestOf } from "../../packages/kubernetes/src/images/oci-archive.ts";
 import { lockHolder } from "../../packages/kubernetes/src/machine/file-lock.ts";
+import { serveNames } from "../../packages/kubernetes/test/internet/dns.ts";
 import { bundleCommand } from "../../packages/provision/src/checkout.ts";
 import { ensureGeth } from "../../packages/provision/src/geth.ts";
 import { enterNewNetwork } from "../kit/own-network.ts";
@@ -22,7 +23,7 @@ import { HOLD, RELEASE, smallTask, type TaskFields } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 import { buildPodPrograms, installRelease } from "../releases/install.ts";
 import { firstLabRelease } from "../releases/releases.ts";
-import { Lan } from "./lan.ts";
+import { Lan, ROUTER } from "./lan.ts";
 
 const install = () => installRelease(firstLabRelease, { isLab: true });
 const prepare = () => prepareCluster({ cacheDir: defaultCacheDir(), images: ["busybox"] });
@@ -39,6 +40,10 @@ it("a lab of release 0.5.0 with a workstation", { timeout: 1_800_000 }, async (t
     await lan.machine("gpu2"),
     await lan.machine("laptop"),
   ];
+  await using _names = await serveNames(ROUTER, {
+    "gpu1.example.org": founder.address,
+    "gpu2.example.org": server.address,
+  });
   const files = workstationFiles(founder.env);
   const folder = join(founder.home, ".local/state/dekuper/labs/lab");
   const read = (path: string): Network => JSON.parse(readFileSync(path, "utf8"));
