@@ -255,6 +255,7 @@ export { SLURM_EXTENSION } from "./task/command/slurm-detection.ts";
 export { type CheckedData, checkData, type DataOptions } from "./task/dataset/check.ts";
 export { exampleOf } from "./task/dataset/example.ts";
 export { FILE_FORMATS, type FileFormat } from "./task/dataset/fields.ts";
+export type { Seekable } from "./task/dataset/formats/lines.ts";
 export { describeLanguage, isForeign } from "./task/dataset/language.ts";
 export { describeBadRows, objectionTo } from "./task/dataset/objections.ts";
 export type { DataSource } from "./task/dataset/parts.ts";
