@@ -1,11 +1,12 @@
-import { appendFileSync, createReadStream, mkdirSync, openAsBlob } from "node:fs";
-import { access, constants, readdir, realpath, stat } from "node:fs/promises";
+import { appendFileSync, createReadStream, mkdirSync } from "node:fs";
+import { readdir, realpath, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { type CheckedData, checkData, type DataSource } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../../../context/context.ts";
 import { formatCount } from "../../../output/format.ts";
 import { dataOptionsOf, type TuneFlags } from "./flags.ts";
+import { openSeekable } from "./seekable-file.ts";
 
 /** Follows links, except those to a folder that it is already in. */
 async function* filesBelow(root: string, folder = "", above: readonly string[] = []): AsyncGenerator<string> {
@@ -21,18 +22,16 @@ async function* filesBelow(root: string, folder = "", above: readonly string[] =
 
 async function sourceAt(path: string): Promise<DataSource> {
   const facts = await stat(path);
-  // A blob would not say why it cannot be read.
-  await access(path, constants.R_OK);
   if (!facts.isDirectory())
     return {
       name: basename(path),
       content: facts.isFile()
-        ? await openAsBlob(path)
+        ? await openSeekable(path)
         : ReadableStream.from(createReadStream(path, { highWaterMark: 2 ** 18 })),
     };
   const files = [];
   for await (const file of filesBelow(path))
-    files.push({ path: file, open: () => openAsBlob(join(path, file)) });
+    files.push({ path: file, open: () => openSeekable(join(path, file)) });
   return { files };
 }
 
@@ -70,11 +69,6 @@ export async function checkDataAt(
       signal,
     });
   } catch (cause) {
-    if ((cause as Error).name === "NotReadableError")
-      throw new DekuperError("INPUT_MISSING", `${path} changed while it was read.`, {
-        cause,
-        hint: "Try again.",
-      });
     const { code, syscall } = cause as NodeJS.ErrnoException;
     if (syscall === undefined) throw cause;
     throw new DekuperError(

@@ -141,7 +141,7 @@ export async function checkData(source: DataSource, options: DataOptions = {}): 
   const combined = facts.kind === "labelled-text" && severalLabels([...firstPlaces.keys()]);
   if (combined) throw combined;
 
-  const division = splitter.finish();
+  const division = splitter.finish(facts.splitColumn !== undefined && options.test === undefined);
   await flush(true);
   const labels = [...division.counts]
     .flatMap(([label, rows]) => (label === "" ? [] : { label, rows }))

@@ -38,9 +38,11 @@ export async function contentOfImage(file: FolderFile): Promise<Uint8Array | str
     const bytes = isTooLarge(file.size) ? undefined : await file.open();
     if (bytes === undefined || ("size" in bytes && isTooLarge(bytes.size)))
       return `it is larger than ${MAX_IMAGE_MIB} MiB`;
-    return new Uint8Array(await ("size" in bytes ? bytes : new Response(bytes)).arrayBuffer());
+    return new Uint8Array(await ("size" in bytes ? bytes.slice() : new Response(bytes)).arrayBuffer());
   } catch (error) {
-    return isDekuperError(error) ? "its copy in the archive is damaged" : "the file cannot be read";
+    return isDekuperError(error, "DATA_INVALID")
+      ? "its copy in the archive is damaged"
+      : "the file cannot be read";
   }
 }
 

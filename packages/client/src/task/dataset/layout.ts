@@ -12,7 +12,7 @@ import {
   type RecordFacts,
   valueAt,
 } from "./fields.ts";
-import { dataError, flag, quoted, quotedList } from "./problems.ts";
+import { dataError, flag, quoted, quotedList, taggedWordsError } from "./problems.ts";
 import {
   type Columns,
   chosenColumnsOf,
@@ -23,6 +23,7 @@ import {
   type RoleChoices,
 } from "./roles.ts";
 import { splitNamed } from "./splits.ts";
+import { templateWith } from "./template.ts";
 
 const MAX_NESTING = 3;
 const MAX_NESTED_NAMES = 40;
@@ -68,7 +69,9 @@ function splitColumnAmong(names: readonly string[], head: readonly Fields[]): st
     const values = head.map((fields) => valueAt(fields, name)).filter((value) => !isEmpty(value));
     const splits = values.flatMap((value) => (typeof value === "string" && splitNamed(value)) || []);
     // A few rows may belong to a split of another name. "dev" and "test" alone could be a server's environment.
-    return splits.length > 0.75 * head.length && (splits.includes("train") || /split|set/i.test(name));
+    return (
+      splits.length > 0.75 * head.length && (splits.includes("train") || /split|set|part|fold/i.test(name))
+    );
   });
 }
 
@@ -125,6 +128,17 @@ function labelColumnsError(
   );
 }
 
+/** Whether two lists always have the same length, which varies: the words, and their tags. */
+function hasTagLists(names: readonly string[], head: readonly Fields[]): boolean {
+  const lengths = names.flatMap((name) => {
+    const own = head
+      .map((fields) => fields[name])
+      .map((value) => (Array.isArray(value) && !isNested(value[0]) ? value.length : 0));
+    return own.every(Boolean) && new Set(own).size > 5 ? own.join() : [];
+  });
+  return new Set(lengths).size < lengths.length;
+}
+
 /** `details.columns` has the names as JSON, for a client that lets the user choose among them. */
 export function unknownRolesError(
   names: readonly string[],
@@ -145,14 +159,15 @@ export function unknownRolesError(
     role: "text" | "label" | "prompt" | "answer",
     among: readonly string[],
   ): string | undefined => among.find((name) => isUsualName(role, name));
-  const [text = "COLUMN", label = "COLUMN"] = [
-    usual("text", texts) ?? texts[0],
-    usual("label", all) ?? labels[0],
-  ];
-  // An answer usually follows its prompt.
-  const [first, second] = all.filter((name) => texts.slice(0, 2).includes(name));
-  const answer = usual("answer", all) ?? second ?? "COLUMN";
-  const prompt = usual("prompt", all) ?? [first, second].find((name) => name !== answer) ?? "COLUMN";
+  // A wrong suggestion is worse than none.
+  const only = (among: readonly string[]): string => (among.length === 1 && among[0]) || "COLUMN";
+  const ordered = all.filter((name) => texts.includes(name));
+  const [first = "COLUMN", ...later] = ordered;
+  const text = usual("text", texts) ?? only(texts);
+  const input = text === "COLUMN" && later.length > 0 && later.length < 6 ? templateWith(first, later) : text;
+  const label = usual("label", all) ?? labels[0] ?? "COLUMN";
+  const prompt = usual("prompt", all) ?? first;
+  const answer = usual("answer", all) ?? only(ordered.filter((name) => name !== prompt));
   // Positions say nothing without a value.
   const described = all.every((name, at) => name === String(at + 1))
     ? `no header, and its first row is ${all
@@ -164,7 +179,7 @@ export function unknownRolesError(
     details: { fault: "columns", columns: JSON.stringify([...new Set([...names, ...all])]) },
     hint: [
       "Give the columns' names, or their positions from 1:",
-      `for a classifier: ${flag("text", text)} ${flag("label", label)}`,
+      `for a classifier: ${flag("text", input)} ${flag("label", label)}`,
       `for a chat model: ${messages ? flag("messages", messages) : `${flag("prompt", prompt)} ${flag("answer", answer)}`}`,
       `for plain text:   ${flag("text", text)} --recipe chat`,
     ].join("\n"),
@@ -209,6 +224,12 @@ export function layoutOf(facts: RecordFacts, head: readonly Fields[], choices: L
     findLayout(visible, { kinds, columns: { ...columns, ...evidentColumns(facts, contents, columns) } }) ??
     // Ids, dates and addresses beside a text are no labels.
     findLayout(hiding([...ignored, splitColumn, ...codes]), choices);
+  if (
+    chosen.length === 0 &&
+    (layout === undefined || layout.kind === "labelled-text") &&
+    hasTagLists(names, head)
+  )
+    throw taggedWordsError();
   if (layout === undefined && !image && kinds?.join() === "labelled-images")
     throw dataError("format", "The file has no images.", "Choose a folder or a ZIP archive of images.");
   if (layout === undefined)

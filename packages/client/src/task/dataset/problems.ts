@@ -26,6 +26,12 @@ export type DataFault =
 export const dataError = (fault: DataFault, message: string, hint: Message): DekuperError =>
   new DekuperError("DATA_INVALID", message, { hint, details: { fault } });
 
+export const taggedWordsError = (): DekuperError =>
+  new DekuperError("DATA_INVALID", "The data has a tag for each word. Training a tagger is not supported.", {
+    details: { fault: "unsupported", task: "tagged-words" },
+    hint: "Use a training script of your own, or write each text's tags as an answer for a chat model.",
+  });
+
 /** Shortens somebody's text to one line that cannot steer a terminal or reorder its neighbours. */
 export function excerpt(text: string, length = 40): string {
   const line = text.replace(/\s+/g, " ").replace(/[\p{Cc}\p{Bidi_Control}]/gu, "?");

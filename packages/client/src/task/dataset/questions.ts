@@ -253,13 +253,14 @@ function questionOf(
 /** Names both answers as flags. `ignored` has the columns that are ignored already. */
 export function hintFor({ about, columns, remedy }: Question, ignored: readonly string[] = []): Message {
   const [role, column] = Object.entries(remedy?.columns ?? {})[0] ?? [];
-  const goal = about === "label" ? "To take the labels from there" : "To show it to the model";
+  const them = columns.length === 1 ? "it" : "them";
+  const goal = about === "label" ? "To take other labels" : `To show ${them} to the model`;
   const lines = [
     role && column ? `${goal}: ${flag(role, column)}` : [],
     about === "rating"
       ? `To train on some rows only: ${flag("where", remedy?.where ?? `${columns[0]}=VALUE`)}`
       : [],
-    `To do without it: ${flag("ignore", [...ignored, ...columns].join(","))}`,
+    `To do without ${them}: ${flag("ignore", [...ignored, ...columns].join(","))}`,
   ];
   return msg`${onCommandLine(lines.flat().join("\n"))}`;
 }

@@ -122,18 +122,15 @@ class RowReader {
     const records = await open(options);
     const { head: batches, all } = await peek(
       records.batches,
-      (read) => read.flat().length >= HEAD_RECORDS || read.length >= MAX_HEAD_BATCHES,
+      (read) =>
+        read.flat().length >= HEAD_RECORDS || (read.length >= MAX_HEAD_BATCHES && records.columns.length > 0),
     );
     const head = batches
       .flat()
       .flatMap((record) => ("fields" in record ? [record.fields] : []))
       .slice(0, HEAD_RECORDS);
     if (records.columns.length === 0)
-      throw dataError(
-        "format",
-        "The file has no line with a JSON object.",
-        "Check its format, and its extension.",
-      );
+      throw dataError("format", "The file has no JSON object.", "Check its format, and its extension.");
     let layout = layoutOf(records, head, options);
     const { column: filtered, holds } = conditionOf(options.where, records.columns);
     const placeOf = (at: BadRow["at"]): BadRow["at"] =>

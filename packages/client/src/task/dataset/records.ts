@@ -4,7 +4,7 @@
  */
 import { isDekuperError } from "@dekuper/protocol";
 import type { ReadOptions, Records } from "./fields.ts";
-import { type Bytes, chunksOf } from "./formats/lines.ts";
+import { type Bytes, chunksOf, type Seekable } from "./formats/lines.ts";
 import { peek } from "./formats/peek.ts";
 import { openTextFile } from "./formats/text-file.ts";
 import type { ZipFile } from "./formats/zip.ts";
@@ -38,7 +38,7 @@ export const isSystemFile = ({ path }: FolderFile): boolean => SYSTEM_FILE.test(
 export const isDataFile = (file: FolderFile): boolean =>
   !isSystemFile(file) && !DOCUMENTATION.test(file.path);
 
-async function blobOf(content: Bytes, chunks: AsyncIterable<Uint8Array>): Promise<Blob> {
+async function blobOf(content: Bytes, chunks: AsyncIterable<Uint8Array>): Promise<Seekable> {
   if ("size" in content) return content;
   const parts: Uint8Array<ArrayBuffer>[] = [];
   let size = 0;

@@ -78,9 +78,10 @@ export class Splitter {
     return this.#test.splice(0);
   }
 
-  finish(): Division {
+  /** `isMarkedByColumn`: nothing but a column has named the splits. */
+  finish(isMarkedByColumn: boolean): Division {
     // A file that is all of one split divides nothing.
-    if (this.#trainingRows === 0 && this.#testKeys.size === 0) this.#trainOnWaiting();
+    if (isMarkedByColumn && this.#trainingRows === 0 && this.#testKeys.size === 0) this.#trainOnWaiting();
     this.#holdOutWaiting();
     const counts = new Map(this.#holdOut.counts);
     const untrainedLabels = [...this.#testCounts.keys()].filter((label) => !counts.has(label));

@@ -4,13 +4,15 @@ import {
   type Fields,
   fieldOf,
   isBlank,
+  isNested,
   type LineReader,
   numberAsWritten,
   type Records,
+  valueAt,
 } from "../fields.ts";
 import { type BadRow, dataError, quoted } from "../problems.ts";
 import { foldName } from "../roles.ts";
-import { splitNamed } from "../splits.ts";
+import { splitOfPath } from "../splits.ts";
 import { MAX_ROW_LENGTH } from "./lines.ts";
 
 const MAX_KEYS = 500;
@@ -36,13 +38,10 @@ export function parseRecord(text: string): Fields | undefined {
   }
 }
 
-/** Adds each record's new keys to `columns`. */
-function recordParser(columns: string[]): (text: string, at: number, more?: Fields) => DataRecord | BadRow {
+/** Returns a function that adds a record's new keys to `columns`. */
+function columnCollector(columns: string[]): (fields: Fields, at: number) => DataRecord {
   const keys = new Set<string>();
-  return (text, at, more) => {
-    const record = parseRecord(text);
-    if (record === undefined) return { at, problem: `it is not a JSON object: ${quoted(text)}` };
-    const fields = more ? { ...more, ...record } : record;
+  return (fields, at) => {
     for (const key of Object.keys(fields)) {
       if (keys.has(key) || keys.size >= MAX_KEYS) continue;
       keys.add(key);
@@ -52,14 +51,23 @@ function recordParser(columns: string[]): (text: string, at: number, more?: Fiel
   };
 }
 
+const badRecord = (text: string, at: number): BadRow => ({
+  at,
+  problem: `it is not a JSON object: ${quoted(text)}`,
+});
+
 export function jsonLinesReader(): LineReader {
   const columns: string[] = [];
-  const parse = recordParser(columns);
+  const collect = columnCollector(columns);
   return {
     format: "JSONL",
     columns,
     warnings: [],
-    read: (text, line) => (text === undefined || isBlank(text) ? [] : [parse(text, line)]),
+    read(text, line) {
+      if (text === undefined || isBlank(text)) return [];
+      const fields = parseRecord(text);
+      return [fields ? collect(fields, line) : badRecord(text, line)];
+    },
   };
 }
 
@@ -90,7 +98,7 @@ function elementSplitter(depth: number): (piece: string | undefined) => Element[
       if (!isBlank(text)) elements.push({ text, key });
       value = "";
     };
-    const isCollecting = (): boolean => open.length >= depth && (depth === 0 || open[depth - 1] === "[");
+    const isCollecting = (): boolean => open.length >= depth && (depth < 2 || open[depth - 1] === "[");
     for (let at = 0; at < piece.length; at++) {
       const character = piece[at] as string;
       if (isInString) {
@@ -123,27 +131,65 @@ function elementSplitter(depth: number): (piece: string | undefined) => Element[
   };
 }
 
-/** Reads an array, the arrays in an outer object, or a sequence of indented objects. `start` is the text's beginning. */
+/** A list such as `["Hello", "greeting"]` is a row of a table without a header. */
+function parseTuple(text: string): Fields | undefined {
+  const { cells } = parseRecord(`{"cells":${text}}`) ?? {};
+  return Array.isArray(cells) ? Object.fromEntries(cells.map((cell, at) => [at + 1, cell])) : undefined;
+}
+
+/** SQuAD's layout nests questions in paragraphs, and those in articles. Further answers are other annotators' wordings. */
+function questionsIn(article: Fields): Fields[] | undefined {
+  const { paragraphs } = article;
+  if (!Array.isArray(paragraphs) || !paragraphs.every((one) => Array.isArray(one?.qas))) return undefined;
+  return paragraphs.flatMap(({ context, qas }) =>
+    (qas as unknown[]).map((one) => ({
+      id: fieldOf(one, "id"),
+      title: article.title,
+      context,
+      question: fieldOf(one, "question"),
+      answer: valueAt(one, "answers.0.text"),
+    })),
+  );
+}
+
+const ENTRY = /^\s*("(?:[^"\\]|\\.)*")\s*:(.*)$/s;
+
+/** Where the records are: in an array, one after another, under their ids, or in the arrays of an outer object. */
+function shapeOf(start: string): "array" | "sequence" | "map" | "lists" {
+  if (/^\s*\[/.test(start)) return "array";
+  const firstAt = (depth: number): Element[] =>
+    elementSplitter(depth)(start.slice(0, MAX_ROW_LENGTH)).slice(0, 10);
+  if (firstAt(0).length > 1) return "sequence";
+  const entries = firstAt(1);
+  const isMap = entries.every(({ text }) => isNested(parseRecord(ENTRY.exec(text)?.[2] ?? "")));
+  return entries.length > 2 && isMap ? "map" : "lists";
+}
+
+/** `start` is the text's beginning. */
 export function jsonDocumentOf(start: string, pieces: AsyncIterable<string>): Records {
-  const isArray = /^\s*\[/.test(start);
-  const isSequence = !isArray && elementSplitter(0)(start.slice(0, MAX_ROW_LENGTH)).length > 1;
-  const split = elementSplitter(isSequence ? 0 : isArray ? 1 : 2);
+  const shape = shapeOf(start);
+  const split = elementSplitter({ sequence: 0, array: 1, map: 1, lists: 2 }[shape]);
   const columns: string[] = [];
   const warnings: string[] = [];
-  const parse = recordParser(columns);
+  const collect = columnCollector(columns);
   const ignored = new Set<string>();
   let listName: string | undefined;
   let count = 0;
-  const toRecord = ({ text, key }: Element): DataRecord | BadRow | [] => {
-    if (isArray || isSequence) return parse(text, ++count);
-    if (splitNamed(key)) return parse(text, ++count, { split: key });
-    if (parseRecord(text)) listName ??= key;
-    if (key === listName) return parse(text, ++count);
-    if (!ignored.has(key) && ignored.size < 5) {
-      ignored.add(key);
-      warnings.push(`The list ${quoted(key)} is ignored.`);
+  const toRecord = ({ text, key }: Element): (DataRecord | BadRow)[] => {
+    const [, id, value = text] = (shape === "map" && ENTRY.exec(text)) || [];
+    const fields = parseRecord(value) ?? parseTuple(value);
+    const own = shape === "lists" ? splitOfPath(key) : undefined;
+    if (shape === "lists" && own === undefined) {
+      if (fields) listName ??= key;
+      if (key !== listName) {
+        if (!ignored.has(key) && ignored.size < 5) warnings.push(`The list ${quoted(key)} is ignored.`);
+        if (ignored.size < 5) ignored.add(key);
+        return [];
+      }
     }
-    return [];
+    if (fields === undefined) return [badRecord(text, ++count)];
+    const more = { ...(id && { id: id.slice(1, -1) }), ...(own && { split: own }) };
+    return (questionsIn(fields) ?? [fields]).map((record) => collect({ ...more, ...record }, ++count));
   };
   async function* batches(): AsyncGenerator<(DataRecord | BadRow)[]> {
     for await (const piece of pieces) yield split(piece).flatMap(toRecord);
@@ -155,5 +201,6 @@ export function jsonDocumentOf(start: string, pieces: AsyncIterable<string>): Re
         'Give each row an object, as in [{"text": "Hello", "label": "greeting"}].',
       );
   }
-  return { format: "JSON", columns, unit: "row", warnings, batches: batches() };
+  const isPositional = /^\s*(\{[^[{]*)?\[\s*\[\s*[^\s{]/.test(start);
+  return { format: "JSON", columns, isPositional, unit: "row", warnings, batches: batches() };
 }

@@ -3,7 +3,13 @@ import { detectEncoding, msg, onCommandLine } from "@dekuper/protocol/internal";
 import { concatBytes } from "viem";
 import { dataError, quoted } from "../problems.ts";
 
-export type Bytes = Blob | ReadableStream<Uint8Array>;
+/** The part of a `Blob` that the readers use. */
+export interface Seekable {
+  readonly size: number;
+  slice(start?: number, end?: number): { arrayBuffer(): Promise<ArrayBuffer> };
+}
+
+export type Bytes = Seekable | ReadableStream<Uint8Array>;
 
 /** In characters. It is far more than a model reads at once. */
 export const MAX_ROW_LENGTH = 4_000_000;

@@ -1,7 +1,9 @@
 /** Reads Parquet, one row group at a time. */
+import { isDekuperError } from "@dekuper/protocol";
 import { type FileMetaData, parquetMetadataAsync, parquetReadObjects, parquetSchema } from "hyparquet";
 import { type DataRecord, fieldOf, numberAsWritten, type Records, valueAt } from "../fields.ts";
 import { dataError, excerpt } from "../problems.ts";
+import type { Seekable } from "./lines.ts";
 
 /** A row group is decoded as a whole. */
 const MAX_GROUP_MIB = 1_024;
@@ -9,8 +11,8 @@ const BATCH_ROWS = 1_000;
 const UTF_8 = new TextDecoder("utf-8", { fatal: true });
 
 function damaged(cause: unknown): never {
-  // A browser reports in this way that the file has changed.
-  if (cause instanceof DOMException) throw cause;
+  // These report that the file has changed.
+  if (cause instanceof DOMException || isDekuperError(cause)) throw cause;
   const message = `The Parquet file cannot be read: ${excerpt((cause as Error).message, 80)}.`;
   throw dataError("format", message, "Download it again, or export it as JSONL.");
 }
@@ -46,7 +48,7 @@ function asJson(value: unknown): unknown {
   }
 }
 
-export async function openParquet(blob: Blob): Promise<Records> {
+export async function openParquet(blob: Seekable): Promise<Records> {
   const file = {
     byteLength: blob.size,
     slice: (start: number, end?: number) => blob.slice(start, end).arrayBuffer(),

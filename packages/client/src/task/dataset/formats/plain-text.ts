@@ -1,6 +1,7 @@
 /** Reads text without columns: a row on each line, a label before each line's text, or prose. */
 import { contentOf } from "../column-content.ts";
 import { type DataRecord, isBlank, type LineReader } from "../fields.ts";
+import { quoted } from "../problems.ts";
 
 /** In characters. It is about 500 tokens, which any model reads at once. */
 const PASSAGE_LENGTH = 2_000;
@@ -101,7 +102,12 @@ export function labelledLineReader(head: readonly string[]): LineReader | undefi
     format: "a label and a text on each line",
     columns: ["label", "text"],
     roles: { text: "text", label: "label" },
-    warnings: [],
+    warnings:
+      divide === divideFastText
+        ? []
+        : [
+            `A part of each line repeats, such as ${quoted(String(divide(lines[0] ?? "")?.label))}, so it is taken for a label.`,
+          ],
     read(line, at) {
       if (line === undefined || isBlank(line)) return [];
       const parts = divide(line);
@@ -110,4 +116,53 @@ export function labelledLineReader(head: readonly string[]): LineReader | undefi
       ];
     },
   };
+}
+
+/** Reads files that give each row's cells a line each, such as a text and then its label, or returns undefined. */
+export function stackedReader(head: readonly string[]): LineReader | undefined {
+  const lines = head.filter((line) => !isBlank(line));
+  const width = [2, 3, 4, 5].find((period) => {
+    const contents = Array.from({ length: period }, (_, phase) =>
+      contentOf(lines.filter((_, at) => at % period === phase)),
+    );
+    const labels = contents.filter(
+      ({ content, distinct, length }) => content === "category" && distinct.size <= 20 && length < 20,
+    );
+    return (
+      lines.length >= 10 * period &&
+      labels.length > 0 &&
+      contents.some(({ content, length }) => content === "words" && length > 20)
+    );
+  });
+  if (width === undefined) return undefined;
+  const columns = Array.from({ length: width }, (_, at) => String(at + 1));
+  let cells: string[] = [];
+  let at = 0;
+  return {
+    format: `text, with ${width} lines for each row`,
+    columns,
+    isPositional: true,
+    warnings: [`A short line recurs every ${width} lines, so those are taken for one row and its label.`],
+    read(text, line) {
+      if (text === undefined)
+        return cells.length > 0 ? [{ at, problem: `it has fewer than ${width} lines` }] : [];
+      if (isBlank(text)) return [];
+      if (cells.push(text) === 1) at = line;
+      if (cells.length < width) return [];
+      const fields = Object.fromEntries(columns.map((name, column) => [name, cells[column]]));
+      cells = [];
+      return [{ at, fields }];
+    },
+  };
+}
+
+/** Whether each line is a word with a tag such as `B-PER` or `O`, as in the CoNLL format. */
+export function hasTaggedWords(head: readonly string[]): boolean {
+  const lines = head.filter((line) => !isBlank(line));
+  const tagged = lines.filter((line) => /\S[\s,](O|[BIES]-[\w-]+)\s*$/.test(line));
+  return (
+    tagged.length > 0.8 * lines.length &&
+    tagged.some((line) => /[\s,]O\s*$/.test(line)) &&
+    tagged.some((line) => /[\s,]B-/.test(line))
+  );
 }

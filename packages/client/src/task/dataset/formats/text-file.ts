@@ -1,12 +1,20 @@
 /** Recognizes a text file's format by its name and its first lines. */
 import { candidatesAmong, contentOf } from "../column-content.ts";
 import { isBlank, type LineReader, type ReadOptions, type Records } from "../fields.ts";
-import { dataError } from "../problems.ts";
+import { dataError, taggedWordsError } from "../problems.ts";
 import { chosenColumnsOf, findLayout } from "../roles.ts";
 import { jsonDocumentOf, jsonLinesReader, parseRecord } from "./json.ts";
 import { linesOf, MAX_ROW_LENGTH, textOf } from "./lines.ts";
 import { peek } from "./peek.ts";
-import { isProse, labelledLineReader, lineReader, PROSE_HEAD_LENGTH, proseReader } from "./plain-text.ts";
+import {
+  hasTaggedWords,
+  isProse,
+  labelledLineReader,
+  lineReader,
+  PROSE_HEAD_LENGTH,
+  proseReader,
+  stackedReader,
+} from "./plain-text.ts";
 import type { Division } from "./table.ts";
 
 const HEAD_LINES = 500;
@@ -25,6 +33,7 @@ async function readerFor(name: string, start: string, options: ReadOptions): Pro
   const lines = start.split("\n", HEAD_LINES + 1);
   // The last line of a long file's beginning may be incomplete.
   const head = start.length < PROSE_HEAD_LENGTH ? lines : lines.slice(0, Math.max(1, lines.length - 1));
+  if (format === undefined && kinds === undefined && hasTaggedWords(head)) throw taggedWordsError();
   const table = await import("./table.ts");
   const divisions = table.divisionsOf(head, /\.(tsv|tab|txt)$/i.test(name));
   const likeliest = table.likeliestDivision(divisions);
@@ -50,12 +59,21 @@ async function readerFor(name: string, start: string, options: ReadOptions): Pro
     wantsLabels && !format && chosenColumnsOf(options).every((own) => /^(text|label)$/.test(own));
   const labelled = fitsChoices && mayBeLines && labelledLineReader(head);
   if (labelled) return labelled;
+  const stacked = wantsLabels && !isTable && !hasColumns && stackedReader(head);
+  if (stacked) return stacked;
   const guessed = table.guessedHeaderOf(likeliest, options);
   if (
     isTable ||
     (hasColumns && (wantsTable || (wantsLabels && guessed.at === 0 && hasLabelsAndTexts(likeliest))))
   )
-    return table.tableReader(guessed);
+    return table.tableReader(
+      isTable || wantsTable
+        ? guessed
+        : {
+            ...guessed,
+            warnings: ["A part of each line repeats, so the file is taken for a table with labels."],
+          },
+    );
   if (!wantsTable && (/\.(md|markdown|rst)$/i.test(name) || isProse(head))) return proseReader(start.length);
   return lineReader(
     hasColumns ? ["Each whole line is trained on. If this is a table, give it the extension .csv."] : [],

@@ -1,11 +1,26 @@
 /** Lists a ZIP archive, and unpacks single files of it as streams. Nothing is written to disk. */
-import { BlobReader, type FileEntry, ZipReader } from "@zip.js/zip.js/lib/zip-core-native.js";
+import { type FileEntry, Reader, ZipReader } from "@zip.js/zip.js/lib/zip-core-native.js";
 import { dataError, excerpt } from "../problems.ts";
+import type { Seekable } from "./lines.ts";
 
 export interface ZipFile {
   readonly path: string;
   readonly size: number;
   stream(): ReadableStream<Uint8Array>;
+}
+
+class SliceReader extends Reader<Seekable> {
+  readonly #archive: Seekable;
+
+  constructor(archive: Seekable) {
+    super(archive);
+    this.#archive = archive;
+    this.size = archive.size;
+  }
+
+  override async readUint8Array(offset: number, length: number): Promise<Uint8Array<ArrayBuffer>> {
+    return new Uint8Array(await this.#archive.slice(offset, offset + length).arrayBuffer());
+  }
 }
 
 function damagedError(cause: unknown): Error {
@@ -31,8 +46,8 @@ function streamOf(entry: FileEntry): ReadableStream<Uint8Array> {
 }
 
 /** `onRead` is told the packed size of all files that have been opened. */
-export async function listZip(archive: Blob, onRead?: (bytes: number) => void): Promise<ZipFile[]> {
-  const reader = new ZipReader(new BlobReader(archive), { useWebWorkers: false, checkSignature: true });
+export async function listZip(archive: Seekable, onRead?: (bytes: number) => void): Promise<ZipFile[]> {
+  const reader = new ZipReader(new SliceReader(archive), { useWebWorkers: false, checkSignature: true });
   const entries = await reader.getEntries().catch((cause) => Promise.reject(damagedError(cause)));
   let opened = 0;
   return entries.flatMap((entry) => {
