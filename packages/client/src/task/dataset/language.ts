@@ -30,7 +30,7 @@ export async function languageOf(texts: readonly string[]): Promise<string | und
       : [];
   });
   if (doubtful.length < MIN_FOREIGN_SHARE * sample.length) return "en";
-  const { francAll } = await import("franc-min");
+  const { francAll } = await import("franc");
   const foreign = doubtful.flatMap((passage) => {
     const guesses = francAll(passage);
     // Names and keywords resemble all languages of their script about equally.
