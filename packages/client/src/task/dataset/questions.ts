@@ -260,7 +260,7 @@ export function hintFor({ about, columns, remedy }: Question, ignored: readonly 
     about === "rating"
       ? `To train on some rows only: ${flag("where", remedy?.where ?? `${columns[0]}=VALUE`)}`
       : [],
-    `To do without ${them}: ${flag("ignore", [...ignored, ...columns].join(","))}`,
+    `${about === "rating" ? "To train on all rows" : `To do without ${them}`}: ${flag("ignore", [...ignored, ...columns].join(","))}`,
   ];
   return msg`${onCommandLine(lines.flat().join("\n"))}`;
 }
