@@ -2,6 +2,7 @@
 
 /** A language's guess needs about this many characters. */
 const PASSAGE_LENGTH = 400;
+const MIN_LENGTH = 30;
 const MAX_PASSAGES = 40;
 /** Even a minority of rows is lost on a model that cannot read them. */
 const MIN_FOREIGN_SHARE = 0.15;
@@ -19,7 +20,7 @@ export async function languageOf(texts: readonly string[]): Promise<string | und
     passages[passages.length - 1] += `${words.join(" ")} `;
   }
   const step = Math.ceil(passages.length / MAX_PASSAGES);
-  const sample = passages.filter((passage, at) => at % step === 0 && passage.trim().length > 30);
+  const sample = passages.filter((passage, at) => at % step === 0 && passage.trim().length > MIN_LENGTH);
   if (sample.length === 0) return undefined;
   const doubtful = sample.flatMap((passage) => {
     const otherScripts = passage.replace(/[\p{sc=Latin}\p{M}]+/gu, "").replace(/ +/g, " ");
@@ -32,7 +33,10 @@ export async function languageOf(texts: readonly string[]): Promise<string | und
   if (doubtful.length < MIN_FOREIGN_SHARE * sample.length) return "en";
   const { francAll } = await import("franc");
   const foreign = doubtful.flatMap((passage) => {
-    const guesses = francAll(passage);
+    // Repeated words would bring the scores of all languages close together.
+    const words = [...new Set(passage.split(" "))].join(" ");
+    if (words.length < MIN_LENGTH && !/[^ -~]/.test(words)) return [];
+    const guesses = francAll(words, { minLength: 1 });
     // Names and keywords resemble all languages of their script about equally.
     const english = guesses.find(([code]) => code === "eng")?.[1] ?? 0;
     const isAscii = !/[^ -~]/.test(passage);

@@ -181,7 +181,10 @@ function findingOf(
   if (kind === "chat" && content === "number")
     return shareOf(seen, ({ text }) => /^-?\d{1,2}\.\d*[1-9]/.test(text)) > 0.5 ? "rating" : undefined;
   if (content === "constant") return kind === "chat" && isPhrase && !isCopy ? "input" : undefined;
-  if (content !== "category" || kind === "text" || restatesOutput(seen, facts)) return undefined;
+  // Only a one-word answer is like a label. A column that follows longer ones may well rate them.
+  const isLabelLike = kind !== "chat" || seen.every(({ output }) => !output.includes(" "));
+  if (content !== "category" || kind === "text" || (isLabelLike && restatesOutput(seen, facts)))
+    return undefined;
   if (kind === "chat" && distinct.size <= (isNumeric ? 11 : 3) && !isPhrase) return "rating";
   if (tellsApart(seen) || (isPhrase && !isCopy)) return "input";
   return isLabelGuessed ? "label" : undefined;
