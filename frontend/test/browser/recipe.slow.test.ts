@@ -1,6 +1,6 @@
 /** The data panel of New run, up to the price. Hugging Face is imitated. */
 import assert from "node:assert/strict";
-import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, it } from "node:test";
 import { chromium } from "playwright-core";
@@ -142,8 +142,35 @@ it(
     assert.notEqual((await draftTaskOf(page)).env.DATA_VERSION, task.env.DATA_VERSION);
 
     await addData(page, "book.xlsx", "PK\x03\x04");
-    await panel.getByText("Save a spreadsheet as CSV").waitFor();
+    await panel.getByText("The ZIP archive cannot be read").waitFor();
     await assertBlocked(page);
+  }),
+);
+
+it(
+  "reads Parquet and XLSX, shows a whole example, and asks about a column of text",
+  inPanel(async (page, panel) => {
+    const example = panel.getByRole("figure", { name: "Example" });
+    for (const name of ["snappy.parquet", "zstd.parquet", "shared.xlsx"]) {
+      const url = new URL(`../../../packages/client/test/task/dataset/files/${name}`, import.meta.url);
+      await addData(page, name, readFileSync(url));
+      await panel.getByRole("heading", { name }).waitFor();
+      await example.getByText("Grüße <b>&</b>").waitFor();
+      await untilPriced(page);
+    }
+    const quiz = (at: number) => ({
+      question: `Quiz ${at}`,
+      options: { A: "odd", B: `even ${at}` },
+      answer: "AB"[at % 2],
+    });
+    await addData(page, "quiz.json", JSON.stringify(Array.from({ length: 20 }, (_, at) => quiz(at))));
+    await panel.getByText("has the options that each answer").waitFor();
+    await assertBlocked(page);
+    await looksRight(page, "recipe-question");
+    await button(page, "Show it to the model").click();
+    await example.getByText("B: even 0").waitFor();
+    assert.equal(await field(page, "Prompt template").inputValue(), "{question}\\n{options}");
+    await untilPriced(page);
   }),
 );
 

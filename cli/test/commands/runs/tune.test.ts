@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readdirSync, readFileSync } from "node:fs";
+import { appendFileSync, readdirSync, readFileSync, truncateSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -9,7 +9,9 @@ import { it } from "node:test";
 import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
 import { askHere, runHere } from "../../../../test/kit/in-process.ts";
 import { formatTuneCommand, recipeFlagsOf } from "../../../src/commands/runs/tune/flags.ts";
+import { formerReadingOf } from "../../../src/commands/runs/tune/former-reading.ts";
 import { tunedModelOf } from "../../../src/commands/runs/tune/result.ts";
+import { openSeekable } from "../../../src/commands/runs/tune/seekable-file.ts";
 import { Terminal } from "../../../src/output/terminal.ts";
 
 const rows = Array.from(
@@ -24,6 +26,43 @@ it("tune --check shows cells as text, within 80 columns, and needs no market", a
   assert.equal(code, 0, seen);
   assert.match(seen, /^rows +17 to train on, 5 held out\nlabels +007 \(11\), NA \(11\)$/m);
   assert.match(seen, /^preview +=1\+1 → 007\n +\?\[2J\? → NA\n +長{30}… → NA$/m);
+});
+
+it("tune --check takes test rows, shows a whole example, and names both answers to a question", async () => {
+  const table = (from: number) =>
+    `text,label,title\n${rows.map((_, at) => `"Row\n${from + at}",${at % 2},My title ${at}\n`).join("")}`;
+  const stateDir = scratchFolder({ "a.csv": table(0), "b.csv": table(20) });
+  const args = ["tune", join(stateDir, "a.csv"), "--test", join(stateDir, "b.csv"), "--check"];
+  const { stdout, stderr } = await runHere(args, { stateDir });
+  assert.match(stdout, /20 to train on, 20 held out \(your test rows\)/, stderr);
+  assert.match(stdout, /^example +\[text\]\n +Row\n +0\n +\[label, learned\] 0$/m);
+  assert.match(stderr, /warning: The column "title".*--text '\{text\}\\n\{title\}'.*--ignore title/s);
+});
+
+it("a run of 0.5.0 resumes with the rows that it had, and a later one gets no other flags", async () => {
+  const stateDir = scratchFolder({
+    "a.txt": rows.map((_, at) => `Paragraph ${at} has\ntwo lines.\n\n`).join(""),
+    "a.csv": `text,label,split\n${rows.map((_, at) => `Row ${at},${at % 2},${at < 16 ? "train" : "test"}\n`).join("")}`,
+  });
+  const context = { progress: { step: () => undefined, clear: () => undefined } } as never;
+  // Release 0.5.0 gave these digests.
+  for (const [name, DATA_VERSION, flags] of [
+    ["a.txt", "9df96423071e", { format: "lines" }],
+    ["a.csv", "ee3cbbedb40f", { ignore: "split" }],
+  ] as const) {
+    const read = (more = {}) => formerReadingOf(context, join(stateDir, name), {}, { DATA_VERSION, ...more });
+    assert.deepEqual([await read(), await read({ VALIDATION_PERCENT: "10" })], [flags, {}]);
+  }
+});
+
+it("a data file is read beyond 4 GiB, and not after it has changed", async () => {
+  const path = join(scratchFolder({ "a.csv": "" }), "a.csv");
+  truncateSync(path, 5 * 2 ** 30); // sparse, so it takes no space
+  appendFileSync(path, "end");
+  const tail = (await openSeekable(path)).slice(5 * 2 ** 30);
+  assert.equal(Buffer.from(await tail.arrayBuffer()).toString(), "end");
+  truncateSync(path, 0);
+  await assert.rejects(tail.arrayBuffer(), /changed while it was read/);
 });
 
 it("tune names the kind of a fault only in JSON", async () => {
@@ -73,7 +112,7 @@ it("tune --eject writes a task folder, overwrites nothing, and leaves nothing af
 });
 
 it("a recipe's flags come back from the recorded command", () => {
-  const flags = { text: "User's $& text", epochs: "2", skipBadRows: true };
+  const flags = { text: "User's $& {a}\\n{b}", epochs: "2", combineLabels: true, skipBadRows: true };
   assert.deepEqual(
     recipeFlagsOf({ origin: { again: formatTuneCommand("my data.csv", { ...flags, gpu: "2" }, {}) } }),
     flags,

@@ -5,7 +5,7 @@ import type { Draft } from "../../../features/draft/draft.ts";
 import { fieldOf, withGpu } from "../../../features/draft/edit.ts";
 import { EXAMPLES } from "../../../features/draft/examples.ts";
 import { checkFiles } from "../../../features/recipe/check-files.ts";
-import { withRole } from "../../../features/recipe/choices.ts";
+import { readOptionsOf, withIgnored, withRemedy, withRole } from "../../../features/recipe/choices.ts";
 import {
   recipeRequestOf,
   resumeConflictsOf,
@@ -15,8 +15,8 @@ import { picked } from "../../drafts.ts";
 
 const table = (count: number, row: (at: number) => string): string =>
   `text,label,team\n${Array.from({ length: count }, (_, at) => `${row(at)},a\n`).join("")}`;
-const check = (files: Record<string, string>) =>
-  checkFiles({ originals: picked(files), options: {}, folder: "" }, () => undefined);
+const check = (files: Record<string, string>, options = {}) =>
+  checkFiles({ originals: picked(files), options, folder: "" }, () => undefined);
 
 describe("the app's data check", () => {
   it("gives the same files as the command's, also beyond its buffer and without a file system", async () => {
@@ -38,6 +38,25 @@ describe("the app's data check", () => {
 
   it("refuses several files instead of ignoring one", async () => {
     assert.match(String((await check({ "a.csv": "", "b.csv": "" })).problem?.hint), /one data file/);
+  });
+
+  it("takes a training file and a test file together", async () => {
+    const rows = (from: number) => table(20, (at) => `row ${from + at},${at % 2}`);
+    const { rows: checked } = await check({ "train.csv": rows(0), "test.csv": rows(20) });
+    assert.deepEqual(checked?.data.rows, { training: 20, heldOut: 20, bad: 0 });
+  });
+
+  it("has no question left after either answer", async () => {
+    const csv = `text,label,title\n${Array.from({ length: 20 }, (_, at) => `row ${at},${at % 2},My title ${at}\n`).join("")}`;
+    const data = (await check({ "a.csv": csv })).rows?.data;
+    assert.ok(data?.questions[0]);
+    for (const [choices, text] of [
+      [withRemedy({}, data, data.questions[0]), "row 0\nMy title 0"],
+      [withIgnored({}, data.questions[0].columns), "row 0"],
+    ] as const) {
+      const { rows } = await check({ "a.csv": csv }, readOptionsOf(choices));
+      assert.deepEqual([rows?.data.questions, rows?.data.preview[0]], [[], { text, label: "0" }]);
+    }
   });
 
   it("swaps two columns' roles, and asks again before it skips rows", () => {

@@ -3,31 +3,7 @@ import { describe, it } from "node:test";
 import { checkData, type DataOptions } from "../../../src/task/dataset/check.ts";
 import { objectionTo } from "../../../src/task/dataset/objections.ts";
 import type { DataSource } from "../../../src/task/dataset/parts.ts";
-
-const times = <Item>(count: number, make: (index: number) => Item): Item[] =>
-  Array.from({ length: count }, (_, index) => make(index));
-const file = (name: string, content: string | Buffer): DataSource => ({
-  name,
-  content: new Blob([Buffer.from(content)]),
-});
-const jsonl = (...records: unknown[]): DataSource =>
-  file("a.jsonl", records.map((record) => JSON.stringify(record)).join("\n"));
-
-/** Also returns what a pod would get. */
-async function check(source: DataSource, options?: DataOptions) {
-  const written: Record<string, Buffer[]> = {};
-  const append = (path: string, content: string | Uint8Array): void => {
-    written[path] = [...(written[path] ?? []), Buffer.from(content)];
-  };
-  const data = await checkData(source, { ...options, append });
-  const bytesOf = (name: string) => Buffer.concat(written[`data/${name}`] ?? []);
-  const rowsOf = (name: string) =>
-    `${bytesOf(name)}`
-      .split("\n")
-      .slice(0, -1)
-      .map((line) => JSON.parse(line));
-  return { ...data, train: rowsOf("train.jsonl"), test: rowsOf("test.jsonl"), images: bytesOf("images.bin") };
-}
+import { check, file, folder, jsonl, PNG, times } from "./checked.ts";
 
 describe("a table", () => {
   const rows = [
@@ -155,8 +131,8 @@ describe("a table", () => {
         /unclear which columns.* "text", "Te\?am"/,
       ],
       [file("a.csv", "text,label,label\na,b,c"), /two columns "label"/],
-      [file("a.xlsx", "PK\x03\x04"), /spreadsheet/],
-      [file("a.json", '[\n{"text": "a"},\n{"text": "b"}\n]'), /not JSONL/],
+      [file("a.xlsx", "PK\x03\x04"), /ZIP archive cannot be read/],
+      [file("a.json", "[1, 2]"), /no list of objects/],
       [file("a.txt", "x".repeat(5e6)), /Line 1 has more than/],
       [file("a.csv", ""), /empty/],
     ] as const)
@@ -220,7 +196,7 @@ describe("JSONL", () => {
     );
     assert.match(
       badRows.map(({ at, problem }) => `${at} ${problem}`).join("\n"),
-      /^2 .*answer\n3 .*take turns.*\n4 .*JSON.*\n5 .*tool.*\n6 .*invalid character\n7 .*not text\n8 .*role "tool"$/,
+      /^2 .*answer\n3 .*take turns.*\n4 .*JSON.*\n5 .*tool.*\n6 .*invalid character\n7 .*not text\n8 .*tool's reply$/,
     );
   });
 });
@@ -280,17 +256,6 @@ it("rows are written while the file is read, and an abort ends the reading", asy
 });
 
 describe("a folder of images", () => {
-  const PNG = Buffer.from(
-    "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg==",
-    "base64",
-  );
-  const folder = (files: Record<string, Buffer>): DataSource => ({
-    files: Object.entries(files).map(([path, bytes]) => ({
-      path,
-      open: () => new Blob([Buffer.from(bytes)]),
-    })),
-  });
-
   it("is packed with its labels, and copies stay on one side", async () => {
     const good = Object.fromEntries(
       times(40, (n) => [`${n % 2 ? "007" : "cats"}/${n}.PNG`, Buffer.concat([PNG, Buffer.of(n % 20)])]),
@@ -315,7 +280,4 @@ describe("a folder of images", () => {
     );
     assert.match(String(warnings), /1 file .*notes\.txt/);
   });
-
-  it("does not take train and test for labels", () =>
-    assert.rejects(check(folder({ "train/a/1.png": PNG, "test/a/1.png": PNG })), /train and test/));
 });
