@@ -47,7 +47,8 @@ export function StartNode({ owner }: { owner: Address | undefined }) {
             <p>
               <strong>Prepare the machine.</strong> It needs Ubuntu, NVIDIA's driver,{" "}
               <Link href="/docs/providers/one-box">Helm and NVIDIA's apt repository</Link>. Run this as root.
-              These commands are untested, and so is the isolation of tasks on k3s.
+              These commands are untested, and so is the isolation of tasks on k3s. Strangers' code will run
+              on this machine, inside your network.
             </p>
             <Snippet text={`export KUBECONFIG=/etc/rancher/k3s/k3s.yaml\n${SINGLE_MACHINE_SETUP}`} />
           </li>
