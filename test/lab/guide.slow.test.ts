@@ -147,7 +147,7 @@ it("a lab shares two workstations, and has everything after a power cut", {
     const named = page.waitForResponse("**/names");
     await page.getByRole("link", { name: "GPUs", exact: true }).click();
     await page.getByRole("link", { name: "Who has the GPUs" }).click();
-    assert.match(await (await named).text(), /"name":"MEMBER"/);
+    assert.match(await (await named).text(), /"name":"student"/);
     await page.getByText("No run waits.").waitFor();
     assert.doesNotMatch(await page.getByRole("table", { name: "Workstations" }).innerText(), /It /);
     const [, key = ""] =
