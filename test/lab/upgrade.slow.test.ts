@@ -12,6 +12,7 @@ import { newCertificate } from "../../lab/src/founder/certificate.ts";
 import { publishNetwork, withImages } from "../../lab/src/founder/publish.ts";
 import { contentPath } from "../../lab/src/images/image-folder.ts";
 import { serviceLockOf, serviceOf } from "../../lab/src/workstation/unit.ts";
+import { readHoldings } from "../../oracle/src/index.ts";
 import { ctrOf } from "../../packages/kubernetes/src/images/ctr.ts";
 import { digestOf } from "../../packages/kubernetes/src/images/oci-archive.ts";
 import { lockHolder } from "../../packages/kubernetes/src/machine/file-lock.ts";
@@ -84,6 +85,7 @@ it("a lab of release 0.5.0 with a workstation", { timeout: 1_800_000 }, async (t
     assert.match(await member.run(`dekuper ${task("first", "echo $((6 * 7)) first")}`), /42 first/);
   });
 
+  await until("the end of the lease", () => readHoldings(files.state).runs.length === 0);
   await founder.run("DEKUPER_REAL_GPUS=none dekuper node join --yes");
   const service = lockHolder(serviceLockOf(files))?.pid ?? assert.fail();
   const ctr = ctrOf((await prepare()).binDir, clusterLayout(files.cluster).containerdSocket);
