@@ -32,7 +32,7 @@ export function imageProblemOf(bytes: Uint8Array): string | undefined {
 }
 
 /** Returns an image's bytes, or why it cannot be used. */
-export async function contentOfImage(file: FolderFile): Promise<Uint8Array | string> {
+async function contentOfImage(file: FolderFile): Promise<Uint8Array | string> {
   const isTooLarge = (size = 0): boolean => size > MAX_IMAGE_MIB * 2 ** 20;
   try {
     const bytes = isTooLarge(file.size) ? undefined : await file.open();

@@ -57,7 +57,7 @@ export function namesInside(name: string, head: readonly Fields[]): string[] {
 }
 
 /** Replaces each column of objects by the columns inside it. */
-export function flattened(names: readonly string[], head: readonly Fields[], depth = MAX_NESTING): string[] {
+function flattened(names: readonly string[], head: readonly Fields[], depth = MAX_NESTING): string[] {
   return names.flatMap((name) => {
     const inside = depth > 0 ? namesInside(name, head) : [];
     return inside.length > 0 ? flattened(inside, head, depth - 1) : name;

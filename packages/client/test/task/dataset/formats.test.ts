@@ -94,7 +94,8 @@ describe("a JSON array", () => {
 
 it("a damaged binary file is refused with its cause", async () => {
   const archive = Buffer.from(await zipOf({ "a.jsonl": LINES }));
-  archive[archive.indexOf("a.jsonl") + 70] ^= 0xff;
+  const start = archive.indexOf("a.jsonl") + 70;
+  archive.fill(0xff, start, start + 4);
   for (const [source, message] of [
     [file("a.parquet", "PAR1 and no more than that"), /Parquet file cannot be read/],
     [file("a.gz", gzipSync(LINES).subarray(0, 60)), /gzip file is damaged/],
