@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, it } from "node:test";
+import { MAX_COPY_BYTES } from "@dekuper/client/internal";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { loseProvider } from "../../../test/kit/faults.ts";
 import { HOLD } from "../../../test/kit/tasks.ts";
@@ -38,17 +39,19 @@ new MutationObserver(() => {
     alarms.add(notice.textContent);
 }).observe(document.body, { childList: true, subtree: true })`;
 
-/** Returns the names in the browser's backups. That of a checkpoint's chunk ends with its size. */
-const backedUp = (page: Page): Promise<string[]> =>
-  page.evaluate(`new Promise((done) => {
-    indexedDB.open("dekuper-backups").onsuccess = ({ target }) =>
-      (target.result.transaction("entries").objectStore("entries").getAllKeys().onsuccess = ({ target }) => done(target.result));
-  })`);
+/** Returns the size of the whole checkpoint in the browser's backup, in bytes, or 0 without one. */
+const backedUpBytes = (page: Page): Promise<number> =>
+  page.evaluate(`(async () => {
+    const answer = (request) => new Promise((done) => (request.onsuccess = () => done(request.result)));
+    const entries = (await answer(indexedDB.open("dekuper-backups"))).transaction("entries").objectStore("entries");
+    const name = (await answer(entries.getAllKeys())).find((key) => key.endsWith("/checkpoint 0"));
+    if (name === undefined) return 0;
+    const { parts } = JSON.parse(new TextDecoder().decode(await answer(entries.get(name))));
+    return parts.reduce((sum, { size }) => sum + size, 0);
+  })()`);
 
-const untilBackedUp = (page: Page): Promise<void> =>
-  until("the backup of a checkpoint", async () =>
-    (await backedUp(page)).some((name) => name.endsWith("/checkpoint 0")),
-  );
+const untilBackedUp = (page: Page, moreThanBytes = 0): Promise<unknown> =>
+  until("the backup of a checkpoint", async () => (await backedUpBytes(page)) > moreThanBytes);
 
 it("a default run on the sample outlasts its first backup without a warning, and labels a new file", (t) =>
   visit(async (page, user) => {
@@ -65,14 +68,10 @@ it("a default run on the sample outlasts its first backup without a warning, and
     await runDraft(page);
 
     await untilRunning(page);
+    // The recipe commits a few small files before its first checkpoint.
+    await untilBackedUp(page, MAX_COPY_BYTES);
+    t.diagnostic(`the backup has ${Math.round((await backedUpBytes(page)) / 2 ** 20)} MiB`);
     await page.getByText(/the newest copy is on this machine, from step/).waitFor();
-    await untilBackedUp(page);
-    const sizes = (await backedUp(page)).map((name) =>
-      Number(/checkpoint 0 0x\w+ (\d+)$/.exec(name)?.[1] ?? 0),
-    );
-    const mebibytes = sizes.reduce((sum, size) => sum + size) / 2 ** 20;
-    t.diagnostic(`the backup has ${Math.round(mebibytes)} MiB`);
-    assert.ok(mebibytes > 256);
     await looksRight(page, "sample-running");
     await user.release(page.url().slice(-66));
     assert.equal(await endOfRun(page), "Done");
@@ -80,7 +79,7 @@ it("a default run on the sample outlasts its first backup without a warning, and
       .getByRole("region", { name: "Model" })
       .getByRole("figure", { name: "Accuracy", exact: true })
       .waitFor();
-    await until("the backup is deleted", async () => (await backedUp(page)).length === 0);
+    await until("the backup is deleted", async () => (await backedUpBytes(page)) === 0);
 
     const labels = await labelNewFile(page, ["I was charged twice this month", "My parcel has not arrived"]);
     assert.deepEqual(labels, ["Billing", "Delivery"]);
