@@ -34,7 +34,7 @@ describe("on a terminal of 80 columns", () => {
         const { context, seen } = onScreen({ answer: "y", options: { verbose } });
         const prompts = launchPrompts(
           context,
-          {} as never,
+          { market: { network: {} } } as never,
           {},
           new Reporter(context),
           change.trials ? describeSweep : undefined,

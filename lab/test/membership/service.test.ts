@@ -46,22 +46,6 @@ test("a lab on an existing chain", async (t) => {
   const address = await joinAs(ada, first);
   const intern = (await jsonHere<{ address: Address }>(ada, "allowance", "give", "intern", "10")).address;
 
-  await t.test("tells its members' names only to members", async () => {
-    const bea = newSpendingKey();
-    await redeemInvitation(await invited({ kind: "member", name: "bea" }), bea, t.signal);
-    const namesFor = (key: typeof bea) => readMemberNames(lab.network.lab ?? assert.fail(), key);
-    assert.deepEqual(
-      await namesFor(bea),
-      new Map([
-        [address, "ada"],
-        [bea.account.address, "bea"],
-      ]),
-    );
-    assert.equal(await namesFor(newSpendingKey()), undefined);
-    await outputHere(founder, "market", "remove", "bea", "--yes");
-    assert.equal(await namesFor(bea), undefined);
-  });
-
   await t.test("admits a member once, and stores no secret", async () => {
     assert.equal(await statusOf(address), "active");
     assert.match(
@@ -243,4 +227,16 @@ test("a lab on an existing chain", async (t) => {
       [],
     );
   });
+});
+
+test("a lab tells its members' names only to members", async (t) => {
+  const { lab, founder } = await openLabOnAnvil(t);
+  const bea = newSpendingKey();
+  const { invitation } = await createInvitation(lab, { kind: "member", name: "bea" });
+  await redeemInvitation(decodeInvitation(invitation, "member"), bea, t.signal);
+  const namesFor = (key: typeof bea) => readMemberNames(lab.network.lab ?? assert.fail(), key);
+  assert.deepEqual(await namesFor(bea), new Map([[bea.account.address, "bea"]]));
+  assert.equal(await namesFor(newSpendingKey()), undefined);
+  await outputHere(founder, "market", "remove", "bea", "--yes");
+  assert.equal(await namesFor(bea), undefined);
 });
