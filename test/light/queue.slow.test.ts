@@ -118,3 +118,26 @@ it("members take turns at a workstation with eight GPUs", async (t) => {
     await assert.rejects(readQueue(links, node), { code: "NOT_ALLOWED" });
   });
 });
+
+it("two workstations count each other's GPUs, and a run takes the first turn at either", async () => {
+  await using network = await TestMarket.open({ mode: "light", providers: 2 });
+  const [ada, bob] = await Promise.all([network.consumer(), network.consumer()]);
+  const [large, small] = [network.provider(0).operator.address, network.provider(1).operator.address];
+  const submit = (user: User, name: string, gpu: number, ...flags: string[]) =>
+    user.json<Listed>("run", user.task(name, HOLD, { gpu }), "--wait", "--detach", ...flags);
+  const queueOf = async (node: typeof large) => (await readQueue(bob.session.links, node)) ?? assert.fail();
+  const bobAccount = bob.session.key.account.address;
+  await Promise.all([
+    submit(network.user, "full", 8, "--only", large),
+    submit(ada.user, "own", 4, "--only", small),
+  ]);
+  await submit(ada.user, "older", 4, "--only", large);
+  await submit(bob.user, "younger", 4);
+  await until(
+    "the younger run is first",
+    async () => (await queueOf(large)).tickets[0]?.member === bobAccount,
+  );
+  await ada.user.json("stop", "own", "--now");
+  await until("it runs at the other", async () => (await queueOf(small)).leases[0]?.member === bobAccount);
+  await until("its other ticket is gone", async () => (await queueOf(large)).tickets.length === 1);
+});
