@@ -130,10 +130,11 @@ function labelColumnsError(
 
 /** Whether two lists always have the same length, which varies: the words, and their tags. */
 function hasTagLists(names: readonly string[], head: readonly Fields[]): boolean {
+  const isWord = (item: unknown): boolean => !isNested(item) && !/\S \S/.test(cellText(item));
   const lengths = names.flatMap((name) => {
     const own = head
       .map((fields) => fields[name])
-      .map((value) => (Array.isArray(value) && !isNested(value[0]) ? value.length : 0));
+      .map((value) => (Array.isArray(value) && isWord(value[0]) ? value.length : 0));
     return own.every(Boolean) && new Set(own).size > 5 ? own.join() : [];
   });
   return new Set(lengths).size < lengths.length;

@@ -134,6 +134,11 @@ describe("an unsupported task is named", () => {
     const lists = records((n) => ({ tokens: times(n + 1, String), tags: times(n + 1, () => 0) }));
     for (const source of [file("a.txt", "Ada\tB-PER\nwrites\tO\n\n".repeat(20)), lists])
       await assert.rejects(check(source), /tag for each word/);
+    const sections = records((n) => ({
+      parts: times(n + 1, () => "A whole text"),
+      heads: times(n + 1, String),
+    }));
+    await assert.rejects(check(sections), /unclear which columns/);
   });
 
   it("for tool calls", async () => {
