@@ -166,7 +166,13 @@ export function unknownRolesError(
   const [first = "COLUMN", ...later] = ordered;
   const text = usual("text", texts) ?? only(texts);
   const input = text === "COLUMN" && later.length > 0 && later.length < 6 ? templateWith(first, later) : text;
-  const label = usual("label", all) ?? labels[0] ?? "COLUMN";
+  const label =
+    usual(
+      "label",
+      all.filter((name) => !texts.includes(name)),
+    ) ??
+    labels[0] ??
+    "COLUMN";
   const prompt = usual("prompt", all) ?? first;
   const answer = usual("answer", all) ?? only(ordered.filter((name) => name !== prompt));
   // Positions say nothing without a value.
