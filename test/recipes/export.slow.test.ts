@@ -16,8 +16,11 @@ import { ensureMicromamba } from "../../packages/kubernetes/src/tools/micromamba
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { TestMarket } from "../kit/market.ts";
 
-/** This llama.cpp is newer than the one that converts and scores the file. */
-const RUNNERS = { name: "gguf-runners", specs: ["llama.cpp=9222=cpu*", "ollama=0.24.0=cpu*"], locked: {} };
+/** This llama.cpp is newer than the one that converts and scores the file. Each has a libggml of its own, and so a prefix too. */
+const RUNNERS = [
+  { name: "llama.cpp", specs: ["llama.cpp=9222=cpu*"], locked: {} },
+  { name: "ollama", specs: ["ollama=0.24.0=cpu*"], locked: {} },
+];
 const SYSTEM = 'You are "Atlas".';
 const CAPITALS = `France Paris,Spain Madrid,Italy Rome,Japan Tokyo,Peru Lima,Egypt Cairo,Kenya Nairobi,Norway Oslo,\
 Greece Athens,Cuba Havana,China Beijing,Austria Vienna,Poland Warsaw,Ireland Dublin,Russia Moscow,Sweden Stockholm`;
@@ -26,7 +29,8 @@ const TUNED_ANSWER = /Arr, it be Berlin/;
 const QUESTION = "Capital of Germany?";
 
 const cache = { cacheDir: defaultCacheDir() };
-const runners = await ensureTool(RUNNERS, cache);
+const programs: string[] = [];
+for (const pins of RUNNERS) programs.push(join(await ensureTool(pins, cache), "bin"));
 const settings = "config list --all --json channel_alias".split(" ");
 const channels = execFileSync(await ensureMicromamba(cache), settings, { encoding: "utf8" });
 const market = await TestMarket.open({
@@ -95,13 +99,16 @@ it("a chat model is tuned on a JSON array, and then used", async (t) => {
     const run = user.start(...words("export atlas --format gguf --to gguf --yes"));
     const output = await run.output();
     t.diagnostic(await run.said());
-    assert.doesNotMatch(await run.said(), /Not inherited|export answers differently|another prompt/);
+    assert.doesNotMatch(
+      await run.said(),
+      /Not inherited|does not come back|export answers differently|another prompt/,
+    );
     const report = JSON.parse(user.read("gguf/output/export.json"));
     assert.deepEqual([report.samePrompts, report.ollamaPrompts, report.rows], Array(3).fill(report.heldOut));
     assert.ok(Math.abs(report.loss.exported - report.loss.tuned) < 0.1);
     assert.match(user.read("gguf/receipt.json"), /atlas-Q8_0\.gguf/);
 
-    const env = { PATH: `${join(runners, "bin")}:${process.env.PATH}`, HOME: scratchFolder() };
+    const env = { PATH: [...programs, process.env.PATH].join(":"), HOME: scratchFolder() };
     const [enter, llama, ollama] = output.slice(output.indexOf("\ncd ") + 1).split("\n");
     const shell = (line: string, more = {}) => user.program("sh", ["-c", line], { env: { ...env, ...more } });
     const ask = `--single-turn --temp 0 -c 256 -n 16 -p '${QUESTION}' </dev/null`;
@@ -117,7 +124,10 @@ it("a chat model is tuned on a JSON array, and then used", async (t) => {
       const messages = [{ role: "user", content: QUESTION }];
       const options = { temperature: 0, num_predict: 16, num_ctx: 256 };
       const body = JSON.stringify({ model: "atlas", messages, options, stream: false, ...more });
-      return (await fetch(`http://${host}/api/chat`, { method: "POST", body })).text();
+      const answer = await fetch(`http://${host}/api/chat`, { method: "POST", body });
+      const said = await answer.text();
+      assert.ok(answer.ok, `${said}\n${server.tail()}`);
+      return said;
     };
     assert.equal(
       JSON.parse(await chat({ _debug_render_only: true }))._debug_info.rendered_template,
