@@ -85,15 +85,16 @@ def export_gguf(cases: list[Case]) -> tuple[Trial, dict]:
 
     quantization = os.environ["QUANTIZATION"]
     path = EXPORT / f"{NAME}-{quantization.upper()}.gguf"
-    # /var/tmp is not saved.
-    with tempfile.TemporaryDirectory(dir="/var/tmp") as scratch:
-        merged = Path(scratch, "merged")
+    # The task excludes such folders from its output. The path is relative, because that of a socket must be short.
+    with tempfile.TemporaryDirectory(prefix="scratch-", dir=".") as folder:
+        scratch = Path(Path(folder).name)
+        merged = scratch / "merged"
         merge(merged)
         release_memory()
         print(f"Converting it to {path.name}.", flush=True)
         convert(merged, path, NAME, quantization)
         print("Scoring that file with llama.cpp.", flush=True)
-        trial = try_file(path, Path(scratch), cases)
+        trial = try_file(path, scratch, cases)
     return trial, {"quantization": quantization, "ollamaPrompts": write_modelfile(path.name, cases)}
 
 

@@ -205,5 +205,6 @@ export async function exportTaskOf(tuned: TunedRun, order: ExportOrder): Promise
     resources: resourcesOf(tuned, 3, (trained) => Math.max(trained, MIN_EXPORT_STORAGE_MIB)),
     indexHosts: order.indexHosts,
   });
-  return { task: { ...task, ...(output && { output }) }, files };
+  const settings = isGguf ? { ...output, exclude: ["scratch-*/"] } : output;
+  return { task: { ...task, ...(settings && { output: settings }) }, files };
 }
