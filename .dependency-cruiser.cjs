@@ -63,7 +63,7 @@ module.exports = {
     ...layers("oracle/src/monitoring", ["doctor", "console"]),
     ...layers(
       "frontend/features",
-      "storage network key market wallet draft verify peers watch workers supervisor trust gpus notebook files recipe charts account shell manual landing explorer provide order submit run runs".split(
+      "storage network key market wallet draft verify peers watch workers supervisor trust gpus notebook files recipe charts account shell manual landing explorer provide order submit tuned run runs".split(
         " ",
       ),
     ),
@@ -99,7 +99,7 @@ module.exports = {
       comment: "docs/internals/architecture.md: what decides has no effects",
       from: { path: `^oracle/src/(${PLANNERS})` },
       to: {
-        path: `viem/actions|client-node|libp2p|^(node:)?(fs|net|http|sqlite|crypto)|^oracle/src/(?!${PLANNERS}|cluster/pools|cluster/unfit-image)`,
+        path: `viem/actions|client-node|libp2p|^(node:)?(fs|net|http|sqlite|crypto)|^oracle/src/(?!${PLANNERS}|cluster/pools|cluster/unfit-image|cluster/lab-controller)`,
         dependencyTypesNot: ["type-only"],
       },
     },

@@ -138,7 +138,7 @@ export function reportOf(sets: readonly Measured[]): Report {
   );
   const method = [
     "Accuracy on test rows that chose nothing, with one seed. `dekuper tune --gpu 0 --eject` writes the task with its defaults for a CPU. The set's own test rows replace its held-out rows, and its script runs directly, on one thread. It sets a tenth of the training rows aside for validation. Both baselines are scikit-learn's logistic regression with C = 10 on all training rows: on TF-IDF of words and character n-grams, and on the normalized embeddings of the same frozen model. The last column is the run's own verdict, which asks for two standard errors.",
-    "Add `--data FOLDER` to the command for each set, or `--data FOLDER:19` for 19 training rows of each label. A folder has `train.csv` and `test.csv` with the label last, or `train/LABEL/` and `test/LABEL/` with images.",
+    "Add `--data FOLDER` to the command for each set, or `--data FOLDER:19` for 19 training rows of each label. A folder has `train.csv` and `test.csv` with the label last, or the folders `train` and `test`, with a folder of images for each label.",
     sets.flatMap(({ name, credit }) => (credit ? `- **${name}:** ${credit}` : [])).join("\n"),
   ];
   return {

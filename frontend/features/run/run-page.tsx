@@ -29,7 +29,7 @@ import { TrainingRuns } from "./training.tsx";
 import { useSpec } from "./use-spec.ts";
 
 const ShellTab = dynamic(async () => (await import("../workers/shell-tab.tsx")).ShellTab);
-const TunedModel = dynamic(async () => (await import("../recipe/tuned-model.tsx")).TunedModel);
+const TunedModel = dynamic(async () => (await import("../tuned/tuned-model.tsx")).TunedModel);
 const NotebookTab = dynamic(async () => (await import("../notebook/notebook-tab.tsx")).NotebookTab);
 
 /** Returns whether a provider is finishing or has finished the run, in which case its connections are expected to be down. */

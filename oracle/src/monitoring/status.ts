@@ -1,6 +1,6 @@
 import type { LeaseRef, RunStatus } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { isLabController } from "../cluster/objects/lab-controller.ts";
+import { isLabController } from "../cluster/lab-controller.ts";
 import { phaseOf } from "../leases/runs.ts";
 import type { Drain } from "../offers/availability/drain.ts";
 import type { HealthProblem, HealthWarning } from "../offers/availability/health.ts";

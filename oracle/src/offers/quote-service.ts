@@ -31,7 +31,7 @@ import { systemClock } from "../base/clock.ts";
 import { leaseName } from "../base/lease-name.ts";
 import { sanitizeText } from "../base/log.ts";
 import type { ChainReader } from "../chain/reader.ts";
-import { isLabController } from "../cluster/objects/lab-controller.ts";
+import { isLabController } from "../cluster/lab-controller.ts";
 import type { SharedFolders } from "../cluster/shared-folders.ts";
 import type { Caller, RequestHandlers } from "../peers/peer.ts";
 import type { VolumeService } from "../peers/volume-service.ts";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Envelope, Lab } from "@dekuper/protocol";
+import type { Envelope } from "@dekuper/protocol";
+import type { Lab } from "@dekuper/protocol/internal";
 import { labEndpointsOf, resolveLabEndpoints, wantsLabAccess } from "../../src/cluster/lab-endpoints.ts";
 import { podResourcesOf } from "../../src/cluster/objects/resources.ts";
 import { drainDeadlineOf } from "../../src/offers/availability/drain.ts";

@@ -1,5 +1,5 @@
 import type { Envelope, Resources } from "@dekuper/protocol";
-import { isLabController, LAB_CONTROLLERS_PER_VCPU } from "./lab-controller.ts";
+import { isLabController, LAB_CONTROLLERS_PER_VCPU } from "../lab-controller.ts";
 
 /** Resource requests and limits of a container. */
 export interface ContainerResources {

@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { DekuperError, type Envelope, tryParseJson } from "@dekuper/protocol";
 import { z } from "zod";
-import { isLabController } from "../../cluster/objects/lab-controller.ts";
+import { isLabController } from "../../cluster/lab-controller.ts";
 import { writeStateFile } from "../../storage/state-folder/state-file.ts";
 
 const drainSchema = z.object({

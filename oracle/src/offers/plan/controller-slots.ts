@@ -5,7 +5,7 @@
  */
 import type { Envelope, Resources } from "@dekuper/protocol";
 import { LAB_REGISTRY, SMALL_CONTROLLER } from "@dekuper/protocol/internal";
-import { isLabController, LAB_CONTROLLERS_PER_VCPU } from "../../cluster/objects/lab-controller.ts";
+import { isLabController, LAB_CONTROLLERS_PER_VCPU } from "../../cluster/lab-controller.ts";
 
 export interface ControllerSlots {
   readonly count: number;

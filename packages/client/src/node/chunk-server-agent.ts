@@ -4,14 +4,8 @@ import { Agent, type RequestOptions, request } from "node:https";
 import type { Duplex } from "node:stream";
 import { finished } from "node:stream/promises";
 import type { ConnectionOptions } from "node:tls";
-import {
-  DekuperError,
-  MAX_SEALED_BYTES,
-  type PartServerWay,
-  partServerTls,
-  type Target,
-  tunnelTo,
-} from "@dekuper/protocol/thread";
+import { DekuperError, MAX_SEALED_BYTES, type PartServerWay, partServerTls } from "@dekuper/protocol/thread";
+import { type Target, tunnelTo } from "@dekuper/protocol/tunnel/internal";
 import { PARALLEL_TRANSFERS } from "../base/prefetch.ts";
 import { toUnreachableError } from "../transport/retries.ts";
 

@@ -13,7 +13,7 @@ import {
   FramedStream,
   registryPublicKey,
 } from "@dekuper/protocol";
-import { tunnelTo } from "@dekuper/protocol/thread";
+import { tunnelTo } from "@dekuper/protocol/tunnel/internal";
 import { circuitRelayServer, circuitRelayTransport } from "@libp2p/circuit-relay-v2";
 import { privateKeyFromRaw } from "@libp2p/crypto/keys";
 import { identify } from "@libp2p/identify";

@@ -174,6 +174,7 @@ export async function leaveQueues(
   keepsPlace = false,
 ): Promise<void> {
   const request = { ticket, ...(keepsPlace && { keepsPlace }) };
+  // A node that misses this skips the ticket once it falls silent.
   await Promise.allSettled(
     nodes.map((node) => links.ask(node, "leave", request, timeoutSignal(REQUEST_TIMEOUT_MS))),
   );

@@ -1,6 +1,6 @@
 import { describeDelivered, HEAD_VERDICTS, type RecipeReport } from "@dekuper/client/internal";
 import { LineChart } from "../charts/line-chart.tsx";
-import styles from "./recipe.module.css";
+import styles from "../recipe/recipe.module.css";
 
 const METRICS = {
   accuracy: ["Accuracy", "share of correct labels"],

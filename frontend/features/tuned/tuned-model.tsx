@@ -6,12 +6,12 @@ import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { Card, Skeleton } from "../../ui/page.tsx";
+import styles from "../recipe/recipe.module.css";
+import { TextTable } from "../recipe/text-table.tsx";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import { FollowUpResult } from "./follow-up-result.tsx";
 import { ModelUses } from "./model-uses.tsx";
-import styles from "./recipe.module.css";
 import { Findings, Scores } from "./scores.tsx";
-import { TextTable } from "./text-table.tsx";
 import { useTunedModel } from "./use-tuned-model.ts";
 
 const FIRST_SAMPLES = 4;

@@ -6,8 +6,8 @@ import { CopyButton } from "../../ui/copy.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Skeleton } from "../../ui/page.tsx";
+import styles from "../recipe/recipe.module.css";
 import type { RunSectionProps } from "../watch/run-view.ts";
-import styles from "./recipe.module.css";
 import { useTunedRun } from "./use-follow-up.ts";
 
 const PredictForm = dynamic(async () => (await import("./predict-form.tsx")).PredictForm);

@@ -15,9 +15,9 @@ import { SelectField } from "../../ui/field.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { type PickedItem, topLevelEntriesOf } from "../draft/picked.ts";
 import { FilePicker } from "../draft/picker.tsx";
+import styles from "../recipe/recipe.module.css";
+import { deleteUnreservedFolders, RowFiles, reserveFolder } from "../recipe/row-files.ts";
 import { FollowUpOrder } from "./follow-up-order.tsx";
-import styles from "./recipe.module.css";
-import { deleteUnreservedFolders, RowFiles, reserveFolder } from "./row-files.ts";
 import { draftOfFollowUp } from "./use-follow-up.ts";
 
 const EXAMPLE_LENGTH = 300;

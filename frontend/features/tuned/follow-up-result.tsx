@@ -22,10 +22,10 @@ import { Notice } from "../../ui/notice.tsx";
 import { Card } from "../../ui/page.tsx";
 import { saveStream } from "../../ui/save-stream.ts";
 import { outputSourceOf, readTexts, streamFile } from "../files/transfer.ts";
+import styles from "../recipe/recipe.module.css";
 import { useRunViewStore } from "../supervisor/use-watch.ts";
 import { idOf } from "../watch/run-states.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
-import styles from "./recipe.module.css";
 
 const MAX_FILE_BYTES = 256 * 1024;
 const { predictReport, exportReport, system, table, exported } = FOLLOW_UP_RESULT;
