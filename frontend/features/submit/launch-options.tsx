@@ -51,7 +51,7 @@ function ManagedFields({ draft, onChange, problems, plan: { task, ratePerHour } 
     const isMissing = suggested && fieldOf(draft, "budget") === undefined;
     onChange({ ...(isMissing ? withFields(draft, { budget: suggested }) : draft), managed: {} });
   };
-  // A lab has no managed runs, but an imported draft must still be able to turn this off.
+  // In a lab, only the command and the SDK launch managed runs, but an imported draft must still be able to turn this off.
   if (useNetwork().lab !== undefined && managed === undefined) return null;
   return (
     <div className="stack">

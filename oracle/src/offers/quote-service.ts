@@ -284,6 +284,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
     const unshared = await this.deps.sharedFolders?.refusalOf(envelope);
     if (unshared !== undefined) return { refused: unshared };
     const blocked = problem();
+    this.deps.queue?.setOpen(blocked === undefined);
     if (blocked !== undefined) return { refused: { reason: blocked } };
     try {
       if (this.deps.queue?.isOn) await this.deps.queue.refresh(consumer);

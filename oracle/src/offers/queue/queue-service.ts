@@ -76,6 +76,10 @@ export class QueueService implements Pick<RequestHandlers, "leave" | "queue" | "
     return this.deps.isLab || this.deps.settings().consumers !== undefined;
   }
 
+  setOpen(isOpen: boolean): void {
+    this.tickets.setOpen(isOpen, this.deps.now());
+  }
+
   /** Looks up what the synchronous methods need to know of other accounts and nodes. Never throws. */
   async refresh(consumer?: Address): Promise<void> {
     const isContested = this.tickets.members().size > 1;

@@ -64,6 +64,7 @@ export class Tickets {
   private readonly onChange: (tickets: readonly StoredTicket[]) => void;
   /** The leases with GPUs, and when each was last seen running. */
   private readonly lastUse = new Map<string, { readonly member: Address; readonly at: number }>();
+  private closedAt: number | undefined;
   /** Counts the changes that may alter a plan. */
   revision = 0;
 
@@ -102,6 +103,19 @@ export class Tickets {
     else this.tickets.delete(keyOf(ticket));
     this.save();
     return ticket.lease;
+  }
+
+  /**
+   * Notes whether the node takes orders. Clients turn away from one that does not, so afterwards those who were waiting get the
+   * usual time to be heard again. Otherwise the first to notice would overtake them.
+   */
+  setOpen(isOpen: boolean, now: number): void {
+    const { closedAt } = this;
+    this.closedAt = isOpen ? undefined : (closedAt ?? now);
+    if (!isOpen || closedAt === undefined) return;
+    const waiting = [...this.tickets.values()].filter(({ heardAt }) => heardAt >= closedAt - TICKET_SILENCE_SECONDS);
+    for (const ticket of waiting) Object.assign(ticket, { heardAt: now, isPaused: false });
+    if (waiting.length > 0) this.save();
   }
 
   /** Returns the tickets in their order. */

@@ -57,6 +57,17 @@ describe("a node's queue", () => {
     );
   });
 
+  it("keeps its order through a drain, whichever client notices the end first", () => {
+    const lab = aLab(1, [], [job("a1"), job("b1")]);
+    lab.node.tickets.setOpen(false, lab.node.now);
+    lab.pass(HOUR, []);
+    lab.node.tickets.setOpen(true, lab.node.now);
+    lab.wait(job("b1"));
+    assert.deepEqual(lab.turns(), ["a1"]);
+    lab.pass(61, [job("b1")]);
+    assert.deepEqual(lab.turns(), ["b1"]);
+  });
+
   it("puts the member with the fewest GPUs in the whole lab first, and then alternates", () => {
     const lab = aLab(1, [job("c0")], [job("a1"), job("a2"), job("b1"), job("b2"), job("b3")]);
     assert.deepEqual(lab.order(), ["a1", "b1", "a2", "b2", "b3"]);
