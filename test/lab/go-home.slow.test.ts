@@ -125,8 +125,13 @@ it("a lab with one workstation", { timeout: 1_800_000 }, async (t) => {
 
   await t.test("shows a member who has the GPU, and who waits", async () => {
     const board = () => laptop.run(as("bo", "gpus"));
-    await until("the last controller's ticket", async () => / 3 ada /.test(await board()), { intervalMs: 2_000 });
-    assert.match(await board(), /4090 24GB 1 1 0 .* gpu1 ada 1 .* 1 bo 1 .* gpu1 2 cy 1 .* gpu1 3 ada 1 /);
+    await until("the last controller's ticket", async () => / 3 cy /.test(await board()), {
+      intervalMs: 2_000,
+    });
+    assert.match(
+      await board(),
+      new RegExp(`24GB 1 1 0 .* gpu1 ${HOLDER} 1 .* 1 ada 1 .* gpu1 2 bo 1 .* gpu1 3 cy 1 `),
+    );
   });
 
   const untilLeases = (what: string, count: number, gpus: number) =>

@@ -113,7 +113,9 @@ export class Tickets {
     const { closedAt } = this;
     this.closedAt = isOpen ? undefined : (closedAt ?? now);
     if (!isOpen || closedAt === undefined) return;
-    const waiting = [...this.tickets.values()].filter(({ heardAt }) => heardAt >= closedAt - TICKET_SILENCE_SECONDS);
+    const waiting = [...this.tickets.values()].filter(
+      ({ heardAt }) => heardAt >= closedAt - TICKET_SILENCE_SECONDS,
+    );
     for (const ticket of waiting) Object.assign(ticket, { heardAt: now, isPaused: false });
     if (waiting.length > 0) this.save();
   }

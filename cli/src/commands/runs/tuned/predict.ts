@@ -1,4 +1,3 @@
-import { openAsBlob } from "node:fs";
 import { readdir, stat } from "node:fs/promises";
 import { basename, join, resolve, sep } from "node:path";
 import {
@@ -15,6 +14,7 @@ import { formatFields } from "../../../output/table.ts";
 import type { Terminal } from "../../../output/terminal.ts";
 import type { RunFlags } from "../run.ts";
 import { fitted } from "../tune/preview.ts";
+import { openSeekable } from "../tune/seekable-file.ts";
 import { findTunedRun } from "./find-model.ts";
 import { launch } from "./launch.ts";
 
@@ -28,12 +28,12 @@ interface PredictFlags extends RunFlags, Readonly<Partial<Record<ValueFlag, stri
 
 async function sourceAt(path: string): Promise<Parameters<typeof writePredictionRows>[0]> {
   const facts = await stat(path);
-  if (facts.isFile()) return { name: basename(path), content: await openAsBlob(path) };
+  if (facts.isFile()) return { name: basename(path), content: await openSeekable(path) };
   if (!facts.isDirectory()) throw new DekuperError("USAGE", `${path} is neither a file nor a folder.`);
   const files = [];
   for (const name of await readdir(path, { recursive: true }))
     if ((await stat(join(path, name))).isFile())
-      files.push({ path: name.split(sep).join("/"), open: () => openAsBlob(join(path, name)) });
+      files.push({ path: name.split(sep).join("/"), open: () => openSeekable(join(path, name)) });
   return { files };
 }
 

@@ -5,7 +5,7 @@
 import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import { concatBytes } from "viem";
 import { cellText, type Fields, imageIn, type ReadOptions } from "../dataset/fields.ts";
-import { chunksOf } from "../dataset/formats/lines.ts";
+import { chunksOf, type Seekable } from "../dataset/formats/lines.ts";
 import { peek } from "../dataset/formats/peek.ts";
 import { hashOf } from "../dataset/hash.ts";
 import { openInputs } from "../dataset/inputs.ts";
@@ -124,9 +124,9 @@ class RowList {
   }
 }
 
-/** A file's content must be a `Blob`, because it may be opened twice. Throws `DATA_INVALID`. */
+/** A file's content must be seekable, because it may be opened twice. Throws `DATA_INVALID`. */
 export async function writePredictionRows(
-  source: (DataFile & { readonly content: Blob }) | DataFolder,
+  source: (DataFile & { readonly content: Seekable }) | DataFolder,
   tuned: TunedRun,
   options: PredictionOptions,
 ): Promise<PredictionRows> {
