@@ -34,7 +34,7 @@ import { type ControllerSize, controllerTaskFile } from "./brief.ts";
 import { type BucketPlan, ownerOf, planBucketAccess } from "./bucket.ts";
 import { budgetMarginOf } from "./budget.ts";
 import { expectedOrders, FEE_HEADROOM, readGasPlan } from "./gas.ts";
-import { defaultBudgetOf, fitsBesideController, planQueueWait } from "./in-lab.ts";
+import { defaultBudgetOf, fitsBesideController, planQueueWait, requireUpgradedLab } from "./in-lab.ts";
 import { requireManageable } from "./manageable.ts";
 import { negotiateOvertime, planOvertime } from "./overtime.ts";
 
@@ -178,6 +178,7 @@ export async function proposeManaged<Proposal extends BaseProposal>(
   const trust = trustOf(signer);
   const added = isInLab ? trustedNodesOf(await trust.policy()) : trust.user().nodes;
   const only = trustedNodes(network, task, named, added);
+  if (network.lab !== undefined) requireUpgradedLab(network.lab);
   requireManageable(task, only, isInLab);
   await signer.market.requireRevision(2, "have managed runs");
   const without = (nodes: readonly Address[]) => ({

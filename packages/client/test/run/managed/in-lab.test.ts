@@ -18,6 +18,7 @@ async function proposed({
   vCpus = 4,
   free = 100n * CREDIT,
   trials = 1,
+  serial = 1,
   maxDuration = Infinity,
   change = {} as Partial<PreparedTask>,
 } = {}) {
@@ -30,7 +31,7 @@ async function proposed({
       rates: { gpuHour: 0n, vCpuHour: 10_000n },
     },
   }));
-  const lab = { url: "https://gpu1:4443", certificate: "", founder };
+  const lab = { url: "https://gpu1:4443", certificate: "", founder, serial };
   const market = {
     network: aNetwork({ images: { dekuper: busybox }, lab, endorsers: [{ address: founder }] }),
     nodes: async () => nodes,
@@ -62,6 +63,9 @@ async function proposed({
 }
 
 describe("a managed run in a lab", () => {
+  it("is refused before any order if the founder has not upgraded", () =>
+    rejects(proposed({ serial: 0 }), { code: "VERSION_UNSUPPORTED", hint: /founder to upgrade/ }));
+
   it("needs neither a budget nor a named node, and shares the only workstation with its controller", async () => {
     const { controller, task, problem } = await proposed();
     deepEqual([problem, controller?.node, task.choice?.never], [undefined, address(1), undefined]);
