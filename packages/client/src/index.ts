@@ -2,7 +2,6 @@
 
 export { DekuperError, isDekuperError } from "@dekuper/protocol";
 export type { Allowances } from "./account/allowances.ts";
-export type { QueuePlace } from "./lease/order/queue-ticket.ts";
 // biome-ignore lint/performance/noReExportAll: legacy.ts lists each name
 export * from "./legacy.ts";
 export type { EndKind } from "./model/ends.ts";
