@@ -282,7 +282,12 @@ func TestAPortWhoseQueueIsFullKeepsConnectionsWaiting(t *testing.T) {
 		first, err := net.Dial("tcp", listener.Addr().String())
 		must(t, err)
 		defer first.Close()
-		time.AfterFunc(5500*time.Millisecond, func() { listener.Accept() }) // Later than an agent's own dial gives up.
+		time.AfterFunc(5500*time.Millisecond, func() { // Later than an agent's own dial gives up.
+			// A dial that gives up just as it succeeds leaves a connection behind, which would fill the queue again.
+			for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+				defer conn.Close()
+			}
+		})
 		both.Go(func() {
 			if conn, err := a.connect(0, to, listener.Addr().(*net.TCPAddr).Port); err != nil {
 				t.Errorf("worker %d: %v", to, err)
