@@ -42,7 +42,8 @@ describe("sizing", () => {
     );
 
   it("asks for the GPU memory that the model needs, also with a count", () => {
-    assert.deepEqual(size(135e6), { resources: { gpu: "1x 7GB+", duration: "1h" }, warnings: [] });
+    const { resources, warnings } = size(135e6);
+    assert.deepEqual([resources, warnings], [{ gpu: "1x 7GB+", duration: "1h" }, []]);
     assert.equal(size(8e9, { gpu: "4" }).resources.gpu, "4x 28GB+");
   });
 

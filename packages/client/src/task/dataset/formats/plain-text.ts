@@ -69,10 +69,13 @@ const divideFastText: Divide = (line) => {
   return labels.length === 0 ? undefined : { label, text: line.replace(FASTTEXT_LABEL, "") };
 };
 
+/** On lines of megabytes, a regular expression runs out of stack. */
+const MAX_LABELLED_LINE = 200_000;
+
 const dividing =
   (pattern: RegExp): Divide =>
   (line) =>
-    pattern.exec(line)?.groups as ReturnType<Divide>;
+    line.length > MAX_LABELLED_LINE ? undefined : (pattern.exec(line)?.groups as ReturnType<Divide>);
 
 /** A plain word before a space would match how most sentences begin, and "Name:" a transcript. */
 const DIVIDERS: readonly Divide[] = [
