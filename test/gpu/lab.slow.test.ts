@@ -62,7 +62,7 @@ it("a lab whose founder's machine is a workstation", { timeout: 3_600_000 }, asy
     assert.match(await member.run(task("mesh", script, { providers: 2, workers: 2 })), /heard 42/);
   });
 
-  await t.test("keeps tasks out of its network, and therefore refuses managed runs", async () => {
+  await t.test("keeps tasks out of its network, and still has managed runs", async () => {
     const targets = [`${gpu1.address}:4002`, `${gpu2.address}:4002`];
     for (const target of targets) await member.run(`: < /dev/tcp/${target.replace(":", "/")}`);
     const script = `proxy=$(echo \${HTTPS_PROXY#*//} | tr :/ '  '); for target in ${targets.join(" ")}; do
@@ -70,7 +70,7 @@ it("a lab whose founder's machine is a workstation", { timeout: 3_600_000 }, asy
       (printf 'CONNECT %s HTTP/1.1\\r\\nHost: %s\\r\\n\\r\\n' $target $target; sleep 2) | timeout 5 nc $proxy; done; true`;
     const said = await member.run(task("outside", script, { network: ["*"] }));
     assert.deepEqual([...new Set(said.match(/(?<=HTTP\/1\.\d )\d{3}/g))], ["403"], said);
-    assert.match(await member.run(`! ${task("managed", "true")} --managed --budget 5`), /no managed runs/);
+    assert.match(await member.run(`${task("managed", "true")} --managed`), /controller at gpu\d.*succeeded/);
   });
 
   await t.test("lets a member reach a run while the founder's machine is off", async () => {

@@ -1,4 +1,5 @@
 import { DekuperError, type ErrorDetails, isDekuperError, toJson } from "@dekuper/protocol";
+import { formatTime } from "./format.ts";
 import { MIN_WRAP_WIDTH } from "./table.ts";
 import type { Terminal } from "./terminal.ts";
 import { padEnd, wrapLine } from "./width.ts";
@@ -80,7 +81,9 @@ export function printError(out: Terminal, error: DekuperError, debug: boolean): 
     );
     const width = Math.max(0, ...values.map(([key]) => key.length));
     for (const [key, value] of values) {
-      out.note(`       ${out.paintNote("gray", padEnd(key, width))}  ${value}`);
+      out.note(
+        `       ${out.paintNote("gray", padEnd(key, width))}  ${key === "freeAt" ? formatTime(Number(value)) : value}`,
+      );
     }
     say(`${out.paintNote("cyan", "hint:")}  `, error.hint);
     if (error.code !== "USAGE") out.note(out.paintNote("gray", `       ${error.code}`));

@@ -79,7 +79,7 @@ export const launchCommands: readonly CommandDefinition[] = [
       "dekuper plan train.py --gpu 24GB+ --duration 8h",
       "dekuper plan task.yaml --verbose",
     ],
-    options: [...taskOptions, ...resumeOptions, ...sweepOptions],
+    options: [...taskOptions, waitOption, ...resumeOptions, ...sweepOptions],
     load: async () => (await import("../commands/runs/plan.ts")).plan,
   },
   approveCommand,

@@ -39,7 +39,7 @@ export function BoardPage() {
     <>
       <PageHeader
         title="Who has the GPUs"
-        lead="All members of the lab see this page. Its times assume that runs use their whole time limits."
+        lead="All members of the lab see this page. Its times assume that runs use their whole time limits, plus the time to save their results."
       />
       {error !== null && <ErrorNotice error={error} onRetry={() => void refetch()} />}
       {key === undefined && <Notice tone="info">Only members who are signed in see the runs.</Notice>}

@@ -78,7 +78,9 @@ export function printBoard(
   if (shown.some(({ isSilent, isStarting }) => isSilent && !isStarting))
     out.paragraph("A skipped run keeps its place until its member's machine is back.");
   if (used.length + shown.length > 0)
-    out.paragraph("Times assume that runs use their whole time limits. All members see this.");
+    out.paragraph(
+      "Times assume that runs use their whole time limits, plus the time to save their results. All members see this.",
+    );
   else if (workstations.some(({ gap }) => !gap)) out.paragraph("No run uses a GPU, and none waits.");
 }
 

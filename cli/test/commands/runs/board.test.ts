@@ -43,6 +43,6 @@ it("the board lists each waiting run once, with its best place, and says which w
     seen(),
     /\n +1 +0x0000…002a +1 +2h +5m +in 10m +gpu1, gpu2\n +2 +ada +2 +2h +5m +skipped +gpu1\n\n/i,
   );
-  assert.match(seen(), /gpu3 does not answer.*All members see this/s);
+  assert.match(seen(), /gpu3 does not answer.*All\smembers\ssee\sthis/s);
   assert.deepEqual(overlongLines(seen()), []);
 });

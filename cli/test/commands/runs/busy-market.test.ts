@@ -37,7 +37,8 @@ describe("a busy market", () => {
     const refused = await order("second", "echo here");
     assert.equal(refused.code, 1);
     assert.match(refused.stdout, /^Test GPUs +all machines that fit are in use$/m);
-    assert.match(refused.stderr, /`--wait` starts it/);
+    assert.match(refused.stderr, /cannot run this task now\..*`--wait` starts it/s);
+    assert.equal((await market.run(["plan", join(market.stateDir, "second.yaml"), "--wait"])).code, 0);
     await using second = market.start(["run", `${to}.yaml`, "--to", to, "--wait"]);
     await second.until(/^› waiting for a free provider$/m);
     await market.write("go", "");

@@ -57,14 +57,15 @@ export function noProviderError(
       hint: msg`Try again when one has joined. In a lab, the founder invites a workstation${onCommandLine(" with `dekuper market invite --node`")}.`,
       retryable: false,
     });
+  const when = busy === undefined ? "" : " now";
   const message =
     isRestricted && declined.length > 0
-      ? "No provider that you allow can run this task."
+      ? `No provider that you allow can run this task${when}.`
       : declined.length === 0
         ? NO_PROVIDER_MESSAGE
         : declined.length === 1
-          ? "The only provider on the market cannot run this task."
-          : `None of the ${declined.length} providers can run this task.`;
+          ? `The only provider on the market cannot run this task${when}.`
+          : `None of the ${declined.length} providers can run this task${when}.`;
   if (busy === undefined && isInLab && spec && declined.some(({ refusesRegistry }) => refusesRegistry))
     return new DekuperError("NO_NODE_FITS", message, {
       details,
