@@ -100,6 +100,16 @@ export { tidyCurves } from "./task/curves/libraries.ts";
 export { LogCurves } from "./task/curves/log.ts";
 export { advertisedGpuGb, omittedWords, splitGpuRequest } from "./task/gpu.ts";
 export {
+  LEAD_SEAT,
+  LEAD_TIMEOUT_SECONDS,
+  MAX_MESH_WORKERS,
+  MAX_SEATS,
+  ranksOfSeat,
+  type Seat,
+  type TaskGroup,
+  workersOfSeats,
+} from "./task/group.ts";
+export {
   HUGGING_FACE_URL,
   type HubFile,
   type HubPage,

@@ -86,6 +86,15 @@ const RULES = {
     next: "resume",
     cause: "the command had ended at another provider",
   },
+  "lead-ended": { isFailure: false, label: "done", next: "nothing", cause: "its group's lead had ended" },
+  /** The replica returns once the lead has a provider again. */
+  "lead-lost": { isFailure: true, label: "no lead", next: "move", cause: "its group's lead was lost" },
+  "member-ended": {
+    isFailure: true,
+    label: "stopped",
+    next: "resume",
+    cause: "a role had fewer replicas left than its minimum",
+  },
   drained: {
     isFailure: true,
     label: "drained",
@@ -158,6 +167,9 @@ const KIND_BY_REASON: Readonly<Record<KnownEndReason, EndKind>> = {
   lost: "lost",
   "never-started": "never-started",
   "other-provider-ended": "partner-ended",
+  "lead-ended": "lead-ended",
+  "lead-lost": "lead-lost",
+  "member-ended": "member-ended",
   "task-disk-full": "disk-full",
   "no-gpu": "no-gpu",
   "no-gpu-cpu-build": "no-gpu",

@@ -18,6 +18,7 @@ import { featuresSchema } from "../wire/features.ts";
 import { workersOfSite } from "../wire/sites.ts";
 import { destinationsSchema } from "./destinations.ts";
 import { exclusionsSchema } from "./exclusions.ts";
+import { groupSchema } from "./group.ts";
 import { isImageByDigest } from "./image.ts";
 import { MAX_VOLUMES, mountPathSchema } from "./mounts.ts";
 import { remoteInputsSchema } from "./remote-inputs.ts";
@@ -83,6 +84,8 @@ const plaintextFields = {
   providers: count(MAX_LEASES).min(2).optional(),
   /** Minimum number of providers with which the run can start and continue. If missing or above `providers`, it needs all. */
   minProviders: count(MAX_LEASES).min(1).optional(),
+  /** Set if the task is one replica of a role. */
+  group: groupSchema.optional(),
   /** The command's time limit, seconds. */
   duration: count(MAX_RUN_SECONDS).min(1),
   /** The disk space that each worker's /input takes, in bytes. 0 means that no files are uploaded. */
@@ -187,6 +190,11 @@ export const taskSpecSchema = specFieldsSchema.check(({ value, issues }) => {
   if (minWorkers !== undefined && providers > 1) refuse("minWorkers", "none with several providers");
   for (const field of ["keep", "mounts"] as const)
     if (value[field] !== undefined && providers > 1) refuse(field, "none with several providers");
+  const { group } = value;
+  for (const field of ["providers", "minWorkers", "keep"] as const)
+    if (group !== undefined && value[field] !== undefined) refuse(field, "none in a task with roles");
+  if (group !== undefined && group.seats[group.seat]?.workers !== workers)
+    refuse("workers", "as many as its seat has");
   if (site >= providers) refuse("site", `a site below ${providers}`);
 });
 export type TaskSpec = z.output<typeof taskSpecSchema>;

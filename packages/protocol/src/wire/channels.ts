@@ -248,6 +248,15 @@ export const channels = {
     answer: runStatusSchema,
   },
   /**
+   * Tells the node of a replica which leases now have the other seats of its group. Each `site` is a seat. The list replaces
+   * the previous one, and the request is idempotent.
+   */
+  members: {
+    caller: "consumer",
+    request: z.object({ ...leaseRefSchema.shape, members: z.array(memberSchema).max(MAX_LEASES - 1) }),
+    answer: z.object({}),
+  },
+  /**
    * Starts another task in a lease's warm pods, without a new order (see `rerunProblem`). It replaces the lease's log and
    * result. The request is idempotent.
    */

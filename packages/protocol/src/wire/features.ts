@@ -84,6 +84,8 @@ export const featureWords = {
   signal: "choosing the signal that ends a command",
   /** In a lab, a task whose `network` names `LOCAL_MARKET.host` reaches the founder's server and the endorsed nodes. */
   "lab-access": "managed runs in a lab",
+  /** Adds the spec field `group`, the `members` channel, and the end reasons `lead-ended` and `lead-lost`. */
+  roles: "tasks with roles",
 } as const;
 export type Feature = keyof typeof featureWords;
 
