@@ -21,6 +21,7 @@ import { describeSameNameRuns, runNameOrId } from "./find-run.ts";
 import { printPlanSummary } from "./plan/briefing.ts";
 import { balanceShortfallOf, chosenOffersOf } from "./plan/offers.ts";
 import { printPlan } from "./plan/print-plan.ts";
+import { describeGroupLaunch, printRolesPlan } from "./plan/roles-plan.ts";
 import type { Reporter } from "./reporter.ts";
 
 /** The flags of `dekuper run` that decide what happens if a run of the same name is active. `--yes` implies neither. */
@@ -103,7 +104,7 @@ async function confirmLaunch(
   const isAsked = out.isInteractive && warm?.seconds !== 0 && !(out.isQuiet && context.options.yes);
   context.progress.clear();
   if (!out.json && (isAsked || (problem !== undefined && !out.isQuiet))) {
-    printPlan(out, proposal);
+    (proposal.roles ? printRolesPlan : printPlan)(out, proposal);
     out.line();
   } else printPlanSummary(out, proposal);
   if (problem !== undefined || price === undefined || hired === undefined) throw problem;
@@ -119,7 +120,10 @@ async function confirmLaunch(
   const managed =
     controller &&
     `${naming(trials > 1 ? `${trials} trials` : "the run")} with a controller at ${controller.provider}, for ${formatCost(controller.total, token)} at most in total`;
-  const [question, note] = managed
+  const group = proposal.roles && describeGroupLaunch(proposal);
+  const [question, note] = group
+    ? [`${stopped.length > 0 ? "Stop it and launch" : "Launch"} ${group}?`, `Launching ${group}.`]
+    : managed
     ? [`${stopped.length > 0 ? "Stop it and launch" : "Launch"} ${managed}?`, `Launching ${managed}.`]
     : warm
       ? [`Use ${machine}${longer}?`, `Using ${machine}${longer}.`]

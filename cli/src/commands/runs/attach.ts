@@ -1,15 +1,16 @@
 import type { RunHandle } from "@dekuper/client";
-import { goalOf } from "@dekuper/client/internal";
+import { goalOf, isGroup } from "@dekuper/client/internal";
 import type { Hex } from "viem";
 import { SUPERVISOR_LOG_ENV_VAR } from "../../base/interrupt.ts";
 import type { Handler } from "../../context/handler.ts";
 import { superviseInForeground } from "../../runs/background.ts";
 import { withBoundedLog } from "../../runs/background-log.ts";
-import { findRunsOrGroups, flattenGroups, runsOfGroup } from "../../runs/find-group.ts";
+import { findRunsOrGroups, flattenGroups, groupName, runsOfGroup } from "../../runs/find-group.ts";
 import { unambiguousRunName } from "../../runs/find-run.ts";
 import { providerPrompts } from "../../runs/questions.ts";
 import { Reporter } from "../../runs/reporter.ts";
 import { detachAndReport, followToEnd } from "./follow.ts";
+import { detachRoles, followRoles } from "./roles.ts";
 import { detachTrials, followTrials } from "./sweep.ts";
 
 /** `dekuper attach [RUN...]`: follows existing runs to their end, and supervises those that have no supervisor. */
@@ -23,6 +24,16 @@ export const attach: Handler<{ detach?: boolean; metric?: string }> = async (con
   const show = logFile === undefined ? reporter.show : withBoundedLog(reporter.show, logFile);
   const onEvent: Reporter["show"] = async (event) => (isOne ? show(event) : undefined);
   const found = logFile === undefined ? await findRunsOrGroups(await context.session(), texts) : [];
+  const [only] = found;
+  if (found.length === 1 && only !== undefined && isGroup(only) && only.lead !== undefined) {
+    const group = dekuper.attachRoles(only, { ...options, onEvent });
+    if (flags.detach) return detachRoles(context, group);
+    const held = { runs: [group, ...group.replicas], name: async () => groupName(only) };
+    return superviseInForeground(context, held, (onFollowing) => {
+      onFollowing();
+      return followRoles(context, group, reporter);
+    });
+  }
   // A background supervisor is given the ids of local run records, so it can start even while the chain is unreachable.
   const runs: RunHandle[] =
     logFile === undefined

@@ -57,7 +57,7 @@ export function requireMembers(
 ): RunOverview[] {
   const runs = group.members.flatMap(({ run }) => (isMeant(run) ? run : []));
   if (runs.length > 0) return runs;
-  throw new DekuperError("WRONG_STATE", `No trial of ${group.name} ${lack}.`, {
+  throw new DekuperError("WRONG_STATE", `No ${group.lead ? "member" : "trial"} of ${group.name} ${lack}.`, {
     hint: `\`dekuper show ${groupName(group)}\` lists them.`,
   });
 }
@@ -75,7 +75,7 @@ export async function forEachMember(
   const parts = group.members
     .filter(({ run }) => runs.includes(run))
     .map(({ run, values }) => ({
-      title: `${run.name}: ${describeTrial(values)}`.replace(/\p{Cc}/gu, "?"),
+      title: group.lead ? run.name : `${run.name}: ${describeTrial(values)}`.replace(/\p{Cc}/gu, "?"),
       fields: { name: run.name, id: run.id, values },
       act: () => act(run),
     }));

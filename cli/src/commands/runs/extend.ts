@@ -1,25 +1,27 @@
+import type { RunGroup } from "@dekuper/client";
 import { describeShortfall, type ExtensionProposal } from "@dekuper/client/internal";
 import { costOf, DekuperError, MAX_RUN_SECONDS, parseSeconds } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
-import type { Handler } from "../../context/handler.ts";
+import type { CommandResult, Handler } from "../../context/handler.ts";
 import { formatCost, formatSeconds, formatTime, plural, withGpus } from "../../output/format.ts";
 import { FOREGROUND_RETRY_TIMEOUT_MS, withBackgroundRetry } from "../../runs/background.ts";
-import { orGroup } from "../../runs/find-group.ts";
+import { groupName, orGroup } from "../../runs/find-group.ts";
 import { findRun, runNameOrId, unambiguousRunName } from "../../runs/find-run.ts";
 import { rentedGpusOf } from "../../runs/rented-gpus.ts";
 import { forEachMember, isRunning, requireMembers } from "./each-member.ts";
+
+function parseExtension(time: string): number {
+  const seconds = parseSeconds(time);
+  if (seconds >= 1 && seconds <= MAX_RUN_SECONDS) return seconds;
+  throw new DekuperError("USAGE", `Got ${time}, expected a time from 1s to ${formatSeconds(MAX_RUN_SECONDS)}.`);
+}
 
 const extendRun: Handler<{ isAgreed?: boolean }> = async (
   context,
   [text = "", time = ""],
   { isAgreed = false },
 ) => {
-  const seconds = parseSeconds(time);
-  if (seconds < 1 || seconds > MAX_RUN_SECONDS)
-    throw new DekuperError(
-      "USAGE",
-      `Got ${time}, expected a time from 1s to ${formatSeconds(MAX_RUN_SECONDS)}.`,
-    );
+  const seconds = parseExtension(time);
   const session = await context.session();
   const { token } = session;
   const found = await findRun(session, text);
@@ -67,7 +69,8 @@ const extendRun: Handler<{ isAgreed?: boolean }> = async (
 /** `dekuper extend RUN TIME`: raises the time limit of a run, or of a sweep's running trials, at the same hourly price. */
 export const extend = orGroup(extendRun, async (context, group, [, time = ""]) => {
   const runs = requireMembers(group, isRunning, "is running");
-  const seconds = parseSeconds(time);
+  const seconds = parseExtension(time);
+  if (group.lead !== undefined) return extendRoles(context, group, seconds);
   const more = runs.reduce((sum, { ratePerHour }) => sum + costOf(ratePerHour, seconds), 0n);
   const cost = formatCost(more, (await context.session()).token);
   if (context.out.isInteractive)
@@ -76,6 +79,36 @@ export const extend = orGroup(extendRun, async (context, group, [, time = ""]) =
     );
   return forEachMember(context, group, runs, ({ id }) => extendRun(context, [id, time], { isAgreed: true }));
 });
+
+/** Extends the running members of a task with roles, after one question about their one budget. */
+async function extendRoles(context: CommandContext, group: RunGroup, seconds: number): Promise<CommandResult> {
+  const { dekuper, token } = await context.session();
+  const name = groupName(group);
+  const handle = dekuper.attachRoles(group, { signal: context.signal });
+  let proposed: ExtensionProposal | undefined;
+  const confirm = async (proposal: ExtensionProposal): Promise<void> => {
+    proposed = proposal;
+    await confirmExtension(context, `${name} by ${formatSeconds(seconds)}`, name, proposal, false);
+    context.progress.step(`extending ${name}`);
+  };
+  await withBackgroundRetry(context, [handle, ...handle.replicas], () =>
+    handle.extend(seconds, { confirm, patienceMs: FOREGROUND_RETRY_TIMEOUT_MS }),
+  );
+  const { timeLimitAt = null } = await handle.overview();
+  const { more = null, atMost = null, shortfall = null } = proposed ?? {};
+  return {
+    json: { name: group.name, seconds, more, atMost, timeLimitAt, shortfall },
+    print: (out) => {
+      const until = timeLimitAt === null ? "" : `, until about ${formatTime(timeLimitAt)}`;
+      out.paragraph(`${name} has ${formatSeconds(seconds)} more${until}.`);
+      if (more !== null && atMost !== null)
+        out.paragraph(
+          `That costs ${formatCost(more, token)} at most, and the whole group ${formatCost(atMost, token)}.`,
+        );
+      out.next(`dekuper show ${name}`);
+    },
+  };
+}
 
 /**
  * Asks the user to confirm the cost of an extension. Without a terminal, `--yes` is required only if the run could exceed

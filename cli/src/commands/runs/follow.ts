@@ -17,6 +17,7 @@ import { detach, ensureStandbyProcess } from "../../runs/background.ts";
 import { displayPath, shortRunId, unambiguousRunName } from "../../runs/find-run.ts";
 import { stayOnNoticeOf } from "../../runs/going-home.ts";
 import type { Reporter } from "../../runs/reporter.ts";
+import { membersJson, printMembers } from "../../runs/member-table.ts";
 import { describeWarmMachine, runSecondsOf } from "../../runs/run-view.ts";
 import { describeRetention } from "./copies.ts";
 import { explainEnd } from "./explain-end.ts";
@@ -86,10 +87,11 @@ export async function followToEnd(
     reporter.start({ name, taskId });
   };
   await reporter.onOrdered();
-  const { run, end, delivery, canResume } = await handle.result();
+  const { run, end, delivery, canResume, group } = await handle.result();
   const session = await context.session();
   const { market, token } = session;
-  const { id, taskId, leases, ratePerHour, paid, cost, warmUntil } = run;
+  const { id, taskId, leases, ratePerHour, paid, warmUntil } = run;
+  const { cost } = group ?? run;
   const record = run.record ?? (await handle.record());
   const node = leases[0]?.node;
   const name = await unambiguousRunName(session, run);
@@ -144,6 +146,7 @@ export async function followToEnd(
       ...(retention && { expiring: `This machine keeps the ${retention}.` }),
       ...(model && { model: model.json }),
       ...followUp?.json,
+      ...(group && { name: group.name, members: membersJson(group) }),
     },
     exitCode,
     print: (out) => {
@@ -163,6 +166,10 @@ export async function followToEnd(
         ["reuse", delivery.files.length > 0 && !isWarm ? reuse : undefined],
       ];
       out.line();
+      if (group !== undefined) {
+        printMembers(out, group, token);
+        out.line();
+      }
       printFields(out, [
         [
           "outcome",

@@ -7,6 +7,7 @@ import { planSummaryJson, printPlanSummary } from "../../runs/plan/briefing.ts";
 import { offersJson } from "../../runs/plan/offers.ts";
 import { printPlan } from "../../runs/plan/print-plan.ts";
 import { addResumeFlag } from "../../runs/plan/resume-messages.ts";
+import { printRolesPlan } from "../../runs/plan/roles-plan.ts";
 import { waitsByDefault } from "../../runs/questions.ts";
 import { Reporter } from "../../runs/reporter.ts";
 import { taskOptionsOf } from "../../task/launch-options.ts";
@@ -60,9 +61,10 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
       running: namesakes.map(({ taskId }) => taskId),
       problem: problem?.toJSON() ?? null,
     },
-    exitCode: proposal.offers.length === 0 && proposal.trials > 0 ? 1 : 0,
+    exitCode: proposal.price === undefined && proposal.trials > 0 ? 1 : 0,
     print: (out) => {
-      if (proposal.trials > 0) printPlan(out, proposal, wanted.again);
+      if (proposal.roles) printRolesPlan(out, proposal);
+      else if (proposal.trials > 0) printPlan(out, proposal, wanted.again);
       if (trials && proposal.trials > 0) out.line();
       for (const words of trials ? describeSweep(proposal, out.caller) : []) out.paragraph(words);
       const others = namesakes.filter(({ id }) => id !== warm?.run.id);

@@ -16,6 +16,7 @@ import { type TaskCommandLineFlags, taskFromCommandLine } from "../../task/typed
 import { expireLocalCopies } from "./copies.ts";
 import { detachAndReport, followToEnd } from "./follow.ts";
 import { plan } from "./plan.ts";
+import { detachRoles, followRoles } from "./roles.ts";
 import { sweep } from "./sweep.ts";
 import { rerunWithoutSweepError } from "./sweep-messages.ts";
 
@@ -61,22 +62,27 @@ const submit: Handler<RunFlags> = async (context, args, flags) => {
     ...normalizeResumeFlags(flags),
   };
   const runs: RunHandle[] = [];
-  const name = async () => unambiguousRunName(session, await (runs[0] as RunHandle).overview());
+  const name = async (): Promise<string> => {
+    const first = await (runs[0] as RunHandle).overview();
+    return first.sweep ?? unambiguousRunName(session, first);
+  };
+  const onSubmitted = (run: RunHandle): void => void runs.splice(0, runs.length, run, ...run.replicas);
   return superviseInForeground(
     context,
     { runs, name, stopsOnExit: flags.stopOnExit },
     async (onFollowing) => {
       const started = await launchWithManagedOffer(context, flags.detach, options, (chosen) =>
-        session.dekuper.run(wanted.path, { ...chosen, onSubmitted: (run) => runs.splice(0, 1, run) }),
+        session.dekuper.run(wanted.path, { ...chosen, onSubmitted }),
       ).catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));
       const { task, proposal } = started.admission;
       if (task !== undefined) await save();
       const record = await started.record();
       const known = task ?? record.run;
       const told = known && planSummaryJson(context.out.caller, known, proposal, record);
-      if (flags.detach) return detachAndReport(context, started, told);
+      const hasRoles = record.trial?.replica !== undefined;
+      if (flags.detach) return (hasRoles ? detachRoles : detachAndReport)(context, started, told);
       onFollowing();
-      return followToEnd(context, started, reporter, { again: wanted.again, told });
+      return (hasRoles ? followRoles : followToEnd)(context, started, reporter, { again: wanted.again, told });
     },
   );
 };

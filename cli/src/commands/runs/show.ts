@@ -55,6 +55,7 @@ import { historyOf, type TimelineEntry } from "./history.ts";
 import { waitForChange } from "./long-poll.ts";
 import { paymentsOf } from "./payments.ts";
 import { describeEarlierSave } from "./result.ts";
+import { showRoles } from "./roles.ts";
 import { showGroup } from "./sweep-show.ts";
 import { describeTotal, printTraining, trainingJson, withEarlierMetrics } from "./training.ts";
 
@@ -380,4 +381,6 @@ function suggestedCommandsFor(run: RunOverview, name: string): string[] {
   return [...(run.leases.length === 0 || run.isSuperseded ? [] : [`dekuper logs ${name}`]), "dekuper list"];
 }
 
-export const show = orGroup(showRun, showGroup);
+export const show = orGroup(showRun, (context, group, ...rest) =>
+  group.lead ? showRoles(context, group) : showGroup(context, group, ...rest),
+);

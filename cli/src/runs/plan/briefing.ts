@@ -13,6 +13,7 @@ import type { Terminal } from "../../output/terminal.ts";
 import { controllerJson } from "../../task/managed.ts";
 import { balanceShortfallOf, chosenOffersOf } from "./offers.ts";
 import { proposalMessages, taskFields } from "./print-plan.ts";
+import { rolesJson, tellRolesPlan } from "./roles-plan.ts";
 import { planTitleOf, shortPlanFields } from "./short-plan.ts";
 
 /** Returns the command, setup and warnings that the user should see before a launch. See docs/reference/json.md for the fields. */
@@ -35,6 +36,7 @@ export function planSummaryJson(
     shortfall: (found && balanceShortfallOf(found)) ?? null,
     resume: found?.resume ?? null,
     ...(found && controllerJson(found)),
+    ...(found?.roles && { roles: rolesJson(found.roles) }),
   };
 }
 
@@ -43,6 +45,7 @@ export function printPlanSummary(out: Terminal, found: Proposal): void {
   if (out.isQuiet) return;
   const { stderr } = out.streams;
   const columns = stderr.isTTY ? stderr.columns : undefined;
+  if (found.roles !== undefined) return tellRolesPlan(out, found, columns);
   out.tell(`${found.task.spec.name}: ${planTitleOf(found)}`);
   const fields = out.isVerbose ? taskFields(found) : shortPlanFields(found, [], { columns });
   for (const line of formatFields(fields, columns, (name) => out.paintNote("gray", name))) out.tell(line);

@@ -86,10 +86,11 @@ function describeExcludedPaths({ leftOut }: InputSummary): string {
 }
 
 /** Returns a warning if the balance would run out before the run or sweep ends. */
-function balanceWarning(found: Proposal): string | undefined {
+export function balanceWarning(found: Proposal): string | undefined {
   const { token, trials } = found;
   const shortfall = balanceShortfallOf(found);
-  if (shortfall === undefined) return undefined;
+  // The balance counts for a task with roles as a whole.
+  if (shortfall === undefined || (found.task.spec.group && !found.roles)) return undefined;
   if (trials === 1) return describeShortfall(shortfall, token);
   return `Your balance ends before the ${trials} trials do. Add ${formatCost(shortfall.missing, token)} so that all reach their time limit.`;
 }
@@ -197,7 +198,7 @@ export function taskFields(found: Proposal): PlanField[] {
 }
 
 /** Returns the short plan's lines about the chosen providers and the cost. */
-function providerAndCostFields(out: Terminal, found: Proposal): PlanField[] {
+export function providerAndCostFields(out: Terminal, found: Proposal): PlanField[] {
   const { offers, hires, token, warm, task } = found;
   const hired = chosenOffersOf(found);
   if (hired === undefined) return [];
@@ -256,7 +257,7 @@ function describeTrackRecord({ runs, failed }: ProviderTrackRecord): string {
   return `${runs} there, ${failed === 0 ? "each with" : `${failed} without`} a result`;
 }
 
-function printOffers(out: Terminal, found: Proposal): void {
+export function printOffers(out: Terminal, found: Proposal): void {
   const { task, offers, account, token } = found;
   const hasGpus = task.spec.resources.gpus > 0;
   const isElastic = task.spec.minWorkers !== undefined;
@@ -318,7 +319,7 @@ function printOffers(out: Terminal, found: Proposal): void {
   ]);
 }
 
-function printDeclined(out: Terminal, { declined }: Proposal): void {
+export function printDeclined(out: Terminal, { declined }: Proposal): void {
   if (declined.length === 0) return;
   out.line();
   printTable(

@@ -38,6 +38,10 @@ const DUTIES = {
     title: "The provider does not accept the task's key",
     remedy: msg`Check this machine's connection${onCommandLine(", or end the billing with `dekuper stop RUN --now`")}.`,
   },
+  members: {
+    title: "A provider cannot be told where the group's other members are",
+    remedy: "Check this machine's connection. Until then, its replica does not reach new members.",
+  },
   "bucket-grant": { title: "The provider got no new presigned URLs for the bucket", remedy: CHECK_BUCKET },
   "bucket-upload": { title: "The provider cannot write to the bucket", remedy: CHECK_BUCKET },
   webhook: { title: "The webhook was not told", remedy: "Check the URL in the task's `notify`." },

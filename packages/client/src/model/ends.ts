@@ -143,8 +143,9 @@ export const endRuleOf = (kind: string): EndRule => getOwnEntry(END_RULES, kind)
 export const isPreemption = (kind: EndKind | undefined): boolean =>
   kind === "preempted" || kind === "preempted-unsaved";
 
-/** Tells whether the owner took the machines back, and so may sell them again. */
-export const isTakenBack = (kind: EndKind | undefined): boolean => kind === "drained" || isPreemption(kind);
+/** Tells whether a provider took its machines back without any fault, and so may sell them again. */
+export const isTakenBack = (kind: EndKind | undefined): boolean =>
+  kind === "drained" || kind === "lead-lost" || isPreemption(kind);
 
 const KIND_BY_OUTCOME: Readonly<Record<KnownOutcome, EndKind>> = {
   Success: "succeeded",

@@ -9,7 +9,7 @@ import { dirname, join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { DekuperError, type Network, type TaskFile } from "@dekuper/protocol";
 import { currentNetwork, decodeText } from "@dekuper/protocol/internal";
-import type { Hex } from "viem";
+import { bytesToHex, type Hex } from "viem";
 import { readKeyFile } from "../account/key-file.ts";
 import { systemClock } from "../base/clock.ts";
 import type { ScanOptions } from "../chain/log-cache.ts";
@@ -29,6 +29,7 @@ import type { Proposal } from "../run/proposal.ts";
 import type { RunRecord } from "../run/record.ts";
 import type { RunHandle } from "../run/run-handle.ts";
 import { type RunOptions, reportMessage, type Submission } from "../run/submission.ts";
+import { replicasOf } from "../task/roles.ts";
 import { taskOfTrial, trialsOf } from "../task/trials.ts";
 import type { Signer } from "../transport/signer.ts";
 import { type AccessCallback, accessOptionsOf } from "./access/gate.ts";
@@ -83,7 +84,7 @@ export interface ConnectOptions {
 }
 
 export interface TaskOptions extends RunOptions, AccessCallback {
-  /** The folder for the result. Default: `./NAME-ID`, and for a sweep `./NAME-sweep`, with a folder for each trial. */
+  /** The folder for the result. Default: `./NAME-ID`, and for a sweep `./NAME-sweep`. Each trial or replica gets a folder in it. */
   readonly to?: string | undefined;
   /** A parsed task to use instead of reading the task file: see `readTaskFile`. */
   readonly file?: TaskFile | undefined;
@@ -228,6 +229,8 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
       readonly sweep?: readonly string[] | undefined;
     } = {},
   ): Promise<Proposal> {
+    const replicas = options.sweep === undefined ? await this.#replicasOf(path, options) : undefined;
+    if (replicas !== undefined) return this.proposeRoles(replicas, options);
     if (options.sweep === undefined)
       return this.propose(this.#submissionOf(path, options), options, options.trials);
     const { keep: _, ...file } = options.file ?? (await readTaskFile(path));
@@ -239,8 +242,11 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
   /**
    * Runs a task file, like `dekuper run`, on the project's kept machine or at the best provider. Resolves once the run has
    * a machine or, with `wait`, starts waiting for one. An unchanged task that is already running is not paid for twice.
+   * For a task with roles, the handle is the whole group's.
    */
-  run(path: string, options: TaskOptions & Parameters<Dekuper["start"]>[1] = {}): Promise<RunHandle> {
+  async run(path: string, options: TaskOptions & Parameters<Dekuper["start"]>[1] = {}): Promise<RunHandle> {
+    const replicas = await this.#replicasOf(path, options);
+    if (replicas !== undefined) return this.startRoles(replicas, options);
     return this.start(this.#submissionOf(path, options), options);
   }
 
@@ -320,6 +326,25 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
         results: { isChosen: options.to !== undefined, setAside },
       };
     });
+  }
+
+  /** Returns undefined unless the task has roles. */
+  async #replicasOf(path: string, options: TaskOptions): Promise<Submission[] | undefined> {
+    const file = options.file ?? (await readTaskFile(path));
+    if (file.roles === undefined) return undefined;
+    if (options.after !== undefined)
+      throw new DekuperError("USAGE", "A task with roles cannot start with the files of an earlier run.", {
+        hint: "Give a role an input such as run://NAME/model.",
+      });
+    const id = bytesToHex(crypto.getRandomValues(new Uint8Array(32)));
+    const folder = options.to ?? `${file.name}-${id.slice(2, 10)}`;
+    const shared = { ...options, access: accessOptionsOf(options) }; // one warning for all replicas
+    return replicasOf(file, id).map(({ file: own, ...replica }) => ({
+      ...this.#submissionOf(path, { ...shared, file: own, to: join(folder, replica.name) }),
+      trial: { sweep: file.name, number: replica.seat + 1, values: { role: replica.role } },
+      replica: { ...replica, budget: file.budget },
+      results: { isChosen: options.to !== undefined, setAside },
+    }));
   }
 
   #submissionOf(path: string, options: TaskOptions): Submission {

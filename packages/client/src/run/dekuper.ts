@@ -12,6 +12,8 @@ import { overviewOf, type RunOverview } from "./overview.ts";
 import type { Proposal } from "./proposal.ts";
 import { RunReader } from "./read/reader.ts";
 import type { Origin } from "./record.ts";
+import { admitRoles, proposeRoles } from "./roles/admission.ts";
+import { GroupHandle } from "./roles/group-handle.ts";
 import { RunHandle } from "./run-handle.ts";
 import { findNewestSavedWork, projectRunsNamed } from "./saved-work.ts";
 import type { RunSelection } from "./selection.ts";
@@ -54,6 +56,24 @@ export class Dekuper {
   async proposeSweep(submissions: readonly Submission[], options: RunOptions = {}): Promise<Proposal> {
     await this.account.check();
     return proposeSweep(this.account, submissions, options);
+  }
+
+  /** @internal Like `propose`, for the replicas of a task with roles. */
+  async proposeRoles(replicas: readonly Submission[], options: RunOptions = {}): Promise<Proposal> {
+    await this.account.check();
+    return proposeRoles(this.account, replicas, options);
+  }
+
+  /** @internal Like `start`, for the replicas of a task with roles. */
+  async startRoles(
+    replicas: readonly Submission[],
+    options: RunOptions & { onSubmitted?(run: RunHandle): void } = {},
+  ): Promise<RunHandle> {
+    await this.account.check();
+    const group = this.#own(await admitRoles(this.account, replicas, options));
+    options.onSubmitted?.(group);
+    if (group.admission.isNew) await group.start();
+    return group;
   }
 
   /** Records one task or the trials of a sweep, and returns without ordering them. Each run's supervisor sends its order. */
@@ -124,7 +144,7 @@ export class Dekuper {
     }
   }
 
-  /** Finds the sweep or job array that a name means, if this machine has launched it. Throws `NOT_FOUND`. */
+  /** Finds the sweep, job array or task with roles that a name means, if this machine has launched it. Throws `NOT_FOUND`. */
   async findGroup(name: string): Promise<RunGroup> {
     try {
       await this.find(name);
@@ -139,7 +159,7 @@ export class Dekuper {
 
   /**
    * Returns a handle for an existing run, even if another program or machine started it. Given the `id` of a handle, it
-   * normally does not need to query the chain.
+   * normally does not need to query the chain. The name of a task with roles gives the handle of the whole group.
    */
   async attach(run: string | RunOverview, options: RunOptions = {}): Promise<RunHandle> {
     const { account } = this;
@@ -148,9 +168,19 @@ export class Dekuper {
         ? await account.host.store.load(run as Hex)
         : undefined;
     if (record !== undefined && record.run?.spec.keep === undefined) return this.open(record.id, options);
-    return this.#own(
-      await RunHandle.of(account, typeof run === "string" ? await this.find(run) : run, options),
-    );
+    try {
+      const found = typeof run === "string" ? await this.find(run) : run;
+      return this.#own(await RunHandle.of(account, found, options));
+    } catch (error) {
+      if (!(error instanceof NameOfGroup) || error.group.lead === undefined) throw error;
+      return this.attachRoles(error.group, options);
+    }
+  }
+
+  /** @internal Returns the handle of a task with roles. */
+  attachRoles({ members }: RunGroup, options: RunOptions = {}): RunHandle {
+    const records = members.flatMap(({ run }) => run.record ?? []);
+    return this.#own(GroupHandle.ofRecords(this.account, records, options));
   }
 
   /** @internal Returns the run of this name and project that `resume` would take its files from. It asks their providers. */

@@ -4,12 +4,14 @@
  */
 
 import { CapacityWatch, type PendingOffer, searchBackoff } from "../lease/order/capacity-watch.ts";
-import { QueueTicket } from "../lease/order/queue-ticket.ts";
+import { GangTicket } from "../lease/order/gang-ticket.ts";
+import { QueueTicket, type Ticket } from "../lease/order/queue-ticket.ts";
 import type { StoredError } from "../model/stored-error.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 import type { Step } from "./plan.ts";
 import { hasPlaceChanged, ticketIdOf, withPlace } from "./queue-place.ts";
 import { type RunRecord, stopRequestOf } from "./record.ts";
+import { isLead } from "./roles/members.ts";
 import type { StepContext } from "./steps/context.ts";
 import { waitingActivity } from "./waiting.ts";
 
@@ -19,16 +21,18 @@ export const MARKET_REFRESH_SECONDS = 300;
 export class PausedSearches {
   /** Both are keyed like the record's `retries`. */
   readonly #paused = new Map<string, { readonly watch: CapacityWatch; readonly since: number }>();
-  readonly #tickets = new Map<string, QueueTicket>();
+  readonly #tickets = new Map<string, Ticket>();
   #leaving: Promise<unknown> = Promise.resolve();
 
   /** Ends a pause, because its step is taken. Returns the step's ticket, if it may wait for a provider. */
-  resume(key: string, { kind }: Step, record: RunRecord, links: PeerConnections): QueueTicket | undefined {
+  resume(key: string, { kind }: Step, record: RunRecord, links: PeerConnections): Ticket | undefined {
     this.#paused.delete(key);
     const { waits, waitsUntil } = record.terms ?? {};
     const mayWait = kind === "hire" ? waits || waitsUntil : kind === "replace" || kind === "move";
-    if (mayWait && !this.#tickets.has(key))
-      this.#tickets.set(key, new QueueTicket(links, ticketIdOf(record, key), record.createdAt));
+    if (mayWait && !this.#tickets.has(key)) {
+      const Kind = kind === "hire" && isLead(record) ? GangTicket : QueueTicket;
+      this.#tickets.set(key, new Kind(links, ticketIdOf(record, key), record.createdAt));
+    }
     return this.#tickets.get(key);
   }
 

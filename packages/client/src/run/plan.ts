@@ -27,6 +27,7 @@ import {
   stopRequestOf,
   unassignedSitesOf,
 } from "./record.ts";
+import type { LeadState } from "./roles/members.ts";
 import { isAwaitingRun } from "./waiting.ts";
 
 /** An action for the supervisor to take. Each step is safe to repeat, and saves its effect in the record. */
@@ -49,6 +50,8 @@ export type Step =
   | { readonly kind: "extend"; readonly request: ExtendRequest }
   /** Settles a request without acting on it, because it is already fulfilled or is refused. */
   | { readonly kind: "answer"; readonly request: RunRequest; readonly refusal?: StoredError | undefined }
+  /** Records a request to stop a replica, because its lead has ended. */
+  | { readonly kind: "follow-lead" }
   /** Records how the run has ended. */
   | { readonly kind: "conclude" }
   | { readonly kind: "deliver" }
@@ -63,6 +66,8 @@ export interface PlanFacts {
   /** The ids of the requests that other processes are working on. */
   readonly taken: ReadonlySet<string>;
   readonly canDeliver: boolean;
+  /** Set for a replica other than the lead. */
+  readonly lead?: LeadState | undefined;
 }
 
 const WAIT: Step = { kind: "wait" };
@@ -87,15 +92,17 @@ export function planRun(record: RunRecord, facts: PlanFacts, now: number): Step 
     if (isOwed && !isGivenUp(record.retries.deliver)) return whenDue(record, { kind: "deliver" }, now);
     return { kind: "close" };
   }
-  if (runOf(record) === undefined)
-    return stopRequestOf(record) ||
-      isGivenUp(record.retries.hire) ||
-      now > (record.controller?.waitsUntil ?? now)
-      ? { kind: "conclude" }
-      : whenDue(record, { kind: "hire" }, now);
+  if (facts.lead === "ended" && !stopRequestOf(record)) return { kind: "follow-lead" };
+  // The lead's launch orders each role's minimum, and further replicas join a lead that runs.
+  const mayOrder = facts.lead !== "absent";
+  if (runOf(record) === undefined) {
+    const isLate = facts.lead === undefined && now > (record.controller?.waitsUntil ?? now);
+    if (stopRequestOf(record) || isGivenUp(record.retries.hire) || isLate) return { kind: "conclude" };
+    return mayOrder ? whenDue(record, { kind: "hire" }, now) : WAIT;
+  }
   // The run is not being watched, so its result stays at the provider.
   if (facts.sites === undefined) return stopRequestOf(record) && !isStopping ? { kind: "conclude" } : WAIT;
-  return planWatchedRun(record, facts.sites, now);
+  return planWatchedRun(record, facts.sites, mayOrder, now);
 }
 
 /** Decides the next step for one request to stop, extend or move the run. */
@@ -133,7 +140,12 @@ function planUncertainOrders(record: RunRecord, now: number): Step | undefined {
   return pending && whenDue(record, { kind: "settle" }, now);
 }
 
-function planWatchedRun(record: RunRecord, seen: readonly ObservedSite[], now: number): Step {
+function planWatchedRun(
+  record: RunRecord,
+  seen: readonly ObservedSite[],
+  mayOrder: boolean,
+  now: number,
+): Step {
   const vacancies = unassignedSitesOf(record);
   const sites = seen.map((site, at) => (vacancies[at] ? asUnassigned(site) : site));
   // A supervisor decided to give up these sites, but may have died before it stopped them.
@@ -151,7 +163,9 @@ function planWatchedRun(record: RunRecord, seen: readonly ObservedSite[], now: n
     const retry = record.retries[retryKeyOf(record, change)];
     const isLate = now > (vacancies[change.site]?.until ?? now) + extension;
     if (record.run === undefined || stopRequestOf(record) || isGivenUp(retry) || isLate) return "never";
-    return (retry?.againAt ?? 0) > now ? "later" : "now";
+    // A site is vacated at once, so that its phase shows that it waits.
+    const isHeld = !mayOrder && (change.kind === "drain" || vacancies[change.site] !== undefined);
+    return isHeld || (retry?.againAt ?? 0) > now ? "later" : "now";
   };
   const step = planSites(requireOrdered(record), sites, may, now);
   if (step.kind === "over") return whenDue(record, { kind: "conclude" }, now);

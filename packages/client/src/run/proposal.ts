@@ -59,6 +59,8 @@ export interface Proposal extends FoundOffers {
   readonly trials: number;
   /** @internal For a sweep, what happens to each trial. `trials` counts only those that are launched. */
   readonly sweep?: SweepPlan | undefined;
+  /** For a task with roles, what each role gets. `price` then covers all replicas, and `offers` are the lead's. */
+  readonly roles?: readonly RoleProposal[] | undefined;
   /** The price of one run. On a kept machine, `atMost` covers all its runs. Missing if no provider accepts the task. */
   readonly price?: { readonly ratePerHour: bigint; readonly atMost: bigint } | undefined;
   /** @internal The GPUs that `price` buys for each worker. A sweep or a waiting run may get those of several providers. */
@@ -76,6 +78,19 @@ export interface Proposal extends FoundOffers {
   readonly controller?: ControllerProposal | undefined;
   /** Set if the task starts from scratch, although `resume` could continue from this run's saved work. */
   readonly unused?: RunOverview | undefined;
+}
+
+export interface RoleProposal {
+  readonly name: string;
+  /** How many replicas must start together, and how many may run. A budget can make `most` lower than the task file's. */
+  readonly fewest: number;
+  readonly most: number;
+  /** The providers that it would use, the best first. */
+  readonly offers: readonly FoundOffer[];
+  /** What all its replicas may cost. Missing if no provider accepts the role. */
+  readonly price?: Proposal["price"];
+  /** @internal The proposal for its first replica. */
+  readonly first: Proposal;
 }
 
 interface ProposalOptions {

@@ -102,6 +102,20 @@ export interface Trial {
   readonly isDropped?: boolean | undefined;
   /** @internal True if the user asked for this run in place of an earlier result. */
   readonly isRerun?: boolean | undefined;
+  /** @internal Set if the group is a task with roles, and no sweep. */
+  readonly replica?: ReplicaInfo | undefined;
+}
+
+/** @internal A run's place in a task with roles. */
+export interface ReplicaInfo {
+  /** Its host name, such as `trainer` or `rollout-0`. */
+  readonly name: string;
+  readonly role: string;
+  readonly seat: number;
+  /** True for the lead and for each role's minimum, which are ordered together. */
+  readonly isRequired: boolean;
+  /** The record ids of all members, the lead first. Replicas that the budget does not cover have none. */
+  readonly members: readonly Hex[];
 }
 
 /** What the user agreed to before the first order. */

@@ -14,6 +14,7 @@ import type { PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
 import type { SupervisorEvent } from "./events.ts";
 import { type ExtensionProposal, prepareExtendRequest } from "./extension.ts";
+import type { RunGroup } from "./groups/group.ts";
 import type { SweepPlan } from "./groups/sweep-plan.ts";
 import type { Delivery } from "./host.ts";
 import { hasRemoteController } from "./managed/control.ts";
@@ -56,6 +57,8 @@ export interface RunResult {
   readonly delivery?: Delivery | undefined;
   /** True if the run did not succeed, but saved work to resume from. */
   readonly canResume: boolean;
+  /** For a task with roles, all members and their total cost. The other fields are the lead's. */
+  readonly group?: RunGroup | undefined;
 }
 
 interface RequestOptions {
@@ -99,6 +102,8 @@ export async function ensureRecord(account: Account, run: RunOverview): Promise<
 export class RunHandle {
   /** Pass this id to `attach` or to the CLI to find the run again. */
   readonly id: Hex;
+  /** For a task with roles, the members other than the lead. This handle supervises, stops and extends them too. */
+  readonly replicas: readonly RunHandle[] = [];
   /** @internal */
   readonly admission: Admission;
   readonly #account: Account;

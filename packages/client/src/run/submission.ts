@@ -1,3 +1,4 @@
+import type { TaskFile } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { checkedTrustOption, mergeProviderChoices } from "../model/provider-choice.ts";
 import type { PreparedTask } from "../task/task.ts";
@@ -7,7 +8,7 @@ import type { ControllerSettings } from "./managed/proposal.ts";
 import type { IfRunningChoice, Namesake } from "./namesakes.ts";
 import type { RunOverview } from "./overview.ts";
 import type { Proposal } from "./proposal.ts";
-import type { Origin, Trial } from "./record.ts";
+import type { Origin, ReplicaInfo, Trial } from "./record.ts";
 import type { ConfirmCallbacks } from "./steps/context.ts";
 
 /** A task that the user wants to run. */
@@ -19,6 +20,8 @@ export interface Submission {
   readonly to?: string | undefined;
   /** Set for a trial of a sweep. */
   readonly trial?: Omit<Trial, "sweepId"> | undefined;
+  /** @internal Set for a replica of a role. `budget` is that of the whole group, as the task file has it. */
+  readonly replica?: (Omit<ReplicaInfo, "members"> & Pick<TaskFile, "budget">) | undefined;
   /** @internal For a trial, the folder that contains `to` and the other trials' results. */
   readonly results?: SweepFolder | undefined;
 }

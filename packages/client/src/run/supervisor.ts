@@ -35,6 +35,9 @@ import {
   runOf,
   stopRequestOf,
 } from "./record.ts";
+import { launchGroup, launchLockOfGroup } from "./roles/launch.ts";
+import { isLead, leadStateOf, withStopRequest } from "./roles/members.ts";
+import { announceMembers, tendGroup } from "./roles/tend.ts";
 import { redactorOf } from "./secrets.ts";
 import {
   type ConfirmCallbacks,
@@ -125,6 +128,8 @@ export class Supervisor {
   /** Follows the run until it is closed. If another process supervises it, this one watches and takes over when that exits. */
   async follow(signal: AbortSignal, copying?: Promise<void>): Promise<RunRecord> {
     const account = this.#account;
+    const over = new AbortController();
+    let tending: Promise<void> | undefined;
     try {
       const begin = () => this.claim().then(() => account.check());
       const begun = await this.#health.duties.persist({ type: "chain" }, begin, {
@@ -146,7 +151,9 @@ export class Supervisor {
         if ((record.end === undefined || isOver) && (await this.claim())) await this.#observer.close();
         else await this.#observer.wait(POLL_INTERVAL_MS, signal);
       }
-      this.#health.takeOver(await this.adopt(signal));
+      const adopted = await this.adopt(signal);
+      this.#health.takeOver(adopted);
+      if (isLead(adopted)) tending = tendGroup(account, adopted, this.#health.duties, over.signal);
       await this.#update((record) => (record.isPreparing ? { ...record, isPreparing: undefined } : record));
       const plan = async (record: RunRecord, now: number): Promise<Step> => {
         await this.#observer.supervise(record, signal);
@@ -155,6 +162,8 @@ export class Supervisor {
       };
       return await this.#drive(plan, (_, step) => step.kind === "done", signal);
     } finally {
+      over.abort();
+      await tending;
       await this.release();
     }
   }
@@ -266,9 +275,10 @@ export class Supervisor {
       else if (request.kind === "move" && request.needsConsent)
         return { kind: "answer", request, refusal: MOVE_UNCONFIRMED_ERROR };
     }
+    const lead = await leadStateOf(this.#account, record);
     return planRun(
       this.#searches.apply(record, now),
-      { sites: this.#observer.watch?.sites, taken, canDeliver: files.deliver !== undefined },
+      { sites: this.#observer.watch?.sites, taken, canDeliver: files.deliver !== undefined, lead },
       now,
     );
   }
@@ -292,6 +302,7 @@ export class Supervisor {
       const context = { ...this.#contextFor(record, signal), onSearched, ticket };
       await this.#act(step, context, record.retries[key] === undefined);
       this.#searches.end(key);
+      if (LEASE_CHANGING_STEPS.includes(step.kind)) await announceMembers(this.#account, record, signal);
       await this.#update((now) => {
         const { [key]: failed, ...retries } = now.retries;
         return failed || (now.isPreparing && LEASE_CHANGING_STEPS.includes(step.kind))
@@ -320,10 +331,14 @@ export class Supervisor {
   ): Promise<boolean> {
     const account = this.#account;
     const { locks } = account.host;
-    if (step.kind === "hire" && record.trial && this.#turn === undefined) {
+    const { sweepId, replica } = record.trial ?? {};
+    if (step.kind === "hire" && sweepId !== undefined && this.#turn === undefined) {
       await awaitTrialSlot(account, record, signal);
-      this.#turn = await locks.take(`sweep ${record.trial.sweepId}`, { signal });
+      // A role that finds no room must not hold up the others.
+      this.#turn = await locks.take(`sweep ${sweepId}${replica ? ` ${replica.role}` : ""}`, { signal });
     }
+    if (replica?.isRequired && (step.kind === "settle" || (step.kind === "hire" && isLead(record))))
+      releases.push(await locks.take(launchLockOfGroup(record), { signal }));
     if (step.kind === "deliver") releases.push(await locks.take(`result ${record.id}`, { signal }));
     else if (LEASE_CHANGING_STEPS.includes(step.kind)) {
       const machine = runOf(record.reuses === undefined ? record : await account.load(record.reuses));
@@ -366,6 +381,7 @@ export class Supervisor {
       return;
     switch (step.kind) {
       case "hire": {
+        if (isLead(record)) return launchGroup(context);
         const submitted = this.#submitted;
         this.#submitted = undefined;
         return launch(context, submitted, this.#options.submitted === undefined);
@@ -399,6 +415,8 @@ export class Supervisor {
         return context.update((now) =>
           withSettledRequest(now, step.request, this.#account.now(), step.refusal),
         );
+      case "follow-lead":
+        return context.update((now) => withStopRequest(now, "lead-ended"));
       case "conclude":
         await recordRunEnd(context);
         return this.#observer.close();

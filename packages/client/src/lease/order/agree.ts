@@ -54,6 +54,7 @@ export interface NegotiateOptions
     | "task"
     | "offers"
     | "ticket"
+    | "gang"
     | "onProgress"
     | "confirmRate"
     | "confirmProvider"
@@ -145,16 +146,18 @@ async function prepareAndQuote(
   offers: readonly FoundOffer[],
   accepted: Map<Address, bigint>,
 ): Promise<readonly QuotedOffer[]> {
-  const { market, key, task, confirmRate, signal } = options;
+  const { market, key, task, confirmRate, gang, signal } = options;
   const taskId = taskIdOf(market.network.deployment, key.account.address, task.order);
   for (;;) {
     const ready = new AbortController();
     let missing = offers.length;
+    gang?.preparing();
     const volumes = await forAllProviders(offers, signal, async (offer, index, signal) => {
       const preparation = { ...options, offer, lease: { taskId, index }, signal };
       const begun = await prepareNode(preparation);
-      if (--missing === 0) ready.abort();
-      await keepReady(preparation, AbortSignal.any([ready.signal, signal]));
+      const keeping = keepReady(preparation, AbortSignal.any([ready.signal, signal]));
+      if (--missing === 0) await Promise.resolve(gang?.prepared()).finally(() => ready.abort());
+      await keeping;
       return begun;
     });
     const agreed = await forAllProviders(offers, signal, async (offer, index, signal) => ({
@@ -174,6 +177,7 @@ async function prepareAndQuote(
     if (dearer === undefined) {
       // This is the last moment at which a refusal costs nothing.
       await forAllProviders(offers, signal, ({ node }) => trustOf(options).require(node, task.choice));
+      if ((await gang?.quoted()) === false) continue;
       return agreed;
     }
     const { offer, quote } = dearer;

@@ -108,6 +108,8 @@ interface FindOffersOptions {
   readonly onSearched?: ((pending: readonly PendingOffer[]) => void) | undefined;
   /** @internal The id of the run's ticket, with which nodes that have a queue serve it in its turn. */
   readonly ticket?: Hex | undefined;
+  /** @internal True if the task starts together with others, and so may have to queue even at nodes that have room. */
+  readonly isInGang?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -121,7 +123,7 @@ export async function findOffers(from: FindOffersOptions): Promise<FoundOffers> 
   const pending: PendingOffer[] = [];
   for (const shape of workerLayoutsOf(from.task.spec)) {
     const asked = await askForOffers(from, shape);
-    pending.push(...pendingOffersOf(asked, shape, pending));
+    pending.push(...pendingOffersOf(asked, shape, pending, from.isInGang));
     found = await chooseProviders(from, shape, asked);
     // The steadiest providers may exceed the price limits together, although cheaper ones would not.
     if (found.hires === 0 && shape.fewest > 1 && asked.offers.some(({ record }) => record?.failed))
@@ -146,7 +148,7 @@ export async function findOffers(from: FindOffersOptions): Promise<FoundOffers> 
       found = { ...found, cheaperGpu: asked.cheaperGpu };
     if (found.offers.length > 0) break;
   }
-  from.onSearched?.(found.offers.length > 0 ? [] : pending);
+  from.onSearched?.(found.offers.length > 0 && !from.isInGang ? [] : pending);
   return found;
 }
 
@@ -158,10 +160,11 @@ function pendingOffersOf(
   { offers, pending }: AskedOffers,
   { fewest }: WorkerLayout,
   earlier: readonly PendingOffer[],
+  isInGang = false,
 ): PendingOffer[] {
   const turnsNeeded = fewest - offers.filter(({ hasQueue }) => !hasQueue).length;
   const isQueueing =
-    offers.length < fewest &&
+    (offers.length < fewest || (isInGang && turnsNeeded > 0)) &&
     pending.filter(({ hasQueue }) => hasQueue).length >= turnsNeeded &&
     !earlier.some((one) => one.turnsNeeded !== undefined);
   return pending.flatMap((one) => {

@@ -39,8 +39,22 @@ interface Queue extends PendingOffer {
   isClosed?: boolean;
 }
 
+/** What a supervisor needs of the ticket of one run, or of the tickets of a gang. */
+export type Ticket = Pick<
+  QueueTicket,
+  "id" | "nodes" | "hasNews" | "place" | "join" | "poll" | "keepAlive" | "choose" | "leave"
+>;
+
+/** Ties a ticket to those of the runs that start with it. */
+export interface TicketGang {
+  readonly id: Hex;
+  /** Returns the Unix time at which the others expect room, unless it is their turn. */
+  notBefore(): number | undefined;
+}
+
 export class QueueTicket {
   readonly id: Hex;
+  readonly #gang: TicketGang | undefined;
   readonly #links: Links;
   readonly #since: number;
   /** The queues in which the ticket is being renewed. */
@@ -52,7 +66,8 @@ export class QueueTicket {
   #sending: Promise<unknown> = Promise.resolve();
 
   /** `since` is when the run was submitted, in Unix milliseconds. */
-  constructor(links: Links, id: Hex, since: number) {
+  constructor(links: Links, id: Hex, since: number, gang?: TicketGang) {
+    this.#gang = gang;
     this.#links = links;
     this.id = id;
     this.#since = since;
@@ -62,10 +77,19 @@ export class QueueTicket {
     return [...this.#holders];
   }
 
+  /** The nodes in whose queues it waits. */
+  get queues(): readonly Address[] {
+    return this.#queues.map(({ node }) => node);
+  }
+
+  /** The nodes at which it is the run's turn. */
+  get turns(): readonly Address[] {
+    return this.#queues.flatMap(({ node, answer }) => (answer?.isTurn ? node : []));
+  }
+
   /** True if the run should search now, because enough nodes have given it its turn, or one has changed its mind. */
   get hasNews(): boolean {
-    const turns = this.#queues.filter(({ answer }) => answer?.isTurn).length;
-    return turns >= this.#needs || this.#queues.some(({ isClosed }) => isClosed);
+    return this.turns.length >= this.#needs || this.#queues.some(({ isClosed }) => isClosed);
   }
 
   get place(): QueuePlace | undefined {
@@ -113,6 +137,13 @@ export class QueueTicket {
     await this.#send(nodes, false);
   }
 
+  /** Lets these nodes skip the ticket until the next `join`, and goes on waiting at the others. */
+  skip(nodes: readonly Address[]): void {
+    const others = this.#queues.filter(({ node }) => !nodes.includes(node));
+    void this.#send(nodes, true);
+    this.#queues = others;
+  }
+
   #skipAllBut(kept: readonly Address[]): void {
     const others = this.nodes.filter((node) => !kept.includes(node));
     void this.#send(others, true);
@@ -142,9 +173,10 @@ export class QueueTicket {
     const { node, choice, request } = queue;
     const { envelope, acceptsInterruption } = request;
     const { isTurn, startsAt = UNKNOWN_TIME } = this.#decisive()?.answer ?? {};
-    const together = this.#needs > 1 && {
-      group: { id: this.id, since: Math.floor(this.#since) },
-      ...(!isTurn && { notBefore: startsAt }),
+    const notBefore = this.#gang ? this.#gang.notBefore() : isTurn ? undefined : startsAt;
+    const together = (this.#needs > 1 || this.#gang) && {
+      group: { id: this.#gang?.id ?? this.id, since: Math.floor(this.#since) },
+      ...(notBefore !== undefined && { notBefore }),
     };
     const wait = {
       ticket: this.id,

@@ -41,6 +41,16 @@ export type StartProgress =
   /** The node has the task's key. `watchRun` reports all later progress. */
   | { readonly step: "started"; readonly taskId: Hex; readonly node: Address };
 
+/** @internal Keeps a launch in step with others that must be ordered together. Each method may throw to cancel it. */
+export interface GangMember {
+  /** Called before a provider prepares the task. */
+  preparing(): void;
+  /** Resolves once all are prepared. */
+  prepared(): Promise<void>;
+  /** Resolves with true once the order may be sent, and with false if another launch has started over, so that the quote will expire. */
+  quoted(): Promise<boolean>;
+}
+
 export interface StartOptions {
   /** The market's wallet must belong to the spending key. */
   readonly market: Market;
@@ -55,6 +65,8 @@ export interface StartOptions {
   readonly outcomes?: OutcomeSource | undefined;
   /** @internal Passed on to `findOffers`, and to the nodes that prepare the run. */
   readonly ticket?: Hex | undefined;
+  /** @internal */
+  readonly gang?: GangMember | undefined;
   /** Offers from `findOffers`, the preferred ones first. */
   readonly offers: readonly FoundOffer[];
   readonly onProgress?: ((progress: StartProgress) => void) | undefined;

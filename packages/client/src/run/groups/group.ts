@@ -1,5 +1,6 @@
 /**
- * Groups: runs that were launched together under one name, such as the trials of a sweep or the jobs of an array.
+ * Groups: runs that were launched together under one name, such as the trials of a sweep, the jobs of an array or the
+ * replicas of roles.
  *
  * A group has no record of its own. Each member is an ordinary run whose record names the group, so supervision, moves,
  * checkpoints and receipts need not know about groups. A group is identified by its name and its project.
@@ -11,10 +12,11 @@ import { formatPathList } from "../../lease/resume/resume-task.ts";
 import { describeTrial, type TrialValues } from "../../task/trials.ts";
 import type { RunOverview } from "../overview.ts";
 import type { RunRecord, Trial } from "../record.ts";
+import { isLead } from "../roles/members.ts";
 import { belongsToProject } from "../saved-work.ts";
 
 /**
- * A sweep or a job array, with all the trials that have run the same code on the same data. Costs are in token base units.
+ * A sweep or a job array, with all the trials that have run the same code on the same data, or a task with roles. Costs are in token base units.
  *
  * @example
  * const { members, cost } = await dekuper.findGroup("train");
@@ -23,6 +25,8 @@ import { belongsToProject } from "../saved-work.ts";
 export interface RunGroup {
   readonly name: string;
   readonly members: readonly GroupMember[];
+  /** For a task with roles, the member whose outcome is the group's. It is also the first of `members`. */
+  readonly lead?: RunOverview | undefined;
   /** The cost of all members so far. */
   readonly cost: bigint;
   /** True while any member is billed, or may still order a provider. */
@@ -54,6 +58,8 @@ export const newestFirst = (one: RunOverview, other: RunOverview): number =>
 const totalCostOf = (items: readonly { readonly cost: bigint }[]): bigint =>
   items.reduce((sum, { cost }) => sum + cost, 0n);
 
+const seatOf = ({ record }: RunOverview): number => record?.trial?.replica?.seat ?? 0;
+
 /** Combines the runs of one group into its members, in the order of their numbers. */
 export function groupOf(
   name: string,
@@ -68,9 +74,13 @@ export function groupOf(
       const run = attempts.find(({ isActive }) => isActive) ?? (attempts[0] as RunOverview);
       return { run, values: valuesOf(run), cost: totalCostOf(attempts) };
     })
-    .sort((one, other) => one.run.name.localeCompare(other.run.name, "en", { numeric: true }));
+    .sort(
+      ({ run: one }, { run: other }) =>
+        seatOf(one) - seatOf(other) || one.name.localeCompare(other.name, "en", { numeric: true }),
+    );
   const isActive = runs.some((run) => run.isActive);
-  return { name, members, cost: totalCostOf(members), isActive, outdated: [] };
+  const lead = members.find(({ run }) => isLead(run.record))?.run;
+  return { name, members, ...(lead && { lead }), cost: totalCostOf(members), isActive, outdated: [] };
 }
 
 /** Tells whether two trials of one name and project are in one group. Release 0.5.0 gave each submission a new id, but not a new folder. */
@@ -161,11 +171,11 @@ export class NameOfGroup extends DekuperError {
   readonly group: RunGroup;
 
   constructor(group: RunGroup) {
-    const { name, members } = group;
-    const labels = members.map(({ run, values }) => `${run.name} (${describeTrial(values)})`);
-    super("NOT_FOUND", `${name} is a sweep, and this needs a single run.`, {
+    const { name, members, lead } = group;
+    const labels = members.map(({ run, values }) => (lead ? run.name : `${run.name} (${describeTrial(values)})`));
+    super("NOT_FOUND", `${name} ${lead ? "has roles" : "is a sweep"}, and this needs a single run.`, {
       details: { run: name },
-      hint: `Name one of its trials: ${formatPathList(labels, 8)}.`,
+      hint: `Name one of its ${lead ? "members" : "trials"}: ${formatPathList(labels, 8)}.`,
     });
     this.group = group;
   }

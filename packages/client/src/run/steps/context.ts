@@ -1,7 +1,7 @@
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Message } from "@dekuper/protocol/internal";
 import type { ResumableTask } from "../../data/restore.ts";
-import type { QueueTicket } from "../../lease/order/queue-ticket.ts";
+import type { Ticket } from "../../lease/order/queue-ticket.ts";
 import type { StartOptions } from "../../lease/order/start-options.ts";
 import type { SuccessorOptions } from "../../lease/order/successor.ts";
 import type { RunWatch } from "../../lease/watch/run-watch.ts";
@@ -18,6 +18,7 @@ import { requireSoleSupervisor } from "../managed/catch-up.ts";
 import { readOvertimeCost } from "../managed/overtime.ts";
 import { encryptNote } from "../note.ts";
 import { type PendingOrder, type RunRecord, stopRequestOf } from "../record.ts";
+import { requireBilledLead } from "../roles/members.ts";
 
 /** Callbacks that ask the user for confirmation while a run is being ordered. */
 export interface ConfirmCallbacks extends ConsentCallback, Pick<StartOptions, "confirmRate"> {
@@ -41,7 +42,9 @@ export interface StepContext<Planned extends RunRecord = RunRecord>
   readonly record: Planned;
   readonly watch?: RunWatch | undefined;
   /** Set if the step may wait for a provider. */
-  readonly ticket?: QueueTicket | undefined;
+  readonly ticket?: Ticket | undefined;
+  /** True if the step launches the run together with others. */
+  readonly isInGang?: boolean | undefined;
   readonly health: HealthReporter;
   /** Also aborts when the user stops the run. */
   readonly signal: AbortSignal;
@@ -76,6 +79,7 @@ export function orderOptionsFor(
     const isOwn = run.spec.salt === task.spec.salt; // after a refusal, `rerun` saves the previous run again
     if (lease !== undefined && isOwn) {
       await guard?.();
+      if (!context.isInGang) await requireBilledLead(context.account, planned);
       await consentToVolumes(
         context,
         task,

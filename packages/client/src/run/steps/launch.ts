@@ -9,6 +9,7 @@ import { wasOrdered } from "../../lease/order/mining.ts";
 import { noProviderError } from "../../lease/order/no-provider.ts";
 import { startRun } from "../../lease/order/order.ts";
 import { rerun, rerunCostOf } from "../../lease/order/rerun.ts";
+import type { StartOptions } from "../../lease/order/start-options.ts";
 import { isBillingStopped, stopRun } from "../../lease/order/stop.ts";
 import { resumeTask } from "../../lease/resume/resume-task.ts";
 import type { FoundOffer } from "../../model/offer.ts";
@@ -26,12 +27,27 @@ import { restoreTask } from "../stored-task.ts";
 import { orderOptionsFor, type StepContext, type SubmittedTask, withoutPendingOrder } from "./context.ts";
 import { inheritFiles, requirePredecessor } from "./inherit.ts";
 
+/** A launch that has found its providers, and has sent them nothing yet. */
+export interface FoundLaunch {
+  readonly task: PreparedTask;
+  readonly offers: readonly FoundOffer[];
+  order(how?: Partial<Pick<StartOptions, "offers" | "gang">>): Promise<void>;
+}
+
 /** Sends a run's first order, or starts it on a kept machine. `isHeir` is true if another process showed the user the price. */
 export async function launch(
   planned: StepContext,
   submitted: SubmittedTask | undefined,
   isHeir: boolean,
 ): Promise<void> {
+  await (await findLaunch(planned, submitted, isHeir)).order();
+}
+
+export async function findLaunch(
+  planned: StepContext,
+  submitted: SubmittedTask | undefined,
+  isHeir: boolean,
+): Promise<FoundLaunch> {
   const { account, access, record, signal } = planned;
   const chain = await requirePredecessor(planned);
   const loaded =
@@ -41,8 +57,12 @@ export async function launch(
   let task = sized;
   // Locate the volumes again: a run that was just replaced, or that ran in the meantime, may have saved one.
   if (submitted?.offers === undefined) task = await locateVolumes(task, { ...access, signal });
-  if (record.reuses !== undefined)
-    return launchOnKeptMachine(context, await attach(task), await account.load(record.reuses), isHeir);
+  const { reuses } = record;
+  if (reuses !== undefined) {
+    const order = async (): Promise<void> =>
+      launchOnKeptMachine(context, await attach(task), await account.load(reuses), isHeir);
+    return { task, offers: [], order };
+  }
   // A waiting or background run cannot prompt the user, so the price that was shown is its limit.
   if (record.terms?.waits || (isHeir && context.confirmRate === undefined))
     task = withAgreedRate(task, record);
@@ -59,8 +79,11 @@ export async function launch(
     );
     if (others.length > 0) throw new RunExists(others, true);
   };
-  await startRun({ ...orderOptionsFor(context, "first", await attach(task), guard), offers });
-  await context.update((now) => ({ ...now, pending: undefined }));
+  const order: FoundLaunch["order"] = async (how) => {
+    await startRun({ ...orderOptionsFor(context, "first", await attach(task), guard), offers, ...how });
+    await context.update((now) => ({ ...now, pending: undefined }));
+  };
+  return { task, offers, order };
 }
 
 /** Attaches the saved work to the task of a resumed run. Throws `INPUT_MISSING` if that work is gone. */
@@ -90,8 +113,8 @@ function withAgreedRate<Task extends PreparedTask>(task: Task, { terms }: RunRec
 }
 
 async function offersFor(context: StepContext, task: PreparedTask): Promise<readonly FoundOffer[]> {
-  const { access, record, signal, onSearched, ticket } = context;
-  const found = await findOffers({ ...access, task, signal, onSearched, ticket: ticket?.id });
+  const { access, record, signal, onSearched, ticket, isInGang } = context;
+  const found = await findOffers({ ...access, task, signal, onSearched, ticket: ticket?.id, isInGang });
   const [first] = found.offers;
   if (first === undefined) throw noProviderError(task, found.declined);
   const rate = totalRateOf(found.offers.slice(0, found.hires));

@@ -1,0 +1,227 @@
+/** Admits a task with roles as a whole: it follows, replaces or launches all its members, after one confirmation. */
+
+import { taskIdOf } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import { addressOf } from "../../transport/signer.ts";
+import type { Account } from "../account.ts";
+import { recordNewRun, requireFolder, stopReplaced } from "../admission-effects.ts";
+import { lockName } from "../admission-locks.ts";
+import { consentToProposal, type InitialConsent } from "../consent/at-admission.ts";
+import { cleanUpEndedRuns, settleOrphanedOrders, unfinishedRun } from "../earlier-run.ts";
+import { trialsNamed } from "../groups/group.ts";
+import { compareWork, type Namesake, namesakesOfTask, RunExists } from "../namesakes.ts";
+import type { RunOverview } from "../overview.ts";
+import type { Proposal } from "../proposal.ts";
+import type { RunHandle } from "../run-handle.ts";
+import {
+  type RunOptions,
+  reportActivity,
+  reportMessage,
+  type Submission,
+  withTrustOption,
+} from "../submission.ts";
+import { GroupHandle } from "./group-handle.ts";
+import { isReplica, loadMembers, type ReplicaRecord } from "./members.ts";
+import { type ProposedGroup, proposeGroup, type ReplicaEntry } from "./proposal.ts";
+
+async function loadReplicas(
+  account: Account,
+  submissions: readonly Submission[],
+  options: RunOptions,
+): Promise<[ReplicaEntry, ...ReplicaEntry[]]> {
+  await reportActivity(options, "reading the task and its inputs");
+  const entries = [];
+  for (const submission of submissions.map((one) => withTrustOption(one, options)))
+    entries.push({ submission, task: await submission.load(account.access(), undefined) });
+  return entries as [ReplicaEntry, ...ReplicaEntry[]];
+}
+
+/** Returns the plan of a task with roles, without storing or ordering anything. */
+export async function proposeRoles(
+  account: Account,
+  submissions: readonly Submission[],
+  options: RunOptions,
+): Promise<Proposal> {
+  const entries = await loadReplicas(account, submissions, options);
+  const runs = await account.list();
+  const { proposal } = await proposeGroup(account, runs, entries, [], options);
+  const rivals = await findRivals(account, runs, entries, options);
+  return { ...proposal, namesakes: rivals.map(({ run }) => run) };
+}
+
+export async function admitRoles(
+  account: Account,
+  submissions: readonly Submission[],
+  options: RunOptions,
+): Promise<GroupHandle> {
+  const entries = await loadReplicas(account, submissions, options);
+  const release = await lockName(account, entries[0], options);
+  try {
+    let runs = await account.list(true);
+    const { trial, origin } = entries[0].submission;
+    if (await settleOrphanedOrders(account, trialsNamed(runs, trial.sweep, origin), options.signal))
+      runs = await account.list(true);
+    await cleanUpEndedRuns(account, runs);
+    const { follows, stopped = [], isAdded } = await decide(account, runs, entries, options);
+    if (follows !== undefined) return await followGroup(account, follows, entries, options);
+    let proposed = await proposeGroup(account, runs, entries, stopped, options);
+    for (const { entry, task } of proposed.members) await requireFolder(account, entry.submission, task);
+    await options.confirm?.(proposed.proposal);
+    if (proposed.proposal.problem) throw proposed.proposal.problem;
+    let consents = await consentToGroup(account, proposed, options);
+    await stopReplaced(account, stopped, options);
+    // The saved work to resume from is final only once the replaced members have ended.
+    if (stopped.length > 0 && options.resume) {
+      const again = await proposeGroup(account, await account.list(), entries, stopped, options);
+      const members = proposed.members.map((member) => {
+        const { task, resumes } = again.members.find(({ entry }) => entry === member.entry) ?? member;
+        return { ...member, resumes, task: { ...task, budget: member.task.budget } };
+      });
+      proposed = { ...proposed, members };
+      consents = await consentToGroup(account, proposed, options, consents.at(-1));
+    }
+    return await recordGroup(account, proposed, consents, isAdded, options);
+  } finally {
+    release();
+  }
+}
+
+/** Returns the active runs whose names the task would take, and the other active members of their groups. */
+async function findRivals(
+  account: Account,
+  runs: readonly RunOverview[],
+  entries: readonly [ReplicaEntry, ...ReplicaEntry[]],
+  { signal }: RunOptions,
+): Promise<Namesake[]> {
+  // A member that has ended may still be billed for its first minute.
+  const going = runs.filter(({ isActive, end }) => isActive && end === undefined);
+  const named: Namesake[] = [];
+  for (const { submission, task } of entries)
+    named.push(...(await namesakesOfTask(account, going, submission, task, signal)));
+  const { trial, origin } = entries[0].submission;
+  const others = trialsNamed(going, trial.sweep, origin).filter(
+    (run) => isReplica(run.record) && !named.some((one) => one.run === run),
+  );
+  return [...named, ...others.map((run): Namesake => ({ run, work: "changed" }))];
+}
+
+interface GroupDecision {
+  readonly follows?: ReplicaRecord;
+  readonly stopped?: readonly RunOverview[];
+  readonly isAdded?: boolean;
+}
+
+async function decide(
+  account: Account,
+  runs: readonly RunOverview[],
+  entries: readonly [ReplicaEntry, ...ReplicaEntry[]],
+  options: RunOptions,
+): Promise<GroupDecision> {
+  const { ifRunning, resume, signal } = options;
+  if (ifRunning === "both") return { isAdded: true };
+  const rivals = await findRivals(account, runs, entries, options);
+  if (rivals.length === 0) {
+    const [{ submission, task }] = entries;
+    const earlier = trialsNamed(runs, submission.trial.sweep, submission.origin);
+    const last = resume || ifRunning === "replace" ? undefined : await unfinishedRun(account, earlier, task, signal);
+    const record = last?.is === "undelivered" ? last.run.record : undefined;
+    return isReplica(record) && (await isSameGroup(account, record, entries)) ? { follows: record } : {};
+  }
+  // One member stands for each group, so that the user is asked about groups.
+  const groups = [...Map.groupBy(rivals, ({ run }) => run.record?.trial?.sweepId ?? run.id).values()];
+  const namesakes = await Promise.all(
+    groups.map(async (members): Promise<Namesake> => {
+      const first = members[0] as Namesake;
+      const { record } = first.run;
+      if (!isReplica(record)) return first;
+      return { ...first, work: (await isSameGroup(account, record, entries)) ? "same" : "changed" };
+    }),
+  );
+  const same = namesakes.find(({ work }) => work === "same");
+  const preset = same && "follow";
+  const choice = typeof ifRunning === "function" ? await ifRunning(namesakes, preset) : (ifRunning ?? preset);
+  if (choice === "both") return { isAdded: true };
+  if (choice === "replace") return { stopped: rivals.map(({ run }) => run) };
+  const { record } = (same ?? (namesakes.length === 1 ? namesakes[0] : undefined))?.run ?? {};
+  if (choice === undefined || !isReplica(record)) throw new RunExists(namesakes);
+  return { follows: record };
+}
+
+async function isSameGroup(
+  account: Account,
+  member: ReplicaRecord,
+  entries: readonly ReplicaEntry[],
+): Promise<boolean> {
+  for (const record of await loadMembers(account, member)) {
+    const task = entries[record.trial.replica.seat]?.task;
+    if (task === undefined) return false;
+    // A closed record has lost its secrets and inputs, so only what it has ordered can be compared.
+    if (record.isClosed && record.run === undefined) continue;
+    if ((await compareWork(account, record, task)) !== "same") return false;
+  }
+  return true;
+}
+
+async function followGroup(
+  account: Account,
+  member: ReplicaRecord,
+  entries: readonly ReplicaEntry[],
+  options: RunOptions,
+): Promise<GroupHandle> {
+  await reportMessage(options, `Reattaching to ${member.trial.sweep}. --new starts another.`);
+  const records = await loadMembers(account, member);
+  for (const record of records) {
+    const { to, results } = entries[record.trial.replica.seat]?.submission ?? {};
+    if (results?.isChosen && !record.isDelivered && !(await account.host.locks.supervisorOf(record)))
+      await account.update(record.id, (now) => ({ ...now, folder: to }));
+  }
+  return GroupHandle.ofRecords(account, records, options);
+}
+
+/** Returns each member's consent. No question is asked twice. */
+async function consentToGroup(
+  account: Account,
+  { members }: ProposedGroup,
+  options: RunOptions,
+  before?: InitialConsent,
+): Promise<InitialConsent[]> {
+  const consents: InitialConsent[] = [];
+  for (const member of members)
+    consents.push(await consentToProposal(account, member, options, (consents.at(-1) ?? before)?.exposures));
+  return consents;
+}
+
+async function recordGroup(
+  account: Account,
+  { members, proposal }: ProposedGroup,
+  consents: readonly InitialConsent[],
+  isAdded = false,
+  options: RunOptions,
+): Promise<GroupHandle> {
+  const ids = members.map(({ access, task }) =>
+    taskIdOf(access.market.network.deployment, addressOf(access), task.order),
+  );
+  const sweepId = ids[0] as Hex;
+  // The replicas of a role share one copy of their inputs.
+  const copies = new Map<string, { readonly sweepId: string; inputs: Hex | undefined }>();
+  const handles: RunHandle[] = [];
+  try {
+    for (const [at, member] of members.entries()) {
+      const { submission } = member.entry;
+      const { budget: _, ...replica } = submission.replica;
+      const shared = copies.get(replica.role) ?? { sweepId, inputs: undefined };
+      copies.set(replica.role, shared);
+      const own = { ...submission, trial: { ...submission.trial, replica: { ...replica, members: ids } } };
+      const how = { isAdded, shared, consent: consents[at] };
+      handles.push(await recordNewRun(account, own, member, member.proposal, how, { ...options, onEvent: undefined }));
+    }
+  } catch (error) {
+    await Promise.allSettled(handles.map((handle) => handle.stop())); // the first error is the one to report
+    throw error;
+  }
+  const [lead, ...others] = handles as [RunHandle, ...RunHandle[]];
+  await lead.release();
+  const group = new GroupHandle(account, lead.id, options, { isNew: true, task: proposal.task, proposal }, others);
+  await group.claim();
+  return group;
+}

@@ -1,0 +1,51 @@
+import type { ExtensionProposal } from "../extension.ts";
+import type { RunOverview } from "../overview.ts";
+import { budgetOf } from "../record.ts";
+
+type Confirm = (proposal: ExtensionProposal) => Promise<void>;
+
+/**
+ * Runs several members' extensions, and asks once for their total. `runs` are all members of the group. None is extended
+ * unless all can be priced.
+ */
+export async function confirmTogether<Result>(
+  runs: readonly RunOverview[],
+  confirm: Confirm,
+  extensions: readonly ((agree: Confirm) => Promise<Result>)[],
+): Promise<Result[]> {
+  const answer = Promise.withResolvers<void>();
+  answer.promise.catch(() => undefined); // each extension throws it
+  const proposals: ExtensionProposal[] = [];
+  const started = extensions.map((extend) => {
+    const priced = Promise.withResolvers<void>();
+    const done = extend((proposal) => {
+      proposals.push(proposal);
+      priced.resolve();
+      return answer.promise;
+    });
+    // An extension that repeats an open request asks nothing.
+    return { done, priced: Promise.race([priced.promise, done]) };
+  });
+  const settled = Promise.allSettled(started.map(({ done }) => done));
+  await Promise.all(started.map(({ priced }) => priced))
+    .then(() => (proposals.length > 0 ? confirm(totalOf(runs, proposals)) : undefined))
+    .then(answer.resolve, answer.reject);
+  await settled;
+  await answer.promise;
+  return Promise.all(started.map(({ done }) => done));
+}
+
+function totalOf(runs: readonly RunOverview[], proposals: readonly ExtensionProposal[]): ExtensionProposal {
+  const sum = (amounts: readonly bigint[]): bigint => amounts.reduce((all, amount) => all + amount, 0n);
+  const more = sum(proposals.map((one) => one.more));
+  const shares = runs.map(({ record }) => {
+    const share = (record && budgetOf(record)) ?? record?.task?.budget;
+    return share === undefined ? undefined : BigInt(share);
+  });
+  // No member can borrow from another, which may yet need its whole share.
+  const overdrawn = proposals.map(({ atMost, budget }) => (budget && atMost > budget ? atMost - budget : 0n));
+  const budget = shares.includes(undefined) ? undefined : sum(shares as bigint[]);
+  const planned = sum(runs.map(({ atMost }) => atMost)) + more;
+  const atMost = budget === undefined || sum(overdrawn) === 0n ? planned : budget + sum(overdrawn);
+  return { more, atMost, budget, shortfall: proposals.find(({ shortfall }) => shortfall)?.shortfall };
+}

@@ -1,0 +1,112 @@
+import { DekuperError } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import type { ExtendedRun } from "../../lease/order/extend.ts";
+import type { LogEvent } from "../../lease/watch/logs.ts";
+import type { Account } from "../account.ts";
+import type { SupervisorEvent } from "../events.ts";
+import type { ExtensionProposal } from "../extension.ts";
+import { groupOf } from "../groups/group.ts";
+import type { LogOptions } from "../read/reader.ts";
+import type { RunRecord } from "../record.ts";
+import { type Admission, RunHandle, type RunResult } from "../run-handle.ts";
+import type { RunOptions } from "../submission.ts";
+import { confirmTogether } from "./extension.ts";
+
+/**
+ * The handle of a task with roles. It reads as its lead, whose outcome is the group's. Following it supervises all members,
+ * and `stop` and `extend` apply to all.
+ */
+export class GroupHandle extends RunHandle {
+  override readonly replicas: readonly RunHandle[];
+  #following: Promise<unknown> | undefined;
+
+  constructor(
+    account: Account,
+    id: Hex,
+    options: RunOptions,
+    admission: Admission,
+    replicas: readonly RunHandle[],
+  ) {
+    super(account, id, options, admission);
+    this.replicas = replicas;
+  }
+
+  /** `records` are the members', the lead first. */
+  static ofRecords(account: Account, records: readonly RunRecord[], options: RunOptions): GroupHandle {
+    const [lead, ...others] = records as [RunRecord, ...RunRecord[]];
+    const own = account.of(lead.consumer);
+    const replicas = others.map(({ id }) => new RunHandle(own, id, { ...options, onEvent: undefined }));
+    return new GroupHandle(own, lead.id, options, { isNew: false }, replicas);
+  }
+
+  override async start(): Promise<void> {
+    await super.start().catch(async (error: unknown) => {
+      const { end } = await this.record();
+      const closing = this.replicas.map((replica) => end && replica.stop({ reason: "lead-ended" }));
+      await Promise.allSettled(closing); // the lead's error is the one to report
+      await this.release();
+      throw error;
+    });
+  }
+
+  override async *events(): AsyncGenerator<SupervisorEvent, void, undefined> {
+    this.#followReplicas();
+    yield* super.events();
+  }
+
+  override async *logs(options: LogOptions = {}): AsyncGenerator<LogEvent, void, undefined> {
+    if (options.follow && this.admission.isNew) this.#followReplicas();
+    yield* super.logs(options);
+  }
+
+  override async result(): Promise<RunResult> {
+    this.#followReplicas();
+    const result = await super.result().finally(async () => {
+      // Without an end, the lead has lost its supervisor, and the others would wait for ever.
+      if ((await this.record()).end !== undefined) await this.#following;
+    });
+    const runs = await Promise.all([this, ...this.replicas].map((member) => member.overview()));
+    return { ...result, group: groupOf(result.run.sweep ?? result.run.name, runs) };
+  }
+
+  override async stop(how: Parameters<RunHandle["stop"]>[0] = {}): Promise<void> {
+    const stops = [super.stop(how), ...this.replicas.map((replica) => replica.stop(how))];
+    await Promise.allSettled(stops);
+    await Promise.all(stops);
+  }
+
+  /** Extends the members that have a provider, after one confirmation. Returns the lead's extension. */
+  override async extend(
+    seconds: number,
+    { confirm, ...how }: NonNullable<Parameters<RunHandle["extend"]>[1]> = {},
+  ): Promise<ExtendedRun | undefined> {
+    const runs = await Promise.all([this, ...this.replicas].map((member) => member.overview()));
+    const running = this.replicas.filter((_, at) => {
+      const { isActive, leases, end } = runs[at + 1] ?? {};
+      return isActive && leases?.length && end === undefined;
+    });
+    const refuseAboveBudget = async ({ more, atMost, budget }: ExtensionProposal): Promise<void> => {
+      if (typeof budget === "bigint" && atMost > budget)
+        throw new DekuperError("NOT_ALLOWED", "The run was not extended: it could cost more than its budget.", {
+          details: { more, atMost, budget },
+        });
+    };
+    const [lead] = await confirmTogether(runs, confirm ?? refuseAboveBudget, [
+      (agree) => super.extend(seconds, { ...how, confirm: agree }),
+      ...running.map(
+        (replica) => (agree: (proposal: ExtensionProposal) => Promise<void>) =>
+          replica.extend(seconds, { ...how, confirm: agree }),
+      ),
+    ]);
+    return lead;
+  }
+
+  override async release(): Promise<void> {
+    await Promise.all([super.release(), ...this.replicas.map((replica) => replica.release())]);
+  }
+
+  /** A replica's failure shows in its own record, and must not hide the lead's result. */
+  #followReplicas(): void {
+    this.#following ??= Promise.allSettled(this.replicas.map((replica) => replica.result()));
+  }
+}

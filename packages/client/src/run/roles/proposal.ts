@@ -1,0 +1,209 @@
+/** Prices a task with roles. Each role asks for its own offers, and the budget is divided among the replicas. */
+
+import { costOf, DekuperError, formatCost, isDekuperError, parseAmount } from "@dekuper/protocol";
+import { msg, option, setting } from "@dekuper/protocol/internal";
+import type { TokenInfo } from "../../chain/account.ts";
+import { invalidFieldError } from "../../model/task-problems.ts";
+import { addressOf } from "../../transport/signer.ts";
+import type { Account } from "../account.ts";
+import { mayWait } from "../admission-effects.ts";
+import type { LoadedSubmission } from "../groups/match-trials.ts";
+import type { RunOverview } from "../overview.ts";
+import { insufficientFundsError, type Proposal, proposeOrder, type RoleProposal } from "../proposal.ts";
+import { prepareResume, type StartingPoint } from "../starting-point.ts";
+import { type RunOptions, reportActivity, type Submission } from "../submission.ts";
+import { type BudgetClaim, divideBudget, leastBudgetOf } from "./budget.ts";
+import { errorOfMember } from "./launch.ts";
+
+export type ReplicaEntry = LoadedSubmission & {
+  readonly submission: { readonly [Key in "replica" | "trial"]: NonNullable<Submission[Key]> };
+};
+
+/** A replica that will be recorded. Its task has its share of the budget, and its proposal its own price. */
+export interface ProposedMember extends StartingPoint {
+  readonly entry: ReplicaEntry;
+  readonly proposal: Proposal;
+}
+
+export interface ProposedGroup {
+  readonly proposal: Proposal;
+  readonly members: readonly ProposedMember[];
+}
+
+const sumOf = (amounts: readonly bigint[]): bigint => amounts.reduce((sum, amount) => sum + amount, 0n);
+const highestOf = (amounts: readonly bigint[]): bigint =>
+  amounts.reduce((most, amount) => (amount > most ? amount : most), 0n);
+
+export async function proposeGroup(
+  account: Account,
+  runs: readonly RunOverview[],
+  entries: readonly ReplicaEntry[],
+  stopped: readonly RunOverview[],
+  options: RunOptions,
+): Promise<ProposedGroup> {
+  const { market } = account.access();
+  const token = await market.token();
+  const budget = budgetOf(entries[0]?.submission.replica.budget, token);
+  const starts = await startingPointsOf(account, runs, entries, options);
+  await reportActivity(options, "asking providers");
+  const byRole = Map.groupBy(starts, ({ entry }) => entry.submission.replica.role);
+  const pricing = [...byRole.values()].map(async (replicas): Promise<ProposedMember[]> => {
+    const [{ access, task, entry }] = replicas as [(typeof replicas)[number]];
+    const waits = mayWait(entry.submission, task, options) || options.waitIfBusy === true;
+    const how = { stopped, trials: replicas.length, waits, signal: options.signal };
+    const asked = await proposeOrder(account, access, { ...task, budget }, how);
+    return replicas.map((start, at) => ({ ...start, proposal: priceOfReplica(asked, at) }));
+  });
+  const priced = (await Promise.all(pricing)).flat();
+  const claims = priced.map(claimOf);
+  const isShort = budget !== undefined && leastBudgetOf(claims) > budget;
+  const shares = budget === undefined || isShort ? undefined : divideBudget(budget, claims);
+  const members = priced.flatMap((member, at) =>
+    shares === undefined ? member : shares[at] === undefined ? [] : withShare(member, shares[at]),
+  );
+  const [lead] = members as [ProposedMember];
+  const required = members.filter(({ entry }) => entry.submission.replica.isRequired);
+  const price = totalPriceOf(members);
+  const unfit = members.find(({ proposal }) => proposal.price === undefined);
+  const prepaid = sumOf(
+    required.map(({ proposal, task }) => costOf(proposal.offers[0]?.ratePerHour ?? 0n, task.order.prepaid)),
+  );
+  const problem = unfit?.proposal.problem
+    ? errorOfMember(unfit.entry.submission.replica.role, unfit.proposal.problem)
+    : isShort
+      ? shortBudgetError(leastBudgetOf(claims), budget, token)
+      : prepaid > lead.proposal.account.free
+        ? insufficientFundsError(prepaid, price?.atMost ?? prepaid, lead.proposal, market.network)
+        : undefined;
+  const roles = [...byRole.keys()].map((name) => roleProposalOf(name, priced, members));
+  const isWaiting = required.some(({ proposal }) => proposal.isWaiting);
+  const warnings = [...warningsOf(roles), ...uncoveredWarnings(roles, byRole)];
+  return {
+    members: members.map((member) => ({ ...member, proposal: { ...member.proposal, isWaiting } })),
+    proposal: {
+      ...lead.proposal,
+      task: { ...lead.proposal.task, budget, warnings },
+      resume: lead.resume,
+      trials: 1,
+      isWaiting,
+      roles,
+      price,
+      problem,
+    },
+  };
+}
+
+function budgetOf(text: string | number | undefined, token: TokenInfo): bigint | undefined {
+  try {
+    return text === undefined ? undefined : parseAmount(text, token);
+  } catch (error) {
+    if (!isDekuperError(error)) throw error;
+    throw invalidFieldError("budget", String(error.details.got), String(error.details.expected));
+  }
+}
+
+/** With `resume`, each member starts from its own saved work. All have one key, because nodes link only leases of one account. */
+async function startingPointsOf(
+  account: Account,
+  runs: readonly RunOverview[],
+  entries: readonly ReplicaEntry[],
+  options: RunOptions,
+): Promise<(StartingPoint & { readonly entry: ReplicaEntry })[]> {
+  const { resume, earlier, previous } = options;
+  if (!resume) return entries.map((entry) => ({ access: account.access(), task: entry.task, entry }));
+  if (resume !== true && resume !== entries[0]?.submission.trial.sweep)
+    throw new DekuperError("USAGE", "Each member of a task with roles resumes from its own saves.", {
+      hint: msg`Give ${option("resume")} alone.`,
+    });
+  const starts = [];
+  for (const [at, entry] of entries.entries()) {
+    // Only the lead's saves are chosen.
+    const own = { ...options, resume: true, earlier: at === 0 && earlier, previous: at === 0 && previous };
+    starts.push({ ...(await prepareResume(account, runs, entry, own)), entry });
+  }
+  const { access } = starts.find(({ resumes }) => resumes) ?? { access: account.access() };
+  const unified = [];
+  for (const start of starts) {
+    const isOwn = addressOf(start.access) === addressOf(access);
+    const { entry } = start;
+    unified.push(isOwn ? start : { access, entry, task: await entry.submission.load(access, undefined) });
+  }
+  return unified;
+}
+
+/** The replicas before this one may have filled the cheaper providers. */
+function priceOfReplica(role: Proposal, at: number): Proposal {
+  const { offers, price, task, isWaiting } = role;
+  if (price === undefined || isWaiting || at >= offers.length) return role;
+  const ratePerHour = highestOf(offers.slice(0, at + 1).map((offer) => offer.ratePerHour));
+  return { ...role, price: { ratePerHour, atMost: costOf(ratePerHour, task.order.duration) } };
+}
+
+function claimOf({ entry, task, proposal: { offers, price } }: ProposedMember): BudgetClaim {
+  const least = costOf(offers[0]?.ratePerHour ?? 0n, task.order.duration);
+  const most = highestOf([least, price?.atMost ?? 0n]);
+  return { isRequired: entry.submission.replica.isRequired, least, most };
+}
+
+function withShare(member: ProposedMember, budget: bigint): ProposedMember {
+  const { task, proposal } = member;
+  const { price } = proposal;
+  const affordable = (budget * 3_600n) / BigInt(task.order.duration);
+  const capped = price && price.atMost > budget ? { ratePerHour: affordable, atMost: budget } : price;
+  return { ...member, task: { ...task, budget }, proposal: { ...proposal, price: capped } };
+}
+
+function totalPriceOf(members: readonly ProposedMember[]): Proposal["price"] {
+  const prices = members.flatMap(({ proposal }) => proposal.price ?? []);
+  if (prices.length < members.length) return undefined;
+  return {
+    ratePerHour: sumOf(prices.map(({ ratePerHour }) => ratePerHour)),
+    atMost: sumOf(prices.map(({ atMost }) => atMost)),
+  };
+}
+
+function roleProposalOf(
+  name: string,
+  priced: readonly ProposedMember[],
+  members: readonly ProposedMember[],
+): RoleProposal {
+  const hasRole = ({ entry }: ProposedMember): boolean => entry.submission.replica.role === name;
+  const own = members.filter(hasRole);
+  const { proposal, resume } = priced.find(hasRole) as ProposedMember;
+  return {
+    name,
+    fewest: own.filter(({ entry }) => entry.submission.replica.isRequired).length,
+    most: own.length,
+    offers: proposal.offers,
+    price: totalPriceOf(own),
+    first: { ...proposal, trials: 1, resume },
+  };
+}
+
+/** A warning that concerns only some roles names them. */
+function warningsOf(roles: readonly RoleProposal[]) {
+  const all = roles.flatMap(({ name, first }) => (first.task.warnings ?? []).map((warning) => ({ name, warning })));
+  return [...Map.groupBy(all, ({ warning }) => warning.message).values()].flatMap((same) => {
+    const { warning } = same[0] as (typeof same)[number];
+    if (same.length >= roles.length) return warning;
+    const names = same.map(({ name }) => name).join(", ");
+    return { kind: warning.kind, message: `${names}: ${warning.message}` };
+  });
+}
+
+const uncoveredWarnings = (roles: readonly RoleProposal[], wanted: ReadonlyMap<string, readonly unknown[]>) =>
+  roles.flatMap(({ name, most }) => {
+    const all = wanted.get(name)?.length ?? most;
+    const message = `The budget covers only ${most} of the ${all} replicas of ${name}.`;
+    return most < all ? { kind: "budget", message } : [];
+  });
+
+const shortBudgetError = (needs: bigint, budget: bigint, token: TokenInfo): DekuperError =>
+  new DekuperError(
+    "NO_NODE_FITS",
+    `The lead and each role's minimum may cost ${formatCost(needs, token)} together, and the budget is ${formatCost(budget, token)}.`,
+    {
+      details: { limit: "budget", needs, budget },
+      hint: msg`Raise the ${setting("budget")}, or lower the ${setting("duration")}.`,
+    },
+  );
