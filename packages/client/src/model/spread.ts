@@ -7,11 +7,11 @@ import {
   type TaskSpec,
   workersOfSite,
 } from "@dekuper/protocol";
-import { msg, subject } from "@dekuper/protocol/internal";
+import { MAX_MESH_WORKERS, msg, subject } from "@dekuper/protocol/internal";
 
 type WorkerSpread = Pick<TaskSpec, "workers" | "minWorkers" | "providers" | "minProviders">;
 
-/** Reads a task's worker and provider counts. Throws `TASK_FILE_INVALID` if the workers cannot be divided evenly. */
+/** Reads a task's worker and provider counts. Throws `TASK_FILE_INVALID` if no providers could share the workers. */
 export function readWorkerSpread({
   workers,
   providers = 1,
@@ -29,7 +29,15 @@ export function readWorkerSpread({
   if (most === undefined) return { workers: count.most, minProviders: MAX_LEASES };
   if (count.most % most !== 0)
     throw refuse(`a multiple of ${most}, the number of providers, such as ${2 * most}`);
-  return { workers: count.most, providers: most, ...(fewest < most && { minProviders: fewest }) };
+  const each = count.most / most;
+  if (fewest > 1 && fewest * each > MAX_MESH_WORKERS)
+    throw refuse(
+      `at most ${MAX_MESH_WORKERS} at several providers, which is all that their private network can address`,
+    );
+  // A range ends where the addresses do.
+  const usable = Math.max(1, Math.min(most, Math.floor(MAX_MESH_WORKERS / each)));
+  if (usable === 1) return { workers: each };
+  return { workers: usable * each, providers: usable, ...(fewest < usable && { minProviders: fewest }) };
 }
 
 /** One way to distribute a run: `each` workers per provider, on between `fewest` and `most` providers. */
@@ -50,7 +58,7 @@ export function workerLayoutsOf(spec: WorkerSpread & Pick<TaskSpec, "site">): re
     return [{ each, fewest: 1, most: 1 }];
   if (providers !== undefined) return [{ each, fewest: minProviders ?? providers, most: providers }];
   return Array.from({ length: Math.min(workers, MAX_LEASES) }, (_, index) => index + 1)
-    .filter((count) => workers % count === 0)
+    .filter((count) => workers % count === 0 && (count === 1 || workers <= MAX_MESH_WORKERS))
     .map((count) => ({ each: workers / count, fewest: count, most: count }));
 }
 
