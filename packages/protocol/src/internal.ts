@@ -136,6 +136,15 @@ export { LARGE_FILE_BYTES, lastWriteOf, stateFilesOf } from "./task/state-files.
 export { formatStopSignal, parseStopSignal } from "./task/stop-signal.ts";
 export { slugify } from "./task-file/name.ts";
 export { taskFileProblemsOf } from "./task-file/problem.ts";
+export {
+  fileOfRole,
+  hasOwnImage,
+  mapRoles,
+  type Role,
+  roleProblemsOf,
+  seatsOf,
+  withDuration,
+} from "./task-file/roles.ts";
 export { toleratedAbsenceSeconds } from "./wire/absence.ts";
 export { endedBecause, type KnownEndReason, type KnownStopper } from "./wire/end-reasons.ts";
 export {

@@ -71,14 +71,35 @@ export function hasScriptStyleKey(root: YAMLMap): boolean {
   );
 }
 
+/** The top level of a task file or one of its roles, which have the same fields. */
+export interface FieldScope {
+  readonly fields: YAMLMap;
+  /** Empty for the top level, and otherwise `roles` and the role's name. */
+  readonly path: readonly string[];
+}
+
+/** Returns the top level, and then each role that is written as a map. Call it after `normalizeFields` of the top level. */
+export function scopesOf(root: YAMLMap): FieldScope[] {
+  const roles = root.get("roles");
+  return [
+    { fields: root, path: [] },
+    ...(isMap(roles) ? roles.items.slice(0, MAX_FIELDS) : []).flatMap((pair) => {
+      // A role without fields runs the top level as it is.
+      if (pair.value === null || (isScalar(pair.value) && pair.value.value === null))
+        pair.value = Object.assign(new YAMLMap(), { range: isScalar(pair.key) ? pair.key.range : undefined });
+      return isMap(pair.value) ? { fields: pair.value, path: ["roles", keyNameOf(pair)] } : [];
+    }),
+  ];
+}
+
 /** Renames and moves fields that have another tool's name or are at the wrong level. */
-export function normalizeFields(root: YAMLMap): void {
+export function normalizeFields(root: YAMLMap, isRole = false): void {
   for (const section of ["", ...Object.keys(sectionSchemas)]) {
     const from = section === "" ? root : readSectionAsMap(root, section);
     if (!isMap(from)) continue;
     for (const pair of from.items.slice(0, MAX_FIELDS)) {
       const name = keyNameOf(pair);
-      const path = resolveFieldPath(name);
+      const path = isRole && /^replicas?$/i.test(name) ? "replicas" : resolveFieldPath(name);
       if (path === undefined || path === (section === "" ? name : `${section}.${name}`)) continue;
       const [own = "", parent] = path.split(".").reverse();
       const to = parent === undefined ? root : getOrCreateSection(root, parent);
@@ -117,8 +138,10 @@ const MAX_NAME_LENGTH = 64;
  * Returns advice for an unknown field: what to use instead, or the most similar field name. Returns undefined if there is
  * none.
  */
-export function unknownFieldHint(name: string): string | undefined {
+export function unknownFieldHint(name: string, isRole = false): string | undefined {
   const wanted = normalizeFieldName(name);
+  if (isRole && wanted.length <= MAX_NAME_LENGTH && leven(wanted, "replicas") <= 2)
+    return "did you mean replicas?";
   if (Object.hasOwn(unsupportedFieldHints, wanted)) return unsupportedFieldHints[wanted];
   if (wanted.length > MAX_NAME_LENGTH) return undefined;
   const distance = (known: string) => leven(wanted, known);

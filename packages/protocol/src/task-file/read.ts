@@ -4,7 +4,7 @@
  * point to its line.
  */
 
-import { isMap, isNode, isScalar, isSeq, type Node, visit, YAMLSeq } from "yaml";
+import { isMap, isNode, isScalar, isSeq, type Node, visit, type YAMLMap, YAMLSeq } from "yaml";
 import type { z } from "zod";
 import { DekuperError } from "../base/errors.ts";
 import { locationPrefix, msg } from "../base/message.ts";
@@ -13,6 +13,7 @@ import {
   hasScriptStyleKey,
   normalizeFields,
   otherFormatMarkers,
+  scopesOf,
   unknownFieldHint,
 } from "./fields.ts";
 import {
@@ -21,10 +22,19 @@ import {
   translateForeignFile,
   withForeignVariables,
 } from "./foreign/translate.ts";
+import { isYamlFields } from "./foreign/translation.ts";
 import { isListOfLines } from "./lines.ts";
 import { slugify } from "./name.ts";
 import { createYamlPathLookup } from "./nodes.ts";
 import { invalidTaskFileError, type TaskFileProblem, truncateToFirstLine } from "./problem.ts";
+import {
+  EXPECTED_ROLE_NAME,
+  mapRoles,
+  NOT_IN_A_ROLE,
+  type RoleProblem,
+  roleProblemsOf,
+  withDuration,
+} from "./roles.ts";
 import { type TaskFile, taskFileSchema } from "./task-file.ts";
 import { normalizeEnv, validateVariableNames } from "./variables.ts";
 import { readYaml, type YamlFile } from "./yaml.ts";
@@ -70,16 +80,37 @@ export function parseTaskFile(
 export function taskDocumentOf(text: string): YamlFile["document"] | undefined {
   const { document, root } = readYaml(text, "task.yaml");
   if (detectForeignTool(root) !== undefined) return undefined;
-  const isPlural = hasScriptStyleKey(root);
-  normalizeFields(root);
-  for (const field of VERBATIM_FIELDS) restoreSourceText(root.get(field, true));
-  const command = root.get("command");
-  if (isPlural && isSeq(command))
-    root.set(
-      "command",
-      document.createNode(joinCommandLines({ command: command.toJSON().map(String) }).command),
-    );
+  for (const { fields, isPlural } of normalizeScopes(root)) {
+    const command = fields.get("command");
+    if (isPlural && isSeq(command))
+      fields.set(
+        "command",
+        document.createNode(joinCommandLines({ command: command.toJSON().map(String) }).command),
+      );
+  }
   return document;
+}
+
+/** Normalizes the fields of the top level and of each role. `isPlural` is as for `isListOfLines`. */
+function normalizeScopes(root: YAMLMap) {
+  const isTopPlural = hasScriptStyleKey(root);
+  normalizeFields(root);
+  return scopesOf(root).map((scope) => {
+    const { fields } = scope;
+    const isPlural = fields === root ? isTopPlural : hasScriptStyleKey(fields);
+    if (fields !== root) normalizeFields(fields, true);
+    for (const field of VERBATIM_FIELDS) restoreSourceText(fields.get(field, true));
+    return { ...scope, isPlural };
+  });
+}
+
+/** Returns a parsed file's value with the lead's time limit at the top level, if that has none. */
+function withDurationOfLead(value: unknown): unknown {
+  type Timed = { readonly resources?: { readonly duration?: unknown } | null } | null;
+  const { roles, resources = {} } = value as { roles?: Record<string, Timed>; resources?: unknown };
+  if (roles == null || !isYamlFields(resources) || resources.duration !== undefined) return value;
+  const duration = Object.values(roles)[0]?.resources?.duration;
+  return { ...(value as object), resources: { ...resources, duration } };
 }
 
 function parseNativeTaskFile(
@@ -94,31 +125,45 @@ function parseNativeTaskFile(
       throw invalidTaskFileError(fileName, [
         { line: lineOf([field]), field: "", got, expected: EXPECTED_TASK_TEXT },
       ]);
-  const isPlural = hasScriptStyleKey(root);
-  normalizeFields(root);
+  const scopes = normalizeScopes(root);
   if (duration !== undefined && (isMap(root.get("resources")) || !root.has("resources")))
     document.setIn(["resources", "duration"], duration);
-  for (const field of VERBATIM_FIELDS) restoreSourceText(root.get(field, true));
-  restoreSourceText(isSeq(root.getIn(GPU_FIELD_PATH)) && root.getIn(GPU_FIELD_PATH));
-  normalizeEnv(yaml, fileName);
+  for (const scope of scopes) {
+    const gpu = scope.fields.getIn(GPU_FIELD_PATH);
+    restoreSourceText(isSeq(gpu) && gpu);
+    normalizeEnv(scope, yaml, fileName);
+  }
   normalizeTaskName(yaml, name);
   for (let round = 0; ; round++) {
     const value: unknown = asPlainValue(yaml, fileName);
-    const { data, error } = taskFileSchema.safeParse(value);
+    const { data, error } = taskFileSchema.safeParse(withDurationOfLead(value));
     if (data !== undefined) {
       // The schema drops a variable named `__proto__`.
-      validateVariableNames(value as TaskFile, yaml, fileName);
-      return isPlural ? joinCommandLines(data) : data;
+      validateVariableNames(value as TaskFile, [], yaml, fileName);
+      for (const [name, role] of Object.entries((value as TaskFile).roles ?? {}))
+        validateVariableNames(role, ["roles", name], yaml, fileName);
+      const problems = roleProblemsOf(data).map((problem) => locateProblem(yaml, problem));
+      if (problems.length > 0) throw invalidTaskFileError(fileName, problems);
+      const isPlural = (name?: string) => scopes.some(({ path, isPlural }) => isPlural && path[1] === name);
+      const file = mapRoles(isPlural() ? joinCommandLines(data) : data, (role, name) =>
+        isPlural(name) ? joinCommandLines(role) : role,
+      );
+      return duration === undefined ? file : withDuration(file, duration);
     }
+    // The top level may only have borrowed the lead's time limit.
+    const isBorrowed = ({ path }: z.core.$ZodIssue) =>
+      path.join(".") === "resources.duration" && !root.hasIn(path) && scopes[1]?.fields.hasIn(path);
+    const issues = error.issues.filter((issue) => !isBorrowed(issue));
     const nodeAt = createYamlPathLookup(root);
-    const isBetter = error.issues
-      .map((issue) => coerceValue(document, nodeAt(issue.path), issue))
-      .includes(true);
+    const isBetter = issues.map((issue) => coerceValue(document, nodeAt(issue.path), issue)).includes(true);
     if (isBetter && round < MAX_COERCION_ROUNDS) continue;
-    const isFieldUnknown = error.issues.some(({ code }) => code === "unrecognized_keys");
+    const isFieldUnknown = issues.some(
+      (issue) =>
+        issue.code === "unrecognized_keys" && issue.keys.some((key) => !isMisplaced(issue.path, key)),
+    );
     throw invalidTaskFileError(
       fileName,
-      error.issues.slice(0, MAX_DESCRIBED_PROBLEMS).flatMap((issue) => issueToProblems(yaml, issue)),
+      issues.slice(0, MAX_DESCRIBED_PROBLEMS).flatMap((issue) => issueToProblems(yaml, issue)),
       isFieldUnknown
         ? `A task file has these fields: ${fieldNames.join(", ")}. A newer release of Dekuper may know others: upgrade it if the file was written for one.`
         : undefined,
@@ -136,13 +181,16 @@ function joinCommandLines<File extends Pick<TaskFile, "command">>(file: File): F
   return { ...file, command: ["set -e", ...command].join("\n") };
 }
 
-/** Adds the file name and line number to an error about a task file field. */
+/** Adds the file name and line number to an error about a task file field. `details.role` says whose field it is. */
 export function withLine(error: DekuperError, text: string, fileName: string): DekuperError {
-  const { field, line: known } = error.details;
+  const { field, role, line: known } = error.details;
   if (typeof field !== "string" || known !== undefined) return error;
   const { root, lineOf } = readYaml(text, fileName);
-  normalizeFields(root);
-  const line = lineOf(field.split("."));
+  const keys = field.split(".");
+  const own = normalizeScopes(root).find(({ path }) => role !== undefined && path[1] === role);
+  // A field that is missing altogether belongs into the role.
+  const isOwn = own !== undefined && (own.fields.hasIn(keys) || !root.hasIn(keys));
+  const line = lineOf(isOwn ? [...own.path, ...keys] : keys);
   const {
     code,
     details,
@@ -209,14 +257,35 @@ function expectedTypesOf(issue: z.core.$ZodIssue): string[] {
   return issue.errors.flat().flatMap((inner) => (inner.path.length === 0 ? expectedTypesOf(inner) : []));
 }
 
-function issueToProblems({ document, lineOf }: YamlFile, issue: z.core.$ZodIssue): TaskFileProblem[] {
+const isRolePath = (path: KeyPath): boolean => path.length === 2 && path[0] === "roles";
+const isMisplaced = (parent: KeyPath, key: string): boolean =>
+  isRolePath(parent) && Object.hasOwn(NOT_IN_A_ROLE, key);
+
+function locateProblem(
+  { document, lineOf }: YamlFile,
+  { path, got, expected }: RoleProblem,
+): TaskFileProblem {
+  const field = truncateToFirstLine(path.join("."));
+  return { line: lineOf(path), field, got: got ?? describeValue(document.getIn(path, true), path), expected };
+}
+
+function issueToProblems(yaml: YamlFile, issue: z.core.$ZodIssue): TaskFileProblem[] {
+  const { document, lineOf } = yaml;
+  if (issue.code === "invalid_key" && isRolePath(issue.path))
+    return [
+      locateProblem(yaml, { path: issue.path.map(String), got: "this name", expected: EXPECTED_ROLE_NAME }),
+    ];
   if (issue.code === "unrecognized_keys")
     return issue.keys.slice(0, MAX_DESCRIBED_PROBLEMS).map((key) => {
       const keys = [...issue.path, key];
+      if (isMisplaced(issue.path, key))
+        return locateProblem(yaml, { path: keys.map(String), expected: NOT_IN_A_ROLE[key] ?? "" });
       return {
         line: lineOf(keys),
         field: truncateToFirstLine(keys.join(".")),
-        got: ["there is no such field", unknownFieldHint(key)].filter(Boolean).join("; "),
+        got: ["there is no such field", unknownFieldHint(key, isRolePath(issue.path))]
+          .filter(Boolean)
+          .join("; "),
         expected: "",
       };
     });
@@ -233,9 +302,11 @@ function issueToProblems({ document, lineOf }: YamlFile, issue: z.core.$ZodIssue
 const isNullScalar = (node: unknown) => isScalar(node) && node.value === null;
 
 /** Formats a value for an error message. Values under `env` are hidden, because they may be secret. */
-function describeValue(node: unknown, [section]: KeyPath): string {
+function describeValue(node: unknown, path: KeyPath): string {
+  const section = path[0] === "roles" ? (path[2] ?? "roles") : path[0];
   if (node === undefined || isNullScalar(node)) return "nothing";
   if (section === "env") return "something else";
+  if (section === "roles" && !isScalar(node)) return isSeq(node) ? "a list" : "a map";
   if (isScalar(node)) {
     const text = truncateToFirstLine(String(node.value));
     return typeof node.value === "string" && !/^[\d.]+$/.test(text) ? JSON.stringify(text) : text;

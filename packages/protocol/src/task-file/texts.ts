@@ -30,6 +30,51 @@ interface ValuePosition {
 export function quoteBareStrings(text: string, refuse: (problem: TaskFileProblem) => never): string {
   const lines = text.split("\n");
   const marks: AnchorsAndAliases = new Set(text.match(/(?:(?<!&)&|\*)[\w-]+/g));
+  quoteFields(lines, marks, refuse);
+  for (const { name, start, end, indent } of findRoles(lines)) {
+    // A role's fields are those of the top level, only indented.
+    const written = lines.slice(start, end).map((line) => line.slice(Math.min(indent, line.search(/\S|$/))));
+    const quoted = [...written];
+    quoteFields(quoted, marks, ({ line, field, ...problem }) =>
+      refuse({ ...problem, line: start + line, field: `roles.${name}.${field}` }),
+    );
+    for (const [at, line] of quoted.entries())
+      if (line !== written[at]) lines[start + at] = line && (lines[start + at] ?? "").slice(0, indent) + line;
+  }
+  return lines.join("\n");
+}
+
+/** Finds the lines of each role that is written as a block, and the indentation of its fields. */
+function findRoles(lines: readonly string[]) {
+  const roles: { name: string; start: number; end: number; indent: number }[] = [];
+  const first = lines.findIndex((line) => /^roles[ \t]*:[ \t]*(#.*)?$/i.test(line));
+  let role: (typeof roles)[number] | undefined;
+  let nameIndent: number | undefined;
+  for (let at = first + 1; first >= 0 && at < lines.length; at++) {
+    const text = lines[at] ?? "";
+    const depth = indentOf(text);
+    if (isBlankOrComment(text)) continue;
+    if (depth === 0) break;
+    nameIndent ??= depth;
+    if (depth <= nameIndent) {
+      const name = /^ *([\w-]+)[ \t]*:(?:[ \t]+&[\w-]+)?[ \t]*(?:#.*)?$/.exec(text)?.[1];
+      role = name === undefined ? undefined : { name, start: at + 1, end: at + 1, indent: 0 };
+      if (role !== undefined) roles.push(role);
+    } else if (role !== undefined) {
+      role.indent ||= depth;
+      // Leave a wrong indentation for the YAML parser to report.
+      if (depth < role.indent) role = undefined;
+      else role.end = at + 1;
+    }
+  }
+  return roles;
+}
+
+function quoteFields(
+  lines: string[],
+  marks: AnchorsAndAliases,
+  refuse: (problem: TaskFileProblem) => never,
+): void {
   let section: string | undefined;
   for (const [at, line] of lines.entries()) {
     const spaced = addSpaceAfterColon(line, section);
@@ -47,7 +92,6 @@ export function quoteBareStrings(text: string, refuse: (problem: TaskFileProblem
       : [{ line: at, column: spaced.length - rest.length, indent: 0 }];
     for (const place of places) quoteValueAt(lines, place, section ?? "", marks, refuse);
   }
-  return lines.join("\n");
 }
 
 /** Adds the missing space in `cpu:4`, which YAML would not read as a field. */

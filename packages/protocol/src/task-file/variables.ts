@@ -2,6 +2,7 @@ import { isMap, isNode, isScalar, isSeq, type Node, type Pair, Scalar, type YAML
 import { DekuperError } from "../base/errors.ts";
 import { locationPrefix, msg, subject } from "../base/message.ts";
 import { RESERVED_ENV } from "../task/spec.ts";
+import type { FieldScope } from "./fields.ts";
 import { isVariableName } from "./limits.ts";
 import { invalidTaskFileError, truncateToFirstLine } from "./problem.ts";
 import type { TaskFile } from "./task-file.ts";
@@ -19,10 +20,10 @@ interface FlowEnvEntry {
 const scalarSourceText = (node: unknown): string => (isScalar(node) ? String(node.source ?? node.value) : "");
 
 /** Normalizes `env` to a map or a list of `NAME=VALUE`. Throws if YAML has split an unquoted value at a comma. */
-export function normalizeEnv(yaml: YamlFile, fileName: string): void {
-  const env = yaml.root.get("env", true);
+export function normalizeEnv({ fields, path }: FieldScope, yaml: YamlFile, fileName: string): void {
+  const env = fields.get("env", true);
   if (!isMap(env) && !isSeq(env)) return;
-  if (env.flow) rejectCommaSplitValues(env.items.map(parseFlowEnvEntry), yaml, fileName);
+  if (env.flow) rejectCommaSplitValues(env.items.map(parseFlowEnvEntry), path, yaml, fileName);
   if (isSeq(env))
     env.items = env.items.flatMap((item) =>
       isMap(item) ? mapToAssignments(item, env.flow === true) : [item],
@@ -67,6 +68,7 @@ function parseFlowEnvEntry(item: unknown): FlowEnvEntry {
 
 function rejectCommaSplitValues(
   entries: readonly FlowEnvEntry[],
+  parent: readonly string[],
   { lineAt }: YamlFile,
   fileName: string,
 ): void {
@@ -78,7 +80,7 @@ function rejectCommaSplitValues(
     throw invalidTaskFileError(fileName, [
       {
         line: lineAt(entry.start),
-        field: `env.${name}`,
+        field: [...parent, "env", name].join("."),
         got: "a comma, which ends a value inside { } or [ ]",
         expected: `quotes around the value, such as { ${name}: "a,b" }`,
       },
@@ -100,13 +102,18 @@ function continuesPreviousValue(word: string, value: string, isTight: boolean): 
 }
 
 /** Throws if an environment variable's name is invalid or reserved. */
-export function validateVariableNames({ env = {} }: TaskFile, { lineOf }: YamlFile, fileName: string): void {
+export function validateVariableNames(
+  { env = {} }: Pick<TaskFile, "env">,
+  parent: readonly string[],
+  { lineOf }: YamlFile,
+  fileName: string,
+): void {
   const names = Array.isArray(env) ? env.map((item) => item.split("=", 1)[0] ?? "") : Object.keys(env);
   const index = names.findIndex((name) => RESERVED_ENV.test(name) || !isVariableName(name));
   const name = names[index];
   if (name === undefined) return;
-  const line = lineOf(["env", Array.isArray(env) ? index : name]);
-  const field = `env.${truncateToFirstLine(name)}`;
+  const line = lineOf([...parent, "env", Array.isArray(env) ? index : name]);
+  const field = [...parent, "env", truncateToFirstLine(name)].join(".");
   if (!RESERVED_ENV.test(name))
     throw invalidTaskFileError(fileName, [
       { line, field, got: JSON.stringify(truncateToFirstLine(name)), expected: "a variable name" },

@@ -138,6 +138,18 @@ function yamlErrorToProblem(
 function quoteRedactedLine(lines: readonly string[], line: number): string {
   const text = lines[line - 1]?.trim() ?? "";
   const section = lines.slice(0, line).findLast((above) => /^[\w-]+\s*:/.test(above));
-  const isSecret = resolveFieldPath(section?.split(":")[0]?.trim() ?? "") === "env";
+  const field = resolveFieldPath(section?.split(":")[0]?.trim() ?? "");
+  const isSecret = field === "env" || (field === "roles" && isInVariables(lines.slice(0, line)));
   return JSON.stringify(truncateToFirstLine(isSecret ? text.replace(/([:=]\s*)\S.*/s, "$1...") : text));
+}
+
+/** Tells whether the last line, or one that it is nested in, has an `env` field. */
+function isInVariables(lines: readonly string[]): boolean {
+  let indent = Number.POSITIVE_INFINITY;
+  return lines.toReversed().some((text) => {
+    const depth = text.search(/[^\s-]/);
+    if (depth < 0 || depth >= indent || text[depth] === "#") return false;
+    indent = depth;
+    return text.split(/[\s{,]+/).some((word) => resolveFieldPath(word.replace(/:.*/s, "")) === "env");
+  });
 }
