@@ -337,6 +337,7 @@ export {
   tunedRunOf,
 } from "./task/recipes/tuned-run.ts";
 export { usageOf } from "./task/recipes/usage.ts";
+export { type Replica, replicasOf } from "./task/roles.ts";
 export { ARRAY_INDEX_VARIABLE, type JobArray, sweepOfArray } from "./task/slurm/directives.ts";
 export { usesHubLinks } from "./task/sources/hub-token.ts";
 export { runInputsOf } from "./task/sources/run-inputs.ts";

@@ -67,6 +67,12 @@ export function volumeKeyOf(key: SpendingKey, node: Address, volume: VolumeName)
   return taskKeyOf(key, bytesToHex(hkdf(sha256, key.reveal(), encodeVolumeName(volume), info, 32)));
 }
 
+/** Returns the project that holds one role's inputs and caches, so that no other role finds them at a provider. */
+export const projectOfRole = (project: string, role: string): string => `${project} (role ${role})`;
+
+/** Returns the project that holds the named volumes, which all roles share. */
+export const projectOfVolumes = (project: string): string => project.replace(/ \(role [a-z0-9-]+\)$/, "");
+
 export const inputsVolumeOf = (project: string): VolumeName => ({ project, kind: "inputs", name: "inputs" });
 
 /** Lists a lease's volumes with their folders in the pods: see `VolumeKey`. */
@@ -82,7 +88,12 @@ export function volumeFoldersOf({
     folder: `cache/${name}`,
   }));
   return [
-    ...named.map(({ name }, at) => ({ project, kind: "named" as const, name, folder: `volume/${at}` })),
+    ...named.map(({ name }, at) => ({
+      project: projectOfVolumes(project),
+      kind: "named" as const,
+      name,
+      folder: `volume/${at}`,
+    })),
     ...(isCached ? [{ ...inputsVolumeOf(project), folder: "inputs" }, ...caches] : []),
   ];
 }

@@ -19,6 +19,7 @@ import { gitMetadataOf } from "./inputs/git-metadata.ts";
 import { ignoredFilesOf } from "./inputs/git-rules.ts";
 import { listExcludedPaths } from "./inputs/left-out.ts";
 import { namedPathOf, resolveInputPaths } from "./inputs/named.ts";
+import { otherRolesOf } from "./inputs/other-roles.ts";
 import { SharedLinks } from "./inputs/shared-links.ts";
 import { remoteInputPathOf, sourceOf } from "./sources/table.ts";
 
@@ -81,9 +82,11 @@ export async function walkLocalInputs(
   lab?: LabFolders,
 ): Promise<LocalInputs> {
   const warnings: TaskWarning[] = [];
+  const others = await otherRolesOf(file, folder, own);
   const context: InputContext = {
     fs: localFileSystem,
     project: await real(folder),
+    withheld: others?.withheld,
     taskFile: own === undefined ? undefined : join(await real(dirname(own)), basename(own)),
     tool: file.translated?.tool,
     command: fileNamesInCommand(file),
@@ -109,6 +112,7 @@ export async function walkLocalInputs(
   }
   const pointers = new Set(inputs.flatMap(({ pointers }) => pointers));
   if (pointers.size > 0) throw lfsPointersError([...pointers], LFS_PULL_HINT);
+  others?.warningsAbout(inputs).forEach(context.warn);
   if (context.tool === undefined) await warnOfIgnored(inputs, context);
   for (const { root, entries } of inputs)
     if (entries.length > 1) unusedIgnoreFileWarnings(root, context.tool).forEach(context.warn);

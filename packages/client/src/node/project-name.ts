@@ -10,7 +10,7 @@ import { surveyVolumes, type VolumeSearch } from "../data/volumes/list.ts";
 import type { RecordFormat } from "../model/record-format.ts";
 import type { TaskWarning } from "../model/task-problems.ts";
 import { taskWarning } from "../model/task-problems.ts";
-import type { VolumeName } from "../model/volume-keys.ts";
+import { projectOfVolumes, type VolumeName } from "../model/volume-keys.ts";
 import type { RunRecord } from "../run/record.ts";
 import { tryReadRecord, writeRecord } from "./record-file.ts";
 import { isSameRepository, labelOf, nameOfRepository, type Repository, repositoryOf } from "./repository.ts";
@@ -138,7 +138,8 @@ async function findPastUses(
   };
   return ((await known?.records()) ?? []).flatMap(
     ({ origin: { file, project: folder }, run }): PastProjectUse[] => {
-      const { project: name, named = [] } = run?.leases[0]?.volumes ?? {};
+      const { project, named = [] } = run?.leases[0]?.volumes ?? {};
+      const name = project && projectOfVolumes(project);
       if (name === undefined || folder === undefined) return [];
       const use = { name, folder, volumes: named.map((volume) => volume.name) };
       if (name === noted?.name && hasRepositoryHash(name)) return [{ ...use, by: "us" }];

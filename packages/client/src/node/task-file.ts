@@ -28,6 +28,7 @@ import { findMistakes } from "../task/project/mistakes.ts";
 import type { LabFolders } from "../task/project/shared/lab-folders.ts";
 import { sharedFoldersFor } from "../task/project/shared/plan.ts";
 import { canHaveStandIns } from "../task/project/stand-ins.ts";
+import { requireNoRoles, withRole } from "../task/roles.ts";
 import type { EarlierRuns } from "../task/sources/run-inputs.ts";
 import { type PreparedTask, prepareTask } from "../task/task.ts";
 import { checkAccess } from "./access/check.ts";
@@ -122,16 +123,22 @@ export async function loadTask(from: {
   const read = from.file ?? parseTaskFileAt(path, text);
   const folder = dirname(resolve(path));
   try {
+    requireNoRoles(read);
     const envFiles = await readEnvFiles(read, folder, from.env);
     const file = { ...read, env: variablesOf(read, from.env, envFiles) };
     const given = from.inputs && { ...from.inputs, leftOut: [], commits: [], warnings: [] };
     const sharedFolders = sharedFoldersFor(file, from.lab);
     // The setup creates the links into shared folders, so they need a shell.
-    const lab = from.lab && canHaveStandIns(file) ? { ...from.lab, folders: sharedFolders } : undefined;
+    const labOf = (own: TaskFile) =>
+      from.lab && canHaveStandIns(own)
+        ? { ...from.lab, folders: sharedFoldersFor(own, from.lab) }
+        : undefined;
     const local = given
       ? { walked: [], sharedLinks: [], finish: async () => given }
-      : await walkLocalInputs(file, folder, path, signal, lab);
-    const access = await checkAccess({ ...from, file: read, variables: file.env, envFiles, ...local });
+      : await walkLocalInputs(file, folder, path, signal, labOf(file));
+    const walk = async (seat: TaskFile) =>
+      given ? [] : (await walkLocalInputs(seat, folder, path, signal, labOf(seat))).walked;
+    const access = await checkAccess({ ...from, file: read, variables: file.env, envFiles, ...local, walk });
     const copyTo = copyTargetOf(file);
     const isShared = read.project === undefined && (memoFolder ?? read.volumes) !== undefined;
     const volumes = Object.keys(read.volumes ?? {});
@@ -213,8 +220,19 @@ export async function loadTask(from: {
       ...(file.checkpoints && { bucket: checkpointBucket(file.checkpoints, from.env) }),
     };
   } catch (error) {
-    if (from.file !== undefined || !isDekuperError(error)) throw error;
-    throw withLine(error, text, basename(path));
+    if (!isDekuperError(error)) throw error;
+    if (read.group !== undefined) throw await locateInRole(error, read, path);
+    throw from.file === undefined ? withLine(error, text, basename(path)) : error;
+  }
+}
+
+/** Adds the role and the line to an error about a field of a replica. */
+async function locateInRole(error: DekuperError, file: TaskFile, path: string): Promise<DekuperError> {
+  const named = withRole(error, file);
+  try {
+    return file.translated ? named : withLine(named, await readTaskFileText(path), basename(path));
+  } catch {
+    return named; // a program may have built the task without a file
   }
 }
 

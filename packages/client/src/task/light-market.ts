@@ -48,6 +48,12 @@ export function reviewForLightMarket(
     );
   if (network.light === "namespaces") return warnings;
 
+  if (spec.group !== undefined)
+    throw new DekuperError(
+      "TASK_FILE_INVALID",
+      msg`${subject("roles")}this light market cannot connect the members of a run, because it has no user namespaces.`,
+      { details: { field: "roles" }, hint: `To run it, ${KUBERNETES_HINT}.` },
+    );
   if (spec.providers !== undefined)
     throw new DekuperError(
       "TASK_FILE_INVALID",

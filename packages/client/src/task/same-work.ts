@@ -71,6 +71,7 @@ function hasEqualSpec(left: Work, right: Work): boolean {
         ...(inherits && { inherits: { run: inherits.run } }),
         runInputs: runInputs.filter((input) => !isInherited(input)),
         env: withoutMaskingVariables(spec.env),
+        ...(spec.group && { group: { ...spec.group, id: zeroHash } }),
         salt: zeroHash,
         inputBytes: 0,
         workers: isVague ? 1 : fewestOf(spec),

@@ -49,6 +49,7 @@ import { type OfferedSize, readWorkerSize, type Sizing, specAsWritten, withSize 
 import { readWorkerSpread, withWorkerLayout } from "../model/spread.ts";
 import type { TaskWarning } from "../model/task-problems.ts";
 import { invalidFieldError } from "../model/task-problems.ts";
+import { projectOfRole } from "../model/volume-keys.ts";
 import { requireDistinctPaths, requireNoOverlap, validateSpec } from "./checks.ts";
 import { type ClientSettings, readClientSettings } from "./client-settings.ts";
 import { installerVariablesFor, withInstaller, withPrelude } from "./command/installer.ts";
@@ -73,6 +74,7 @@ import type { LabFolders, SharedLink } from "./project/shared/lab-folders.ts";
 import { planSharedFolders, withoutSharedPaths } from "./project/shared/plan.ts";
 import { type LocalLayout, planStandIns } from "./project/stand-ins.ts";
 import { type LegacyWork, legacyWorkOf } from "./released-work.ts";
+import { requireNoRoles, roleOf } from "./roles.ts";
 import type { HubLogin } from "./sources/hub-files.ts";
 import { withholdHubToken } from "./sources/hub-token.ts";
 import type { RunInputs } from "./sources/run-inputs.ts";
@@ -187,12 +189,13 @@ export async function prepareTask(
   },
 ): Promise<PreparedTask> {
   const { file, network, token, key, inputs: folder } = from;
+  requireNoRoles(file);
   if (folder !== undefined) requireDistinctPaths(folder);
   const elsewhere = [...(from.remoteInputs ?? []), ...(from.runInputs?.inputs ?? [])].map(({ to }) => to);
   requireNoOverlap(elsewhere, folder?.files ?? []);
   const salt = from.salt ?? bytesToHex(crypto.getRandomValues(new Uint8Array(32)));
   const mounts = Object.entries(file.volumes ?? {});
-  const name = file.project ?? from.project ?? (mounts.length > 0 ? file.name : undefined);
+  const name = projectNameOf(file, from.project);
   const { inputs, project, treeOf, isSteady } = createInputTrees({ ...from, salt, project: name }, file);
   const gpu = parseGpu(file.resources.gpu ?? 0);
   const template = templates[file.template ?? "container"];
@@ -206,6 +209,7 @@ export async function prepareTask(
   const imageCuda = from.imageCuda ?? cudaOfImage(file.image ?? template.image ?? "", network);
   const { size, sizing } = readWorkerSize(file, { gpus: gpu.count, inputBytes, imageCuda });
   const { needs, ...hardware } = hardwareRequirementsOf(file.resources, gpu.count);
+  if (file.group !== undefined) needs.push("roles");
   if (mounts.length > 0) needs.push("volumes");
   if (file.keep !== undefined) needs.push("keep");
   if (from.remoteInputs?.some(({ select }) => select !== undefined)) needs.push("hub-paths");
@@ -284,6 +288,7 @@ export async function prepareTask(
     },
     ...(needs.length > 0 && { needs }),
     ...readWorkerSpread(file),
+    ...(file.group && { group: file.group }),
     duration: parseSeconds(file.resources.duration),
     ...(file.keep !== undefined && { keep: parseSeconds(file.keep) }),
     ...(mounts.length > 0 && {
@@ -361,6 +366,13 @@ export async function prepareTask(
     ...readClientSettings(file, from.env),
     ...priceLimitsOf(file, token),
   };
+}
+
+function projectNameOf(file: TaskFile, usual: string | undefined): string | undefined {
+  const own = file.seatFiles?.[0]?.name ?? file.name;
+  const name = file.project ?? usual ?? (Object.keys(file.volumes ?? {}).length > 0 ? own : undefined);
+  const role = roleOf(file);
+  return name === undefined || role === undefined ? name : projectOfRole(name, role);
 }
 
 function priceLimitsOf(

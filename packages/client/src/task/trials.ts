@@ -2,6 +2,7 @@ import { DekuperError, type TaskFile } from "@dekuper/protocol";
 import { msg, option, subject } from "@dekuper/protocol/internal";
 import { withOverrides } from "./command/task-command.ts";
 import { holdsWrittenSecret, secretsIn } from "./env/inline-secrets.ts";
+import { requireNoRoles } from "./roles.ts";
 
 /** Variables and overrides of one trial, from the command line. */
 export type TrialValues = Readonly<Record<string, string>>;
@@ -35,6 +36,7 @@ const invalidSweepError = (got: string, expected: string): DekuperError =>
 
 /** Returns the task for one trial, numbered from 1. A swept `lr` sets `LR` if the file has that variable. Throws `USAGE`. */
 export function taskOfTrial(file: TaskFile, number: number, values: TrialValues): TaskFile {
+  requireNoRoles(file);
   const nameIn = (item: string) => item.split("=")[0] ?? "";
   const own = Array.isArray(file.env) ? file.env.map(nameIn) : Object.keys(file.env ?? {});
   const overrides = Object.entries(values).filter(([name]) => isOverride(name));

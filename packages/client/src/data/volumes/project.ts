@@ -9,6 +9,7 @@ import { readableRuns } from "../../model/stored-run.ts";
 import {
   inputsVolumeOf,
   type LeaseVolumes,
+  projectOfVolumes,
   type VolumeName,
   volumeFoldersOf,
   volumeKeyOf,
@@ -74,7 +75,7 @@ export function projectOf(
 }
 
 export const namedVolumesOf = ({ name: project, named }: Pick<Project, "name" | "named">): VolumeName[] =>
-  named.map(({ name }) => ({ project, kind: "named", name }));
+  named.map(({ name }) => ({ project: projectOfVolumes(project), kind: "named", name }));
 
 /** Returns the volumes that a task would use on an offer's node, if any. `sendProject` adds their initial contents. */
 export function volumesForOffer(
@@ -147,7 +148,10 @@ export async function locateVolumes<Task extends SizedTask & { readonly project?
     const current = volumes.filter((volume) => volume.name === name && !volume.isOutdated);
     const found = { name, newest: current[0], savedBy, holders: current.map(({ node }) => node) };
     const last = leases.find(
-      ({ volumes }) => volumes?.project === project.name && volumes.named.some((one) => one.name === name),
+      ({ volumes }) =>
+        volumes &&
+        projectOfVolumes(volumes.project) === wanted.project &&
+        volumes.named.some((one) => one.name === name),
     );
     if (last === undefined) return found;
     const { state } = runs.find(({ taskId }) => taskId === last.taskId)?.leases[last.index] ?? {};

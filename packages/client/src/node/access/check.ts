@@ -2,7 +2,7 @@
 
 import { statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import type { Network, SourceFile } from "@dekuper/protocol";
+import type { Network, SourceFile, TaskFile } from "@dekuper/protocol";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import type { EarlierRuns } from "../../task/sources/run-inputs.ts";
@@ -16,6 +16,7 @@ import { sourceFileFromDisk } from "../source-file.ts";
 import { AccessGate, type AccessOptions } from "./gate.ts";
 import { addressRequest, type LocalFacts, listAccess } from "./list.ts";
 import { OwnKeyGuard } from "./own-key.ts";
+import { groupAccessOf, listAccessOfSeats } from "./roles.ts";
 
 /** The warnings with which `chooseProject` says that a task's volumes may be those of another repository. */
 const SHARED_VOLUME_WARNINGS: readonly string[] = ["project-shared", "project-by-folder"];
@@ -32,6 +33,8 @@ interface LoadingTask extends Pick<LocalFacts, "file" | "walked" | "envFiles"> {
   readonly env?: Env | undefined;
   readonly runs?: Omit<EarlierRuns, "key"> | undefined;
   readonly access?: AccessOptions | undefined;
+  /** Finds the local inputs of another seat of the task's group. */
+  walk(file: TaskFile): Promise<LocalFacts["walked"]>;
 }
 
 interface CheckedAccess {
@@ -59,10 +62,19 @@ export async function checkAccess(task: LoadingTask): Promise<CheckedAccess> {
   const project = rootOf(dirname(resolve(path)));
   await guard.checkFiles(filesOf(walked, project));
 
-  const gate = new AccessGate(path, project, env, options);
+  const group = file.seatFiles && groupAccessOf(file.seatFiles);
+  const shared = { ...options, warned: group?.warned ?? options.warned };
+  const gate = new AccessGate(path, project, env, shared, group?.decisions);
   const isTrusted: LocalFacts["isTrusted"] = async (node) =>
     (await trustOf(runs ?? { market: { network } }).verdict(node, {}, VERDICT_MAX_AGE_MS)).isTrusted;
-  await gate.require(await listAccess({ ...task, project, shell, typed, records, isTrusted }));
+  const facts = { ...task, project, shell, typed, records, isTrusted };
+  // The user approves all roles at once. The task's own gate lists only its own access, which limits its variables.
+  await group?.once(async () =>
+    new AccessGate(path, project, env, shared, group.decisions).require(
+      await listAccessOfSeats(facts, dirname(resolve(path)), task.walk),
+    ),
+  );
+  await gate.require(await listAccess(facts));
   const names = gate.items.flatMap(({ kind, source }) =>
     kind === "variable" ? source : kind === "webhook" && source.startsWith("$") ? source.slice(1) : [],
   );

@@ -62,6 +62,11 @@ export function accessOptionsOf(
 export const isApprovalRequired = (env: Env): boolean =>
   [env, process.env].some((one) => !/^(|0|false|no|off)$/i.test(one[REQUIRE_APPROVAL_ENV_VAR] ?? ""));
 
+/** The decisions so far. Gates that share them ask one at a time, and all fail after a refusal. */
+export interface Decisions {
+  last: Promise<void>;
+}
+
 /** Checks the requests of one task. */
 export class AccessGate {
   readonly #project: string;
@@ -69,10 +74,17 @@ export class AccessGate {
   readonly #options: AccessOptions;
   readonly #approveWith: string;
   readonly #items = new Map<string, AccessItem>();
-  #decided: Promise<void> = Promise.resolve();
+  readonly #decisions: Decisions;
 
   /** `path` is the task file, and `project` the real path of its project's root. */
-  constructor(path: string, project: string, env: Env, options: AccessOptions) {
+  constructor(
+    path: string,
+    project: string,
+    env: Env,
+    options: AccessOptions,
+    decisions: Decisions = { last: Promise.resolve() },
+  ) {
+    this.#decisions = decisions;
     this.#project = project;
     this.#env = env;
     this.#options = options;
@@ -92,8 +104,8 @@ export class AccessGate {
 
   /** Resolves once the task may use these items. Throws `NOT_ALLOWED`, and then does so for all later requests. */
   require(requests: readonly AccessRequest[]): Promise<void> {
-    this.#decided = this.#decided.then(() => this.#decide(requests));
-    return this.#decided;
+    this.#decisions.last = this.#decisions.last.then(() => this.#decide(requests));
+    return this.#decisions.last;
   }
 
   async #decide(requests: readonly AccessRequest[]): Promise<void> {

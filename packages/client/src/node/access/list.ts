@@ -102,6 +102,8 @@ const FIELDS: Readonly<Record<keyof typeof taskFileSchema.shape, Lister>> = {
     ),
   /** Volumes belong to the project. The loader asks if it finds them in another. */
   volumes: NOTHING,
+  /** The loader gets one replica at a time, and lists the access of all: see `checkAccess`. */
+  roles: NOTHING,
   name: NOTHING,
   template: NOTHING,
   image: NOTHING,

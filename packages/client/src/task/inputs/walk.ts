@@ -55,6 +55,8 @@ export interface WalkContext {
   readonly project: string;
   /** The task file, which is not uploaded with its folder. */
   readonly taskFile?: string | undefined;
+  /** The real paths of files that are never uploaded, however an input reaches them. */
+  readonly withheld?: ReadonlySet<string> | undefined;
   /** The words of the task's command. */
   readonly command: ReadonlySet<string>;
   /** Returns the ignore rules for the root of an input, or for a folder reached through one of its symlinks. */
@@ -124,7 +126,8 @@ class InputWalker {
     inside: () => Promise<WalkState>,
   ): Promise<void> {
     const shown = this.shown(path);
-    if (!info.isFile() && !info.isDirectory()) return void this.leftOut.push({ path: shown, absolute });
+    if ((!info.isFile() && !info.isDirectory()) || this.context.withheld?.has(absolute))
+      return void this.leftOut.push({ path: shown, absolute });
     requireUploadablePath(absolute, shown);
     if (info.isDirectory()) return this.folder(absolute, path, info, inside);
     if (mayBeLfsPointer(info.size) && isLfsPointer(await this.readText(absolute, info)))
