@@ -3,7 +3,7 @@
 import { homedir } from "node:os";
 import { basename, dirname, relative, resolve, sep } from "node:path";
 import { DekuperError, isRemote, parseGpu, type TaskFile, taskFileSchema } from "@dekuper/protocol";
-import { slugify } from "@dekuper/protocol/internal";
+import { mapRoles, slugify } from "@dekuper/protocol/internal";
 import { shellQuote } from "../base/invocation.ts";
 
 const RESOURCE_FLAGS = ["gpu", "cpu", "memory", "storage"] as const;
@@ -59,7 +59,7 @@ export function applySettingFlags(file: TaskFile, typed: SettingFlags, path: str
     const pattern = `${typed}/`.startsWith(`${homedir()}/`) ? `~${typed.slice(homedir().length)}` : typed;
     return parseFlagWithSchema("exclude-output", [pattern], shape.output.unwrap().shape.exclude, typed) ?? [];
   });
-  return {
+  const changed: TaskFile = {
     ...file,
     ...given(TASK_FIELD_FLAGS, shape),
     resources: {
@@ -72,6 +72,14 @@ export function applySettingFlags(file: TaskFile, typed: SettingFlags, path: str
       output: { ...file.output, exclude: [...(file.output?.exclude ?? []), ...excluded] },
     }),
   };
+  // A role's own list replaces the top level's, so it needs the additions too.
+  return mapRoles(changed, (role) => ({
+    ...role,
+    ...(hosts && role.network && { network: [...new Set([...role.network, ...hosts])] }),
+    ...(inputs && role.inputs && { inputs: [...role.inputs, ...inputs] }),
+    ...(excluded &&
+      role.output?.exclude && { output: { ...role.output, exclude: [...role.output.exclude, ...excluded] } }),
+  }));
 }
 
 interface Schema<Value> {

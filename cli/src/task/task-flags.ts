@@ -9,12 +9,13 @@ import {
   parseSeconds,
   type TaskFile,
 } from "@dekuper/protocol";
-import { parseStopSignal } from "@dekuper/protocol/internal";
+import { hasOwnImage, mapRoles, parseStopSignal, withDuration } from "@dekuper/protocol/internal";
 import { parseFlagValue } from "../base/arguments.ts";
 import { shellQuote } from "../base/invocation.ts";
 import type { CommandContext } from "../context/context.ts";
 import { applyPackageFlags, packageFlagsToArgs } from "./package-flags.ts";
 import type { ResolvedNodes } from "./provider-flags.ts";
+import { changeEachRole, withOverriddenFlagWarnings } from "./role-flags.ts";
 import { applySettingFlags, type SettingFlags, settingFlagsToArgs } from "./setting-flags.ts";
 
 /**
@@ -100,18 +101,26 @@ export async function withTaskFlags(
   if (signal !== undefined) parseFlagValue("--signal", () => parseStopSignal(signal));
   const values = env.map((flag) => /^([^=]*)=(.*)$/s.exec(flag)?.slice(1) ?? [flag, context.env[flag] ?? ""]);
   const written = known ?? (await readTaskFile(path, { duration, env: Object.fromEntries(values) }));
-  const read = await applyPackageFlags(written, flags, path);
+  const read = await changeEachRole(withOverriddenFlagWarnings(written, flags), (task, role) =>
+    applyPackageFlags(task, role && hasOwnImage(role) ? { ...flags, image: undefined } : flags, path),
+  );
   const file = {
     ...applySettingFlags(env.length > 0 ? withEnvFlags(read, env, context.env) : read, flags, path),
     // A custom package index may redirect to hosts that are not known in advance, so allow all hosts.
     ...(read.inferred &&
       read.setup &&
       env.some((flag) => PACKAGE_INDEX_VARIABLE.test(flag)) && { network: ["*"] }),
-    ...(flags.rebuild && { setup: withRebuild(read).setup }),
     ...(signal !== undefined && { signal }),
     ...(keep !== undefined && { keep: keep === "0" ? undefined : keep }),
   };
-  return duration === undefined ? file : { ...file, resources: { ...file.resources, duration } };
+  const built = flags.rebuild ? await withRebuiltRoles(file) : file;
+  return duration === undefined ? built : withDuration(built, duration);
+}
+
+/** `withRebuild` refuses a task without a setup, which is right only if no role has one. */
+function withRebuiltRoles(file: TaskFile): Promise<TaskFile> {
+  const hasSetup = Object.values(file.roles ?? {}).some(({ setup }) => setup !== undefined);
+  return changeEachRole(file, (task) => (hasSetup && task.setup === undefined ? task : withRebuild(task)));
 }
 
 function isValidKeepDuration(text: string): boolean {
@@ -143,5 +152,12 @@ export function withEnvFlags(file: TaskFile, flags: readonly string[], own: Comm
   const env = Array.isArray(file.env)
     ? [...file.env.filter(isKept), ...flags]
     : { ...file.env, ...Object.fromEntries(entries) };
-  return { ...file, env };
+  return mapRoles({ ...file, env }, ({ env: own, ...role }) => ({
+    ...role,
+    ...(own && {
+      env: Array.isArray(own)
+        ? own.filter(isKept)
+        : Object.fromEntries(Object.entries(own).filter(([name]) => isKept(name))),
+    }),
+  }));
 }
