@@ -52,7 +52,9 @@ func (s *server) start(w http.ResponseWriter, r *http.Request) error {
 	if order.Attempt < 1 || len(order.Command) == 0 || order.RunSeconds < 1 {
 		return refuse(http.StatusBadRequest, "`attempt` and `runSeconds` must be 1 or more, and `command` must name a program.")
 	}
-	if s.mesh.IsOn() {
+	if s.mesh.Members().IsGroup {
+		order.Redirect, order.Hosts = true, s.mesh.Hosts(nil)
+	} else if s.mesh.IsOn() {
 		order.Redirect, order.Hosts = true, s.mesh.Hosts(order.Workers)
 		for rank, address := range order.Workers {
 			if address != "" {

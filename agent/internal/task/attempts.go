@@ -37,6 +37,8 @@ type Order struct {
 	Workers    []string // IP addresses by rank; empty for a worker that is missing.
 	Slots      int      // MPI processes for each worker.
 	Secrets    []string // Names of the variables whose values are masked in the log.
+	// HostPrefix replaces `worker` in the workers' names.
+	HostPrefix string
 	// StorageBytes is how much the container may write before the command is ended. 0: no limit.
 	StorageBytes int64
 	// GraceBytes is how much more it may write after that, to save its work, before it is killed. 0: no limit.

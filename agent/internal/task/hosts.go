@@ -1,6 +1,7 @@
 package task
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"strings"
@@ -13,9 +14,10 @@ import (
 func writeHosts(root paths.Root, order Order) error {
 	hosts := "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n" + order.Hosts
 	var mpi strings.Builder
+	prefix := cmp.Or(order.HostPrefix, "worker")
 	for _, rank := range present(order.Workers) {
-		hosts += fmt.Sprintf("%s worker-%d\n", order.Workers[rank], rank)
-		fmt.Fprintf(&mpi, "worker-%d slots=%d\n", rank, max(1, order.Slots))
+		hosts += fmt.Sprintf("%s %s-%d\n", order.Workers[rank], prefix, rank)
+		fmt.Fprintf(&mpi, "%s-%d slots=%d\n", prefix, rank, max(1, order.Slots))
 	}
 	if err := os.WriteFile(root.Hosts(), []byte(hosts), 0o644); err != nil { // Write it in place, because the file is mounted.
 		return err

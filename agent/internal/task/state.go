@@ -65,7 +65,7 @@ func (s State) IsKilled() bool {
 }
 
 // features are what this agent can do beyond release 0.1.0, by the names in packages/protocol/src/wire/features.ts.
-var features = []string{"restore", "mask-secrets", "extend", "volumes", "saves", "keep", "torch", "torch-shards", "shards", "long-grace", "split", "split-downloads", "private-files", "pod-checks", "exclude", "slurm", "slurm-site", "inherit", "setup-inputs", "signal"}
+var features = []string{"restore", "mask-secrets", "extend", "volumes", "saves", "keep", "torch", "torch-shards", "shards", "long-grace", "split", "split-downloads", "private-files", "pod-checks", "exclude", "slurm", "slurm-site", "inherit", "setup-inputs", "signal", "roles"}
 
 // Exit codes after a signal, as in a shell.
 const (

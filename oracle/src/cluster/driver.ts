@@ -19,6 +19,7 @@ import type {
   VolumeKey,
   WorkerStats,
 } from "@dekuper/protocol";
+import type { TaskGroup } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
 import type { FreezeRequest, ThawRequest, WorkerFileState } from "./agents/moment.ts";
 import type { LeaseObservation } from "./observation.ts";
@@ -117,7 +118,11 @@ export interface WorkerMeshConfig {
   readonly far: readonly (LeaseRef & {
     readonly ranks: readonly number[];
     readonly key: Hex;
+    /** True if its commands are over, so that new connections to it fail at once. */
+    readonly hasEnded?: boolean | undefined;
   })[];
+  /** Set if the lease is one replica of a role. */
+  readonly group?: TaskGroup | undefined;
 }
 
 /** A file tree under /input that has its own encryption key, because its data outlives the run. */

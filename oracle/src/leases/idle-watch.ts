@@ -118,7 +118,8 @@ export class IdleWatch {
    */
   private async ask(entry: AttemptIdleState, record: LeaseRecord, signal: AbortSignal): Promise<void> {
     const { limit = 0, own } = this.of(record) ?? {};
-    const { members = [] } = record;
+    const { members = [], envelope } = record;
+    if (envelope.group !== undefined) return; // a replica has only its own log
     if (members.length === 0 || secondsUntilIdle(limit, own) > 0) return;
     const answers = await Promise.all(
       members.map(async (member) => [member.site, await this.deps.ask(record, member, signal)] as const),

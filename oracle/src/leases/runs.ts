@@ -17,6 +17,7 @@ import { leaseName } from "../base/lease-name.ts";
 import type { ActiveLease } from "../chain/leases.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { LeaseObservation } from "../cluster/driver.ts";
+import { otherSeatsOf } from "../peers/mesh/seats.ts";
 import type { Caller, RequestHandlers } from "../peers/peer.ts";
 import type { BlobStore } from "../storage/chunks/blob-store.ts";
 import { digestOfPin, savedPinPrefixOfKind } from "../storage/chunks/pins.ts";
@@ -64,7 +65,10 @@ const SIGKILL_EXIT_CODE = 128 + 9;
 /** Answers consumers' requests about their runs. */
 export class RunService
   implements
-    Pick<RequestHandlers, "start" | "status" | "spec" | "note" | "stop" | "pause" | "extend" | "kept">
+    Pick<
+      RequestHandlers,
+      "start" | "members" | "status" | "spec" | "note" | "stop" | "pause" | "extend" | "kept"
+    >
 {
   private readonly deps: RunServiceDeps;
   /** When the status of each lease was last asked for, oldest first. */
@@ -82,6 +86,7 @@ export class RunService
     const record = this.find({ taskId, index }, caller);
     const isOver = record.isClosed || record.result !== undefined || record.left !== undefined;
     const { members = [] } = named;
+    if (record.envelope.group !== undefined && named.members !== undefined) this.seat(record, members);
     if (record.key === undefined && !isOver) {
       const { key: seed, salt, spec, inputs, checkpoint, output, reached, secrets: masked, volumes } = named;
       const saved = { checkpoint, output, reached, fallback: named.fallback };
@@ -91,6 +96,12 @@ export class RunService
       this.deps.journal.recordMembers(record, record.site, members);
     this.deps.hurry();
     return this.status({ taskId, index }, caller);
+  }
+
+  /** Replaces the list of the other seats of a replica's group. Throws `WRONG_STATE` for a task without roles. */
+  async members({ members, ...lease }: RequestOf<"members">, caller: Caller): Promise<AnswerOf<"members">> {
+    if (this.seat(this.find(lease, caller), members)) this.deps.hurry();
+    return {};
   }
 
   async status(lease: LeaseRef, caller: Caller): Promise<RunStatus> {
@@ -140,7 +151,9 @@ export class RunService
         newer: { ...snapshotInfoOf(record.newer), isAtEnd: record.newer.attempt === attempt },
       }),
       ...(record.earlier && { earlier: earlierAttemptStatus(record, record.earlier) }),
-      ...(envelope.providers === undefined ? {} : { links: [...this.deps.linksOf(lease)] }),
+      ...((envelope.providers ?? envelope.group) === undefined
+        ? {}
+        : { links: [...this.deps.linksOf(lease)] }),
       ...(result === undefined ? {} : { result }),
       ...(deletesAt && { deletesAt: Math.floor(deletesAt) }),
       ...(left === undefined ? {} : { left }),
@@ -220,6 +233,17 @@ export class RunService
     this.askedAt.set(leaseName(lease), now);
   }
 
+  /** Records the other seats' leases, and tells whether they have changed. */
+  private seat(record: LeaseRecord, members: readonly Member[]): boolean {
+    const { group } = record.envelope;
+    if (group === undefined)
+      throw new DekuperError("WRONG_STATE", `The task of lease ${leaseName(record)} has no roles.`);
+    const others = otherSeatsOf(group, members);
+    if (isDeepStrictEqual(record.members, others)) return false;
+    this.deps.journal.recordSeats(record, others);
+    return true;
+  }
+
   /** Checks the decrypted spec and stores the key. Aborts the lease if the spec does not match the task that was prepared. */
   private async take(record: LeaseRecord, secrets: LeaseSecrets, members: readonly Member[]): Promise<void> {
     const { journal, taskData } = this.deps;
@@ -262,7 +286,8 @@ export const isPausedAndSaved = ({ pause, attempt, savedAttempt }: LeaseRecord):
 function endReasonOf({ stopCause, stopReason, run }: LeaseRecord): EndReason | undefined {
   if (stopCause === undefined && run?.noGpu !== undefined) return { reason: run.noGpu };
   if (stopCause === "moved") return endedBecause("moved");
-  if (stopCause === "idle") return endedBecause("idle", "node");
+  if (stopCause === "idle" || stopCause === "lead-ended" || stopCause === "lead-lost")
+    return endedBecause(stopCause, "node");
   return stopCause === "disk-full" ? endedBecause("task-disk-full") : stopReason;
 }
 

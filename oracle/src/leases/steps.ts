@@ -54,7 +54,9 @@ export interface LeaseReconcilerDeps {
   readonly progress: Pick<CopyProgress, "of" | "forget">;
   readonly volumes: Pick<LeaseVolumes, "consider" | "settled">;
   /** The mesh that connects workers to other providers. Undefined if this node does not offer such connections. */
-  readonly links: Pick<MeshService, "consider" | "isReady" | "cutOffAt" | "forget" | "settled"> | undefined;
+  readonly links:
+    | Pick<MeshService, "consider" | "isReady" | "cutOffAt" | "leadCause" | "forget" | "settled">
+    | undefined;
   /** See `WaitingPods.clearedAt`. */
   readonly clearedAt?: () => number | undefined;
   readonly ledger: Pick<Ledger, "hired">;
@@ -233,6 +235,7 @@ export class LeaseReconciler {
         keepFinishedPods,
         isLinked: links?.isReady(record, cluster.find(record)) ?? true,
         cutOffAt: links?.cutOffAt(record),
+        leadCause: links?.leadCause(record),
         clearedAt: this.deps.clearedAt?.(),
         copiedAgo: this.deps.progress.of(record)?.idleFor,
         silence: this.deps.idle.of(record),

@@ -88,6 +88,8 @@ export interface QuoteServiceDeps {
   };
   /** Returns the node's connectivity for multi-provider runs, or undefined if it cannot take part in them. */
   readonly links: () => LinksOffer | undefined;
+  /** Tells whether the node has a mesh relay that is too old for tasks with roles. */
+  readonly isRelayOutdated?: () => boolean;
   /** Returns the reason code for why the node is not accepting orders, or undefined if it is. See `refusalWords`. */
   readonly problem: () => string | undefined;
   readonly onRefusal: (reason: string) => void;
@@ -141,7 +143,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
       workers,
       ratePerHour,
       hasImage: image.isHere,
-      features: [...(this.deps.pods.features() ?? FEATURES)],
+      features: this.withRelay(this.deps.pods.features() ?? FEATURES),
       ...links,
       ...(interruptible && { interruptible }),
       ...(this.deps.queue?.isOn && { hasQueue: true }),
@@ -224,13 +226,13 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
     if (this.queueFor(envelope, allocator)?.admit(allocator, placed, ticket) === false)
       return this.refuse(NOT_ITS_TURN);
     const record = journal.prepare(wanted);
-    await pods.ask(record, inputLinks, hubLinks, site);
+    await pods.ask(record, inputLinks, hubLinks, envelope.group ? 0 : site); // a seat has all shares of its inputs
     await pods.look(signal);
     const standing = this.standingOf(journal.find(lease) ?? record);
     if ("refused" in standing) return this.refuse(standing.refused);
     this.requireFeatures(envelope); // The pods' agents may have just reported their features.
     const features = pods.features();
-    return { ...standing, ...(features && { features: [...features] }), ratePerHour };
+    return { ...standing, ...(features && { features: this.withRelay(features) }), ratePerHour };
   }
 
   async quote(lease: RequestOf<"quote">, caller: Caller): Promise<AnswerOf<"quote">> {
@@ -348,8 +350,15 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
     return standing.kind === "coming" ? { reason: "not-ready" } : undefined;
   }
 
-  /** Throws `VERSION_UNSUPPORTED` if the pod agent is too old for a task. */
+  /** Returns those of the features that also work with the node's mesh relay. */
+  private withRelay(features: readonly string[]): string[] {
+    return features.filter((name) => name !== "roles" || !this.deps.isRelayOutdated?.());
+  }
+
+  /** Throws `VERSION_UNSUPPORTED` if the pod agent or the mesh relay is too old for a task. */
   private requireFeatures({ needs }: Envelope): void {
+    if (needs?.includes("roles") && this.deps.isRelayOutdated?.())
+      throw lacksFeatures("mesh relay", ["roles"]);
     const missing = missingFeatures(needs, this.deps.pods.features() ?? FEATURES);
     if (missing.length > 0) throw lacksFeatures("pod agent", missing);
   }
@@ -376,8 +385,8 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
       .filter((lease) => lease.consumer === wanted.consumer && !pods.isDismissed(lease));
     if (own.some(({ taskId, index }) => taskId === wanted.taskId && index === wanted.index)) return true;
     const unpaid = (lease: RequestedLease, askedAt: number): RequestedLease & UnpaidLease => {
-      const { resources, workers } = lease.envelope;
-      return { ...lease, resources, workers, askedAt, cost: prepaymentOf(lease, allocator) };
+      const { resources, workers, group } = lease.envelope;
+      return { ...lease, resources, workers, group, askedAt, cost: prepaymentOf(lease, allocator) };
     };
     const others = own
       .filter(({ taskId }) => taskId !== wanted.taskId)

@@ -162,6 +162,7 @@ export function createMarketServices(
       };
     },
     links: () => links?.offer(),
+    isRelayOutdated: () => links?.supportsRoles() === false,
     problem: () => health.problem,
     onRefusal: (reason) => metrics.refusals.inc({ reason }),
     signal: life.signal,

@@ -72,6 +72,7 @@ export async function startPeerService(
     queue: (request, caller) => runQueue.queue(request, caller),
     shares: (request, caller) => runQueue.shares(request, caller),
     start: (request, caller) => runs.start(request, caller),
+    members: (request, caller) => runs.members(request, caller),
     rerun: (request, caller) => reruns.rerun(request, caller),
     volumes: (request, caller) => volumeService.volumes(request, caller),
     saves: (request, caller) => volumeService.saves(request, caller),

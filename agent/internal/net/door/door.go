@@ -44,6 +44,8 @@ type Far struct {
 	Token string   // That the other door asks for.
 	Own   string   // The token that this door asks of the other.
 	Ranks []int    // Its workers.
+
+	IsLocal bool // It is another lease of this door, which dials itself in place of `Door`.
 }
 
 type door struct {
@@ -95,7 +97,7 @@ func Run(listen string, isPrivate bool, orders io.Reader, reports io.Writer) err
 			go func() { d.tell(d.measure(ctx, next.Measure, next.ID)) }()
 			continue
 		}
-		d.obey(ctx, next)
+		d.obey(ctx, withLocalDoors(next, listener))
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 
 // features lists the capabilities that this mesh relay announces to its daemon and to other relays. Each name
 // must mean the same in every release.
-var features = []string{"pipe", "control", "measure"}
+var features = []string{"pipe", "control", "measure", "local"}
 
 // feature returns the name of the capability that the connection's hello message asks for.
 func (h hello) feature() string {

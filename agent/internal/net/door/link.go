@@ -148,7 +148,7 @@ func (l *link) dialBoth(between pair, address string) (far, near *net.TCPConn, e
 	if near, err = l.lease.dialPod(l.ctx, between); err != nil {
 		return nil, nil, err
 	}
-	far, err = l.lease.dial(l.ctx, address, hello{From: between.from, To: between.to}, l.far.Token)
+	far, err = l.dialer().dial(l.ctx, address, hello{From: between.from, To: between.to}, l.far.Token)
 	if err != nil {
 		near.Close()
 		return nil, nil, fmt.Errorf("%s: %w", address, err)
@@ -167,7 +167,7 @@ func (l *link) join(near, far *net.TCPConn) {
 // dialAny dials the other door's addresses in turn, until one accepts the control connection.
 func (l *link) dialAny() (conn *net.TCPConn, address string, err error) {
 	for _, address := range l.far.Door {
-		conn, problem := l.lease.dial(l.ctx, address, hello{Control: true}, l.far.Token)
+		conn, problem := l.dialer().dial(l.ctx, address, hello{Control: true}, l.far.Token)
 		if problem == nil {
 			return conn, address, nil
 		}

@@ -30,6 +30,8 @@ type far struct {
 	spare   int                  // Number of pipes that are to wait for use.
 	waiting int                  // Connections that wait for a pipe.
 	breaks  map[*func()]struct{} // One for each pipe that is not in `ready`.
+
+	hasEnded bool // New connections fail at once.
 }
 
 // errReplaced means that another worker has taken this one's rank.
@@ -117,9 +119,12 @@ func (f *far) take(ctx context.Context) (*spared, error) {
 		f.spare = min(2*f.spare, mostSpare)
 	}
 	f.mesh.tell()
-	for len(f.ready) == 0 {
+	for len(f.ready) == 0 || f.hasEnded {
 		if f.gone {
 			return nil, errReplaced
+		}
+		if f.hasEnded {
+			return nil, syscall.EHOSTUNREACH
 		}
 		changed := f.mesh.wait()
 		f.mesh.lock.Unlock()

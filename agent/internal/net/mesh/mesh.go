@@ -31,6 +31,8 @@ type Members struct {
 	Near          map[int]string // IP addresses of the lease's other workers, by rank.
 	Far           map[int]string // Public keys of the others' leases, by rank: Ed25519 in hex.
 	Names         map[int]string // Hostnames of all pods, by rank.
+	Ended         []int          // Far workers whose commands are over. Their last bytes still arrive, but nobody waits for them.
+	IsGroup       bool           // The lease is one replica of a role: its own workers keep their pods' addresses.
 }
 
 // Mesh is this worker's part. Its zero value has no members.
@@ -87,6 +89,7 @@ func (m *Mesh) Set(members Members) error {
 		if m.far[rank] == nil {
 			m.far[rank] = newFar(m, rank, key)
 		}
+		m.far[rank].hasEnded = slices.Contains(members.Ended, rank)
 	}
 	m.tell()
 	return nil

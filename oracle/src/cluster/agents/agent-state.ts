@@ -81,6 +81,7 @@ const AGENT_FEATURES: readonly Feature[] = [
   "exclude",
   "inherit",
   "signal",
+  "roles",
 ];
 
 /** Returns the features that the daemon and all these agents support, or undefined if no agent has reported yet. */

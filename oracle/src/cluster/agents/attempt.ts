@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { cacheBytesOf, DekuperError, graceOf, type LeaseRef, ranksOfSite } from "@dekuper/protocol";
 import type { ChunkStorage, StartAttemptRequest } from "../driver.ts";
+import { hostPrefixOf } from "../objects/names.ts";
 import { diskFullGraceMiB } from "../objects/resources.ts";
 import type { AgentConnection } from "./agent-link.ts";
 import type { AgentState } from "./agent-state.ts";
@@ -28,7 +29,7 @@ const START_POLL_INTERVAL_MS = 5;
  * previous attempt end, then all workers get their files, and only then do the commands start.
  */
 export async function startAttempt(
-  { taskId }: Pick<LeaseRef, "taskId">,
+  { taskId, index }: LeaseRef,
   workers: readonly ReadyWorker[],
   order: StartAttemptRequest & { readonly processes: number; readonly authority?: string | undefined },
   parts: ChunkStorage,
@@ -75,6 +76,7 @@ export async function startAttempt(
     const place = ranks.indexOf(rank);
     return place < 0 ? REMOTE_WORKER_ADDRESS : (addressOf.get(place) ?? "");
   });
+  const hostPrefix = hostPrefixOf({ taskId, index }, spec);
   await Promise.all(
     rest.map(({ rank: place, link }) => {
       const rank = ranks[place] ?? place;
@@ -83,11 +85,19 @@ export async function startAttempt(
         command: spec.setup === undefined ? spec.command : [AGENT_PATH, "setup", ...spec.command],
         round,
         env: {
-          ...environmentOf(spec, { taskId, attempt: attempt - firstAttempt + 1, rank, addresses, site }),
+          ...environmentOf(spec, {
+            taskId,
+            attempt: attempt - firstAttempt + 1,
+            rank,
+            addresses,
+            site,
+            hostPrefix,
+          }),
           ...forAgent,
         },
         rank,
         workers: addresses,
+        hostPrefix,
         runSeconds,
         graceSeconds: graceOf(spec),
         signal: spec.signal,

@@ -5,10 +5,11 @@
  */
 
 import { graceOf, type TaskSpec } from "@dekuper/protocol";
+import { groupVariables } from "./group-variables.ts";
 import { huggingFaceVariables } from "./hub-variables.ts";
 import { proxyVariables } from "./proxy-variables.ts";
 import { slurmVariables } from "./slurm-variables.ts";
-import type { EnvVariableDefinition, WorkerContext } from "./variable.ts";
+import { type EnvVariableDefinition, type WorkerContext, workerNameOf } from "./variable.ts";
 
 /** Paths of the task's folders. */
 export const taskPaths = { input: "/input", output: "/output", checkpoint: "/checkpoint" } as const;
@@ -120,7 +121,8 @@ const sameProviderRanksOf = (place: WorkerContext): readonly number[] =>
   activeRanksOf(place).filter((rank) => place.addresses[rank] !== REMOTE_WORKER_ADDRESS);
 const activeWorkerCount: EnvVariableDefinition["value"] = (_, place) => String(activeRanksOf(place).length);
 const rankOf: EnvVariableDefinition["value"] = (_, place) => String(activeRanksOf(place).indexOf(place.rank));
-const masterHostname: EnvVariableDefinition["value"] = (_, place) => `worker-${activeRanksOf(place)[0]}`;
+const masterHostname: EnvVariableDefinition["value"] = (_, place) =>
+  workerNameOf(place, activeRanksOf(place)[0]);
 
 /** Variables that only Dekuper may set: `RESERVED_ENV`. torchrun reads each `PET_` variable like an option. */
 export const reservedVariables: readonly EnvVariableDefinition[] = [
@@ -130,7 +132,7 @@ export const reservedVariables: readonly EnvVariableDefinition[] = [
     "NODE_IPS",
     (_, place) =>
       activeRanksOf(place)
-        .map((rank) => `worker-${rank}`)
+        .map((rank) => workerNameOf(place, rank))
         .join(","),
     "Names of all workers, separated by commas.",
   ),
@@ -160,7 +162,7 @@ export const reservedVariables: readonly EnvVariableDefinition[] = [
     "PET_MASTER_ADDR",
     // Prefer the pod network, which is faster than the route between providers.
     ({ providers }, place) =>
-      `worker-${sameProviderRanksOf(place)[0]}${providers === undefined ? "" : ".pod"}`,
+      `${workerNameOf(place, sameProviderRanksOf(place)[0])}${providers === undefined ? "" : ".pod"}`,
     "`torchrun --master-addr`",
   ),
   defineVariable("PET_MASTER_PORT", MASTER_PORT, "`torchrun --master-port`"),
@@ -196,6 +198,7 @@ export function environmentOf(spec: TaskSpec, place: WorkerContext): Record<stri
     ...slurmVariables(spec),
     ...spec.env,
     ...valuesOf(reservedVariables),
+    ...valuesOf(spec.group === undefined ? [] : groupVariables),
     ...(spec.setup === undefined ? {} : { DEKUPER_SETUP: spec.setup }),
   };
 }

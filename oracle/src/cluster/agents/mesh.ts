@@ -5,6 +5,7 @@ import type { WorkerMeshConfig } from "../driver.ts";
 import { multiProviderJobName } from "../objects/names.ts";
 import type { AgentConnection } from "./agent-link.ts";
 import { AGENT_PORT } from "./direct-route.ts";
+import { groupHostnamesOf } from "./group-variables.ts";
 
 /** A pod with a running agent. `place` is its index among the lease's workers. */
 export interface ConnectedPod {
@@ -17,7 +18,7 @@ export interface ConnectedPod {
 export async function connectAgents(
   lease: LeaseRef,
   pods: readonly ConnectedPod[],
-  { ranks, workers, key, token, far }: WorkerMeshConfig,
+  { ranks, workers, key, token, far, group }: WorkerMeshConfig,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<number, string>> {
   const placed = pods.flatMap(({ place, ...pod }) => {
@@ -31,7 +32,10 @@ export async function connectAgents(
     far: Object.fromEntries(
       far.flatMap((other) => other.ranks.map((rank) => [rank, stripHexPrefix(other.key)])),
     ),
-    names: Object.fromEntries([{ ...lease, ranks }, ...far].flatMap(hostnamesByRank)),
+    names: Object.fromEntries(
+      group ? groupHostnamesOf(group).entries() : [{ ...lease, ranks }, ...far].flatMap(hostnamesByRank),
+    ),
+    ...(group && { isGroup: true, ended: far.flatMap((other) => (other.hasEnded ? other.ranks : [])) }),
   };
   await Promise.all(
     placed.map(({ rank, link }) => {

@@ -1,4 +1,5 @@
-import type { EnvVariableDefinition, WorkerContext } from "./variable.ts";
+import { groupHostnamesOf } from "./group-variables.ts";
+import { type EnvVariableDefinition, workerNameOf } from "./variable.ts";
 
 /** Address of the agent's proxy to the Internet, in each worker's pod. */
 const AGENT_PROXY_URL = "http://127.0.0.1:29398";
@@ -9,10 +10,10 @@ const meshAddressOf = (rank: number) => `127.1.${(rank + 1) >> 8}.${(rank + 1) &
 const lowerAndUpperCaseVariables = (
   name: string,
   text: string,
-  value: (place: WorkerContext) => string,
+  value: EnvVariableDefinition["value"],
 ): EnvVariableDefinition[] => [
-  { name, text, value: (_, place) => value(place) },
-  { name: name.toUpperCase(), text: "The same.", value: (_, place) => value(place) },
+  { name, text, value },
+  { name: name.toUpperCase(), text: "The same.", value },
 ];
 
 /** Variables that make programs use the proxy if the task has a `network`: curl, git, pip, conda, Python, Go, Rust and Node. */
@@ -23,12 +24,12 @@ export const proxyVariables: readonly EnvVariableDefinition[] = [
     () => AGENT_PROXY_URL,
   ),
   ...lowerAndUpperCaseVariables("http_proxy", "The same without TLS.", () => AGENT_PROXY_URL),
-  ...lowerAndUpperCaseVariables("no_proxy", "Programs connect to these directly.", ({ addresses }) => {
-    const names = addresses.flatMap((_, rank) => [
-      `worker-${rank}`,
-      `worker-${rank}.pod`,
-      meshAddressOf(rank),
-    ]);
+  ...lowerAndUpperCaseVariables("no_proxy", "Programs connect to these directly.", ({ group }, place) => {
+    const { addresses } = place;
+    const own = addresses.map((_, rank) => workerNameOf(place, rank));
+    const names = group
+      ? [...own, ...groupHostnamesOf(group).flatMap((name, rank) => [name, meshAddressOf(rank)])]
+      : own.flatMap((name, rank) => [name, `${name}.pod`, meshAddressOf(rank)]);
     // A missing worker has an empty address.
     return ["localhost", "127.0.0.1", "::1", "0.0.0.0", ...names, ...addresses.filter(Boolean)].join(",");
   }),

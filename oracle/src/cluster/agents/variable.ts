@@ -11,7 +11,13 @@ export interface WorkerContext {
   readonly site?: number;
   /** The IP addresses of all workers, by rank. A missing worker has an empty string, and one at another provider has `FAR`. */
   readonly addresses: readonly string[];
+  /** What the workers' names begin with: see `hostPrefixOf`. Default: `worker`. */
+  readonly hostPrefix?: string | undefined;
 }
+
+/** Returns the name by which the workers of a run reach one of them. */
+export const workerNameOf = ({ hostPrefix = "worker" }: WorkerContext, rank: number | undefined): string =>
+  `${hostPrefix}-${rank}`;
 
 /** An environment variable of a worker's command. */
 export interface EnvVariableDefinition {

@@ -1,4 +1,4 @@
-import type { LeaseRef } from "@dekuper/protocol";
+import type { Envelope, LeaseRef } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { LeasePodsRequest } from "../driver.ts";
 
@@ -65,7 +65,18 @@ export function jobNameOf({
   index,
   envelope,
 }: Pick<LeasePodsRequest, "taskId" | "index" | "envelope">) {
-  return envelope.providers === undefined ? names.worker : multiProviderJobName({ taskId, index });
+  const lease = { taskId, index };
+  return envelope.providers === undefined
+    ? (hostPrefixOf(lease, envelope) ?? names.worker)
+    : multiProviderJobName(lease);
+}
+
+/**
+ * Returns what replaces `worker` in the names of a lease's own workers, if a role called `worker` has taken these names for
+ * its replicas.
+ */
+export function hostPrefixOf(lease: LeaseRef, { group }: Pick<Envelope, "group">): string | undefined {
+  return group?.seats.some(({ name }) => /^worker-\d+$/.test(name)) ? multiProviderJobName(lease) : undefined;
 }
 
 /** The name of the Job if the run has several providers. */

@@ -95,11 +95,17 @@ export function processLimitOf({ vCpus }: Pick<Resources, "vCpus">, userNamespac
  * first evicts the pods that exceed it. A `cpuRequestShare` below 1 makes CPU requests lower than the limits, so that test
  * clusters can share one small machine.
  *
- * In a run with several providers, the agent encrypts traffic that the task is waiting for. It then gets half of the
- * task's CPU request, up to its own limit, so that busy commands do not starve it.
+ * In a run with several providers or roles, the agent encrypts traffic that the task is waiting for. It then gets half of
+ * the task's CPU request, up to its own limit, so that busy commands do not starve it.
  */
 export function podResourcesOf(
-  { resources, providers, workers, needs }: Pick<Envelope, "resources" | "providers" | "workers" | "needs">,
+  {
+    resources,
+    providers,
+    group,
+    workers,
+    needs,
+  }: Pick<Envelope, "resources" | "providers" | "group" | "workers" | "needs">,
   gpuResource: string,
   cpuRequestShare = 1,
   storageHeadroomMiB = STORAGE_HEADROOM_MIB,
@@ -108,7 +114,9 @@ export function podResourcesOf(
   const sharers = isLabController({ needs, workers, resources }) ? LAB_CONTROLLERS_PER_VCPU : 1;
   const millis = Math.max(1, Math.ceil((vCpus * 1000 * cpuRequestShare) / sharers));
   const lent =
-    providers === undefined ? 0 : Math.min(Math.floor(millis / 2), sidecarResources.cpuLimitMillis);
+    (providers ?? group) === undefined
+      ? 0
+      : Math.min(Math.floor(millis / 2), sidecarResources.cpuLimitMillis);
   const shared = {
     memory: `${memoryMiB}Mi`,
     ...(gpus > 0 ? { [gpuResource]: String(gpus) } : {}),

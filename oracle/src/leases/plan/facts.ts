@@ -1,6 +1,6 @@
 import type { ActiveLease, ChainLease } from "../../chain/leases.ts";
 import type { LeaseObservation } from "../../cluster/driver.ts";
-import type { LeaseRecord } from "../../storage/journal/leases.ts";
+import type { LeadStopCause, LeaseRecord } from "../../storage/journal/leases.ts";
 import type { LogSilence } from "./idle.ts";
 
 /** A time by the chain's clock, in Unix seconds. */
@@ -92,6 +92,8 @@ export interface NodeFacts {
   readonly isLinked: boolean;
   /** When a network partition left the workers with too few of the run's other providers to continue. */
   readonly cutOffAt?: ChainTimeSeconds | undefined;
+  /** Set if the lease is a replica whose group's lead has ended, or has been missing for too long. */
+  readonly leadCause?: LeadStopCause | undefined;
   /** When the pods of orders that were never placed last stood in the way of other pods. */
   readonly clearedAt?: ChainTimeSeconds | undefined;
   /** Seconds since a chunk was last transferred from or to the pods. */

@@ -7,7 +7,7 @@
 import { cacheBytesOf, loadingSeconds } from "@dekuper/protocol";
 import type { ChainLease } from "../../chain/leases.ts";
 import type { ChainTimeSeconds, JournalFacts, LeaseFacts, ObservedLease } from "./facts.ts";
-import { abortPlan, actionPlan, DONE_PLAN, type Plan, waitPlan } from "./plan.ts";
+import { abortPlan, actionPlan, DONE_PLAN, type Plan, stopPlan, waitPlan } from "./plan.ts";
 import {
   abortForLostPod,
   canRunWithFewerWorkers,
@@ -108,6 +108,7 @@ function planStart(facts: LeaseFacts, now: ChainTimeSeconds): Plan {
   if (record.stopCause !== undefined) return abortPlan("stopped");
   if (terms !== undefined && now >= terms.endsAt) return abortPlan("stopped");
   if (terms !== undefined && now >= terms.fundedUntil) return abortPlan("out-of-money");
+  if (facts.node.leadCause !== undefined) return stopPlan(facts.node.leadCause);
   const loading = record.key === undefined ? 0 : Math.floor(loadingSeconds(maxBytesLoadedAtStart(record)));
   const { copiedAgo = Number.POSITIVE_INFINITY } = facts.node; // restoring saved files may take hours
   if (now >= Math.max(since, now - copiedAgo) + START_TIMEOUT_SECONDS + loading)

@@ -94,15 +94,15 @@ export function runExtensionSeconds(
 }
 
 /**
- * Returns why the commands must stop now, if they must: a stop request, the end of the paid time, or a long partition from
- * the other providers.
+ * Returns why the commands must stop now, if they must: a stop request, the end of the paid time, a long partition from
+ * the other providers, or the end of the group's lead.
  */
 export function currentStopCause(
   { record, terms, node }: LeaseFacts,
   now: ChainTimeSeconds,
 ): StopCause | undefined {
   const cutOff = now >= (node.cutOffAt ?? now) + PARTITION_TIMEOUT_SECONDS ? "cut-off" : undefined;
-  return record.stopCause ?? (terms && billingStopCause(terms, record, now)) ?? cutOff;
+  return record.stopCause ?? (terms && billingStopCause(terms, record, now)) ?? cutOff ?? node.leadCause;
 }
 
 /**

@@ -11,7 +11,15 @@ import type {
 import type { ResultBundle } from "./delivery.ts";
 
 /** The causes that have no outcome of their own. */
-const PLAIN_STOPS: readonly StopCause[] = ["consumer", "drained", "preempted", "moved", "idle"];
+const PLAIN_STOPS: readonly StopCause[] = [
+  "consumer",
+  "drained",
+  "preempted",
+  "moved",
+  "idle",
+  "lead-ended",
+  "lead-lost",
+];
 
 /** Returns the outcome to report in a run's signed result. */
 export function outcomeOf(run: EndedRun, stopped: StopCause | undefined): Outcome {

@@ -83,7 +83,7 @@ function planOfferOnMachines(envelope: Envelope, node: OfferContext, only?: read
   if (node.problem !== undefined) return { refused: { reason: node.problem } };
   // All machines are cordoned or not ready, or their kubelets have just started and have not found their GPUs yet.
   if (node.machines.length === 0) return { refused: { reason: "no-machines" } };
-  if (envelope.providers !== undefined && node.links === undefined)
+  if ((envelope.providers ?? envelope.group) !== undefined && node.links === undefined)
     return { refused: { reason: "no-links" } };
   const misfit =
     misfitOf(resources, fewestOf(envelope), { isolation, machines }) ??

@@ -1,9 +1,10 @@
+import type { TaskGroup } from "@dekuper/protocol/internal";
 import { hasCapacityForAll, type ResourceDemand } from "./demand.ts";
 import type { OfferContext } from "./quote.ts";
 
 /**
  * The most orders that a node prepares at once for one account, since each may download inputs and pull an image before
- * billing starts.
+ * billing starts. The replicas of one group count as one order, because none is ordered until all are prepared.
  */
 export const MAX_PENDING_ORDERS_PER_ACCOUNT = 4;
 /**
@@ -15,6 +16,7 @@ export const CLIENT_INACTIVE_SECONDS = 15;
 /** A lease that is being prepared but has not been ordered yet. */
 export interface UnpaidLease extends ResourceDemand {
   readonly taskId: string;
+  readonly group?: Pick<TaskGroup, "id" | "seats"> | undefined;
   /** The amount that the order will lock in escrow, in token base units. */
   readonly cost: bigint;
   /** When the client last asked about the lease, in Unix seconds. */
@@ -33,10 +35,19 @@ export function planLeaseAdmission<Other extends UnpaidLease>(
 ): readonly Other[] | "wait" {
   const fitsBeside = (rest: readonly UnpaidLease[]) =>
     rest.length === 0 ||
-    (new Set(rest.map(({ taskId }) => taskId)).size < MAX_PENDING_ORDERS_PER_ACCOUNT &&
+    (isWithinOrderLimit(lease, rest) &&
       rest.reduce((sum, { cost }) => sum + cost, lease.cost) <= balance &&
       hasCapacityForAll(free, [...owed, ...rest, lease]));
   if (fitsBeside(others)) return [];
   const silent = others.filter(({ askedAt }) => askedAt + CLIENT_INACTIVE_SECONDS <= lease.askedAt);
   return fitsBeside(others.filter((other) => !silent.includes(other))) ? silent : "wait";
+}
+
+function isWithinOrderLimit(lease: UnpaidLease, others: readonly UnpaidLease[]): boolean {
+  const orderOf = ({ taskId, group }: UnpaidLease) => (group ? `group ${group.id}` : taskId);
+  const replicas = others.filter((other) => orderOf(other) === orderOf(lease));
+  return (
+    new Set([lease, ...others].map(orderOf)).size <= MAX_PENDING_ORDERS_PER_ACCOUNT &&
+    [lease, ...replicas].every(({ group }) => group === undefined || replicas.length < group.seats.length)
+  );
 }

@@ -3,6 +3,8 @@
  * the same run at the other providers. The daemon verifies on the chain that the same consumer pays for each member, asks
  * the member's node for its connection details, and passes them to the agents in the local pods and to the mesh relay. The
  * workers' traffic flows through that relay, a separate process (see relay.ts).
+ *
+ * The replicas of a task with roles use the same mesh, with a seat for each site. They wait for nobody: see group-watch.ts.
  */
 
 import { isDeepStrictEqual } from "node:util";
@@ -16,16 +18,20 @@ import {
   ranksOfSite,
   type SiteLink,
 } from "@dekuper/protocol";
+import { ranksOfSeat, workersOfSeats } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import { leaseName } from "../../base/lease-name.ts";
 import { errorFields, type OracleLog } from "../../base/log.ts";
 import type { ActiveLease, ChainLease } from "../../chain/leases.ts";
 import type { ClusterDriver, LeaseObservation } from "../../cluster/driver.ts";
-import type { LeaseJournal, LeaseRecord } from "../../storage/journal/leases.ts";
+import type { LeadStopCause, LeaseJournal, LeaseRecord } from "../../storage/journal/leases.ts";
 import type { Caller } from "../peer.ts";
 import type { ConnectionCache } from "./connection-cache.ts";
+import { GroupWatch } from "./group-watch.ts";
 import type { MeshKeys } from "./keys.ts";
+import { type MeshPeer, PEER_RECHECK_SECONDS, RETRY_SECONDS } from "./mesh-peer.ts";
 import type { MeshRelay } from "./relay.ts";
+import { replicaEndOf } from "./replica-end.ts";
 import { hasQuorum, type SiteState } from "./sites.ts";
 
 /** Asks another node how to reach the workers of its lease. */
@@ -36,7 +42,9 @@ export type RequestConnectionDetails = (
 ) => Promise<AnswerOf<"link">>;
 
 export interface MeshDeps {
-  readonly journal: Pick<LeaseJournal, "find">;
+  /** This node's address. */
+  readonly node: Address;
+  readonly journal: Pick<LeaseJournal, "find" | "recordLeadMissing">;
   readonly driver: Pick<ClusterDriver, "connect">;
   readonly relay: Pick<MeshRelay, "set" | "close">;
   readonly keys: MeshKeys;
@@ -55,34 +63,23 @@ export interface MeshDeps {
   readonly log: OracleLog;
 }
 
-/** How often to recheck another provider of the run, whose lease may have ended or whose relay may have a new address. */
-const PEER_RECHECK_SECONDS = 30;
 const REQUEST_TIMEOUT_MS = 15_000;
-/** How long to wait after a failure before trying again. */
-const RETRY_SECONDS = 2;
 /**
  * How long to wait for all other providers to answer before connecting to only some, for example after this daemon
  * restarts. Waiting is better at first, because the agents immediately fail any connection to a provider they do not know.
  */
 const WAIT_FOR_PEERS_SECONDS = 15;
 
-interface MeshPeer {
-  readonly member: Member;
-  /** The peer's relay addresses, token and public key. Undefined until its node has answered. */
-  route?: Omit<AnswerOf<"link">, "hasFinished" | "silentSeconds">;
-  /** Whether the peer's lease was being paid for at the last chain read. */
-  isPaid?: boolean | undefined;
-  hasFinished?: boolean;
-  /** When to check this peer next, in Unix seconds. */
-  dueAt: number;
-}
+type NodeLease = Omit<Member, "site">;
 
 interface LeaseMeshState {
   /** When this daemon first saw the lease, in Unix seconds. */
   readonly since: number;
   readonly neighbours: Map<number, MeshPeer>;
-  /** A fingerprint of the pods and peers that were last connected, used to detect changes. */
-  connected?: string;
+  /** Set for a replica of a role. It keeps `neighbours` up to date. */
+  readonly group?: GroupWatch;
+  /** Fingerprints of the pods and peers that were last connected, used to detect changes. */
+  connected?: { readonly pods: string; readonly peers: string };
   /** When the number of reachable providers fell below the minimum, in Unix seconds. */
   cutOffAt?: number | undefined;
   busy?: Promise<void> | undefined;
@@ -109,20 +106,18 @@ export class MeshService {
     terms: ActiveLease | undefined,
     signal: AbortSignal,
   ): void {
-    if (record.envelope.providers === undefined || terms === undefined) return;
+    if ((record.envelope.providers ?? record.envelope.group) === undefined || terms === undefined) return;
     const name = leaseName(record);
     if (!this.isOpen(record, terms)) {
       if (this.entries.delete(name)) this.close(name);
       return;
     }
-    const entry: LeaseMeshState = this.entries.get(name) ?? {
-      since: this.deps.now(),
-      neighbours: new Map(),
-      pausedUntil: 0,
-    };
+    const entry = this.entries.get(name) ?? this.open(record);
     this.entries.set(name, entry);
-    this.count(entry, record);
-    if (seen === undefined || record.members === undefined || this.deps.now() < entry.pausedUntil) return;
+    if (entry.group) entry.group.consider(record, signal);
+    else this.count(entry, record);
+    const hasMembers = (entry.group ?? record.members) !== undefined;
+    if (seen === undefined || !hasMembers || this.deps.now() < entry.pausedUntil) return;
     entry.busy ??= this.tend(entry, record, seen, signal)
       .catch((error: unknown) => {
         entry.pausedUntil = this.deps.now() + RETRY_SECONDS;
@@ -135,14 +130,16 @@ export class MeshService {
 
   /**
    * Returns true if a lease's commands can start. Its workers must have the current list of peers, and for the first
-   * attempt every peer with a paid lease must also be reachable.
+   * attempt every peer with a paid lease must also be reachable. A replica's workers only need to know their group.
    */
   isReady(record: LeaseRecord, seen: LeaseObservation | undefined): boolean {
     const { envelope, attempt } = record;
-    if (envelope.providers === undefined) return true;
+    if ((envelope.providers ?? envelope.group) === undefined) return true;
     const entry = this.entries.get(leaseName(record));
-    if (entry === undefined || seen === undefined || entry.connected !== topologyFingerprint(seen, entry))
-      return false;
+    if (entry === undefined || seen === undefined) return false;
+    const current = topologyFingerprint(seen, entry);
+    if (entry.group) return entry.connected?.pods === current.pods;
+    if (!isDeepStrictEqual(entry.connected, current)) return false;
     return (
       attempt > 1 || (entry.cutOffAt === undefined && !this.statesOf(entry, record).includes("unreachable"))
     );
@@ -153,29 +150,41 @@ export class MeshService {
     return this.entries.get(leaseName(lease))?.cutOffAt;
   }
 
+  /** Returns why a replica must stop because of its group's lead, if it must. */
+  leadCause(lease: LeaseRef): LeadStopCause | undefined {
+    return this.entries.get(leaseName(lease))?.group?.leadCause();
+  }
+
   statusOf(record: LeaseRef): readonly SiteLink[] {
     return this.deps.connections.of(leaseName(record));
   }
 
-  /** Gives a lease's connection details to another node of the same run. Throws `NOT_ALLOWED` for any other caller. */
+  /**
+   * Gives a lease's connection details to another node of the same run. Throws `NOT_ALLOWED` for any other caller. A replica
+   * that has ended answers all leases of its consumer, who may have died before it could name them.
+   */
   async link({ from, ...lease }: RequestOf<"link">, { node }: Caller): Promise<AnswerOf<"link">> {
     const { journal, keys, addresses } = this.deps;
     const record = journal.find(lease);
     const member = record?.members?.find(
       (other) => other.node === node && other.taskId === from.taskId && other.index === from.index,
     );
-    if (record === undefined || member === undefined || !(await this.isPaid(record, member)))
+    const end = record?.envelope.group && replicaEndOf(record);
+    const caller = member ?? (end && node && { node, ...from });
+    if (record === undefined || caller === undefined || !(await this.isCallerPaid(record, caller)))
       throw new DekuperError(
         "NOT_ALLOWED",
         `${node} has no lease of the same run as ${leaseName(lease)}, or this node does not know it yet.`,
       );
+    if (member !== undefined) this.entries.get(leaseName(lease))?.group?.heardFrom(member);
     const silentSeconds = this.deps.silenceOf?.(record);
     return {
       key: keys.publicKeyOf(lease),
       door: [...addresses()],
-      token: keys.relayTokenOf(lease, member),
+      token: keys.relayTokenOf(lease, caller),
       hasFinished: record.result?.statement.outcome === "Success",
       ...(silentSeconds === undefined ? {} : { silentSeconds }),
+      ...(end && { end }),
     };
   }
 
@@ -190,7 +199,24 @@ export class MeshService {
   }
 
   async settled(): Promise<void> {
-    await Promise.all([...this.entries.values()].map(({ busy }) => busy));
+    await Promise.all([...this.entries.values()].flatMap(({ busy, group }) => [busy, group?.settled()]));
+  }
+
+  private open(record: LeaseRecord): LeaseMeshState {
+    const { journal, now, onChange, log } = this.deps;
+    const entry = { since: now(), neighbours: new Map(), pausedUntil: 0 };
+    if (record.envelope.group === undefined) return entry;
+    const group = new GroupWatch({
+      ask: (member, signal) => this.ask(record, member, signal),
+      isPaid: (member) => this.isPaid(record, member),
+      isUp: (seat) => this.isUp(record, seat),
+      onLeadMissing: (since) => journal.recordLeadMissing(record, since),
+      onFailure: ({ site }, error) =>
+        log.warn({ lease: leaseName(record), seat: site, error: errorFields(error) }, "not-linked"),
+      onChange,
+      now,
+    });
+    return { ...entry, group, neighbours: group.peers };
   }
 
   private ask(
@@ -199,6 +225,7 @@ export class MeshService {
     signal: AbortSignal,
   ): ReturnType<RequestConnectionDetails> {
     const from = { taskId: lease.taskId, index: lease.index };
+    if (node === this.deps.node) return this.link({ taskId, index, from }, { node, signal });
     return this.deps.ask(
       node,
       { taskId, index, from },
@@ -215,8 +242,15 @@ export class MeshService {
     return result === undefined && left === undefined && this.deps.now() < endsAt;
   }
 
+  /** A lead is asked every few seconds by each replica, so it relies on its own regular reads of the chain. */
+  private async isCallerPaid(record: LeaseRecord, caller: NodeLease): Promise<boolean | undefined> {
+    const peers = this.entries.get(leaseName(record))?.group?.peers.values() ?? [];
+    const isKnown = [...peers].some(({ member, isPaid }) => isPaid && isDeepStrictEqual(member, caller));
+    return isKnown || this.isPaid(record, caller);
+  }
+
   /** Checks that this lease's consumer is also paying for the member's lease. Undefined if that is not on the chain yet. */
-  private async isPaid({ consumer }: LeaseRecord, member: Member): Promise<boolean | undefined> {
+  private async isPaid({ consumer }: LeaseRecord, member: NodeLease): Promise<boolean | undefined> {
     const lease = await this.deps.readLease(member.node, member);
     if (lease.kind === "unknown" || lease.kind === "absent") return undefined;
     return lease.kind === "hired" && lease.consumer === consumer && this.deps.now() < lease.endsAt;
@@ -255,10 +289,12 @@ export class MeshService {
     signal: AbortSignal,
   ): Promise<void> {
     const neighbours = [...entry.neighbours.values()];
-    const due = neighbours.filter(({ dueAt }) => this.deps.now() >= dueAt);
+    const due = entry.group ? [] : neighbours.filter(({ dueAt }) => this.deps.now() >= dueAt);
     const asked = await Promise.allSettled(due.map((neighbour) => this.meet(record, neighbour, signal)));
     const isWhole = neighbours.every(({ route }) => route !== undefined);
-    if (isWhole || this.deps.now() >= entry.since + WAIT_FOR_PEERS_SECONDS)
+    // A replica waits only after a restart of the daemon, when its running commands still know the others.
+    const isUrgent = entry.group && (entry.connected !== undefined || !record.steps.has("started"));
+    if (isWhole || isUrgent || this.deps.now() >= entry.since + WAIT_FOR_PEERS_SECONDS)
       await this.connect(entry, record, seen, signal);
     const failed = asked.find((one) => one.status === "rejected");
     if (failed !== undefined) throw failed.reason;
@@ -288,43 +324,54 @@ export class MeshService {
   ): Promise<void> {
     const { driver, relay, keys, onChange } = this.deps;
     const { taskId, index, site = index, envelope } = record;
-    const { providers = 1 } = envelope;
-    const pods = topologyFingerprint(seen, entry);
-    if (entry.connected === pods || !seen.workers.some((worker) => !isAbsent(worker))) return;
-    const run = { workers: envelope.workers * providers, providers };
-    const far = [...entry.neighbours.values()].flatMap(({ member, route, isPaid }) => {
+    const { providers = 1, group } = envelope;
+    const current = topologyFingerprint(seen, entry);
+    if (isDeepStrictEqual(entry.connected, current) || seen.workers.every(isAbsent)) return;
+    const workers = group ? workersOfSeats(group.seats) : envelope.workers * providers;
+    const ranksOf = (at: number) =>
+      group ? ranksOfSeat(group, at) : ranksOfSite({ workers, providers }, at);
+    const far = [...entry.neighbours.values()].flatMap(({ member, route, isPaid, end }) => {
       const own = keys.relayTokenOf(record, member);
-      return route ? [{ ...member, ...route, own, isPaid, ranks: ranksOfSite(run, member.site) }] : [];
+      const hasEnded = !isPaid || end !== undefined;
+      return route ? [{ ...member, ...route, own, isPaid, hasEnded, ranks: ranksOf(member.site) }] : [];
     });
     const token = keys.podTokenOf(record);
     const agents = await driver.connect(
       { taskId, index },
       {
-        ranks: ranksOfSite(run, site),
-        workers: run.workers,
+        ranks: ranksOf(group?.seat ?? site),
+        workers,
         key: keys.seedOf(record),
         token,
         far,
+        group,
       },
       signal,
     );
+    if (this.entries.get(leaseName(record)) !== entry) return; // the lease has ended meanwhile
     relay.set(leaseName(record), {
       pods: Object.fromEntries([...agents].map(([rank, address]) => [rank, { address, token }])),
       // Only the relay drops a peer that has ended. The agents keep it so that the task can still read its last bytes.
-      far: far.flatMap(({ isPaid, site, door, token, own, ranks }) =>
-        isPaid ? [{ site, door, token, own, ranks }] : [],
+      far: far.flatMap(({ isPaid, node, site, door, token, own, ranks }) =>
+        isPaid ? [{ site, door, token, own, ranks, ...(node === this.deps.node && { isLocal: true }) }] : [],
       ),
     });
-    entry.connected = pods;
+    entry.connected = current;
     onChange();
   }
 }
 
-/** Returns a string that changes whenever the lease's pods or peers change. */
+/** Returns two strings that change whenever the lease's pods or peers change. */
 function topologyFingerprint(
   { workers }: Pick<LeaseObservation, "workers">,
   { neighbours }: LeaseMeshState,
-): string {
-  const ways = [...neighbours.values()].map(({ member, route, isPaid }) => [member.site, route, isPaid]);
-  return JSON.stringify([workers.map(({ podUid, state }) => (isAbsent({ state }) ? "" : podUid)), ways]);
+): NonNullable<LeaseMeshState["connected"]> {
+  const ways = [...neighbours.values()].map(({ member, route, isPaid, end }) => [
+    member.site,
+    route,
+    isPaid,
+    end,
+  ]);
+  const pods = workers.map(({ podUid, state }) => (isAbsent({ state }) ? "" : podUid));
+  return { pods: JSON.stringify(pods), peers: JSON.stringify(ways) };
 }

@@ -31,6 +31,8 @@ export type RelayMeasurement = Omit<z.output<typeof measurementSchema>, "id">;
 const BASELINE_FEATURES = ["pipe", "control", "measure"] as const;
 /** The features that this daemon requires of its relay. */
 export const NEEDED_FEATURES: readonly string[] = BASELINE_FEATURES;
+/** The feature that links two leases of one node. Without it, the node declines tasks with roles. */
+export const LOCAL_LINKS_FEATURE = "local";
 
 /** One line of the relay's output. The protocol is described in agent/internal/net/README.md. */
 export const relayMessageSchema = z.union([
@@ -52,5 +54,7 @@ export interface RelayLease {
     readonly token: string;
     readonly own: string;
     readonly ranks: readonly number[];
+    /** True for another lease of this node, which the relay reaches without `door`. */
+    readonly isLocal?: boolean;
   }[];
 }

@@ -39,6 +39,8 @@ const MAX_ERROR_LENGTH = 500;
 export class MeshRelay {
   /** The TCP port that the relay listens on. */
   port: number;
+  /** What the process has announced that it supports. */
+  features: readonly string[] = [];
   private readonly options: MeshRelayOptions;
   private readonly leases = new Map<string, RelayLease>();
   private readonly measuring = new Map<number, PromiseWithResolvers<RelayMeasurement>>();
@@ -156,6 +158,7 @@ export class MeshRelay {
     if (line === undefined) this.options.onProblem({ unreadable: text.slice(0, MAX_ERROR_LENGTH) });
     else if ("port" in line) {
       this.port = line.port;
+      this.features = line.features;
       this.pause = MIN_RESTART_DELAY_MS;
       for (const [name, lease] of this.leases) this.write({ lease: name, ...lease });
       onListening(line.features);

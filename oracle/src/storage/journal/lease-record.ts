@@ -161,7 +161,11 @@ export type StopCause =
   | "drained"
   | "preempted"
   | "moved"
-  | "idle";
+  | "idle"
+  | LeadStopCause;
+
+/** Why a replica stops together with its group's lead. */
+export type LeadStopCause = "lead-ended" | "lead-lost";
 
 /** A pause that a consumer requests to move the run, or that the node makes for a reboot. Times are chain time, in Unix seconds. */
 export interface Pause {
@@ -196,9 +200,12 @@ export interface LeaseRecord {
   /** The task's key. It is deleted once the pods are gone. */
   readonly key?: LeaseSecrets;
   readonly steps: ReadonlySet<LeaseMilestone>;
-  /** This provider's index in a run with several providers. `members` is the latest list of the other providers. */
+  /** This provider's index in a run with several providers. */
   readonly site?: number;
+  /** The latest list of the run's other providers, or of the other seats of its group. */
   readonly members?: readonly Member[];
+  /** Since when a replica has been without its group's lead, in chain time (Unix seconds). */
+  readonly leadMissingSince?: number | undefined;
   /** The Merkle roots of the inputs downloaded from the Internet, in the order of `envelope.remoteInputs`. */
   readonly fetched?: readonly Digest[];
   /** The timestamp of the block that contains the order, in Unix seconds. */

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import {
   type AttemptTime,
   type Digest,
@@ -7,7 +8,7 @@ import {
   type Member,
   type Refusal,
 } from "@dekuper/protocol";
-import type { Usage } from "@dekuper/protocol/internal";
+import { LEAD_SEAT, type Usage } from "@dekuper/protocol/internal";
 import { type Address, getAddress } from "viem";
 import type { Database } from "./database.ts";
 import { fromJson, toJson } from "./json.ts";
@@ -124,6 +125,21 @@ export class LeaseJournal {
   recordMembers(lease: LeaseRef, site: number, members: readonly Member[]): void {
     this.change(lease, () => ({ site, members }));
     this.did("members");
+  }
+
+  /** Records the leases in the other seats of a replica's group. A new lead gets the whole time to appear. */
+  recordSeats(lease: LeaseRef, members: readonly Member[]): void {
+    const leadOf = (list: readonly Member[] = []) => list.find(({ site }) => site === LEAD_SEAT);
+    this.change(lease, (facts) => {
+      const isNew = leadOf(members) && !isDeepStrictEqual(leadOf(members), leadOf(facts.members));
+      return { members, ...(isNew && { leadMissingSince: undefined }) };
+    });
+    this.did("members");
+  }
+
+  /** Records since when a replica has been without its lead, in chain time, or that the lead is back. */
+  recordLeadMissing(lease: LeaseRef, since: number | undefined): void {
+    this.change(lease, () => ({ leadMissingSince: since }));
   }
 
   /** Records that the lease has reached a milestone. */

@@ -53,6 +53,7 @@ function twoNodes(t: TestContext, more: { minProviders?: number } = {}) {
       () => undefined,
     );
     const links: MeshService = new MeshService({
+      node,
       journal,
       driver: {
         connect: async (_, mesh) => {

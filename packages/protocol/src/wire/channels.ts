@@ -239,7 +239,10 @@ export const channels = {
        * half-written files.
        */
       fallback: z.object({ checkpoint: hex32.optional(), output: hex32.optional() }).optional(),
-      /** The run's other providers. When one is replaced, the client sends `start` again with the new list. */
+      /**
+       * The run's other providers. When one is replaced, the client sends `start` again with the new list. For a replica of
+       * a role, it acts like the `members` channel, and the node keeps its list if this is missing.
+       */
       members: z
         .array(memberSchema)
         .max(MAX_LEASES - 1)
@@ -412,8 +415,8 @@ export const channels = {
     answer: z.union([measuredSchema, refusedResponseSchema]),
   },
   /**
-   * Asks another node of the same multi-provider run how to reach its workers. `taskId` and `index` identify that node's
-   * lease, and `from` the caller's.
+   * Asks another node of the same multi-provider run or group how to reach its workers. `taskId` and `index` identify that
+   * node's lease, and `from` the caller's.
    */
   link: {
     caller: "node",
@@ -428,6 +431,11 @@ export const channels = {
       hasFinished: z.boolean(),
       /** For how long the lease's log has been silent. Missing if the node does not know, or the task has no `idle`. */
       silentSeconds: count(2 ** 32).optional(),
+      /**
+       * Set once the commands of a replica are over at this provider. `isFinal` is false if the replica may continue at
+       * another one, and true if it has ended for good.
+       */
+      end: z.object({ isFinal: z.boolean() }).optional(),
     }),
   },
   /**
