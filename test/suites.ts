@@ -189,6 +189,7 @@ const units: readonly Suite[] = [
   }),
   isolated({ name: "set-up and test run", files: ["test/setup/*.test.ts"] }),
   isolated({ name: "what releases offer", files: ["test/releases/!(*.slow).test.ts"], needs: ["contracts"] }),
+  isolated({ name: "pool of rollout servers", files: ["test/pool/*.test.ts"], needs: ["python"] }),
   inOneProcess({ name: "protocol", files: ["packages/protocol/test/**/*.test.ts"] }),
   inOneProcess({
     name: "app without a browser",

@@ -1,0 +1,12 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { it } from "node:test";
+import { Program } from "../kit/program.ts";
+
+it("dekuper.pool passes its tests on loopback", async (t) => {
+  await using tests = new Program("python3", ["-B", join(import.meta.dirname, "test_pool.py"), "--verbose"], {
+    env: { PYTHONPATH: join(import.meta.dirname, "../../packages/python") },
+  });
+  const said = await tests.said();
+  t.diagnostic(/Ran [1-9]\d* tests/.exec(said)?.[0] ?? assert.fail(said));
+});
