@@ -102,6 +102,7 @@ export async function startSimulatedNode(
   const answers: RequestHandlers = {
     wait: async () => ({ refused: { reason: "no-queue" } }),
     leave: async () => ({}),
+    members: async () => ({}),
     queue: async () => queue,
     shares: async () => ({ shares: [] }),
     offer: async ({ envelope, acceptsInterruption }) => {

@@ -124,25 +124,25 @@ async function confirmLaunch(
   const [question, note] = group
     ? [`${stopped.length > 0 ? "Stop it and launch" : "Launch"} ${group}?`, `Launching ${group}.`]
     : managed
-    ? [`${stopped.length > 0 ? "Stop it and launch" : "Launch"} ${managed}?`, `Launching ${managed}.`]
-    : warm
-      ? [`Use ${machine}${longer}?`, `Using ${machine}${longer}.`]
-      : lines.length > 0
-        ? [
-            trials === 1
-              ? `Run ${naming("this trial")}?`
-              : `Run ${trials} trials like ${naming("this one")}?`,
-            undefined,
-          ]
-        : isWaiting
+      ? [`${stopped.length > 0 ? "Stop it and launch" : "Launch"} ${managed}?`, `Launching ${managed}.`]
+      : warm
+        ? [`Use ${machine}${longer}?`, `Using ${machine}${longer}.`]
+        : lines.length > 0
           ? [
-              `Wait for ${naming("a provider")}, and launch for ${limits}?`,
-              `Waiting for ${naming("a provider")}, to launch for ${limits}.`,
+              trials === 1
+                ? `Run ${naming("this trial")}?`
+                : `Run ${trials} trials like ${naming("this one")}?`,
+              undefined,
             ]
-          : [
-              `${stopped.length > 0 ? "Stop it and launch" : "Launch"} on ${terms}?`,
-              `Launching on ${terms}.`,
-            ];
+          : isWaiting
+            ? [
+                `Wait for ${naming("a provider")}, and launch for ${limits}?`,
+                `Waiting for ${naming("a provider")}, to launch for ${limits}.`,
+              ]
+            : [
+                `${stopped.length > 0 ? "Stop it and launch" : "Launch"} on ${terms}?`,
+                `Launching on ${terms}.`,
+              ];
   if (isAsked && context.options.yes !== true) await context.confirm(question);
   else if (note !== undefined) out.note(note);
 }

@@ -13,7 +13,10 @@ import { forEachMember, isRunning, requireMembers } from "./each-member.ts";
 function parseExtension(time: string): number {
   const seconds = parseSeconds(time);
   if (seconds >= 1 && seconds <= MAX_RUN_SECONDS) return seconds;
-  throw new DekuperError("USAGE", `Got ${time}, expected a time from 1s to ${formatSeconds(MAX_RUN_SECONDS)}.`);
+  throw new DekuperError(
+    "USAGE",
+    `Got ${time}, expected a time from 1s to ${formatSeconds(MAX_RUN_SECONDS)}.`,
+  );
 }
 
 const extendRun: Handler<{ isAgreed?: boolean }> = async (
@@ -81,7 +84,11 @@ export const extend = orGroup(extendRun, async (context, group, [, time = ""]) =
 });
 
 /** Extends the running members of a task with roles, after one question about their one budget. */
-async function extendRoles(context: CommandContext, group: RunGroup, seconds: number): Promise<CommandResult> {
+async function extendRoles(
+  context: CommandContext,
+  group: RunGroup,
+  seconds: number,
+): Promise<CommandResult> {
   const { dekuper, token } = await context.session();
   const name = groupName(group);
   const handle = dekuper.attachRoles(group, { signal: context.signal });

@@ -57,13 +57,37 @@ export async function detachRoles(
   const members = [handle, ...handle.replicas];
   const { pid, logFile } = await detach(context, members);
   const runs = await Promise.all(members.map((member) => member.overview()));
-  const { id, taskId, phase, record, sweep: name = "", leases, isActive, supervisor } = await handle.overview();
+  const {
+    id,
+    taskId,
+    phase,
+    record,
+    sweep: name = "",
+    leases,
+    isActive,
+    supervisor,
+  } = await handle.overview();
   const folder = record?.folder && dirname(record.folder);
   const isWaiting = isActive && leases.length === 0;
   const notice = isWaiting && !supervisor?.isController ? await stayOnNoticeOf(context, handle) : undefined;
-  const listed = runs.map((run) => ({ name: run.name, member: memberNameOf(run), id: run.id, phase: run.phase }));
+  const listed = runs.map((run) => ({
+    name: run.name,
+    member: memberNameOf(run),
+    id: run.id,
+    phase: run.phase,
+  }));
   return {
-    json: { name, taskId, id, phase, members: listed, pid: pid ?? null, folder, log: logFile ?? null, ...told },
+    json: {
+      name,
+      taskId,
+      id,
+      phase,
+      members: listed,
+      pid: pid ?? null,
+      folder,
+      log: logFile ?? null,
+      ...told,
+    },
     print: (out) => {
       if (out.isQuiet) return;
       const doing = isWaiting ? "waits for room" : isActive ? "runs" : "ends";

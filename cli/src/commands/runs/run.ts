@@ -82,7 +82,10 @@ const submit: Handler<RunFlags> = async (context, args, flags) => {
       const hasRoles = record.trial?.replica !== undefined;
       if (flags.detach) return (hasRoles ? detachRoles : detachAndReport)(context, started, told);
       onFollowing();
-      return (hasRoles ? followRoles : followToEnd)(context, started, reporter, { again: wanted.again, told });
+      return (hasRoles ? followRoles : followToEnd)(context, started, reporter, {
+        again: wanted.again,
+        told,
+      });
     },
   );
 };

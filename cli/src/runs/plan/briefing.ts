@@ -45,7 +45,10 @@ export function printPlanSummary(out: Terminal, found: Proposal): void {
   if (out.isQuiet) return;
   const { stderr } = out.streams;
   const columns = stderr.isTTY ? stderr.columns : undefined;
-  if (found.roles !== undefined) return tellRolesPlan(out, found, columns);
+  if (found.roles !== undefined) {
+    tellRolesPlan(out, found, columns);
+    return;
+  }
   out.tell(`${found.task.spec.name}: ${planTitleOf(found)}`);
   const fields = out.isVerbose ? taskFields(found) : shortPlanFields(found, [], { columns });
   for (const line of formatFields(fields, columns, (name) => out.paintNote("gray", name))) out.tell(line);

@@ -2,53 +2,26 @@
 
 import { taskIdOf } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { closedAllowanceError } from "../account/allowance-return.ts";
 import { formatProviderNames } from "../model/run.ts";
 import type { PreparedTask } from "../task/task.ts";
 import { maskTrialValues } from "../task/trials.ts";
 import { addressOf } from "../transport/signer.ts";
 import type { Account } from "./account.ts";
-import { lockName, lockSalt } from "./admission-locks.ts";
-import { withPredecessors } from "./after/at-admission.ts";
-import { withEarlierFileWarnings } from "./after/earlier-files.ts";
-import { consentToProposal, type InitialConsent, savedFileWarnings } from "./consent/at-admission.ts";
-import { type AdmissionDecision, decideAdmission } from "./decision.ts";
-import { cleanUpEndedRuns, listRelevantRuns, reopenLostRun, settleOrphanedOrders } from "./earlier-run.ts";
-import { attemptsInFolder, joinSweep, setAttemptsAside } from "./groups/join-sweep.ts";
-import { keepLateSuccesses } from "./groups/late-successes.ts";
-import { type LoadedSubmission, type MatchedSweep, matchTrials } from "./groups/match-trials.ts";
-import { planOfSweep } from "./groups/plan-sweep.ts";
-import { resumeEach, runsToResume } from "./groups/resume-trials.ts";
+import type { InitialConsent } from "./consent/at-admission.ts";
+import type { AdmissionDecision } from "./decision.ts";
+import { reopenLostRun } from "./earlier-run.ts";
+import type { LoadedSubmission } from "./groups/match-trials.ts";
 import type { SweepPlan } from "./groups/sweep-plan.ts";
-import type { ReleaseLock } from "./host.ts";
 import { copyInputsOrReport } from "./input-copy.ts";
-import { beginDelegation } from "./managed/delegate.ts";
-import { proposeManaged, requireDistinctLabels } from "./managed/proposal.ts";
-import { withPrivateAllowance } from "./managed/resume.ts";
-import { namesakesOfTask } from "./namesakes.ts";
 import type { RunOverview } from "./overview.ts";
 import { newRecord } from "./phase.ts";
 import { otherProjectOf } from "./projects.ts";
-import { type Proposal, proposeOrder } from "./proposal.ts";
-import { readAhead } from "./read-ahead.ts";
+import type { Proposal } from "./proposal.ts";
 import type { RunRecord } from "./record.ts";
 import { ensureRecord, RunHandle } from "./run-handle.ts";
-import {
-  findResumableRun,
-  prepareResume,
-  proposeWarmMachine,
-  type StartingPoint,
-  untilClosed,
-} from "./starting-point.ts";
+import { type StartingPoint, untilClosed } from "./starting-point.ts";
 import { adoptTask, storedTaskOf } from "./stored-task.ts";
-import {
-  type RunOptions,
-  reportActivity,
-  reportMessage,
-  type Submission,
-  shortIdOf,
-  withTrustOption,
-} from "./submission.ts";
+import { type RunOptions, reportActivity, reportMessage, type Submission, shortIdOf } from "./submission.ts";
 
 /** How long a new run waits for a provider to become free after the run that it replaces has ended. */
 const REPLACED_RUN_WAIT_SECONDS = 300;

@@ -172,7 +172,9 @@ export class NameOfGroup extends DekuperError {
 
   constructor(group: RunGroup) {
     const { name, members, lead } = group;
-    const labels = members.map(({ run, values }) => (lead ? run.name : `${run.name} (${describeTrial(values)})`));
+    const labels = members.map(({ run, values }) =>
+      lead ? run.name : `${run.name} (${describeTrial(values)})`,
+    );
     super("NOT_FOUND", `${name} ${lead ? "has roles" : "is a sweep"}, and this needs a single run.`, {
       details: { run: name },
       hint: `Name one of its ${lead ? "members" : "trials"}: ${formatPathList(labels, 8)}.`,

@@ -123,7 +123,8 @@ async function decide(
   if (rivals.length === 0) {
     const [{ submission, task }] = entries;
     const earlier = trialsNamed(runs, submission.trial.sweep, submission.origin);
-    const last = resume || ifRunning === "replace" ? undefined : await unfinishedRun(account, earlier, task, signal);
+    const last =
+      resume || ifRunning === "replace" ? undefined : await unfinishedRun(account, earlier, task, signal);
     const record = last?.is === "undelivered" ? last.run.record : undefined;
     return isReplica(record) && (await isSameGroup(account, record, entries)) ? { follows: record } : {};
   }
@@ -213,7 +214,9 @@ async function recordGroup(
       copies.set(replica.role, shared);
       const own = { ...submission, trial: { ...submission.trial, replica: { ...replica, members: ids } } };
       const how = { isAdded, shared, consent: consents[at] };
-      handles.push(await recordNewRun(account, own, member, member.proposal, how, { ...options, onEvent: undefined }));
+      handles.push(
+        await recordNewRun(account, own, member, member.proposal, how, { ...options, onEvent: undefined }),
+      );
     }
   } catch (error) {
     await Promise.allSettled(handles.map((handle) => handle.stop())); // the first error is the one to report
@@ -221,7 +224,13 @@ async function recordGroup(
   }
   const [lead, ...others] = handles as [RunHandle, ...RunHandle[]];
   await lead.release();
-  const group = new GroupHandle(account, lead.id, options, { isNew: true, task: proposal.task, proposal }, others);
+  const group = new GroupHandle(
+    account,
+    lead.id,
+    options,
+    { isNew: true, task: proposal.task, proposal },
+    others,
+  );
   await group.claim();
   return group;
 }

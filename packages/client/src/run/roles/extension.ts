@@ -26,11 +26,10 @@ export async function confirmTogether<Result>(
     // An extension that repeats an open request asks nothing.
     return { done, priced: Promise.race([priced.promise, done]) };
   });
-  const settled = Promise.allSettled(started.map(({ done }) => done));
   await Promise.all(started.map(({ priced }) => priced))
     .then(() => (proposals.length > 0 ? confirm(totalOf(runs, proposals)) : undefined))
     .then(answer.resolve, answer.reject);
-  await settled;
+  await Promise.allSettled(started.map(({ done }) => done)); // the first failure is thrown below
   await answer.promise;
   return Promise.all(started.map(({ done }) => done));
 }

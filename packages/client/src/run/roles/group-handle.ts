@@ -71,7 +71,7 @@ export class GroupHandle extends RunHandle {
 
   override async stop(how: Parameters<RunHandle["stop"]>[0] = {}): Promise<void> {
     const stops = [super.stop(how), ...this.replicas.map((replica) => replica.stop(how))];
-    await Promise.allSettled(stops);
+    await Promise.allSettled(stops); // the first failure is thrown once all have been tried
     await Promise.all(stops);
   }
 
@@ -87,9 +87,13 @@ export class GroupHandle extends RunHandle {
     });
     const refuseAboveBudget = async ({ more, atMost, budget }: ExtensionProposal): Promise<void> => {
       if (typeof budget === "bigint" && atMost > budget)
-        throw new DekuperError("NOT_ALLOWED", "The run was not extended: it could cost more than its budget.", {
-          details: { more, atMost, budget },
-        });
+        throw new DekuperError(
+          "NOT_ALLOWED",
+          "The run was not extended: it could cost more than its budget.",
+          {
+            details: { more, atMost, budget },
+          },
+        );
     };
     const [lead] = await confirmTogether(runs, confirm ?? refuseAboveBudget, [
       (agree) => super.extend(seconds, { ...how, confirm: agree }),
@@ -105,8 +109,8 @@ export class GroupHandle extends RunHandle {
     await Promise.all([super.release(), ...this.replicas.map((replica) => replica.release())]);
   }
 
-  /** A replica's failure shows in its own record, and must not hide the lead's result. */
   #followReplicas(): void {
+    // A replica's failure shows in its own record, and must not hide the lead's result.
     this.#following ??= Promise.allSettled(this.replicas.map((replica) => replica.result()));
   }
 }

@@ -56,15 +56,16 @@ export async function launchGroup(lead: StepContext): Promise<void> {
     return { record: own, ticket, found, asked: asked.promise };
   };
   try {
-    // Every member must queue, so a failed search does not cancel the others.
     const searches = wanted.map((own, at) => find(own, at).catch((error) => throwFor(own, error)));
-    await Promise.allSettled(searches);
+    await Promise.allSettled(searches); // every member must queue before the first failure is thrown
     lead.onSearched?.(pending);
     const launches = await Promise.all(searches);
     await requireFunds(lead, launches);
     const orders: Promise<void>[] = [];
     // A member that fits anywhere must not take the only machine that fits another.
-    for (const own of launches.toSorted((one, other) => one.found.offers.length - other.found.offers.length)) {
+    for (const own of launches.toSorted(
+      (one, other) => one.found.offers.length - other.found.offers.length,
+    )) {
       const turns = own.ticket?.turns ?? [];
       const offers = own.found.offers.toSorted(
         (one, other) => Number(turns.includes(other.node)) - Number(turns.includes(one.node)),
@@ -93,7 +94,8 @@ function contextOf(lead: StepContext, record: RunRecord): StepContext {
   const { account } = lead;
   const emit = (event: SupervisorEvent): void => {
     // Programs expect one order for each run that they follow.
-    const isOrder = event.kind === "progress" && ["ordering", "ordered", "started"].includes(event.progress.step);
+    const isOrder =
+      event.kind === "progress" && ["ordering", "ordered", "started"].includes(event.progress.step);
     if (!isOrder) lead.emit(event);
   };
   const update: StepContext["update"] = (change) => account.update(record.id, change);

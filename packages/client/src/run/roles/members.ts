@@ -8,13 +8,7 @@ import { endedBecause, type KnownEndReason, LEAD_SEAT } from "@dekuper/protocol/
 import type { Hex } from "viem";
 import { isBillingStopped } from "../../lease/order/stop.ts";
 import type { Account } from "../account.ts";
-import {
-  type ReplicaInfo,
-  type RunRecord,
-  stopRequestOf,
-  type Trial,
-  unassignedSitesOf,
-} from "../record.ts";
+import { type ReplicaInfo, type RunRecord, stopRequestOf, type Trial, unassignedSitesOf } from "../record.ts";
 import { AWAITS_RUN } from "../waiting.ts";
 
 export type ReplicaRecord = RunRecord & { readonly trial: Trial & { readonly replica: ReplicaInfo } };

@@ -182,7 +182,9 @@ function roleProposalOf(
 
 /** A warning that concerns only some roles names them. */
 function warningsOf(roles: readonly RoleProposal[]) {
-  const all = roles.flatMap(({ name, first }) => (first.task.warnings ?? []).map((warning) => ({ name, warning })));
+  const all = roles.flatMap(({ name, first }) =>
+    (first.task.warnings ?? []).map((warning) => ({ name, warning })),
+  );
   return [...Map.groupBy(all, ({ warning }) => warning.message).values()].flatMap((same) => {
     const { warning } = same[0] as (typeof same)[number];
     if (same.length >= roles.length) return warning;
