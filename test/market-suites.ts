@@ -119,6 +119,7 @@ export const marketSuites: readonly Suite[] = [
     files: ["test/recipes/*.test.ts"],
     needs: [...isolatedLightPods, "light-torch"],
   }),
+  eachFile({ group: "roles", files: ["test/roles/*.test.ts"], needs: isolatedLightPods }),
   eachFile({ group: "cases", files: ["test/cases/*.test.ts"], needs: [...realPods, "python-venv"] }),
   eachFile(
     { group: "releases", files: ["test/releases/*.slow.test.ts"], needs: [...realPods, "releases"] },

@@ -60,7 +60,9 @@ export function launchPrompts(
         ? "both"
         : (found, preset) => askAboutNameConflict(context, session, found, preset),
     confirm: async (proposal) => {
-      reporter.together = proposal.hires > 1 ? chosenOffersOf(proposal)?.providers : undefined;
+      const { roles, hires } = proposal;
+      const providers = hires > 1 ? chosenOffersOf(proposal)?.providers : undefined;
+      reporter.together = roles?.map(({ name }) => name).join(", ") ?? providers;
       reporter.hasWarnedOfBalance = balanceShortfallOf(proposal) !== undefined;
       await confirmLaunch(context, proposal, more(proposal));
     },

@@ -39,9 +39,10 @@ export async function findResumedRun(
   const { resume, isSweep } = request;
   const dekuper = await context.dekuper();
   const origin = originOf(task.path);
-  const nameOf = ({ name, trial }: RunRecord) => (isSweep ? trial?.sweep : name);
+  const nameOf = ({ name, trial }: RunRecord) => (isSweep || trial?.replica ? trial?.sweep : name);
+  // The lead stands for a task with roles.
   const ordered = (await dekuper.account.records()).filter(
-    (record) => record.run && belongsToProject(record, origin),
+    (record) => record.run && !record.trial?.replica?.seat && belongsToProject(record, origin),
   );
   const name = resume === true ? await resumedNameOf(task, ordered, request, nameOf) : resume;
   const [newest, ...older] = ordered.filter((record) => name !== undefined && nameOf(record) === name);
@@ -79,7 +80,7 @@ async function resumedNameOf(
   const last = records.find(
     ({ trial, origin: { file, again } }) =>
       file === resolve(path) &&
-      (trial !== undefined) === (isSweep === true) &&
+      (trial !== undefined && !trial.replica) === (isSweep === true) &&
       again !== undefined &&
       argumentsIn(again) === argumentsIn(line),
   );

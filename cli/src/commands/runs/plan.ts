@@ -61,7 +61,8 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
       running: namesakes.map(({ taskId }) => taskId),
       problem: problem?.toJSON() ?? null,
     },
-    exitCode: proposal.price === undefined && proposal.trials > 0 ? 1 : 0,
+    exitCode:
+      (proposal.roles ? !proposal.price : proposal.offers.length === 0) && proposal.trials > 0 ? 1 : 0,
     print: (out) => {
       if (proposal.roles) printRolesPlan(out, proposal);
       else if (proposal.trials > 0) printPlan(out, proposal, wanted.again);

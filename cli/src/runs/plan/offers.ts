@@ -41,7 +41,7 @@ export function estimateCostAtRate(
 /** Returns the shortfall if the balance would run out before the run, or all trials of a sweep, reach the time limit. */
 export function balanceShortfallOf(found: Proposal): Shortfall | undefined {
   const { task, account, trials } = found;
-  const hired = chosenOffersOf(found);
+  const hired = found.roles ? found.price : chosenOffersOf(found);
   return hired && shortfallOf(account, { ...task.order, ratePerHour: hired.ratePerHour * BigInt(trials) });
 }
 
@@ -51,8 +51,8 @@ export function offersJson(found: Proposal): Record<string, unknown> {
   const hired = chosenOffersOf(found);
   const { name, image, resources, workers, minWorkers = workers, duration } = task.spec;
   const cost = hired && {
-    ...estimateCostAtRate(hired, found),
-    ...(found.warm && { atMost: found.price?.atMost }),
+    ...estimateCostAtRate((found.roles && found.price) || hired, found),
+    ...((found.warm ?? found.roles) && { atMost: found.price?.atMost }),
   };
   const { ratePerHour = null, atMost = null, prepaid = null, lastsSeconds = null } = cost ?? {};
   return {

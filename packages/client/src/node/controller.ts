@@ -17,9 +17,9 @@ import type { HostFiles } from "../run/host.ts";
 import {
   BRIEF_FORMAT,
   CONTROLLER_PATHS,
-  type ControllerBrief,
   type InputListPage,
   keysOfBrief,
+  type PageRange,
 } from "../run/managed/brief.ts";
 import { type ControllerPod, superviseManagedRuns } from "../run/managed/controller.ts";
 import { CONTROL_PORT, MAX_REPORT_BYTES, REPORT_FILE } from "../run/managed/report.ts";
@@ -53,13 +53,18 @@ export async function runController(options: {
   const [key, ...formerKeys] = keysOfBrief(brief);
   await using dekuper = await connect({ network, key, formerKeys, stateFolder, env });
   const { host, signers } = dekuper.account;
-  let inputs: Promise<SourceFolder> | undefined;
+  const inputs = new Map<number, Promise<SourceFolder>>();
   const disk = new ControllerDisk(stateFolder, brief.roomBytes);
   const { login, expiresAt = 0 } = brief.bucket ?? {};
   const { deliver } = host.files;
   const files: HostFiles = {
     ...host.files,
-    loadInputs: () => (inputs ??= readUploadedInputs(work, brief)),
+    loadInputs: ({ task }) => {
+      const range = (task?.inputs && brief.pagesOfRoles?.[task.inputs]) ?? [0, brief.pages ?? 0];
+      const folder = inputs.get(range[0]) ?? readUploadedInputs(work, range);
+      inputs.set(range[0], folder);
+      return folder;
+    },
     checkpoints: (record) => (site) =>
       disk.limitStore(host.files.checkpoints(record)(site), `${record.id} ${site}`),
     output: async (record, folder) => disk.limitSink(await host.files.output(record, folder), record.id),
@@ -98,10 +103,10 @@ export async function runController(options: {
   await hold();
 }
 
-async function readUploadedInputs(work: string, { pages = 0 }: ControllerBrief): Promise<SourceFolder> {
+async function readUploadedInputs(work: string, [from, to]: PageRange): Promise<SourceFolder> {
   const files: SourceFile[] = [];
   let first: InputListPage | undefined;
-  for (let number = 0; number < pages; number++) {
+  for (let number = from; number < to; number++) {
     const page: InputListPage = JSON.parse(await readFile(join(work, CONTROLLER_PATHS.page(number)), "utf8"));
     first ??= { ...page, files: [] };
     for (const [at, file] of page.files.entries()) {

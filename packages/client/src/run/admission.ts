@@ -260,7 +260,7 @@ async function admitAll(
   if (matched !== undefined) await joinSweep(account, matched);
   const shared = matched && { sweepId: matched.sweepId, inputs: undefined as Hex | undefined };
   const handles: RunHandle[] = [];
-  const together = { runs: fresh.length, from: start?.resumes };
+  const together = { runs: fresh.length, from: [start?.resumes] };
   const delegation =
     start && proposal.controller && (await beginDelegation(account, proposal.controller, together, options));
   try {
@@ -276,7 +276,7 @@ async function admitAll(
       }
     }
     const ids = handles.flatMap(({ id, admission }) => (admission.isNew ? id : []));
-    await delegation?.launch(ids, (start as StartingPoint).task);
+    await delegation?.launch(ids, [(start as StartingPoint).task]);
   } finally {
     delegation?.release();
   }

@@ -74,7 +74,7 @@ function withoutValues({ env = {}, setup, onRestart: _, translated, ...file }: T
 }
 
 /** Returns the role of a replica's task. */
-export const roleOf = ({ group }: Pick<TaskFile, "group">): string | undefined =>
+export const roleOf = ({ group }: { readonly group?: TaskFile["group"] | undefined }): string | undefined =>
   group?.seats[group.seat]?.role;
 
 /** Throws `TASK_FILE_INVALID` for a task that has not been split into its replicas. */

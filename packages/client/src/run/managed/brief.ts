@@ -11,6 +11,9 @@ import type { ProviderChoice } from "../../model/provider-choice.ts";
 import { encodeRecord, type RecordFormat } from "../../model/record-format.ts";
 import { cliTaskSettings } from "../../task/hiring-task.ts";
 
+/** A first page, and the one after the last. */
+export type PageRange = readonly [number, number];
+
 export interface ControllerBrief {
   /** The allowance's name. `key` is its secret key. */
   readonly allowance: string;
@@ -21,6 +24,8 @@ export interface ControllerBrief {
   readonly records: readonly string[];
   /** The record of the run to resume from, if any. */
   readonly earlier?: string | undefined;
+  /** For a task with roles, the records that its other members resume from. */
+  readonly moreEarlier?: readonly string[] | undefined;
   /** That run's key, without which its providers hand out nothing, and the `dataKey`. Neither pays for the new run. */
   readonly earlierKeys?: { readonly consumer: Hex; readonly data: Hex } | undefined;
   /** How the user's recent leases went, so that the controller ranks providers as the plan did. */
@@ -35,6 +40,8 @@ export interface ControllerBrief {
   readonly roomBytes: number;
   /** The number of pages in the list of input files. Missing if the runs have no inputs. */
   readonly pages?: number | undefined;
+  /** For a task with roles, each role's pages, by the `inputs` of its records. */
+  readonly pagesOfRoles?: Readonly<Record<Hex, PageRange>> | undefined;
   /** Access to the checkpoint bucket: the Unix time at which the presigned URLs expire, or the user's `AWS_*` variables. */
   readonly bucket?:
     | { readonly expiresAt?: number; readonly login?: Readonly<Record<string, string>> }
@@ -43,14 +50,15 @@ export interface ControllerBrief {
 
 export const BRIEF_FORMAT: RecordFormat<ControllerBrief> = {
   name: "brief of a controller",
-  version: 3,
-  migrations: { 2: (brief) => brief, 3: (brief) => brief },
+  version: 4,
+  migrations: { 2: (brief) => brief, 3: (brief) => brief, 4: (brief) => brief },
   fields: {
     allowance: "string",
     key: "string",
     parent: "string",
     records: "array",
     earlier: "string?",
+    moreEarlier: "array?",
     earlierKeys: "object?",
     outcomes: "array?",
     trust: "object?",
@@ -58,6 +66,7 @@ export const BRIEF_FORMAT: RecordFormat<ControllerBrief> = {
     waitSeconds: "number",
     roomBytes: "number",
     pages: "number?",
+    pagesOfRoles: "object?",
     bucket: "object?",
   },
 };
@@ -90,29 +99,35 @@ export const CONTROLLER_PATHS = {
 } as const;
 
 /**
- * Converts a brief into the controller's input files. The runs' inputs are stored under numbers, so that their ranks,
- * modes and names have no effect on the controller's own pod.
+ * Converts a brief into the controller's input files. `inputs` are those that all runs share, or each role's. They are stored
+ * under numbers, so that their ranks, modes and names have no effect on the controller's own pod.
  */
 export function controllerInputsOf(
-  brief: Omit<ControllerBrief, "pages">,
-  inputs: SourceFolder | undefined,
+  brief: Omit<ControllerBrief, "pages" | "pagesOfRoles">,
+  inputs: SourceFolder | ReadonlyMap<Hex, SourceFolder> | undefined,
 ): SourceFolder {
-  const { files: own = [], ...others } = inputs ?? {};
-  const pages = inputs && Math.max(1, Math.ceil(own.length / FILES_PER_PAGE));
+  const files: SourceFile[] = [];
+  let page = 0;
+  const add = ({ files: own, ...others }: SourceFolder): PageRange => {
+    const first = page;
+    for (let from = 0; from === 0 || from < own.length; from += FILES_PER_PAGE, page++) {
+      const some = own.slice(from, from + FILES_PER_PAGE);
+      const listed = some.map(({ path, mode, mtime, rank }) => ({ path, mode, mtime, rank }));
+      const text = JSON.stringify({ ...(from === 0 && others), files: listed } satisfies InputListPage);
+      files.push(bytesFile(CONTROLLER_PATHS.page(page), stringToBytes(text)));
+      for (const [at, { rank: _, ...file }] of some.entries())
+        files.push({ ...file, path: CONTROLLER_PATHS.file(page, at), mode: 0o644 });
+    }
+    return [first, page];
+  };
+  const paging: Pick<ControllerBrief, "pages" | "pagesOfRoles"> =
+    inputs === undefined || "files" in inputs
+      ? { pages: inputs && add(inputs)[1] }
+      : { pagesOfRoles: Object.fromEntries([...inputs].map(([id, folder]) => [id, add(folder)])) };
   // An older controller must refuse a brief that it would misread, and can read all others.
-  const format = { ...BRIEF_FORMAT, version: brief.earlierKeys ? 3 : brief.bucket ? 2 : 1 };
-  const files = [
-    bytesFile(CONTROLLER_PATHS.brief, stringToBytes(encodeRecord(format, { ...brief, pages }).text)),
-  ];
-  for (let page = 0; page < (pages ?? 0); page++) {
-    const some = own.slice(page * FILES_PER_PAGE, (page + 1) * FILES_PER_PAGE);
-    const listed = some.map(({ path, mode, mtime, rank }) => ({ path, mode, mtime, rank }));
-    const text = JSON.stringify({ ...(page === 0 && others), files: listed } satisfies InputListPage);
-    files.push(bytesFile(CONTROLLER_PATHS.page(page), stringToBytes(text)));
-    for (const [at, { rank: _, ...file }] of some.entries())
-      files.push({ ...file, path: CONTROLLER_PATHS.file(page, at), mode: 0o644 });
-  }
-  return { files };
+  const version = paging.pagesOfRoles ? 4 : brief.earlierKeys ? 3 : brief.bucket ? 2 : 1;
+  const { text } = encodeRecord({ ...BRIEF_FORMAT, version }, { ...brief, ...paging });
+  return { files: [bytesFile(CONTROLLER_PATHS.brief, stringToBytes(text)), ...files] };
 }
 
 /** A controller's resources and maximum duration. */

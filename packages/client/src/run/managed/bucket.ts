@@ -90,17 +90,20 @@ export function planBucketAccess(
   );
 }
 
-/** Presigns the folders of new runs, and for reading those of the run that they resume from. */
+/** Presigns the folders of new runs, and for reading those of the runs that they resume from. */
 export async function* presignFolders(
   files: Pick<HostFiles, "bucket">,
   records: readonly RunRecord[],
-  earlier: RunRecord | undefined,
+  earlier: readonly RunRecord[],
   seconds: number,
 ): AsyncGenerator<readonly [string, PresignedFolder]> {
   const slotsOf = (spec: TaskSpec): number => slotsFor(storageOfSite(spec));
   const spare = Math.max(MIN_SPARE_FOLDERS, Math.floor(SPARE_FOLDERS / records.length));
-  const bucket = records[0] && bucketOf(files, records[0]); // the trials of a sweep share it
-  for (const { id, task } of records) {
+  const buckets = new Map<string | undefined, CheckpointBucket | undefined>(); // the trials of a sweep share one
+  for (const record of records) {
+    const { id, task } = record;
+    const bucket = buckets.get(task?.spec.checkpoints) ?? bucketOf(files, record);
+    buckets.set(task?.spec.checkpoints, bucket);
     if (bucket === undefined || task === undefined) continue;
     for (let position = 0; position < (task.spec.providers ?? 1) + spare; position++) {
       const slots = [folderAt(id, position), slotsOf(task.spec), seconds] as const;
@@ -110,11 +113,12 @@ export async function* presignFolders(
       ];
     }
   }
-  const before = earlier && bucketOf(files, earlier);
-  if (before === undefined || earlier?.run === undefined) return;
-  const { run } = earlier;
-  for (const lease of [...(run.former ?? []), ...run.leases]) {
-    const folder = leaseFolderOf(before, run, lease);
-    yield [folder, { read: await ownerOf(before).signReads(folder, slotsOf(run.spec), seconds) }];
+  for (const record of earlier) {
+    const [{ run }, before] = [record, bucketOf(files, record)];
+    if (before === undefined || run === undefined) continue;
+    for (const lease of [...(run.former ?? []), ...run.leases]) {
+      const folder = leaseFolderOf(before, run, lease);
+      yield [folder, { read: await ownerOf(before).signReads(folder, slotsOf(run.spec), seconds) }];
+    }
   }
 }

@@ -153,7 +153,7 @@ async function restoreRecords(account: Account, brief: ControllerBrief, pod: Con
   await account.check();
   const { orderedAt, leases } = await account.access().market.run(taskId);
   const lease = { taskId, index: 0, node: leases[0]?.node as Address };
-  const { allowance, waitSeconds, overtimeSeconds, records, earlier } = brief;
+  const { allowance, waitSeconds, overtimeSeconds, records, earlier = [], moreEarlier = [] } = brief;
   const controller = {
     allowance,
     runs: records.length,
@@ -163,7 +163,7 @@ async function restoreRecords(account: Account, brief: ControllerBrief, pod: Con
     isHere: true,
   };
   const reported = pod.report === undefined ? [] : decodeReport(pod.report).records;
-  if (earlier !== undefined) await store.save(recordText.decode(earlier));
+  for (const text of [earlier, moreEarlier].flat()) await store.save(recordText.decode(text));
   await logOutcomes(account.host, account.access().key.account.address, brief.outcomes ?? []);
   const ids: Hex[] = [];
   for (const [at, text] of records.entries()) {

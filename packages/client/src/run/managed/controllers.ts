@@ -23,7 +23,14 @@ import { askStatus, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { trustOf } from "../../transport/trust-gate.ts";
 import { type RunOverview, sanitizeName } from "../overview.ts";
 import { newRecord } from "../phase.ts";
-import { isOpenRequest, labelOf, type RunRecord, stopRequestOf, unassignedSitesOf } from "../record.ts";
+import {
+  isOpenRequest,
+  labelOf,
+  type RunRecord,
+  stopRequestOf,
+  type Trial,
+  unassignedSitesOf,
+} from "../record.ts";
 import { adoptOrders, ordersBetween } from "./catch-up.ts";
 import { hasRemoteController, isManagedName, launchLockOf, ORDER_IN_FLIGHT_SECONDS } from "./control.ts";
 import { withSponsoredStops } from "./gas.ts";
@@ -357,10 +364,7 @@ export class Controllers {
   ) {
     const owner = this.#owner;
     const { id, createdAt } = run;
-    const [name, trial] = [
-      sanitizeName(run.name),
-      run.trial && { ...run.trial, sweep: sanitizeName(`${run.trial.sweep}`) },
-    ];
+    const [name, trial] = [sanitizeName(run.name), run.trial && sanitizeTrial(run.trial)];
     const { allowance, consumer, parent, lease } = post;
     const at = lease && { taskId: lease.taskId, index: lease.index, node: lease.node };
     const managed = {
@@ -427,9 +431,16 @@ export class Controllers {
   }
 
   async #dropInputs(post: ControllerAddress, { task }: RunRecord): Promise<void> {
-    const isNeeded = (await this.#recordsOf(post)).some(({ isClosed }) => !isClosed);
+    const isNeeded = (await this.#recordsOf(post)).some(
+      (other) => !other.isClosed && other.task?.inputs === task?.inputs,
+    );
     if (task?.inputs !== undefined && !isNeeded) await this.#owner.host.files.dropInputs(task.inputs);
   }
+}
+
+function sanitizeTrial({ sweep, replica, ...trial }: Trial): Trial {
+  const named = replica && { name: sanitizeName(`${replica.name}`), role: sanitizeName(`${replica.role}`) };
+  return { ...trial, sweep: sanitizeName(`${sweep}`), ...(named && { replica: { ...replica, ...named } }) };
 }
 
 /** Marks the controller as gone. Only the machine that has the task may order, so elsewhere the run becomes `foreign`. */

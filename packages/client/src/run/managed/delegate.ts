@@ -19,6 +19,7 @@ import type { Account } from "../account.ts";
 import type { ReleaseLock } from "../host.ts";
 import type { RunRecord } from "../record.ts";
 import { recordText } from "../record-format.ts";
+import { isReplica } from "../roles/members.ts";
 import type { StartingPoint } from "../starting-point.ts";
 import { type RunOptions, reportActivity } from "../submission.ts";
 import { CONTROLLER_PATHS, type ControllerBrief, controllerInputsOf, controllerTaskFile } from "./brief.ts";
@@ -32,7 +33,7 @@ export interface Delegation {
   /** Prepares a task to start under the allowance's key, and returns it with the extra fields for its record. */
   startOf(start: StartingPoint): Promise<StartingPoint & { readonly managed: Partial<RunRecord> }>;
   /** Funds the allowance and launches the controller for the stored records. On failure, the money is refunded. */
-  launch(ids: readonly Hex[], task: PreparedTask): Promise<void>;
+  launch(ids: readonly Hex[], tasks: ControllerLaunchOptions["tasks"]): Promise<void>;
   readonly release: ReleaseLock;
 }
 
@@ -40,12 +41,13 @@ export interface Delegation {
 export async function beginDelegation(
   account: Account,
   proposal: ControllerProposal,
-  { runs, from }: { readonly runs: number; readonly from: StartingPoint["resumes"] },
+  { runs, from }: { readonly runs: number; readonly from: readonly StartingPoint["resumes"][] },
   options: RunOptions,
 ): Promise<Delegation> {
   const { allowances, controllers, host } = account;
   if (allowances === undefined) throw new DekuperError("INTERNAL", "This host cannot act for allowances.");
-  const earlier = from && controllers.allowances.at(from.consumer);
+  const resumed = from.flatMap((run) => run ?? []);
+  const earlier = resumed[0] && controllers.allowances.at(resumed[0].consumer);
   const name = newManagedName(earlier?.name);
   const release = await host.locks.take(launchLockOf(name), { signal: options.signal });
   const open = async () => {
@@ -82,20 +84,27 @@ export async function beginDelegation(
         managedBucket: bucket && { until },
       },
     }),
-    launch: async (ids, task) => {
+    launch: async (ids, tasks) => {
       try {
         await reportActivity(options, "funding the run's allowance");
         await allowances.give(name, proposal.allowance, { coin: proposal.coin });
         await launchController(
           account,
-          { name, proposal, ids, task, resumes: from?.record, earlierKey: earlier?.key },
+          {
+            name,
+            proposal,
+            ids,
+            tasks,
+            resumes: resumed.flatMap(({ record }) => record ?? []),
+            earlierKey: earlier?.key,
+          },
           options,
         );
       } catch (thrown) {
         const error = storedError(thrown);
         const end = { kind: "not-ordered", words: error.message, error, at: account.now() } as const;
         for (const id of ids) await account.update(id, (record) => ({ ...record, end, isClosed: true }));
-        await host.files.dropInputs(ids[0] as Hex);
+        for (const id of ids) await host.files.dropInputs(id);
         release();
         await controllers.allowances.collect(addressOf(access));
         throw thrown;
@@ -108,10 +117,10 @@ interface ControllerLaunchOptions {
   readonly name: string;
   readonly proposal: ControllerProposal;
   readonly ids: readonly Hex[];
-  /** The task of any one trial, since all trials share their inputs. */
-  readonly task: PreparedTask;
-  readonly resumes: RunRecord | undefined;
-  /** The key that has ordered the run to resume. */
+  /** Each replica's task, in the order of `ids`. One is enough for a sweep, whose trials share their inputs. */
+  readonly tasks: readonly PreparedTask[];
+  readonly resumes: readonly RunRecord[];
+  /** The key that has ordered the runs to resume. */
   readonly earlierKey: SpendingKey | undefined;
 }
 
@@ -129,16 +138,27 @@ const asEarlierRun = ({ end, ...record }: RunRecord): RunRecord => ({
 /** Returns what the brief says about the bucket, and the files with its presigned URLs. */
 async function prepareBucketAccess(
   account: Account,
-  { proposal, task, resumes }: ControllerLaunchOptions,
+  { proposal, tasks, resumes }: ControllerLaunchOptions,
   records: readonly RunRecord[],
 ): Promise<Pick<ControllerBrief, "bucket"> & { readonly files: SourceFile[] }> {
   const { access, seconds = MAX_PRESIGN_SECONDS } = proposal.bucket ?? {};
-  if (access === "login") return { bucket: { login: await ownerOf(task.bucket).loginEnv() }, files: [] };
+  const { bucket } = tasks.find((task) => task.bucket) ?? {};
+  if (access === "login") return { bucket: { login: await ownerOf(bucket).loginEnv() }, files: [] };
   const expiresAt = account.now() + seconds;
   const files: SourceFile[] = [];
   for await (const [folder, urls] of presignFolders(account.host.files, records, resumes, seconds))
     files.push(bytesFile(CONTROLLER_PATHS.presigned(folder), stringToBytes(JSON.stringify(urls))));
   return { bucket: files.length === 0 ? undefined : { expiresAt }, files };
+}
+
+function inputsOf(records: readonly RunRecord[], tasks: readonly PreparedTask[]) {
+  if (!isReplica(records[0])) return tasks[0]?.inputs?.folder;
+  return new Map(
+    records.flatMap(({ task }, at) => {
+      const folder = tasks[at]?.inputs?.folder;
+      return folder && task?.inputs ? [[task.inputs, folder] as const] : [];
+    }),
+  );
 }
 
 /** Orders the controller. If this throws, the controller never received its key. */
@@ -147,7 +167,7 @@ async function launchController(
   hiring: ControllerLaunchOptions,
   { onEvent, signal }: RunOptions,
 ): Promise<void> {
-  const { name, proposal, ids, task: own, resumes, earlierKey } = hiring;
+  const { name, proposal, ids, tasks, resumes, earlierKey } = hiring;
   const { waitSeconds, overtimeSeconds, roomBytes, offer, node, ratePerHour } = proposal;
   const access = account.access();
   const { key, market } = access;
@@ -158,6 +178,7 @@ async function launchController(
   const [orders, seen = []] = await Promise.all([market.runs(addressOf(access)), access.outcomes?.()]);
   const source = trustOf(access);
   const policy = await source.policy();
+  const [earlier, ...moreEarlier] = resumes.map((record) => textOf(asEarlierRun(record)));
   const brief = {
     trust: { user: encodeUserTrust(source.user()), choices: records.map(({ task }) => task?.choice ?? {}) },
     bucket,
@@ -171,7 +192,8 @@ async function launchController(
       textOf(withTaskChoice(record, resolvedChoiceOf(policy, record.task?.choice))),
     ),
     outcomes: retainedOutcomes(mergeOutcomes(orders, account.now(), seen), account.now()),
-    earlier: resumes && textOf(asEarlierRun(resumes)),
+    earlier,
+    moreEarlier: moreEarlier.length > 0 ? moreEarlier : undefined,
     earlierKeys: earlierKey && {
       consumer: bytesToHex(earlierKey.reveal()),
       data: bytesToHex((earlierKey.dataKey ?? earlierKey).reveal()),
@@ -183,7 +205,7 @@ async function launchController(
     token: await market.token(),
     sealer: account.host.files.sealer,
     file: controllerTaskFile(network, name, proposal),
-    inputs: { files: [...controllerInputsOf(brief, own.inputs?.folder).files, ...files] },
+    inputs: { files: [...controllerInputsOf(brief, inputsOf(records, tasks)).files, ...files] },
   });
   // Once the order may be in flight, the hand-over must not be interrupted.
   const interrupted = new AbortController();

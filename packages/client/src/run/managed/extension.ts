@@ -4,6 +4,7 @@ import { extendRun } from "../../lease/order/extend.ts";
 import { transferToAccount } from "../../transport/signer.ts";
 import type { Account } from "../account.ts";
 import type { RunOverview } from "../overview.ts";
+import { isLead, isReplica } from "../roles/members.ts";
 import { hasRemoteController } from "./control.ts";
 import { readExtensionGas } from "./gas.ts";
 import { controllerMarginSeconds } from "./proposal.ts";
@@ -41,7 +42,8 @@ export async function planControllerExtension(
     now +
     Math.min(left + controllerMarginSeconds(left), MAX_RUN_SECONDS - 2 * HAND_OVER_SECONDS) +
     HAND_OVER_SECONDS;
-  const lacking = Math.max(0, wanted - (lease?.endsAt ?? wanted));
+  // Replicas end with their lead, so only its extension needs more of the controller.
+  const lacking = isReplica(record) && !isLead(record) ? 0 : Math.max(0, wanted - (lease?.endsAt ?? wanted));
   return {
     more: costOf(lease?.ratePerHour ?? 0n, lacking),
     provide: async (raise, signal) => {

@@ -26,6 +26,7 @@ import { totalRateOf } from "../../lease/order/limits.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import { trustedNodesOf } from "../../model/trust.ts";
+import { roleOf } from "../../task/roles.ts";
 import { type PreparedTask, prepareTask } from "../../task/task.ts";
 import { addressOf, type Signer } from "../../transport/signer.ts";
 import { trustOf } from "../../transport/trust-gate.ts";
@@ -68,6 +69,8 @@ export interface ControllerSettings {
 interface ManagedOptions extends ControllerSettings {
   readonly controller?: readonly Address[] | undefined;
   readonly wait?: boolean | undefined;
+  /** The tasks of the members other than the lead, whose secrets the controller gets too. */
+  readonly others?: readonly PreparedTask[] | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -115,7 +118,7 @@ export function requireDistinctLabels(names: readonly string[]): void {
   if (new Set(names.map(labelOf)).size === names.length) return;
   throw new DekuperError(
     "USAGE",
-    "The trials of a managed sweep must differ in the first 32 characters of their names.",
+    "The runs of one controller must differ in the first 32 characters of their names.",
     {
       details: { field: "name" },
       hint: "Give the task a shorter `name`.",
@@ -151,15 +154,22 @@ export function controllerTime(
 /** Returns how much longer than its run a controller lasts, to cover work that is repeated after a provider is replaced. */
 export const controllerMarginSeconds = (seconds: number): number => Math.max(HOUR, Math.ceil(seconds / 4));
 
-/** The fields of a run's proposal that the choice of controller depends on. */
-interface BaseProposal extends FoundOffers {
+interface PricedTask extends FoundOffers {
   readonly task: PreparedTask;
+}
+
+/** The fields of a run's proposal that the choice of controller depends on. */
+interface BaseProposal extends PricedTask {
+  /** The replicas of a task with roles, the lead first. The budget of `task` is then that of all. */
+  readonly members?: readonly PricedTask[] | undefined;
   readonly token: Parameters<typeof formatAmount>[1];
   readonly account: Commitments;
   readonly trials: number;
   readonly isWaiting?: boolean;
   readonly problem?: DekuperError | undefined;
 }
+
+const membersOf = (proposal: BaseProposal): readonly PricedTask[] => proposal.members ?? [proposal];
 
 /**
  * Proposes a run together with its controller. Outside a lab they never share a provider, because losing it would end
@@ -173,34 +183,43 @@ export async function proposeManaged<Proposal extends BaseProposal>(
 ): Promise<Proposal & { readonly controller?: ControllerProposal }> {
   const { network } = signer.market;
   const isInLab = network.lab !== undefined;
-  const { controller: named, signal } = options;
+  const { controller: named, others = [], signal } = options;
   const diskMiB = parseControllerDisk(options.controllerDisk);
   const trust = trustOf(signer);
   const added = isInLab ? trustedNodesOf(await trust.policy()) : trust.user().nodes;
-  const only = trustedNodes(network, task, named, added);
+  const only = trustedNodes(network, task, named, added).filter((node) =>
+    others.every((other) => trustedNodes(network, other, named, added).includes(node)),
+  );
   if (network.lab !== undefined) requireUpgradedLab(network.lab);
-  requireManageable(task, only, isInLab);
+  for (const one of [task, ...others]) requireManageable({ ...one, budget: task.budget }, only, isInLab);
   await signer.market.requireRevision(2, "have managed runs");
   const without = (nodes: readonly Address[]) => ({
     ...task,
     choice: mergeProviderChoices(task.choice, { never: nodes, controllers: nodes }),
   });
   const first = await propose(only.length === 1 && !isInLab ? without(only) : task);
-  if (first.offers.length === 0) return first;
+  const members = membersOf(first);
+  if (members.some(({ offers }) => offers.length === 0)) return first;
   const { trials, token } = first;
   // In a lab, the wait is added once the controller's price is known.
   const waits = !isInLab && Boolean(options.wait || first.isWaiting);
   const time = controllerTime(first.task.order.duration, trials, waits);
   const longest = time.waitSeconds + first.task.order.duration;
-  const bucket = await proposeBucketAccess(task, longest, options);
+  const bucket = await proposeBucketAccess(
+    members.find((one) => one.task.spec.checkpoints)?.task ?? task,
+    longest,
+    options,
+  );
   // A node that the user named for the controller does not have to be in the run's region.
   const choice = named?.length ? { only } : mergeProviderChoices(task.choice, { only, interruptible: false });
   const [{ wantedMiB, ...found }, gas] = await Promise.all([
     findController(signer, first, { seconds: time.seconds, diskMiB, choice, signal }),
-    readGasPlan(signer, expectedOrders(first.task.spec, trials)),
+    readGasPlan(signer, expectedOrders(first.task.spec, trials * members.length)),
   ]);
-  const hired = first.offers.slice(0, first.hires).map(({ node }) => node);
-  const usable = isInLab ? await offersLeavingRoom(signer, first, found) : found.offers;
+  const hired = members.flatMap(({ offers, hires }) => offers.slice(0, hires).map(({ node }) => node));
+  let usable = found.offers;
+  for (const member of isInLab ? members : [])
+    usable = await offersLeavingRoom(signer, member, { ...found, offers: usable });
   const offer = usable.find(({ node }) => !hired.includes(node)) ?? usable[0];
   if (offer === undefined)
     return {
@@ -215,13 +234,14 @@ export async function proposeManaged<Proposal extends BaseProposal>(
   const apart = without([node]);
   const run = isInLab
     ? withBudget(first, spareOf(first) - costOf(ratePerHour, LONG_WAIT_SECONDS))
-    : first.offers.some((one) => one.node === node)
+    : members.some(({ offers }) => offers.some((one) => one.node === node))
       ? await propose(apart)
       : { ...first, task: { ...first.task, choice: apart.choice } };
   const { budget = 0n } = run.task;
   const allowance = budget * BigInt(trials);
   const { free } = run.account;
-  const margin = budgetMarginOf(run.task, run, token);
+  const [lead = run] = membersOf(run);
+  const margin = budgetMarginOf(lead.task, lead, token);
   const spare = spareOf(run) - allowance;
   const isAccepted = async (more: number): Promise<boolean> => {
     const search = { seconds: time.seconds + more, diskMiB: freeMiB, choice: { only: [node] }, signal };
@@ -291,23 +311,26 @@ export async function proposeManaged<Proposal extends BaseProposal>(
 
 /** Gives a lab's run the default budget, unless it has one. `spare` is what the balance can spare for all trials. */
 function withBudget<Proposal extends BaseProposal>(run: Proposal, spare: bigint): Proposal {
-  const { task, offers, hires, trials } = run;
-  const dearest = offers.toSorted((one, other) => Number(other.ratePerHour - one.ratePerHour));
-  const budget =
-    task.budget ??
-    defaultBudgetOf({
+  if (run.task.budget !== undefined) return run;
+  const members = membersOf(run).map((member, _, all) => {
+    const { task, offers, hires } = member;
+    const dearest = offers.toSorted((one, other) => Number(other.ratePerHour - one.ratePerHour));
+    const budget = defaultBudgetOf({
       ratePerHour: totalRateOf(dearest.slice(0, hires)),
       leaseSeconds: task.order.duration,
       marginSeconds: controllerMarginSeconds(task.order.duration),
-      spare: spare / BigInt(trials),
+      spare: spare / BigInt(run.trials * all.length),
     });
-  return { ...run, task: { ...task, budget } };
+    return { ...member, task: { ...task, budget } };
+  });
+  const budget = members.reduce((sum, { task }) => sum + task.budget, 0n);
+  return { ...run, task: { ...run.task, budget }, ...(run.members && { members }) };
 }
 
 /** Returns the offers at which a controller leaves room for its run, or else those without which the run has enough providers. */
 async function offersLeavingRoom(
   { market }: Signer,
-  { task, offers, declined, hires }: BaseProposal,
+  { task, offers, declined, hires }: PricedTask,
   controller: FoundOffers & ControllerSize,
 ): Promise<readonly FoundOffer[]> {
   const [{ resources }, size] = [smallestSpec(task), { ...controller, vCpus: 1 }];
@@ -373,15 +396,22 @@ interface ControllerSearch extends Pick<PreparedTask, "choice"> {
  */
 async function findController(
   signer: Signer,
-  { task: { spec, inputs }, trials, token }: BaseProposal,
+  proposal: BaseProposal,
   { seconds, diskMiB, choice, signal }: ControllerSearch,
 ) {
   const { key, market } = signer;
   const { network } = market;
-  const files = inputs?.folder.files ?? [];
+  const { trials, token } = proposal;
+  const tasks = membersOf(proposal).map(({ task }) => task);
+  // The replicas of a role share their inputs.
+  const ofRoles = new Map(tasks.map(({ spec, inputs }) => [roleOf(spec), inputs?.folder.files ?? []]));
+  const files = [...ofRoles.values()].flat();
   const inputMiB = Math.ceil(files.reduce((sum, { size, room = size }) => sum + room + 2 * 4_096, 0) / MIB);
   const memoryMiB = BASE_MEMORY_MIB + Math.floor((files.length * MEMORY_BYTES_PER_FILE) / MIB);
-  const savedMiB = spec.workers * (spec.resources.storageMiB - Math.floor(spec.inputBytes / MIB));
+  const savedMiB = tasks.reduce(
+    (sum, { spec }) => sum + spec.workers * (spec.resources.storageMiB - Math.floor(spec.inputBytes / MIB)),
+    0,
+  );
   const wantedMiB = Math.max(MIN_COPY_SPACE_MIB, 2 * trials * savedMiB);
   const ask = async (freeMiB: number) => {
     const size = { seconds, memoryMiB, storageMiB: inputMiB + RESERVED_DISK_MIB + freeMiB };
@@ -400,7 +430,8 @@ async function findController(
   let small = await ask(Math.min(wantedMiB, DEFAULT_COPY_SPACE_MIB));
   while (small.offers.length === 0 && small.roomMiB > MIN_COPY_SPACE_MIB)
     small = await ask(Math.max(MIN_COPY_SPACE_MIB, Math.floor(small.roomMiB / 2)));
-  if (small.roomMiB < DEFAULT_COPY_SPACE_MIB || spec.checkpoints !== undefined) return small;
+  if (small.roomMiB < DEFAULT_COPY_SPACE_MIB || tasks.every(({ spec }) => spec.checkpoints !== undefined))
+    return small;
   const large = await ask(wantedMiB);
   const offers = large.offers.filter(({ node, ratePerHour }) =>
     small.offers.some((one) => one.node === node && one.ratePerHour >= ratePerHour),

@@ -63,9 +63,10 @@ export function decodeReport(text: string): ControllerReport {
   if (typeof at !== "number" || !Array.isArray(texts)) throw unreadableReportError();
   const records = texts.map((one) => recordText.decode(`${one}`));
   // Validate the ids, because they are used as file names.
-  for (const { id, run } of records) {
+  for (const { id, run, trial } of records) {
     const former = (run?.former ?? []).map(({ taskId, index }) => (Number.isInteger(index) ? taskId : ""));
     const ids = [id, ...(run ? [run.taskId, ...former] : []), ...ordersIn({ run })];
+    ids.push(...[trial?.replica?.members ?? []].flat());
     if (!ids.every((one) => typeof one === "string" && isHash(one))) throw unreadableReportError();
   }
   return {

@@ -56,13 +56,15 @@ interface PaidTask {
 
 /**
  * Moves a run that resumes a managed one without a controller to a new allowance, because the earlier controller's provider
- * knows the old key. The account funds each order. Any other run is returned as it is.
+ * knows the old key. The account funds each order. Any other run is returned as it is. `opened` is the allowance that an
+ * earlier member of the same group has got.
  */
 export async function withPrivateAllowance<Start extends PaidTask>(
   account: Account,
   start: Start,
   submission: Submission,
   options: RunOptions,
+  opened?: AccountSigner,
 ): Promise<Start & { readonly managed?: Partial<RunRecord> }> {
   const { allowances } = account.controllers;
   const earlier = allowances.at(addressOf(start.access));
@@ -70,7 +72,7 @@ export async function withPrivateAllowance<Start extends PaidTask>(
   const managed = { parent: addressOf(account.signers[0]) };
   if (await allowances.isPrivate(earlier)) return { ...start, managed };
   await reportActivity(options, "making the run's allowance");
-  const access = account.access(await allowances.open(newManagedName(earlier.name)));
+  const access = opened ?? account.access(await allowances.open(newManagedName(earlier.name)));
   const { spec, prepaid } = start.task;
   // Caches and volumes belong to the key that orders.
   const { inputs, project } = await submission.load(access, spec.salt);

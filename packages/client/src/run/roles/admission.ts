@@ -1,10 +1,7 @@
 /** Admits a task with roles as a whole: it follows, replaces or launches all its members, after one confirmation. */
 
-import { taskIdOf } from "@dekuper/protocol";
-import type { Hex } from "viem";
-import { addressOf } from "../../transport/signer.ts";
 import type { Account } from "../account.ts";
-import { recordNewRun, requireFolder, stopReplaced } from "../admission-effects.ts";
+import { requireFolder, stopReplaced } from "../admission-effects.ts";
 import { lockName } from "../admission-locks.ts";
 import { consentToProposal, type InitialConsent } from "../consent/at-admission.ts";
 import { cleanUpEndedRuns, settleOrphanedOrders, unfinishedRun } from "../earlier-run.ts";
@@ -12,7 +9,6 @@ import { trialsNamed } from "../groups/group.ts";
 import { compareWork, type Namesake, namesakesOfTask, RunExists } from "../namesakes.ts";
 import type { RunOverview } from "../overview.ts";
 import type { Proposal } from "../proposal.ts";
-import type { RunHandle } from "../run-handle.ts";
 import {
   type RunOptions,
   reportActivity,
@@ -22,7 +18,9 @@ import {
 } from "../submission.ts";
 import { GroupHandle } from "./group-handle.ts";
 import { isReplica, loadMembers, type ReplicaRecord } from "./members.ts";
-import { type ProposedGroup, proposeGroup, type ReplicaEntry } from "./proposal.ts";
+import { proposeGroup } from "./proposal.ts";
+import type { ProposedGroup, ReplicaEntry } from "./proposed-group.ts";
+import { recordGroup } from "./record-group.ts";
 
 async function loadReplicas(
   account: Account,
@@ -190,47 +188,4 @@ async function consentToGroup(
   for (const member of members)
     consents.push(await consentToProposal(account, member, options, (consents.at(-1) ?? before)?.exposures));
   return consents;
-}
-
-async function recordGroup(
-  account: Account,
-  { members, proposal }: ProposedGroup,
-  consents: readonly InitialConsent[],
-  isAdded = false,
-  options: RunOptions,
-): Promise<GroupHandle> {
-  const ids = members.map(({ access, task }) =>
-    taskIdOf(access.market.network.deployment, addressOf(access), task.order),
-  );
-  const sweepId = ids[0] as Hex;
-  // The replicas of a role share one copy of their inputs.
-  const copies = new Map<string, { readonly sweepId: string; inputs: Hex | undefined }>();
-  const handles: RunHandle[] = [];
-  try {
-    for (const [at, member] of members.entries()) {
-      const { submission } = member.entry;
-      const { budget: _, ...replica } = submission.replica;
-      const shared = copies.get(replica.role) ?? { sweepId, inputs: undefined };
-      copies.set(replica.role, shared);
-      const own = { ...submission, trial: { ...submission.trial, replica: { ...replica, members: ids } } };
-      const how = { isAdded, shared, consent: consents[at] };
-      handles.push(
-        await recordNewRun(account, own, member, member.proposal, how, { ...options, onEvent: undefined }),
-      );
-    }
-  } catch (error) {
-    await Promise.allSettled(handles.map((handle) => handle.stop())); // the first error is the one to report
-    throw error;
-  }
-  const [lead, ...others] = handles as [RunHandle, ...RunHandle[]];
-  await lead.release();
-  const group = new GroupHandle(
-    account,
-    lead.id,
-    options,
-    { isNew: true, task: proposal.task, proposal },
-    others,
-  );
-  await group.claim();
-  return group;
 }

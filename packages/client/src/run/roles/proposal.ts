@@ -7,28 +7,14 @@ import { invalidFieldError } from "../../model/task-problems.ts";
 import { addressOf } from "../../transport/signer.ts";
 import type { Account } from "../account.ts";
 import { mayWait } from "../admission-effects.ts";
-import type { LoadedSubmission } from "../groups/match-trials.ts";
 import type { RunOverview } from "../overview.ts";
 import { insufficientFundsError, type Proposal, proposeOrder, type RoleProposal } from "../proposal.ts";
-import { prepareResume, type StartingPoint } from "../starting-point.ts";
-import { type RunOptions, reportActivity, type Submission } from "../submission.ts";
+import { prepareResume } from "../starting-point.ts";
+import { type RunOptions, reportActivity } from "../submission.ts";
 import { type BudgetClaim, divideBudget, leastBudgetOf } from "./budget.ts";
 import { errorOfMember } from "./launch.ts";
-
-export type ReplicaEntry = LoadedSubmission & {
-  readonly submission: { readonly [Key in "replica" | "trial"]: NonNullable<Submission[Key]> };
-};
-
-/** A replica that will be recorded. Its task has its share of the budget, and its proposal its own price. */
-export interface ProposedMember extends StartingPoint {
-  readonly entry: ReplicaEntry;
-  readonly proposal: Proposal;
-}
-
-export interface ProposedGroup {
-  readonly proposal: Proposal;
-  readonly members: readonly ProposedMember[];
-}
+import { proposeManagedGroup } from "./managed.ts";
+import type { MemberStart, ProposedGroup, ProposedMember, ReplicaEntry } from "./proposed-group.ts";
 
 const sumOf = (amounts: readonly bigint[]): bigint => amounts.reduce((sum, amount) => sum + amount, 0n);
 const highestOf = (amounts: readonly bigint[]): bigint =>
@@ -41,11 +27,21 @@ export async function proposeGroup(
   stopped: readonly RunOverview[],
   options: RunOptions,
 ): Promise<ProposedGroup> {
-  const { market } = account.access();
-  const token = await market.token();
-  const budget = budgetOf(entries[0]?.submission.replica.budget, token);
+  const budget = budgetOf(entries[0]?.submission.replica.budget, await account.access().market.token());
   const starts = await startingPointsOf(account, runs, entries, options);
   await reportActivity(options, "asking providers");
+  const price = (own: readonly MemberStart[]) => priceGroup(account, own, { budget, stopped }, options);
+  return options.managed ? proposeManagedGroup(account, starts, budget, options, price) : price(starts);
+}
+
+async function priceGroup(
+  account: Account,
+  starts: readonly MemberStart[],
+  { budget, stopped }: { readonly budget: bigint | undefined; readonly stopped: readonly RunOverview[] },
+  options: RunOptions,
+): Promise<ProposedGroup> {
+  const { market } = account.access();
+  const token = await market.token();
   const byRole = Map.groupBy(starts, ({ entry }) => entry.submission.replica.role);
   const pricing = [...byRole.values()].map(async (replicas): Promise<ProposedMember[]> => {
     const [{ access, task, entry }] = replicas as [(typeof replicas)[number]];
@@ -108,7 +104,7 @@ async function startingPointsOf(
   runs: readonly RunOverview[],
   entries: readonly ReplicaEntry[],
   options: RunOptions,
-): Promise<(StartingPoint & { readonly entry: ReplicaEntry })[]> {
+): Promise<MemberStart[]> {
   const { resume, earlier, previous } = options;
   if (!resume) return entries.map((entry) => ({ access: account.access(), task: entry.task, entry }));
   if (resume !== true && resume !== entries[0]?.submission.trial.sweep)

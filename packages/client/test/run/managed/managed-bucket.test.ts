@@ -38,7 +38,8 @@ const record = newRecord({
 
 async function presign(records: RunRecord[], earlier?: RunRecord): Promise<Map<string, PresignedFolder>> {
   const folders = new Map<string, PresignedFolder>();
-  for await (const entry of presignFolders(files, records, earlier, DAY)) folders.set(...entry);
+  for await (const entry of presignFolders(files, records, earlier ? [earlier] : [], DAY))
+    folders.set(...entry);
   return folders;
 }
 

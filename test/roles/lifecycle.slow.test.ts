@@ -1,0 +1,155 @@
+/** A task with roles from its launch to its bill, through the command and the SDK. */
+
+import assert from "node:assert/strict";
+import { after, describe, it } from "node:test";
+import { TestMarket } from "../kit/market.ts";
+import { killSupervisors } from "../kit/supervisors.ts";
+import { HOLD } from "../kit/tasks.ts";
+import { until } from "../kit/until.ts";
+import { aGroup } from "./project.ts";
+
+type Failure = { error: { message: string } };
+type Plan = {
+  atMost: string;
+  roles: { name: string; offers: { node: string }[]; price: { atMost: string } }[];
+};
+
+const network = await TestMarket.open({ mode: "light" });
+after(() => network[Symbol.asyncDispose]());
+const [first, second] = [0, 1].map((at) => network.provider(at).operator.address);
+const sumOf = (amounts: readonly (string | bigint)[]) =>
+  amounts.reduce<bigint>((sum, amount) => sum + BigInt(amount), 0n);
+
+describe("a task with roles", { concurrency: 3 }, () => {
+  it("runs each role where it is cheapest, with only its own files and secrets, on one bill", async () => {
+    const { user, path, orders, untilSeen, show } = await aGroup(network, "apart", {
+      budget: 5,
+      trainer: { resources: { gpu: "H100" } },
+      server: { resources: { gpu: "L40S" } },
+    });
+    const plan = await user.json<Plan>("plan", path);
+    assert.deepEqual(
+      plan.roles.map(({ name, offers }) => [name, offers[0]?.node]),
+      [
+        ["trainer", first],
+        ["server", second],
+      ],
+    );
+    assert.equal(BigInt(plan.atMost), sumOf(plan.roles.map(({ price }) => price.atMost)));
+    const run = user.start("run", path, "--yes", "--to", "got");
+    await run.until(/server-0, start 1, has server.txt and nothing salmon/);
+    await untilSeen(/trainer, start 1, has trainer.txt and tiger nothing/);
+    await user.release("apart-trainer");
+    assert.match(await run.output(), /^outcome +The command succeeded/m);
+    assert.equal(user.read("got/trainer/output/model"), "trained\n");
+    assert.ok(user.has("got/server-0/receipt.json"));
+    const paid = await until("the end of billing", async () => {
+      const all = await orders();
+      return all.every(({ state }) => state !== "running") ? all : undefined;
+    });
+    assert.deepEqual(paid.map(({ leases }) => leases[0]?.node).sort(), [first, second].sort());
+    assert.partialDeepStrictEqual(await show(), { budget: "5000000", end: { kind: "succeeded" } });
+    await until(
+      "one bill",
+      async () => BigInt((await show()).cost) === sumOf((await orders()).map((one) => one.paid)),
+    );
+  });
+
+  it("runs at one provider, whose node ends all billing with the lead although no client is left", async () => {
+    const { user, path, orders, untilSeen } = await aGroup(network, "alone", { server: { replicas: 2 } });
+    await user.json("run", path, "--detach");
+    await untilSeen(/server-0[\s\S]*server-1|server-1[\s\S]*server-0/);
+    await killSupervisors(user.stateDir, network.record.network);
+    await user.release("alone-trainer");
+    const ended = await until("the end of billing", async () => {
+      const all = await orders();
+      return all.every(({ state }) => state === "completed") ? all : undefined;
+    });
+    assert.deepEqual(
+      ended.map(({ leases }) => leases[0]?.node),
+      [first, first, first],
+    );
+    const times = ended.map(({ endedAt = Infinity }) => endedAt);
+    assert.ok(Math.max(...times) - Math.min(...times) <= 120);
+  });
+
+  it("orders nothing unless each role's minimum has room, and fits the budget", async () => {
+    const { user, path, orders } = await aGroup(network, "large", {
+      server: { replicas: 3, resources: { gpu: "4x H100" } },
+    });
+    const { error } = await user.start("run", path, "--json", "--yes").json<Failure>(1);
+    assert.match(error.message, /^server/);
+    const poor = await user.start("run", path, "--json", "--yes", "--budget", "1").json<Failure>(1);
+    assert.match(poor.error.message, /budget/);
+    assert.deepEqual(await orders(), []);
+  });
+
+  it("fails with its lead, and stops when a role falls below its minimum", async () => {
+    const failing = await aGroup(network, "failing", { trainer: { command: "exit 7" } });
+    assert.equal(await failing.user.start("run", failing.path, "--yes").ended, 7);
+    const short = await aGroup(network, "short", { server: { command: "echo no vllm; exit 1" } });
+    const run = short.user.start("run", short.path, "--yes");
+    assert.notEqual(await run.ended, 0);
+    assert.match(run.stdout().replace(/\s+/g, " "), /fewer replicas left than its minimum/);
+    assert.match(run.stderr(), /dekuper logs short-server-0/);
+  });
+
+  it("is extended, stopped and resumed as a whole, and is not paid for twice", async () => {
+    const { user, path, orders, untilSeen, untilEnded } = await aGroup(network, "whole");
+    await user.json("run", path, "--detach", "--env", "SEED=7");
+    await untilSeen(/server-0, start 1/);
+    await user.json("run", path, "--detach", "--env", "SEED=7");
+    assert.equal((await orders()).length, 2);
+    await user.json("extend", "whole", "10m");
+    for (const name of ["whole-trainer", "whole-server-0"])
+      assert.equal((await user.json("show", name)).extendedSeconds, 600);
+    assert.match(await user.run("logs", "whole"), /trainer, start 1/);
+    await user.json("stop", "whole");
+    assert.equal((await untilEnded()).end?.kind, "stopped");
+    const resumed = user.start("run", path, "--resume", "--yes");
+    await resumed.until(/trainer, start 2[\s\S]*server-0, start 2/);
+    assert.match(resumed.stderr(), /Keeping the resumed run's settings: --env SEED/);
+    await user.release("whole-trainer");
+    await resumed.output();
+  });
+
+  it("has one handle in the SDK", async () => {
+    const { consumer, user, path, untilSeen } = await aGroup(network, "handle", {
+      trainer: { env: [] },
+      server: { env: [] },
+    });
+    const { dekuper } = consumer.session;
+    const run = await dekuper.run(user.path(path), { to: user.path("got") });
+    const result = run.result();
+    await untilSeen(/server-0/);
+    await (await dekuper.attach("handle")).stop();
+    const { end, group } = await result;
+    assert.equal(end.kind, "stopped");
+    assert.deepEqual(
+      group?.members.map(({ run }) => [run.name, run.end?.kind]),
+      [
+        ["handle-trainer", "stopped"],
+        ["handle-server-0", "stopped"],
+      ],
+    );
+  });
+});
+
+it("a further replica joins when there is room, without a restart", async () => {
+  const { user, path, untilSeen, show } = await aGroup(network, "late", {
+    server: { replicas: "1-2", resources: { gpu: "2x L40S" } },
+  });
+  const other = network.user;
+  await other.json("run", other.task("other", HOLD, { gpu: "2x L40S" }), "--detach", "--wait");
+  await other.untilLogged("other", /^/);
+  await user.json("run", path, "--detach");
+  await untilSeen(/server-0, start 1/);
+  assert.deepEqual(
+    (await show()).members.map(({ phase }) => phase),
+    ["running", "running", "waiting"],
+  );
+  await other.release("other");
+  await untilSeen(/server-1, start 1/);
+  assert.doesNotMatch(await user.run("logs", "late-trainer"), /start 2/);
+  await user.json("stop", "late");
+});
