@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import type { Page } from "playwright-core";
+import { looksRight } from "./browser.ts";
 import { button, download, endOfRun, field, PAY, RUN_PAGE } from "./task-path.ts";
 
 /**
@@ -19,6 +20,7 @@ export async function labelNewFile(page: Page, texts: readonly string[]): Promis
   });
   await field(page, "Input column").selectOption("Request");
   await dialog.getByText(`has ${texts.length} rows, and gets "prediction", "confidence"`).waitFor();
+  await looksRight(page, "predict-dialog");
   await button(dialog, "Show the price").click();
   const refusal = page.getByRole("dialog", { name: "Nothing was ordered" });
   await button(page, PAY).or(refusal).waitFor();
@@ -29,6 +31,7 @@ export async function labelNewFile(page: Page, texts: readonly string[]): Promis
   assert.equal(await endOfRun(page), "Done", await page.locator("main").innerText());
 
   await page.getByRole("heading", { name: `${texts.length} rows got a prediction.` }).waitFor();
+  await looksRight(page, "predict-result");
   const [header, ...lines] = readFileSync(await download(page, "Download the CSV file"), "utf8")
     .trim()
     .split("\r\n");

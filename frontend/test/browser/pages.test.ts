@@ -149,6 +149,8 @@ describe("the dApp while the chain does not answer", () => {
     const result = page
       .getByRole("list", { name: "Results" })
       .getByRole("link", { name: "Use the app › Limits" });
+    await result.waitFor();
+    await looksRight(page, "manual-search");
     await result.click();
     await page.waitForURL(/\/docs\/guides\/app#limits$/);
     await page.goBack();

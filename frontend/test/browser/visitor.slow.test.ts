@@ -77,6 +77,7 @@ it("a first visit", async (t) => {
     const node = page.url().slice(-42);
     await openPage(page, url, "Provide");
     await expectPrice(heading("Today's prices").locator(".."));
+    await looksRight(page, "provide");
     await field(page, "Owner's address").fill(node);
     await expectPrice(page.getByRole("table", { name: "Machines" }));
     await openPage(page, url, "GPUs");

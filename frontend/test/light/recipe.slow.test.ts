@@ -62,6 +62,7 @@ it("a default run on the sample outlasts its first backup without a warning, and
     await page.getByText(/^Roughly [\d.]+ to [\d.]+ dUSD, for \d+m to/).waitFor();
     await page.getByText(/your browser backs up the run's checkpoint, of about \d+ MB/).waitFor();
     await page.getByRole("button", { name: /all-MiniLM-L6-v2/, pressed: true }).waitFor();
+    await looksRight(page, "sample-plan");
     // So few rows may be trained before the backup is whole, so the command waits at its end.
     const { command } = await draftTaskOf(page);
     await setTaskFields(page, { command: `${command} && ${HOLD}` });
@@ -149,7 +150,7 @@ it("a spreadsheet's CSV becomes a classifier that beats the majority label, with
     assert.deepEqual((await draftTaskOf(page)).env, ordered.env);
   }));
 
-it("says that a model did not improve, shows a provider's files as text, and stores no sample", () =>
+it("says that a model did not improve, shows a provider's files as text, stores no sample, and offers an export", () =>
   visit(async (page) => {
     const markup = "<img src=x> [link](/account)";
     const report = {
@@ -163,6 +164,7 @@ it("says that a model did not improve, shows a provider's files as text, and sto
       { input: "confidential", expected: "Two\nlines", before: markup, after: "long".repeat(60) },
     ];
     await orderRun(page, url, {
+      env: { MODEL: "acme/base", MODEL_REVISION: "a".repeat(40) },
       script: [
         "mkdir /output/model",
         `echo '${JSON.stringify(report)}' > /output/report.json`,
@@ -178,8 +180,20 @@ it("says that a model did not improve, shows a provider's files as text, and sto
     assert.equal(await model.locator("img, a").count(), 0);
     assert.ok(!(await storedText(page)).includes("CONFIDential"));
     await looksRight(page, "recipe-not-improved");
+    const address = page.url();
     await page.getByRole("link", { name: "See the bill" }).click();
     await page.getByText("Signed result recorded").waitFor();
+
+    await page.goto(address);
+    await button(page, "Export the model").click();
+    await field(page, "Format").selectOption("q4_k_m");
+    await button(page, "Show the price").click({ trial: true });
+    await looksRight(page, "export-dialog");
+    await button(page, "Change the settings").click();
+    await page.waitForURL(`${url}/submit`);
+    await until("the export's task", async () => (await draftTaskOf(page)).name === "small-export");
+    const { after, env } = await draftTaskOf(page);
+    assert.deepEqual([after, env.QUANTIZATION], [address.slice(-66), "q4_k_m"]);
   }));
 
 it("says that packages are being installed while a setup prints nothing", () =>
