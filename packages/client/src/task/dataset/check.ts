@@ -39,6 +39,7 @@ export interface CheckedData extends Omit<ReadFacts, "texts"> {
   readonly language: string | undefined;
   /** What a chat template must be able to render. */
   readonly conversations: { readonly hasSystem: boolean; readonly hasSeveralAnswers: boolean };
+  /** The first rows. The user's own test rows are shown only if there are too few others. */
   readonly preview: readonly Row[];
   /** Only the first ones. */
   readonly badRows: readonly BadRow[];
@@ -76,7 +77,7 @@ function splitWarnings({
 export async function checkData(source: DataSource, options: DataOptions = {}): Promise<CheckedData> {
   const { append, onProgress, signal } = options;
   const splitter = new Splitter();
-  const preview: Row[] = [];
+  const firstRows = { training: [] as Row[], others: [] as Row[] };
   const badRows: BadRow[] = [];
   const unsupportedRows: Partial<Record<Unsupported, number>> = {};
   const conversations = { hasSystem: false, hasSeveralAnswers: false };
@@ -89,7 +90,7 @@ export async function checkData(source: DataSource, options: DataOptions = {}): 
   };
   const severalLabels = (labels: readonly string[]) =>
     options.combinesLabels ? undefined : combinedLabelsError(labels);
-  const accept = (row: Row, key: number, { at, split }: GoodRow): void => {
+  const accept = (row: Row, key: number, { at, split = "train" }: GoodRow): void => {
     if ("label" in row) {
       const places = firstPlaces.get(row.label) ?? [];
       if (places.length < FEW_ROWS_OF_A_LABEL) firstPlaces.set(copyOf(row.label), [...places, at]);
@@ -97,7 +98,9 @@ export async function checkData(source: DataSource, options: DataOptions = {}): 
       conversations.hasSystem ||= row.messages[0]?.role === "system";
       conversations.hasSeveralAnswers ||= row.messages.length > 3;
     }
-    if (good++ < PREVIEW_ROWS) preview.push(row);
+    good++;
+    const shown = split === "train" ? firstRows.training : firstRows.others;
+    if (shown.length < PREVIEW_ROWS) shown.push(row);
     splitter.add({ key, json: `${JSON.stringify(row)}\n`, label: "label" in row ? row.label : "" }, split);
     if (firstPlaces.size > MAX_LABELS)
       throw (
@@ -162,7 +165,7 @@ export async function checkData(source: DataSource, options: DataOptions = {}): 
     labels,
     language: await languageOf(texts),
     conversations,
-    preview,
+    preview: [...firstRows.training, ...firstRows.others].slice(0, PREVIEW_ROWS),
     badRows,
     unsupportedRows,
     warnings: [

@@ -3,7 +3,7 @@
  * finding is a question, which the user answers by giving the column a role, or by ignoring it.
  */
 import { type Message, msg, onCommandLine } from "@dekuper/protocol/internal";
-import { type ColumnContent, contentOf } from "./column-content.ts";
+import { type ColumnContent, contentOf, isNumber } from "./column-content.ts";
 import { cellText, type Fields, isEmpty, isNested, valueAt } from "./fields.ts";
 import { hashOf } from "./hash.ts";
 import { copyOf } from "./hold-out.ts";
@@ -178,6 +178,9 @@ function findingOf(
   if (isChoice && !isCopy && content !== "constant") return "options";
   if (content === "words" || (content === "code" && isSpaced && length > 32))
     return isCopy ? undefined : REJECTED.test(column) ? "preference-pairs" : "input";
+  // One number may be an id, but a list of them is data, such as the operands of a sum.
+  const isNumberList = isSpaced && shareOf(seen, ({ text }) => text.split(/\s+/).every(isNumber)) >= 0.9;
+  if (kind === "chat" && content === "code" && isNumberList && !isCopy) return "input";
   if (kind === "chat" && content === "number")
     return shareOf(seen, ({ text }) => /^-?\d{1,2}\.\d*[1-9]/.test(text)) > 0.5 ? "rating" : undefined;
   if (content === "constant") return kind === "chat" && isPhrase && !isCopy ? "input" : undefined;

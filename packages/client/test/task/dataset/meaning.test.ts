@@ -45,6 +45,7 @@ describe("an unused column", () => {
           x: n % 2 ? "food" : "staff",
         }),
       ],
+      ["input x", (n) => ({ prompt: `Sum ${n}: add a and b`, x: `${n + 40} 7.5`, answer: n + 47.5 })],
       ["rating x", (n) => ({ ...pair(n), x: n % 5 })],
       ["label x", (n) => ({ text: `Tweet ${n}`, target: n % 3, x: n % 2 ? "for" : "against" })],
       ["options A,B", (n) => ({ question: `Quiz ${n}`, A: n, B: n + 1, answer: "AB"[n % 2] })],
@@ -181,6 +182,13 @@ it("the language is observed in the text", async () => {
       language,
       texts[0],
     );
+});
+
+it("the example is a training row, even if the test rows come first", async () => {
+  const { preview } = await check(
+    records((n) => ({ text: `Review ${n}`, label: "ab"[n % 2], split: n < 10 ? "test" : "train" })),
+  );
+  assert.deepEqual(preview[0], { text: "Review 10", label: "a" });
 });
 
 it("an example keeps its lines, and loses what could steer a terminal", () =>
