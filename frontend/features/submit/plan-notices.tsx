@@ -1,4 +1,4 @@
-import { warningsOf } from "@dekuper/client/internal";
+import { type TaskWarning, warningsOf } from "@dekuper/client/internal";
 import { formatCost } from "@dekuper/protocol";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
@@ -42,17 +42,28 @@ interface PlanWarning {
   readonly wantedGas?: bigint | undefined;
 }
 
-export function warningsOfPlan({ task, found, controller, error }: Plan, draft: Draft): PlanWarning[] {
+function taskWarningsOf({ task, found, error }: Plan): readonly TaskWarning[] {
+  if (task === undefined || error !== null) return [];
+  return warningsOf(task, found?.offers.slice(0, found.hires) ?? []);
+}
+
+/** A recipe sizes its own worker, so a price above the list price is nothing that the user should fix. */
+const isMereNote = ({ kind }: TaskWarning, { recipe }: Draft): boolean =>
+  kind === "raised-price" && recipe !== undefined;
+
+const textOf = ({ parts, message }: TaskWarning): string => wordForApp(parts ?? message);
+
+export function warningsOfPlan(plan: Plan, draft: Draft): PlanWarning[] {
+  const { task, controller, error } = plan;
   if (task === undefined || error !== null) return [];
   const { missingNetwork: missing } = task;
   return [
     ...(missing
       ? [{ message: `\`${missing.sign}\` needs the Internet.`, remedies: [allowHosts(missing.add)] }]
       : []),
-    ...warningsOf(task, found?.offers.slice(0, found.hires) ?? []).map((warning) => ({
-      message: wordForApp(warning.parts ?? warning.message),
-      remedies: remediesOfWarning(warning, draft),
-    })),
+    ...taskWarningsOf(plan)
+      .filter((warning) => !isMereNote(warning, draft))
+      .map((warning) => ({ message: textOf(warning), remedies: remediesOfWarning(warning, draft) })),
     ...(controller?.advice ?? []).map(({ about, message, wantedGas }) => ({
       message,
       wantedGas,
@@ -65,6 +76,9 @@ export function warningsOfPlan({ task, found, controller, error }: Plan, draft: 
 export function PlanNotices(props: Props) {
   const { plan, draft } = props;
   const isLab = useNetwork().lab !== undefined;
+  const notes = taskWarningsOf(plan)
+    .filter((warning) => isMereNote(warning, draft))
+    .map(textOf);
   return (
     <>
       <PlanError {...props} />
@@ -77,6 +91,11 @@ export function PlanNotices(props: Props) {
           <RemedyButtons {...props} remedies={remedies} />
           {wantedGas !== undefined && <AddGasButton atLeast={wantedGas} />}
         </Notice>
+      ))}
+      {notes.map((note) => (
+        <p key={note} className="muted">
+          <InlineCode text={note} />
+        </p>
       ))}
       <BackupForecast draft={draft} plan={plan}>
         {!isLab && <RemedyButtons {...props} remedies={[goTo("managed")]} />}
