@@ -44,7 +44,7 @@ export function BackupForecast({ draft, plan, children }: Props & { children: Re
   if (problem === undefined)
     return (
       <p className="muted">
-        While this site is open, your browser backs up the run's checkpoint, of about{" "}
+        While this site is open, your browser backs up the run's checkpoint, of up to about{" "}
         {formatRoughBytes(bytes)}.
       </p>
     );

@@ -32,6 +32,9 @@ const stack = new AsyncDisposableStack();
 after(() => stack.disposeAsync());
 const { market, url, visit } = await openRecipeMarket(stack, 2);
 
+/** The weights of the default model. A checkpoint has them, and the optimizer's state. */
+const MODEL_BYTES = 90e6;
+
 /** Notes the text of each warning and failure that the page ever shows. */
 const WATCH_ALARMS = `window.alarms = new Set();
 new MutationObserver(() => {
@@ -50,7 +53,7 @@ const backedUpBytes = (page: Page): Promise<number> =>
     return parts.reduce((sum, { size }) => sum + size, 0);
   })()`);
 
-const untilBackedUp = (page: Page, moreThanBytes = 0): Promise<unknown> =>
+const untilBackedUp = (page: Page, moreThanBytes: number): Promise<unknown> =>
   until("the backup of a checkpoint", async () => (await backedUpBytes(page)) > moreThanBytes);
 
 it("a default run on the sample outlasts its first backup without a warning, and labels a new file", (t) =>
@@ -60,7 +63,7 @@ it("a default run on the sample outlasts its first backup without a warning, and
     await page.getByRole("link", { name: "Start a run" }).click();
     await button(page, "Use the sample").click();
     await page.getByText(/^Roughly [\d.]+ to [\d.]+ dUSD, for \d+m to/).waitFor();
-    await page.getByText(/your browser backs up the run's checkpoint, of about \d+ MB/).waitFor();
+    await page.getByText(/your browser backs up the run's checkpoint, of up to about \d+ MB/).waitFor();
     await page.getByRole("button", { name: /all-MiniLM-L6-v2/, pressed: true }).waitFor();
     await looksRight(page, "sample-plan");
     // So few rows may be trained before the backup is whole, so the command waits at its end.
@@ -70,7 +73,7 @@ it("a default run on the sample outlasts its first backup without a warning, and
 
     await untilRunning(page);
     // The recipe commits a few small files before its first checkpoint.
-    await untilBackedUp(page, MAX_COPY_BYTES);
+    await untilBackedUp(page, MODEL_BYTES);
     t.diagnostic(`the backup has ${Math.round((await backedUpBytes(page)) / 2 ** 20)} MiB`);
     await page.getByText(/the newest copy is on this machine, from step/).waitFor();
     await looksRight(page, "sample-running");
@@ -204,18 +207,20 @@ it("says that packages are being installed while a setup prints nothing", () =>
     assert.equal(await stopRun(page), "Stopped");
   }));
 
-it("resumes from the backup of an earlier page when the provider is lost", () =>
+it("resumes from an earlier page's backup, too large for its memory, when the provider is lost", () =>
   visit(async (page) => {
-    const script = `if [ -e $CHECKPOINT_DIR/step ]; then echo "found $(cat $CHECKPOINT_DIR/step /output/rows)"; exit; fi
+    const bytes = MAX_COPY_BYTES + 2 ** 20;
+    const script = `if [ -e $CHECKPOINT_DIR/step ]; then echo "found $(cat $CHECKPOINT_DIR/step /output/rows), $(wc -c < $CHECKPOINT_DIR/weights) bytes"; exit; fi
+head -c ${bytes} /dev/urandom > $CHECKPOINT_DIR/weights
 printf 'step 7, ' > $CHECKPOINT_DIR/step; printf forty-two > /output/rows; dekuper-commit; sleep 1800`;
-    await orderRun(page, url, { script });
+    await orderRun(page, url, { script, resources: { memory: "1Gi", storage: "1Gi" } });
     const provider = /at (provider\d)/.exec(
       await page
         .getByText(/ at provider\d/)
         .first()
         .innerText(),
     )?.[1];
-    await untilBackedUp(page);
+    await untilBackedUp(page, bytes);
     await page.getByText(/the newest copy is on this machine/).waitFor();
     const address = page.url();
     await page.goto("about:blank");
@@ -224,5 +229,5 @@ printf 'step 7, ' > $CHECKPOINT_DIR/step; printf forty-two > /output/rows; dekup
       market.record.providers.find(({ name }) => name === provider) ?? assert.fail(),
     );
     await page.goto(address);
-    await logs(page, "found step 7, forty-two");
+    await logs(page, `found step 7, forty-two, ${bytes} bytes`);
   }));

@@ -14,6 +14,7 @@ const MAX_HOURS = 48;
 export interface RecipeEstimate {
   /** On a modest machine, without the setup. */
   readonly trainingSeconds: number;
+  /** Too high for a text classifier, whose frozen word embeddings are saved only once. */
   readonly checkpointBytes: number;
 }
 
