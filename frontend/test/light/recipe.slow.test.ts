@@ -87,7 +87,10 @@ it("a default run on the sample outlasts its first backup without a warning, and
 
     const labels = await labelNewFile(page, ["I was charged twice this month", "My parcel has not arrived"]);
     assert.deepEqual(labels, ["Billing", "Delivery"]);
-    assert.deepEqual(await page.evaluate("[...alarms]"), []);
+    // The only warning is about the formulas that this file has on purpose.
+    assert.deepEqual(await page.evaluate("[...alarms]"), [
+      "In the CSV file, an apostrophe keeps 2 cells from becoming a formula. The JSONL file has the exact values.",
+    ]);
   }));
 
 it("a spreadsheet's CSV becomes a classifier that beats the majority label, without typed code", (t) =>
