@@ -8,9 +8,9 @@ import { draftOfFollowUp } from "./use-follow-up.ts";
 
 /** By quantization. Merged weights have none. */
 const TITLES = {
-  q8_0: "GGUF in 8 bits, for Ollama and llama.cpp",
-  q4_k_m: "GGUF in 4 bits: smaller, and less exact",
-  "": "Merged weights, for vLLM and Transformers",
+  q8_0: "GGUF, 8 bits: Ollama, llama.cpp",
+  q4_k_m: "GGUF, 4 bits: smaller, less exact",
+  "": "Merged: vLLM, Transformers",
 } as const;
 
 export function ExportForm({ tuned, onPlaced }: { tuned: TunedRun; onPlaced: () => void }) {
