@@ -32,6 +32,9 @@ const stack = new AsyncDisposableStack();
 after(() => stack.disposeAsync());
 const { market, url, visit } = await openRecipeMarket(stack, 2);
 
+/** The weights of the default model. A checkpoint has them, and the optimizer's state. */
+const MODEL_BYTES = 90e6;
+
 /** Notes the text of each warning and failure that the page ever shows. */
 const WATCH_ALARMS = `window.alarms = new Set();
 new MutationObserver(() => {
@@ -50,7 +53,7 @@ const backedUpBytes = (page: Page): Promise<number> =>
     return parts.reduce((sum, { size }) => sum + size, 0);
   })()`);
 
-const untilBackedUp = (page: Page, moreThanBytes = 0): Promise<unknown> =>
+const untilBackedUp = (page: Page, moreThanBytes: number): Promise<unknown> =>
   until("the backup of a checkpoint", async () => (await backedUpBytes(page)) > moreThanBytes);
 
 it("a default run on the sample outlasts its first backup without a warning, and labels a new file", (t) =>
@@ -60,8 +63,9 @@ it("a default run on the sample outlasts its first backup without a warning, and
     await page.getByRole("link", { name: "Start a run" }).click();
     await button(page, "Use the sample").click();
     await page.getByText(/^Roughly [\d.]+ to [\d.]+ dUSD, for \d+m to/).waitFor();
-    await page.getByText(/your browser backs up the run's checkpoint, of about \d+ MB/).waitFor();
+    await page.getByText(/your browser backs up the run's checkpoint, of up to about \d+ MB/).waitFor();
     await page.getByRole("button", { name: /all-MiniLM-L6-v2/, pressed: true }).waitFor();
+    await looksRight(page, "sample-plan");
     // So few rows may be trained before the backup is whole, so the command waits at its end.
     const { command } = await draftTaskOf(page);
     await setTaskFields(page, { command: `${command} && ${HOLD}` });
@@ -69,7 +73,7 @@ it("a default run on the sample outlasts its first backup without a warning, and
 
     await untilRunning(page);
     // The recipe commits a few small files before its first checkpoint.
-    await untilBackedUp(page, MAX_COPY_BYTES);
+    await untilBackedUp(page, MODEL_BYTES);
     t.diagnostic(`the backup has ${Math.round((await backedUpBytes(page)) / 2 ** 20)} MiB`);
     await page.getByText(/the newest copy is on this machine, from step/).waitFor();
     await looksRight(page, "sample-running");
@@ -83,7 +87,10 @@ it("a default run on the sample outlasts its first backup without a warning, and
 
     const labels = await labelNewFile(page, ["I was charged twice this month", "My parcel has not arrived"]);
     assert.deepEqual(labels, ["Billing", "Delivery"]);
-    assert.deepEqual(await page.evaluate("[...alarms]"), []);
+    // The only warning is about the formulas that this file has on purpose.
+    assert.deepEqual(await page.evaluate("[...alarms]"), [
+      "In the CSV file, an apostrophe keeps 2 cells from becoming a formula. The JSONL file has the exact values.",
+    ]);
   }));
 
 it("a spreadsheet's CSV becomes a classifier that beats the majority label, without typed code", (t) =>
@@ -149,7 +156,7 @@ it("a spreadsheet's CSV becomes a classifier that beats the majority label, with
     assert.deepEqual((await draftTaskOf(page)).env, ordered.env);
   }));
 
-it("says that a model did not improve, shows a provider's files as text, and stores no sample", () =>
+it("says that a model did not improve, shows a provider's files as text, stores no sample, and offers an export", () =>
   visit(async (page) => {
     const markup = "<img src=x> [link](/account)";
     const report = {
@@ -163,6 +170,7 @@ it("says that a model did not improve, shows a provider's files as text, and sto
       { input: "confidential", expected: "Two\nlines", before: markup, after: "long".repeat(60) },
     ];
     await orderRun(page, url, {
+      env: { MODEL: "acme/base", MODEL_REVISION: "a".repeat(40) },
       script: [
         "mkdir /output/model",
         `echo '${JSON.stringify(report)}' > /output/report.json`,
@@ -178,8 +186,20 @@ it("says that a model did not improve, shows a provider's files as text, and sto
     assert.equal(await model.locator("img, a").count(), 0);
     assert.ok(!(await storedText(page)).includes("CONFIDential"));
     await looksRight(page, "recipe-not-improved");
+    const address = page.url();
     await page.getByRole("link", { name: "See the bill" }).click();
     await page.getByText("Signed result recorded").waitFor();
+
+    await page.goto(address);
+    await button(page, "Export the model").click();
+    await field(page, "Format").selectOption("q4_k_m");
+    await button(page, "Show the price").click({ trial: true });
+    await looksRight(page, "export-dialog");
+    await button(page, "Change the settings").click();
+    await page.waitForURL(`${url}/submit`);
+    await until("the export's task", async () => (await draftTaskOf(page)).name === "small-export");
+    const { after, env } = await draftTaskOf(page);
+    assert.deepEqual([after, env.QUANTIZATION], [address.slice(-66), "q4_k_m"]);
   }));
 
 it("says that packages are being installed while a setup prints nothing", () =>
@@ -190,18 +210,20 @@ it("says that packages are being installed while a setup prints nothing", () =>
     assert.equal(await stopRun(page), "Stopped");
   }));
 
-it("resumes from the backup of an earlier page when the provider is lost", () =>
+it("resumes from an earlier page's backup, too large for its memory, when the provider is lost", () =>
   visit(async (page) => {
-    const script = `if [ -e $CHECKPOINT_DIR/step ]; then echo "found $(cat $CHECKPOINT_DIR/step /output/rows)"; exit; fi
+    const bytes = MAX_COPY_BYTES + 2 ** 20;
+    const script = `if [ -e $CHECKPOINT_DIR/step ]; then echo "found $(cat $CHECKPOINT_DIR/step /output/rows), $(wc -c < $CHECKPOINT_DIR/weights) bytes"; exit; fi
+head -c ${bytes} /dev/urandom > $CHECKPOINT_DIR/weights
 printf 'step 7, ' > $CHECKPOINT_DIR/step; printf forty-two > /output/rows; dekuper-commit; sleep 1800`;
-    await orderRun(page, url, { script });
+    await orderRun(page, url, { script, resources: { memory: "1Gi", storage: "1Gi" } });
     const provider = /at (provider\d)/.exec(
       await page
         .getByText(/ at provider\d/)
         .first()
         .innerText(),
     )?.[1];
-    await untilBackedUp(page);
+    await untilBackedUp(page, bytes);
     await page.getByText(/the newest copy is on this machine/).waitFor();
     const address = page.url();
     await page.goto("about:blank");
@@ -210,5 +232,5 @@ printf 'step 7, ' > $CHECKPOINT_DIR/step; printf forty-two > /output/rows; dekup
       market.record.providers.find(({ name }) => name === provider) ?? assert.fail(),
     );
     await page.goto(address);
-    await logs(page, "found step 7, forty-two");
+    await logs(page, `found step 7, forty-two, ${bytes} bytes`);
   }));
