@@ -4,7 +4,7 @@ import type { Report } from "./report.ts";
 export interface Size {
   /** Runs of `dekuper run`. */
   readonly runs?: number | undefined;
-  /** Rounds of a training's speed, turns of the link, syncs of `train-across`, saves of a checkpoint, MiB of a shard, or hours of a lab's chain. */
+  /** Rounds of a training's speed, turns of the link, syncs of `train-across`, steps of `rl`, saves of a checkpoint, MiB of a shard, or hours of a lab's chain. */
   readonly rounds?: number | undefined;
   /** The data sets of `tune`. */
   readonly data?: readonly string[] | undefined;
@@ -47,6 +47,7 @@ const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   "across/link": async ({ rounds }) => (await import("./across/link.ts")).measureLink(rounds),
   "across/training": async ({ rounds }) => (await import("./across/training.ts")).measureTraining(rounds),
   "across/recovery": async () => (await import("./across/recovery.ts")).measureRecovery(),
+  "across/rollouts": async ({ rounds }) => (await import("./across/rollouts.ts")).measureRollouts(rounds),
   "long/sync": async ({ rounds }) => (await import("./long/sync.ts")).measureSync(rounds),
   "long/goodput": async ({ rounds }) => (await import("./long/goodput.ts")).measureGoodput(rounds),
   "long/move": async () => ({

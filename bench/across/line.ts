@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { endingWithUs, runCommand, succeeds } from "../../packages/kubernetes/src/machine/command.ts";
@@ -43,6 +43,11 @@ export class Line implements AsyncDisposable {
       await line[Symbol.asyncDispose]();
       throw error;
     }
+  }
+
+  /** Returns how many bytes the provider at one of the `ends` has sent into the line, with all headers. */
+  static async bytesFrom(end: 0 | 1): Promise<number> {
+    return Number(await readFile(`/sys/class/net/${ROUTERS[end].name}/statistics/tx_bytes`, "utf8"));
   }
 
   private async start(settings: readonly string[]): Promise<void> {

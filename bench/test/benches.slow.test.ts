@@ -46,6 +46,11 @@ test("train-across runs as a paid run over the long line, and tells the model's 
   assert.equal(diloco?.parameters, 664_832);
 });
 
+test("examples/rl trains over the long line and at one provider", { skip: unlessFull }, async () => {
+  const { rollouts } = await bench("across/rollouts", "--rounds", "10");
+  assertMeasured(rollouts?.width64 as never, ["speedRatio", "waitShare", "localWaitShare", "syncKB", "sentKB"]);
+});
+
 test("long/sync trains a model of 5 million parameters both ways, and gives no loss ratio for too short a run", {
   skip: unlessFull,
 }, async () => {

@@ -7,7 +7,7 @@ import { figuresByBench, selectParts } from "../parts.ts";
 const namesOf = (...names: string[]) => selectParts(names).map(({ name }) => name);
 
 test("the name of a bench selects all its parts, and that of a part only the part", () => {
-  assert.deepEqual(namesOf("across"), ["across/link", "across/training", "across/recovery"]);
+  assert.deepEqual(namesOf("across"), ["across/link", "across/training", "across/recovery", "across/rollouts"]);
   assert.deepEqual(namesOf("training/shared", "latency"), ["training/shared", "latency"]);
   assert.deepEqual(namesOf("across/link", "across"), namesOf("across"));
 });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { it } from "node:test";
+import { readTaskFile } from "@dekuper/client/node";
 import { Program } from "../kit/program.ts";
 
 it("dekuper.pool passes its tests on loopback", async (t) => {
@@ -9,4 +10,9 @@ it("dekuper.pool passes its tests on loopback", async (t) => {
   });
   const said = await tests.said();
   t.diagnostic(/Ran [1-9]\d* tests/.exec(said)?.[0] ?? assert.fail(said));
+});
+
+it("the example for GPUs, which no test can run, is a valid task file", async () => {
+  const { roles = {} } = await readTaskFile(join(import.meta.dirname, "../../examples/rl/gpu.yaml"));
+  assert.deepEqual(Object.keys(roles), ["trainer", "rollout"]);
 });
