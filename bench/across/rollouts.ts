@@ -25,13 +25,16 @@ export async function measureRollouts(steps = 100): Promise<Report> {
   await using _ = await cleanedUp(() => Line.open(LINE));
   await using market = await openLocalMarket({ providers: 2, images: ["torch"], hosts });
   await moveBehindLine(market);
-  // The cheaper provider has room for both servers, but not for the trainer.
-  await leaveMemory(market.provider(0), 1536);
+  // The second provider is cheaper for tasks without GPUs. It has room for both servers, but not for the trainer.
+  await leaveMemory(market.provider(1), 1536);
   const rollouts: Record<string, Awaited<ReturnType<typeof compare>>> = {};
   for (const width of WIDTHS)
-    rollouts[`width${width}`] = await compare(market.user, market.provider(1).operator.address, width, steps);
+    rollouts[`width${width}`] = await compare(market.user, market.provider(0).operator.address, width, steps);
   const columns = Object.values(rollouts);
-  const row = (title: string, key: keyof (typeof columns)[number]) => [title, ...columns.map((one) => one[key])];
+  const row = (title: string, key: keyof (typeof columns)[number]) => [
+    title,
+    ...columns.map((one) => one[key]),
+  ];
   const table = markdownTable(
     ["", ...WIDTHS.map((width) => `model of width ${width}`)],
     [
@@ -91,8 +94,8 @@ async function train(user: User, flags: readonly string[]) {
     waitShare: sumOf(lines.map((line) => Number(line[3]))) / seconds,
     loadedBytes: sumOf(sizes),
     syncBytes: sumOf(sizes) / sizes.length,
-    sentBytes: after[1] - before[1],
-    receivedBytes: after[0] - before[0],
+    sentBytes: after[0] - before[0],
+    receivedBytes: after[1] - before[1],
   };
   say(JSON.stringify(figures));
   return figures;

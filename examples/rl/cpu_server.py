@@ -78,7 +78,8 @@ def complete(weights: Weights, request: dict[str, Any]) -> dict[str, Any]:
         logs = forward(weights, unread, start, cache)
         ids.append(int(np.argmax(logs + random.gumbel(size=len(logs)))))
         chosen.append(float(logs[ids[-1]]))
-        likeliest.append({f"token_id:{i}": float(logs[i]) for i in [*np.argsort(-logs)[: request["logprobs"]], ids[-1]]})
+        top = [*np.argsort(-logs)[: request["logprobs"]], ids[-1]]
+        likeliest.append({f"token_id:{one}": float(logs[one]) for one in top})
         unread, start = ids[-1:], start + len(unread)
     return {"choices": [{"token_ids": ids, "logprobs": {"token_logprobs": chosen, "top_logprobs": likeliest}}]}
 

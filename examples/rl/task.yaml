@@ -4,6 +4,7 @@ name: rl
 template: pytorch
 env:
   OMP_NUM_THREADS: 1
+  HF_HUB_OFFLINE: 1 # the model is made on the spot
 budget: 10
 roles:
   trainer:

@@ -7,7 +7,9 @@ import { memberOf } from "../kit/members.ts";
 
 const EXAMPLE = join(import.meta.dirname, "../../examples/evaluator/task.yaml");
 
-it("examples/evaluator has each of its weights scored on a cheaper machine", { timeout: 900_000 }, async () => {
+it("examples/evaluator has each of its weights scored on a cheaper machine", {
+  timeout: 900_000,
+}, async () => {
   await using market = await TestMarket.open({ providers: 1, images: ["torch"] });
   const { user } = market;
   const log = await user.run("run", EXAMPLE);

@@ -41,7 +41,10 @@ const numbersIn = (log: string, pattern: RegExp): number[] =>
 async function adapterAtJoin(user: User, run: Program, server: string, other: string): Promise<number> {
   const joined = new RegExp(`^pool: ${server} has joined with trl-policy-v(\\d\\d+)$`, "m");
   const [, version] = await run.untilFound(`${joined}`, () => joined.exec(run.stdout()));
-  const loaded = numbersIn(await outputHere(user, "logs", `rl-${other}`), /^pool: loaded trl-policy-v(\d+)/gm);
+  const loaded = numbersIn(
+    await outputHere(user, "logs", `rl-${other}`),
+    /^pool: loaded trl-policy-v(\d+)/gm,
+  );
   assert.equal(Number(version), Math.max(...loaded));
   return Number(version);
 }
@@ -116,7 +119,12 @@ describe("examples/rl", { timeout: 1_800_000 }, () => {
     await full[Symbol.asyncDispose]();
     assert.ok((await adapterAtJoin(user, run, "rollout-0", "rollout-1")) >= 80);
     await assertProviders(2, 1, 1);
-    t.diagnostic(run.stdout().match(/^pool: .*/gm)?.join("; ") ?? "");
+    t.diagnostic(
+      run
+        .stdout()
+        .match(/^pool: .*/gm)
+        ?.join("; ") ?? "",
+    );
 
     // The client dies. The trainer ends only after this time, so the limit is stricter than two minutes.
     await run[Symbol.asyncDispose]();

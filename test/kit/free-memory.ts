@@ -17,6 +17,7 @@ export async function leaveMemory({ kubeconfig }: LocalProvider, mib: number): P
   await core.createNamespacedPod({ ...at, body: { metadata: { name: at.name }, spec } });
   await until("the idle pod", async () => (await core.readNamespacedPod(at)).status?.phase === "Running");
   return {
-    [Symbol.asyncDispose]: async () => void (await core.deleteNamespacedPod({ ...at, gracePeriodSeconds: 0 })),
+    [Symbol.asyncDispose]: async () =>
+      void (await core.deleteNamespacedPod({ ...at, gracePeriodSeconds: 0 })),
   };
 }
