@@ -55,6 +55,7 @@ export function fileOfRole({ roles = {}, budget: _, ...file }: TaskFile, name: s
   const variables = usualEnv && env ? mergeVariables(usualEnv, env) : (env ?? usualEnv);
   return {
     ...inherited,
+    ...(file.translated?.roles?.[name] && { translated: file.translated.roles[name] }),
     ...(isLead && notify !== undefined && { notify }),
     ...(image !== undefined && !hasOwnImage(own) && { image }),
     ...(withoutUndefined(own) as Partial<TaskFile>),

@@ -423,6 +423,8 @@ export type TaskFile = z.infer<typeof taskFileSchema> & {
     readonly expanded?: readonly string[];
     /** @internal The names of the variables that the file declares as secrets. */
     readonly secrets?: readonly string[];
+    /** @internal The same for each role, if the file has several. */
+    readonly roles?: Readonly<Record<string, NonNullable<TaskFile["translated"]>>>;
   };
   /** @internal For one trial of a parameter sweep, the names of the variables that vary between trials. */
   swept?: readonly string[];

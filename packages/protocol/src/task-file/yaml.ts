@@ -61,11 +61,12 @@ export function readYaml(text: string, fileName: string): YamlFile {
   const { documents, lines, error, spaced } = parseToleratingTabs(tidy, fail);
   const lineAt = (offset = 0) => lines.linePos(offset).line;
   if (error !== undefined) return fail(yamlErrorToProblem(error, lineAt(error.pos[0]), tidy.split("\n")));
-  const [document, second] = documents.filter(({ contents }) => !isNullNode(contents));
+  const [document, ...others] = documents.filter(({ contents }) => !isNullNode(contents));
+  const [second] = others;
   const example = "fields such as name: my-training";
   if (document === undefined) return fail({ line: 1, field: "", got: "an empty file", expected: example });
   const root = document.contents;
-  if (second !== undefined) {
+  if (second !== undefined && !isJobGroupHeader(root)) {
     const line = lineAt(second.contents?.range?.[0]);
     return fail({ line, field: "", got: "a second task", expected: "one task a file" });
   }
@@ -73,7 +74,9 @@ export function readYaml(text: string, fileName: string): YamlFile {
     const got = JSON.stringify(truncateToFirstLine(tidy.trim()));
     return fail({ line: lineAt(root?.range?.[0]), field: "", got, expected: example });
   }
-  const bad = findInvalidYamlNode(root);
+  const bad = [root, ...others.map(({ contents }) => contents)]
+    .map((node) => (isMap(node) ? findInvalidYamlNode(node) : undefined))
+    .find(Boolean);
   if (bad !== undefined) {
     const line = lineAt(bad.node.range?.[0]);
     return fail({ line, field: "", got: quoteRedactedLine(tidy.split("\n"), line), expected: bad.expected });
@@ -94,6 +97,10 @@ export function readYaml(text: string, fileName: string): YamlFile {
     },
   };
 }
+
+/** Only a job group of SkyPilot has several documents: this header, and then one for each task. */
+export const isJobGroupHeader = (root: unknown): boolean =>
+  isMap(root) && root.has("execution") && !root.has("type");
 
 const isNullNode = (node: unknown) => node === null || (isScalar(node) && node.value === null);
 

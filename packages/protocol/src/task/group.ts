@@ -45,6 +45,10 @@ export type TaskGroup = z.output<typeof groupSchema>;
 export const workersOfSeats = (seats: readonly Pick<Seat, "workers">[]): number =>
   seats.reduce((sum, { workers }) => sum + workers, 0);
 
+/** Returns the name by which a group's members reach one worker of a seat: `trainer`, `trainer-w1` and so on. */
+export const hostnameInGroup = (seatName: string, worker: number): string =>
+  worker === 0 ? seatName : `${seatName}-w${worker}`;
+
 /** Returns the mesh ranks of a seat's workers, which follow those of the seats before it. */
 export function ranksOfSeat({ seats }: Pick<TaskGroup, "seats">, seat: number): readonly number[] {
   const first = workersOfSeats(seats.slice(0, seat));

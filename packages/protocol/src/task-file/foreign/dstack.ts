@@ -25,7 +25,6 @@ const TASK_FIELD_SUPPORT = {
   refused: {
     privileged: "runs no privileged container",
     docker: "runs no Docker inside a task",
-    groups: "runs the same command on all workers",
     entrypoint: "runs only `commands`",
     registry_auth: "takes the login from your Docker: write `login: true`",
     schedule: "starts a task at once",
@@ -37,8 +36,9 @@ const UNSUPPORTED_TYPE_LABELS: Readonly<Record<string, string>> = {
   "dev-environment": "dev environment",
 };
 
-/** Translates a dstack configuration into the fields of a Dekuper task file. */
-export function fromDstack(task: YamlFields, to: Translation): YamlFields {
+/** Translates a dstack configuration into the fields of a Dekuper task file. `exports` is more shell code to run first. */
+export function fromDstack(task: YamlFields, to: Translation, exports = ""): YamlFields {
+  to.commandText = toArray(task.commands).join("\n");
   if (task.type !== "task")
     to.refuse(
       "type",
@@ -109,7 +109,7 @@ export function fromDstack(task: YamlFields, to: Translation): YamlFields {
   // dstack's `max_price` is per machine, whereas `rate` covers the whole run.
   const total = Number(task.max_price) * Number(task.nodes);
   const rate = total > 0 ? `${Number(total.toFixed(6))}` : task.max_price;
-  const variables = `${DSTACK_ENV_EXPORTS.replace("=GPUS", `=${kinds[0]?.count ?? 0}`)} DSTACK_RUN_NAME=${name}`;
+  const variables = `${DSTACK_ENV_EXPORTS.replace("=GPUS", `=${kinds[0]?.count ?? 0}`)} DSTACK_RUN_NAME=${name}${exports}`;
   const image = task.image == null ? undefined : String(task.image);
   const duration =
     task.max_duration === "off" ? undefined : task.max_duration?.toString().replace(/^\d+$/, "$&s");
@@ -146,7 +146,7 @@ function parseRepo(repo: unknown, to: Translation): [from: string, path: string]
 }
 
 /** Reads `nvidia:A100,H100:80GB:1..8` in any order and with any part missing, or the same as a map. */
-function parseGpuSpec(given: unknown): Accelerator[] {
+export function parseGpuSpec(given: unknown): Accelerator[] {
   if (given == null) return [];
   const {
     name,

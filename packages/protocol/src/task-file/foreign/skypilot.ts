@@ -31,9 +31,15 @@ const RESOURCE_FIELD_SUPPORT = {
 
 /**
  * Translates a SkyPilot task. Its paths are relative to the current directory, and `local` makes them relative to the task
- * file.
+ * file. `exports` is more shell code to run before each script.
  */
-export function fromSkyPilot(task: YamlFields, to: Translation, local: (path: string) => string): YamlFields {
+export function fromSkyPilot(
+  task: YamlFields,
+  to: Translation,
+  local: (path: string) => string,
+  exports = "",
+): YamlFields {
+  to.commandText = toArray(task.run).join("\n");
   to.check(task, TASK_FIELD_SUPPORT);
   to.addVariables(task.envs);
   // `secrets:NAME` refers to a secret on SkyPilot's server. In Dekuper, the user supplies the value.
@@ -83,7 +89,7 @@ export function fromSkyPilot(task: YamlFields, to: Translation, local: (path: st
     to.notes.push("resources.ports: none is public. `dekuper forward RUN PORT` opens one on your machine.");
   const sizes = { cpu: first.cpus, memory: first.memory, storage: first.disk_size, shm: undefined };
   const resources = to.resources("resources.accelerators", kinds, sizes);
-  const variables = SKYPILOT_ENV_EXPORTS.replaceAll("=GPUS", `=${kinds[0]?.count ?? 0}`);
+  const variables = SKYPILOT_ENV_EXPORTS.replaceAll("=GPUS", `=${kinds[0]?.count ?? 0}`) + exports;
   const [setup, run] = [task.setup, task.run].map((script) =>
     script == null ? undefined : toArray(script).join("\n"),
   );

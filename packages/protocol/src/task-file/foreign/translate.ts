@@ -3,15 +3,19 @@
  * rejected with a reason, or, if the task can run without it, reported in a note.
  */
 
-import { isMap, isScalar, parseDocument, type YAMLMap } from "yaml";
+import { isMap, isScalar, parseAllDocuments, type YAMLMap } from "yaml";
 import { DekuperError } from "../../base/errors.ts";
 import { msg, onCommandLine } from "../../base/message.ts";
 import { parseGpu } from "../../task/gpu.ts";
 import { resolveFieldPath } from "../fields.ts";
 import type { TaskFile } from "../task-file.ts";
+import { isJobGroupHeader } from "../yaml.ts";
 import { DSTACK_ENV_EXPORTS, fromDstack } from "./dstack.ts";
+import { fromNodeGroups } from "./dstack-groups.ts";
+import { joinMembers, type Translated, withoutNulls } from "./members.ts";
 import { fromSkyPilot, SKYPILOT_ENV_EXPORTS } from "./skypilot.ts";
-import { Translation, toArray, type YamlFields } from "./translation.ts";
+import { fromJobGroup } from "./skypilot-groups.ts";
+import { Translation, type YamlFields } from "./translation.ts";
 
 /** Settings from outside a task file that affect how it is parsed. */
 export interface TaskFileContext {
@@ -46,6 +50,7 @@ const DEKUPER_ONLY_FIELDS = [
  */
 export function detectForeignTool(root: YAMLMap): "SkyPilot" | "dstack" | undefined {
   if (root.has("type")) return "dstack";
+  if (isJobGroupHeader(root)) return "SkyPilot";
   const resources = root.get("resources");
   const names = [root, ...(isMap(resources) ? [resources] : [])].flatMap(({ items }) =>
     items.map(({ key }) => String(key)),
@@ -66,63 +71,63 @@ export function translateForeignFile(
   text: string,
   fileName: string,
   { duration, workingFolder, env }: TaskFileContext,
-): { readonly fields: YamlFields; readonly translated: NonNullable<TaskFile["translated"]> } {
+): Translated {
   const to = new Translation(tool, fileName, env);
-  const all = parseYamlAsStrings(text, to);
-  const task = Object.fromEntries(
-    Object.entries(all).filter(([name]) => !DEKUPER_ONLY_FIELDS.includes(name)),
-  );
+  const [all = {}, ...documents] = parseYamlAsStrings(text, to);
   const local = (path: string) =>
     !workingFolder || /^[~/]|^\w+:\/\//.test(path) ? path : `${workingFolder}/${path}`;
-  const fields = tool === "dstack" ? fromDstack(task, to) : fromSkyPilot(task, to, local);
+  const [task, ours] = [foreignFieldsOf(all), dekuperFieldsOf(all)];
+  const { fields, translated } = ((): Translated => {
+    if (tool === "SkyPilot" && "execution" in task) {
+      const tasks = documents.map((own) => ({ task: foreignFieldsOf(own), ours: dekuperFieldsOf(own) }));
+      return joinMembers(task.name, fromJobGroup(task, tasks, to, local), ours);
+    }
+    if (tool === "dstack" && task.groups != null)
+      return joinMembers(task.name, fromNodeGroups(task, to), ours);
+    const own = tool === "dstack" ? fromDstack(task, to) : fromSkyPilot(task, to, local);
+    return { fields: { ...own, ...ours }, translated: to.summary() };
+  })();
   const resources = { ...(fields.resources as YamlFields), ...(duration !== undefined && { duration }) };
   if (resources.duration === undefined)
     throw new DekuperError("TASK_FILE_INVALID", `${fileName} is a file of ${tool}, and has no time limit.`, {
       details: { tool },
       hint: msg`Give one ${onCommandLine("with --duration, such as --duration 2h", "under Time limit")}. You pay only for the time that the task takes.`,
     });
-  const ours = DEKUPER_ONLY_FIELDS.flatMap((name) =>
-    all[name] == null ? [] : [[name, all[name] === "true" || all[name]]],
-  );
-  const given = Object.entries({ ...fields, resources, ...Object.fromEntries(ours) }).filter(
-    ([, value]) => value != null,
-  );
-  const commandText = toArray(task.run ?? task.commands)
-    .join("\n")
-    .trimEnd();
-  return {
-    fields: Object.fromEntries(given),
-    translated: {
-      tool,
-      commandText,
-      notes: to.notes,
-      defaults: to.defaults,
-      ...(to.secrets.length > 0 && { secrets: to.secrets }),
-      ...(to.expanded.size > 0 && { expanded: [...to.expanded] }),
-    },
-  };
+  return { fields: withoutNulls({ ...fields, resources }), translated };
 }
 
-/** Parses YAML values as strings, so that `3.10` stays `3.10`. Booleans in `envs` become `True` or `False`, as in SkyPilot. */
-function parseYamlAsStrings(text: string, to: Translation): YamlFields {
+const foreignFieldsOf = (fields: YamlFields): YamlFields =>
+  Object.fromEntries(Object.entries(fields).filter(([name]) => !DEKUPER_ONLY_FIELDS.includes(name)));
+
+const dekuperFieldsOf = (fields: YamlFields): YamlFields =>
+  Object.fromEntries(
+    DEKUPER_ONLY_FIELDS.flatMap((name) =>
+      fields[name] == null ? [] : [[name, fields[name] === "true" || fields[name]]],
+    ),
+  );
+
+/**
+ * Parses the values of each YAML document as strings, so that `3.10` stays `3.10`. Booleans in `envs` become `True` or
+ * `False`, as in SkyPilot.
+ */
+function parseYamlAsStrings(text: string, to: Translation): YamlFields[] {
+  const options = { schema: "failsafe", customTags: ["null" as const], merge: true, uniqueKeys: false };
+  let values: unknown[];
   try {
-    const document = parseDocument(text, {
-      schema: "failsafe",
-      customTags: ["null"],
-      merge: true,
-      uniqueKeys: false,
+    values = [...parseAllDocuments(text, options)].map((document) => {
+      if (document.errors[0]) throw document.errors[0];
+      const envs = document.get("envs");
+      for (const { value } of isMap(envs) ? envs.items : [])
+        if (isScalar(value) && value.type === "PLAIN" && value.tag === undefined && value.value !== null)
+          value.value = `${value.value}`
+            .replace(/^([Tt]rue|TRUE|[Yy]es|YES|[Oo]n|ON)$/, "True")
+            .replace(/^([Ff]alse|FALSE|[Nn]o|NO|[Oo]ff|OFF)$/, "False");
+      return document.toJS({ maxAliasCount: 10 });
     });
-    if (document.errors[0]) throw document.errors[0];
-    const envs = document.get("envs");
-    for (const { value } of isMap(envs) ? envs.items : [])
-      if (isScalar(value) && value.type === "PLAIN" && value.tag === undefined && value.value !== null)
-        value.value = `${value.value}`
-          .replace(/^([Tt]rue|TRUE|[Yy]es|YES|[Oo]n|ON)$/, "True")
-          .replace(/^([Ff]alse|FALSE|[Nn]o|NO|[Oo]ff|OFF)$/, "False");
-    return document.toJS({ maxAliasCount: 10 });
   } catch (error) {
     return to.refuse("YAML", `cannot read it: ${(error as Error).message.split("\n")[0]?.replace(/:$/, "")}`);
   }
+  return values.filter((value) => value != null).map((value, at) => to.fieldsAt(`document ${at + 1}`, value));
 }
 
 /** If a Dekuper task's script uses `SKYPILOT_*` or `DSTACK_*` variables, prepends the lines that export them. */

@@ -2,6 +2,7 @@ import { DekuperError } from "../../base/errors.ts";
 import { type Message, msg, onCommandLine } from "../../base/message.ts";
 import { parseMiB } from "../../base/units.ts";
 import { RESERVED_ENV } from "../../task/spec.ts";
+import type { TaskFile } from "../task-file.ts";
 
 /** A YAML map whose values are strings, lists, maps or null. */
 export type YamlFields = Readonly<Record<string, unknown>>;
@@ -47,12 +48,32 @@ export class Translation {
   private readonly placing: string[] = [];
   private readonly ignored: string[] = [];
   private savesCheckpoint = false;
+  /** The script as the user wrote it. */
+  commandText = "";
 
   /** `flags` holds the variables that the user passes with `--env`. */
   constructor(tool: string, fileName: string, flags: Readonly<Record<string, string>> = {}) {
     this.flags = new Map(Object.entries(flags));
     this.tool = tool;
     this.fileName = fileName;
+  }
+
+  /** Starts the translation of one task of a group, whose errors name it. */
+  forMember(label: string): Translation {
+    return new Translation(this.tool, `${this.fileName}: ${label}`, Object.fromEntries(this.flags));
+  }
+
+  /** Returns what the plan and the log need to know of the translation. */
+  summary(): NonNullable<TaskFile["translated"]> {
+    const { tool, commandText, notes, defaults, secrets, expanded } = this;
+    return {
+      tool,
+      commandText: commandText.trimEnd(),
+      notes,
+      defaults,
+      ...(secrets.length > 0 && { secrets }),
+      ...(expanded.size > 0 && { expanded: [...expanded] }),
+    };
   }
 
   /** Throws `TASK_FILE_INVALID`. `why` completes the sentence "Dekuper ...". */
