@@ -1,4 +1,5 @@
 import { stringify } from "yaml";
+import { MAX_MESH_WORKERS, MAX_SEATS } from "../../packages/protocol/src/task/group.ts";
 import { taskFileJsonSchema } from "../../packages/protocol/src/task-file/task-file.ts";
 import { MAX_SECRETS } from "../../packages/protocol/src/wire/channels.ts";
 import { type GeneratedFile, pageHeader, table } from "./generated-file.ts";
@@ -54,6 +55,71 @@ suggests it, like \`HF_TOKEN\`, or if its value looks like a token, a password o
 This is a heuristic, so check the plan. Values under 6 characters are not masked, nor are plain settings such as numbers, paths and model names. Secrets in your files and the output of
 \`dekuper shell\` are not masked either.`;
 
+const ROLES = `## Roles
+
+\`\`\`yaml
+image: python:3.13
+budget: 200
+resources: { duration: 12h }
+roles:
+  trainer: # the first role leads
+    resources: { gpu: 8x H100 }
+    env: [WANDB_API_KEY]
+    inputs: [train.py, data]
+    command: torchrun train.py
+  rollout:
+    replicas: 2-8 # rollout-0, rollout-1, ...
+    interruptible: true
+    resources: { gpu: 24GB+ }
+    inputs: [serve.py]
+    command: python3 serve.py
+\`\`\`
+
+A task has at least two roles, or none. A role's name has up to 24 lower-case letters, digits and hyphens, and begins with a letter. The first role is the *lead*: it has one replica, and its outcome is the run's.
+
+### What a role overrides
+
+A role inherits each top-level field that it does not set itself. These fields have more rules:
+
+| Field | In a role |
+| --- | --- |
+| \`env\`, \`resources\`, \`output\` | Merged with the top level's, key by key. Any other list or map, such as \`inputs\`, \`envFile\` or \`network\`, replaces the top level's. |
+| \`resources.duration\` | Default: the lead's. \`--duration\` sets it for all roles. |
+| \`resources.gpu: 0\` | Also drops the top level's \`cuda\` and \`interconnect\`. |
+| \`template\` | One that has an image, such as \`pytorch\`, replaces the top level's \`image\`. |
+| \`workers\` | The workers of each replica, all at one provider. It takes no range. |
+| \`rate\` | Limits each replica, and not their sum. |
+| \`output.to\`, \`output.folder\`, \`output.publicLog\` | Only the lead inherits them. Another role can set its own. |
+| \`name\`, \`budget\`, \`notify\` | Refused. They belong to the whole run, at the top level. |
+| \`providers\`, \`keep\`, \`after\` | Refused, also at the top level. |
+
+Flags such as \`--gpu\` and \`--image\` change the top level, so a role that sets the field keeps its own value, and the plan says so.
+
+### Replicas
+
+| \`replicas\` | Names | What starts with the lead |
+| --- | --- | --- |
+| not set | \`rollout\` | the one replica |
+| \`3\` | \`rollout-0\` to \`rollout-2\` | all three |
+| \`2-8\` | \`rollout-0\` to \`rollout-7\` | two; the others join when there is room, if the budget covers them |
+| \`0-8\` | \`rollout-0\` to \`rollout-7\` | none; all join later |
+
+Each replica is a run of its own, called \`NAME-rollout-0\`, with its own provider, saves, log and result. Other members reach its first worker as \`rollout-0\`, and its next ones as \`rollout-0-w1\` and so on.
+\`NODE_RANK\`, \`NNODES\` and \`MASTER_ADDR\` cover only the replica's own workers. A task can have ${MAX_SEATS} replicas and ${MAX_MESH_WORKERS} workers in all.
+
+### Secrets and files
+
+A role's providers get the top level's variables and files, plus the role's own. **So put a secret under the role that needs it**, and not at the top level.
+Each replica has its own key, and its own copy of its inputs and saves. Members share no disk.
+
+| File | Which roles get it |
+| --- | --- |
+| The task file | None, even if it lies in a folder under \`inputs\` |
+| A role's \`envFile\` | No other role |
+| A file that one role names, in a folder that another role uploads | Both, and the plan warns of that. Name it in \`.dekuperignore\`, or narrow the other role's \`inputs\`. |
+| Cached inputs and downloads | Only the role that brought them |
+| A named volume | Each role that mounts it, as the last run left it. Members do not see each other's writes. |`;
+
 /** `docs/reference/task-file.md`: every field of a task file, from its schema. */
 export const taskFilePage: GeneratedFile = {
   path: "docs/reference/task-file.md",
@@ -77,6 +143,8 @@ ${table(["Field", "What it sets", "Examples"], rowsOf("", taskFileJsonSchema() a
 ${COMMANDS}
 
 ${VARIABLES}
+
+${ROLES}
 `,
 };
 
