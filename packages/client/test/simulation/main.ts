@@ -14,6 +14,7 @@ export interface Request {
   readonly fault?: string;
   readonly isManaged?: boolean;
   readonly isSweep?: boolean;
+  readonly hasRoles?: boolean;
   /** Stops before `last` once this seed is played and these goals are reached. */
   readonly enough?: { readonly seed: number; readonly goals: readonly string[] };
 }
@@ -27,12 +28,13 @@ export interface Report {
   readonly reached: readonly string[];
 }
 
-const { first, last, fault = "", isManaged, isSweep, enough }: Request = JSON.parse(process.argv[2] ?? "");
+const { first, last, fault = "", isManaged, isSweep, hasRoles, enough }: Request = JSON.parse(process.argv[2] ?? "");
 const { playHistory } = await withPatches(
   [OLD_FAULTS[fault] ?? MISSING_GUARDS[fault] ?? SWEEP_FAULTS[fault] ?? []].flat(),
   async () => {
     await injectCheapCryptography(isManaged === true);
     if (isSweep) return import("./sweeps/history.ts");
+    if (hasRoles) return import("./roles/history.ts");
     if (!isManaged) return import("./history.ts");
     await injectModelledAllowances();
     return import("./managed/history.ts");

@@ -2,6 +2,7 @@ import {
   type BundleInfo,
   type Digest,
   type EndReason,
+  type Member,
   type Outcome,
   type RequestOf,
   type ResultStatement,
@@ -93,6 +94,8 @@ export class Pod {
   pause: { readonly until: number; readonly isFinal: boolean } | undefined;
   /** Set once the commands must end. */
   stopped: { readonly why?: EndReason | undefined } | undefined;
+  /** For a replica, the other seats' leases, as its consumer last named them. */
+  members: readonly Member[] = [];
   /** Answers at a port of its command. */
   listener: ((request: string) => Promise<string>) | undefined;
   #at = 0;

@@ -89,8 +89,8 @@ export class Provider implements Site {
     return this.#refusal() ?? terms;
   }
 
-  prepare({ order }: RequestOf<"prepare">, consumer: Address): AnswerOf<"prepare"> {
-    const taskId = taskIdOf(NETWORK.deployment, consumer, order);
+  prepare(request: RequestOf<"prepare">, consumer: Address): AnswerOf<"prepare"> {
+    const taskId = this.taskIdOf(request, consumer);
     if (!this.pods.has(taskId) && !this.#refusal()) this.pods.set(taskId, new Pod(this, taskId, consumer));
     return this.#refusal() ?? { isReady: true, doing: "ready", ratePerHour: this.#ratePerHour };
   }
@@ -102,8 +102,14 @@ export class Provider implements Site {
 
   start(request: RequestOf<"start">, consumer: Address): RunStatus {
     const pod = this.#find(request, consumer);
+    pod.members = request.members ?? pod.members;
     if (pod.round === undefined && !pod.isOver) pod.take(request);
     return pod.status();
+  }
+
+  members(request: RequestOf<"members">, consumer: Address): AnswerOf<"members"> {
+    this.#find(request, consumer).members = request.members;
+    return {};
   }
 
   status(request: RequestOf<"status">, consumer: Address): RunStatus {
@@ -154,6 +160,10 @@ export class Provider implements Site {
     if (lease.endsAt - this.world.now - LAST_SECONDS < duration) return { refused: { reason: "too-short" } };
     pod.take(request);
     return pod.status();
+  }
+
+  protected taskIdOf({ order }: RequestOf<"prepare">, consumer: Address): Hex {
+    return taskIdOf(NETWORK.deployment, consumer, order);
   }
 
   #refusal(): { readonly refused: { readonly reason: string } } | undefined {

@@ -1,25 +1,22 @@
 /** Histories in which a user widens, narrows, edits, interrupts, stops, resumes and repeats one sweep. */
 import { parseTaskFile, worth } from "@dekuper/protocol";
 import { bytesFile } from "../../../src/data/sources.ts";
-import { spendingKeyOf } from "../../../src/model/keys.ts";
-import { Dekuper } from "../../../src/run/dekuper.ts";
+import type { Dekuper } from "../../../src/run/dekuper.ts";
 import type { RunOptions, Submission } from "../../../src/run/submission.ts";
 import { prepareTask } from "../../../src/task/task.ts";
 import { taskOfTrial, trialsOf } from "../../../src/task/trials.ts";
 import { Chain } from "../chain.ts";
 import { inWorld } from "../history.ts";
-import { EXPECTED } from "../invariants.ts";
-import { linksOf } from "../links.ts";
 import { Machine } from "../machine.ts";
-import { marketOf, NETWORK, TOKEN } from "../market.ts";
-import { Program } from "../program.ts";
+import { NETWORK, TOKEN } from "../market.ts";
+import type { Program } from "../program.ts";
 import { Provider } from "../provider.ts";
+import { Terminal } from "../terminal.ts";
 import { Trust } from "../trust.ts";
 import type { World } from "../world.ts";
 import { SWEEP_EVENTS } from "./events.ts";
 import { TrialBooks } from "./trial-books.ts";
 
-const KEY = spendingKeyOf(new Uint8Array(32).fill(1));
 const BASE = parseTaskFile("name: train\ntemplate: batch\ncommand: train\ngpu: 1\nduration: 1m\n");
 /** A trial takes a second for each step, so the last of these outlasts the short time limit. */
 const STEPS = ["15", "30", "45", "60", "150"];
@@ -33,19 +30,17 @@ class SweepHistory {
   readonly #machine = new Machine();
   readonly #books: TrialBooks;
   readonly #providers: Provider[];
-  readonly #trust: Trust;
-  readonly #programs = new Set<Program>();
+  readonly #terminal: Terminal;
   readonly #secrets: readonly string[];
   #steps: readonly string[];
   #version = 1;
-  #pid = 0;
 
   constructor(world: World) {
     [this.#world, this.#chain, this.#books] = [world, new Chain(world), new TrialBooks(world)];
     const around = { world, chain: this.#chain, observer: this.#books };
     this.#providers = [2_000_000n, 2_400_000n].map((rate, at) => new Provider(around, at + 1, rate));
-    this.#trust = new Trust(around, this.#providers, this.#machine);
-    this.#chain.deposits.set(KEY.account.address, 1_000_000_000n);
+    const [providers, machine] = [this.#providers, this.#machine];
+    this.#terminal = new Terminal({ ...around, machine, providers, trust: new Trust(around, providers, machine) });
     this.#secrets = world.random.chance(0.3) ? SECRETS : [];
     this.#steps = this.#shuffled(STEPS).slice(0, 2);
   }
@@ -91,11 +86,8 @@ class SweepHistory {
         this.#version++;
         this.#submit({ ifRunning: "replace" });
       },
-      interrupt: () => {
-        this.#world.note("all processes are killed");
-        for (const program of [...this.#programs]) program.end();
-      },
-      stop: () => this.#spawn("stops the sweep", (dekuper) => this.#stopGroup(dekuper)),
+      interrupt: () => this.#terminal.killAll(),
+      stop: () => this.#terminal.spawn("stops the sweep", (dekuper) => this.#stopGroup(dekuper)),
       "records of 0.5.0": () => this.#downgradeRecords(),
     };
     reached.add(`event ${event}`);
@@ -139,7 +131,7 @@ class SweepHistory {
     if (this.#chain.leases.size > orders)
       world.fail("nothing is paid twice", "A finished sweep has ordered again.");
     await world.clock.delay(120_000);
-    await this.#spawn("shows the sweep", async (dekuper) => {
+    await this.#terminal.spawn("shows the sweep", async (dekuper) => {
       const { members, cost } = await dekuper.findGroup("train");
       const listed = members.filter(({ run }) => !run.record?.trial?.isDropped);
       if (
@@ -181,7 +173,7 @@ class SweepHistory {
     const inputs = { files: [bytesFile("train", Buffer.from("print(1)"))] };
     const trials = trialsOf(flags);
     const keys = trials.map(({ STEPS, API_KEY }) => [version, STEPS, API_KEY].join());
-    return this.#spawn(
+    return this.#terminal.spawn(
       `submits ${flags} for ${duration} with ${JSON.stringify(options)}`,
       async (dekuper, program) => {
         const submissions = trials.map(
@@ -227,31 +219,6 @@ class SweepHistory {
       folders.delete(folder);
       return target;
     });
-  }
-
-  /** Resolves when the process has exited, and never if it crashes. */
-  async #spawn(words: string, work: (dekuper: Dekuper, program: Program) => Promise<unknown>): Promise<void> {
-    const world = this.#world;
-    const program = new Program(
-      world,
-      ++this.#pid,
-      world.isUnlucky(0.3) ? world.random.between(1, 60) : undefined,
-    );
-    const { address } = KEY.account;
-    const nodes = this.#providers.map(({ listing }) => listing);
-    const market = marketOf({ program, chain: this.#chain, nodes, onOrderSent: () => undefined }, address);
-    const links = linksOf(program, this.#providers, address, this.#trust.clientOf(program, this.#machine));
-    const dekuper = new Dekuper(this.#machine.hostOf(program), [{ key: KEY, market, links }]);
-    this.#programs.add(program);
-    program.atEnd(() => this.#programs.delete(program));
-    program.note(words);
-    await work(dekuper, program).catch(({ code = "", message, stack }: Error & { code?: string }) => {
-      program.note(`fails: ${message}`);
-      if (!EXPECTED.test(code)) world.fail("no error is a surprise", `${code} ${stack ?? message}`);
-    });
-    await dekuper.close();
-    program.end();
-    await world.clock.delay(1_000);
   }
 }
 
