@@ -145,7 +145,7 @@ export const isPreemption = (kind: EndKind | undefined): boolean =>
 
 /** Tells whether a provider took its machines back without any fault, and so may sell them again. */
 export const isTakenBack = (kind: EndKind | undefined): boolean =>
-  kind === "drained" || kind === "lead-lost" || isPreemption(kind);
+  kind === "drained" || kind === "lead-lost" || kind === "lead-ended" || isPreemption(kind);
 
 const KIND_BY_OUTCOME: Readonly<Record<KnownOutcome, EndKind>> = {
   Success: "succeeded",

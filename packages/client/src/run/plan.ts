@@ -27,7 +27,7 @@ import {
   stopRequestOf,
   unassignedSitesOf,
 } from "./record.ts";
-import type { LeadState } from "./roles/members.ts";
+import { asReplicaSite, type LeadFacts } from "./roles/members.ts";
 import { isAwaitingRun } from "./waiting.ts";
 
 /** An action for the supervisor to take. Each step is safe to repeat, and saves its effect in the record. */
@@ -60,14 +60,12 @@ export type Step =
   | { readonly kind: "wait" }
   | { readonly kind: "done" };
 
-export interface PlanFacts {
+export interface PlanFacts extends LeadFacts {
   /** The state of each site. Undefined if this process is not watching the run. */
   readonly sites?: readonly ObservedSite[] | undefined;
   /** The ids of the requests that other processes are working on. */
   readonly taken: ReadonlySet<string>;
   readonly canDeliver: boolean;
-  /** Set for a replica other than the lead. */
-  readonly lead?: LeadState | undefined;
 }
 
 const WAIT: Step = { kind: "wait" };
@@ -102,7 +100,8 @@ export function planRun(record: RunRecord, facts: PlanFacts, now: number): Step 
   }
   // The run is not being watched, so its result stays at the provider.
   if (facts.sites === undefined) return stopRequestOf(record) && !isStopping ? { kind: "conclude" } : WAIT;
-  return planWatchedRun(record, facts.sites, mayOrder, now);
+  const sites = facts.sites.map((site) => asReplicaSite(site, facts));
+  return planWatchedRun(record, sites, mayOrder, now);
 }
 
 /** Decides the next step for one request to stop, extend or move the run. */

@@ -36,7 +36,7 @@ import {
   stopRequestOf,
 } from "./record.ts";
 import { launchGroup, launchLockOfGroup } from "./roles/launch.ts";
-import { isLead, leadStateOf, withStopRequest } from "./roles/members.ts";
+import { isLead, leadFactsOf, withStopRequest } from "./roles/members.ts";
 import { announceMembers, tendGroup } from "./roles/tend.ts";
 import { redactorOf } from "./secrets.ts";
 import {
@@ -275,10 +275,10 @@ export class Supervisor {
       else if (request.kind === "move" && request.needsConsent)
         return { kind: "answer", request, refusal: MOVE_UNCONFIRMED_ERROR };
     }
-    const lead = await leadStateOf(this.#account, record);
+    const lead = await leadFactsOf(this.#account, record);
     return planRun(
       this.#searches.apply(record, now),
-      { sites: this.#observer.watch?.sites, taken, canDeliver: files.deliver !== undefined, lead },
+      { sites: this.#observer.watch?.sites, taken, canDeliver: files.deliver !== undefined, ...lead },
       now,
     );
   }

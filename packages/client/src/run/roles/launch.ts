@@ -56,6 +56,7 @@ export async function launchGroup(lead: StepContext): Promise<void> {
     return { record: own, ticket, found, asked: asked.promise };
   };
   try {
+    requireNoneStopped(records);
     const searches = wanted.map((own, at) => find(own, at).catch((error) => throwFor(own, error)));
     await Promise.allSettled(searches); // every member must queue before the first failure is thrown
     lead.onSearched?.(pending);
@@ -86,6 +87,15 @@ export async function launchGroup(lead: StepContext): Promise<void> {
     lead.signal.throwIfAborted();
     throw await stopOrdered(lead, error);
   }
+}
+
+/** The user may have stopped a member that waits, and an earlier try may have crashed while it stopped the others. */
+function requireNoneStopped(records: readonly ReplicaRecord[]): void {
+  const stopped = records.find((one) => one.trial.replica.isRequired && (one.end ?? stopRequestOf(one)));
+  if (stopped !== undefined)
+    throw new DekuperError("WRONG_STATE", `${stopped.trial.replica.name} has ended, and the run needs it to start.`, {
+      hint: "Run the task again.",
+    });
 }
 
 /** Returns the context in which the lead's supervisor acts for a member. */

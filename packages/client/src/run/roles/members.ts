@@ -3,10 +3,13 @@
  * the others' ids. See docs/internals/supervisor.md.
  */
 
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, type RunStatus } from "@dekuper/protocol";
 import { endedBecause, type KnownEndReason, LEAD_SEAT } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { isBillingStopped } from "../../lease/order/stop.ts";
+import type { ObservedSite } from "../../lease/watch/plan-sites.ts";
+import { isTakenBack } from "../../model/ends.ts";
+import { askStatus } from "../../transport/status.ts";
 import type { Account } from "../account.ts";
 import { type ReplicaInfo, type RunRecord, stopRequestOf, type Trial, unassignedSitesOf } from "../record.ts";
 import { AWAITS_RUN } from "../waiting.ts";
@@ -32,22 +35,58 @@ function leadIdOf(record: RunRecord): Hex | undefined {
   return isLead(record) ? undefined : record.trial?.replica?.members[LEAD_SEAT];
 }
 
-export async function leadStateOf({ host }: Account, record: RunRecord): Promise<LeadState | undefined> {
-  const id = record.end === undefined ? leadIdOf(record) : undefined;
-  if (id === undefined) return undefined;
-  const lead = await host.store.load(id);
-  if (lead === undefined || lead.end !== undefined) return "ended";
-  const isAway = lead.run === undefined || lead.pending || unassignedSitesOf(lead).some(Boolean);
-  // Only the lead's supervisor would notice its loss.
-  return isAway || stopRequestOf(lead) || !(await host.locks.supervisorOf(lead)) ? "absent" : "running";
+/** What a replica's plan needs to know of its lead. Empty for the lead itself, and for a run without roles. */
+export interface LeadFacts {
+  readonly lead?: LeadState | undefined;
+  /** True if the lead has ever given up a lease. That lease's node may tell the others that the lead has ended for good. */
+  readonly hasLeadLostLease?: boolean | undefined;
 }
 
-/** Refuses a replica's order if the chain shows that its lead is not running, whatever the lead's record says. */
-export async function requireBilledLead(account: Account, record: RunRecord): Promise<void> {
+export async function leadFactsOf({ host }: Account, record: RunRecord): Promise<LeadFacts> {
+  const id = record.end === undefined ? leadIdOf(record) : undefined;
+  if (id === undefined) return {};
+  const lead = await host.store.load(id);
+  if (lead === undefined || lead.end !== undefined) return { lead: "ended" };
+  const isAway = lead.run === undefined || lead.pending || unassignedSitesOf(lead).some(Boolean);
+  // Only the lead's supervisor would notice its loss.
+  const isAbsent = isAway || stopRequestOf(lead) || !(await host.locks.supervisorOf(lead));
+  const hasLeadLostLease = Object.values(lead.vacancies).some(({ kind }) => !isTakenBack(kind));
+  return { lead: isAbsent ? "absent" : "running", hasLeadLostLease };
+}
+
+/**
+ * Marks a replica's lease as lost if it has ended through no fault of the task. A plain run would end there, and leave the
+ * decision to its user, but a replica's end may stop the whole group.
+ */
+export function asReplicaSite(site: ObservedSite, { lead, hasLeadLostLease }: LeadFacts): ObservedSite {
+  const { end, status } = site;
+  const isLost =
+    end?.kind === "silent" ||
+    (end?.kind === "abandoned" && status?.left?.reason === "no-key") ||
+    (end?.kind === "lead-ended" && hasLeadLostLease);
+  return lead !== undefined && isLost ? { ...site, end: { kind: "lost", needsProvider: true } } : site;
+}
+
+/**
+ * Refuses a replica's order if the chain or the lead's node shows that the lead is not running, whatever its record says.
+ * A lead that has ended is still billed while it stores its result.
+ */
+export async function requireBilledLead(
+  account: Account,
+  record: RunRecord,
+  signal?: AbortSignal,
+): Promise<void> {
   const id = leadIdOf(record);
   if (id === undefined) return;
   const [lease] = (await account.host.store.load(id))?.run?.leases ?? [];
-  if (lease === undefined || (await isBillingStopped(account.access(record.consumer).market, lease)))
+  const { market, links } = account.access(record.consumer);
+  const isWorking = ({ phase, result, ended }: RunStatus): boolean =>
+    ["waiting", "starting", "running"].includes(phase) && (result ?? ended) === undefined;
+  if (
+    lease === undefined ||
+    (await isBillingStopped(market, lease)) ||
+    !(await askStatus(links, lease, signal).then(isWorking, () => false)) // a silent lead may be lost
+  )
     throw new DekuperError("NO_NODE_FITS", "The group's lead has no provider.", {
       details: { reason: AWAITS_RUN, isForNow: true },
       retryable: true,

@@ -79,7 +79,7 @@ export function orderOptionsFor(
     const isOwn = run.spec.salt === task.spec.salt; // after a refusal, `rerun` saves the previous run again
     if (lease !== undefined && isOwn) {
       await guard?.();
-      if (!context.isInGang) await requireBilledLead(context.account, planned);
+      if (!context.isInGang) await requireBilledLead(context.account, planned, signal);
       await consentToVolumes(
         context,
         task,

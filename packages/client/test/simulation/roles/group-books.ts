@@ -24,7 +24,7 @@ export interface Book {
   readonly pods: Pod[][];
   /** What the user has agreed to, with extensions. */
   budget: bigint | undefined;
-  /** True if the budget leaves little for replacements, or the user has stopped a replica. */
+  /** True if the budget leaves little for replacements, or the user has begun to stop members. */
   mayFallShort: boolean;
   isResumed?: boolean;
   leadId?: Hex;
@@ -85,6 +85,9 @@ export class GroupBooks implements PodObserver, ChainObserver {
     const missing = book.required.find((one) => !prepared.some((it) => it.id === book.id && it.seat === one));
     if (missing !== undefined)
       this.#world.fail("a group starts whole", `${name} is ordered before ${book.names[missing]} is prepared.`);
+    const isFailed = this.#membersOf(book).some((one) => stopRequestOf(one)?.why?.reason === "member-ended");
+    if (isFailed && book.pods[LEAD_SEAT]?.length === 0)
+      this.#world.fail("a group starts whole", `${name} is ordered after the launch has failed.`);
     if (!book.required.includes(seat) && book.pods[LEAD_SEAT]?.length === 0)
       this.#world.fail("a group starts whole", `${name} is ordered before its lead.`);
   }
@@ -144,6 +147,11 @@ export class GroupBooks implements PodObserver, ChainObserver {
     if (kept) this.#world.fail("a group starts whole", `Nobody stops ${short(kept.taskId)}.`);
   }
 
+  /** The process may crash when it has stopped only some members. */
+  onUserStops(): void {
+    for (const book of this.books.values()) book.mayFallShort = true;
+  }
+
   disturb(): void {
     this.#disturbedAt = this.#world.now;
   }
@@ -166,7 +174,9 @@ export class GroupBooks implements PodObserver, ChainObserver {
     for (const book of this.books.values()) {
       const members = this.#membersOf(book);
       const isLaunched = book.pods[LEAD_SEAT]?.some(({ round }) => round?.startedAt !== undefined);
-      if (members[LEAD_SEAT]?.end?.kind === "member-ended" && isLaunched && !book.mayFallShort)
+      // Replicas use up their time while the lead has no provider, and a failed launch stops them itself.
+      const hasCause = members.slice(1).some(({ end }) => /^(time-limit|member-ended)$/.test(end?.kind ?? ""));
+      if (members[LEAD_SEAT]?.end?.kind === "member-ended" && isLaunched && !hasCause && !book.mayFallShort)
         this.#world.fail("a group stays whole", `Its members are ${members.map(({ end }) => end?.kind)}.`);
       const paid = book.pods.flat().find((pod) => this.#isPaid(pod));
       if (paid) this.#world.fail("billing ends with the lead", `${short(paid.taskId)} is still paid.`);

@@ -139,15 +139,9 @@ class RolesHistory {
       repeat: () => this.#submit({}),
       extend: () => this.#terminal.spawn("extends the group", (dekuper) => this.#extend(dekuper)),
       stop: () =>
-        this.#terminal.spawn("stops the group", async (dekuper) =>
-          (await dekuper.attach("rl")).stop({ now: random.chance(0.3), patienceMs: PATIENCE_MS }),
-        ),
+        this.#terminal.spawn("stops the group", (dekuper) => this.#stop(dekuper, "rl")),
       "stop of a replica": () =>
-        this.#terminal.spawn("stops rollout-0", async (dekuper) => {
-          const replica = await dekuper.attach("rl-rollout-0");
-          for (const book of this.#books.books.values()) book.mayFallShort = true;
-          await replica.stop({ patienceMs: PATIENCE_MS });
-        }),
+        this.#terminal.spawn("stops rollout-0", (dekuper) => this.#stop(dekuper, "rl-rollout-0")),
       resume: () => this.#submit({ resume: true, ifRunning: "replace" }),
     };
     world.reached.add(`event ${event}`);
@@ -161,6 +155,12 @@ class RolesHistory {
     this.#world.note(`${words} for ${seconds} s`);
     this.#faults++;
     clock.after(seconds * 1_000, () => [end(), this.#faults--]);
+  }
+
+  async #stop(dekuper: Dekuper, name: string): Promise<void> {
+    const run = await dekuper.attach(name);
+    this.#books.onUserStops();
+    await run.stop({ now: this.#world.random.chance(0.3), patienceMs: PATIENCE_MS });
   }
 
   async #extend(dekuper: Dekuper): Promise<void> {
@@ -206,6 +206,7 @@ class RolesHistory {
     const words = `submits group ${short(id)} with ${JSON.stringify({ ...options, wait })}`;
     return this.#follow(words, async (dekuper, program) => {
       const confirm: RunOptions["confirm"] = async (proposal) => {
+        if (options.ifRunning === "replace") books.onUserStops();
         const names = replicas.map(({ name }) => name);
         const required = replicas.flatMap(({ seat, isRequired }) => (isRequired ? seat : []));
         const mayFallShort = file.budget !== AMPLE_BUDGET;
