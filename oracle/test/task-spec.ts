@@ -1,4 +1,5 @@
 import type { Machine, Resources, TaskSpec } from "@dekuper/protocol";
+import type { TaskGroup } from "@dekuper/protocol/internal";
 import { spec } from "../../packages/protocol/test/builders.ts";
 
 /** A valid spec for a small pod without GPUs; a test names what matters to it. */
@@ -28,4 +29,15 @@ export const aMachine = (gpus = 8, count = 1): Machine => ({
   memoryMiB: 4_096,
   storageMiB: 4_096,
   count,
+});
+
+/** A trainer with two workers, and two replicas of `role` with one each. */
+export const aGroup = (seat: number, role = "rollout"): TaskGroup => ({
+  id: `0x${"96".repeat(32)}`,
+  seat,
+  seats: [
+    { name: "trainer", role: "trainer", workers: 2 },
+    { name: `${role}-0`, role, workers: 1 },
+    { name: `${role}-1`, role, workers: 1 },
+  ],
 });

@@ -214,7 +214,9 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
     // The node has no credentials for a private image, so it does not query the registry.
     const image = await images[envelope.isPrivate ? "find" : "check"](envelope.image, signal);
     if ("refused" in image) return this.refuse(image.refused);
-    if (!this.takesTurn(wanted, allocator, balance))
+    const turn = this.takeTurn(wanted, allocator, balance);
+    if (turn === "refuse") return this.refuse(this.deps.queue?.isOn ? NOT_ITS_TURN : { reason: "busy" });
+    if (turn === "wait")
       return {
         isReady: false,
         doing: "waiting for another order of this account",
@@ -377,13 +379,17 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
     return free > 0n ? free : 0n;
   }
 
-  /** Tells whether to prepare this lease now or queue it behind the account's other orders. It may displace some of them. */
-  private takesTurn(wanted: RequestedLease, allocator: OfferContext, balance: bigint): boolean {
+  /** Decides whether to prepare this lease beside the account's other orders. It may displace some of them. */
+  private takeTurn(
+    wanted: RequestedLease,
+    allocator: OfferContext,
+    balance: bigint,
+  ): "now" | "wait" | "refuse" {
     const { pods, reader } = this.deps;
     const own = pods
       .waiting()
       .filter((lease) => lease.consumer === wanted.consumer && !pods.isDismissed(lease));
-    if (own.some(({ taskId, index }) => taskId === wanted.taskId && index === wanted.index)) return true;
+    if (own.some(({ taskId, index }) => taskId === wanted.taskId && index === wanted.index)) return "now";
     const unpaid = (lease: RequestedLease, askedAt: number): RequestedLease & UnpaidLease => {
       const { resources, workers, group } = lease.envelope;
       return { ...lease, resources, workers, group, askedAt, cost: prepaymentOf(lease, allocator) };
@@ -392,9 +398,9 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
       .filter(({ taskId }) => taskId !== wanted.taskId)
       .map((lease) => unpaid(lease, pods.lastAsked(lease)));
     const displaced = planLeaseAdmission(unpaid(wanted, reader.now()), others, { ...allocator, balance });
-    if (displaced === "wait") return false;
+    if (typeof displaced === "string") return displaced;
     for (const lease of displaced) pods.dismiss(lease);
-    return true;
+    return "now";
   }
 
   /** Tells whether an order is ready, and what it is waiting for. The client says when it has sent all data. */

@@ -1,4 +1,4 @@
-import { type Deployment, type LeaseRef, taskRegistryAbi } from "@dekuper/protocol";
+import { type Deployment, type Envelope, type LeaseRef, taskRegistryAbi } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { leaseName } from "../base/lease-name.ts";
 import type { ChainReader } from "../chain/reader.ts";
@@ -36,13 +36,14 @@ export class QuoteNonceAllocator {
    * `RPC_UNAVAILABLE` if the slot's counter cannot be read.
    */
   async choose<Result>(
-    lease: LeaseRef & Pick<ResourceDemand, "pools"> & { readonly envelope: ResourceDemand },
+    lease: LeaseRef &
+      Pick<ResourceDemand, "pools"> & { readonly envelope: ResourceDemand & Pick<Envelope, "group"> },
     room: Pick<OfferContext, "free" | "owed">,
     record: (nonce: bigint) => Result,
   ): Promise<Result> {
-    const { resources, workers } = lease.envelope;
+    const { resources, workers, group } = lease.envelope;
     const name = leaseName(lease);
-    const need = { resources, workers, pools: lease.pools };
+    const need = { resources, workers, pools: lease.pools, groupId: group?.id };
     const slot = chooseNonceSlot(need, room, this.liveBut(name));
     this.choosing.set(name, { slot, ...need });
     try {
@@ -74,6 +75,7 @@ export class QuoteNonceAllocator {
           resources: record.envelope.resources,
           workers: record.envelope.workers,
           pools: record.pools,
+          groupId: record.envelope.group?.id,
         });
     quotes.delete(name);
     return [...quotes.values()];

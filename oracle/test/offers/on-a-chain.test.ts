@@ -32,7 +32,7 @@ import { MemoryCluster } from "../life/memory-cluster.ts";
 import { aPart } from "../peers/network.ts";
 import { openDatabase } from "../storage/journal/crash.ts";
 import { aStore } from "../stores.ts";
-import { tiny } from "../task-spec.ts";
+import { aGroup, tiny } from "../task-spec.ts";
 
 const account = privateKeyToAccount(generatePrivateKey());
 const signal = new AbortController().signal;
@@ -70,6 +70,7 @@ function aNode() {
   });
   const accounts = new Accounts(reader, deployment, { now: () => performance.now() * 1_000 }); // no cache
   const refusals: string[] = [];
+  const relay = { isRunning: false, isOutdated: false };
   const service = new QuoteService({
     ...base,
     gas: { refusalOf: () => undefined },
@@ -84,7 +85,8 @@ function aNode() {
     hosts: { unreachable: async () => [] },
     volumes: { offerFor: () => ({}), hasRoom: () => true },
     settings: () => ({ rates: { gpuHour: 0n, vCpuHour: 1_000_000n }, maxInputBytes: 1_000, network: ["*"] }),
-    links: () => undefined,
+    links: () => (relay.isRunning ? { door: [] } : undefined),
+    isRelayOutdated: () => relay.isOutdated,
     problem: () => undefined,
     onRefusal: (reason) => refusals.push(reason),
   });
@@ -95,7 +97,7 @@ function aNode() {
     await waiting.settled();
     state.seen = await cluster.observe();
   };
-  return { desk: service, cluster, waiting, accounts, capacity, state, refusals, look };
+  return { desk: service, cluster, waiting, accounts, capacity, state, refusals, relay, look };
 }
 
 function envelopeOf(vCpus: number, change: Partial<Envelope> = {}): Envelope {
@@ -226,6 +228,55 @@ describe("an order that comes", () => {
     assert.partialDeepStrictEqual(await node.desk.offer({ envelope: envelopeOf(1) }), {
       features: ["end-reason"],
     });
+  });
+
+  const aReplica = (seat: number, vCpus = 1) => envelopeOf(vCpus, { group: aGroup(seat), needs: ["roles"] });
+
+  it("is declined before the order if it has roles, and the mesh relay is missing or too old", async () => {
+    const envelope = aReplica(1);
+    assert.deepEqual((await prepare(alice, envelope)).answer, { refused: { reason: "no-links" } });
+    Object.assign(node.relay, { isRunning: true, isOutdated: true });
+    const tooOld = { code: "VERSION_UNSUPPORTED", message: /mesh relay does not support tasks with roles/ };
+    await assert.rejects(node.desk.offer({ envelope }), tooOld);
+    await assert.rejects(prepare(alice, envelope), tooOld);
+    const offer = await node.desk.offer({ envelope: envelopeOf(1) });
+    assert.deepEqual(
+      "features" in offer && offer.features,
+      FEATURES.filter((name) => name !== "roles"),
+    );
+  });
+
+  it("is declined before the order if it has roles, and the pod's agent is too old for them", async () => {
+    node.relay.isRunning = true;
+    const observe = node.cluster.observe.bind(node.cluster);
+    const features = FEATURES.filter((name) => name !== "roles");
+    node.cluster.observe = async () => (await observe()).map((seen) => ({ ...seen, features }));
+    await assert.rejects(prepare(alice, aReplica(1)), {
+      message: /pod agent does not support tasks with roles/,
+    });
+  });
+
+  it("is refused if it does not fit beside another replica of its group, so that it can go elsewhere", async (t) => {
+    const now = reader.now();
+    t.mock.method(reader, "now", () => now);
+    node.relay.isRunning = true;
+    await prepare(alice, aReplica(1, 5));
+    assert.deepEqual((await prepare(alice, aReplica(2, 5))).answer, { refused: { reason: "busy" } });
+  });
+
+  it("shares its slot with a rival rather than with a replica of its group", async () => {
+    node.relay.isRunning = true;
+    const first = await prepare(alice, aReplica(1, 4));
+    const rival = await prepare(bob, envelopeOf(4));
+    const second = await prepare(alice, aReplica(2, 4));
+    const quotes = [
+      await quote(alice, first.order),
+      await quote(bob, rival.order),
+      await quote(alice, second.order),
+    ] as const;
+    assert.equal(quotes[2].nonce, quotes[1].nonce);
+    await alice.market.createTask(first.order, [quotes[0]]);
+    await alice.market.createTask(second.order, [quotes[2]]);
   });
 
   it("shares its slot with another one that does not fit beside it: the first hire voids the other quote", async () => {

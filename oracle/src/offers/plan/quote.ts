@@ -165,16 +165,18 @@ export function checkOrderTerms(
 export interface LiveQuote extends ResourceDemand {
   /** The upper 192 bits of the quote's nonce. Of all quotes that share this value, only one can be ordered. */
   readonly slot: bigint;
+  /** Set for a replica of a role. */
+  readonly groupId?: string | undefined;
 }
 
 /**
  * Chooses the nonce slot of a new quote. The first order that uses a slot invalidates all other quotes in that slot.
  * Quotes whose leases fit on the machines together get separate slots. A quote that does not fit shares the slot of a
  * quote that it could replace. If there is none, it gets its own slot, and if both are ordered, the node ends the newer
- * lease at once.
+ * lease at once. Replicas of one group are ordered together, so they never share a slot.
  */
 export function chooseNonceSlot(
-  need: ResourceDemand,
+  need: Omit<LiveQuote, "slot">,
   node: Pick<OfferContext, "free" | "owed">,
   quotes: readonly LiveQuote[],
 ): bigint {
@@ -185,7 +187,10 @@ export function chooseNonceSlot(
   if (!fitsBeside([...slots.values()]))
     for (const slot of slots.keys()) {
       const others = [...slots].filter(([other]) => other !== slot).map(([, other]) => other);
-      if (fitsBeside(others)) return slot;
+      const hasReplica = quotes.some(
+        (quote) => quote.slot === slot && need.groupId && quote.groupId === need.groupId,
+      );
+      if (!hasReplica && fitsBeside(others)) return slot;
     }
   for (let slot = 0n; ; slot++) if (!slots.has(slot)) return slot;
 }

@@ -16,7 +16,7 @@ export const CLIENT_INACTIVE_SECONDS = 15;
 /** A lease that is being prepared but has not been ordered yet. */
 export interface UnpaidLease extends ResourceDemand {
   readonly taskId: string;
-  readonly group?: Pick<TaskGroup, "id" | "seats"> | undefined;
+  readonly group?: TaskGroup | undefined;
   /** The amount that the order will lock in escrow, in token base units. */
   readonly cost: bigint;
   /** When the client last asked about the lease, in Unix seconds. */
@@ -27,12 +27,15 @@ export interface UnpaidLease extends ResourceDemand {
  * Decides whether the node may prepare a lease alongside the account's other pending orders. The balance and the free
  * machines must suffice for all of them, so several orders can tie up no more than one large order could. Returns the
  * leases of inactive clients that must be dropped first, or `wait`.
+ *
+ * A replica that does not fit beside other replicas gets `refuse`. They keep their machines until their groups are prepared,
+ * so waiting for them could deadlock, while another provider may have room.
  */
 export function planLeaseAdmission<Other extends UnpaidLease>(
   lease: UnpaidLease,
   others: readonly Other[],
   { free, owed, balance }: Pick<OfferContext, "free" | "owed"> & { readonly balance: bigint },
-): readonly Other[] | "wait" {
+): readonly Other[] | "wait" | "refuse" {
   const fitsBeside = (rest: readonly UnpaidLease[]) =>
     rest.length === 0 ||
     (isWithinOrderLimit(lease, rest) &&
@@ -40,8 +43,15 @@ export function planLeaseAdmission<Other extends UnpaidLease>(
       hasCapacityForAll(free, [...owed, ...rest, lease]));
   if (fitsBeside(others)) return [];
   const silent = others.filter(({ askedAt }) => askedAt + CLIENT_INACTIVE_SECONDS <= lease.askedAt);
-  return fitsBeside(others.filter((other) => !silent.includes(other))) ? silent : "wait";
+  const active = others.filter((other) => !silent.includes(other));
+  if (fitsBeside(active)) return silent;
+  // An earlier order for the same seat has been given up, and will fall silent.
+  const replicas = active.filter(({ group }) => group !== undefined && !isSameSeat(group, lease.group));
+  return lease.group === undefined || fitsBeside(replicas) ? "wait" : "refuse";
 }
+
+const isSameSeat = (one: TaskGroup, other: TaskGroup | undefined): boolean =>
+  one.id === other?.id && one.seat === other.seat;
 
 function isWithinOrderLimit(lease: UnpaidLease, others: readonly UnpaidLease[]): boolean {
   const orderOf = ({ taskId, group }: UnpaidLease) => (group ? `group ${group.id}` : taskId);

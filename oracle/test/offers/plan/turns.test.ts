@@ -6,6 +6,7 @@ import {
   planLeaseAdmission,
   type UnpaidLease,
 } from "../../../src/offers/plan/turns.ts";
+import { aGroup } from "../../task-spec.ts";
 
 const NOW = 1_000;
 const size = { gpus: 0, gpuModel: "", memoryMiB: 64, storageMiB: 64 };
@@ -42,5 +43,34 @@ describe("a further order of an account", () => {
     assert.deepEqual(planLeaseAdmission(anOrder(), [silent], node), []);
     assert.deepEqual(planLeaseAdmission(anOrder({ workers: 5 }), [silent, anOrder()], node), [silent]);
     assert.equal(planLeaseAdmission(anOrder({ workers: 8 }), [silent, anOrder()], node), "wait");
+  });
+});
+
+describe("a replica's order", () => {
+  const aReplica = (seat: number, change: Partial<UnpaidLease> = {}) =>
+    anOrder({ group: aGroup(seat), ...change });
+  const plain = (length: number) => Array.from({ length }, () => anOrder());
+
+  it("counts as one together with the others of its group", () => {
+    const others = [aReplica(0), aReplica(1)];
+    const most = MAX_PENDING_ORDERS_PER_ACCOUNT;
+    assert.deepEqual(planLeaseAdmission(aReplica(2), [...others, ...plain(most - 1)], node), []);
+    assert.deepEqual(planLeaseAdmission(anOrder(), [...others, ...plain(most - 2)], node), []);
+    assert.equal(planLeaseAdmission(anOrder(), [...others, ...plain(most - 1)], node), "wait");
+    assert.equal(planLeaseAdmission(aReplica(0), plain(most), node), "wait");
+  });
+
+  it("does not count as one with more orders than the group has seats", () =>
+    assert.equal(planLeaseAdmission(aReplica(0), [aReplica(0), aReplica(1), aReplica(2)], node), "wait"));
+
+  it("is refused if it would have to wait for a replica, which may be waiting for it", () => {
+    const ofAnother = aReplica(0, { group: { ...aGroup(0), id: "0x01" }, workers: 8 });
+    for (const other of [aReplica(0, { workers: 8 }), aReplica(0, { cost: 91n }), ofAnother])
+      assert.equal(planLeaseAdmission(aReplica(1), [other], node), "refuse");
+  });
+
+  it("waits for a plain order, and for an earlier one of its own seat", () => {
+    for (const other of [anOrder({ workers: 8 }), aReplica(1, { workers: 8 })])
+      assert.equal(planLeaseAdmission(aReplica(1), [other], node), "wait");
   });
 });
