@@ -9,7 +9,7 @@ import { LeaseJournal } from "../../src/storage/journal/leases.ts";
 import { address, aLease, aResult, bytes32 } from "../storage/journal/builders.ts";
 import { openDatabase } from "../storage/journal/crash.ts";
 import { aStore } from "../stores.ts";
-import { aTaskSpec } from "../task-spec.ts";
+import { aGroup, aTaskSpec } from "../task-spec.ts";
 
 const TASK = bytes32(2);
 const seed = new Uint8Array(32).fill(7);
@@ -150,5 +150,30 @@ describe("a run's status", () => {
     const other = { ...caller, consumer: address(9) };
     for (const asked of [runs.status(lease, other), runs.stop(lease, other), runs.start(request, other)])
       await assert.rejects(asked, { code: "NOT_FOUND" });
+  });
+});
+
+describe("a consumer who names the other seats of a replica's group", () => {
+  const member = (site: number) => ({ site, node: address(0x10), taskId: bytes32(0x20 + site), index: 0 });
+  const replica = aTaskSpec({ group: aGroup(1) });
+
+  it("replaces the list, which a start without one keeps", async (t) => {
+    const { journal, runs, caller, request } = await start(t, replica);
+    await runs.members({ ...lease, members: [2, 1, 0].map(member) }, caller);
+    await runs.start(request, caller);
+    assert.deepEqual(journal.find(lease)?.members, [0, 2].map(member));
+    await runs.start({ ...request, members: [member(0)] }, caller);
+    assert.deepEqual(journal.find(lease)?.members, [member(0)]);
+  });
+
+  it("is refused for a wrong seat, another consumer's lease, and a task without roles", async (t) => {
+    const { runs, caller } = await start(t, replica);
+    for (const seats of [[3], [0, 0]])
+      await assert.rejects(runs.members({ ...lease, members: seats.map(member) }, caller), {
+        code: "MESSAGE_INVALID",
+      });
+    const request = { ...lease, members: [member(0)] };
+    await assert.rejects(runs.members(request, { ...caller, consumer: address(4) }), { code: "NOT_FOUND" });
+    await assert.rejects((await start(t)).runs.members(request, caller), { code: "WRONG_STATE" });
   });
 });

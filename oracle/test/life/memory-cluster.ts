@@ -117,7 +117,7 @@ export class MemoryCluster implements ClusterDriver {
     this.hint();
   }
 
-  readonly reachesPods = false;
+  reachesPods = false;
   connect = async () => new Map();
   addresses = async () => [];
   gpuLoads = async () => [];

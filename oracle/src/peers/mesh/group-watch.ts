@@ -24,8 +24,11 @@ export interface GroupWatchDeps {
   readonly now: () => number;
 }
 
-/** How often to ask the lead, and any seat whose link is down. It is just below the daemon's default `pollInterval`. */
-const ASK_SECONDS = 4;
+/**
+ * How often to ask the lead, and any seat whose link is down. In a small group, that is just below the daemon's default
+ * `pollInterval`. A large one may have all replicas at one node, which must stay within the limit of requests between nodes.
+ */
+const askSecondsOf = (seats: number): number => Math.max(4, seats / 2);
 /** How long a restarted daemon has to find the lead again, even if its time is up. */
 const RELINK_SECONDS = 30;
 
@@ -41,10 +44,12 @@ export class GroupWatch {
   readonly peers = new Map<number, SeatPeer>();
   private readonly deps: GroupWatchDeps;
   private readonly since: number;
+  private readonly askSeconds: number;
   private leadMissingSince: number | undefined;
 
-  constructor(deps: GroupWatchDeps) {
+  constructor(seats: number, deps: GroupWatchDeps) {
     this.deps = deps;
+    this.askSeconds = askSecondsOf(seats);
     this.since = deps.now();
   }
 
@@ -95,7 +100,7 @@ export class GroupWatch {
     const { now, onChange, onFailure } = this.deps;
     const stateOf = () => JSON.stringify([peer.route, peer.isPaid, peer.end]);
     const before = stateOf();
-    peer.dueAt = now() + (peer.route === undefined ? RETRY_SECONDS : ASK_SECONDS);
+    peer.dueAt = now() + (peer.route === undefined ? RETRY_SECONDS : this.askSeconds);
     try {
       await this.meet(peer, signal);
       peer.isFailing = false;
@@ -113,12 +118,13 @@ export class GroupWatch {
       peer.isPaid = (await isPaid(member)) ?? peer.isPaid;
       if (peer.isPaid !== undefined) peer.readAt = now() + PEER_RECHECK_SECONDS;
     }
-    // Only the lead's node knows why its lease is over, so it is asked even when nobody pays it any more.
-    const isWanted =
-      member.site === LEAD_SEAT || (peer.isPaid && (peer.route === undefined || !isUp(member.site)));
-    if (!isWanted || peer.end !== undefined) return;
+    const needsRoute = () =>
+      peer.isPaid && peer.end === undefined && (peer.route === undefined || !isUp(member.site));
+    // Only the lead's node knows why its lease is over, and it may hear the reason after the billing has stopped.
+    if (member.site === LEAD_SEAT ? peer.end?.isFinal : !needsRoute()) return;
     const { key, door, token, end } = await ask(member, signal);
     peer.end = end;
-    if (peer.isPaid && end === undefined) peer.route = { key, door, token };
+    // New addresses would make the relay break the connections of a link that works.
+    if (needsRoute()) peer.route = { key, door, token };
   }
 }

@@ -22,26 +22,20 @@ import { ranksOfSeat, workersOfSeats } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import { leaseName } from "../../base/lease-name.ts";
 import { errorFields, type OracleLog } from "../../base/log.ts";
-import type { ActiveLease, ChainLease } from "../../chain/leases.ts";
+import type { ActiveLease } from "../../chain/leases.ts";
 import type { ClusterDriver, LeaseObservation } from "../../cluster/driver.ts";
 import type { LeadStopCause, LeaseJournal, LeaseRecord } from "../../storage/journal/leases.ts";
 import type { Caller } from "../peer.ts";
 import type { ConnectionCache } from "./connection-cache.ts";
 import { GroupWatch } from "./group-watch.ts";
 import type { MeshKeys } from "./keys.ts";
+import { type LinkRequestDeps, LinkRequests } from "./link-requests.ts";
 import { type MeshPeer, PEER_RECHECK_SECONDS, RETRY_SECONDS } from "./mesh-peer.ts";
 import type { MeshRelay } from "./relay.ts";
 import { replicaEndOf } from "./replica-end.ts";
 import { hasQuorum, type SiteState } from "./sites.ts";
 
-/** Asks another node how to reach the workers of its lease. */
-export type RequestConnectionDetails = (
-  node: Address,
-  request: RequestOf<"link">,
-  signal: AbortSignal,
-) => Promise<AnswerOf<"link">>;
-
-export interface MeshDeps {
+export interface MeshDeps extends LinkRequestDeps {
   /** This node's address. */
   readonly node: Address;
   readonly journal: Pick<LeaseJournal, "find" | "recordLeadMissing">;
@@ -49,11 +43,8 @@ export interface MeshDeps {
   readonly relay: Pick<MeshRelay, "set" | "close">;
   readonly keys: MeshKeys;
   readonly connections: ConnectionCache;
-  /** Reads the current state of another node's lease from the chain. */
-  readonly readLease: (node: Address, lease: LeaseRef) => Promise<ChainLease>;
   /** Returns the addresses at which other nodes can reach this node's mesh relay. */
   readonly addresses: () => readonly string[];
-  readonly ask: RequestConnectionDetails;
   /** Returns the seconds since a lease last wrote to its log, if known. */
   readonly silenceOf?: (record: LeaseRecord) => number | undefined;
   /** Returns the chain's time, in Unix seconds. */
@@ -63,7 +54,6 @@ export interface MeshDeps {
   readonly log: OracleLog;
 }
 
-const REQUEST_TIMEOUT_MS = 15_000;
 /**
  * How long to wait for all other providers to answer before connecting to only some, for example after this daemon
  * restarts. Waiting is better at first, because the agents immediately fail any connection to a provider they do not know.
@@ -94,9 +84,11 @@ interface LeaseMeshState {
 export class MeshService {
   private readonly deps: MeshDeps;
   private readonly entries = new Map<string, LeaseMeshState>();
+  private readonly requests: LinkRequests;
 
   constructor(deps: MeshDeps) {
     this.deps = deps;
+    this.requests = new LinkRequests(deps);
   }
 
   /** Reconciles an ordered lease's connections in the background. Call it regularly, with the latest `terms` from the chain. */
@@ -161,17 +153,22 @@ export class MeshService {
 
   /**
    * Gives a lease's connection details to another node of the same run. Throws `NOT_ALLOWED` for any other caller. A replica
-   * that has ended answers all leases of its consumer, who may have died before it could name them.
+   * that has ended answers all replicas of its group, because their consumer may have died before it could name them.
    */
-  async link({ from, ...lease }: RequestOf<"link">, { node }: Caller): Promise<AnswerOf<"link">> {
+  async link({ from, group, ...lease }: RequestOf<"link">, { node }: Caller): Promise<AnswerOf<"link">> {
     const { journal, keys, addresses } = this.deps;
     const record = journal.find(lease);
     const member = record?.members?.find(
-      (other) => other.node === node && other.taskId === from.taskId && other.index === from.index,
+      (other) =>
+        other.node === node &&
+        other.taskId === from.taskId &&
+        other.index === from.index &&
+        other.site === (group?.seat ?? other.site),
     );
     const end = record?.envelope.group && replicaEndOf(record);
     const caller = member ?? (end && node && { node, ...from });
-    if (record === undefined || caller === undefined || !(await this.isCallerPaid(record, caller)))
+    const isSameGroup = record !== undefined && record.envelope.group?.id === group?.id;
+    if (!isSameGroup || caller === undefined || !(await this.isCallerPaid(record, caller)))
       throw new DekuperError(
         "NOT_ALLOWED",
         `${node} has no lease of the same run as ${leaseName(lease)}, or this node does not know it yet.`,
@@ -189,8 +186,8 @@ export class MeshService {
   }
 
   /** Asks another provider how many seconds its log has been silent. Undefined if it does not know or runs an older release. */
-  async silenceAt(lease: LeaseRef, member: Member, signal: AbortSignal): Promise<number | undefined> {
-    return (await this.ask(lease, member, signal)).silentSeconds;
+  async silenceAt(record: LeaseRecord, member: Member, signal: AbortSignal): Promise<number | undefined> {
+    return (await this.ask(record, member, signal)).silentSeconds;
   }
 
   /** Discards the connection statistics of a lease that has ended. */
@@ -206,7 +203,7 @@ export class MeshService {
     const { journal, now, onChange, log } = this.deps;
     const entry = { since: now(), neighbours: new Map(), pausedUntil: 0 };
     if (record.envelope.group === undefined) return entry;
-    const group = new GroupWatch({
+    const group = new GroupWatch(record.envelope.group.seats.length, {
       ask: (member, signal) => this.ask(record, member, signal),
       isPaid: (member) => this.isPaid(record, member),
       isUp: (seat) => this.isUp(record, seat),
@@ -220,17 +217,16 @@ export class MeshService {
   }
 
   private ask(
-    lease: LeaseRef,
+    record: LeaseRecord,
     { node, taskId, index }: Member,
     signal: AbortSignal,
-  ): ReturnType<RequestConnectionDetails> {
-    const from = { taskId: lease.taskId, index: lease.index };
-    if (node === this.deps.node) return this.link({ taskId, index, from }, { node, signal });
-    return this.deps.ask(
-      node,
-      { taskId, index, from },
-      AbortSignal.any([signal, AbortSignal.timeout(REQUEST_TIMEOUT_MS)]),
-    );
+  ): Promise<AnswerOf<"link">> {
+    const { group } = record.envelope;
+    const from = { taskId: record.taskId, index: record.index };
+    const request = { taskId, index, from, ...(group && { group: { id: group.id, seat: group.seat } }) };
+    return node === this.deps.node
+      ? this.link(request, { node, signal })
+      : this.requests.ask(node, request, signal);
   }
 
   private close(name: string): void {
@@ -251,7 +247,7 @@ export class MeshService {
 
   /** Checks that this lease's consumer is also paying for the member's lease. Undefined if that is not on the chain yet. */
   private async isPaid({ consumer }: LeaseRecord, member: NodeLease): Promise<boolean | undefined> {
-    const lease = await this.deps.readLease(member.node, member);
+    const lease = await this.requests.readLease(member.node, member);
     if (lease.kind === "unknown" || lease.kind === "absent") return undefined;
     return lease.kind === "hired" && lease.consumer === consumer && this.deps.now() < lease.endsAt;
   }
@@ -291,7 +287,7 @@ export class MeshService {
     const neighbours = [...entry.neighbours.values()];
     const due = entry.group ? [] : neighbours.filter(({ dueAt }) => this.deps.now() >= dueAt);
     const asked = await Promise.allSettled(due.map((neighbour) => this.meet(record, neighbour, signal)));
-    const isWhole = neighbours.every(({ route }) => route !== undefined);
+    const isWhole = neighbours.every(({ route, end }) => (route ?? end) !== undefined);
     // A replica waits only after a restart of the daemon, when its running commands still know the others.
     const isUrgent = entry.group && (entry.connected !== undefined || !record.steps.has("started"));
     if (isWhole || isUrgent || this.deps.now() >= entry.since + WAIT_FOR_PEERS_SECONDS)

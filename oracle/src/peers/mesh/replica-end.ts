@@ -7,7 +7,6 @@ export type ReplicaEnd = NonNullable<AnswerOf<"link">["end"]>;
 const FINAL_CAUSES: readonly StopCause[] = ["money", "time", "disk-full", "idle", "lead-ended"];
 const FINAL_REASONS: readonly string[] = ["requested", "replaced", "idle", "lead-ended", "member-ended"];
 const FINAL_REFUSALS: readonly string[] = [
-  "stopped",
   "out-of-money",
   "no-key",
   "data-unusable",
@@ -18,7 +17,8 @@ const FINAL_REFUSALS: readonly string[] = [
 
 /**
  * Tells whether a replica's commands are over at this node, and whether that is final. It does not wait for the result,
- * which may take long to store. A consumer's stop without a reason, as on the chain, is final.
+ * which may take long to store. A stop on the chain has no reason, and is not final: that is also how a consumer replaces
+ * a node that it cannot reach.
  */
 export function replicaEndOf({
   run,
@@ -28,8 +28,7 @@ export function replicaEndOf({
   stopReason,
 }: Pick<LeaseRecord, "run" | "result" | "left" | "stopCause" | "stopReason">): ReplicaEnd | undefined {
   if ((run ?? result ?? left) === undefined) return undefined;
-  if (stopCause === "consumer")
-    return { isFinal: stopReason === undefined || FINAL_REASONS.includes(stopReason.reason) };
+  if (stopCause === "consumer") return { isFinal: FINAL_REASONS.includes(stopReason?.reason ?? "") };
   if (stopCause !== undefined) return { isFinal: FINAL_CAUSES.includes(stopCause) };
   return { isFinal: left === undefined || FINAL_REFUSALS.includes(left.reason) };
 }

@@ -391,3 +391,23 @@ describe("commands that have ended", () => {
   it("have nothing signed while another daemon has the key", () =>
     waits({ record: aRun({ result }), node: aNode({ maySign: false }) }, "signing-stopped"));
 });
+
+describe("a replica whose lead has ended or is lost", () => {
+  it("is stopped, whether it runs, misses a worker, or has not started", () => {
+    for (const cause of ["lead-ended", "lead-lost"] as const)
+      for (const given of [
+        { record: aRun(), cluster: workers("running") },
+        { record: aRun(), cluster: workers("pending") },
+        { cluster: workers("ready") },
+      ])
+        acts({ ...given, node: aNode({ leadCause: cause }) }, { kind: "stop", cause });
+  });
+
+  it("is not restarted after a failure", () => {
+    const record = aRun({ checkpoint: aCheckpoint(), savedAttempt: 1 });
+    acts(
+      { record, cluster: workers("ended", { end: anEnd(1) }), node: aNode({ leadCause: "lead-ended" }) },
+      "seal",
+    );
+  });
+});

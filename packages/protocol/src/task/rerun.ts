@@ -6,6 +6,7 @@ const IMMUTABLE_POD_SETTINGS: Readonly<Record<string, (spec: TaskSpec) => unknow
   image: ({ image }) => image,
   resources: ({ resources }) => resources,
   workers: ({ workers, providers }) => [workers, providers ?? 1],
+  roles: ({ group = null }) => group,
   grace: ({ longGrace = 0 }) => longGrace,
   network: ({ network = [] }) => network.toSorted(),
   checkpoints: ({ checkpoints = "", bucketHost = "" }) => [checkpoints, bucketHost],

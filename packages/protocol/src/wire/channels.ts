@@ -420,7 +420,12 @@ export const channels = {
    */
   link: {
     caller: "node",
-    request: z.object({ ...leaseRefSchema.shape, from: leaseRefSchema }),
+    request: z.object({
+      ...leaseRefSchema.shape,
+      from: leaseRefSchema,
+      /** The caller's group and seat, if its lease is a replica. */
+      group: z.object({ id: hex32, seat: count(MAX_LEASES - 1) }).optional(),
+    }),
     answer: z.object({
       /** Ed25519 public key of the lease's workers. */
       key: hex32,
