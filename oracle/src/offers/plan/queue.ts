@@ -3,7 +3,7 @@
  * books each at the first time at which it delays none before it, like Slurm's conservative backfill. A run may start if
  * that time is now. The order is:
  *
- * 1. runs that the node is already preparing
+ * 1. runs that the node is already preparing, each with the rest of its group
  * 2. a run that has reached the front, and for which free GPUs are being held
  * 3. runs that were overtaken at least `AGEING_SECONDS` ago
  * 4. the member with the fewest GPUs in use across the lab, counting that member's runs further ahead
@@ -11,7 +11,8 @@
  * 6. the oldest run
  *
  * Nodes share no lock. A run for one node cannot deadlock, because it takes the first turn that it gets anywhere. Groups
- * need several turns at once, so they keep the same order among themselves at every node.
+ * need several turns at once, so they keep the same order among themselves at every node. The tickets of one group
+ * at one node are booked for the same time, like one large run.
  */
 
 import type { TicketGroup } from "@dekuper/protocol/internal";
@@ -68,26 +69,45 @@ export function planQueue(contenders: readonly Contender[], node: QueueNode, now
   const places: Place[] = [];
   let reservations = 0;
   let isFrozen = false;
-  for (const contender of inOrder(contenders, node, now)) {
-    const { demand, seconds, claim, notBefore = now } = contender;
-    if (contender.isSilent) {
-      places.push({ contender, isTurn: false });
+  for (const gang of gangsOf(inOrder(contenders, node, now))) {
+    const [first] = gang;
+    if (first.isSilent) {
+      places.push({ contender: first, isTurn: false });
       continue;
     }
-    const from: number = isFrozen && claim === undefined && gpusOf(demand) > 0 ? now + 1 : now;
+    const hasGpus = gang.some(({ demand }) => gpusOf(demand) > 0);
+    const notBefore = Math.max(...gang.map(({ notBefore = now }) => notBefore));
+    const from: number = isFrozen && first.claim === undefined && hasGpus ? now + 1 : now;
     const isFarBack = reservations >= MAX_RESERVATIONS;
-    const fitsNow = () => (from === now && timeline.fits(demand, seconds) ? now : undefined);
-    const startsAt = isFarBack ? fitsNow() : timeline.earliest(demand, seconds, from);
+    const fitsNow = () => (from === now && timeline.fitsAll(gang, now) ? now : undefined);
+    const startsAt = isFarBack ? fitsNow() : timeline.earliestForAll(gang, from);
     const isEarly = startsAt !== undefined && startsAt < notBefore;
-    const bookedAt = isEarly ? timeline.earliest(demand, seconds, notBefore) : startsAt;
+    const bookedAt = isEarly ? timeline.earliestForAll(gang, notBefore) : startsAt;
     const isReserved = bookedAt !== undefined && bookedAt > now;
-    const isHolding = isReserved && reservations === 0 && timeline.hasIdleGpuFor(demand);
-    if (bookedAt !== undefined) timeline.book({ ...demand, from: bookedAt, until: bookedAt + seconds });
-    else if (contender.wasExpected && !isFarBack && gpusOf(demand) > 0) isFrozen = true;
+    const isHolding =
+      isReserved && reservations === 0 && gang.some(({ demand }) => timeline.hasIdleGpuFor(demand));
+    if (bookedAt !== undefined)
+      for (const { demand, seconds } of gang)
+        timeline.book({ ...demand, from: bookedAt, until: bookedAt + seconds });
+    else if (gang.every(({ wasExpected }) => wasExpected) && !isFarBack && hasGpus) isFrozen = true;
     if (isReserved) reservations++;
-    places.push({ contender, isTurn: startsAt === now, startsAt, bookedAt, isHolding });
+    for (const contender of gang)
+      places.push({ contender, isTurn: startsAt === now, startsAt, bookedAt, isHolding });
   }
   return places;
+}
+
+/** Tells whether two tickets are of runs that start together. */
+export const isSameGroup = (
+  one: Pick<Contender, "member" | "group">,
+  other: Pick<Contender, "member" | "group">,
+): boolean => one.group !== undefined && one.group.id === other.group?.id && one.member === other.member;
+
+/** Gathers each group's waiting tickets at the place of its first one. Any other contender is a gang of one. */
+function gangsOf(order: readonly Contender[]): [Contender, ...Contender[]][] {
+  const keyOf = ({ key, member, group, isSilent, claim }: Contender): string =>
+    group && !isSilent && !claim ? `group ${member} ${group.id}` : key;
+  return [...Map.groupBy(order, keyOf).values()] as [Contender, ...Contender[]][];
 }
 
 function inOrder(contenders: readonly Contender[], node: QueueNode, now: number): Contender[] {
@@ -95,13 +115,19 @@ function inOrder(contenders: readonly Contender[], node: QueueNode, now: number)
   const count = ({ member, demand, isSilent }: Contender): void =>
     void use.set(member, (use.get(member) ?? 0) + (isSilent ? 0 : gpusOf(demand)));
   const claims = contenders.filter(({ claim }) => claim !== undefined);
-  for (const claim of claims) count(claim);
+  // A group's first claim raises its member's share, which must not cost the rest of the group their turn.
+  const leaderOf = (contender: Contender) =>
+    contender.claim || contender.isSilent
+      ? undefined
+      : claims.findLast((claim) => isSameGroup(claim, contender));
+  const followers = contenders.filter(leaderOf);
+  for (const contender of [...claims, ...followers]) count(contender);
   const precedence = ({ holdsSince, overtakenAt = Infinity, isNewcomer }: Contender): number[] => {
     if (holdsSince !== undefined) return [0, holdsSince];
     return now >= overtakenAt + AGEING_SECONDS ? [1, overtakenAt] : [isNewcomer ? 3 : 2, 0];
   };
   const waiting = contenders
-    .filter(({ claim }) => claim === undefined)
+    .filter((contender) => contender.claim === undefined && !followers.includes(contender))
     .map((contender, age) => ({ contender, age, precedence: precedence(contender) }));
   type Entry = (typeof waiting)[number];
   const byPrecedence = (one: Entry, other: Entry): number => compare(one.precedence, other.precedence);
@@ -126,7 +152,7 @@ function inOrder(contenders: readonly Contender[], node: QueueNode, now: number)
   const order = withGroupsInOrder(sorted);
   for (const contender of claims.toReversed()) {
     const passed = order.findLastIndex(({ key }) => contender.claim?.behind.includes(key));
-    order.splice(passed + 1, 0, contender);
+    order.splice(passed + 1, 0, contender, ...followers.filter((other) => leaderOf(other) === contender));
   }
   return order;
 }

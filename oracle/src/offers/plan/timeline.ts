@@ -9,6 +9,12 @@ export interface Booking extends ResourceDemand {
   readonly until?: number | undefined;
 }
 
+/** A run that needs resources for some seconds. */
+export interface TimedDemand {
+  readonly demand: ResourceDemand;
+  readonly seconds: number;
+}
+
 /** What is free now, and what will be. */
 export interface CapacityOverTime {
   readonly free: readonly ClusterMachine[];
@@ -42,9 +48,25 @@ export class Timeline {
 
   /** Returns the first time from `from` on at which a run fits for `seconds` beside all bookings. */
   earliest(demand: ResourceDemand, seconds: number, from: number = this.now): number | undefined {
+    return this.earliestForAll([{ demand, seconds }], from);
+  }
+
+  /** Like `earliest`, for runs that start together. */
+  earliestForAll(runs: readonly TimedDemand[], from: number): number | undefined {
     const releases = [...this.expiries.map(({ at }) => at), ...this.bookings.map(({ until }) => until)];
     const times = new Set([from, ...releases.filter((at) => at > from && at < Infinity)]);
-    return [...times].sort((one, other) => one - other).find((at) => this.fits(demand, seconds, at));
+    return [...times].sort((one, other) => one - other).find((at) => this.fitsAll(runs, at));
+  }
+
+  fitsAll(runs: readonly TimedDemand[], from: number): boolean {
+    const { length } = this.bookings;
+    const fits = runs.every(({ demand, seconds }) => {
+      if (!this.fits(demand, seconds, from)) return false;
+      this.book({ ...demand, from, until: from + seconds });
+      return true;
+    });
+    this.bookings.length = length;
+    return fits;
   }
 
   fits(demand: ResourceDemand, seconds: number, from: number = this.now): boolean {

@@ -123,7 +123,7 @@ export class QueueService implements Pick<RequestHandlers, "leave" | "queue" | "
 
   /** Takes or renews the ticket of a consumer that may order this task here. */
   async wait(
-    { ticket: id, envelope, group, notBefore }: RequestOf<"wait">,
+    { ticket: id, envelope, group, notBefore, isStandby }: RequestOf<"wait">,
     consumer: Address,
   ): Promise<AnswerOf<"wait">> {
     const { capacity, signal } = this.deps;
@@ -138,21 +138,31 @@ export class QueueService implements Pick<RequestHandlers, "leave" | "queue" | "
       seconds: leaseSeconds(envelope),
       duration: envelope.duration,
       group,
+      isPaused: isStandby,
     };
     // A ticket that was served long ago is dropped by the first plan, and the client then takes a new one.
     const place =
       this.tickets.renew(ticket, facts.now, group && notBefore) &&
       this.placesOf(facts).find(({ ticket }) => ticket.id === id && ticket.consumer === consumer);
     if (!place) return { refused: { reason: place === false ? "queue-full" : "busy" } };
-    const { position, isTurn, startsAt } = place;
-    return { position, isTurn, ...(startsAt !== undefined && { startsAt }) };
+    const { isTurn, startsAt, aloneAt } = isStandby
+      ? this.tickets.standbyOf(facts, ticket)
+      : { ...place, aloneAt: undefined };
+    return {
+      position: place.position,
+      isTurn,
+      ...(startsAt !== undefined && { startsAt }),
+      ...(aloneAt !== undefined && { aloneAt }),
+    };
   }
 
   async leave({ ticket, keepsPlace }: RequestOf<"leave">, { consumer }: Caller): Promise<AnswerOf<"leave">> {
     const { journal, pods, now } = this.deps;
-    const name = consumer && this.tickets.leave(consumer, ticket, keepsPlace);
-    const lease = keepsPlace ? undefined : journal.live().find((record) => leaseName(record) === name);
-    if (lease && !lease.steps.has("hired") && (lease.quote?.expiry ?? 0) < now()) pods.dismiss(lease);
+    const names = consumer ? this.tickets.leave(consumer, ticket, keepsPlace) : [];
+    for (const lease of keepsPlace
+      ? []
+      : journal.live().filter((record) => names.includes(leaseName(record))))
+      if (!lease.steps.has("hired") && (lease.quote?.expiry ?? 0) < now()) pods.dismiss(lease);
     return {};
   }
 

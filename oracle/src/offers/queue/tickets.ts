@@ -7,7 +7,7 @@ import { MAX_TICKETS, TICKET_SILENCE_SECONDS } from "@dekuper/protocol/internal"
 import type { Address, Hex } from "viem";
 import type { StoredTicket } from "../../storage/journal/tickets.ts";
 import { gpusOf } from "../plan/demand.ts";
-import { type Contender, type Place, planQueue, type QueueNode } from "../plan/queue.ts";
+import { type Contender, isSameGroup, type Place, planQueue, type QueueNode } from "../plan/queue.ts";
 import type { Booking, CapacityOverTime } from "../plan/timeline.ts";
 
 export const MAX_TICKETS_PER_MEMBER = 256;
@@ -83,26 +83,36 @@ export class Tickets {
     return [...this.tickets.values()].flatMap(({ lease }) => lease ?? []);
   }
 
-  /** Takes or renews a ticket. Returns false if the queue is full. */
+  /** Takes or renews a ticket, which is active unless it `isPaused`. Returns false if the queue is full. */
   renew(wanted: NewTicket, now: number, notBefore?: number): boolean {
     const known = this.tickets.get(keyOf(wanted));
     const own = known ? [] : [...this.tickets.values()].filter(({ member }) => member === wanted.member);
     if (!known && (own.length >= MAX_TICKETS_PER_MEMBER || this.tickets.size >= MAX_TICKETS)) return false;
-    const ticket = { since: now, ...known, ...wanted, isPaused: false, heardAt: now, notBefore };
+    const { isPaused = false } = wanted;
+    const ticket: Ticket = { since: now, ...known, ...wanted, isPaused, heardAt: now, notBefore };
+    // If a group no longer fits once this ticket has joined it, no machine is being vacated for it.
+    if (wanted.group && known?.isPaused) delete ticket.expectedAt;
     this.tickets.set(keyOf(wanted), ticket);
     if (JSON.stringify(known && toStored(known)) !== JSON.stringify(toStored(ticket))) this.save();
-    else if (known && (isSilent(known, now) || known.notBefore !== notBefore)) this.revision++;
+    else if (known && !isPaused && (isSilent(known, now) || known.notBefore !== notBefore)) this.revision++;
     return true;
   }
 
-  /** Removes a ticket, or with `keepsPlace` skips it until it is renewed. Returns the lease that was prepared for it. */
-  leave(consumer: Address, id: Hex, keepsPlace = false): string | undefined {
-    const ticket = this.tickets.get(keyOf({ consumer, id }));
-    if (ticket === undefined || (keepsPlace && ticket.isPaused)) return undefined;
-    if (keepsPlace) ticket.isPaused = true;
-    else this.tickets.delete(keyOf(ticket));
-    this.save();
-    return ticket.lease;
+  /**
+   * Removes a ticket and those of the group that has its id, or with `keepsPlace` skips it until it is renewed. Returns the
+   * leases that were prepared for them.
+   */
+  leave(consumer: Address, id: Hex, keepsPlace = false): string[] {
+    const isLeaving = (ticket: Ticket): boolean =>
+      keepsPlace ? ticket.id === id && !ticket.isPaused : ticket.id === id || ticket.group?.id === id;
+    const leaving = [...this.tickets.values()].filter(
+      (ticket) => ticket.consumer === consumer && isLeaving(ticket),
+    );
+    for (const ticket of leaving)
+      if (keepsPlace) ticket.isPaused = true;
+      else this.tickets.delete(keyOf(ticket));
+    if (leaving.length > 0) this.save();
+    return leaving.flatMap(({ lease }) => lease ?? []);
   }
 
   /**
@@ -135,6 +145,26 @@ export class Tickets {
     return this.planWith(facts, request).own;
   }
 
+  /** Tells when a paused ticket would be served if it were active: beside the rest of its group, and `aloneAt` without it. */
+  standbyOf(
+    facts: QueueFacts,
+    ticket: NewTicket,
+  ): Pick<Place, "isTurn" | "startsAt"> & { aloneAt: number | undefined } {
+    const request = {
+      ticket: ticket.id,
+      consumer: ticket.consumer,
+      demand: ticket.demand,
+      seconds: ticket.seconds,
+    };
+    const { places, own } = this.planWith(facts, request);
+    const isFellow = ({ contender }: Place) => !contender.isSilent && isSameGroup(contender, own.contender);
+    const fellows = places
+      .filter((place) => place !== own && isFellow(place))
+      .map(({ contender }) => contender.key);
+    const alone = fellows.length === 0 ? own : this.planWith(facts, request, fellows).own;
+    return { isTurn: own.isTurn, startsAt: own.startsAt, aloneAt: alone.startsAt };
+  }
+
   /** Lets the node prepare a lease if it is its turn. From then on, the lease must be among the facts. */
   admit(facts: QueueFacts, request: Request & NewLease): boolean {
     const { now } = facts;
@@ -147,7 +177,9 @@ export class Tickets {
     const at = places.indexOf(own);
     const waiting = (some: readonly Place[]): Ticket[] =>
       some.flatMap(({ contender, bookedAt = now }) =>
-        contender.claim === undefined && bookedAt > now ? (this.tickets.get(contender.key) ?? []) : [],
+        contender.claim === undefined && bookedAt > now && !isSameGroup(contender, own.contender)
+          ? (this.tickets.get(contender.key) ?? [])
+          : [],
       );
     const passed = waiting(places.slice(0, at));
     for (const ticket of passed) ticket.passedBy = [...new Set([...(ticket.passedBy ?? []), lease])];
@@ -199,14 +231,19 @@ export class Tickets {
     return places;
   }
 
-  private planWith(facts: QueueFacts, request: Request): { places: Place[]; own: Place } {
+  /** `without` has the keys of tickets to leave out. */
+  private planWith(
+    facts: QueueFacts,
+    request: Request,
+    without: readonly string[] = [],
+  ): { places: Place[]; own: Place } {
     this.plan(facts);
     const { demand, seconds, lease, consumer } = request;
     const ticket = this.ticketFor(request);
     // `planLeaseAdmission` decides among the orders of one account, and an offer without a ticket promises nothing.
     const isOwnRival = ({ name, consumer: other }: QueueLease): boolean =>
       name !== lease && !ticket && request.ticket === undefined && (consumer ?? other) === other;
-    const contenders = this.contendersOf(facts, isOwnRival);
+    const contenders = this.contendersOf(facts, isOwnRival).filter(({ key }) => !without.includes(key));
     const key = ticket ? keyOf(ticket) : (lease ?? OWN_KEY);
     const known = contenders.find((contender) => contender.key === key);
     const own: Contender = {

@@ -58,7 +58,7 @@ const runningLeaseSchema = z.object({
 });
 export type RunningLease = z.output<typeof runningLeaseSchema>;
 
-/** Marks the tickets of runs that can start only together, at one node or several. */
+/** Marks the tickets of runs that can start only together. Those at one node get their turn only when all of them fit. */
 const ticketGroupSchema = z.object({
   id: hex32,
   /** Unix milliseconds, by the client's clock. All nodes order groups by it, so that two cannot block each other. */
@@ -77,10 +77,20 @@ export const queueChannels = {
       group: ticketGroupSchema.optional(),
       /** The Unix time at which the rest of the group expects room. Until then, short runs may use what is free here. */
       notBefore: unixSeconds.optional(),
+      /** With the feature `roles`: the ticket keeps its place but reserves nothing, and the answer is what it would get. */
+      isStandby: z.boolean().optional(),
     }),
-    answer: z.union([z.object({ ...placeFields, isTurn: z.boolean() }), refusedSchema]),
+    answer: z.union([
+      z.object({
+        ...placeFields,
+        isTurn: z.boolean(),
+        /** For a ticket on standby: its `startsAt` if the rest of its group were not waiting at this node. */
+        aloneAt: unixSeconds.optional(),
+      }),
+      refusedSchema,
+    ]),
   },
-  /** Gives a ticket back. With `keepsPlace`, it is only skipped until the next `wait`. */
+  /** Gives a ticket back, and those of the group that has its id. With `keepsPlace`, it is only skipped until the next `wait`. */
   leave: {
     caller: "consumer",
     request: z.object({ ticket: hex32, keepsPlace: z.boolean().optional() }),

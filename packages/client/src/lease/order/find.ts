@@ -163,8 +163,9 @@ function pendingOffersOf(
   isInGang = false,
 ): PendingOffer[] {
   const turnsNeeded = fewest - offers.filter(({ hasQueue }) => !hasQueue).length;
+  if (isInGang && turnsNeeded <= 0) return []; // it has a provider, and only waits for the rest of its gang
   const isQueueing =
-    (offers.length < fewest || (isInGang && turnsNeeded > 0)) &&
+    (offers.length < fewest || isInGang) &&
     pending.filter(({ hasQueue }) => hasQueue).length >= turnsNeeded &&
     !earlier.some((one) => one.turnsNeeded !== undefined);
   return pending.flatMap((one) => {

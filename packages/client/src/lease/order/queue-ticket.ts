@@ -22,10 +22,10 @@ export interface QueuePlace {
   readonly expectedStartAt?: number | undefined;
 }
 
-const REQUEST_TIMEOUT_MS = 5_000;
+export const QUEUE_TIMEOUT_MS = 5_000;
 /** Runs far back ask less often, but well within `TICKET_SILENCE_SECONDS`. */
 const MAX_RENEWAL_SECONDS = 15;
-const renewalSeconds = (position: number): number => Math.min(MAX_RENEWAL_SECONDS, 1 + position);
+export const renewalSeconds = (position: number): number => Math.min(MAX_RENEWAL_SECONDS, 1 + position);
 
 type Links = Pick<PeerConnections, "ask">;
 
@@ -45,16 +45,8 @@ export type Ticket = Pick<
   "id" | "nodes" | "hasNews" | "place" | "join" | "poll" | "keepAlive" | "choose" | "leave"
 >;
 
-/** Ties a ticket to those of the runs that start with it. */
-export interface TicketGang {
-  readonly id: Hex;
-  /** Returns the Unix time at which the others expect room, unless it is their turn. */
-  notBefore(): number | undefined;
-}
-
 export class QueueTicket {
   readonly id: Hex;
-  readonly #gang: TicketGang | undefined;
   readonly #links: Links;
   readonly #since: number;
   /** The queues in which the ticket is being renewed. */
@@ -66,8 +58,7 @@ export class QueueTicket {
   #sending: Promise<unknown> = Promise.resolve();
 
   /** `since` is when the run was submitted, in Unix milliseconds. */
-  constructor(links: Links, id: Hex, since: number, gang?: TicketGang) {
-    this.#gang = gang;
+  constructor(links: Links, id: Hex, since: number) {
     this.#links = links;
     this.id = id;
     this.#since = since;
@@ -77,19 +68,10 @@ export class QueueTicket {
     return [...this.#holders];
   }
 
-  /** The nodes in whose queues it waits. */
-  get queues(): readonly Address[] {
-    return this.#queues.map(({ node }) => node);
-  }
-
-  /** The nodes at which it is the run's turn. */
-  get turns(): readonly Address[] {
-    return this.#queues.flatMap(({ node, answer }) => (answer?.isTurn ? node : []));
-  }
-
   /** True if the run should search now, because enough nodes have given it its turn, or one has changed its mind. */
   get hasNews(): boolean {
-    return this.turns.length >= this.#needs || this.#queues.some(({ isClosed }) => isClosed);
+    const turns = this.#queues.filter(({ answer }) => answer?.isTurn).length;
+    return turns >= this.#needs || this.#queues.some(({ isClosed }) => isClosed);
   }
 
   get place(): QueuePlace | undefined {
@@ -137,13 +119,6 @@ export class QueueTicket {
     await this.#send(nodes, false);
   }
 
-  /** Lets these nodes skip the ticket until the next `join`, and goes on waiting at the others. */
-  skip(nodes: readonly Address[]): void {
-    const others = this.#queues.filter(({ node }) => !nodes.includes(node));
-    void this.#send(nodes, true);
-    this.#queues = others;
-  }
-
   #skipAllBut(kept: readonly Address[]): void {
     const others = this.nodes.filter((node) => !kept.includes(node));
     void this.#send(others, true);
@@ -173,10 +148,9 @@ export class QueueTicket {
     const { node, choice, request } = queue;
     const { envelope, acceptsInterruption } = request;
     const { isTurn, startsAt = UNKNOWN_TIME } = this.#decisive()?.answer ?? {};
-    const notBefore = this.#gang ? this.#gang.notBefore() : isTurn ? undefined : startsAt;
-    const together = (this.#needs > 1 || this.#gang) && {
-      group: { id: this.#gang?.id ?? this.id, since: Math.floor(this.#since) },
-      ...(notBefore !== undefined && { notBefore }),
+    const together = this.#needs > 1 && {
+      group: { id: this.id, since: Math.floor(this.#since) },
+      ...(!isTurn && { notBefore: startsAt }),
     };
     const wait = {
       ticket: this.id,
@@ -186,7 +160,7 @@ export class QueueTicket {
     };
     const ask = async (): Promise<void> => {
       const answer = await connectionsFor(this.#links, choice)
-        .ask(node, "wait", wait, timeoutSignal(REQUEST_TIMEOUT_MS))
+        .ask(node, "wait", wait, timeoutSignal(QUEUE_TIMEOUT_MS))
         .catch(() => undefined); // a silent node keeps the ticket, and is asked again
       queue.answer = answer && !("refused" in answer) ? answer : undefined;
       queue.isClosed = answer !== undefined && "refused" in answer && !isPassing(answer.refused);
@@ -208,6 +182,6 @@ export async function leaveQueues(
   const request = { ticket, ...(keepsPlace && { keepsPlace }) };
   // A node that misses this skips the ticket once it falls silent.
   await Promise.allSettled(
-    nodes.map((node) => links.ask(node, "leave", request, timeoutSignal(REQUEST_TIMEOUT_MS))),
+    nodes.map((node) => links.ask(node, "leave", request, timeoutSignal(QUEUE_TIMEOUT_MS))),
   );
 }

@@ -9,7 +9,7 @@ import { readCommitments } from "../../chain/balance.ts";
 import type { PendingOffer } from "../../lease/order/capacity-watch.ts";
 import { Gang } from "../../lease/order/gang.ts";
 import { GangTicket } from "../../lease/order/gang-ticket.ts";
-import type { QueueTicket } from "../../lease/order/queue-ticket.ts";
+import type { MemberTicket } from "../../lease/order/member-ticket.ts";
 import type { SupervisorEvent } from "../events.ts";
 import { insufficientFundsError } from "../proposal.ts";
 import { type RunRecord, requireStage, stopRequestOf } from "../record.ts";
@@ -23,7 +23,7 @@ export const launchLockOfGroup = ({ trial }: RunRecord): string => `group ${tria
 
 interface MemberLaunch {
   readonly record: ReplicaRecord;
-  readonly ticket: QueueTicket | undefined;
+  readonly ticket: MemberTicket | undefined;
   readonly found: FoundLaunch;
   /** Resolves once its first provider has answered. */
   readonly asked: Promise<void>;

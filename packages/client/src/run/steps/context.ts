@@ -42,7 +42,7 @@ export interface StepContext<Planned extends RunRecord = RunRecord>
   readonly record: Planned;
   readonly watch?: RunWatch | undefined;
   /** Set if the step may wait for a provider. */
-  readonly ticket?: Ticket | undefined;
+  readonly ticket?: Pick<Ticket, "id" | "choose"> | undefined;
   /** True if the step launches the run together with others. */
   readonly isInGang?: boolean | undefined;
   readonly health: HealthReporter;
