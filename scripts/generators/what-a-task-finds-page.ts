@@ -5,6 +5,7 @@ import {
   reservedVariables,
   taskPaths,
 } from "../../oracle/src/cluster/agents/environment.ts";
+import { groupVariables } from "../../oracle/src/cluster/agents/group-variables.ts";
 import { proxyVariables } from "../../oracle/src/cluster/agents/proxy-variables.ts";
 import type { EnvVariableDefinition } from "../../oracle/src/cluster/agents/variable.ts";
 import { diskFullGraceMiB, STORAGE_HEADROOM_MIB } from "../../oracle/src/cluster/objects/resources.ts";
@@ -96,6 +97,13 @@ A provider without user namespaces runs every image as user 1000, which can writ
 Dekuper always sets these. The values shown are for worker 0 of 2, with 8 GPUs each:
 
 ${table(["Name", "Value", "Meaning"], reservedVariables.map(row))}
+
+In [a task with roles](../guides/roles.md), those describe one replica's own workers, and it also gets:
+
+${table(
+  ["Name", "Meaning"],
+  groupVariables.map(({ name, text }) => [`\`${name}\``, text]),
+)}
 
 You can override the rest in \`env\`:
 

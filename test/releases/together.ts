@@ -159,6 +159,19 @@ export async function describeTogether(release: Release): Promise<void> {
         assertOffers(release, "json-two-providers", await twoProvidersTour(market, checkout));
       });
 
+      it("the released daemon declines a task with roles before the order", async () => {
+        const user = await market.user(checkout);
+        const roles = {
+          trainer: { command: "true", resources: { gpu: market.current.gpu } },
+          server: { command: "true", resources: { gpu: market.released.gpu } },
+        };
+        const resources = { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "5m" };
+        user.write({ "duo.yaml": JSON.stringify({ name: "duo", template: "batch", resources, roles }) });
+        const refusal = await user.start("run", "duo.yaml", "--yes", "--json").output(1);
+        assert.match(JSON.parse(refusal).error.message, /^server.*tasks with roles/s);
+        assert.deepEqual(await user.json("list"), []);
+      });
+
       // Since 0.3.0, Ctrl-C leaves a supervisor in the background.
       const interruptions: readonly [NodeJS.Signals, RegExp][] = ["0.1.0", "0.2.0"].includes(release.version)
         ? [["SIGINT", /Reattaching to run/]]

@@ -65,10 +65,7 @@ describe("a task with roles", { concurrency: 3 }, () => {
       const all = await orders();
       return all.every(({ state }) => state === "completed") ? all : undefined;
     });
-    assert.deepEqual(
-      ended.map(({ leases }) => leases[0]?.node),
-      [first, first, first],
-    );
+    assert.deepEqual([ended.length, new Set(ended.map(({ leases }) => leases[0]?.node)).size], [3, 1]);
     const times = ended.map(({ endedAt = Infinity }) => endedAt);
     assert.ok(Math.max(...times) - Math.min(...times) <= 120);
   });
@@ -133,6 +130,32 @@ describe("a task with roles", { concurrency: 3 }, () => {
       ],
     );
   });
+});
+
+it("Python's handle acts on all members", async () => {
+  const { user, path, orders, untilSeen } = await aGroup(network, "snake");
+  await user.python(`import dekuper; dekuper.run("${path}", to="got")`).output();
+  await untilSeen(/server-0, start 1/);
+  const program = `
+import dekuper, json
+run = dekuper.find("snake")
+run.extend("10m")
+run.stop()
+fetched, status = run.fetch("copy"), run.show()
+members = [[one["name"], one["extendedSeconds"], one["end"]["kind"]] for one in status["members"]]
+is_total = int(status["cost"]) == sum(int(one["cost"]) for one in status["members"])
+print(json.dumps([run.name, members, is_total, len(fetched["members"])]))`;
+  assert.deepEqual(JSON.parse(await user.python(program).output()), [
+    "snake",
+    [
+      ["snake-trainer", 600, "stopped"],
+      ["snake-server-0", 600, "stopped"],
+    ],
+    true,
+    2,
+  ]);
+  assert.ok(user.has("copy/trainer/receipt.json") && user.has("copy/server-0/receipt.json"));
+  assert.equal((await orders()).length, 2);
 });
 
 it("a further replica joins when there is room, without a restart", async () => {

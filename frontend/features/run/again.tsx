@@ -54,13 +54,19 @@ export function RerunActions({ run, view, spec, words }: RunSectionProps & { wor
           <InlineCode text={hint} />
         </p>
       )}
-      <div className="row">
-        {remedy && button(remedy.label, (draft) => withFailureNote(remedy.apply(draft), cause), true)}
-        {hasFailed && button("Fix and run again", (draft) => withFailureNote(draft, cause), !remedy)}
-        {button("Run again", undefined)}
-        {!hasFailed && button("Change and run", (draft) => draft)}
-        {hasSaved && !run.allowance && button("Resume", (draft) => ({ ...draft, resume: run.id as Hex }))}
-      </div>
+      {spec?.group ? (
+        <p>
+          <InlineCode text="A member cannot run alone. Start all of them again with `dekuper run`." />
+        </p>
+      ) : (
+        <div className="row">
+          {remedy && button(remedy.label, (draft) => withFailureNote(remedy.apply(draft), cause), true)}
+          {hasFailed && button("Fix and run again", (draft) => withFailureNote(draft, cause), !remedy)}
+          {button("Run again", undefined)}
+          {!hasFailed && button("Change and run", (draft) => draft)}
+          {hasSaved && !run.allowance && button("Resume", (draft) => ({ ...draft, resume: run.id as Hex }))}
+        </div>
+      )}
       {error !== null && <ErrorNotice error={error} />}
       {dialogs}
     </>

@@ -1,6 +1,6 @@
 import type { RunOverview } from "@dekuper/client";
 import { describeTrial } from "@dekuper/client/internal";
-import type { RunNote } from "@dekuper/protocol/internal";
+import { LEAD_SEAT, type RunNote } from "@dekuper/protocol/internal";
 import Link from "next/link";
 import { shortHex } from "../../ui/short-hex.ts";
 import { useListedRuns } from "../supervisor/run-queries.ts";
@@ -13,7 +13,7 @@ const RunLink = ({ run }: { run: RunOverview }) => (
   </Link>
 );
 
-/** Where a run comes from: its allowance, its sweep, and the run that it resumes. */
+/** Where a run comes from: its allowance, its group, and the run that it resumes. */
 export function RunOrigin({ run, note }: { run: RunOverview; note: RunNote | undefined }) {
   const { data: runs = [] } = useListedRuns();
   const { trial, first } = note ?? {};
@@ -26,7 +26,8 @@ export function RunOrigin({ run, note }: { run: RunOverview; note: RunNote | und
       {run.allowance && <li>Ordered with the allowance {run.allowance}</li>}
       {trial && (
         <li>
-          <code>{describeTrial(trial.values)}</code> in the sweep{" "}
+          <code>{trial.replica?.name ?? describeTrial(trial.values)}</code>{" "}
+          {trial.replica ? (trial.replica.seat === LEAD_SEAT ? "leads" : "is a member of") : "in the sweep"}{" "}
           <Link
             href={{
               pathname: "/runs",

@@ -34,7 +34,9 @@ const LABEL_DISAMBIGUATORS: readonly ((run: RunToLabel, others: readonly RunToLa
 export function uniqueLabelsOf(runs: readonly RunToLabel[]): string[] {
   const isOneSweep = new Set(runs.map(({ note }) => note?.trial?.sweepId)).size === 1;
   let labels = runs.map(({ name, note }) =>
-    note?.trial ? `${isOneSweep ? "" : `${note.trial.sweep} `}${describeTrial(note.trial.values)}` : name,
+    note?.trial && !note.trial.replica
+      ? `${isOneSweep ? "" : `${note.trial.sweep} `}${describeTrial(note.trial.values)}`
+      : name,
   );
   for (const distinction of LABEL_DISAMBIGUATORS)
     labels = labels.map((label, at, all) => {

@@ -1,12 +1,13 @@
 /**
- * Pure functions that filter and sort the run list. The trials of a sweep are grouped into one expandable row, which shows
- * the best trial's result.
+ * Pure functions that filter and sort the run list. The trials of a sweep, like the members of a task with roles, are
+ * grouped into one expandable row, which shows the result of the best trial or of the lead.
  */
 import type { RunOverview } from "@dekuper/client";
 import {
   describeTrial,
   type GroupMember,
   groupOf,
+  mainMetricName,
   rankTrials,
   type TrialValues,
 } from "@dekuper/client/internal";
@@ -35,7 +36,9 @@ export interface SweepTrial extends GroupMember {
 export interface Sweep {
   readonly id: string;
   readonly name: string;
-  /** Best first. */
+  /** True for a task with roles, whose `trials` are its members. */
+  readonly hasRoles: boolean;
+  /** Best first, or the lead first. */
   readonly trials: readonly SweepTrial[];
   /** The runs of `trials`, followed by their earlier attempts. */
   readonly runs: readonly RunOverview[];
@@ -92,11 +95,24 @@ export function summarizeSweep(
     const { last = new Map(), end } = entries.get(idOf(member.run)) ?? {};
     return { ...member, figures: last, endKind: (end ?? member.run.end)?.kind };
   });
+  const seatOf = ({ run }: GroupMember): number | undefined => trialOf(run, entries)?.replica?.seat;
+  if (trials.some((trial) => seatOf(trial) !== undefined)) {
+    const seated = trials.toSorted((one, other) => (seatOf(one) ?? 0) - (seatOf(other) ?? 0));
+    const metric = mainMetricName(seated[0]?.figures ?? new Map()) ?? "";
+    const valued = seated.map((one) => ({
+      ...one,
+      value: lastMetricValue(entries.get(idOf(one.run)), metric),
+    }));
+    const ordered = [...new Set([...valued.map(({ run }) => run), ...runs])];
+    const result = { metric, value: valued[0]?.value, best: undefined, diverged: 0 };
+    return { id, name, hasRoles: true, trials: valued, runs: ordered, cost, ...result };
+  }
   const { metric, ranked, best } = rankTrials(trials);
   const diverged = ranked.filter(({ isDiverged }) => isDiverged).length;
   return {
     id,
     name,
+    hasRoles: false,
     trials: ranked,
     runs: [...new Set([...ranked.map(({ run }) => run), ...runs])],
     cost,

@@ -70,7 +70,7 @@ export const RunRow = memo(function RunRow({ run, entry, token, now, reader, ...
   const [failing] = isLive ? run.conditions : [];
   const about = [
     run.allowance,
-    note?.trial ? describeTrial(note.trial.values) : formatTime(run.startedAt),
+    note?.trial && !note.trial.replica ? describeTrial(note.trial.values) : formatTime(run.startedAt),
     note?.resumes && "resumed",
   ];
   return (
@@ -113,7 +113,7 @@ export const RunRow = memo(function RunRow({ run, entry, token, now, reader, ...
       <div className={styles.action}>
         {isLive || run.isActive ? (
           <StopButton run={run} view={view} size="small" />
-        ) : (
+        ) : note?.trial?.replica ? null : (
           <Button size="small" onClick={() => setClicks(clicks + 1)}>
             {hasFailed ? "Fix" : "Run again"}
           </Button>
@@ -142,9 +142,9 @@ function OpenInForm({ run, cause }: { run: RunOverview; cause: string | undefine
   );
 }
 
-/** Summarizes the trials of a sweep in one row. `entry` holds the details of its best run. */
+/** Summarizes a sweep or a task with roles in one row. `entry` holds the details of its best run, or of its lead. */
 export function SweepRow({
-  sweep: { id, name, runs, cost, metric, value, best, diverged },
+  sweep: { id, name, hasRoles, runs, cost, metric, value, best, diverged },
   entry,
   reader,
   isOpen,
@@ -152,6 +152,9 @@ export function SweepRow({
   ...row
 }: RowProps & { sweep: Sweep; isOpen: boolean; onToggle: () => void }) {
   const running = runs.filter(({ isActive }) => isActive).length;
+  const count = new Set(runs.map((run) => run.name)).size;
+  const end = hasRoles ? (entry?.end ?? runs[0]?.end) : undefined;
+  const { title, tone } = end ? endHeadline(end) : { title: "Ended", tone: "neutral" as const };
   useOnRowSeen(`${runs.map(({ phase }) => phase).sort()} ${reader !== undefined}`, () =>
     reader?.want(runs, "values"),
   );
@@ -167,15 +170,15 @@ export function SweepRow({
         <Link href={{ pathname: "/runs", query: { sweep: id } }} prefetch={false}>
           {name}
         </Link>
-        <small>Sweep of {counted(new Set(runs.map((run) => run.name)).size, "run")}</small>
+        <small>{hasRoles ? counted(count, "member") : `Sweep of ${counted(count, "run")}`}</small>
       </div>
       <div className={styles.state}>
-        <Badge tone={running > 0 ? "info" : "neutral"}>{running > 0 ? `${running} running` : "Ended"}</Badge>
+        <Badge tone={running > 0 ? "info" : tone}>{running > 0 ? `${running} running` : title}</Badge>
         {best && <small>Best: {describeTrial(best)}</small>}
         {diverged > 0 && <small>{diverged} diverged</small>}
       </div>
       <div className={styles.machine}>
-        <span>{entry?.note && `${describeMachine(entry.note)} each`}</span>
+        <span>{entry?.note && `${describeMachine(entry.note)} ${hasRoles ? "for the lead" : "each"}`}</span>
       </div>
       <div className={styles.figure}>
         <span>{value !== undefined && formatMetricValue(value)}</span>

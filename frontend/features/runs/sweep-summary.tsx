@@ -7,6 +7,7 @@ import { Badge } from "../../ui/badge.tsx";
 import { Section } from "../../ui/page.tsx";
 import { type Column, Table, usePages } from "../../ui/table.tsx";
 import { formatMetricValue } from "../charts/curve.ts";
+import { describeMachine } from "../run/use-spec.ts";
 import type { RunListEntries } from "../watch/entries.ts";
 import { endHeadline, runHeadline } from "../watch/run-headline.ts";
 import { idOf } from "../watch/run-states.ts";
@@ -22,7 +23,7 @@ interface SweepSummaryProps {
   readonly now: number;
 }
 
-/** One sweep's trials, best first, with their values, results and costs, and the total. */
+/** A sweep's trials, best first, or the members of a task with roles. Each has its result and its cost, below the total. */
 export function SweepSummary({ id, all, entries, reader, token, now }: SweepSummaryProps) {
   const sweep = useMemo(() => {
     const runs = all.filter((run) => run.isListed && trialOf(run, entries)?.sweepId === id);
@@ -40,15 +41,19 @@ export function SweepSummary({ id, all, entries, reader, token, now }: SweepSumm
     const { title, tone } = end && !run.isActive ? endHeadline(end) : runHeadline(run, {}, now);
     return <Badge tone={tone}>{title}</Badge>;
   };
+  const machineOf = (run: RunOverview): string | undefined => {
+    const { note, gpu } = entries.get(idOf(run)) ?? {};
+    return note ? describeMachine(note, gpu, run.leases.length) : undefined;
+  };
   const columns: Column<SweepTrial>[] = [
     {
-      title: "Trial",
+      title: sweep.hasRoles ? "Member" : "Trial",
       cell: ({ run, values }) => (
         <>
           <Link href={`/runs/${run.id}`} prefetch={false}>
-            {run.name}
+            {trialOf(run, entries)?.replica?.name ?? run.name}
           </Link>
-          <small>{describeTrial(values)}</small>
+          <small>{sweep.hasRoles ? machineOf(run) : describeTrial(values)}</small>
         </>
       ),
     },
@@ -62,9 +67,12 @@ export function SweepSummary({ id, all, entries, reader, token, now }: SweepSumm
   ];
   const total = `Total: ${formatCost(sweep.cost, token)}${sweep.runs.some(({ isActive }) => isActive) ? " so far" : ""}`;
   return (
-    <Section title={`Sweep ${sweep.name}`} aside={<strong>{total}</strong>}>
+    <Section
+      title={`${sweep.hasRoles ? "Members of" : "Sweep"} ${sweep.name}`}
+      aside={<strong>{total}</strong>}
+    >
       <Table
-        label={`Trials of ${sweep.name}`}
+        label={`${sweep.hasRoles ? "Members" : "Trials"} of ${sweep.name}`}
         columns={columns}
         rows={shown}
         keyOf={({ run }) => run.id}

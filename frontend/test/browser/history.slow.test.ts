@@ -171,6 +171,40 @@ describe("a run in a browser that has only the key", () => {
     assert.equal(node.counts.notes, asked, "each note is asked for once");
   });
 
+  it("shows the members of a task with roles, the lead first, and offers no rerun of one alone", async () => {
+    const key = await newKey();
+    const roles = {
+      trainer: { command: "echo step 1 loss 2.5", resources: { gpu: 1 } },
+      evaluator: { command: "echo step 1 loss 0.5; sleep 600", replicas: 2 },
+    };
+    await commandWith(key, { name: "duo", roles, only: [node.address] })();
+    await using user = await browserWith(key);
+    const { page } = user;
+    await page.goto(`${url}/runs`);
+    const row = page.getByRole("article", { name: "duo", exact: true });
+    await row
+      .filter({ hasText: /3 members.*Done.*2\.5/ })
+      .getByRole("link")
+      .click();
+    const members = page.getByRole("region", { name: "Members of duo" });
+    await members
+      .getByRole("row")
+      .nth(1)
+      .filter({ hasText: /trainer.*A40.*Done/ })
+      .waitFor();
+    assert.deepEqual(await members.getByRole("link").allInnerTexts(), [
+      "trainer",
+      "evaluator-0",
+      "evaluator-1",
+    ]);
+    await looksRight(page, "roles");
+    await members.getByRole("link", { name: "evaluator-1" }).click();
+    await page.getByRole("list", { name: "Origin" }).getByText("evaluator-1 is a member of duo").waitFor();
+    await page.getByText("A member cannot run alone.").waitFor();
+    assert.equal(await button(page, "Run again").count(), 0);
+    await looksRight(page, "member");
+  });
+
   it("is listed and opens if an allowance has ordered it", async () => {
     const key = await newKey();
     await using parent = await connect({ network: market.network, key, stateFolder: scratchFolder() });

@@ -1,4 +1,4 @@
-import { type LeaseRef, MAX_RUN_SECONDS, type Member } from "@dekuper/protocol";
+import { MAX_RUN_SECONDS, type Member } from "@dekuper/protocol";
 import type { Clock } from "../base/clock.ts";
 import { leaseName } from "../base/lease-name.ts";
 import { errorFields, type OracleLog } from "../base/log.ts";
@@ -12,7 +12,7 @@ export interface IdleWatchDeps {
   readonly taskData: Pick<TaskDataStore, "spec">;
   readonly logs: Pick<LogCapture, "isFollowing" | "lastWrite" | "knownWrite">;
   /** Asks another provider of the run for how many seconds its log has been silent. */
-  readonly ask: (lease: LeaseRef, member: Member, signal: AbortSignal) => Promise<number | undefined>;
+  readonly ask: (lease: LeaseRecord, member: Member, signal: AbortSignal) => Promise<number | undefined>;
   readonly clock: Pick<Clock, "now">;
   readonly log: Pick<OracleLog, "warn">;
   /** Called when a lease may have to stop. */

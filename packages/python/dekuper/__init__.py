@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from typing import Literal
 
 from dekuper.command import DekuperError, Json, answer
-from dekuper.runs import Group, LogPiece, Run, _to_flags, _warn
+from dekuper.runs import Group, LogPiece, Run, _run_of, _to_flags, _warn
 from dekuper.runs import Path as Path
 from dekuper.runs import Words as Words
 from dekuper.snapshots import commit
@@ -136,7 +136,8 @@ def run(
     """Launches a run without asking for confirmation, and returns once the task has started.
 
     A background process then supervises the run and downloads its result. Arguments that are not listed
-    here correspond to the flags of `dekuper run`.
+    here correspond to the flags of `dekuper run`. For a task with roles, the handle reads as the lead, and its
+    `wait`, `extend`, `stop` and `fetch` apply to all members.
 
     Args:
         file: A task file, a script, or the program of any command, as in `run("torchrun", ["-m", "pkg.train"])`.
@@ -175,7 +176,7 @@ def run(
         raise
     if not status["leases"]:
         raise DekuperError(status["end"]["error"] or {"code": "WRONG_STATE", "message": status["end"]["words"]})
-    return Run(status["id"], status["name"])
+    return started if "members" in submitted else _run_of(status)
 
 
 def sweep(
@@ -246,7 +247,7 @@ def find(name: str) -> Run:
     status = answer(["show", "--", name])
     if "trials" in status:
         raise DekuperError({"code": "NOT_FOUND", "message": f"{name} is a sweep.", "hint": "Call find_group."})
-    return Run(status["id"], status["name"])
+    return _run_of(status)
 
 
 def find_group(name: str) -> Group:
@@ -296,7 +297,7 @@ def _submit(
 
 
 def _run_from_submission(submitted: Json, stop_on_exit: bool) -> Run:
-    started = Run(submitted["id"], submitted["name"])
+    started = _run_of(submitted)
     if stop_on_exit:
         atexit.register(started.stop)
         # By default, SIGTERM ends Python without running its `atexit` callbacks.

@@ -94,6 +94,9 @@ class Run:
         """
         return _fetch_and_warn(["fetch", self.id, "--earlier", *_to_flags(to=to)])
 
+    def _ids(self) -> list[str]:
+        return [self.id]
+
     def _poll_until(self, is_target_phase: Callable[[str], bool], seconds: float) -> Json:
         """Waits until the run's phase matches, and reports each of its warnings once.
 
@@ -114,10 +117,61 @@ class Run:
             is_managed = "controller" in status and not status["controller"]["isGone"]
             # If the background process that supervises the run has died, start a new one.
             if status["supervisor"] is None and status["project"] is not None and not is_managed:
-                answer(["attach", "--detach", self.id])
+                answer(["attach", "--detach", *self._ids()])
             timeout = min(_MAX_LONG_POLL_SECONDS, 2 * max(1, timeout))
             env["DEKUPER_LONG_POLL"] = json.dumps({"phase": status["phase"], "interval": seconds, "timeout": timeout})
             time.sleep(max(0, asked_at + seconds - time.monotonic()))
+
+
+@dataclass(frozen=True)
+class _RunWithRoles(Run):
+    """A handle to a task with roles. It reads as the lead, whose outcome is the group's, and acts on all members."""
+
+    _members: tuple[tuple[str, Run], ...]
+    """Each member's host name and run, the lead first."""
+
+    def show(self, *metrics: str) -> Json:
+        """Returns the lead's status, with the status of all `members` and their total `cost`."""
+        members = [{**run.show(*metrics), "member": member} for member, run in self._members]
+        cost = str(sum(int(status["cost"]) for status in members))
+        return {**members[0], "name": self.name, "cost": cost, "members": members}
+
+    def wait(self, seconds_between_looks: float = 2) -> Json:
+        super().wait(seconds_between_looks)
+        for _, run in self._members[1:]:
+            run.wait(seconds_between_looks)
+        return self.show()
+
+    def extend(self, by: str) -> Json:
+        statuses = self.show()["members"]
+        extended = super().extend(by)
+        for (_, run), status in zip(self._members[1:], statuses[1:]):
+            if status["leases"] and status["end"] is None:
+                run.extend(by)
+        return extended
+
+    def stop(self, *, now: bool = False) -> Json:
+        stopped: Json = answer(["stop", *self._ids(), *_to_flags(now=now)])
+        return {**stopped["stopped"][0], **stopped} if "stopped" in stopped else stopped
+
+    def fetch(self, to: Path | None = None) -> Json:
+        """Returns the lead's result, with the results of all `members` that have run. `to` gets a folder for each."""
+        statuses = self.wait()["members"]
+        results = [
+            {**run.fetch(None if to is None else os.path.join(to, member)), "member": member}
+            for (member, run), status in zip(self._members, statuses)
+            if status["leases"] or run.id == self.id
+        ]
+        return {**results[0], "members": results}
+
+    def _ids(self) -> list[str]:
+        return [run.id for _, run in self._members]
+
+
+def _run_of(status: Json) -> Run:
+    """Returns the handle for an answer of `show` or of `run --detach`."""
+    members = tuple((one["member"], Run(one["id"], one["name"])) for one in status.get("members", ()))
+    return _RunWithRoles(members[0][1].id, status["name"], members) if members else Run(status["id"], status["name"])
 
 
 @dataclass(frozen=True)

@@ -17,6 +17,7 @@ import { formatBytes, plural } from "../../output/format.ts";
 import { printFields } from "../../output/table.ts";
 import { orGroup } from "../../runs/find-group.ts";
 import { displayPath, findLaunchedRun, runNameOrId, shortRunId } from "../../runs/find-run.ts";
+import { memberNameOf } from "../../runs/member-table.ts";
 import { Reporter } from "../../runs/reporter.ts";
 import { forEachMember, isRunning, requireMembers } from "./each-member.ts";
 import {
@@ -104,8 +105,8 @@ export const fetch = orGroup(fetchRun, (context, group, _, { to, ...flags }) => 
   const isSave = flags.checkpoint || flags.previous || flags.earlier || flags.newer;
   const isMeant = (run: RunOverview): boolean => run.leases.length > 0 && (isSave || !isRunning(run));
   const runs = requireMembers(group, isMeant, isSave ? "has started" : "has a result yet");
-  return forEachMember(context, group, runs, ({ id, name }) =>
-    fetchRun(context, [id], { ...flags, ...(to !== undefined && { to: join(to, name) }) }),
+  return forEachMember(context, group, runs, (run) =>
+    fetchRun(context, [run.id], { ...flags, ...(to !== undefined && { to: join(to, memberNameOf(run)) }) }),
   );
 });
 

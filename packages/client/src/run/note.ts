@@ -61,13 +61,17 @@ function settingsOf(task: Pick<Run, "spec" | "secrets">): RunNote {
   };
 }
 
-function trialOf({ sweepId, sweep, values }: Trial, { secrets }: Pick<Run, "secrets">): RunNote["trial"] {
+function trialOf(
+  { sweepId, sweep, values, replica }: Trial,
+  { secrets }: Pick<Run, "secrets">,
+): RunNote["trial"] {
   const shown = Object.entries(values).map(([name, value]) => {
     const isHidden =
       secrets?.includes(name.toUpperCase()) || secrets?.includes(name) || isSecret(name, value);
     return [name, isHidden ? MASK : truncate(value, NOTE_LIMITS.value)];
   });
-  return { sweepId, sweep, values: Object.fromEntries(shown) };
+  const trial = { sweepId, sweep, values: Object.fromEntries(shown) };
+  return replica ? { ...trial, replica: { name: replica.name, seat: replica.seat } } : trial;
 }
 
 /** Builds the note for a run's current lease at a site. */

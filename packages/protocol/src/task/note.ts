@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { address, count, hex32 } from "../base/codecs.ts";
 import { MAX_WORKERS } from "../base/units.ts";
+import { MAX_SEATS } from "./group.ts";
 import { resourcesSchema } from "./resources.ts";
 
 /** Maximum size of a run note as JSON, chosen so that it fits in one response after encryption and base64 encoding. */
@@ -26,7 +27,13 @@ export const runNoteSchema = z.object({
   resources: resourcesSchema,
   network: z.array(z.string()).optional(),
   trial: z
-    .object({ sweepId: z.string(), sweep: z.string(), values: z.record(z.string(), z.string()) })
+    .object({
+      sweepId: z.string(),
+      sweep: z.string(),
+      values: z.record(z.string(), z.string()),
+      /** Set if the group is a task with roles. */
+      replica: z.object({ name: z.string(), seat: count(MAX_SEATS - 1) }).optional(),
+    })
     .optional(),
   /** The id of an order of the earlier run whose saved files this run resumed from. */
   resumes: hex32.optional(),

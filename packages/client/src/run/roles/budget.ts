@@ -24,8 +24,9 @@ export function divideBudget(budget: bigint, claims: readonly BudgetClaim[]): (b
     isRequired ? (required[at] as bigint) : least <= left ? take(most) : undefined,
   );
   const given = budget - left;
-  // A budget of zero would mean none at all, which matters only at a price of zero.
-  return shares.map((share) => (share === undefined ? undefined : share + (left * share) / (given || 1n)));
+  const [, ...others] = shares.map((share) => share && share + (left * share) / given);
+  // The lead also gets what rounding has left.
+  return [others.reduce<bigint>((rest, share = 0n) => rest - share, budget), ...others];
 }
 
 export const leastBudgetOf = (claims: readonly BudgetClaim[]): bigint =>

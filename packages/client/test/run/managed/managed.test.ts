@@ -17,6 +17,7 @@ import { scratchFolder } from "../../../../protocol/test/scratch.ts";
 import type { CheckpointStore } from "../../../src/data/checkpoint.ts";
 import type { ResultSink } from "../../../src/data/sink.ts";
 import { bytesFile } from "../../../src/data/sources.ts";
+import { decodeRecord } from "../../../src/model/record-format.ts";
 import { leaseKey } from "../../../src/model/run.ts";
 import { openCheckpointStore } from "../../../src/node/checkpoint-folder.ts";
 import { ControllerDisk } from "../../../src/node/controller-disk.ts";
@@ -24,7 +25,7 @@ import { folderSink } from "../../../src/node/folder-sink.ts";
 import { checkpointsFolder } from "../../../src/node/host/copy-folders.ts";
 import { exportControllerCopies, importControllerCopies } from "../../../src/node/host/held-copies.ts";
 import { readOutputCopy } from "../../../src/node/output-copy.ts";
-import { CONTROLLER_PATHS, controllerInputsOf } from "../../../src/run/managed/brief.ts";
+import { BRIEF_FORMAT, CONTROLLER_PATHS, controllerInputsOf } from "../../../src/run/managed/brief.ts";
 import { expectedOrders, planGas } from "../../../src/run/managed/gas.ts";
 import { hasOutlivedRuns } from "../../../src/run/managed/lost.ts";
 import { requireManageable } from "../../../src/run/managed/manageable.ts";
@@ -371,6 +372,30 @@ describe("a controller's files", () => {
     );
     const listed = JSON.parse(Buffer.from((await laid[1]?.read(0, 1_000)) ?? []).toString());
     deepEqual(listed.files, [{ path: "brief.json", mode: 0o755, mtime: 0, rank: 1 }]);
+  });
+
+  it("keep each role's inputs apart, in a brief that an older controller refuses", async () => {
+    const brief = {
+      allowance: "",
+      key: "0x",
+      parent: address(1),
+      records: [],
+      waitSeconds: 0,
+      roomBytes: 0,
+    } as const;
+    const folderOf = (name: string) => ({ files: [bytesFile(name, stringToBytes(name))] });
+    const inputs = new Map([
+      ["0x01", folderOf("trainer.py")],
+      ["0x02", folderOf("server.py")],
+    ] as const);
+    const laid = controllerInputsOf(brief, inputs).files;
+    const read = async (path: string) =>
+      Buffer.from((await laid.find((file) => file.path === path)?.read(0, 1_000)) ?? []).toString();
+    const text = await read(CONTROLLER_PATHS.brief);
+    equal(JSON.parse(text).version, 4);
+    deepEqual(decodeRecord(BRIEF_FORMAT, text).pagesOfRoles, { "0x01": [0, 1], "0x02": [1, 2] });
+    equal(await read(CONTROLLER_PATHS.file(1, 0)), "server.py");
+    throws(() => decodeRecord({ ...BRIEF_FORMAT, version: 3 }, text), { code: "VERSION_UNSUPPORTED" });
   });
 
   async function save(store: CheckpointStore, fill: number, size: number): Promise<Digest> {
