@@ -70,17 +70,6 @@ describe("a task with roles", { concurrency: 3 }, () => {
     assert.ok(Math.max(...times) - Math.min(...times) <= 120);
   });
 
-  it("orders nothing unless each role's minimum has room, and fits the budget", async () => {
-    const { user, path, orders } = await aGroup(network, "large", {
-      server: { replicas: 3, resources: { gpu: "4x H100" } },
-    });
-    const { error } = await user.start("run", path, "--json", "--yes").json<Failure>(1);
-    assert.match(error.message, /^server/);
-    const poor = await user.start("run", path, "--json", "--yes", "--budget", "1").json<Failure>(1);
-    assert.match(poor.error.message, /budget/);
-    assert.deepEqual(await orders(), []);
-  });
-
   it("fails with its lead, and stops when a role falls below its minimum", async () => {
     const failing = await aGroup(network, "failing", { trainer: { command: "exit 7" } });
     assert.equal(await failing.user.start("run", failing.path, "--yes").ended, 7);
@@ -130,6 +119,20 @@ describe("a task with roles", { concurrency: 3 }, () => {
       ],
     );
   });
+});
+
+// It holds all of the first provider's GPUs for a moment, so it runs alone.
+it("orders nothing unless each role's minimum has room, and fits the budget", async () => {
+  const { user, path, orders } = await aGroup(network, "large", {
+    server: { replicas: 3, resources: { gpu: "4x H100" } },
+  });
+  const { error } = await user.start("run", path, "--json", "--yes").json<Failure>(1);
+  assert.match(error.message, /^server/);
+  const poor = await user.start("run", path, "--json", "--yes", "--budget", "1").json<Failure>(1);
+  assert.match(poor.error.message, /budget/);
+  assert.deepEqual(await orders(), []);
+  // The replicas that did fit have given their machines back.
+  await network.user.json("run", network.user.task("all", "true", { gpu: "8x H100" }));
 });
 
 it("Python's handle acts on all members", async () => {
