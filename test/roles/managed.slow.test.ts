@@ -8,7 +8,11 @@ import { managedBy } from "../managed/training.ts";
 import { aGroup } from "./project.ts";
 
 it("a managed task with roles", async (t) => {
-  await using network = await TestMarket.open({ mode: "light", providers: 3 });
+  await using network = await TestMarket.open({
+    mode: "light",
+    providers: 3,
+    images: ["busybox", "dekuper"],
+  });
   const { user, path, orders, funds, untilSeen, untilEnded } = await aGroup(network, "away", {
     budget: 2,
     server: { replicas: "1-2" },
