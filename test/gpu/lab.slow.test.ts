@@ -70,7 +70,10 @@ it("a lab whose founder's machine is a workstation", { timeout: 3_600_000 }, asy
       (printf 'CONNECT %s HTTP/1.1\\r\\nHost: %s\\r\\n\\r\\n' $target $target; sleep 2) | timeout 5 nc $proxy; done; true`;
     const said = await member.run(task("outside", script, { network: ["*"] }));
     assert.deepEqual([...new Set(said.match(/(?<=HTTP\/1\.\d )\d{3}/g))], ["403"], said);
-    assert.match(await member.run(`${task("managed", "true")} --managed`), /controller at gpu\d.*succeeded/);
+    assert.match(
+      await member.run(`${task("managed", "true")} --managed`),
+      /The command succeeded.*with a controller at gpu\d/,
+    );
   });
 
   await t.test("lets a member reach a run while the founder's machine is off", async () => {
