@@ -77,7 +77,22 @@ describe("a task with roles", { concurrency: 3 }, () => {
     const run = short.user.start("run", short.path, "--yes");
     assert.notEqual(await run.ended, 0);
     assert.match(run.stdout().replace(/\s+/g, " "), /fewer replicas left than its minimum/);
+    assert.match(run.stdout(), /^server-0: .*exit code 1/m);
     assert.match(run.stderr(), /dekuper logs short-server-0/);
+  });
+
+  it("continues without a replica that the user stops", async () => {
+    const { user, path, untilSeen, untilEnded } = await aGroup(network, "fewer", { server: { replicas: 2 } });
+    await user.json("run", path, "--detach");
+    await untilSeen(/server-0/);
+    assert.match(await user.run("stop", "fewer-server-0"), /The other members continue without it/);
+    await user.json("extend", "fewer", "10m");
+    await user.release("fewer-trainer");
+    const { members } = await untilEnded();
+    assert.deepEqual(
+      members.map(({ end }) => end?.kind),
+      ["succeeded", "stopped", "lead-ended"],
+    );
   });
 
   it("is extended, stopped and resumed as a whole, and is not paid for twice", async () => {
@@ -90,6 +105,10 @@ describe("a task with roles", { concurrency: 3 }, () => {
     for (const name of ["whole-trainer", "whole-server-0"])
       assert.equal((await user.json("show", name)).extendedSeconds, 600);
     assert.match(await user.run("logs", "whole"), /trainer, start 1/);
+    assert.match(await user.run("show", "whole-server-0"), /^link +to trainer: up/m);
+    assert.match(await user.run("status"), /dekuper stop whole$/m);
+    const role = await user.start("show", "whole-server", "--json").json<{ error: { hint: string } }>(1);
+    assert.match(role.error.hint, /^Did you mean whole-server-0\?/);
     await user.json("stop", "whole");
     assert.equal((await untilEnded()).end?.kind, "stopped");
     const resumed = user.start("run", path, "--resume", "--yes");
@@ -129,7 +148,7 @@ it("orders nothing unless each role's minimum has room, and fits the budget", as
   const { error } = await user.start("run", path, "--json", "--yes").json<Failure>(1);
   assert.match(error.message, /^server/);
   const poor = await user.start("run", path, "--json", "--yes", "--budget", "1").json<Failure>(1);
-  assert.match(poor.error.message, /budget/);
+  assert.match(poor.error.message, /each role's minimum may cost .* together, and the budget is 1\.00/);
   assert.deepEqual(await orders(), []);
   // The replicas that did fit have given their machines back.
   await network.user.json("run", network.user.task("all", "true", { gpu: "8x H100" }));

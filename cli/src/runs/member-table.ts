@@ -6,13 +6,18 @@ import type { Token } from "@dekuper/protocol";
 import { formatCost } from "../output/format.ts";
 import { printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
+import { shortRunId, withAllowancePrefix } from "./find-run.ts";
 import { formatRunState, runJson } from "./run-view.ts";
 
 /** Returns the name by which the other members reach a replica, such as `rollout-0`. */
 export const memberNameOf = ({ record, name }: Pick<RunOverview, "record" | "name">): string =>
   record?.trial?.replica?.name ?? name;
 
-export function printMembers(out: Terminal, { members }: RunGroup, token: Token): void {
+/** Returns the argument for a hint: the name of a replica's whole group, or any other run's id. */
+export const groupNameOrId = (run: RunOverview): string =>
+  run.record?.trial?.replica ? withAllowancePrefix(run, run.record.trial.sweep) : shortRunId(run);
+
+export function printMembers(out: Terminal, group: RunGroup, token: Token): void {
   printTable(
     out,
     [
@@ -22,7 +27,7 @@ export function printMembers(out: Terminal, { members }: RunGroup, token: Token)
       { title: "GPU", spare: 1 },
       { title: "COST", right: true },
     ],
-    members.map(({ run, cost }) => [
+    group.members.map(({ run, cost }) => [
       memberNameOf(run),
       run.end?.kind === "cancelled" ? "not used" : formatRunState(out, run),
       run.record?.run ? formatProviderNames(run.record.run) : "-",
@@ -30,7 +35,18 @@ export function printMembers(out: Terminal, { members }: RunGroup, token: Token)
       formatCost(cost, token),
     ]),
   );
+  for (const run of failedReplicasOf(group)) out.paragraph(`${memberNameOf(run)}: ${run.end?.words}`);
 }
+
+const failedReplicasOf = ({ members }: RunGroup): RunOverview[] =>
+  members.slice(1).flatMap(({ run }) => (run.end?.isFailure && run.end.kind !== "member-ended" ? run : []));
+
+/** Suggests the log of the first replica that has failed. */
+export const failureStepsOf = (group: RunGroup): string[] =>
+  failedReplicasOf(group)
+    .filter(({ leases }) => leases.length > 0)
+    .slice(0, 1)
+    .map(({ name }) => `dekuper logs ${name}`);
 
 export const membersJson = ({ members }: RunGroup) =>
   members.map(({ run }) => ({

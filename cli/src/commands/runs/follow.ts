@@ -16,7 +16,7 @@ import { type Field, printFields } from "../../output/table.ts";
 import { detach, ensureStandbyProcess } from "../../runs/background.ts";
 import { displayPath, shortRunId, unambiguousRunName } from "../../runs/find-run.ts";
 import { stayOnNoticeOf } from "../../runs/going-home.ts";
-import { membersJson, printMembers } from "../../runs/member-table.ts";
+import { failureStepsOf, membersJson, printMembers } from "../../runs/member-table.ts";
 import type { Reporter } from "../../runs/reporter.ts";
 import { describeWarmMachine, runSecondsOf } from "../../runs/run-view.ts";
 import { describeRetention } from "./copies.ts";
@@ -189,6 +189,7 @@ export async function followToEnd(
       model?.print(out);
       followUp?.print(out);
       out.next(
+        ...(group ? failureStepsOf(group) : []),
         ...steps,
         ...(model?.nextFor(name) ?? []),
         ...(isWarm ? [`dekuper shell ${name}`, `dekuper stop ${name}`] : []),

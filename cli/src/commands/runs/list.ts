@@ -2,6 +2,7 @@ import type { Handler } from "../../context/handler.ts";
 import { formatCost, formatSeconds } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
 import { projectColumnFor, shortRunId, withAllowancePrefix } from "../../runs/find-run.ts";
+import { groupNameOrId } from "../../runs/member-table.ts";
 import { formatRunState, runJson, runSecondsOf } from "../../runs/run-view.ts";
 
 /** How many runs the table has without `--all`, besides older ones that are active. */
@@ -66,7 +67,8 @@ export const list: Handler<{ all?: boolean }> = async (context, _, { all = false
       const troubled = runs.filter(({ isActive, conditions }) => isActive && conditions.length > 0);
       if (troubled.length > 0)
         out.warningParagraph(`\nNeeds your attention: ${troubled.map((run) => shortRunId(run)).join(" ")}`);
-      if (unattended.length === 0) return out.next(`dekuper show ${shortRunId(troubled[0] ?? newest)}`);
+      if (unattended.length === 0)
+        return out.next(`dekuper show ${troubled[0] ? shortRunId(troubled[0]) : groupNameOrId(newest)}`);
       const names = [
         ...new Set(
           unattended.map((run) =>

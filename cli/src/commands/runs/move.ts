@@ -155,7 +155,11 @@ export const move = orGroup(moveRun, (context, group, _, options) => {
     isMeant,
     from === undefined ? "is running" : `runs at ${JSON.stringify(from)}`,
   );
-  return forEachMember(context, group, runs, ({ id }) => moveRun(context, [id], options));
+  return forEachMember(context, group, runs, ({ id, name }) => {
+    context.progress.clear();
+    context.out.note(`Moving ${name}.`);
+    return moveRun(context, [id], options);
+  });
 });
 
 function findSiteToMove(run: Run, from: string | undefined): number {

@@ -11,7 +11,7 @@ import { detach } from "../../runs/background.ts";
 import { groupName, runsOfGroup } from "../../runs/find-group.ts";
 import { describeActiveRun, displayPath } from "../../runs/find-run.ts";
 import { stayOnNoticeOf } from "../../runs/going-home.ts";
-import { memberNameOf, membersJson, printMembers } from "../../runs/member-table.ts";
+import { failureStepsOf, memberNameOf, membersJson, printMembers } from "../../runs/member-table.ts";
 import { type Reporter, WARNING_NOTICES } from "../../runs/reporter.ts";
 import { printConditions } from "../../runs/run-view.ts";
 import { followToEnd } from "./follow.ts";
@@ -139,13 +139,12 @@ export async function showRoles(context: CommandContext, group: RunGroup): Promi
         ["cost", `${money(cost)}${isActive ? " so far" : ""}${budget ? `, of ${money(budget)}` : ""}`],
         ["folder", folder && lead.leases.length > 0 ? displayPath(folder) : undefined],
       ]);
-      for (const { run } of members.slice(1))
-        if (run.end?.isFailure) out.paragraph(`${memberNameOf(run)}: ${run.end.words}`);
       for (const run of runsOfGroup(group)) if (run.isActive) printConditions(out, run, memberNameOf(run));
       if (outdated.length > 0) out.warningParagraph("\nStill running from an earlier launch:");
       for (const run of outdated) out.paragraph(describeActiveRun(session, run));
       const isOwed = members.some(({ run }) => run.state === "completed" && !run.record?.isDelivered);
       out.next(
+        ...failureStepsOf(group),
         `dekuper show ${lead.name}`,
         ...(isActive ? [`dekuper logs ${name} -f`, `dekuper stop ${name}`] : []),
         ...(isOwed && !isActive ? [`dekuper attach ${name}`] : []),

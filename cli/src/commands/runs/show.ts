@@ -30,7 +30,7 @@ import {
   resultTypedData,
   type WorkerState,
 } from "@dekuper/protocol";
-import { describeSnapshot, formatExactAmount } from "@dekuper/protocol/internal";
+import { describeSnapshot, formatExactAmount, type TaskGroup } from "@dekuper/protocol/internal";
 import type { Handler } from "../../context/handler.ts";
 import { sessionForConsumer } from "../../context/session.ts";
 import { metricsJson, printMetrics, selectMetrics } from "../../output/figures.ts";
@@ -176,7 +176,7 @@ const showRun: Handler<{ payments?: boolean; metric?: string[] }> = async (conte
           ] as const;
         }),
         ["gpu", gpusOfOffers(record?.run?.leases ?? [])],
-        ...connectionFields(statuses, names),
+        ...connectionFields(statuses, names, record?.run?.spec.group),
         ["time limit", timeLimitAt === undefined || warmUntil ? undefined : formatTime(timeLimitAt)],
         ["extended", extendedSeconds > 0 ? `by ${formatSeconds(extendedSeconds)}` : undefined],
         ["restarts", restarts > 0 ? `${restarts}` : undefined],
@@ -254,26 +254,25 @@ function describeWorkerRange({ leases }: RunOverview, site: number, status: RunS
   return ranks.length === 1 ? `worker-${first}` : `worker-${first} to worker-${ranks.at(-1)}`;
 }
 
-/** Describes the connections between a run's providers, with one row for each pair. */
+/** Describes the connections between a run's providers, with one row for each pair, or those of a replica to the other members. */
 function connectionFields(
   statuses: readonly (RunStatus | undefined)[],
   names: readonly (string | null)[],
+  group: TaskGroup | undefined,
 ): [string, string][] {
   const nameAt = (site: number) => names[site] || `provider ${site + 1}`;
   return statuses.flatMap((status, site) =>
     (status?.links ?? [])
-      .filter((link) => link.site > site)
+      .filter((link) => group !== undefined || link.site > site)
       .map(({ site: other, isUp, sent, received, roundTripMs, problem }) => {
         const delay = roundTripMs === undefined ? "" : `, ${roundTripMs} ms`;
         const state = isUp ? `up${delay}` : `down${problem === undefined ? "" : `: ${problem}`}`;
-        const isOver = [status, statuses[other]].some(
+        const isOver = [status, group ? undefined : statuses[other]].some(
           (one) => one?.phase === "ending" || one?.phase === "over",
         );
         const bytes = `${formatBytes(sent)} sent, ${formatBytes(received)} received`;
-        return ["link", `${nameAt(site)} to ${nameAt(other)}: ${isOver ? "" : `${state}; `}${bytes}`] as [
-          string,
-          string,
-        ];
+        const ends = group ? `to ${group.seats[other]?.name}` : `${nameAt(site)} to ${nameAt(other)}`;
+        return ["link", `${ends}: ${isOver ? "" : `${state}; `}${bytes}`] as [string, string];
       }),
   );
 }

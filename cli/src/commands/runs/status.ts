@@ -14,6 +14,7 @@ import {
   shortRunId,
   withAllowancePrefix,
 } from "../../runs/find-run.ts";
+import { groupNameOrId } from "../../runs/member-table.ts";
 import { rentedGpusOf } from "../../runs/rented-gpus.ts";
 import { formatRunState, printConditions, runJson } from "../../runs/run-view.ts";
 import { printStrandedRuns } from "../../runs/unattended.ts";
@@ -55,7 +56,7 @@ export const status: Handler<{ state?: string }> = async (context, args, options
       if (knownMarkets(stateFolder(context.env)).length > 1)
         out.paragraph("You have joined several markets. --market NAME shows your runs on another.");
       const own = runs.find((run) => otherProjectFolderOf(run) === undefined);
-      if (runs.length > 0) out.next(...(own ? [`dekuper stop ${shortRunId(own)}`] : []), "dekuper list");
+      if (runs.length > 0) out.next(...(own ? [`dekuper stop ${groupNameOrId(own)}`] : []), "dekuper list");
     },
   };
 };

@@ -8,7 +8,7 @@ import {
 } from "@dekuper/client/internal";
 import { originHere } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { endedBecause, formatExactAmount } from "@dekuper/protocol/internal";
+import { endedBecause, formatExactAmount, LEAD_SEAT } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult, Handler } from "../../context/handler.ts";
 import { type Session, sessionForConsumer } from "../../context/session.ts";
@@ -23,6 +23,7 @@ import {
   shortRunId,
   unambiguousRunName,
 } from "../../runs/find-run.ts";
+import { groupNameOrId } from "../../runs/member-table.ts";
 import { type Explanation, explainEnd } from "./explain-end.ts";
 
 const STATUS_TIMEOUT_MS = 2_000;
@@ -105,6 +106,13 @@ function describeStoppedRun({ token }: Session, run: RunOverview, wasOver: boole
   return `${runNameOrId(run)} ${wasOver ? "has ended already" : "is stopped"}.${cost}`;
 }
 
+function describeRestOfGroup(member: RunOverview): string {
+  const name = groupNameOrId(member);
+  return member.record?.trial?.replica?.seat === LEAD_SEAT
+    ? `It was the lead, so the other members of ${name} end too.`
+    : `The other members continue without it. \`dekuper stop ${name}\` stops them.`;
+}
+
 const stoppedRunJson = ({ taskId, id, name, state, phase, paid, cost }: RunOverview) => ({
   taskId,
   id,
@@ -132,6 +140,7 @@ async function reportStoppedRun(
     json: stoppedRunJson(run),
     print: (out) => {
       out.paragraph(describeStoppedRun(session, run, wasOver));
+      if (!wasOver && run.record?.trial?.replica) out.paragraph(describeRestOfGroup(run));
       if (others.length > 0) out.warningParagraph("Still running under this name:");
       for (const other of others) out.paragraph(describeActiveRun(session, other));
       out.next(

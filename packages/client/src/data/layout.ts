@@ -167,7 +167,7 @@ class UsedPaths {
 const SKIP_REASON_MESSAGES: Readonly<Record<string, string>> = {
   unfinished: "its save was not finished, so a restart takes the one before",
   "too-large": "it did not fit into output.maxSize",
-  name: "its name cannot be used",
+  name: "its name is taken or cannot be used",
   special: "it is no file, folder or link",
   unreadable: "it could not be read",
   "link-outside": "the link leads outside",

@@ -86,7 +86,7 @@ const RULES = {
     next: "resume",
     cause: "the command had ended at another provider",
   },
-  "lead-ended": { isFailure: false, label: "done", next: "nothing", cause: "its group's lead had ended" },
+  "lead-ended": { isFailure: false, label: "ended", next: "nothing", cause: "its group's lead had ended" },
   /** The replica returns once the lead has a provider again. */
   "lead-lost": { isFailure: true, label: "no lead", next: "move", cause: "its group's lead was lost" },
   "member-ended": {

@@ -54,12 +54,18 @@ export function findRunByNameOrId(
   const elsewhere = text.startsWith("0x")
     ? " One of the app or of another machine needs the key that has launched it."
     : "";
+  const members = known.flatMap(({ name, record }) => {
+    const { sweep, replica } = record?.trial ?? {};
+    return replica && [replica.name, replica.role, `${sweep}-${replica.role}`].includes(text) ? name : [];
+  });
+  const meant =
+    members.length > 0 ? `Did you mean ${[...new Set(members)].sort().slice(0, 4).join(" or ")}? ` : "";
   throw new DekuperError(
     "NOT_FOUND",
     text === "" ? "You have no runs yet." : `You have no run called ${text}.`,
     {
       details: { run: text },
-      hint: text === "" ? "`dekuper run --help` says how to start one." : hint + elsewhere,
+      hint: text === "" ? "`dekuper run --help` says how to start one." : meant + hint + elsewhere,
     },
   );
 }

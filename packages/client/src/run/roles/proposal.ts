@@ -47,7 +47,10 @@ async function priceGroup(
     const [{ access, task, entry }] = replicas as [(typeof replicas)[number]];
     const waits = mayWait(entry.submission, task, options) || options.waitIfBusy === true;
     const how = { stopped, trials: replicas.length, waits, signal: options.signal };
-    const asked = await proposeOrder(account, access, { ...task, budget }, how);
+    const ask = (most: bigint | undefined) => proposeOrder(account, access, { ...task, budget: most }, how);
+    let asked = await ask(budget);
+    // If one role alone exceeds the budget, the error should still name what all need together.
+    if (asked.price === undefined && budget !== undefined) asked = await ask(undefined);
     return replicas.map((start, at) => ({ ...start, proposal: priceOfReplica(asked, at) }));
   });
   const priced = (await Promise.all(pricing)).flat();

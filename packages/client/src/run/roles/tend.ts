@@ -58,18 +58,20 @@ export async function announceMembers(
   await announce().catch(() => undefined); // the lead's supervisor repeats what has failed, and reports it
 }
 
-/** Returns a role that can no longer have its minimum of replicas. One that has succeeded still counts. `now` is Unix time. */
-export function findShortRole(records: readonly ReplicaRecord[], now: number): string | undefined {
-  const isOut = ({ end }: RunRecord): boolean =>
+/**
+ * Tells whether failures have left a role below its minimum. A replica that has succeeded still counts, and one that the
+ * user has stopped lowers the minimum. `now` is Unix time.
+ */
+function hasShortRole(records: readonly ReplicaRecord[], now: number): boolean {
+  const hasFailed = ({ end }: RunRecord): boolean =>
     end !== undefined &&
-    (endRuleOf(end.kind).isFailure || end.kind === "stopped" || end.kind === "cancelled") &&
+    endRuleOf(end.kind).isFailure &&
     (end.kind !== "time-limit" || now > end.at + TIME_LIMIT_SLACK_SECONDS);
-  const roles = Map.groupBy(records, ({ trial }) => trial.replica.role);
-  return [...roles].find(
-    ([, replicas]) =>
-      replicas.filter((one) => !isOut(one)).length <
-      replicas.filter(({ trial }) => trial.replica.isRequired).length,
-  )?.[0];
+  return [...Map.groupBy(records, ({ trial }) => trial.replica.role).values()].some((replicas) => {
+    const wanted = replicas.filter(({ end }) => end?.kind !== "stopped" && end?.kind !== "cancelled");
+    const minimum = Math.min(wanted.length, replicas.filter(({ trial }) => trial.replica.isRequired).length);
+    return wanted.filter((one) => !hasFailed(one)).length < minimum;
+  });
 }
 
 /** Runs beside the lead's supervisor, whose steps may take minutes, until the signal aborts. It never throws. */
@@ -103,7 +105,7 @@ export async function tendGroup(
       );
     }
     const [own = lead] = records;
-    if (own.end === undefined && !stopRequestOf(own) && findShortRole(records, account.now()) !== undefined)
+    if (own.end === undefined && !stopRequestOf(own) && hasShortRole(records, account.now()))
       await account.update(lead.id, (now) => withStopRequest(now, "member-ended"));
   };
   while (!signal.aborted) {
