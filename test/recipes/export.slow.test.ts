@@ -172,6 +172,17 @@ it("a chat model is tuned on a JSON array, and then used", async (t) => {
     },
   );
 
+  await t.test("a training so short that bfloat16 would round it away is merged without a loss", async () => {
+    const model = "--model HuggingFaceTB/SmolLM2-135M-Instruct --gpu 0";
+    await user.run(
+      ...words(`tune atlas.json ${model} --epochs 2 --learning-rate 0.0001 --name short --to short`),
+    );
+    const run = user.start(...words("export short --to finer --yes"));
+    assert.match(await run.output(), /^verdict +The export (answers|scores) like the tuned model/m);
+    assert.doesNotMatch(await run.said(), /asks for a GPU/);
+    assert.equal(JSON.parse(user.read("finer/output/export/config.json")).dtype, "float16");
+  });
+
   await t.test("the guide's task serves the GGUF file through dekuper forward", async () => {
     const guide = readFileSync(new URL("../../docs/guides/use-a-model.md", import.meta.url), "utf8");
     user.write({ "serve.yaml": /```yaml serve\.yaml\n(.*?)```/s.exec(guide)?.[1] ?? assert.fail("no task") });

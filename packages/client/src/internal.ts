@@ -314,6 +314,7 @@ export { changesSince, type RecipeTask, recipeTaskOf, renderRecipeTask } from ".
 export {
   PARAMETER_NAMES,
   type ParameterName,
+  parametersOf,
   RECIPE_PARAMETERS,
   RECIPES,
   recipeFor,

@@ -254,7 +254,8 @@ def find_group(name: str) -> Group:
     """Returns the sweep or job array with this name."""
     status = answer(["show", "--", name], {"DEKUPER_POLLING": "1"})
     if "trials" not in status:
-        raise DekuperError({"code": "NOT_FOUND", "message": f"{name} is a single run.", "hint": "Call find."})
+        kind = "has roles" if "members" in status else "is a single run"
+        raise DekuperError({"code": "NOT_FOUND", "message": f"{name} {kind}.", "hint": "Call find."})
     return Group(name)
 
 

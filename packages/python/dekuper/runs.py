@@ -132,23 +132,21 @@ class _RunWithRoles(Run):
 
     def show(self, *metrics: str) -> Json:
         """Returns the lead's status, with the status of all `members` and their total `cost`."""
-        members = [{**run.show(*metrics), "member": member} for member, run in self._members]
-        cost = str(sum(int(status["cost"]) for status in members))
-        return {**members[0], "name": self.name, "cost": cost, "members": members}
+        return self._join([run.show(*metrics) for _, run in self._members])
 
     def wait(self, seconds_between_looks: float = 2) -> Json:
-        super().wait(seconds_between_looks)
-        for _, run in self._members[1:]:
-            run.wait(seconds_between_looks)
-        return self.show()
+        lead = super().wait(seconds_between_looks)
+        return self._join([lead, *(run.wait(seconds_between_looks) for _, run in self._members[1:])])
 
     def extend(self, by: str) -> Json:
-        statuses = self.show()["members"]
-        extended = super().extend(by)
-        for (_, run), status in zip(self._members[1:], statuses[1:]):
+        """Extends the members that are running. `more` is the most that it costs for all of them."""
+        extended = [super().extend(by)]
+        for _, run in self._members[1:]:
+            status = answer(["show", run.id], {"DEKUPER_POLLING": "1"})
             if status["leases"] and status["end"] is None:
-                run.extend(by)
-        return extended
+                extended.append(run.extend(by))
+        more = str(sum(int(one["more"] or 0) for one in extended))
+        return {"name": self.name, "more": more, "timeLimitAt": extended[0]["timeLimitAt"], "members": extended}
 
     def stop(self, *, now: bool = False) -> Json:
         stopped: Json = answer(["stop", *self._ids(), *_to_flags(now=now)])
@@ -157,12 +155,17 @@ class _RunWithRoles(Run):
     def fetch(self, to: Path | None = None) -> Json:
         """Returns the lead's result, with the results of all `members` that have run. `to` gets a folder for each."""
         statuses = self.wait()["members"]
-        results = [
-            {**run.fetch(None if to is None else os.path.join(to, member)), "member": member}
-            for (member, run), status in zip(self._members, statuses)
-            if status["leases"] or run.id == self.id
-        ]
+        results = []
+        for (member, run), status in zip(self._members, statuses):
+            if status["leases"] or run.id == self.id:
+                flags = _to_flags(to=None if to is None else os.path.join(to, member))
+                results.append({**_fetch_and_warn(["fetch", run.id, *flags]), "member": member})
         return {**results[0], "members": results}
+
+    def _join(self, statuses: Sequence[Json]) -> Json:
+        members = [{**status, "member": member} for (member, _), status in zip(self._members, statuses)]
+        cost = str(sum(int(status["cost"]) for status in members))
+        return {**members[0], "name": self.name, "cost": cost, "members": members}
 
     def _ids(self) -> list[str]:
         return [run.id for _, run in self._members]

@@ -47,23 +47,41 @@ def try_tuned() -> tuple[list[Case], Trial]:
     return cases, try_model(model, tokenizer, cases)
 
 
-def merge(folder: Path) -> None:
+def merge(folder: Path, dtype: torch.dtype | str = "auto") -> torch.dtype:
     """Merges on the CPU, whose memory also holds a model that the GPU could only train in 4 bits."""
     print("Merging the adapter into the base model.", flush=True)
-    model = with_adapter(AutoModelForCausalLM.from_pretrained(BASE, dtype="auto")).merge_and_unload()
+    model = with_adapter(AutoModelForCausalLM.from_pretrained(BASE, dtype=dtype)).merge_and_unload()
     model.save_pretrained(folder)
     tokenizer.save_pretrained(folder)
     # Transformers does not save SentencePiece's file, which the converter needs for some models.
     for path in BASE.glob("*.model"):
         shutil.copyfile(path, folder / path.name)
+    return model.dtype
 
 
-def export_merged(cases: list[Case]) -> tuple[Trial, dict]:
-    merge(EXPORT)
+def try_merged(cases: list[Case], dtype: torch.dtype) -> Trial:
     release_memory()
     print("Scoring the merged model.", flush=True)
-    model = AutoModelForCausalLM.from_pretrained(EXPORT, dtype=DTYPE, device_map="auto" if HAS_GPU else None)
-    return try_model(model, load_tokenizer(EXPORT), cases), {}
+    model = AutoModelForCausalLM.from_pretrained(EXPORT, dtype=dtype, device_map="auto" if HAS_GPU else None)
+    return try_model(model, load_tokenizer(EXPORT), cases)
+
+
+def export_merged(cases: list[Case], tuned: Trial) -> tuple[Trial, dict]:
+    """Keeps the base model's type, unless only float16 scores like the tuned model. Some models overflow in that."""
+    dtype = merge(EXPORT)
+    trial = try_merged(cases, DTYPE)
+    if dtype != torch.bfloat16 or compare(tuned, trial)["verdict"] != "different":
+        return trial, {}
+    print("Rounding to bfloat16 has lost part of the tuning. Trying float16, which is finer.", flush=True)
+    release_memory()
+    merge(EXPORT, torch.float16)
+    finer = try_merged(cases, torch.float16 if HAS_GPU else DTYPE)
+    if compare(tuned, finer)["verdict"] != "different":
+        return finer, {}
+    print("That is no better, so the export has bfloat16.", flush=True)
+    release_memory()
+    merge(EXPORT)
+    return trial, {}
 
 
 def write_modelfile(file: str, cases: list[Case]) -> int:
@@ -89,7 +107,7 @@ def export_gguf(cases: list[Case]) -> tuple[Trial, dict]:
     with tempfile.TemporaryDirectory(prefix="scratch-", dir=".") as folder:
         scratch = Path(Path(folder).name)
         merged = scratch / "merged"
-        merge(merged)
+        merge(merged, torch.float16 if quantization == "f16" else "auto")
         release_memory()
         print(f"Converting it to {path.name}.", flush=True)
         convert(merged, path, NAME, quantization)
@@ -131,7 +149,7 @@ def main() -> None:
     EXPORT.mkdir(parents=True)
     cases, tuned = try_tuned()
     release_memory()
-    exported, facts = (export_gguf if FORMAT == "gguf" else export_merged)(cases)
+    exported, facts = export_gguf(cases) if FORMAT == "gguf" else export_merged(cases, tuned)
     if SYSTEM is not None:
         shutil.copyfile(SYSTEM_FILE, EXPORT / "system.txt")
     report = {"version": 1, "name": NAME, "kind": KIND, "format": FORMAT, "hasSystem": SYSTEM is not None}

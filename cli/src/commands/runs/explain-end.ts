@@ -73,7 +73,10 @@ export async function explainEnd(context: CommandContext, run: RunOverview, end:
   const resumeRemedy =
     remedy || record.trial ? undefined : await remedyForFailedResume(context, run, rerun.again);
   const isKept = run.warmUntil !== undefined;
-  const isKeepable = (record.controller ?? record.trial ?? spec.checkpoints ?? spec.providers) === undefined;
+  // `predict` and `export` have no `--keep`.
+  const isFollowUp = /^dekuper (predict|export) /.test(rerun.again);
+  const isKeepable =
+    !isFollowUp && (record.controller ?? record.trial ?? spec.checkpoints ?? spec.providers) === undefined;
   const resume =
     end.canResume && (kind !== "failed" || hasProgressed(run))
       ? await resumeCommandOf(session, run, rerun)

@@ -1,5 +1,5 @@
 import { basename, join, resolve } from "node:path";
-import { changesSince, type RunRecord } from "@dekuper/client/internal";
+import { changesSince, parametersOf, type RunRecord, recipeFor } from "@dekuper/client/internal";
 import { DekuperError, isRemote, parseGpu } from "@dekuper/protocol";
 import { parseFlagValue } from "../../../base/arguments.ts";
 import type { CommandContext } from "../../../context/context.ts";
@@ -26,6 +26,7 @@ export const tune: Handler<TuneFlags> = async (context, [path = ""], flags) => {
   parseFlagValue("--gpu", () => parseGpu(flags.gpu ?? 0));
   if (flags.check) {
     const data = await requireGoodData(context, path, flags);
+    parametersOf(recipeFor(data.kind, data.language), flags); // throws for a bad setting
     return {
       json: { data },
       print: (out) => {

@@ -42,7 +42,11 @@ function explainUnreadable(cause: unknown): never {
   if (syscall === undefined) throw cause;
   const message =
     code === "ENOENT" ? `There is no file or folder ${path}.` : `${path} cannot be read: ${code}.`;
-  throw new DekuperError("INPUT_MISSING", message, { cause, details: { path } });
+  throw new DekuperError("INPUT_MISSING", message, {
+    cause,
+    details: { path },
+    hint: "Name the run first, and then the file: dekuper predict RUN FILE.",
+  });
 }
 
 /** The reader's own hint has the flags of `dekuper tune`. */

@@ -28,7 +28,7 @@ function resourcesOf({ spec }: TunedRun, hours: number, storageOf: (trained: num
   const { gpus, gpuModel, vCpus, memoryMiB, storageMiB } = spec.resources;
   const share = (amount: number): number => Math.ceil(amount / Math.max(1, gpus));
   return {
-    ...(gpus > 0 && { gpu: gpuModel ? `1x ${gpuModel}` : 1 }),
+    gpu: gpus === 0 ? 0 : gpuModel ? `1x ${gpuModel}` : 1,
     cpu: share(vCpus),
     memory: formatMiB(share(memoryMiB)),
     storage: formatMiB(storageOf(share(storageMiB))),
@@ -140,7 +140,7 @@ function copyTaskOf(tuned: TunedRun, format: ExportFormat, output: TaskFile["out
   if (output === undefined)
     throw refuse(
       "format",
-      `${tuned.name} is a classifier, so its result has the whole model already, in output/model.`,
+      `${tuned.name} is a classifier, so its result folder has the whole model already, in output/model.`,
       msg`Use that folder${onCommandLine(", or publish it with --publish ORG/NAME")}.`,
     );
   return {

@@ -114,7 +114,9 @@ export function sizeRecipe(
     // A checkpoint has the weights, Adam's two moments and the best weights, in 32 bits.
     estimate: { trainingSeconds: Math.ceil(seconds), checkpointBytes: Math.ceil(16 * trainedWeights) },
     resources: {
-      ...(count > 0 ? { gpu: model ? (request.gpu as string) : `${count}x ${gigabytes}GB+` } : { cpu: 2 }),
+      ...(count > 0
+        ? { gpu: model ? (request.gpu as string) : `${count}x ${gigabytes}GB+` }
+        : { gpu: 0, cpu: 2 }),
       // A real GPU comes with its share of the machine's memory and disk.
       ...(!isReal && {
         memory: `${processes * (1 + gibibytes(trainedBytes + 2 ** 29))}Gi`,
