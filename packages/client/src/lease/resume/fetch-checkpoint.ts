@@ -32,6 +32,9 @@ export async function fetchCheckpoint(options: Options): Promise<DownloadSummary
       previous === true
         ? "Neither the provider nor this machine has a checkpoint before the run's last one."
         : "The run has saved nothing in $CHECKPOINT_DIR.",
+      {
+        hint: "Files in the working folder and in /output come with `dekuper fetch`, once the run has ended.",
+      },
     );
   const spec = run.spec && { ...run.spec, output: { maxBytes: run.spec.resources.storageMiB * 2 ** 20 } };
   return downloadAndCommit({ key, sink, bundles, spec, onProgress });
