@@ -180,7 +180,7 @@ it("a chat model is tuned on a JSON array, and then used", async (t) => {
     const run = user.start(...words("export short --to finer --yes"));
     assert.match(await run.output(), /^verdict +The export (answers|scores) like the tuned model/m);
     assert.doesNotMatch(await run.said(), /asks for a GPU/);
-    assert.equal(JSON.parse(user.read("finer/output/export/config.json")).dtype, "float16");
+    assert.equal(JSON.parse(user.read("finer/output/export/config.json")).dtype, "float32");
   });
 
   await t.test("the guide's task serves the GGUF file through dekuper forward", async () => {

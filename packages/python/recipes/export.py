@@ -50,6 +50,7 @@ def try_tuned() -> tuple[list[Case], Trial]:
 def merge(folder: Path, dtype: torch.dtype | str = "auto") -> torch.dtype:
     """Merges on the CPU, whose memory also holds a model that the GPU could only train in 4 bits."""
     print("Merging the adapter into the base model.", flush=True)
+    release_memory()
     model = with_adapter(AutoModelForCausalLM.from_pretrained(BASE, dtype=dtype)).merge_and_unload()
     model.save_pretrained(folder)
     tokenizer.save_pretrained(folder)
@@ -67,20 +68,23 @@ def try_merged(cases: list[Case], dtype: torch.dtype) -> Trial:
 
 
 def export_merged(cases: list[Case], tuned: Trial) -> tuple[Trial, dict]:
-    """Keeps the base model's type, unless only float16 scores like the tuned model. Some models overflow in that."""
-    dtype = merge(EXPORT)
+    """Keeps the base model's type, unless only a finer one scores like the tuned model."""
+    own = merge(EXPORT)
     trial = try_merged(cases, DTYPE)
-    if dtype != torch.bfloat16 or compare(tuned, trial)["verdict"] != "different":
+    if compare(tuned, trial)["verdict"] != "different":
         return trial, {}
-    print("Rounding to bfloat16 has lost part of the tuning. Trying float16, which is finer.", flush=True)
-    release_memory()
-    merge(EXPORT, torch.float16)
-    finer = try_merged(cases, torch.float16 if HAS_GPU else DTYPE)
-    if compare(tuned, finer)["verdict"] != "different":
-        return finer, {}
-    print("That is no better, so the export has bfloat16.", flush=True)
-    release_memory()
-    merge(EXPORT)
+    # Float32 is known to fit only if the tuned model has just run in it.
+    candidates = [torch.float16] if HAS_GPU else [torch.float16, torch.float32]
+    finer = [dtype for dtype in candidates if torch.finfo(dtype).eps < torch.finfo(own).eps]
+    for dtype in finer:
+        print(f"It scores differently. Trying {str(dtype).removeprefix('torch.')}, which rounds less.", flush=True)
+        merge(EXPORT, dtype)
+        other = try_merged(cases, dtype if HAS_GPU else DTYPE)
+        if compare(tuned, other)["verdict"] != "different":
+            return other, {}
+    if finer:
+        print("That does not help, so the export keeps the base model's type.", flush=True)
+        merge(EXPORT)
     return trial, {}
 
 
