@@ -150,8 +150,8 @@ it("orders nothing unless each role's minimum has room, and fits the budget", as
   const poor = await user.start("run", path, "--json", "--yes", "--budget", "1").json<Failure>(1);
   assert.match(poor.error.message, /each role's minimum may cost .* together, and the budget is 1\.00/);
   assert.deepEqual(await orders(), []);
-  // The replicas that did fit have given their machines back.
-  await network.user.json("run", network.user.task("all", "true", { gpu: "8x H100" }));
+  // The replicas that did fit hold their machines only until the node misses their client.
+  await network.user.json("run", network.user.task("all", "true", { gpu: "8x H100" }), "--wait");
 });
 
 it("Python's handle acts on all members", async () => {
