@@ -178,7 +178,10 @@ export function SweepRow({
         {diverged > 0 && <small>{diverged} diverged</small>}
       </div>
       <div className={styles.machine}>
-        <span>{entry?.note && `${describeMachine(entry.note)} ${hasRoles ? "for the lead" : "each"}`}</span>
+        <span>
+          {entry?.note &&
+            (hasRoles ? `Lead: ${describeMachine(entry.note)}` : `${describeMachine(entry.note)} each`)}
+        </span>
       </div>
       <div className={styles.figure}>
         <span>{value !== undefined && formatMetricValue(value)}</span>

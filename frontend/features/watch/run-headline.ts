@@ -25,7 +25,7 @@ export function endHeadline({ kind, words }: EndSummary): RunHeadline {
   return {
     title: label.replace(/^./, (first) => first.toUpperCase()),
     text: words || undefined,
-    tone: isFailure ? "bad" : kind === "succeeded" ? "good" : "warning",
+    tone: isFailure ? "bad" : kind === "succeeded" ? "good" : kind === "lead-ended" ? "neutral" : "warning",
     isLive: false,
     hasFailed: isFailure,
   };

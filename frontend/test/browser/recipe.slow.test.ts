@@ -196,7 +196,8 @@ it(
     await panel.getByText("red/notes.png: it is damaged").waitFor();
     await button(page, "Continue without it").click();
     await untilPriced(page);
-    assert.deepEqual(await panel.getByRole("listitem").allInnerTexts(), ["red 10", "venv 10"]);
+    const labels = panel.getByRole("list", { name: "Labels" }).getByRole("listitem");
+    assert.deepEqual(await labels.allTextContents(), ["red 10", "venv 10"]);
     assert.equal((await draftTaskOf(page)).env.RECIPE, "image-classifier");
     await until("a thumbnail", () => page.evaluate('document.querySelector("td img").naturalWidth === 300'));
     await looksRight(page, "recipe-images");
