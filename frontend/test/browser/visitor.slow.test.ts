@@ -6,6 +6,7 @@ import type { Locator } from "playwright-core";
 import { until } from "../../../test/kit/until.ts";
 import { launchBrowser, looksRight, newProfile } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
+import { chooseStart } from "../form-page.ts";
 import { serveOverHttps } from "../https-site.ts";
 import { startLocalMarket } from "../local-market.ts";
 import { firstViewKb } from "../scripts-size.ts";
@@ -82,6 +83,7 @@ it("a first visit", async (t) => {
     await expectPrice(page.getByRole("table", { name: "Machines" }));
     await openPage(page, url, "GPUs");
     await link("Use H100 (simulated)").click();
+    await chooseStart(page, "Your script");
     await expectPrice(button(page, RUN));
   });
 
