@@ -28,7 +28,15 @@ export interface Report {
   readonly reached: readonly string[];
 }
 
-const { first, last, fault = "", isManaged, isSweep, hasRoles, enough }: Request = JSON.parse(process.argv[2] ?? "");
+const {
+  first,
+  last,
+  fault = "",
+  isManaged,
+  isSweep,
+  hasRoles,
+  enough,
+}: Request = JSON.parse(process.argv[2] ?? "");
 const { playHistory } = await withPatches(
   [OLD_FAULTS[fault] ?? MISSING_GUARDS[fault] ?? SWEEP_FAULTS[fault] ?? []].flat(),
   async () => {

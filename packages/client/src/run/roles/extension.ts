@@ -28,7 +28,7 @@ export async function confirmTogether<Result>(
   });
   await Promise.all(started.map(({ priced }) => priced))
     .then(() => (proposals.length > 0 ? confirm(totalOf(runs, proposals)) : undefined))
-    .then(answer.resolve, answer.reject);
+    .then(answer.resolve, answer.reject); // awaited below
   await Promise.allSettled(started.map(({ done }) => done)); // the first failure is thrown below
   await answer.promise;
   return Promise.all(started.map(({ done }) => done));

@@ -93,9 +93,13 @@ export async function launchGroup(lead: StepContext): Promise<void> {
 function requireNoneStopped(records: readonly ReplicaRecord[]): void {
   const stopped = records.find((one) => one.trial.replica.isRequired && (one.end ?? stopRequestOf(one)));
   if (stopped !== undefined)
-    throw new DekuperError("WRONG_STATE", `${stopped.trial.replica.name} has ended, and the run needs it to start.`, {
-      hint: "Run the task again.",
-    });
+    throw new DekuperError(
+      "WRONG_STATE",
+      `${stopped.trial.replica.name} has ended, and the run needs it to start.`,
+      {
+        hint: "Run the task again.",
+      },
+    );
 }
 
 /** Returns the context in which the lead's supervisor acts for a member. */

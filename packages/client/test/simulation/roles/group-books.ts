@@ -76,7 +76,8 @@ export class GroupBooks implements PodObserver, ChainObserver {
   onRecord(program: Program, { id, name, trial, end }: RunRecord, before: RunRecord | undefined): void {
     const book = this.#confirmed.get(program);
     if (before === undefined && trial?.replica?.seat === LEAD_SEAT && book !== undefined) book.leadId = id;
-    if (end !== undefined && before?.end === undefined) program.note(`ends ${name} ${short(id)}: ${end.kind}`);
+    if (end !== undefined && before?.end === undefined)
+      program.note(`ends ${name} ${short(id)}: ${end.kind}`);
   }
 
   onOrderSent(taskId: Hex): void {
@@ -84,7 +85,10 @@ export class GroupBooks implements PodObserver, ChainObserver {
     const prepared = this.#providers.flatMap(({ groups }) => [...groups.values()]);
     const missing = book.required.find((one) => !prepared.some((it) => it.id === book.id && it.seat === one));
     if (missing !== undefined)
-      this.#world.fail("a group starts whole", `${name} is ordered before ${book.names[missing]} is prepared.`);
+      this.#world.fail(
+        "a group starts whole",
+        `${name} is ordered before ${book.names[missing]} is prepared.`,
+      );
     const isFailed = this.#membersOf(book).some((one) => stopRequestOf(one)?.why?.reason === "member-ended");
     if (isFailed && book.pods[LEAD_SEAT]?.length === 0)
       this.#world.fail("a group starts whole", `${name} is ordered after the launch has failed.`);
@@ -99,7 +103,13 @@ export class GroupBooks implements PodObserver, ChainObserver {
     const before = book.pods[seat] as Pod[];
     world.note(`${short(taskId)} is ${name} of group ${short(book.id)}, at ${pod.site.name}`);
     // A move keeps the old machine until the new one has the key.
-    const twin = before.find((other) => this.#isPaid(other) && other.status().drainAt === undefined && other.pause === undefined && other.stopped?.why?.reason !== "drained");
+    const twin = before.find(
+      (other) =>
+        this.#isPaid(other) &&
+        other.status().drainAt === undefined &&
+        other.pause === undefined &&
+        other.stopped?.why?.reason !== "drained",
+    );
     if (twin) world.fail("nothing is paid twice", `${name} is still paid as ${short(twin.taskId)}.`);
     if (!book.required.includes(seat)) world.reached.add("further replica");
     if (before.length > 0) world.reached.add(seat === LEAD_SEAT ? "replaced lead" : "replaced replica");
@@ -158,7 +168,9 @@ export class GroupBooks implements PodObserver, ChainObserver {
 
   /** `isSupervised` is true if a process that follows the newest group is alive. */
   check(isSupervised: boolean): void {
-    const isTroubled = this.#providers.some(({ state, isBusy, drainAt }) => state !== "up" || isBusy || drainAt);
+    const isTroubled = this.#providers.some(
+      ({ state, isBusy, drainAt }) => state !== "up" || isBusy || drainAt,
+    );
     if (isTroubled || !isSupervised || this.#world.now < this.#chain.outageUntil) this.disturb();
     for (const book of this.books.values()) {
       const cost = this.costOf(book);
@@ -175,7 +187,9 @@ export class GroupBooks implements PodObserver, ChainObserver {
       const members = this.#membersOf(book);
       const isLaunched = book.pods[LEAD_SEAT]?.some(({ round }) => round?.startedAt !== undefined);
       // Replicas use up their time while the lead has no provider, and a failed launch stops them itself.
-      const hasCause = members.slice(1).some(({ end }) => /^(time-limit|member-ended)$/.test(end?.kind ?? ""));
+      const hasCause = members
+        .slice(1)
+        .some(({ end }) => /^(time-limit|member-ended)$/.test(end?.kind ?? ""));
       if (members[LEAD_SEAT]?.end?.kind === "member-ended" && isLaunched && !hasCause && !book.mayFallShort)
         this.#world.fail("a group stays whole", `Its members are ${members.map(({ end }) => end?.kind)}.`);
       const paid = book.pods.flat().find((pod) => this.#isPaid(pod));
@@ -188,7 +202,8 @@ export class GroupBooks implements PodObserver, ChainObserver {
     const lead = pods[LEAD_SEAT]?.at(-1);
     if (lead === undefined || leadEndedAt === undefined) return;
     for (const pod of pods.slice(1).flat()) {
-      const isTold = pod.members.some(({ taskId }) => taskId === lead.taskId) && lead.site.silentAt < leadEndedAt;
+      const isTold =
+        pod.members.some(({ taskId }) => taskId === lead.taskId) && lead.site.silentAt < leadEndedAt;
       const since = Math.max(leadEndedAt, pod.site.silentAt, pod.lease?.orderedAt ?? 0);
       if (this.#isPaid(pod) && this.#world.now > since + FOLLOW_SECONDS + (isTold ? 0 : LEAD_TIMEOUT_SECONDS))
         this.#world.fail("billing ends with the lead", `${short(pod.taskId)} is still paid.`);
@@ -197,7 +212,9 @@ export class GroupBooks implements PodObserver, ChainObserver {
 
   /** While the lead works, each role has its minimum, and each node knows where the others are. */
   #requireWhole(book: Book): void {
-    const seated = book.pods.flatMap((pods, seat) => pods.flatMap((pod) => (pod.isWorking ? { pod, seat } : [])));
+    const seated = book.pods.flatMap((pods, seat) =>
+      pods.flatMap((pod) => (pod.isWorking ? { pod, seat } : [])),
+    );
     const lead = seated.find(({ seat }) => seat === LEAD_SEAT)?.pod;
     if (lead === undefined || lead.stopped !== undefined) return;
     const isAtLimit = book.pods.flat().some(({ round }) => round?.result?.statement.outcome === "TimeLimit");
@@ -218,7 +235,9 @@ export class GroupBooks implements PodObserver, ChainObserver {
 
   #membersOf({ leadId }: Book): RunRecord[] {
     const { records } = this.#machine;
-    return (leadId && records.get(leadId)?.trial?.replica?.members.flatMap((id) => records.get(id) ?? [])) ?? [];
+    return (
+      (leadId && records.get(leadId)?.trial?.replica?.members.flatMap((id) => records.get(id) ?? [])) ?? []
+    );
   }
 
   #find(taskId: Hex): { readonly book: Book; readonly seat: number; readonly name: string } {

@@ -101,7 +101,8 @@ class RolesHistory {
       else provider.state = state;
       this.#lasting(`${provider.name} is ${state}`, () => Object.assign(provider, { state: "up" }));
     };
-    const setBusy = (isBusy: boolean): unknown => this.#providers.map((one) => Object.assign(one, { isBusy }));
+    const setBusy = (isBusy: boolean): unknown =>
+      this.#providers.map((one) => Object.assign(one, { isBusy }));
     const events: Record<typeof event, () => unknown> = {
       "lost lead": () => cutOff(hosting(true), "lost"),
       "lost lead without a supervisor": () => {
@@ -138,8 +139,7 @@ class RolesHistory {
       attach: () => this.#attach(),
       repeat: () => this.#submit({}),
       extend: () => this.#terminal.spawn("extends the group", (dekuper) => this.#extend(dekuper)),
-      stop: () =>
-        this.#terminal.spawn("stops the group", (dekuper) => this.#stop(dekuper, "rl")),
+      stop: () => this.#terminal.spawn("stops the group", (dekuper) => this.#stop(dekuper, "rl")),
       "stop of a replica": () =>
         this.#terminal.spawn("stops rollout-0", (dekuper) => this.#stop(dekuper, "rl-rollout-0")),
       resume: () => this.#submit({ resume: true, ifRunning: "replace" }),
@@ -210,7 +210,11 @@ class RolesHistory {
         const names = replicas.map(({ name }) => name);
         const required = replicas.flatMap(({ seat, isRequired }) => (isRequired ? seat : []));
         const mayFallShort = file.budget !== AMPLE_BUDGET;
-        books.open({ id, names, required, mayFallShort, isResumed: options.resume === true }, proposal, program);
+        books.open(
+          { id, names, required, mayFallShort, isResumed: options.resume === true },
+          proposal,
+          program,
+        );
       };
       const group = await dekuper.startRoles(submissions, { ...options, wait, confirm }).catch((error) => {
         const book = books.books.get(id);

@@ -40,7 +40,12 @@ class SweepHistory {
     const around = { world, chain: this.#chain, observer: this.#books };
     this.#providers = [2_000_000n, 2_400_000n].map((rate, at) => new Provider(around, at + 1, rate));
     const [providers, machine] = [this.#providers, this.#machine];
-    this.#terminal = new Terminal({ ...around, machine, providers, trust: new Trust(around, providers, machine) });
+    this.#terminal = new Terminal({
+      ...around,
+      machine,
+      providers,
+      trust: new Trust(around, providers, machine),
+    });
     this.#secrets = world.random.chance(0.3) ? SECRETS : [];
     this.#steps = this.#shuffled(STEPS).slice(0, 2);
   }
