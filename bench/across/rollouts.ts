@@ -17,6 +17,8 @@ const LINE = { mbit: 100, roundTripMs: 50 };
 const WIDTHS = [64, 512] as const;
 /** They include the start of TRL's rollout process. */
 const WARM_UP_STEPS = 10;
+/** A model that has solved the task gets equal rewards, and TRL drops such rollouts, which would lengthen the steps. */
+const LEARNING_RATE = 1e-6;
 const SERVERS = ["rollout-0", "rollout-1"];
 
 /** Measures `examples/rl` with its two rollout servers behind a long line, and beside the trainer. */
@@ -48,12 +50,13 @@ export async function measureRollouts(steps = 100): Promise<Report> {
       row("all traffic from them per step, kB", "receivedKB"),
     ],
   );
-  const method = `These are paid runs of \`examples/rl\`, with TRL's trainer and two stand-ins for vLLM, which share this machine's cores. Each model trains once with the servers at a second provider, over ${LINE.mbit} Mbit/s with a ${LINE.roundTripMs} ms round trip, and once with all roles at one. Times are TRL's own, over ${steps} steps after the first ${WARM_UP_STEPS}. Waiting covers rollouts and syncs, and each step syncs an adapter of rank 8. Traffic is counted on the link, with all headers. The machine's load average was ${rounded(loadavg()[0] ?? 0, 0)}.`;
+  const method = `These are paid runs of \`examples/rl\`, with TRL's trainer and two stand-ins for vLLM, which share this machine's cores. Each model trains once with the servers at a second provider, over ${LINE.mbit} Mbit/s with a ${LINE.roundTripMs} ms round trip, and once with all roles at one. Times are TRL's own, over ${steps} steps after the first ${WARM_UP_STEPS}, with a learning rate so low that all steps need equally many rollouts. Waiting covers rollouts and syncs, and each step syncs an adapter of rank 8. Traffic is counted on the link, with all headers. The machine's load average was ${rounded(loadavg()[0] ?? 0, 0)}.`;
   return { figures: { rollouts }, section: { title: "Rollouts at another provider", table, method } };
 }
 
 async function compare(user: User, trainersNode: string, width: number, steps: number) {
-  const flags = ["--env", `WIDTH=${width}`, "--env", `STEPS=${WARM_UP_STEPS + steps}`];
+  const env = [`WIDTH=${width}`, `STEPS=${WARM_UP_STEPS + steps}`, `LEARNING_RATE=${LEARNING_RATE}`];
+  const flags = env.flatMap((variable) => ["--env", variable]);
   const local = await train(user, [...flags, "--only", trainersNode]);
   const remote = await train(user, flags);
   if (remote.sentBytes < remote.loadedBytes || local.sentBytes > local.loadedBytes / 2)

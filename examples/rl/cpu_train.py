@@ -1,6 +1,7 @@
 """Runs train.py on CPUs, with the model of cpu_model.py. It replaces the two functions of TRL that need a GPU."""
 
 import logging
+import os
 from types import SimpleNamespace
 
 import torch
@@ -56,7 +57,7 @@ if __name__ == "__main__":
     save_model("model")
     train(
         "model",
-        learning_rate=0.1 / WIDTH,
+        learning_rate=float(os.environ.get("LEARNING_RATE", 0.1 / WIDTH)),
         max_completion_length=8,
         token_budget=256,
         use_cpu=True,
