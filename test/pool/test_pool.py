@@ -319,6 +319,15 @@ class Losses(PoolTest):
 
 
 class Routes(PoolTest):
+    def test_requests_to_a_server_share_its_connections(self):
+        (replica,) = self.started(1)
+        for _ in range(20):
+            self.assertEqual(call(self.port, "GET", "/v1/models")[0], 200)
+        # This table also lists the connections that were closed a moment ago.
+        rows = [line.split()[1:3] for line in Path("/proc/net/tcp").read_text().splitlines()[1:]]
+        ours = {frozenset(ends) for ends in rows if any(end.endswith(f":{replica.port:04X}") for end in ends)}
+        self.assertLess(len(ours), 10)
+
     def test_metrics_list_every_server(self):
         lines = [f'vllm:kv_cache_usage_perc{{server="{one.name}",engine="0"}} 0.5\n' for one in self.started(2)]
         self.assertEqual(call(self.port, "GET", "/metrics"), (200, "".join(lines)))

@@ -60,7 +60,7 @@ class _Server:
 class Front:
     def __init__(self, servers: Mapping[str, Address], share: Path, scratch: Path, timeout: float) -> None:
         self._share, self._scratch, self._timeout = Path(os.path.realpath(share)), scratch, timeout
-        self._servers = [_Server(name, Client(address, timeout)) for name, address in servers.items()]
+        self._servers = [_Server(name, Client(at, timeout, keeps_alive=True)) for name, at in servers.items()]
         self._adapters: dict[str, _Adapter] = {}  # oldest first
         self._open_requests: Counter[str] = Counter()  # by model
         self._state = threading.Condition()

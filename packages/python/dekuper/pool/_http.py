@@ -1,14 +1,15 @@
-"""The little of HTTP that both sides of the pool need: one request a connection, and answers that fit in memory."""
+"""The little of HTTP that both sides of the pool need: bodies of a known length, and answers that fit in memory."""
 
 from __future__ import annotations
 
 import json
 import os
+import select
 import socket
 import socketserver
 import zlib
 from collections.abc import Iterable, Mapping
-from contextlib import closing, suppress
+from contextlib import suppress
 from http.client import HTTPConnection, HTTPException
 from http.server import BaseHTTPRequestHandler
 from typing import Any, Callable, NamedTuple, Tuple
@@ -56,6 +57,8 @@ class Answer(NamedTuple):
 
 class Request(BaseHTTPRequestHandler):
     server: Listener
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
     unread_bytes = 0
 
     @property
@@ -90,6 +93,9 @@ class Request(BaseHTTPRequestHandler):
         self.send_response(answer.status)
         self.send_header("Content-Type", answer.content_type)
         self.send_header("Content-Length", str(len(answer.body)))
+        # The rest of such a request's body would be read as the next request.
+        if answer.status == 400 or "Transfer-Encoding" in self.headers:
+            self.send_header("Connection", "close")
         if answer.is_deflated:
             self.send_header("Content-Encoding", "deflate")
         self.end_headers()
@@ -119,10 +125,14 @@ class Listener(socketserver.ThreadingTCPServer):
 
 
 class Client:
-    def __init__(self, address: Address, connect_timeout: float | None = None) -> None:
+    """With `keeps_alive`, it reuses its connections, because opening one at another provider costs a round trip."""
+
+    def __init__(self, address: Address, connect_timeout: float | None = None, keeps_alive: bool = False) -> None:
         self._address = address
         self._connect_timeout = connect_timeout
+        self._keeps_alive = keeps_alive
         self._sockets: set[socket.socket] = set()
+        self._idle: list[HTTPConnection] = []
 
     def call(
         self,
@@ -132,19 +142,25 @@ class Client:
         headers: Mapping[str, str] | None = None,
         timeout: float | None = None,
     ) -> Answer:
-        with closing(HTTPConnection(*self._address, timeout=self._connect_timeout)) as connection:
+        connection = self._take_idle() or HTTPConnection(*self._address, timeout=self._connect_timeout)
+        if connection.sock is None:
             connection.connect()
-            own = connection.sock
+        own, is_reusable = connection.sock, False
+        self._sockets.add(own)
+        try:
             own.settimeout(timeout)
-            self._sockets.add(own)
-            try:
-                connection.request(method, path, body, {"Content-Type": "application/json", **(headers or {})})
-                with connection.getresponse() as response:
-                    data = response.read(MAX_BODY_BYTES)
-                    if response.length or response.read(1):
-                        raise HTTPException("the answer was cut off, or is too large")
-            finally:
-                self._sockets.discard(own)
+            connection.request(method, path, body, {"Content-Type": "application/json", **(headers or {})})
+            with connection.getresponse() as response:
+                data = response.read(MAX_BODY_BYTES)
+                if response.length or response.read(1):
+                    raise HTTPException("the answer was cut off, or is too large")
+            is_reusable = self._keeps_alive and not response.will_close
+        finally:
+            self._sockets.discard(own)
+            if is_reusable:
+                self._idle.append(connection)
+            else:
+                connection.close()
         if response.getheader("Content-Encoding") == "deflate":
             inflater = zlib.decompressobj()
             data = inflater.decompress(data, MAX_BODY_BYTES)
@@ -153,7 +169,20 @@ class Client:
         return Answer(response.status, data, response.getheader("Content-Type", "application/json"))
 
     def break_calls(self) -> None:
-        """Makes the calls that are under way fail."""
+        """Makes the calls that are under way fail, and closes the idle connections."""
+        while idle := self._take_idle():
+            idle.close()
         for one in self._sockets.copy():
             with suppress(OSError):
                 one.shutdown(socket.SHUT_RDWR)
+
+    def _take_idle(self) -> HTTPConnection | None:
+        """Returns an idle connection that the other side has not closed."""
+        with suppress(IndexError):
+            while connection := self._idle.pop():
+                poll = select.poll()
+                poll.register(connection.sock, select.POLLIN)
+                if not poll.poll(0):
+                    return connection
+                connection.close()
+        return None
