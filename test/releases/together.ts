@@ -168,7 +168,7 @@ export async function describeTogether(release: Release): Promise<void> {
         const resources = { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "5m" };
         user.write({ "duo.yaml": JSON.stringify({ name: "duo", template: "batch", resources, roles }) });
         const refusal = await user.start("run", "duo.yaml", "--yes", "--json").output(1);
-        assert.match(JSON.parse(refusal).error.message, /^server.*tasks with roles/s);
+        assert.match(JSON.parse(refusal).error.message, /^server.*must upgrade.*roles/s);
         assert.deepEqual(await user.json("list"), []);
       });
 

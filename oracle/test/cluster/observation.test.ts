@@ -259,7 +259,7 @@ describe("agents of other releases", () => {
   const current = {
     ...atWait,
     features: [
-      ..."restore mask-secrets extend volumes keep torch torch-shards shards long-grace saves split split-downloads private-files pod-checks inherit exclude slurm slurm-site setup-inputs signal".split(
+      ..."restore mask-secrets extend volumes keep torch torch-shards shards long-grace saves split split-downloads private-files pod-checks inherit exclude slurm slurm-site setup-inputs signal roles".split(
         " ",
       ),
       "of-a-later-release",

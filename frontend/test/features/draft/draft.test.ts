@@ -63,7 +63,9 @@ describe("the app and the command make the same spec", () => {
     it(`of examples/${path}`, async (t) => {
       const folder = scratchFolder();
       cpSync(join(examples, path, ".."), folder, { recursive: true });
-      await assertSameSpec(t, await dropped(folder), folder);
+      const draft = await dropped(folder);
+      if (taskFileOf(draft).roles === undefined) await assertSameSpec(t, draft, folder);
+      else await assert.rejects(inApp(draft), { hint: /The app's form.* take no roles/ });
     });
 
   for (const inputs of [
