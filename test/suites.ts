@@ -103,7 +103,16 @@ const waiting: readonly Suite[] = [
   nodeTests({
     group: "browser",
     name: "dApp",
-    files: ["frontend/test/browser/**/*.test.ts"],
+    files: ["frontend/test/browser/**/!(*.slow).test.ts"],
+    flags: ["--import=./test/kit/steady-network.ts"],
+    concurrency: 2,
+    needs: ["contracts", "chromium"],
+  }),
+  // Some of these install packages, and so stay in the machine's network.
+  nodeTests({
+    group: "browser",
+    name: "dApp",
+    files: ["frontend/test/browser/**/*.slow.test.ts"],
     concurrency: 2,
     needs: ["contracts", "chromium"],
   }),
