@@ -230,6 +230,8 @@ class RolesHistory {
     const [world, books] = [this.#world, this.#books];
     world.note("nothing new goes wrong from now on");
     world.isCalm = true;
+    // A command that begins during an outage fails, and would leave the group without a supervisor.
+    await world.clock.delay(Math.max(0, Math.ceil(this.#chain.outageUntil - world.now)) * 1_000);
     do {
       if (this.#followers.size === 0) await this.#attach();
       await world.clock.delay(60_000);
