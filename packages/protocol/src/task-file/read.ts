@@ -188,7 +188,7 @@ export function withLine(error: DekuperError, text: string, fileName: string): D
   const { root, lineOf } = readYaml(text, fileName);
   const keys = field.split(".");
   const own = normalizeScopes(root).find(({ path }) => role !== undefined && path[1] === role);
-  // A field that is missing altogether belongs into the role.
+  // A field that is missing altogether belongs in the role.
   const isOwn = own !== undefined && (own.fields.hasIn(keys) || !root.hasIn(keys));
   const line = lineOf(isOwn ? [...own.path, ...keys] : keys);
   const {
