@@ -100,6 +100,7 @@ export { tidyCurves } from "./task/curves/libraries.ts";
 export { LogCurves } from "./task/curves/log.ts";
 export { advertisedGpuGb, omittedWords, splitGpuRequest } from "./task/gpu.ts";
 export {
+  hostnameInGroup,
   LEAD_SEAT,
   LEAD_TIMEOUT_SECONDS,
   MAX_MESH_WORKERS,

@@ -1,10 +1,10 @@
-import type { TaskGroup } from "@dekuper/protocol/internal";
+import { hostnameInGroup, type TaskGroup } from "@dekuper/protocol/internal";
 import type { EnvVariableDefinition } from "./variable.ts";
 
 /** Returns the host names of all workers of a group, by mesh rank: `trainer`, `trainer-w1`, `rollout-0` and so on. */
 export function groupHostnamesOf({ seats }: Pick<TaskGroup, "seats">): readonly string[] {
   return seats.flatMap(({ name, workers }) =>
-    Array.from({ length: workers }, (_, worker) => (worker === 0 ? name : `${name}-w${worker}`)),
+    Array.from({ length: workers }, (_, worker) => hostnameInGroup(name, worker)),
   );
 }
 
