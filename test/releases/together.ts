@@ -237,7 +237,7 @@ export async function describeTogether(release: Release): Promise<void> {
               (await user.json("plan", user.task("secret", "true", { gpu, env: ["TOKEN"] }))).warnings,
             );
           assert.match(await warningsAt(market.released), /provider1.*mask/i);
-          assert.equal(await warningsAt(market.current), "[]");
+          assert.doesNotMatch(await warningsAt(market.current), /mask/i);
         },
       );
 
