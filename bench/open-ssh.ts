@@ -3,7 +3,7 @@ import { mkdirSync } from "node:fs";
 import { freePort } from "../devnet/market/src/ports.ts";
 import { Program } from "../test/kit/program.ts";
 
-/** An sshd on loopback, and the words that reach it. */
+/** An sshd, and the words that reach it. */
 export interface OpenSsh extends AsyncDisposable {
   readonly ssh: readonly string[];
   readonly host: string;
@@ -16,14 +16,17 @@ const UNPACK = `apt-get download -qq openssh-server libwrap0 2>/dev/null; for fi
 const SERVE = `mount --bind passwd /etc/passwd; mount -t tmpfs run /run; mkdir -m 755 /run/sshd
   if [ -d usr/lib/openssh ]; then mount --bind usr/lib/openssh /usr/lib/openssh; fi
   LD_LIBRARY_PATH=$(echo "$PWD"/usr/lib/*-linux-gnu) exec "$PWD/usr/sbin/sshd" -De -f /dev/null -h "$PWD/host" \\
-    -o "ListenAddress 127.0.0.1:$0" -o "AuthorizedKeysFile $PWD/user.pub" -o "StrictModes no" -o "PasswordAuthentication no"`;
+    -o "ListenAddress $0" -o "AuthorizedKeysFile $PWD/user.pub" -o "StrictModes no" -o "PasswordAuthentication no"`;
 
-/** Starts OpenSSH's server with its files in a new folder. */
-export async function startOpenSsh(cwd: string): Promise<OpenSsh> {
+/** Starts OpenSSH's server with its files in a new folder. Clients dial `announce`. */
+export async function startOpenSsh(
+  cwd: string,
+  { listen = "127.0.0.1", announce = listen }: { listen?: string; announce?: string } = {},
+): Promise<OpenSsh> {
   mkdirSync(cwd);
   execFileSync("sh", ["-ec", UNPACK], { cwd });
   const port = `${await freePort()}`;
-  const server = new Program("unshare", ["--mount", "sh", "-ec", SERVE, port], { cwd });
+  const server = new Program("unshare", ["--mount", "sh", "-ec", SERVE, `${listen}:${port}`], { cwd });
   await server.until(/listening/);
   const options = ["StrictHostKeyChecking=no", `UserKnownHostsFile=${cwd}/known`].flatMap((option) => [
     "-o",
@@ -31,7 +34,7 @@ export async function startOpenSsh(cwd: string): Promise<OpenSsh> {
   ]);
   return {
     ssh: ["ssh", "-F", "none", "-p", port, "-i", `${cwd}/user`, ...options],
-    host: "root@127.0.0.1",
+    host: `root@${announce}`,
     [Symbol.asyncDispose]: async () => {
       server.child.kill();
       await server.ended;

@@ -4,7 +4,7 @@ import type { Report } from "./report.ts";
 export interface Size {
   /** Runs of `dekuper run`. */
   readonly runs?: number | undefined;
-  /** Rounds of a training's speed, turns of the link, syncs of `train-across`, steps of `rl`, saves of a checkpoint, MiB of a shard, or hours of a lab's chain. */
+  /** Rounds of a training's speed, turns of the link, syncs of `train-across`, steps of `rl`, saves of a checkpoint, MiB of a shard, MB of a distant transfer, or hours of a lab's chain. */
   readonly rounds?: number | undefined;
   /** The data sets of `tune`. */
   readonly data?: readonly string[] | undefined;
@@ -35,6 +35,7 @@ const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   "training/agent": async () => (await import("./training/agent.ts")).measureAgent(),
   "training/operations": async () => (await import("./training/operations.ts")).measureOperations(),
   "data/transfer": async () => (await import("./data/transfer.ts")).measureTransfers(),
+  "data/distance": async ({ rounds }) => (await import("./data/distance.ts")).measureDistance(rounds),
   "data/browser": async ({ runs }) =>
     (await import("./data/browser-download.ts")).measureBrowserDownload(runs),
   "data/pods": async () => (await import("./data/pods.ts")).measurePods(),

@@ -24,6 +24,8 @@ export class Line implements AsyncDisposable {
     { host: ROUTERS[0].host, port: PORT, announce: [`${ROUTERS[1].inner}:${PORT}`] },
     { host: ROUTERS[1].host, port: PORT, announce: [`${ROUTERS[0].inner}:${PORT}`] },
   ] as const;
+  /** A server that listens on `listen` is reached through the line at `announce`, on the same port. */
+  static readonly server = { listen: ROUTERS[0].host, announce: ROUTERS[1].inner } as const;
   private readonly folder: string;
   private program?: ChildProcess;
 

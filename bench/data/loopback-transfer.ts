@@ -22,7 +22,7 @@ import { openInThread, threadSealer } from "@dekuper/protocol/node";
 import { bytesToHex, zeroHash } from "viem";
 import { freePort } from "../../devnet/market/src/ports.ts";
 import { download } from "../../packages/client/src/data/download.ts";
-import { uploadChunks } from "../../packages/client/src/lease/upload/inputs.ts";
+import { uploadChunks } from "../../packages/client/src/lease/upload/chunks.ts";
 import { taskKeyOf } from "../../packages/client/src/model/keys.ts";
 
 const MIB = 2 ** 20;

@@ -16,6 +16,10 @@ import (
 // maxCachedPeers limits the number of other nodes to which connections are kept open.
 const maxCachedPeers = 64
 
+// peerConcurrency returns how many chunks one request fetches at once. A distant node needs many connections
+// however few cores there are, and each costs only a small buffer. A client sends four requests at a time.
+func peerConcurrency() int { return min(max(transferConcurrency(), 16), guaranteedPerHost/4) }
+
 // peerEndpoint is the address of another node's store, with the credentials for reading from it.
 type peerEndpoint struct {
 	Host, Identity, Key string
@@ -42,7 +46,7 @@ func (p *peerTransports) transportTo(certificate []byte) *http.Transport {
 	transport := &http.Transport{
 		DialContext:         (&net.Dialer{Timeout: handshakeTimeout}).DialContext,
 		TLSHandshakeTimeout: handshakeTimeout, ResponseHeaderTimeout: idleTimeout, IdleConnTimeout: idleTimeout / 2,
-		MaxResponseHeaderBytes: maxMessageBytes, MaxIdleConnsPerHost: 4 * transferConcurrency(), DisableCompression: true,
+		MaxResponseHeaderBytes: maxMessageBytes, MaxIdleConnsPerHost: 4 * peerConcurrency(), DisableCompression: true,
 		TLSClientConfig: &tls.Config{
 			MinVersion: tls.VersionTLS13,
 			// VerifyConnection checks the pinned certificate instead of a chain of trust.
@@ -67,7 +71,7 @@ type copyRequest struct {
 
 // copyFromPeer downloads the chunks of an upload from another node, over several connections.
 func (s *service) copyFromPeer(ctx context.Context, r copyRequest) (any, error) {
-	t := s.newTransfer(ctx, 0, make(chan struct{}, transferConcurrency()))
+	t := s.newTransfer(ctx, 0, make(chan struct{}, peerConcurrency()))
 	for _, name := range r.Names {
 		if !t.start(name, func() (int64, error) { return 0, s.fetchFromPeer(t.ctx, r, name) }) {
 			break

@@ -46,6 +46,8 @@ export interface ChunkServer {
   access(consumer: Address | undefined, tree?: Digest): Promise<AnswerOf<"parts">>;
   /** Sets up forwarding of one connection from a consumer to a pod agent's `HOST:PORT`. */
   route(consumer: Address, address: string): Promise<Pick<AnswerOf<"ssh">, "port" | "serverName">>;
+  /** Adds the stored chunks to a lease's upload, and returns the positions of the others. */
+  has(consumer: Address | undefined, request: RequestOf<"has">): Promise<AnswerOf<"has">>;
   /** Copies a lease's missing chunks from another node. Throws `PEER_UNREACHABLE` or `BLOB_NOT_FOUND`. */
   copy(
     consumer: Address | undefined,
@@ -87,6 +89,10 @@ export async function startChunkServer(options: ChunkServerOptions): Promise<Chu
       return { port, identity, key: bytesToHex(key.digest()), certificate };
     },
     route: async (consumer, address) => ({ port, serverName: await store.route(consumer, address) }),
+    has: async (consumer, { parts, ...sent }) => {
+      const missing = new Set(await store.add((await grant(consumer, sent, 0)).pin, parts));
+      return { missing: parts.flatMap((name, at) => (missing.has(name) ? at : [])) };
+    },
     copy: async (consumer, { parts, from: { node, ...ticket }, ...sent }, hostOf, signal) => {
       const names = await store.add((await grant(consumer, sent, 0)).pin, parts);
       if (names.length === 0) return;

@@ -102,6 +102,7 @@ export async function startPeerService(
     extend: (request, caller) => runs.extend(request, caller),
     kept: (request, caller) => runs.kept(request, caller),
     parts: ({ tree }, { consumer }) => parts.access(consumer, tree),
+    has: (request, { consumer }) => parts.has(consumer, request),
     copy: async (request, { consumer, signal }) => {
       await parts.copy(consumer, request, (node) => peer.hostOf(node, request.from.port, signal), signal);
       return {};

@@ -119,6 +119,34 @@ describe("the part server", () => {
     line.close();
   });
 
+  it("says which of many parts it lacks, and adds the others to the upload", async () => {
+    const [stored, lacking] = [aPart("stored"), aPart("lacking")];
+    await put(owner, stored);
+    const request = { ...lease, rank: 2, parts: [lacking.name, stored.name, lacking.name] };
+    assert.deepEqual(await server.has(owner, request), { missing: [0, 2] });
+    assert.deepEqual([...(await store.partsOf([`given/${owner}/2`])).keys()], [stored.name]);
+    await assert.rejects(server.has(poor, request), { code: "INSUFFICIENT_FUNDS" });
+  });
+
+  it("gives many parts at once to a few threads, and a cancelled download disturbs no other", async () => {
+    const parts = Array.from({ length: 24 }, () => aPart(randomBytes(300_000)));
+    for (const { name, bytes } of parts) await store.put(`${readablePinPrefix(owner)}tree`, name, bytes);
+    const line = await lineOf(owner);
+    const cancel = new AbortController();
+    const [cancelled, ...others] = parts.map(({ name }, at) =>
+      line.get(
+        name,
+        at === 0 ? cancel.signal : AbortSignal.any([signal]),
+        new Uint8Array(new SharedArrayBuffer(MAX_SEALED_BYTES)),
+      ),
+    );
+    cancel.abort(new Error("cancelled"));
+    await assert.rejects(async () => cancelled, /cancelled/);
+    const got = await Promise.all(others);
+    assert.ok(got.every((bytes, at) => Buffer.from(bytes).equals(parts[at + 1]?.bytes ?? Buffer.of())));
+    line.close();
+  });
+
   it("refuses bytes with another name, and what the store has no room for, and keeps nothing of it", async () => {
     await assert.rejects(put(owner, { name: aPart("one").name, bytes: Buffer.from("two") }), {
       code: "BLOB_CORRUPT",

@@ -15,9 +15,9 @@ import {
   FramedStream,
   heartbeatTopic,
   linkSigner,
-  MAX_HEADER_BYTES,
   type Network,
   type RequestOf,
+  requestBytesOf,
 } from "@dekuper/protocol";
 import { privateKeyFromRaw } from "@libp2p/crypto/keys";
 import { gossipsub } from "@libp2p/gossipsub";
@@ -45,7 +45,11 @@ export async function startFakeNode(network: Network, secret: Uint8Array) {
     transports: [tcp()],
     connectionEncrypters: [noise()],
     streamMuxers: [yamux()],
-    services: { identify: identify(), pubsub: gossipsub({ allowPublishToZeroTopicPeers: true }) },
+    services: {
+      identify: identify(),
+      // Each test's client has the same address, for which gossipsub would ignore all after the thirteenth.
+      pubsub: gossipsub({ allowPublishToZeroTopicPeers: true, scoreParams: { IPColocationFactorWeight: 0 } }),
+    },
   });
   const consumers = new Map<string, Address>();
   const node = {
@@ -124,7 +128,7 @@ export async function startFakeNode(network: Network, secret: Uint8Array) {
   };
 
   const serve = async (kind: ChannelKind, stream: FramedStream, peerId: string): Promise<void> => {
-    const frame = await stream.readFrame(MAX_HEADER_BYTES);
+    const frame = await stream.readFrame(requestBytesOf(kind));
     if (frame === undefined) return;
     const request = decodeRequest(kind, frame);
     node.asked.push(kind);

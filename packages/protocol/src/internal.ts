@@ -147,6 +147,7 @@ export {
   withDuration,
 } from "./task-file/roles.ts";
 export { toleratedAbsenceSeconds } from "./wire/absence.ts";
+export { MAX_ASKED_CHUNKS } from "./wire/channels.ts";
 export { endedBecause, type KnownEndReason, type KnownStopper } from "./wire/end-reasons.ts";
 export {
   describeThrottling,

@@ -2,17 +2,19 @@ import {
   type BundleInfo,
   DekuperError,
   type Digest,
-  inParallel,
   MAX_SEALED_BYTES,
   openBundle,
+  openIndex,
+  openRoot,
   PartMemory,
-  partsOf,
   sealedSalt,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { PARALLEL_TRANSFERS } from "../base/prefetch.ts";
+import { workAhead } from "../base/prefetch.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { PeerConnections } from "../transport/connections.ts";
+import { transfersWith } from "../transport/transfers.ts";
+import { chunkSizesOf } from "./chunk-sizes.ts";
 
 /** A checkpoint of all workers, whose chunks are stored on this client. */
 export interface StoredCheckpoint extends BundleInfo {
@@ -74,15 +76,28 @@ export async function stageCheckpoint(from: {
   const taskKey = taskKeyOf(key, saltOf(sealed));
   const { workers } = await openBundle(taskKey, sealed);
   const names = new Set<Digest>();
-  for (const { tree } of workers)
-    if (tree !== undefined) for (const name of await partsOf(taskKey, tree, read)) names.add(name);
+  const sizes = new Map<Digest, number>();
+  for (const { tree } of workers) {
+    if (tree === undefined) continue;
+    const root = await openRoot(taskKey, tree, read);
+    const index = await openIndex(taskKey, root, read);
+    const sizeOf = chunkSizesOf([index]);
+    for (const name of [tree, ...root.index, ...index.parts]) names.add(name);
+    for (const name of index.parts) sizes.set(name, sizeOf(name));
+  }
   names.add(checkpoint.digest);
   await store.retain(names); // delete chunks left over from an interrupted copy
   await store.expect?.(names, checkpoint.size);
   const memory = store.isCopying && checkpoint.size > MAX_SEALED_BYTES ? new PartMemory() : undefined;
-  await inParallel(names, PARALLEL_TRANSFERS, async (name) => {
+  const window = transfersWith(links, node).get;
+  const sizeOf = (name: Digest): number => sizes.get(name) ?? 0;
+  await workAhead(names, { window, sizeOf }, async (name, failed) => {
     if ((await store.size(name)) !== undefined) return;
-    await (memory === undefined ? read(name) : memory.lend((room) => read(name, room)));
+    const get = async (onMoved: (bytes: number) => void): Promise<void> => {
+      const bytes = await (memory?.lend((room) => read(name, room), sizeOf(name)) ?? read(name));
+      onMoved(bytes.length);
+    };
+    await window.run(sizeOf(name), get, AbortSignal.any([signal, failed]));
   });
   const parts = await Promise.all(
     [...names].map(async (name) => ({ name, size: (await store.size(name)) ?? 0 })),

@@ -1,6 +1,6 @@
 import { type AnswerOf, type Digest, inParallel, type LeaseRef, type TreePart } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { PARALLEL_TRANSFERS } from "../base/prefetch.ts";
+import { PARALLEL_TRANSFERS } from "../base/transfer-window.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 
 /** A chunk that is stored on another node. */
@@ -12,7 +12,11 @@ export interface RemoteChunk extends Pick<TreePart, "name" | "rank"> {
 
 /** Chunks per request. The batch grows only while requests are fast, so that none takes long on a slow connection. */
 const BATCH_SIZE = { first: 2, most: 64 } as const;
-const FAST_REQUEST_MS = 2_000;
+/**
+ * A request is fast if it takes less than three times the fastest one, within these limits. Between distant nodes even that
+ * one takes seconds, but it mostly waits for round trips, so larger batches take no longer.
+ */
+const FAST_REQUEST_MS = { least: 2_000, most: 15_000 } as const;
 
 /** Asks a node to fetch a lease's chunks directly from other nodes, using tickets that each grant access to one tree. */
 export class NodeToNodeCopier {
@@ -23,6 +27,7 @@ export class NodeToNodeCopier {
   /** The trees that the node failed to fetch. */
   readonly #failed = new Set<Digest>();
   #size: number = BATCH_SIZE.first;
+  #fastestMs = Number.POSITIVE_INFINITY;
 
   constructor(links: Pick<PeerConnections, "ask">, node: Address, { taskId, index }: LeaseRef) {
     this.#links = links;
@@ -73,7 +78,10 @@ export class NodeToNodeCopier {
         { ...request, from: { node: at.node, ...(await ticket) } },
         signal,
       );
-      const isQuick = Date.now() - began < FAST_REQUEST_MS;
+      const tookMs = Date.now() - began;
+      this.#fastestMs = Math.min(this.#fastestMs, tookMs);
+      const { least, most } = FAST_REQUEST_MS;
+      const isQuick = tookMs < Math.min(most, Math.max(least, 3 * this.#fastestMs));
       if (!isQuick) this.#size = Math.max(1, Math.floor(this.#size / 2));
       else if (group.length === this.#size) this.#size = Math.min(BATCH_SIZE.most, 2 * this.#size);
       return true;

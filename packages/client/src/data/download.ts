@@ -9,10 +9,10 @@ import {
   type Digest,
   inParallel,
   MAX_SEALED_BYTES,
-  newPartMemory,
   openBundle,
   openIndex,
   openRoot,
+  PartMemory,
   type ReadPart,
   type TaskKey,
   type TaskSpec,
@@ -21,11 +21,13 @@ import {
   workersOfSite,
 } from "@dekuper/protocol";
 import { streamJsonBytes } from "@dekuper/protocol/internal";
-import { PARALLEL_TRANSFERS, readAhead } from "../base/prefetch.ts";
+import { type Lookahead, ReadAhead } from "../base/prefetch.ts";
+import { PARALLEL_TRANSFERS, TransferWindow } from "../base/transfer-window.ts";
 import type { Incident } from "../model/incidents.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { DecryptChunk } from "../transport/chunk-connections.ts";
 import { saltOf } from "./checkpoint.ts";
+import { chunkSizesOf } from "./chunk-sizes.ts";
 import { hasPodDetails, INDEX_COPY_PATH } from "./index-copy.ts";
 import {
   type ChunkedFile,
@@ -96,11 +98,13 @@ export async function download(from: {
   readonly indexes?: Map<Digest, TreeIndex> | undefined;
   /** Called with the bytes downloaded so far and the total. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
+  /** @internal The window of the node that has the files. */
+  readonly window?: TransferWindow | undefined;
   /** @internal Called before the first file is written. */
   readonly onListed?: ((listing: DownloadListing) => void) | undefined;
 }): Promise<DownloadSummary> {
   const { key, open, bundles, sink, hasLogs, spec, onProgress } = from;
-  const { indexes = new Map<Digest, TreeIndex>() } = from;
+  const { indexes = new Map<Digest, TreeIndex>(), window = new TransferWindow() } = from;
   const sealed = await Promise.all(
     [...bundles].map(async ([site, { bundle, read }]) => ({ site, read, list: await read(bundle) })),
   );
@@ -154,13 +158,9 @@ export async function download(from: {
   if (spec !== undefined) await sink.limit?.(totalLimitOf(spec), missingBytes);
   await sink.reserve?.(missing.reduce((sum, { size }) => sum + size, 0));
   const read: ReadPart = (name, memory) => (readers.get(name) ?? throwMissingChunk)(name, memory);
-  await writeFiles(
-    missing,
-    sink,
-    taskKey,
-    { read, open, mostBytes: hidden.length > 0 ? 2 * mostBytes : mostBytes },
-    onProgress,
-  );
+  const sizeOf = chunkSizesOf(missing.length > 0 ? indexes.values() : []);
+  const source = { read, open, window, sizeOf, mostBytes: hidden.length > 0 ? 2 * mostBytes : mostBytes };
+  await writeFiles(missing, sink, taskKey, source, onProgress);
   for (const { rank, root, index } of sink.copy === undefined ? [] : data)
     if (root && index) await writeIndexCopy(sink, { rank, root, index });
   for (const { path, mode, origin } of folders) sink.makeFolder(path, mode, origin);
@@ -236,19 +236,20 @@ const throwMissingChunk: ReadPart = async (name) => {
   throw new DekuperError("BLOB_CORRUPT", `A file names part ${name}, which its list lacks.`);
 };
 
-interface ChunkSource {
+interface ChunkSource extends Lookahead<Digest> {
+  readonly window: TransferWindow;
   readonly read: ReadPart;
   readonly open?: DecryptChunk | undefined;
   /** The limit on the total size of the files. */
   readonly mostBytes: number;
 }
 
-/** Writes files in the order of their chunks, so that each chunk is read only once. Prefetches a few chunks. */
+/** Writes files in the order of their chunks, so that each chunk is read only once. */
 async function writeFiles(
   files: readonly ChunkedFile[],
   sink: ResultSink,
   taskKey: TaskKey,
-  { read, open: openPart = (key, sealed, memory) => key.open(sealed, memory), mostBytes }: ChunkSource,
+  source: ChunkSource,
   onProgress: (done: number, total: number) => void = () => undefined,
 ): Promise<void> {
   const places = new Map<Digest, number>();
@@ -258,44 +259,64 @@ async function writeFiles(
   const sorted = files.toSorted((left, right) => placeOf(left) - placeOf(right));
   const names = sorted.flatMap(({ pieces }) => pieces.map(({ name }) => name));
   const total = totalSizeOf(files);
-  const free: Uint8Array[] = []; // reused buffers: allocating one per chunk is as slow as the transfer
-  const open = readAhead(
+  const chunks = prefetchChunks(
     names,
-    async (name: Digest) => {
-      const memory = total < MAX_SEALED_BYTES ? undefined : (free.pop() ?? newPartMemory());
-      return { memory, plain: await openPart(taskKey, await read(name, memory), memory) };
-    },
-    ({ memory }) => memory && free.push(memory),
+    taskKey,
+    source,
+    total < MAX_SEALED_BYTES ? undefined : new PartMemory(),
   );
   /** Chunks that contain only zeros, such as the holes of sparse files. */
   const zeros = new Set<Digest>();
   let done = 0;
   let written = 0;
-  for (const file of sorted) {
-    const to = await sink.file(file);
-    try {
-      for (const { name, offset, length } of file.pieces) {
-        const isHole = length !== undefined && to.hole !== undefined && zeros.has(name);
-        const plain = isHole ? undefined : (await open(name)).plain;
-        const bytes = plain?.subarray(offset, length === undefined ? undefined : offset + length);
-        if (length !== undefined && bytes !== undefined && bytes.length !== length)
-          throw new DekuperError("BLOB_CORRUPT", `${file.path} names bytes that its part does not have.`);
-        if (length === plain?.length && plain?.every((byte) => byte === 0)) zeros.add(name);
-        if (length !== undefined && zeros.has(name) && to.hole !== undefined) to.hole(length);
-        else if (bytes !== undefined) {
-          written += length ?? 0; // logs are not part of the output
-          requireWithinOutputLimit(written, mostBytes);
-          await to.write(bytes);
+  try {
+    for (const file of sorted) {
+      const to = await sink.file(file);
+      try {
+        for (const { name, offset, length } of file.pieces) {
+          const isHole = length !== undefined && to.hole !== undefined && zeros.has(name);
+          const plain = isHole ? undefined : (await chunks.get(name)).plain;
+          const bytes = plain?.subarray(offset, length === undefined ? undefined : offset + length);
+          if (length !== undefined && bytes !== undefined && bytes.length !== length)
+            throw new DekuperError("BLOB_CORRUPT", `${file.path} names bytes that its part does not have.`);
+          if (length === plain?.length && plain?.every((byte) => byte === 0)) zeros.add(name);
+          if (length !== undefined && zeros.has(name) && to.hole !== undefined) to.hole(length);
+          else if (bytes !== undefined) {
+            written += length ?? 0; // logs are not part of the output
+            requireWithinOutputLimit(written, source.mostBytes);
+            await to.write(bytes);
+          }
+          done += length ?? 0;
+          onProgress(done, total);
         }
-        done += length ?? 0;
-        onProgress(done, total);
+      } catch (error) {
+        await to.abort();
+        throw error;
       }
-    } catch (error) {
-      await to.abort();
-      throw error;
+      await to.close();
     }
-    await to.close();
+  } finally {
+    chunks.close();
   }
+}
+
+function prefetchChunks(
+  names: readonly Digest[],
+  taskKey: TaskKey,
+  source: ChunkSource,
+  buffers: PartMemory | undefined,
+): ReadAhead<Digest, { readonly plain: Uint8Array; readonly release: (() => void) | undefined }> {
+  const { read, open = (key, sealed, memory) => key.open(sealed, memory), window, sizeOf } = source;
+  const load = async (name: Digest, dropped: AbortSignal) => {
+    const { memory, release } = buffers?.take(sizeOf(name)) ?? {};
+    const get = async (onMoved: (bytes: number) => void): Promise<Uint8Array> => {
+      const sealed = await read(name, memory);
+      onMoved(sealed.length);
+      return sealed;
+    };
+    return { release, plain: await open(taskKey, await window.run(sizeOf(name), get, dropped), memory) };
+  };
+  return new ReadAhead(names, source, load, ({ release }) => release?.());
 }
 
 /** Sums the sizes of distinct chunk ranges. Sparse files repeat a single range for their holes, which take no space. */

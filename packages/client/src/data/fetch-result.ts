@@ -19,6 +19,7 @@ import { isEarlierSaveSuperseded } from "../model/steps.ts";
 import { decidingResultOf } from "../model/whole-status.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 import { isConnectionFailure } from "../transport/retries.ts";
+import { downloadWindowOf } from "../transport/transfers.ts";
 import { type DownloadSummary, download } from "./download.ts";
 import { fetchSpec } from "./fetch-spec.ts";
 import { type IssuedReceipt, issueReceipt, writeReceipt } from "./receipt/issue.ts";
@@ -121,6 +122,7 @@ export async function fetchRun(options: {
       ),
       hasLogs: true,
       open: links.openPart,
+      window: downloadWindowOf(links, run),
       onProgress,
       onListed: (listing) => {
         if (!sink.takesReceipt) return;
@@ -153,6 +155,7 @@ export async function fetchRun(options: {
         spec: run.spec ?? options.limits,
         bundles: new Map(bundles),
         open: links.openPart,
+        window: downloadWindowOf(links, run),
         onProgress,
       });
     }

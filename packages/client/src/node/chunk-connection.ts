@@ -1,10 +1,7 @@
-import { extname } from "node:path";
 import { type AnswerOf, DekuperError, decodeAnswer, requireName } from "@dekuper/protocol";
-import { Threads } from "@dekuper/protocol/node";
-import { PARALLEL_TRANSFERS } from "../base/prefetch.ts";
 import type { ChunkConnection } from "../transport/chunk-connections.ts";
 import { ChunkServerAgent } from "./chunk-server-agent.ts";
-import type { ChunkDownloadRequest, ChunkDownloadResult } from "./get-thread.ts";
+import { DownloadThreads } from "./download-threads.ts";
 
 /** Time limit for connecting to a chunk server, in milliseconds. */
 const CONNECT_TIMEOUT_MS = 3_000;
@@ -29,13 +26,12 @@ export async function openChunkConnection(
     agent.close();
     throw error;
   }
-  const script = new URL(`./get-thread${extname(import.meta.url)}`, import.meta.url);
-  const threads = new Threads<ChunkDownloadRequest, ChunkDownloadResult>(script, route, PARALLEL_TRANSFERS);
+  const threads = new DownloadThreads(route);
   return {
-    async put({ digest, taskId, index, size, rank }, read, signal, onSent) {
+    async put({ digest, taskId, index, size, rank }, read, signal, onSent, isMissing = false) {
       const path = `/parts/${digest}?${new URLSearchParams({ taskId, index: `${index}`, size: `${size}`, ...(rank !== undefined && { rank: `${rank}` }) })}`;
-      const offered = await agent.ask({ method: "POST", path, signal });
-      if (decodeAnswer("put", offered.bytes).isThere) return;
+      const offered = isMissing ? undefined : await agent.ask({ method: "POST", path, signal });
+      if (offered !== undefined && decodeAnswer("put", offered.bytes).isThere) return;
       const stored = await agent.ask({ method: "PUT", path, signal, body: await read(), onSent });
       decodeAnswer("put", stored.bytes);
     },
@@ -43,7 +39,7 @@ export async function openChunkConnection(
     async get(name, signal, memory) {
       const path = `/parts/${name}`;
       if (memory?.buffer instanceof SharedArrayBuffer) {
-        const got = await threads.do({ path, memory }, signal);
+        const got = await threads.download(path, memory, signal);
         if (got.kind === "failed") throw new DekuperError(got.code, got.message);
         const part = memory.subarray(0, got.size);
         if (!got.isFine) decodeAnswer("get", part);

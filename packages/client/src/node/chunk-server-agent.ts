@@ -6,7 +6,7 @@ import { finished } from "node:stream/promises";
 import type { ConnectionOptions } from "node:tls";
 import { DekuperError, MAX_SEALED_BYTES, type PartServerWay, partServerTls } from "@dekuper/protocol/thread";
 import { type Target, tunnelTo } from "@dekuper/protocol/tunnel/internal";
-import { PARALLEL_TRANSFERS } from "../base/prefetch.ts";
+import { OWN_CONNECTIONS } from "../base/transfer-window.ts";
 import { toUnreachableError } from "../transport/retries.ts";
 
 /** Maximum time without a byte in either direction, in milliseconds. */
@@ -49,7 +49,7 @@ export class ChunkServerAgent {
     this.agent = new TunnellingAgent({
       ...tlsOptionsOf(route),
       keepAlive: true,
-      maxSockets: PARALLEL_TRANSFERS,
+      maxSockets: OWN_CONNECTIONS.mostTransfers,
       maxCachedSessions: 0, // a resumed session does not identify the client
     });
   }

@@ -1,5 +1,5 @@
 /**
- * A worker thread that downloads chunks into shared memory. It speaks HTTP directly on a socket that reuses one buffer:
+ * A worker thread that downloads chunks into shared memory. It speaks HTTP directly on sockets that reuse their buffers:
  * the HTTP client of Node.js takes three times as long, because it allocates memory for every 16 KiB.
  */
 import { createHash } from "node:crypto";
@@ -12,9 +12,18 @@ import { authHeadersOf, IDLE_TIMEOUT_MS, tlsOptionsOf } from "./chunk-server-age
 import { connectTls } from "./connect-tls.ts";
 
 /** A request to download one chunk. `memory` is large enough for any chunk. */
-export interface ChunkDownloadRequest {
+interface ChunkDownloadRequest {
+  readonly id: number;
   readonly path: string;
   readonly memory: Uint8Array;
+}
+
+/** Each request gets one reply, also after its cancellation. */
+export type DownloadThreadMessage = ChunkDownloadRequest | { readonly cancel: number };
+
+export interface ChunkDownloadReply {
+  readonly id: number;
+  readonly result: ChunkDownloadResult;
 }
 
 /**
@@ -33,37 +42,65 @@ const endpoint = workerData as PartServerWay;
 const headers = Object.entries({ host: "node", ...authHeadersOf(endpoint) }).map(
   ([name, value]) => `${name}: ${value}\r\n`,
 );
-let socket: TLSSocket | undefined;
-/** Receives the bytes of the pending response. */
-let onResponseBytes: (bytes: Buffer) => void = () => undefined;
 
-parentPort?.on("message", async (work: ChunkDownloadRequest) =>
-  parentPort?.postMessage(await downloadChunk(work)),
-);
+interface Connection {
+  readonly socket: TLSSocket;
+  /** Receives the bytes of the pending response. */
+  onBytes: (bytes: Buffer) => void;
+}
 
-async function downloadChunk({ path, memory }: ChunkDownloadRequest): Promise<ChunkDownloadResult> {
+/** The last one is reused first, because TCP slows an idle connection down. */
+const idle: Connection[] = [];
+const running = new Map<number, AbortController>();
+
+parentPort?.on("message", async (message: DownloadThreadMessage) => {
+  if ("cancel" in message) return running.get(message.cancel)?.abort();
+  const { id } = message;
+  const cancelled = new AbortController();
+  running.set(id, cancelled);
+  const result = await downloadChunk(message, cancelled.signal);
+  running.delete(id);
+  parentPort?.postMessage({ id, result } satisfies ChunkDownloadReply);
+});
+
+async function downloadChunk(
+  { path, memory }: ChunkDownloadRequest,
+  signal: AbortSignal,
+): Promise<ChunkDownloadResult> {
+  let connection: Connection | undefined;
   try {
-    const { isFine, size } = await sendRequest(`GET ${path} HTTP/1.1\r\n${headers.join("")}\r\n`, memory);
+    do connection = idle.pop();
+    while (connection?.socket.destroyed);
+    connection ??= await connect(signal);
+    const { socket } = connection;
+    signal.throwIfAborted();
+    signal.addEventListener("abort", () => socket.destroy());
+    const request = `GET ${path} HTTP/1.1\r\n${headers.join("")}\r\n`;
+    const { isFine, size } = await sendRequest(connection, request, memory);
+    idle.push(connection);
     const name = `0x${createHash("sha256").update(memory.subarray(0, size)).digest("hex")}`;
     return { kind: "got", isFine, size, name };
   } catch (error) {
-    socket?.destroy();
+    connection?.socket.destroy();
     const { code, message } = toUnreachableError(error, "The node's chunk store broke off");
     return { kind: "failed", code, message };
   }
 }
 
 /** Sends a request, and reads the body of its answer into `memory`. */
-async function sendRequest(request: string, memory: Uint8Array): Promise<{ isFine: boolean; size: number }> {
+async function sendRequest(
+  connection: Connection,
+  request: string,
+  memory: Uint8Array,
+): Promise<{ isFine: boolean; size: number }> {
   const { promise, resolve, reject } = Promise.withResolvers<{ isFine: boolean; size: number }>();
-  const open = socket === undefined || socket.destroyed ? await openSocket() : socket;
-  socket = open;
+  const open = connection.socket;
   const onClose = () => reject(new Error("the connection was closed"));
   open.once("error", reject).once("close", onClose);
   let head = "";
   let answer: { readonly isFine: boolean; readonly size: number } | undefined;
   let at = 0;
-  onResponseBytes = (bytes) => {
+  connection.onBytes = (bytes) => {
     let body = bytes;
     if (answer === undefined) {
       const before = head.length;
@@ -86,16 +123,17 @@ async function sendRequest(request: string, memory: Uint8Array): Promise<{ isFin
     return await promise;
   } finally {
     open.off("error", reject).off("close", onClose);
+    connection.onBytes = () => open.destroy();
   }
 }
 
 /** Returns the Content-Length of a response, or NaN if the header is missing. */
 const contentLengthOf = (head: string) => Number(/\r\ncontent-length: *(\d+)\r\n/i.exec(head)?.[1]);
 
-async function openSocket(): Promise<TLSSocket> {
+async function connect(signal: AbortSignal): Promise<Connection> {
   const buffer = Buffer.allocUnsafeSlow(SOCKET_BUFFER_BYTES);
   const callback = (size: number, bytes: Uint8Array) => {
-    onResponseBytes((bytes as Buffer).subarray(0, size));
+    connection.onBytes((bytes as Buffer).subarray(0, size));
     return true;
   };
   const options = {
@@ -104,9 +142,12 @@ async function openSocket(): Promise<TLSSocket> {
     port: endpoint.port,
     onread: { buffer, callback },
   };
-  const opened = connectTls(options, await tunnelTo(endpoint, AbortSignal.timeout(IDLE_TIMEOUT_MS)));
-  opened.on("error", () => undefined); // the pending request reports the error
-  return opened.setTimeout(IDLE_TIMEOUT_MS, () =>
-    opened.destroy(new DekuperError("TIMED_OUT", `The node was silent for ${IDLE_TIMEOUT_MS / 1000} s.`)),
+  const inTime = AbortSignal.any([signal, AbortSignal.timeout(IDLE_TIMEOUT_MS)]);
+  const socket = connectTls(options, await tunnelTo(endpoint, inTime));
+  socket.on("error", () => undefined); // the pending request reports the error
+  socket.setTimeout(IDLE_TIMEOUT_MS, () =>
+    socket.destroy(new DekuperError("TIMED_OUT", `The node was silent for ${IDLE_TIMEOUT_MS / 1000} s.`)),
   );
+  const connection: Connection = { socket, onBytes: () => undefined };
+  return connection;
 }

@@ -3,12 +3,16 @@ import type { Address } from "viem";
 
 /** A TLS connection to a node's chunk server, which is faster than libp2p. */
 export interface ChunkConnection {
-  /** Uploads a chunk. Calls `read` only if the node lacks the chunk, and `onSent` with the number of bytes sent so far. */
+  /**
+   * Uploads a chunk. Calls `read` only if the node lacks the chunk, and `onSent` with the number of bytes sent so far. With
+   * `isMissing`, the node has just said that it lacks the chunk, and need not be asked again.
+   */
   put(
     request: RequestOf<"put">,
     read: () => Promise<Uint8Array>,
     signal: AbortSignal,
     onSent: (bytes: number) => void,
+    isMissing?: boolean,
   ): Promise<void>;
   /** Downloads and verifies a chunk. `memory` is a buffer large enough for any chunk, which may be reused for the result. */
   get(name: Digest, signal: AbortSignal, memory?: Uint8Array): Promise<Uint8Array>;
@@ -34,6 +38,7 @@ export class ChunkConnections {
   private readonly ask: (node: Address) => Promise<ChunkRoute<"parts">>;
   private readonly lines = new Map<Address, Promise<ChunkConnection | undefined>>();
   private readonly closedAt = new Map<Address, number>();
+  private readonly dropped = new WeakSet<ChunkConnection>();
   private readonly closed = new AbortController();
 
   /**
@@ -61,6 +66,9 @@ export class ChunkConnections {
 
   /** Discards a broken connection. The next one asks for the node's keys again, because they change when it restarts. */
   drop(node: Address, line: ChunkConnection): void {
+    // Many transfers report the same break, and a late one must not discard the successor.
+    if (this.dropped.has(line)) return;
+    this.dropped.add(line);
     line.close();
     this.lines.delete(node);
   }

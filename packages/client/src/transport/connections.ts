@@ -33,6 +33,7 @@ import {
 import type { Connection } from "@libp2p/interface";
 import { type Address, bytesToHex } from "viem";
 import { isTimedOut, postponeTimeout } from "../base/clock.ts";
+import { OWN_CONNECTIONS, SHARED_CONNECTION } from "../base/transfer-window.ts";
 import type { NodeDirectory } from "../chain/nodes.ts";
 import { TrustSource } from "../chain/trust-source.ts";
 import type { SpendingKey } from "../model/keys.ts";
@@ -52,6 +53,7 @@ import type { ResolveHost } from "./lab-guard.ts";
 import { ResumableStream } from "./lasting-stream.ts";
 import type { TransportFactory } from "./libp2p.ts";
 import { isConnectionFailure, RetryBudget, toUnreachableError } from "./retries.ts";
+import { type NodeTransfers, type SharesTransfers, transfersWith } from "./transfers.ts";
 import { type Gated, type SessionKind, type UnaryRequestKind, withTrustGate } from "./trust-gate.ts";
 import type { LoadWebRtc } from "./webrtc.ts";
 
@@ -106,11 +108,15 @@ const ADDRESS_MAX_AGE_MS = 30_000;
  * A client's connections to nodes, opened on demand. Every error is a `DekuperError`: one that the node sent, a refusal
  * by the trust policy, or `PEER_UNREACHABLE`. Transfers resume automatically after a connection breaks.
  */
-export type PeerConnections = Pick<ConnectionPool, keyof ConnectionPool> & Gated;
+export type PeerConnections = Pick<ConnectionPool, Exclude<keyof ConnectionPool, "transfers">> &
+  Gated &
+  SharesTransfers;
 
 class ConnectionPool {
   /** Decrypts chunks on worker threads, where those are available. */
   readonly openPart: DecryptChunk | undefined;
+  /** @internal */
+  readonly transfers = new Map<Address, NodeTransfers>();
   private readonly options: ConnectionOptions;
   private readonly stopped = new AbortController();
   private readonly failedAt = new Map<Address, number>();
@@ -156,7 +162,7 @@ class ConnectionPool {
   async put(
     node: Address,
     lease: LeaseRef,
-    { name, size, rank, seal }: TreePart,
+    { name, size, rank, seal, isMissing }: TreePart & { readonly isMissing?: boolean },
     signal?: AbortSignal,
     onSent?: (bytes: number) => void,
   ): Promise<void> {
@@ -167,7 +173,7 @@ class ConnectionPool {
       onSent?.(sent);
     };
     await this.transfer(node, "put", signal, retries, {
-      overLine: (line, until) => line.put(request, seal, until, progress),
+      overLine: (line, until) => line.put(request, seal, until, progress, isMissing),
       overStream: (stream, until) => callPut(stream, request, seal, until, progress),
     });
   }
@@ -315,6 +321,7 @@ class ConnectionPool {
   ): Promise<T> {
     for (;;) {
       const line = await this.lines?.to(node);
+      transfersWith(this, node)[kind].use(line === undefined ? SHARED_CONNECTION : OWN_CONNECTIONS);
       try {
         if (line === undefined) return await this.withStream(node, kind, signal, work.overStream);
         return await work.overLine(line, this.until(signal));

@@ -89,6 +89,7 @@ function maxAgeMsOf(kind: UnaryRequestKind, request: object): number {
       return PROBE_MAX_AGE_MS;
     case "prepare":
       return isPoll(request as RequestOf<"prepare">) ? UPLOAD_MAX_AGE_MS : 0;
+    case "has":
     case "copy":
     case "pull":
     case "reuse":

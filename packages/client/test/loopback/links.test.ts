@@ -22,7 +22,7 @@ import {
 import { tcp } from "@libp2p/tcp";
 import type { Address, Hex } from "viem";
 import { patterned } from "../../../protocol/test/builders.ts";
-import { uploadChunks } from "../../src/lease/upload/inputs.ts";
+import { uploadChunks } from "../../src/lease/upload/chunks.ts";
 import type { TransportFactory } from "../../src/transport/libp2p.ts";
 import { aNetwork, aSpec } from "../builders.ts";
 import { startFakeNode } from "../fake-node.ts";
@@ -110,6 +110,41 @@ describe("links to a node over libp2p", () => {
     equal(done.at(-1), 1_000_005);
     deepEqual(node.parts.get(parts[0].name), parts[0].part);
     equal(parts[1].sealed, 0);
+  });
+
+  const answerHas = (): void => {
+    node.answers.has = async ({ parts }) => ({
+      missing: parts.flatMap((name, at) => (node.parts.has(name) ? [] : at)),
+    });
+  };
+  const manyParts = (count: number) => Array.from({ length: count }, (_, at) => aPart(100 + at));
+  const countOf = (kind: string) => node.asked.filter((asked) => asked === kind).length;
+
+  it("asks about thousands of parts in a few requests, and sends only the missing ones", async () => {
+    answerHas();
+    const parts = manyParts(2_500);
+    for (const { name, part } of parts.slice(3)) node.parts.set(name, part);
+    let progress = [0, 1];
+    await uploadChunks(links, address, { taskId, index: 0 }, parts, {
+      onProgress: (...bytes) => {
+        progress = bytes;
+      },
+    });
+    deepEqual([countOf("has"), countOf("put"), node.parts.size], [4, 3, 2_500]);
+    equal(progress[0], progress[1]);
+  });
+
+  it("uploads to a node that answers no batches, and asks it for none again", async () => {
+    const parts = manyParts(100);
+    await uploadChunks(links, address, { taskId, index: 0 }, parts);
+    deepEqual([countOf("has"), node.parts.size], [1, 100]);
+  });
+
+  it("sends a part once if several runs upload it at the same time", async () => {
+    answerHas();
+    const parts = manyParts(40);
+    await Promise.all([0, 1, 2].map((index) => uploadChunks(links, address, { taskId, index }, parts)));
+    deepEqual([countOf("put"), node.parts.size], [40, 40]);
   });
 
   it("gets a part across a cut, and never another one than it asked for", async () => {

@@ -41,6 +41,8 @@ import { workerStatsSchema } from "./worker-stats.ts";
 
 /** The default size limit of a request and of a response header, in bytes. */
 export const MAX_HEADER_BYTES = 16 * 1024;
+/** Maximum number of chunks in one `has` request. */
+export const MAX_ASKED_CHUNKS = 1024;
 
 /** Maximum number of variables that are masked in a run's log. */
 export const MAX_SECRETS = 256;
@@ -457,6 +459,17 @@ export const channels = {
     }),
     answer: z.object({ isThere: z.boolean() }),
     stream: "to-node",
+  },
+  /** Adds the chunks that the node already has to a lease's upload, and answers with the positions of the others. */
+  has: {
+    caller: "consumer",
+    requestBytes: MAX_HEADER_BYTES + 69 * MAX_ASKED_CHUNKS,
+    request: z.object({
+      ...leaseRefSchema.shape,
+      parts: z.array(hex32).min(1).max(MAX_ASKED_CHUNKS),
+      rank: targetRankSchema,
+    }),
+    answer: z.object({ missing: z.array(nonNegativeIntSchema).max(MAX_ASKED_CHUNKS) }),
   },
   /** Downloads an encrypted chunk that belongs to one of the consumer's runs. */
   get: {

@@ -10,7 +10,7 @@ import {
   type SigningDomain,
 } from "@dekuper/protocol";
 import { deliveryProofOf, openManifest } from "@dekuper/protocol/internal";
-import { PARALLEL_TRANSFERS } from "../../base/prefetch.ts";
+import { PARALLEL_TRANSFERS } from "../../base/transfer-window.ts";
 import type { DownloadListing } from "../download.ts";
 import { RECEIPT_PATH, type ResultSink } from "../sink.ts";
 import { encodeReceipt } from "./in-toto.ts";

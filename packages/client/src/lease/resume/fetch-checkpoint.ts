@@ -3,6 +3,7 @@ import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";
 import type { Checkpoints } from "../../data/checkpoint.ts";
 import { type DownloadSummary, downloadAndCommit, type SiteBundle } from "../../data/download.ts";
 import type { fetchRun } from "../../data/fetch-result.ts";
+import { downloadWindowOf } from "../../transport/transfers.ts";
 import { SnapshotList } from "./snapshot-list.ts";
 import { pickCheckpoint } from "./snapshot-picks.ts";
 
@@ -37,5 +38,12 @@ export async function fetchCheckpoint(options: Options): Promise<DownloadSummary
       },
     );
   const spec = run.spec && { ...run.spec, output: { maxBytes: run.spec.resources.storageMiB * 2 ** 20 } };
-  return downloadAndCommit({ key, sink, bundles, spec, onProgress });
+  return downloadAndCommit({
+    key,
+    sink,
+    bundles,
+    spec,
+    onProgress,
+    window: downloadWindowOf(options.links, run),
+  });
 }

@@ -2,6 +2,7 @@ import { DekuperError } from "@dekuper/protocol";
 import { type DownloadSummary, download, type SiteBundle } from "../../data/download.ts";
 import { isLocalDiskFull, subfolderSink } from "../../data/sink.ts";
 import type { KnownRun } from "../../model/run.ts";
+import { downloadWindowOf } from "../../transport/transfers.ts";
 import type { fetchCheckpoint } from "./fetch-checkpoint.ts";
 import { SnapshotList } from "./snapshot-list.ts";
 import { noEarlierSaveError, pickBeforeRestart, pickFilesAfterSnapshot } from "./snapshot-picks.ts";
@@ -49,6 +50,7 @@ async function fetchPickedSnapshot(
   const { key, run, sink, onProgress } = options;
   const sites = await Promise.all(run.leases.map((_, site) => pick(new SnapshotList(options, site))));
   const spec = run.spec && { ...run.spec, output: { maxBytes: run.spec.resources.storageMiB * 2 ** 20 } };
+  const window = downloadWindowOf(options.links, run);
   const saved: { output?: DownloadSummary; checkpoint?: DownloadSummary } = {};
   try {
     for (const folder of ["output", "checkpoint"] as const) {
@@ -56,7 +58,8 @@ async function fetchPickedSnapshot(
       for (const [site, found] of sites.entries())
         if (found?.[folder]) bundles.set(site, { bundle: found[folder], read: found.read });
       const to = folder === "output" ? sink : subfolderSink("checkpoint/", sink, saved.output !== undefined);
-      if (bundles.size > 0) saved[folder] = await download({ key, sink: to, bundles, spec, onProgress });
+      if (bundles.size > 0)
+        saved[folder] = await download({ key, sink: to, bundles, spec, onProgress, window });
     }
     if ((saved.output ?? saved.checkpoint) === undefined) throw noneError();
     await sink.commit();

@@ -2,6 +2,7 @@ import { type Digest, ranksOfSite } from "@dekuper/protocol";
 import { type DownloadSummary, downloadAndCommit, type SiteBundle } from "../../data/download.ts";
 import { bundleOf } from "../../data/saved-tree.ts";
 import type { ResultSink } from "../../data/sink.ts";
+import { downloadWindowOf } from "../../transport/transfers.ts";
 import { collectSavedWork, type SavedWorkOptions } from "./find-saved.ts";
 
 /**
@@ -31,5 +32,6 @@ export async function fetchLastOutput(
   }
   // The sink may have files that this copy lacks, or that a person has changed since.
   await sink.preserve?.({ id: `${run.taskId} last`, isRestored: true });
-  return downloadAndCommit({ key, sink, bundles, spec: run.spec, onProgress });
+  const window = downloadWindowOf(options.links, run);
+  return downloadAndCommit({ key, sink, bundles, spec: run.spec, onProgress, window });
 }

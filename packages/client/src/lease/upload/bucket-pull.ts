@@ -1,7 +1,7 @@
 import { inParallel, type LeaseRef, type TreePart } from "@dekuper/protocol";
 import { MAX_PULLED_CHUNKS } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
-import { PARALLEL_TRANSFERS } from "../../base/prefetch.ts";
+import { PARALLEL_TRANSFERS } from "../../base/transfer-window.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 
 interface PullOptions {

@@ -27,7 +27,7 @@ import {
 } from "../../data/volumes/sides.ts";
 import type { VolumeStart } from "../../model/volume-keys.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
-import { type SendOptions, uploadChunks } from "./inputs.ts";
+import { type SendOptions, uploadChunks } from "./chunks.ts";
 
 export interface Destination {
   readonly links: Pick<PeerConnections, "ask" | "put">;

@@ -7,7 +7,8 @@ import { type LeaseVolumes, volumeFoldersOf, volumeKeyOf } from "../../model/vol
 import type { PreparedTask } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import type { Signer } from "../../transport/signer.ts";
-import { inputChunksForLease, type SendOptions, sendTask, uploadChunks } from "./inputs.ts";
+import { type SendOptions, uploadChunks } from "./chunks.ts";
+import { inputChunksForLease, sendTask } from "./inputs.ts";
 import { reuseChunks, seedVolume } from "./volume-base.ts";
 
 export interface ProjectUploadContext {

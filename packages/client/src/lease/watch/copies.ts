@@ -23,6 +23,7 @@ import type { SpendingKey } from "../../model/keys.ts";
 import { leaseKey, type NodeLeaseRef, type Run, type RunRef } from "../../model/run.ts";
 import { lastStepOf } from "../../model/steps.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
+import { downloadWindowOf } from "../../transport/transfers.ts";
 import type { Duties, Outcome } from "../duties.ts";
 import { isFinalResult } from "./plan-sites.ts";
 import { CONTROLLER_DISK_REMEDY, LOCAL_DISK_REMEDY, largeCheckpointWarning } from "./warnings.ts";
@@ -253,7 +254,8 @@ export class RunCopier {
     await Promise.all(names.map((name) => this.busy.get(name)));
     for (const name of names) this.busy.set(name, done.promise);
     try {
-      await download({ key, bundles, sink, spec: run.spec, indexes: this.indexes });
+      const window = downloadWindowOf(this.options.links, run);
+      await download({ key, bundles, sink, spec: run.spec, indexes: this.indexes, window });
       const commits = new Map<number, CommitCheckpoint>();
       for (const [site, { duty, stage }] of paired) {
         try {

@@ -36,7 +36,7 @@ import { scratchFolder } from "../../../../protocol/test/scratch.ts";
 import { restoreDataForLease } from "../../../src/data/restore.ts";
 import { withSuccessor } from "../../../src/lease/order/successor.ts";
 import { inputDigestsOf } from "../../../src/lease/upload/changed-inputs.ts";
-import { uploadChunks } from "../../../src/lease/upload/inputs.ts";
+import { uploadChunks } from "../../../src/lease/upload/chunks.ts";
 import { address, aNetwork, aRun, aSpec } from "../../builders.ts";
 
 type Texts = Readonly<Record<string, string>>;
