@@ -43,7 +43,7 @@ interface Block {
   readonly text: string;
 }
 
-function blocksOf(path: string): Block[] {
+export function blocksOf(path: string): Block[] {
   return [...readFileSync(path, "utf8").matchAll(BLOCK)].map(
     ([, indent, language = "", file, body = ""]) => ({
       language,
@@ -53,10 +53,13 @@ function blocksOf(path: string): Block[] {
   );
 }
 
-/** Returns the README's examples. `start.test.ts` runs the first, `test/cases` the second, and `readme.slow.test.ts` the third. */
+/** Returns the README's examples. `start.test.ts` runs the first, `test/cases` the second, and `readme.slow.test.ts` the third. Its other blocks are excerpts of the manual. */
 export function readmeExamples(): Record<"localMarket" | "fineTune" | "ownRepository", string> {
+  const quoted = ["guides/roles.md", "providers/lab.md"]
+    .map((page) => readFileSync(join(manual, page), "utf8"))
+    .join();
   const [localMarket = "", fineTune = "", ownRepository = "", ...others] = blocksOf(join(root, "README.md"))
-    .filter(({ language }) => language !== "mermaid")
+    .filter(({ language, text }) => language === "sh" || (language !== "mermaid" && !quoted.includes(text)))
     .map(({ text }) => text);
   assert.deepEqual(others, [], "no test runs these examples of the README");
   return { localMarket, fineTune, ownRepository };
