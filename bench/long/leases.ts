@@ -1,15 +1,17 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { publicClientOf, type Run } from "@dekuper/client";
 import { isDekuperError, PREPAID_SECONDS, taskRegistryAbi } from "@dekuper/protocol";
+import { stopProcess } from "../../devnet/market/src/processes.ts";
+import { startDaemon } from "../../devnet/market/src/provider.ts";
 import type { Consumer } from "../../test/kit/consumer.ts";
-import { passTime } from "../../test/kit/faults.ts";
+import { passTime, processOf } from "../../test/kit/faults.ts";
 import type { TestMarket } from "../../test/kit/market.ts";
 import { until } from "../../test/kit/until.ts";
 import { DaemonMeter } from "../daemon-meter.ts";
 import { openLocalMarket } from "../local-market.ts";
 import { markdownTable, type Report, rounded, say } from "../report.ts";
 
-const SIZE = { count: 200, accounts: 16, machines: 6, calmMs: 20_000 };
+const SIZE = { count: 200, accounts: 16, calmMs: 20_000 };
 /** A claim is late if it is mined so long after it was due. The lease's money would last for another half hour. */
 const LATE_SECONDS = 60;
 const TASK = { script: "while :; do date | tee /output/now; sleep 60; done", resources: { duration: "3h" } };
@@ -29,12 +31,16 @@ export async function measureLeases(): Promise<Report> {
       ["its Kubernetes API calls per minute", leases.apiCallsPerMinute],
     ],
   );
-  const method = `${SIZE.accounts} accounts order through the SDK. Each lease is a real pod on one of ${SIZE.machines} kubelets, and writes a line to its log and its output every minute, with no client attached. The chain's clock then jumps half an hour, so that all claims fall due in one block. The chain is a local anvil; a remote RPC adds four round trips to each claim.`;
+  const method = `${SIZE.accounts} accounts order through the SDK. Each lease is a pod of the light cluster, with the real agent but no kubelet to compete with the daemon. It writes a line to its log and its output every minute, with no client attached. The chain's clock then jumps half an hour, so that all claims fall due in one block. The chain is a local anvil; a remote RPC adds four round trips to each claim.`;
   return { figures: { leases }, section: { title: `${SIZE.count} leases on one daemon`, table, method } };
 }
 
-export async function holdLeases({ count, accounts, machines, calmMs }: typeof SIZE) {
-  await using network = await openLocalMarket({ providers: 1, machines });
+export async function holdLeases({ count, accounts, calmMs }: typeof SIZE) {
+  await using network = await openLocalMarket({ mode: "light", providers: 1 });
+  // The pods only sleep, so any number of them fits.
+  const env = { DEKUPER_ORACLE_CPU_REQUEST_SHARE: "0.005", DEKUPER_ORACLE_DISK_OVERCOMMIT: "1000" };
+  await stopProcess(processOf(network, network.provider(0)));
+  await startDaemon(network.state, network.provider(0), { env });
   const daemon = new DaemonMeter(network.state);
   const { runs, repeatedOrders } = await orderAll(network, count, accounts);
   await until("all commands", async () => {

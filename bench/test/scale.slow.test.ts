@@ -18,6 +18,6 @@ test("a daemon and a new client count all nodes as online, from fewer heartbeats
 
 test("a daemon claims once for each of its leases when all fall due together, and they run on", async () => {
   const count = sized(6, 12);
-  const { running, claims } = await holdLeases({ count, accounts: 4, machines: 2, calmMs: 1_000 });
+  const { running, claims } = await holdLeases({ count, accounts: 4, calmMs: 1_000 });
   assert.deepEqual({ running, claims }, { running: count, claims: count });
 });

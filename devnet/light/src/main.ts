@@ -17,7 +17,7 @@ function nodeOf({ name, gpus, images, podsDir }: ClusterSettings): Node {
     cpu: String(availableParallelism()),
     memory: String(totalmem()),
     "ephemeral-storage": String(disk.blocks * disk.bsize),
-    pods: "110",
+    pods: "1000",
     [GPU_RESOURCE]: String(gpus.count),
   };
   return {
