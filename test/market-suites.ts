@@ -85,6 +85,7 @@ export const marketSuites: readonly Suite[] = [
       guides: { needs: [...isolatedLightPods, "light-torch"] },
       manual: { needs: isolatedLightPods },
       next: { needs: [...isolatedLightPods, "light-torch"] },
+      skill: { needs: [...isolatedLightPods, "light-torch"] },
       streaming: { needs: [...isolatedLightPods, "light-torch"] },
       "trust-changes": { needs: isolatedLightPods },
       start: { tier: "ci", needs: [...lightPods, "light-torch", "chromium"] },

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fetchRun, findOffers, type Run, startRun } from "@dekuper/client";
 import { folderSink } from "@dekuper/client/node";
 import { freePort } from "../../devnet/market/src/ports.ts";
@@ -21,51 +22,93 @@ import { startDelayRelay } from "./delay-relay.ts";
 const FILE_BYTES = 100_000;
 const RELAY = { from: "127.0.0.2", to: "127.0.0.1", roundTripMs: 500 };
 const LINE = { mbit: 200, roundTripMs: 200 };
+const SLOW_LINE = { mbit: 8, roundTripMs: 50 };
 
-/** Seconds for the same files in each direction. */
-type Times = Readonly<Record<"upload" | "download", number>>;
+/** A figure for the same files in each direction, and from one node to another. */
+interface Directions {
+  readonly upload: number;
+  readonly download: number;
+  readonly move?: number;
+}
 
 /** Measures how distance slows the transfer of a data set with small files. */
 export async function measureDistance(megabytes = 640): Promise<Report> {
-  await using market = await openLocalMarket({ mode: "light", providers: 1 });
+  await using market = await openLocalMarket({ mode: "light", providers: 2 });
   const folder = market.state.path("distance");
   const small = Math.ceil(megabytes / 10);
   const ports = [await freePort(), await freePort()] as const;
-  const perRoundTrip = async (size: number): Promise<Times> => {
-    const times = await roundTrip(await market.consumer(), await writeDataSet(folder, size), size);
+  const otherPorts = [await freePort(), await freePort()] as const;
+  const perRoundTrip = async (size: number): Promise<Directions> => {
+    const consumer = await market.consumer();
+    const times = await upAndDown(consumer, await writeDataSet(folder, size), size);
+    const move = await nodeToNode(consumer, folder);
     const inTrips = (seconds: number): number => rounded(size / (seconds / (RELAY.roundTripMs / 1000)));
-    return { upload: inTrips(times.upload), download: inTrips(times.download) };
+    return { upload: inTrips(times.upload), download: inTrips(times.download), move: inTrips(move) };
   };
 
-  using _relay = await startDelayRelay({ ...RELAY, ports });
-  await moveProvider(market, { listen: RELAY.to, announce: RELAY.from, ports });
+  using _relay = await startDelayRelay({ ...RELAY, ports: [...ports, ...otherPorts] });
+  await moveProvider(market, 0, { listen: RELAY.to, announce: RELAY.from, ports });
+  await moveProvider(market, 1, { listen: RELAY.to, announce: RELAY.from, ports: otherPorts });
   const trips = { small: await perRoundTrip(small), large: await perRoundTrip(megabytes) };
 
-  await using _line = await Line.open(LINE);
-  await moveProvider(market, { ...Line.server, ports });
-  const ours = await roundTrip(await market.consumer(), folder, megabytes);
-  const tar = await tarThroughSsh(folder);
-  const ratio = {
-    upload: rounded(ours.upload / tar.upload),
-    download: rounded(ours.download / tar.download),
+  const onLine = async (settings: typeof LINE, size: number) => {
+    await using _line = await Line.open(settings);
+    await moveProvider(market, 0, { ...Line.server, ports });
+    const consumer = await market.consumer();
+    await writeDataSet(folder, size);
+    const ours = await whileAsking(consumer, () => upAndDown(consumer, folder, size));
+    return { ours, tar: await whileAsking(consumer, () => tarThroughSsh(folder)) };
   };
+  const slowSize = Math.ceil(megabytes / 20);
+  const lines = { fast: await onLine(LINE, megabytes), slow: await onLine(SLOW_LINE, slowSize) };
 
-  const row = (name: string, { upload, download }: Times) => [name, rounded(upload), rounded(download)];
+  const row = (name: string, { upload, download, move }: Directions) => [
+    name,
+    rounded(upload),
+    rounded(download),
+    move ?? "",
+  ];
+  const lineRows = (line: typeof LINE, size: number, { ours, tar }: typeof lines.fast) => [
+    row(`seconds for ${size} MB at ${line.mbit} Mbit/s and ${line.roundTripMs} ms`, ours),
+    row("the same / `tar` through `ssh`", {
+      upload: ours.upload / tar.upload,
+      download: ours.download / tar.download,
+    }),
+  ];
   const table = markdownTable(
-    ["", "upload", "download"],
+    ["", "upload", "download", "node to node"],
     [
-      row(`MB per round trip, ${small} MB`, trips.small),
-      row(`MB per round trip, ${megabytes} MB`, trips.large),
-      row(`seconds for ${megabytes} MB at ${LINE.mbit} Mbit/s and ${LINE.roundTripMs} ms`, ours),
-      row("the same with `tar` through `ssh`", tar),
-      row("Dekuper's time / that of `tar`", ratio),
+      row(`MB per round trip, for ${small} MB`, trips.small),
+      row(`MB per round trip, for ${megabytes} MB`, trips.large),
+      ...lineRows(LINE, megabytes, lines.fast),
+      ...lineRows(SLOW_LINE, slowSize, lines.slow),
     ],
   );
-  const method = `A paid run copies its inputs, files of 100 kB, into its result. The upload is timed from the SDK's \`startRun\` until the node has confirmed the last file, and the download is a whole \`fetchRun\`, so both include their first requests and new connections. Round trips are seconds on a line of ${RELAY.roundTripMs} ms without a limit on bandwidth and without TCP's slow start. The other line carries real TCP packets.`;
-  return {
-    figures: { distance: { trips, ours, tar, ratio } },
-    section: { title: "Distant providers", table, method },
+  const method = `A paid run copies its inputs, files of 100 kB, into its result, and a run at another node reads that. Times include the first requests and all new connections: from the SDK's \`startRun\` until the node has confirmed the last file, and a whole \`fetchRun\`. Round trips are counted by the clock, on a line of ${RELAY.roundTripMs} ms without a limit on bandwidth and without TCP's slow start. The other lines carry real TCP packets. On the slow one, the node's slowest answer to another request took ${lines.slow.ours.slowestAnswer} s, and ${lines.slow.tar.slowestAnswer} s beside \`tar\`.`;
+  return { figures: { distance: { trips, lines } }, section: { title: "Distant providers", table, method } };
+}
+
+/** Asks the first node a question every second during a transfer, and adds the seconds of its slowest answer. */
+async function whileAsking(
+  { session, record }: Consumer,
+  transfer: () => Promise<Directions>,
+): Promise<Directions & { readonly slowestAnswer: number }> {
+  const node = record.providers[0]?.operator.address ?? "0x";
+  const ask = () => session.links.ask(node, "heartbeats", { nodes: [node] });
+  await ask();
+  let [isOver, slowestMs] = [false, 0];
+  const asking = async (): Promise<void> => {
+    for (; !isOver; await sleep(1_000)) {
+      const began = performance.now();
+      await ask();
+      slowestMs = Math.max(slowestMs, performance.now() - began);
+    }
   };
+  const ending = transfer().finally(() => {
+    isOver = true;
+  });
+  const [times] = await Promise.all([ending, asking()]);
+  return { ...times, slowestAnswer: rounded(slowestMs / 1000) };
 }
 
 async function writeDataSet(folder: string, megabytes: number): Promise<string> {
@@ -84,13 +127,14 @@ async function writeDataSet(folder: string, megabytes: number): Promise<string> 
 /** Restarts the daemon at another address, and waits until the chain has that. */
 async function moveProvider(
   market: TestMarket,
+  index: number,
   {
     listen,
     announce,
     ports: [peerPort, partsPort],
   }: { listen: string; announce: string; ports: readonly number[] },
 ): Promise<void> {
-  const provider = market.provider(0);
+  const provider = market.provider(index);
   const file = join(provider.nodeDir, "node.yaml");
   const address = (host: string): string => `/ip4/${host}/tcp/${peerPort}`;
   const moved = { listen: [address(listen)], announce: [address(announce)], partsHost: listen, partsPort };
@@ -103,19 +147,37 @@ async function moveProvider(
   });
 }
 
-async function roundTrip(consumer: Consumer, folder: string, megabytes: number): Promise<Times> {
+/** Runs a task file at one provider to its end, and returns the seconds until that had the inputs. */
+async function timedRun(consumer: Consumer, path: string, provider: number): Promise<[Run, number]> {
   const { market, links, key, runs: store } = consumer.session;
-  const task = await consumer.load(join(folder, "task.yaml"));
-  const { offers } = await findOffers({ market, links, task });
-  let began = performance.now();
-  let upload = 0;
+  const task = await consumer.load(path);
+  const without = consumer.record.providers
+    .filter((_, at) => at !== provider)
+    .map(({ operator }) => operator.address);
+  const { offers } = await findOffers({ market, links, task, without });
+  const began = performance.now();
+  let seconds = 0;
   const onProgress = ({ step }: { readonly step: string }): void => {
-    if (step === "sending") upload = (performance.now() - began) / 1000;
+    if (step === "sending") seconds = (performance.now() - began) / 1000;
   };
-  const run: Run = await startRun({ market, links, key, store, task, offers, onProgress });
+  const run = await startRun({ market, links, key, store, task, offers, onProgress });
   await consumer.until(run, ({ kind }) => kind === "over");
+  return [run, seconds];
+}
+
+async function nodeToNode(consumer: Consumer, folder: string): Promise<number> {
+  const path = join(folder, "next.yaml");
+  const fields = { inputs: ["run://far/images"], resources: { storage: "4Gi" } };
+  await writeFile(path, JSON.stringify(smallTask("next", "ls images | wc -l", fields)));
+  const [, seconds] = await timedRun(consumer, path, 1);
+  return seconds;
+}
+
+async function upAndDown(consumer: Consumer, folder: string, megabytes: number): Promise<Directions> {
+  const { market, links, key } = consumer.session;
+  const [run, upload] = await timedRun(consumer, join(folder, "task.yaml"), 0);
   const result = join(folder, "result");
-  began = performance.now();
+  const began = performance.now();
   await fetchRun({ market, links, key, run, sink: await folderSink(result) });
   const download = (performance.now() - began) / 1000;
   await requireFiles(join(result, "output", "images"), megabytes);
@@ -129,7 +191,7 @@ async function requireFiles(folder: string, megabytes: number): Promise<void> {
   if (length * FILE_BYTES !== megabytes * 1e6) throw new Error(`Only ${length} files arrived.`);
 }
 
-async function tarThroughSsh(folder: string): Promise<Times> {
+async function tarThroughSsh(folder: string): Promise<Directions> {
   await using server = await startOpenSsh(join(folder, "sshd"), Line.server);
   const seconds = async (script: string): Promise<number> => {
     const began = performance.now();
