@@ -58,6 +58,7 @@ export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">)
     grace: formatDurationField(spec.longGrace ?? spec.grace),
     signal: spec.signal && formatStopSignal(spec.signal),
     shards: spec.ownShards && "own",
+    finalCheckpoint: spec.skipsFinalCheckpoint && "skip",
     idle: formatDurationField(spec.idle),
     keep: formatDurationField(spec.keep),
     output:

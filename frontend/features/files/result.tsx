@@ -1,5 +1,5 @@
 import { formatBytes } from "@dekuper/protocol";
-import { MIN_PRIVATE_WORK_BYTES } from "@dekuper/protocol/internal";
+import { hasSkippedCheckpoint, MIN_PRIVATE_WORK_BYTES } from "@dekuper/protocol/internal";
 import { skipToken, useQuery } from "@tanstack/react-query";
 import { Button } from "../../ui/button.tsx";
 import { Snippet } from "../../ui/copy.tsx";
@@ -79,6 +79,11 @@ export function ResultDownload({
           A save was cut short. The output is as the command left it, and a resumed run takes the last good
           snapshot.
         </Notice>
+      )}
+      {sites?.some(hasSkippedCheckpoint) && (
+        <p className="muted">
+          The final checkpoint was skipped. A resumed run takes the last snapshot before the end.
+        </p>
       )}
       {download.error !== null && <ErrorNotice error={download.error} />}
     </section>

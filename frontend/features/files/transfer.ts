@@ -15,7 +15,7 @@ import {
   signedEntries,
 } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
-import { MIN_PRIVATE_WORK_BYTES } from "@dekuper/protocol/internal";
+import { hasSkippedCheckpoint, MIN_PRIVATE_WORK_BYTES } from "@dekuper/protocol/internal";
 import { makeZip } from "client-zip";
 import { zeroHash } from "viem";
 import type { CachedResult, RunView } from "../watch/run-view.ts";
@@ -82,6 +82,7 @@ export function extrasOf({ result, leftOut, status, sites = [status] }: RunView)
   const hasSnapshot = sites.some(
     (site) =>
       site?.newer?.isAtEnd &&
+      !hasSkippedCheckpoint(site) &&
       site.output &&
       site.output.digest !== site.newer.output?.digest &&
       isRetained(site.newer.takenAt),

@@ -20,6 +20,7 @@ import { pinDownloadsForLease } from "../storage/downloads/keep-fetched.ts";
 import type { LeaseRecord, LeaseSecrets, RestartCause, StopCause } from "../storage/journal/leases.ts";
 import type { LeaseActionDeps } from "./action-deps.ts";
 import { podRanksOf } from "./places.ts";
+import { isEvictionNear } from "./plan/last-copy.ts";
 import { isRestart, POD_REFUSAL_TIMEOUT_SECONDS } from "./plan/lease.ts";
 import type { LeaseAction } from "./plan/plan.ts";
 import { leaseEndMarginSeconds, runExtensionSeconds } from "./plan/run.ts";
@@ -70,10 +71,12 @@ export class LeaseActions {
         await snapshots.interrupt(record, { sparesCommit: true }); // the commands are about to save something newer
         return driver.stopMain(record, signal);
       case "hold":
+        await this.interruptSupersededCopies(context, signal);
         await this.deps.volumes.save(record, podRanksOf(context.seen)[0], limit);
         await snapshots.takeAll(record, podRanksOf(context.seen), limit);
         return journal.recordSaved(record, record.attempt);
       case "save":
+        await this.interruptSupersededCopies(context, signal);
         await this.deps.volumes.save(record, podRanksOf(context.seen)[0], limit).catch(() => undefined); // on failure, the previous copy remains
         await snapshots.save(record, podRanksOf(context.seen), signal, () => limit.touch());
         return journal.recordSaved(record, record.attempt);
@@ -84,6 +87,7 @@ export class LeaseActions {
       case "fallBack":
         return journal.recordFallback(record, this.now());
       case "seal":
+        await this.interruptSupersededCopies(context, signal);
         if (context.seen !== undefined)
           await storeAndSignResult(record, context.seen, this.deps, limit, () => this.keepsUntil(context));
         return;
@@ -234,6 +238,17 @@ export class LeaseActions {
     const given = key.output === undefined ? [] : await taskData.treesOf(key.output, key);
     const own = record.output?.trees ?? [];
     return Array.from({ length: record.envelope.workers }, (_, place) => own[place]?.root ?? given[place]);
+  }
+
+  /** Once the commands have ended, aborts the background copies that the last ones make unnecessary. */
+  private async interruptSupersededCopies(
+    { record, seen }: LeaseContext,
+    signal: AbortSignal,
+  ): Promise<void> {
+    if (seen?.stage !== "ended" || isEvictionNear(record, seen)) return;
+    const kind = await this.deps.snapshots.interruptSuperseded(record, podRanksOf(seen), signal);
+    // After any other end, a volume may have a half-written file, for which it keeps the version of its last complete copy.
+    if (kind === "end" || kind === "commit") await this.deps.volumes.stop(record);
   }
 
   /** Takes a final snapshot of the remaining workers, so that the consumer can download the files of an aborted lease. */

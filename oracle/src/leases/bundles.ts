@@ -52,6 +52,8 @@ export interface CopyJob {
   readonly isResult?: boolean;
   /** If true, an unreadable checkpoint does not fail the snapshot. */
   readonly mayLackCheckpoint?: boolean;
+  /** If true, a checkpoint that the store lacks is not copied. */
+  readonly skipsCheckpoint?: boolean;
   readonly onReceived?: (bytes: number) => void;
 }
 
@@ -81,7 +83,7 @@ export class BundleCopier {
 
   /**
    * Copies a folder from every worker. Returns undefined if it is empty everywhere, or `"void"` if a file changed during
-   * the copy. Throws the cluster driver's errors.
+   * the copy or the job skips the folder. Throws the cluster driver's errors.
    */
   async copy(
     lease: LeaseRecord,
@@ -94,6 +96,8 @@ export class BundleCopier {
     const variant = folder === "output" && [job.scratchBytes, job.isResult];
     const states = JSON.stringify([lease.attempt, frozen.kind === "cut", variant, held]);
     if (!held.includes(undefined) && states === memory.last?.states) return memory.last.bundle;
+    const isEmpty = places.every((_, place) => frozenFolderOf(frozen, folder, place)?.isEmpty);
+    if (folder === "checkpoint" && job.skipsCheckpoint && !isEmpty) return "void";
     const arriving = places.map((_, place) => incomingPinName(lease, folder, place));
     await this.prune(lease, folder, arriving);
     const trees = await this.treesOf(lease, folder, job);

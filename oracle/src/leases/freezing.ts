@@ -132,6 +132,18 @@ export class FileFreezer {
     }
   }
 
+  /** Returns the kind that the attempt's last snapshot will have, or undefined unless every worker reports its end. */
+  async kindAtEnd(
+    lease: LeaseRecord,
+    places: PodRanks,
+    signal: AbortSignal,
+  ): Promise<SnapshotKind | undefined> {
+    const looks = await this.ask(lease, places, signal, { action: "look" });
+    return looks.every((moment) => moment?.hasEnded)
+      ? this.judge(lease, looks, this.searchOf(lease))
+      : undefined;
+  }
+
   /** Releases the workers' frozen files. If a checkpoint was interrupted, one worker is told to report that in its log. */
   async thaw(
     lease: LeaseRef,

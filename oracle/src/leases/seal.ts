@@ -7,7 +7,7 @@ import type { LeaseActionDeps } from "./action-deps.ts";
 import { podRanksOf } from "./places.ts";
 import type { StallTimeout } from "./progress/silence.ts";
 import { storeResultBundle } from "./result/delivery.ts";
-import { signResult } from "./result/statement.ts";
+import { outcomeOf, signResult } from "./result/statement.ts";
 import { taskKeyFromSecrets } from "./task-data.ts";
 import { workerStatesOf } from "./worker-states.ts";
 
@@ -31,7 +31,11 @@ export async function storeAndSignResult(
   const ended = summarizeEndedRun(record, seen, Math.floor(clock.now() / 1000));
   journal.recordRun(record, ended);
   const { run = ended } = journal.find(record) ?? {};
-  const output = await snapshots.last(record, podRanksOf(seen), limit);
+  // An unreadable spec must not cost the run its result.
+  const spec = await deps.taskData.spec(record, key).catch(() => undefined);
+  const skipsCheckpoint =
+    spec?.skipsFinalCheckpoint === true && outcomeOf(run, record.stopCause) === "Success";
+  const output = await snapshots.last(record, podRanksOf(seen), limit, { skipsCheckpoint });
   await deps.volumes.save(record, podRanksOf(seen)[0], limit);
   const resultOf = async (rank: number) => {
     limit.touch();

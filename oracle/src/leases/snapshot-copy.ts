@@ -26,9 +26,12 @@ export function scratchBudgetsOf({ moments }: FrozenFiles): number[] {
 }
 
 /** Returns the size of the files that the workers must save, without scratch data. */
-function frozenBytesOf({ envelope }: LeaseRecord, { moments }: FrozenFiles): number {
-  return moments.reduce(
-    (sum, held) => sum + (held?.bytes ?? 0) + Math.min(held?.output?.bytes ?? 0, envelope.outputBytes),
+function frozenBytesOf({ envelope }: LeaseRecord, { frozen, skipsCheckpoint }: CopyJob): number {
+  return frozen.moments.reduce(
+    (sum, held) =>
+      sum +
+      (skipsCheckpoint ? 0 : (held?.bytes ?? 0)) +
+      Math.min(held?.output?.bytes ?? 0, envelope.outputBytes),
     0,
   );
 }
@@ -44,7 +47,7 @@ export async function copySnapshot(
   const { taskId, index } = lease;
   const { frozen } = job;
   const { takenAt, steps } = frozen;
-  await allocator?.admitSnapshot(lease, frozenBytesOf(lease, frozen));
+  await allocator?.admitSnapshot(lease, frozenBytesOf(lease, job));
   const copyingCheckpoint = bundles.copy(lease, "checkpoint", job);
   // The scratch data comes at the end of the output, and must not compete with the checkpoint.
   if (job.scratchBytes === undefined && scratchBudgetsOf(frozen).length > 0)
@@ -63,8 +66,9 @@ export async function copySnapshot(
   const savedAtMs = lease.key && (await saveTimeOf(lease, folders, taskKeyFromSecrets(lease.key), blobs));
   const before = journal.find(lease) ?? lease;
   const current = currentSnapshotOf(before);
+  const kindWithoutCheckpoint = job.skipsCheckpoint ? "skipped" : "unsaved";
   const taken: StoredSnapshot = {
-    kind: checkpoint === "void" && frozen.kind !== "cut" ? "unsaved" : frozen.kind,
+    kind: checkpoint === "void" && frozen.kind !== "cut" ? kindWithoutCheckpoint : frozen.kind,
     takenAt,
     step: steps?.last ?? current.step,
     savedAtMs,

@@ -3,7 +3,8 @@
  * (`freezing.ts`), copies the checkpoint and output folders to the node's disk (`snapshot-copy.ts`), and is only then recorded
  * in the journal. A snapshot that fails therefore leaves the previous one in place.
  *
- * One copy runs at a time. A commit that arrives meanwhile is frozen at once, and the newest one is copied next.
+ * One copy runs at a time. A commit that arrives meanwhile is frozen at once, and the newest one is copied next. The
+ * last snapshot waits only for a copy that it does not supersede: see `plan/last-copy.ts`.
  */
 
 import { DekuperError, isDekuperError, type LeaseRef } from "@dekuper/protocol";
@@ -11,10 +12,11 @@ import { leaseName } from "../base/lease-name.ts";
 import { errorFields } from "../base/log.ts";
 import type { LeaseObservation } from "../cluster/driver.ts";
 import type { Health } from "../offers/availability/health.ts";
-import type { LeaseRecord, StoredBundle, StoredSnapshot } from "../storage/journal/leases.ts";
+import type { LeaseRecord, SnapshotKind, StoredBundle, StoredSnapshot } from "../storage/journal/leases.ts";
 import { BundleCopier, type BundleDeps, type CopyJob, SNAPSHOT_FOLDERS } from "./bundles.ts";
 import { FileFreezer, type FileFreezerDeps, type FrozenFiles } from "./freezing.ts";
 import type { PodRanks } from "./places.ts";
+import { supersedesEarlierCopies } from "./plan/last-copy.ts";
 import { StallTimeout } from "./progress/silence.ts";
 import { copySnapshot, FIRST_SCRATCH_BYTES, scratchBudgetsOf } from "./snapshot-copy.ts";
 
@@ -67,7 +69,7 @@ interface BackgroundSnapshot {
   serveCommits?: (() => void) | undefined;
 }
 
-type TakeOptions = Pick<CopyJob, "isResult" | "mayLackCheckpoint"> & {
+type TakeOptions = Pick<CopyJob, "isResult" | "mayLackCheckpoint" | "skipsCheckpoint"> & {
   /** Set unless this is the attempt's last snapshot. */
   readonly background?: BackgroundSnapshot | undefined;
 };
@@ -139,12 +141,21 @@ export class SnapshotScheduler {
   }
 
   /** Takes the run's final snapshot and returns its output bundle, even if the checkpoint cannot be read. */
-  async last(lease: LeaseRecord, places: PodRanks, limit: StallTimeout): Promise<StoredBundle | undefined> {
+  async last(
+    lease: LeaseRecord,
+    places: PodRanks,
+    limit: StallTimeout,
+    { skipsCheckpoint = false } = {},
+  ): Promise<StoredBundle | undefined> {
     await this.finished(lease, () => limit.touch());
     for (let tries = 1; ; tries++) {
       try {
         const mayLackCheckpoint = tries === FINAL_SNAPSHOT_TRIES;
-        const taken = await this.take(lease, places, limit, { isResult: true, mayLackCheckpoint });
+        const taken = await this.take(lease, places, limit, {
+          isResult: true,
+          mayLackCheckpoint,
+          skipsCheckpoint,
+        });
         if (taken === undefined) await this.fallBackToGiven(lease);
         return (taken ?? this.deps.journal.find(lease))?.output;
       } catch (error) {
@@ -162,6 +173,21 @@ export class SnapshotScheduler {
     if (sparesCommit && copying?.kind === "commit") return;
     taking?.stop.abort(new DekuperError("TIMED_OUT", "The attempt is over."));
     await taking?.done;
+  }
+
+  /**
+   * Aborts the snapshot in progress if the commands have ended with files that supersede it. Returns the kind of those
+   * files, unless a worker cannot tell.
+   */
+  async interruptSuperseded(
+    given: LeaseRecord,
+    places: PodRanks,
+    signal: AbortSignal,
+  ): Promise<SnapshotKind | undefined> {
+    const lease = this.deps.journal.find(given) ?? given;
+    const kind = await this.freezing.kindAtEnd(lease, places, signal).catch(() => undefined); // the last snapshot reports it
+    if (supersedesEarlierCopies(kind)) await this.interrupt(lease, { sparesCommit: true });
+    return kind;
   }
 
   /** Aborts the snapshot in progress and deletes its partial data. Call it before deleting the pods or replacing their files. */
@@ -204,7 +230,8 @@ export class SnapshotScheduler {
     if (this.freezing.isStarting(lease)) schedule.waitingSince = undefined;
     const earlier = frozen?.commit ?? (places.includes(undefined) ? undefined : schedule.unfinished);
     // No restart resumes from a snapshot of these kinds, so the one before it must be completed first.
-    const needsEarlier = frozen === undefined || frozen.kind === "cut" || frozen.kind === "unsaved";
+    const needsEarlier =
+      frozen === undefined || frozen.kind === "cut" || frozen.kind === "unsaved" || options.skipsCheckpoint;
     if (earlier !== undefined && needsEarlier && !options.mayLackCheckpoint)
       await this.copy(lease, { places, limit, frozen: earlier });
     const taken =

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { describe, it, type TestContext } from "node:test";
 import { DekuperError, type Digest, openBundle, sealBundle, TaskKey } from "@dekuper/protocol";
 import { hexToBytes } from "viem";
@@ -33,6 +34,8 @@ async function running(t: TestContext, given: Partial<LeaseSecrets> = {}) {
     step: undefined as number | undefined,
     moments: [] as Partial<WorkerFileState>[],
     isTorn: false,
+    /** If set, the next copy of a checkpoint calls this, and waits for its answer or its own abort. */
+    onCopy: undefined as (() => Promise<void>) | undefined,
   };
   const known: (readonly Digest[] | undefined)[] = [];
   const faults: Error[] = [];
@@ -48,11 +51,17 @@ async function running(t: TestContext, given: Partial<LeaseSecrets> = {}) {
     thaw: async (_, __, { isTorn }) => {
       state.isTorn ||= isTorn;
     },
-    snapshot: async (_, rank, { folder }, parts) => {
+    snapshot: async (_, rank, { folder }, parts, aborted) => {
       state.takes++;
       known.push(await parts.plane?.known());
       const text = folders[folder as keyof typeof folders][rank];
       if (text !== undefined) await parts.put(rootOf(text), Buffer.from(text));
+      const { onCopy } = state;
+      if (onCopy && folder === "checkpoint") {
+        state.onCopy = undefined;
+        await Promise.race([onCopy(), once(aborted, "abort")]);
+        aborted.throwIfAborted();
+      }
       if (faults.length > 0) throw faults.shift();
       clock.now += clock.takesMs;
       return text === undefined || text === "spoiled"
@@ -249,6 +258,59 @@ describe("a snapshot", () => {
       clock.now += SNAPSHOT_OVERDUE_MS;
       assert.equal(snapshots.overdueSince(record()) !== undefined, news === "save");
     }
+  });
+});
+
+describe("the copy that is in progress when the commands end", () => {
+  const rows: [string, Partial<WorkerFileState>, Partial<WorkerFileState>, boolean][] = [
+    ["is interrupted after a success", {}, inPhase("finished"), false],
+    ["is interrupted after a failure between two saves", {}, inPhase("calm"), false],
+    ["is completed if it is a commit", { isCommitting: true }, inPhase("finished"), true],
+    ["is completed if they ended in the middle of a save", {}, inPhase("saving"), true],
+    ["is completed if they may have", {}, inPhase("unsure"), true],
+    ["is completed if a worker is still running", {}, { hasEnded: false }, true],
+  ];
+  for (const [title, during, atEnd, isCompleted] of rows)
+    it(title, async (t) => {
+      const { snapshots, record, state, folders } = await running(t);
+      const [begun, done] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+      [folders.checkpoint, state.moments] = [["earlier"], [{ hasEnded: false, ...during }]];
+      state.onCopy = () => {
+        begun.resolve();
+        return done.promise;
+      };
+      snapshots.consider(record(), [0], signal, "save");
+      await begun.promise;
+      state.moments = [atEnd];
+      await snapshots.interruptSuperseded(record(), [0], signal);
+      done.resolve();
+      await snapshots.settled();
+      assert.equal(record().checkpoint?.trees[0]?.root, isCompleted ? rootOf("earlier") : undefined);
+    });
+});
+
+describe("a result that skips its checkpoint", () => {
+  const skip = ({ snapshots, record }: Awaited<ReturnType<typeof running>>) => {
+    const limit = new StallTimeout(signal, 60_000);
+    return snapshots.last(record(), [0], limit, { skipsCheckpoint: true }).finally(() => limit.end());
+  };
+
+  it("leaves both folders of the snapshot before as they are", async (t) => {
+    const lease = await running(t);
+    const { save, folders, textsIn, record, onDisk } = lease;
+    folders.output = ["rows 1"];
+    await save(["step 1"], [0]);
+    [folders.output, folders.checkpoint] = [["rows 2"], ["step 2"]];
+    assert.equal((await skip(lease))?.trees[0]?.root, rootOf("rows 2"));
+    assert.deepEqual([(await textsIn("output"))[0], (await textsIn("checkpoint"))[0]], ["rows 1", "step 1"]);
+    assert.deepEqual([record().newer?.kind, await onDisk("step 2")], ["skipped", []]);
+  });
+
+  it("is an ordinary snapshot if there is no checkpoint to skip", async (t) => {
+    const lease = await running(t);
+    lease.folders.output = ["rows"];
+    await skip(lease);
+    assert.deepEqual([lease.record().newer, (await lease.textsIn("output"))[0]], [undefined, "rows"]);
   });
 });
 

@@ -196,7 +196,13 @@ export {
 export { type RefusalReason, refusalMessage } from "./wire/refusals.ts";
 export type { SnapshotInfo, SnapshotKind } from "./wire/run-status.ts";
 export type { PathFinding } from "./wire/shared-paths.ts";
-export { describeSnapshot, isFallbackBetter, overdueWarning, restartOutputOf } from "./wire/snapshots.ts";
+export {
+  describeSnapshot,
+  hasSkippedCheckpoint,
+  isFallbackBetter,
+  overdueWarning,
+  restartOutputOf,
+} from "./wire/snapshots.ts";
 export { USAGE_GAP_SECONDS, type Usage, type UsageSample, withStats } from "./wire/usage.ts";
 export { ENVIRONMENT_CACHE, PROJECT_CACHES } from "./wire/volumes.ts";
 export { withWholeWrites } from "./wire/whole-writes.ts";

@@ -144,11 +144,20 @@ async function saveCheckpoint(
   });
   const { files, unfinished } = fetched;
   const path = join(sink.folder, "output");
+  const isFinalSkipped = own?.spec.skipsFinalCheckpoint === true && run.end?.kind === "succeeded";
   return {
-    json: { path, files, unfinished, skipped: skippedJson(fetched) },
+    json: {
+      path,
+      files,
+      unfinished,
+      skipped: skippedJson(fetched),
+      ...(isFinalSkipped && { isFinalSkipped }),
+    },
     print: (out) => {
       out.paragraph(`${plural(files.length, "file")} in ${displayPath(path)}`);
       printSkipped(out, fetched);
+      if (isFinalSkipped)
+        out.noteParagraph("The task skips its final checkpoint, so this one may be older than the result.");
       if (unfinished === undefined) return;
       out.warningParagraph(`Still being written, so perhaps incomplete: ${formatPathList(unfinished)}.`);
       if (!previous) out.next(`dekuper fetch ${runNameOrId(run)} --previous`);

@@ -39,6 +39,7 @@ export function resultJson(result: Delivery, { deployment }: Network) {
     ...(result.snapshot && {
       snapshot: {
         isCut: result.snapshot.isCut,
+        ...(result.snapshot.isSkipped && { isSkipped: true }),
         step: result.snapshot.step ?? null,
         path: snapshotPathOf(result) ?? null,
       },
@@ -149,6 +150,8 @@ export function printResultWarnings(out: Terminal, result: Delivery, workers?: n
     if (isCut) out.warningParagraph(`A save was cut short. ${text}`);
     else out.noteParagraph(text);
   }
+  if (result.snapshot?.isSkipped)
+    out.noteParagraph("The final checkpoint was skipped. --resume takes the last snapshot before the end.");
   if (result.isLogWithheld)
     out.noteParagraph("The copy is public, so the log was excluded. To copy it too: output.publicLog.");
 }

@@ -30,7 +30,12 @@ import {
   resultTypedData,
   type WorkerState,
 } from "@dekuper/protocol";
-import { describeSnapshot, formatExactAmount, type TaskGroup } from "@dekuper/protocol/internal";
+import {
+  describeSnapshot,
+  formatExactAmount,
+  hasSkippedCheckpoint,
+  type TaskGroup,
+} from "@dekuper/protocol/internal";
 import type { Handler } from "../../context/handler.ts";
 import { sessionForConsumer } from "../../context/session.ts";
 import { metricsJson, printMetrics, selectMetrics } from "../../output/figures.ts";
@@ -184,11 +189,11 @@ const showRun: Handler<{ payments?: boolean; metric?: string[] }> = async (conte
           "missing",
           silent.length > 0 ? `restarts and workers: no answer from ${silent.join(", ")}` : undefined,
         ],
-        ["snapshot", kind === "succeeded" ? undefined : describeSnapshot(statuses, Date.now() / 1000)],
+        ["snapshot", snapshotField(statuses, kind === "succeeded")],
         ["at risk", isWorking(details) ? describeWorkAtRisk(run, statuses, Date.now() / 1000) : undefined],
         [
           "newer",
-          statuses.some((one) => one?.newer)
+          statuses.some((one) => one?.newer && !hasSkippedCheckpoint(one))
             ? `files that no restart takes\n${out.typed(`dekuper fetch ${shortRunId(run)} --newer`)}`
             : undefined,
         ],
@@ -383,3 +388,13 @@ function suggestedCommandsFor(run: RunOverview, name: string): string[] {
 export const show = orGroup(showRun, (context, group, ...rest) =>
   group.lead ? showRoles(context, group) : showGroup(context, group, ...rest),
 );
+
+/** After a success, the snapshot is worth a line only if it is older than the result. */
+function snapshotField(
+  statuses: Parameters<typeof describeSnapshot>[0],
+  hasSucceeded: boolean,
+): string | undefined {
+  const snapshot = describeSnapshot(statuses, Date.now() / 1000);
+  if (statuses.some(hasSkippedCheckpoint)) return `${snapshot ?? "none"}; the final checkpoint was skipped`;
+  return hasSucceeded ? undefined : snapshot;
+}

@@ -1,8 +1,8 @@
 /**
  * Pure rules for which snapshots a lease retains, and which one a restart resumes from. A forced snapshot may contain a
- * half-written checkpoint, so the last good snapshot is retained as its fallback. Snapshots of the kinds `cut` and
- * `unsaved` are never resumed from, but the consumer can still download them. Any snapshot may hold a save that does not
- * load, so the last one from before the newest save is retained too, while there is disk space.
+ * half-written checkpoint, so the last good snapshot is retained as its fallback. Snapshots of the kinds `cut`,
+ * `unsaved` and `skipped` are never resumed from, but the consumer can still download them. Any snapshot may hold a save
+ * that does not load, so the last one from before the newest save is retained too, while there is disk space.
  */
 
 import type { BundleInfo } from "@dekuper/protocol";
@@ -49,6 +49,7 @@ export function changesForSnapshot(
 ): Partial<StoredLeaseState> {
   const { attempt, fallback, newer } = facts;
   const current = currentSnapshotOf(facts);
+  if (taken.kind === "skipped") return { ...asCurrentSnapshot(current), newer: { ...taken, attempt } };
   if (taken.kind === "cut" || taken.kind === "unsaved") {
     // The commands ended mid-checkpoint, so a recent forced snapshot probably holds the same half-written checkpoint.
     const isBetter = taken.kind === "cut" && isFallbackBetter(current, fallback);

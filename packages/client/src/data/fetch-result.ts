@@ -9,6 +9,7 @@ import {
   specDigest,
   type TaskSpec,
 } from "@dekuper/protocol";
+import { hasSkippedCheckpoint } from "@dekuper/protocol/internal";
 import { type Address, type Hex, isAddressEqual } from "viem";
 import { pause } from "../base/clock.ts";
 import type { Market } from "../chain/market.ts";
@@ -51,10 +52,15 @@ export interface FetchedRun extends DownloadSummary, SignedResult {
   /**
    * Set if a restart would use the last good snapshot instead of the result's files. `isCut` means that the commands ended
    * in the middle of a save. `hasOutput` means that the snapshot's output differs, and was downloaded to the sink's
-   * `snapshot/`. No provider has signed that output.
+   * `snapshot/`. No provider has signed that output. `isSkipped` means that the task has `finalCheckpoint: skip`.
    */
   readonly snapshot?:
-    | { readonly isCut: boolean; readonly hasOutput: boolean; readonly step?: number | undefined }
+    | {
+        readonly isCut: boolean;
+        readonly hasOutput: boolean;
+        readonly isSkipped?: boolean | undefined;
+        readonly step?: number | undefined;
+      }
     | undefined;
   /** @internal True if the run did resume from the snapshot in `earlier`. */
   readonly isEarlierPassed?: boolean | undefined;
@@ -139,8 +145,13 @@ export async function fetchRun(options: {
     const { receipt, problem: receiptProblem } = await issuing;
     if (receipt !== undefined) await writeReceipt(receipt, sink);
     const behind = found.filter(({ status }) => status.newer?.isAtEnd);
+    // Without its checkpoint, which stays at the provider after a success, the snapshot's output is of no use here.
+    const isSkipped = behind.some(({ status }) => hasSkippedCheckpoint(status));
     const hasOutput = behind.some(
-      ({ status: { output, newer } }) => output && output.digest !== newer?.output?.digest,
+      ({ status }) =>
+        !hasSkippedCheckpoint(status) &&
+        status.output &&
+        status.output.digest !== status.newer?.output?.digest,
     );
     if (hasOutput) {
       const bundles = found.flatMap(({ site, lease, status: { output } }) =>
@@ -180,7 +191,14 @@ export async function fetchRun(options: {
       ...(ended && { ended }),
       ...(keepsUntil && { keepsUntil }),
       ...(round && { round }),
-      ...(behind[0] && { snapshot: { isCut: isCutShort, hasOutput, step: behind[0].status.snapshot?.step } }),
+      ...(behind[0] && {
+        snapshot: {
+          isCut: isCutShort,
+          hasOutput,
+          ...(isSkipped && { isSkipped }),
+          step: behind[0].status.snapshot?.step,
+        },
+      }),
       ...(earlier && {
         earlier: { step: earlier.step },
         isEarlierPassed: found.every((one) => !one.earlier || isEarlierSaveSuperseded(run, one.site, one)),

@@ -17,11 +17,13 @@ export const MAX_SEARCHED_RUNS = 20;
 export function copiesOf(
   { host: { files } }: Account,
   record: RunRecord | undefined,
-): Pick<SavedWorkOptions, "checkpoints" | "output" | "bucket"> {
+): Pick<SavedWorkOptions, "checkpoints" | "output" | "bucket" | "hasSucceeded"> {
   if (record === undefined) return {};
   return {
     checkpoints: record.run && files.checkpoints(record),
     output: { copy: () => files.outputCopy(record) },
+    hasSucceeded:
+      record.end?.kind === "succeeded" || (record.end === undefined && record.isDelivered === true),
     bucket: record.run && bucketOf(files, record),
   };
 }
@@ -44,7 +46,10 @@ export async function findWorkSavedBy(
   )
     saved = await find(await account.load(record.id));
   return (
-    saved && { ...saved, reached: saved.reached ?? (earlier || previous ? undefined : record?.end?.reached) }
+    saved && {
+      ...saved,
+      reached: saved.reached ?? (earlier || previous || saved.afterSkip ? undefined : record?.end?.reached),
+    }
   );
 }
 

@@ -193,7 +193,7 @@ export async function prepareResume(
     options.previous && !saved.leftOut ? "This is the save before its newest." : undefined,
     passed &&
       msg`Run ${shortIdOf(passed)} is newer, but has no checkpoint.${onCommandLine(` --resume ${shortIdOf(passed)} takes its files.`)}`,
-    skipped && `Run ${shortIdOf(skipped)} is newer, but ${NOTHING_SAVED_TEXT}.`,
+    skipped && `Run ${shortIdOf(skipped)} is newer, but ${whyNothingSaved(skipped)}.`,
     access.fund && from.record?.parent === undefined
       ? "Your former key has encrypted this work, so it orders the run. Your current key pays."
       : undefined,
@@ -202,7 +202,11 @@ export async function prepareResume(
 }
 
 const NOTHING_SAVED_TEXT = "saved nothing, or neither its provider nor this machine has it any more";
-const nothingSavedMessage = (run: RunOverview): string => `Run ${shortIdOf(run)} ${NOTHING_SAVED_TEXT}.`;
+const whyNothingSaved = ({ record, end }: RunOverview): string =>
+  record?.run?.spec.skipsFinalCheckpoint && end?.kind === "succeeded"
+    ? "skipped its final checkpoint, and no earlier snapshot is left"
+    : NOTHING_SAVED_TEXT;
+const nothingSavedMessage = (run: RunOverview): string => `Run ${shortIdOf(run)} ${whyNothingSaved(run)}.`;
 
 /** Points to a run in another clone or folder of the repository, which may or may not be the same training. */
 function noEarlierRunMessage(runs: readonly RunOverview[], name: string, { origin }: Submission): string {

@@ -224,6 +224,8 @@ export async function prepareTask(
   if (exclude.length > 0) needs.push("exclude");
   if (usesSlurm(command.text)) needs.push("slurm");
   if (file.shards === "own") needs.push("shards");
+  // Only Dekuper 0.1.0 lacks this feature, and it would reject the spec's unknown field after the order is paid for.
+  if (file.finalCheckpoint === "skip") needs.push("previous-checkpoint");
   if (network.lab !== undefined && file.network?.includes(LOCAL_MARKET.host)) needs.push("lab-access");
   const signal = file.signal === undefined ? undefined : parseStopSignal(file.signal);
   // Nodes that lack this feature have always accepted Slurm scripts with `--signal`. The plan warns of them instead.
@@ -265,6 +267,7 @@ export async function prepareTask(
     command: command.words,
     ...(restartCommand && { restartCommand }),
     ...(file.shards === "own" && { ownShards: true }),
+    ...(file.finalCheckpoint === "skip" && { skipsFinalCheckpoint: true }),
     ...(from.login === undefined ? {} : { login: from.login }),
     ...(setup === undefined && standIns.lines.length === 0
       ? {}

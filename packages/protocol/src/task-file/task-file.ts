@@ -348,6 +348,12 @@ const fieldsSchema = z.strictObject({
     .describe(
       "With own, a worker that starts again gets only its own shards of `CHECKPOINT_DIR`, and the files that only one worker has. Default: all.",
     ),
+  finalCheckpoint: z
+    .enum(["copy", "skip"])
+    .optional()
+    .describe(
+      "With skip, you do not pay for a copy of `CHECKPOINT_DIR` after a success, and `--resume` starts from the snapshot before. Default: copy.",
+    ),
   notify: z
     .string("expected a URL, or $NAME for a variable of yours that holds one")
     .regex(

@@ -134,6 +134,8 @@ const specFieldsSchema = passthroughObject({
   restartCommand: z.array(z.string().max(65_536)).min(1).max(256).optional(),
   /** If set, a restarted worker does not receive the other workers' checkpoint shards. */
   ownShards: z.literal(true).optional(),
+  /** If set, CHECKPOINT_DIR is not copied after a success. Nodes up to Dekuper 0.5.0 copy it anyway, which only costs more. */
+  skipsFinalCheckpoint: z.literal(true).optional(),
   /** Names of the volumes at `mounts`, in the same order. */
   volumes: z.array(z.string().min(1).max(63)).min(1).max(MAX_VOLUMES).optional(),
   /** A shell script that runs once in each worker's pod before the command. */

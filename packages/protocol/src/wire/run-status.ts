@@ -118,7 +118,7 @@ export const savedProgressSchema = z.object({ step: nonNegativeIntSchema.optiona
 export type Reached = z.output<typeof savedProgressSchema>;
 
 /**
- * What triggered a snapshot. Restarts never use `cut` or `unsaved` snapshots.
+ * What triggered a snapshot. Restarts never use `cut`, `unsaved` or `skipped` snapshots.
  * - `start`: the lease was started from this snapshot
  * - `commit`: the script requested it
  * - `end`: the commands succeeded, or saved on SIGTERM
@@ -126,8 +126,9 @@ export type Reached = z.output<typeof savedProgressSchema>;
  * - `forced`: it was taken regardless, and may contain half-written files
  * - `cut`: the commands ended while they were saving
  * - `unsaved`: the commands ended during setup, with a worker missing, or some time after their last commit
+ * - `skipped`: the commands succeeded, and the task asked not to copy their last checkpoint, so it has only the output
  */
-const snapshotKinds = ["start", "commit", "end", "preferred", "forced", "cut", "unsaved"] as const;
+const snapshotKinds = ["start", "commit", "end", "preferred", "forced", "cut", "unsaved", "skipped"] as const;
 export type SnapshotKind = (typeof snapshotKinds)[number];
 
 /** Why and when a snapshot was taken. `step` is the last training step that had been logged by then. */

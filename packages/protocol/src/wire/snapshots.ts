@@ -13,6 +13,10 @@ export function restartOutputOf({ newer, result, output }: RunStatus): Digest | 
   return (newer?.isAtEnd ? undefined : result?.statement.delivery) ?? output?.digest;
 }
 
+/** Tells whether a site's result is newer than its snapshot, because the task skipped its final checkpoint. */
+export const hasSkippedCheckpoint = (status: RunStatus | undefined): boolean =>
+  status?.newer?.kind === "skipped";
+
 type SnapshotMetadata = NonNullable<RunStatus["snapshot"]>;
 
 /**

@@ -56,7 +56,7 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   const { bucket } = task;
   // A node that still answers may not have uploaded its last checkpoint yet.
   const unasked = bucket === undefined || links.isSilent(lost.node) ? lost.node : undefined;
-  const saved = await findSavedWork({ ...options, site, bucket, unasked });
+  const saved = await findSavedWork({ ...options, site, bucket, unasked, hasSucceeded: false });
   const plan = await planSuccessor(options, saved?.checkpointAt);
   // A lease that fails at once is still billed for its first minute.
   const { spec, limits, members, isBlameless, endedAt = Number.POSITIVE_INFINITY } = plan;

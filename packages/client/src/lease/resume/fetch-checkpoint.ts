@@ -31,7 +31,9 @@ export async function fetchCheckpoint(options: Options): Promise<DownloadSummary
       "NOT_FOUND",
       previous === true
         ? "Neither the provider nor this machine has a checkpoint before the run's last one."
-        : "The run has saved nothing in $CHECKPOINT_DIR.",
+        : run.spec?.skipsFinalCheckpoint
+          ? "No snapshot has a checkpoint of this run, and its task skips the final one."
+          : "The run has saved nothing in $CHECKPOINT_DIR.",
       {
         hint: "Files in the working folder and in /output come with `dekuper fetch`, once the run has ended.",
       },

@@ -1,4 +1,5 @@
 import { type Digest, isDekuperError, type Reached, type TreePart, workersOfSite } from "@dekuper/protocol";
+import { hasSkippedCheckpoint } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";
 import { type Checkpoints, saltOf } from "../../data/checkpoint.ts";
@@ -27,6 +28,11 @@ export interface SavedWork extends RestoreData {
   readonly savedAt?: number | undefined;
   /** @internal With `previous`, the paths of the newest save, if no older snapshot was at hand. */
   readonly leftOut?: readonly string[] | undefined;
+  /**
+   * @internal Set if the run succeeded without copying its final checkpoint. The work is then an earlier `snapshot`, or only
+   * the `checkpoint` of one, or only the `result`.
+   */
+  readonly afterSkip?: "snapshot" | "checkpoint" | "result" | undefined;
   /** Nodes that did not answer, and may have newer work. */
   readonly silent?: readonly NodeLeaseRef["node"][] | undefined;
 }
@@ -46,6 +52,8 @@ export interface SavedWorkOptions {
   readonly unasked?: NodeLeaseRef["node"] | undefined;
   /** The sink into which `watchRun` or `fetchRun` copied the output. */
   readonly output?: Pick<ResultSink, "copy"> | undefined;
+  /** @internal Whether `output` holds the result of a success. Without it, that is assumed wherever it would do harm. */
+  readonly hasSucceeded?: boolean | undefined;
   /** Uses the snapshot from before a restart instead of the newest, as `fetchEarlier` does. */
   readonly earlier?: boolean | undefined;
   /** Goes back to the save before the newest, for a script that cannot load that one. */
@@ -77,7 +85,20 @@ export async function collectSavedWork(
   if (salt === undefined) return undefined;
   const taskKey = taskKeyOf(key, salt);
   const each = run.spec ? workersOfSite(run.spec) : Math.max(...sites.map((at) => at?.output?.length ?? 0));
-  const lacks = (site: number) => !options.earlier && isWanted(site) && sites[site]?.output === undefined;
+  const mayHaveSkipped =
+    run.spec?.skipsFinalCheckpoint === true && (options.hasSucceeded ?? true) && !prefersNewer;
+  const hasOwnOutput = (site: number) => sites[site]?.output !== undefined;
+  // The result folder is from the end of such a run, so it must not join a checkpoint.
+  const isApart = mayHaveSkipped && sites.some((at) => at?.checkpoint?.some(Boolean));
+  const lacks = (site: number) => !options.earlier && isWanted(site) && !hasOwnOutput(site) && !isApart;
+  const isLocal = mayHaveSkipped && sites.some((at, site) => at && !hasOwnOutput(site));
+  const afterSkip = isLocal
+    ? isApart
+      ? "checkpoint"
+      : "result"
+    : sites.some((at) => at?.isBeforeSkip)
+      ? "snapshot"
+      : undefined;
   const found = sites.some((_, site) => lacks(site)) ? await options.output?.copy?.() : undefined;
   const copy = found?.salt === salt ? found : undefined;
   const ranks = {
@@ -125,6 +146,7 @@ export async function collectSavedWork(
     checkpoints,
     outputs: Array.from(outputs),
     ...(leftOut.length > 0 && { leftOut: [...new Set(leftOut)] }),
+    ...(afterSkip && !options.earlier && { afterSkip }),
     edited: copy?.edited ?? [],
     ...(sites.some((at) => at?.fallback) && {
       fallback: {
@@ -148,6 +170,8 @@ interface SiteSavedWork extends SnapshotTrees {
   readonly salt: Hex | undefined;
   readonly takenAt: number;
   readonly isSilent: boolean;
+  /** True if the run went on to succeed, and skipped its final checkpoint. */
+  readonly isBeforeSkip: boolean;
   readonly reached: Reached | undefined;
   readonly fallback?: SnapshotTrees | undefined;
   /** Opens the other snapshots that are no newer than this one. */
@@ -199,13 +223,20 @@ async function findSavedAtSite(
   }
   const found = (opened: SnapshotTrees, takenAt = 0): SiteSavedWork => {
     const { attempts } = list.status ?? {};
-    const reached = attempts && savedProgressOf({ attempts, at: Math.floor(Date.now() / 1000) });
+    // Without an answer, the snapshot comes from a bucket, which may or may not have got a later one.
+    const isBeforeSkip = list.status
+      ? hasSkippedCheckpoint(list.status)
+      : run.spec?.skipsFinalCheckpoint === true && options.hasSucceeded === true;
+    const step = list.status?.snapshot?.step;
+    const progress = attempts && savedProgressOf({ attempts, at: Math.floor(Date.now() / 1000) });
+    const reached = progress && isBeforeSkip ? { ...progress, step } : progress;
     return {
       ...opened,
       salt,
       takenAt,
       reached,
       isSilent: list.silence !== undefined,
+      isBeforeSkip,
       older: () => olderThan(takenAt),
     };
   };

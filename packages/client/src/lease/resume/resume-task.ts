@@ -54,6 +54,13 @@ export interface ResumeSummary {
   readonly noteParts?: readonly Message[];
 }
 
+const SKIPPED_CHECKPOINT_NOTES = {
+  snapshot: "That run skipped its final checkpoint, so all files come from its last snapshot before the end.",
+  checkpoint:
+    "That run skips its final checkpoint, so this one may be older than its result. Only the checkpoint comes back.",
+  result: "That run skips its final checkpoint, and no earlier one is left. Only its result comes back.",
+} as const;
+
 /** Adds notes. `noteParts` is not enumerable, so that programs which print or compare the facts see only the text. */
 export function withNotes(facts: ResumeSummary, added: readonly Message[]): ResumeSummary {
   const value = [...(facts.noteParts ?? facts.notes), ...added];
@@ -139,6 +146,7 @@ export async function resumeTask(
   const names = silent.map((lease) => ("provider" in lease ? lease.provider : lease.node));
   const last = fallback ? undefined : newestNumberedSave({ checkpoint: checkpoints, output: sent });
   const notes = [
+    saved.afterSkip !== undefined && SKIPPED_CHECKPOINT_NOTES[saved.afterSkip],
     saved.leftOut !== undefined && `Left out, to go back by one save: ${formatPathList(saved.leftOut)}.`,
     last !== undefined &&
       last.missing.length > 0 &&

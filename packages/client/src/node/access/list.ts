@@ -123,6 +123,7 @@ const FIELDS: Readonly<Record<keyof typeof taskFileSchema.shape, Lister>> = {
   keep: NOTHING,
   network: NOTHING,
   shards: NOTHING,
+  finalCheckpoint: NOTHING,
   budget: NOTHING,
   prepaid: NOTHING,
   rate: NOTHING,
