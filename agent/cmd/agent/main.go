@@ -86,6 +86,8 @@ func run(root paths.Root, peers string, words []string) (exitCode int, err error
 	case command == "serve":
 		warmUp()
 		return 0, serve.Serve(root, peers)
+	case command == "noise" && len(words) == 1: // The command of the daemon's test of its copy speed.
+		return 0, writeNoise(root, words[0])
 	case command == "connect":
 		return 0, connect(root)
 	case command == "rsh" && len(words) >= 2:

@@ -1,7 +1,9 @@
 import {
   credentialsOf,
+  describeCopy,
   describePassedOver,
   describePeriod,
+  estimateCopy,
   type FoundOffer,
   sizedSpec,
 } from "@dekuper/client/internal";
@@ -69,6 +71,7 @@ export function Offers({ task, found, draft, onChange }: Props) {
   const machineOf = (offer: FoundOffer) => {
     const { gpu = "No GPU", workers, hasImage, interruptible } = offer;
     const { vCpus, memoryMiB } = offer.fit?.size ?? task.spec.resources;
+    const copy = estimateCopy([offer], task.resumed?.bytes);
     return (
       <>
         {gpu}
@@ -77,6 +80,7 @@ export function Offers({ task, found, draft, onChange }: Props) {
           {workers > 1 && `, for each of ${workers} workers`}
         </small>
         {!hasImage && <small>Downloads the image first.</small>}
+        {copy && <small>The last copy takes {describeCopy(copy, token)}.</small>}
         {interruptible && (
           <small>Interruptible, with {formatSeconds(interruptible.noticeSeconds)} of notice.</small>
         )}

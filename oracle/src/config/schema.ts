@@ -164,6 +164,12 @@ export const oracleConfigSchema = z.strictObject({
     .describe(
       "Sell only while the cluster passes a test of its isolation. Only a local network can turn this off.",
     ),
+  measureCopySpeed: z
+    .boolean()
+    .optional()
+    .describe(
+      "Time the copy of 256 MiB from a test pod, at the start and once a day, so that plans can price copies. Default: on, except on a local network.",
+    ),
   doctor: z
     .strictObject({
       metadata: probeTargetsSchema.describe(

@@ -28,6 +28,8 @@ export interface NodeStatus {
   readonly configWarnings?: readonly HealthWarning[];
   /** @internal The findings about rented GPUs, which the doctor cannot test itself. */
   readonly rentedGpuChecks?: readonly DoctorCheck[];
+  /** @internal The daemon's test of its copies, which needs the running store. Unset if that test is off. */
+  readonly copySpeedCheck?: DoctorCheck | undefined;
   readonly drain: Drain | undefined;
   /** Not reported by release 0.2.0 of the daemon or earlier. */
   readonly formerKeys?: readonly FormerOperatorKey[];

@@ -88,6 +88,8 @@ export interface QuoteServiceDeps {
   };
   /** Returns the node's connectivity for multi-provider runs, or undefined if it cannot take part in them. */
   readonly links: () => LinksOffer | undefined;
+  /** Returns the measured speed from a pod to the store, in bytes per second. */
+  readonly copySpeed?: () => number | undefined;
   /** Tells whether the node has a mesh relay that is too old for tasks with roles. */
   readonly isRelayOutdated?: () => boolean;
   /** Returns the reason code for why the node is not accepting orders, or undefined if it is. See `refusalWords`. */
@@ -139,6 +141,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
     const unreachable = hosts && (await this.deps.hosts.unreachable(hosts, envelope.network));
     const { workers, ratePerHour, allocator } = judged;
     const links = allocator.links === undefined ? {} : { links: allocator.links };
+    const copyBytesPerSecond = this.deps.copySpeed?.();
     return {
       workers,
       ratePerHour,
@@ -146,6 +149,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
       features: this.withRelay(this.deps.pods.features() ?? FEATURES),
       ...links,
       ...(interruptible && { interruptible }),
+      ...(copyBytesPerSecond && { copyBytesPerSecond }),
       ...(this.deps.queue?.isOn && { hasQueue: true }),
       ...(unreachable && { unreachable }),
       ...(volumes && this.deps.volumes.offerFor(volumes)),

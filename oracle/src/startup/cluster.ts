@@ -10,12 +10,15 @@ import type { GpuVerdict, GpuVerdicts } from "../cluster/gpu-verdicts.ts";
 import { createKubernetesDriver } from "../cluster/kubernetes-driver.ts";
 import { labEndpointsOf } from "../cluster/lab-endpoints.ts";
 import { ClusterView } from "../leases/cluster-view.ts";
+import { type CopySpeedDeps, CopySpeedWatch } from "../monitoring/copy-speed-watch.ts";
+import { measureCopySpeed } from "../monitoring/doctor/copy-speed.ts";
 import { testCluster } from "../monitoring/doctor/doctor.ts";
 import { findFormerKeys } from "../monitoring/doctor/former-keys.ts";
 import { testGpus } from "../monitoring/doctor/gpu-probe.ts";
 import type { NewTimeLimit } from "../monitoring/doctor/time-limit.ts";
 import { FormerKeyWatch } from "../monitoring/former-key-watch.ts";
 import { SelfTest } from "../monitoring/self-test.ts";
+import { holdsMachines } from "../monitoring/status.ts";
 import { GpuHolds } from "../offers/gpu-holds.ts";
 import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
 
@@ -58,7 +61,9 @@ export async function connectCluster(
   life.onStop(() => gpuHolds.stop(AbortSignal.timeout(RELEASE_TIMEOUT_MS)));
   const selfTest = gpuVerdicts && startSelfTest(base, driver, gpuVerdicts, gpuHolds, newTimeLimit);
   const formerKeys = given === undefined ? watchFormerKeys(base, chain) : undefined;
-  return { driver, view: new ClusterView(driver, clock), gpuHolds, selfTest, formerKeys };
+  const isMeasured = given === undefined && (base.config.measureCopySpeed ?? !base.network.local);
+  const copySpeed = isMeasured ? watchCopySpeed(base, newTimeLimit) : undefined;
+  return { driver, view: new ClusterView(driver, clock), gpuHolds, selfTest, copySpeed, formerKeys };
 }
 
 function watchFormerKeys(base: DaemonContext, { reader }: ChainServices): FormerKeyWatch {
@@ -67,6 +72,19 @@ function watchFormerKeys(base: DaemonContext, { reader }: ChainServices): Former
   const find = () => findFormerKeys({ api, reader, deployment: network.deployment, node }, life.signal);
   const watch = new FormerKeyWatch();
   life.run(watch.run(find, base, life.signal));
+  return watch;
+}
+
+function watchCopySpeed(base: DaemonContext, newTimeLimit: NewTimeLimit | undefined): CopySpeedWatch {
+  const { settings, state, health, life } = base;
+  const watch = new CopySpeedWatch();
+  const deps: CopySpeedDeps = {
+    ...base,
+    measure: (signal) => measureCopySpeed({ ...settings(), newTimeLimit, signal }, state.blobs),
+    isSelling: () => health.problem === undefined && health.hasMachines,
+    hasLeases: () => state.leases.live().some(holdsMachines),
+  };
+  life.run(watch.run(deps, life.signal));
   return watch;
 }
 

@@ -16,6 +16,7 @@ import type { ClusterDriver } from "../cluster/driver.ts";
 import type { SharedFolders } from "../cluster/shared-folders.ts";
 import type { OracleConfig } from "../config/schema.ts";
 import type { ClusterView } from "../leases/cluster-view.ts";
+import type { CopySpeedWatch } from "../monitoring/copy-speed-watch.ts";
 import type { FormerKeyWatch } from "../monitoring/former-key-watch.ts";
 import type { SelfTest } from "../monitoring/self-test.ts";
 import type { GasWatch } from "../offers/availability/gas-watch.ts";
@@ -64,6 +65,8 @@ export interface ClusterServices {
   readonly gpuHolds: GpuHolds;
   /** Undefined if the self-test is disabled. */
   readonly selfTest: SelfTest | undefined;
+  /** Undefined if the node does not measure its copies. */
+  readonly copySpeed: CopySpeedWatch | undefined;
   /** Undefined if the cluster is not Kubernetes. */
   readonly formerKeys: FormerKeyWatch | undefined;
 }

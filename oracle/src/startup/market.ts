@@ -36,7 +36,7 @@ export function egressAllowlistOf({ allow, sets }: OracleConfig["internet"]): re
 export function createMarketServices(
   base: DaemonContext,
   { reader, gas, roster }: ChainServices,
-  { driver, view, gpuHolds, selfTest }: ClusterServices,
+  { driver, view, gpuHolds, selfTest, copySpeed }: ClusterServices,
   links: NodeMesh | undefined,
   dialPolicy: DialPolicy,
 ) {
@@ -162,6 +162,7 @@ export function createMarketServices(
       };
     },
     links: () => links?.offer(),
+    copySpeed: () => copySpeed?.found.bytesPerSecond,
     isRelayOutdated: () => links?.supportsRoles() === false,
     problem: () => health.problem,
     onRefusal: (reason) => metrics.refusals.inc({ reason }),

@@ -1,5 +1,6 @@
 import { formatEther } from "viem";
 import type { ClusterDriver } from "../cluster/driver.ts";
+import { copySpeedCheckOf } from "../monitoring/doctor/copy-speed.ts";
 import { throttlingChecksOf } from "../monitoring/doctor/gpu-probe.ts";
 import { startHttpServer } from "../monitoring/http-server.ts";
 import { holdsMachines, leaseStatusOf, type NodeStatus } from "../monitoring/status.ts";
@@ -12,7 +13,7 @@ import type { MarketServices } from "./market.ts";
 export async function serveMonitoring(
   base: DaemonContext,
   chain: ChainServices,
-  { driver, formerKeys }: ClusterServices,
+  { driver, formerKeys, copySpeed }: ClusterServices,
   market: MarketServices,
   peer: PeerNode,
 ): Promise<string> {
@@ -34,6 +35,7 @@ export async function serveMonitoring(
       problems: health.problems,
       gpuWarnings: health.gpuWarnings,
       rentedGpuChecks: throttlingChecksOf(health.throttlingInLeases()),
+      copySpeedCheck: copySpeed && copySpeedCheckOf(copySpeed.found),
       configWarnings: health.configWarnings,
       drain: health.drain,
       formerKeys: formerKeys?.found ?? [],

@@ -153,6 +153,7 @@ export {
   publicCondition,
   remedyMessageOf,
 } from "./model/conditions.ts";
+export { describeCopy, estimateCopy } from "./model/copy-cost.ts";
 export { describeEnd, describeMove, describeStop, endMessage } from "./model/end-messages.ts";
 export { endKindOf, endRuleOf } from "./model/ends.ts";
 export { describeExposure, type Exposure } from "./model/exposure.ts";

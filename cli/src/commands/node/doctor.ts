@@ -46,6 +46,7 @@ export const doctor: Handler<Options> = async (context, _, options) => {
   const daemon = await own?.status();
   for (const rented of daemon?.rentedGpuChecks ?? [])
     if (!checks.some(({ detail }) => detail === rented.detail)) checks.push(rented);
+  if (daemon?.copySpeedCheck) checks.push(daemon.copySpeedCheck);
   const report = { ...found, checks };
   const isHealthy = report.checks.every(({ ok }) => ok);
   const next = own && (daemon === undefined ? own.revive() : own.command("status"));

@@ -1,5 +1,6 @@
 import type { Proposal } from "@dekuper/client";
 import {
+  estimateCopy,
   type FoundOffer,
   type FoundOffers,
   formatProviderNames,
@@ -66,6 +67,7 @@ export function offersJson(found: Proposal): Record<string, unknown> {
     stranger: found.stranger ?? null,
     gpu: found.gpu ?? null,
     ways: found.ways,
+    copy: estimateCopy(hired?.chosen ?? [], found.resume?.bytes) ?? null,
     syncs: estimateModelSyncs(found) ?? null,
     name,
     image,

@@ -7,9 +7,11 @@
 import type { Proposal } from "@dekuper/client";
 import {
   describeCommand,
+  describeCopy,
   describePassedOver,
   describeSetup,
   describeShortfall,
+  estimateCopy,
   type FoundOffer,
   type InputSummary,
   networkMessage,
@@ -221,7 +223,14 @@ export function providerAndCostFields(out: Terminal, found: Proposal): PlanField
       "cost",
       `${out.bold(formatCost(atMost, token))} at most${warm ? " with its earlier runs" : ""}, ${formatCost(ratePerHour, token)} an hour${warm ? "" : ` (${describeBilledTime(found)})`}`,
     ],
+    copyField(chosen, found),
   ];
+}
+
+/** Says what the copy after the command's end takes and costs. */
+function copyField(chosen: readonly FoundOffer[], { resume, token }: Proposal): PlanField {
+  const copy = estimateCopy(chosen, resume?.bytes);
+  return ["last copy", copy && `${describeCopy(copy, token)}, at ${formatBytes(copy.bytesPerSecond)}/s`];
 }
 
 /** Explains why the maximum cost covers more than the time limit. */
@@ -314,6 +323,7 @@ export function printOffers(out: Terminal, found: Proposal): void {
       "cost",
       `${out.bold(formatCost(atMost, token))} at most, with ${found.warm ? "the machine's earlier runs and " : ""}${saving} to save the result; you pay by the second`,
     ],
+    copyField(hired.chosen, found),
     ["orders", found.hires > 1 ? `the first ${found.hires} providers, in one transaction` : undefined],
     ["balance", balanceShortfallOf(found) ? free : `${free}, enough for ${formatSeconds(lastsSeconds)}`],
   ]);

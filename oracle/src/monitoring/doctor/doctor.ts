@@ -128,7 +128,7 @@ export function testCluster(options: DoctorOptions): Promise<ClusterTestResult |
   });
 }
 
-async function withCluster<Result>(
+export async function withCluster<Result>(
   { kubeconfig, callSeconds = 15, startSeconds = 60, newTimeLimit, signal: given }: DoctorOptions,
   work: (api: KubernetesApi, signal: AbortSignal) => Promise<Result>,
 ): Promise<Result> {

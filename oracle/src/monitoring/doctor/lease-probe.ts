@@ -14,7 +14,13 @@ import {
 import { bytesToHex, type Hex } from "viem";
 import { taskPaths } from "../../cluster/agents/environment.ts";
 import type { KubernetesApi, PodJson } from "../../cluster/api/kubernetes-api.ts";
-import type { ClusterDriver, LeaseObservation, LeaseStage } from "../../cluster/driver.ts";
+import type {
+  ChunkStorage,
+  ClusterDriver,
+  LeaseObservation,
+  LeaseStage,
+  Snapshot,
+} from "../../cluster/driver.ts";
 import { GPUS_FAILED_REASON, GPUS_IN_USE_REASON } from "../../cluster/workers/reasons.ts";
 import {
   PROBE_DONE_MARKER,
@@ -44,6 +50,8 @@ export interface TestLeaseOptions {
   readonly gpus?: { readonly host: string; readonly gpus: number; readonly gpuModel: string };
   /** A command to run instead of the agent's probes. `pullSeconds` is the start timeout as long as the pod reports no error. */
   readonly program?: { readonly command: string[]; readonly memoryMiB: number; readonly pullSeconds: number };
+  /** Replaces the default size of the pod. */
+  readonly size?: { readonly vCpus: number; readonly storageMiB: number };
   readonly hasGateway?: boolean;
   /** The DNS lookup and the connections that the test task attempts. */
   readonly tries?: {
@@ -90,17 +98,8 @@ export class LeaseProbe {
 
   /** Creates the pod, runs the test task with one input file, and returns the task's findings. */
   async run(signal: AbortSignal): Promise<ProbeOutput> {
-    const { driver, key, parts, spec } = this;
-    const inputs = await this.sealInput();
-    await this.start(signal);
-    const order = {
-      attempt: 1,
-      spec,
-      seed: bytesToHex(this.seed),
-      inputs,
-      runSeconds: TEST_TIME_LIMIT_SECONDS,
-    };
-    await driver.run(key, order, parts, signal);
+    const { driver, key } = this;
+    await this.launch(signal);
     let log = "";
     const { bytes } = await driver.readLog(key, { rank: 0, offset: 0, follow: true }, signal);
     for await (const piece of bytes) {
@@ -109,6 +108,17 @@ export class LeaseProbe {
       if (facts.has(PROBE_DONE_MARKER) && log.endsWith("\n")) return facts;
     }
     throw new DekuperError("CLUSTER_REFUSED", `The test pod ended before its tests: ${log.slice(-300)}`);
+  }
+
+  /** Creates the pod, runs `program` to its end, and returns the exit code. */
+  async runToEnd(signal: AbortSignal): Promise<number | undefined> {
+    await this.launch(signal);
+    return (await this.until("ended", signal)).end?.exitCode;
+  }
+
+  /** Copies CHECKPOINT_DIR into `store`, as a snapshot does. */
+  copyCheckpoint(store: ChunkStorage, maxBytes: number, signal: AbortSignal): Promise<Snapshot | undefined> {
+    return this.driver.snapshot(this.key, 0, { folder: "checkpoint", maxBytes }, store, signal);
   }
 
   /** Returns the test pod's namespace and IP addresses. */
@@ -152,6 +162,19 @@ export class LeaseProbe {
 
   private get spec(): TaskSpec {
     return probeSpec(this.options, this.salt, this.input.length);
+  }
+
+  private async launch(signal: AbortSignal): Promise<void> {
+    const inputs = await this.sealInput();
+    await this.start(signal);
+    const order = {
+      attempt: 1,
+      spec: this.spec,
+      seed: bytesToHex(this.seed),
+      inputs,
+      runSeconds: TEST_TIME_LIMIT_SECONDS,
+    };
+    await this.driver.run(this.key, order, this.parts, signal);
   }
 
   private async sealInput(): Promise<Hex> {
@@ -224,7 +247,7 @@ function probeSpec(options: LeaseProbeOptions, salt: Hex, inputBytes: number): T
     command: program?.command ?? ["/internet", "probe", ...attempts, ...new Set(targets.map(connect))],
     env: {},
     ...(hasGateway && { network: ["example.invalid"] }),
-    resources: { gpus, gpuModel, vCpus: 1, memoryMiB, storageMiB, shmMiB: 0, isolation },
+    resources: { gpus, gpuModel, vCpus: 1, memoryMiB, storageMiB, shmMiB: 0, isolation, ...options.size },
     workers: 1,
     duration: TEST_TIME_LIMIT_SECONDS,
     grace: 5,

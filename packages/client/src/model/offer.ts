@@ -33,6 +33,8 @@ export interface FoundOffer {
   readonly unreachable?: readonly string[] | undefined;
   /** Set if the node's owner may preempt the run, which then has `noticeSeconds` to save. */
   readonly interruptible?: { readonly noticeSeconds: number } | undefined;
+  /** The speed at which the node copies a checkpoint from a pod to its disk, by its own test. Unset if it has no figure. */
+  readonly copyBytesPerSecond?: number | undefined;
   /** How files would reach the node. Set only if the run would use this node, and it has no reachable open port. */
   readonly files?: FileRoute | undefined;
   /** @internal True if the node keeps a queue. */

@@ -162,6 +162,8 @@ export const channels = {
         /** The requested `hosts` that the task would not be able to reach. Unset if the node does not know. */
         unreachable: z.array(destinationSchema).max(MAX_DESTINATIONS).optional(),
         interruptible: interruptibleSchema.optional(),
+        /** The speed at which the node copies a checkpoint from a pod to its disk. Unset until it has measured that. */
+        copyBytesPerSecond: z.int().min(1).optional(),
         hasQueue: refusalSchema.shape.hasQueue,
         alive: onlineNodesSchema,
         spareStorageMiB: preferredStorageSchema,
