@@ -61,6 +61,7 @@ const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   "large/stall": async () => (await import("./large/large.ts")).measureStall(),
   "large/memory": async () => (await import("./large/large.ts")).measureMemory(),
   "checkpoints/seal": async ({ runs }) => (await import("./checkpoints/sealing.ts")).measureSealing(runs),
+  "checkpoints/ending": async ({ runs }) => (await import("./checkpoints/ending.ts")).measureEnding(runs),
   "checkpoints/pause": async ({ runs }) => (await import("./checkpoints/pause.ts")).measurePause(runs),
   "checkpoints/stall": async () => (await import("./checkpoints/stall.ts")).measureStall(),
   "checkpoints/disk": async ({ rounds }) => (await import("./checkpoints/disk.ts")).measureDisk(rounds),
