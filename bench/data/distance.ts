@@ -116,7 +116,13 @@ async function writeDataSet(folder: string, megabytes: number): Promise<string> 
   await mkdir(join(folder, "images"), { recursive: true });
   for (let at = 0; at < (megabytes * 1e6) / FILE_BYTES; at++)
     await writeFile(join(folder, "images", `${at}.jpg`), randomBytes(FILE_BYTES));
-  const fields = { inputs: ["images"], resources: { storage: "4Gi" }, output: { maxSize: "1Gi" } };
+  // The command always names a project, whose small files get smaller chunks.
+  const fields = {
+    project: "far",
+    inputs: ["images"],
+    resources: { storage: "4Gi" },
+    output: { maxSize: "1Gi" },
+  };
   await writeFile(
     join(folder, "task.yaml"),
     JSON.stringify(smallTask("far", "cp -r images /output", fields)),
