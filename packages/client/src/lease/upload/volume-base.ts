@@ -3,6 +3,7 @@ import {
   DekuperError,
   type Digest,
   hasStamp,
+  inParallel,
   type LeaseRef,
   MAX_MERGED_KEYS,
   MAX_REUSED,
@@ -125,6 +126,9 @@ async function sendMissingChunks(to: SeedContext, parts: readonly (TreePart | Un
   await claim(lacking);
 }
 
+/** A terabyte of small files takes thousands of requests, which must not wait for each other's round trips. */
+const PARALLEL_REUSE_REQUESTS = 8;
+
 /**
  * Tells a node which chunks belong to a volume or, with `isStart`, to its initial contents. Returns those that it already
  * has.
@@ -142,15 +146,19 @@ export async function reuseChunks(
   isStart = false,
 ): Promise<Set<Digest>> {
   const there = new Set<Digest>();
-  for (let at = 0; at < names.length; at += MAX_REUSED) {
-    const parts = names.slice(at, at + MAX_REUSED);
-    const { has } = await links.ask(
-      node,
-      "reuse",
-      { ...lease, id, parts, ...(isStart && { isStart }), ...(rank !== undefined && { rank }) },
-      signal,
-    );
-    for (const [number, name] of parts.entries()) if (has[number] === "1") there.add(name);
-  }
+  await inParallel(
+    Array(Math.ceil(names.length / MAX_REUSED)).keys(),
+    PARALLEL_REUSE_REQUESTS,
+    async (page) => {
+      const parts = names.slice(page * MAX_REUSED, (page + 1) * MAX_REUSED);
+      const { has } = await links.ask(
+        node,
+        "reuse",
+        { ...lease, id, parts, ...(isStart && { isStart }), ...(rank !== undefined && { rank }) },
+        signal,
+      );
+      for (const [number, name] of parts.entries()) if (has[number] === "1") there.add(name);
+    },
+  );
   return there;
 }
