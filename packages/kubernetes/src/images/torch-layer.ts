@@ -87,6 +87,29 @@ export const SITE = `usr/local/lib/python${PYTHON}/dist-packages`;
 /** Parts of pip's packages that no job uses, or that name the machine which installed them. */
 const REMOVED_OF_PIP = ["bin", "ray/jars", "ray/rllib", "ray/dashboard/client"];
 
+/** The lines with which mmdebstrap begins a phase, and a name that fits into the line of progress. */
+const PHASES = [
+  [/^I: running apt-get update/, "downloading packages"],
+  [/^I: extracting archives/, "installing Debian's base"],
+  [/^I: installing remaining packages/, "installing Debian's packages"],
+  [/^I: running --customize-hook/, "adding Python packages"],
+] as const;
+
+/** The options with which mmdebstrap packs a root, so that the same packages make the same layer. */
+const TAR_OPTIONS = [
+  "--sort=name",
+  "--mtime=@0",
+  "--clamp-mtime",
+  "--numeric-owner",
+  "--one-file-system",
+  "--format=pax",
+  "--pax-option=exthdr.name=%d/PaxHeaders/%f,delete=atime,delete=ctime",
+  "--xattrs",
+];
+
+/** The build can use only one core, and the first start waits for it. The compilers beside it can use all. */
+const NICE = -10;
+
 const fileOf = (name: string): string => fileURLToPath(new URL(`./torch/${name}`, import.meta.url));
 
 /** Names all that goes into the layer. Packages of a stable Debian keep their versions. */
@@ -160,22 +183,28 @@ async function bootstrap(
     throw new KubernetesError("TOOL_MISSING", "building the torch image needs root and mmdebstrap", {
       hint: "install mmdebstrap and python3-pip with apt, and run the command with sudo",
     });
+  // mmdebstrap could write the archive itself, but copies it through Perl a kilobyte at a time.
+  const root = join(scratch, "root");
   await withStableSource((source) =>
-    runCommand("mmdebstrap", torchArguments(source, output), {
-      onLine: (line) =>
-        onLine(line.replace(/^I: /, "").replace(/^running --customize-hook.*/, "adding Python packages")),
+    runCommand("mmdebstrap", torchArguments(source, root), {
+      onLine: (line) => {
+        const phase = PHASES.find(([pattern]) => pattern.test(line));
+        if (phase) onLine(phase[1]);
+      },
       endsWholeWithUs: true, // apt, dpkg and tar may outlive mmdebstrap
-      // It can use only one core, and the first start waits for it. The compilers beside it can use all.
-      nice: -10,
+      nice: NICE,
       env: {
         ...process.env,
         DPKG_FORCE: "unsafe-io", // no fsync for each file: an interrupted build starts again anyway
         PIP_ROOT_USER_ACTION: "ignore",
         PIP_DISABLE_PIP_VERSION_CHECK: "1",
-        SOURCE_DATE_EPOCH: "0", // mmdebstrap stamps every file with it, so the same packages make the same layer
+        SOURCE_DATE_EPOCH: "0", // the time that packages write into files, so that the layer is the same each time
         TMPDIR: scratch,
       },
       signal,
     }),
   );
+  onLine("packing its files");
+  const pack = ["--create", ...TAR_OPTIONS, "--file", output, "--directory", root, "."];
+  await runCommand("tar", pack, { endsWithUs: true, nice: NICE, signal });
 }

@@ -33,7 +33,7 @@ describe("the torch image", () => {
     const home = scratchFolder({
       "package.json": '{ "type": "module" }',
       // The real build needs root and minutes. Its output is its last argument but one.
-      "bin/unshare": '#!/bin/sh\nshift $(($# - 2)); echo begun early > "$1"',
+      "bin/unshare": '#!/bin/sh\nshift $(($# - 2)); mkdir "$1"; echo begun early > "$1/file"',
       "bin/mmdebstrap": "",
       "as-root.js": "process.getuid = () => 0;",
     });
