@@ -1,8 +1,9 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { delimiter, join } from "node:path";
 import type { MarketMode } from "../devnet/market/src/mode.ts";
+import { defaultCacheDir } from "../packages/kubernetes/src/layout.ts";
 import { repositoryRoot } from "../packages/provision/src/checkout.ts";
 import { Program } from "../test/kit/program.ts";
 import { until } from "../test/kit/until.ts";
@@ -11,14 +12,20 @@ import { releases } from "../test/releases/releases.ts";
 import { cleanedUp } from "./clean-up.ts";
 import { markdownTable, numberIn, type Report, rounded, say } from "./report.ts";
 
-const BASELINE = "0.4.0";
+const BASELINE = "0.5.0";
 const START_TIMEOUT_MS = 3_600_000;
 
-/** Without these, tools put their caches below HOME. */
+/** The line with which a start says that it has done everything. */
+const LAST_LINE = /Ctrl-C stops everything/;
+
+/** Without these, tools put their caches below HOME, and `go` finds its own root. */
 const CACHE_VARIABLES = [
   "XDG_CACHE_HOME",
   "XDG_DATA_HOME",
   "XDG_STATE_HOME",
+  "NPM_CONFIG_CACHE",
+  "NODE_COMPILE_CACHE",
+  "GOROOT",
   "GOPATH",
   "GOCACHE",
   "GOMODCACHE",
@@ -28,9 +35,9 @@ const CACHE_VARIABLES = [
 ];
 
 const ROWS = {
-  linkSeconds: "Until the app's link is printed, s",
   marketSeconds: "Until providers offer to run the sample, s",
   seconds: "Until the sample is trained, s",
+  linkSeconds: "Until the app's link is printed, s",
   diskMb: "Disk, MB",
 };
 
@@ -59,12 +66,33 @@ export async function measureStart(mode: MarketMode, measure = measureFirstStart
     keys.map((key) => [ROWS[key], checkout[key]]),
   );
   const title = mode === "light" ? "The first start of a light market" : "The first start";
-  const method =
-    "One start, in a fresh clone with an empty home folder, so npm packages, tools and builds all count. Node 24, Go and the machine's own packages are already installed. Disk is that folder after the sample, with the clone, all caches and the running market. Until the market is ready, the app only says that it is starting. The command also starts an earlier release in the same way, and prints both side by side.";
+  const uncounted =
+    mode === "light"
+      ? ""
+      : " It cannot count [the Debian packages of the embedded Kubernetes](../../packages/kubernetes/debian-packages.txt), which this machine already has and a first start installs with apt.";
+  const method = `One start, in a fresh clone with an empty home folder and empty caches, so npm packages, tools, images and builds all count. So do Node 24 and Go, unless the machine has its own; this one has ${ownTools()}.${uncounted} Downloads take the time of this machine's network. Disk is that folder once the app is built, with the clone, all caches and the running market. The command also starts an earlier release in the same way, and prints both side by side with their ratios.`;
   return {
     figures: { [mode]: checkout.seconds, compared: { [mode]: { checkout, release, ratios } } },
     section: { title, table, method },
   };
+}
+
+/** Returns the PATH without the Node and the Go that set-up has installed for this benchmark, which a newcomer lacks. */
+export function newcomersPath(path = process.env.PATH ?? "", cacheDir = defaultCacheDir()): string {
+  const isOurs = (folder: string): boolean => folder.startsWith(`${cacheDir}/`);
+  return path
+    .split(delimiter)
+    .filter((folder) => !isOurs(folder))
+    .join(delimiter);
+}
+
+function ownTools(): string {
+  const env = { PATH: newcomersPath() };
+  const ask = (program: string, argument: string): string =>
+    /\d+\.\d+/.exec(spawnSync(program, [argument], { env, cwd: "/", encoding: "utf8" }).stdout ?? "")?.[0] ??
+    "";
+  const go = ask("go", "version");
+  return `Node ${ask("node", "--version")} and ${go ? `Go ${go}` : "no Go"}`;
 }
 
 /** Runs `npm start` of a commit with empty caches, and removes everything again. */
@@ -81,7 +109,7 @@ export async function measureFirstStart(mode: MarketMode, commit: string): Promi
   const began = performance.now();
   const start = new Program("env", args, {
     cwd,
-    env: { HOME: home, DEKUPER_REAL_GPUS: "none" },
+    env: { HOME: home, PATH: newcomersPath(), DEKUPER_REAL_GPUS: "none" },
     hasTerminal: true,
   });
   cleanUp.defer(async () => {
@@ -91,14 +119,16 @@ export async function measureFirstStart(mode: MarketMode, commit: string): Promi
   const secondsUntil = async (pattern: RegExp): Promise<number> => {
     const isShown = (): boolean => pattern.test(start.stdout());
     const waiting = { timeoutMs: START_TIMEOUT_MS, intervalMs: 250, context: () => start.tail() };
-    await until(`${pattern}`, () => isShown() || start.child.exitCode !== null, waiting);
+    const isOver = (): boolean => LAST_LINE.test(start.stdout()) || start.child.exitCode !== null;
+    await until(`${pattern}`, () => isShown() || isOver(), waiting);
     if (!isShown()) throw new Error(`The start ended without ${pattern}: ${start.tail()}`);
     return Math.round((performance.now() - began) / 1000);
   };
   const [linkSeconds, marketSeconds, seconds] = await Promise.all([
     secondsUntil(/app at http/),
     secondsUntil(/providers? can run/),
-    secondsUntil(/Ctrl-C stops everything/),
+    secondsUntil(/^outcome /m),
+    secondsUntil(LAST_LINE),
   ]);
   if (!/outcome +Success/.test(start.stdout())) throw new Error(`The sample failed: ${start.tail()}`);
   const [results] = /\S*dekuper-demo-\w+/.exec(start.stdout()) ?? [];
@@ -109,7 +139,7 @@ export async function measureFirstStart(mode: MarketMode, commit: string): Promi
   });
   const diskMb = numberIn(stdout, /^(\d+)/);
   say(
-    `${mode}, ${commit.slice(0, 8)}: link after ${linkSeconds} s, trained after ${seconds} s, ${diskMb} MB`,
+    `${mode}, ${commit.slice(0, 8)}: trained after ${seconds} s, link after ${linkSeconds} s, ${diskMb} MB`,
   );
   return { linkSeconds, marketSeconds, seconds, diskMb };
 }
