@@ -12,7 +12,7 @@ const config: NextConfig = {
   transpilePackages: ["@dekuper/protocol", "@dekuper/client"],
   serverExternalPackages: ["@libp2p/webrtc"],
   turbopack: { root: fileURLToPath(new URL("..", import.meta.url)) },
-  // A first `npm start` waits for the build, so it leaves out what no browser gets.
+  // The link of a first `npm start` waits for the build, so it leaves out what no browser gets.
   experimental: {
     optimizePackageImports: ["@dekuper/protocol", "@dekuper/client", "@dekuper/client/internal"],
     turbopackSharedRuntime: false, // it needs an inline script

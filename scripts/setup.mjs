@@ -2,32 +2,29 @@
 /**
  * Installs what a command of this repository needs, then runs it. Needs no packages itself, only Node 18 or newer.
  *
- *   node scripts/setup.mjs [--with-cluster] [--with-tests] [--with-bench] [--with-go] [-- FILE ARGS...]
+ *   node scripts/setup.mjs [--with-cluster] [--with-tests] [--with-bench] [--with-go] [--market-only] [-- FILE ARGS...]
  *
  * Installs Node 24 and the npm packages, and bundles the command. `--with-cluster` first checks which local market this machine can run,
  * and installs the Debian packages of the embedded Kubernetes if that is the one. `--with-tests` and `--with-bench` add their Debian
- * packages and Go, and `--with-go` only Go.
+ * packages and Go, and `--with-go` only Go. `--market-only` leaves out the npm packages of the app and of the development tools.
  * Then runs FILE under Node 24 in this terminal.
  *
  * Each step is skipped if it was done before, and can be interrupted or run twice at once: it holds a lock, and its
  * result counts only when it is complete. Progress goes to stderr; stdout belongs to the command.
  */
 import { spawn, spawnSync } from "node:child_process";
-import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { isBundleFresh } from "../cli/bin/launcher/bundle-stamp.mjs";
-import { withLock } from "../cli/bin/launcher/lock.mjs";
 import { isNodeAtLeast } from "../cli/bin/launcher/machine.mjs";
 import { exitWith, SetupError, say, toSetupError } from "../cli/bin/launcher/messages.mjs";
 import { installNode } from "../cli/bin/launcher/newer-node.mjs";
-import { handOn, run, withNode } from "../cli/bin/launcher/programs.mjs";
+import { handOn } from "../cli/bin/launcher/programs.mjs";
 import { installSystemPackages, warnOfRegistryService } from "../packages/machine/apt.mjs";
 import { chooseMode, isDebian, kubernetesBlockers, permanentBlockers } from "../packages/machine/check.mjs";
+import { installPackages } from "../packages/machine/npm.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
-const cloneKey = createHash("sha256").update(root).digest("hex").slice(0, 12);
 const separator = process.argv.indexOf("--");
 const options = process.argv.slice(2, separator < 0 ? undefined : separator);
 const [file, ...args] = separator < 0 ? [] : process.argv.slice(separator + 1);
@@ -49,7 +46,7 @@ try {
   const node = isNodeAtLeast(24, 9) ? process.execPath : await installNode();
   const trainsSample = ["start", "demo"].includes(args[0]) && !["--sample", "--help", "-h"].some(hasFlag);
   if (withKubernetes && trainsSample) startTorchLayer(node);
-  await installPackages(node);
+  await installPackages(node, options.includes("--market-only") ? "market" : "all");
   if (withTests || withBench || options.includes("--with-go")) provideGo(node);
   bundleCommand(node);
   if (file !== undefined) handOn(node, join(root, file), args);
@@ -95,24 +92,6 @@ function provideGo(node) {
   if (status !== 0)
     throw new SetupError("cannot install Go.", "Read the lines above, or install Go 1.26 or newer yourself.");
   Object.assign(process.env, JSON.parse(stdout));
-}
-
-/** Runs `npm ci` under the chosen Node, once for each version of the lock file. */
-async function installPackages(node) {
-  const lockFile = readFileSync(join(root, "package-lock.json"));
-  const stamp = createHash("sha256").update(lockFile).digest("hex");
-  const stampFile = join(root, "node_modules", ".dekuper-setup");
-  const isFresh = () => existsSync(stampFile) && readFileSync(stampFile, "utf8") === stamp;
-  if (isFresh()) return;
-  await withLock(`packages-${cloneKey}`, async (lock) => {
-    if (isFresh()) return;
-    say("installing the npm packages (npm ci)");
-    rmSync(stampFile, { force: true });
-    const quiet = ["--no-audit", "--no-fund", "--loglevel=error"];
-    await run("npm", ["ci", ...quiet], { cwd: root, env: withNode(node), lock });
-    mkdirSync(dirname(stampFile), { recursive: true });
-    writeFileSync(stampFile, stamp);
-  });
 }
 
 /** Bundles the command if its sources have changed. If that fails, it runs from the sources, and their errors show there. */

@@ -66,7 +66,10 @@ export const marketSuites: readonly Suite[] = [
   ),
   eachFile(
     { group: "end-to-end", files: ["test/end-to-end/*.test.ts"], needs: realPods },
-    { start: { name: "npm start on Kubernetes", tier: "ci", needs: [...realPods, "program:script"] } },
+    {
+      start: { name: "npm start on Kubernetes", tier: "ci", needs: [...realPods, "program:script"] },
+      "first-start": { needs: ["light-torch", "program:script"] },
+    },
   ),
   nodeTests({
     group: "end-to-end",

@@ -207,7 +207,7 @@ const units: readonly Suite[] = [
   }),
   isolated({
     name: "local market",
-    files: ["devnet/{light,market}/test/**/*.test.ts"],
+    files: ["{devnet/{light,market},packages/provision}/test/**/*.test.ts"],
     needs: ["contracts"],
   }),
   inOneProcess({

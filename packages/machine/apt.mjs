@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { withLock } from "../../cli/bin/launcher/lock.mjs";
 import { cacheDir } from "../../cli/bin/launcher/machine.mjs";
-import { say } from "../../cli/bin/launcher/messages.mjs";
+import { say, withProgress } from "../../cli/bin/launcher/messages.mjs";
 import { run } from "../../cli/bin/launcher/programs.mjs";
 
 const APT_OPTIONS = ["-q", "-o", "DPkg::Lock::Timeout=600", "-o", "Acquire::Retries=3"];
@@ -34,7 +34,6 @@ export async function installSystemPackages(list) {
   await withLock("debian-packages", async (lock) => {
     const missing = missingSystemPackages(list);
     if (missing.length === 0) return;
-    say(`installing with apt: ${missing.join(" ")}`);
     const log = join(cacheDir, "apt.log");
     const guards = writeServiceGuards();
     const PATH = `${guards}:${process.env.PATH}:/usr/sbin:/sbin`;
@@ -42,13 +41,15 @@ export async function installSystemPackages(list) {
     const env = { ...process.env, PATH, DEBIAN_FRONTEND: "noninteractive", NEEDRESTART_SUSPEND: "1" };
     const guarded = ["-o", `DPkg::Path=${guards}:/usr/sbin:/usr/bin:/sbin:/bin`];
     const install = ["install", "--yes", "--no-remove", "--no-install-recommends", ...missing];
-    // apt's lock on its lists has no timeout, so the update holds ours.
-    await run("apt-get", ["update", ...APT_OPTIONS], { env, log, lock }).catch((error) => {
-      // One broken source fails the update, though the others may have all that is missing.
-      say(`${error.message} Trying the package lists that it has.`);
+    await withProgress(`installing with apt: ${missing.join(" ")}`, async () => {
+      // apt's lock on its lists has no timeout, so the update holds ours.
+      await run("apt-get", ["update", ...APT_OPTIONS], { env, log, lock }).catch((error) => {
+        // One broken source fails the update, though the others may have all that is missing.
+        say(`${error.message} Trying the package lists that it has.`);
+      });
+      await run("dpkg", ["--configure", "-a"], { env, log });
+      await run("apt-get", [...install, ...APT_OPTIONS, ...guarded], { env, log });
     });
-    await run("dpkg", ["--configure", "-a"], { env, log });
-    await run("apt-get", [...install, ...APT_OPTIONS, ...guarded], { env, log });
   });
 }
 

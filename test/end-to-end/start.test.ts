@@ -31,6 +31,12 @@ it("npm start trains the sample, serves the app, and Ctrl-C stops everything", a
     const shown = command.stdout();
     for (const part of [/Timeline/, /createTask +consumer/, /Money/, /outcome +Success/, /^loss 0/m])
       assert.match(shown, part);
+    assert.doesNotMatch(shown, /building the app.*^outcome/ms, "the sample does not wait for the app");
+    const progress = shown.match(/[ \d.]{6}s … [^\r\n]*/g) ?? [];
+    assert.deepEqual(
+      progress.filter((line) => line.length >= 80),
+      [],
+    );
     const { stdout, stderr } = await runHere(["logs", "train-ddp", "--worker", "2"], { stateDir: state });
     const { light } = new NetworkState(state).require().network;
     assert.equal(

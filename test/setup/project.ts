@@ -79,7 +79,8 @@ export class Project {
     chmodSync(this.dir, 0o777);
     for (const folder of ["scripts", "packages/kubernetes/src/tools", "bin", "installed", "asked"])
       mkdirSync(this.path(folder), { recursive: true });
-    copyFileSync(join(root, "scripts", "setup.mjs"), this.path("scripts", "setup.mjs"));
+    for (const name of ["setup.mjs", "add-app-packages.mjs"])
+      copyFileSync(join(root, "scripts", name), this.path("scripts", name));
     for (const part of ["cli/bin", "packages/machine", "packages/kubernetes/src/network/pasta.sh"])
       cpSync(join(root, part), this.path(part), { recursive: true });
     this.writeGoInstaller(`console.log('{"GOROOT":"pinned"}')`);

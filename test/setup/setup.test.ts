@@ -7,16 +7,18 @@ import { writeFiles } from "../../packages/protocol/test/scratch.ts";
 import { unless } from "../lib/needs.ts";
 import { done, endsWith, oldNode, onMachine, Project, runTwoAtOnce } from "./project.ts";
 
+const CI = "ci --include=dev --no-audit --no-fund --loglevel=error";
+
 describe("the npm packages", { concurrency: true, timeout: 300_000 }, () => {
   it("are installed by npm ci, once for each version of the lock file", async (t) => {
     const project = new Project(t);
     await endsWith(project.start(), done);
     await endsWith(project.start(), done);
-    assert.deepEqual(project.asked("npm"), ["ci --no-audit --no-fund --loglevel=error"]);
+    assert.deepEqual(project.asked("npm"), [CI]);
     project.writeLock("second");
     const again = project.start();
     await endsWith(again, done);
-    assert.match(again.stderr(), /^set-up: installing the npm packages \(npm ci\)$/m);
+    assert.match(again.stderr(), /^set-up: installing all npm packages$/m);
     assert.equal(project.asked("npm").length, 2);
   });
 
@@ -66,7 +68,7 @@ describe("the npm packages", { concurrency: true, timeout: 300_000 }, () => {
 
   it("that npm cannot install: set-up shows npm's message and a hint, exits with 1, and can run again", async (t) => {
     const project = new Project(t);
-    project.replace("npm", "echo the registry is away >&2; false");
+    project.replace("npm", "echo the registry is away >&2; seq 40; false");
     const failed = project.start(["--", "command.mjs"]);
     await endsWith(failed, { code: 1, signal: null });
     assert.match(failed.stderr(), /the registry is away/);
@@ -112,8 +114,7 @@ for (const hasFlock of [true, false])
       await second.until("the second waits", () => second.stderr().includes("waiting for another set-up"));
       await project.openGate();
       await endsWith(second, done);
-      const ci = "ci --no-audit --no-fund --loglevel=error";
-      assert.deepEqual(project.asked("npm"), [ci, ci]);
+      assert.deepEqual(project.asked("npm"), [CI, CI]);
     });
   });
 
@@ -267,6 +268,36 @@ describe("Debian packages", { concurrency: true, timeout: 300_000 }, () => {
   });
 });
 
+describe("progress on a terminal of 80 columns", { concurrency: true, timeout: 300_000 }, () => {
+  const terminal = "Object.assign(process.stderr, { isTTY: true, columns: 80 });";
+  const preload = terminal + onMachine(0, "debian").preload;
+  const ERASE_LINE = "\r\u001b[K";
+
+  it("is one line that fits, counts the seconds, and is erased at the end", async (t) => {
+    const project = new Project(t, { packages: Array.from({ length: 20 }, (_, at) => `package-${at}`) });
+    const setUp = await project.startUntil("apt-get", ["--with-cluster"], { preload });
+    await setUp.until("a second has passed", () => /…, [1-9]\d* s$/.test(setUp.stderr()));
+    await project.openGate();
+    await endsWith(setUp, done);
+    const lines = setUp.stderr().split(ERASE_LINE);
+    assert.equal(lines[1], "set-up: installing with apt: package-0 package-1 package-2 package-3 pack…, 0 s");
+    assert.ok(lines.includes("set-up: installing all npm packages, 0 s"));
+    assert.deepEqual(
+      lines.filter((line) => line.length >= 80 || line.includes("\n")),
+      [],
+    );
+    assert.equal(lines.at(-1), "");
+  });
+
+  it("gives way to the cause of a failure", async (t) => {
+    const project = new Project(t);
+    project.replace("npm", "echo the registry is away >&2; false");
+    const setUp = project.start([], { preload });
+    await endsWith(setUp, { code: 1, signal: null });
+    assert.ok(setUp.stderr().includes(`${ERASE_LINE}the registry is away\n`), setUp.stderr());
+  });
+});
+
 describe("Go", { concurrency: true, timeout: 300_000 }, () => {
   it("is handed to a command that asks for it", async (t) => {
     const project = new Project(t);
@@ -296,10 +327,7 @@ describe("Node", { concurrency: true, timeout: 300_000 }, () => {
     await endsWith(setUp, done);
     assert.match(setUp.stderr(), /^set-up: installing Node 24\.\d+\.\d+ \(this is \d+\.\d+\.\d+\)$/m);
     const [node, packages] = project.asked("npm");
-    assert.match(
-      node ?? "",
-      /^install --prefix .+ --ignore-scripts .+ node@npm:node-linux-\w+@24\.\d+\.\d+$/,
-    );
+    assert.match(node ?? "", /^install --prefix .+ --ignore-scripts node@npm:node-linux-\w+@24\.\d+\.\d+ /);
     assert.match(packages ?? "", /^ci /);
     const [first] = setUp.stdout().split(delimiter);
     assert.equal(first, project.path("cache", "dekuper", "node-24.21.0", "bin"));
@@ -318,7 +346,11 @@ describe("Node", { concurrency: true, timeout: 300_000 }, () => {
     const project = new Project(t);
     await project.killAll(await project.startUntil("npm", [], old));
     await endsWith(project.start([], old), done);
-    assert.deepEqual(readdirSync(project.path("cache", "dekuper")).sort(), ["locks", "node-24.21.0"]);
+    assert.deepEqual(readdirSync(project.path("cache", "dekuper")).sort(), [
+      "locks",
+      "node-24.21.0",
+      "npm.log",
+    ]);
   });
 
   it("is not kept if its binary does not work", async (t) => {
@@ -353,7 +385,7 @@ describe("the command that set-up runs", { concurrency: true, timeout: 300_000 }
     setUp.child.stdin?.end("typed\n");
     await endsWith(setUp, { code: 7, signal: null });
     assert.equal(setUp.stdout(), 'typed\n["--json","a b","--","$c"]\n');
-    assert.match(setUp.stderr(), /words of npm/);
+    assert.equal(setUp.stderr(), "set-up: installing all npm packages\n");
   });
 
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {

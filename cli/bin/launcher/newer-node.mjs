@@ -4,8 +4,8 @@ import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { withLock } from "./lock.mjs";
 import { cacheDir } from "./machine.mjs";
-import { exitWith, SetupError, say, toSetupError } from "./messages.mjs";
-import { handOn, run } from "./programs.mjs";
+import { exitWith, SetupError, toSetupError, withProgress } from "./messages.mjs";
+import { handOn, runNpm } from "./programs.mjs";
 
 /** The npm package with Node's binary for each machine. Not every version is published for every machine. */
 export const BINARIES = {
@@ -29,12 +29,20 @@ export async function installNode() {
   if (existsSync(binary)) return binary;
   await withLock("node", async (lock) => {
     if (existsSync(binary)) return;
-    say(`installing Node ${version} (this is ${process.versions.node})`);
     const staging = join(cacheDir, "node-staging");
     rmSync(staging, { recursive: true, force: true });
     mkdirSync(staging, { recursive: true });
-    const flags = ["--no-save", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"];
-    await run("npm", ["install", "--prefix", staging, ...flags, `node@npm:${name}@${version}`], { lock });
+    const args = [
+      "install",
+      "--prefix",
+      staging,
+      "--no-save",
+      "--ignore-scripts",
+      `node@npm:${name}@${version}`,
+    ];
+    await withProgress(`installing Node ${version} (this is ${process.versions.node})`, () =>
+      runNpm(args, { lock }),
+    );
     const packed = join(staging, "node_modules", "node");
     const installed = spawnSync(join(packed, "bin", "node"), ["--version"], { encoding: "utf8" });
     if (installed.stdout?.trim() !== `v${version}`)

@@ -2,8 +2,9 @@
 import { spawn } from "node:child_process";
 import { closeSync, fstatSync, openSync, readFileSync } from "node:fs";
 import { constants } from "node:os";
-import { delimiter, dirname } from "node:path";
-import { SetupError } from "./messages.mjs";
+import { delimiter, dirname, join } from "node:path";
+import { cacheDir } from "./machine.mjs";
+import { clearProgress, SetupError } from "./messages.mjs";
 
 /** @import { ChildProcess, SpawnOptions } from "node:child_process" */
 /** @import { Lock } from "./lock.mjs" */
@@ -12,34 +13,42 @@ const LOG_TAIL_LINES = 15;
 
 /**
  * Runs a step's program to its end. The program holds the lock, and ends with this process.
- * With `log`, its output is appended to that file, and only a failure shows the last lines.
- * @type {(file: string, args: string[], options: SpawnOptions & { lock?: Lock, log?: string }) => Promise<void>}
+ * Its output is appended to `log`, and only a failure shows the last lines.
+ * @type {(file: string, args: string[], options: SpawnOptions & { lock?: Lock, log: string, tailLines?: number }) => Promise<void>}
  */
-export async function run(file, args, { lock, log, ...options }) {
-  const output = log === undefined ? 2 : openSync(log, "a");
-  const logStart = log === undefined ? 0 : fstatSync(output).size;
+export async function run(file, args, { lock, log, tailLines = LOG_TAIL_LINES, ...options }) {
+  const output = openSync(log, "a");
+  const logStart = fstatSync(output).size;
   const stdio = ["ignore", output, output, ...(lock?.descriptors ?? [])];
   let interruptedBy;
   const [child, release] = spawnForwarding(file, args, { stdio, ...options }, (signal) => {
     interruptedBy = signal;
   });
-  if (log !== undefined) closeSync(output);
+  closeSync(output);
   if (child.pid !== undefined) lock?.shareWith?.(child.pid);
   const [code, signal] = await new Promise((resolve) => {
     child.once("error", (error) => resolve([error.code])).once("exit", (...end) => resolve(end));
   });
   release();
+  if (interruptedBy || code !== 0) clearProgress();
   if (interruptedBy) endBy(interruptedBy);
   if (code === 0) return;
   if (code === "ENOENT") throw new SetupError(`cannot find ${file} on the PATH.`, `Install ${file}.`);
-  if (log !== undefined) {
-    const lines = readFileSync(log).subarray(logStart).toString().trimEnd().split("\n");
-    process.stderr.write(`${lines.slice(-LOG_TAIL_LINES).join("\n")}\nThe full output is in ${log}\n`);
-  }
+  const lines = readFileSync(log).subarray(logStart).toString().trimEnd().split("\n");
+  process.stderr.write(`${lines.slice(-tailLines).join("\n")}\nThe full output is in ${log}\n`);
   throw new SetupError(
     `\`${file} ${args.slice(0, 3).join(" ")} …\` failed (${signal ?? code}).`,
     "Read the lines above, then run the command again. Finished steps are kept.",
   );
+}
+
+/**
+ * Runs npm. A failure shows all of its output, which begins with the cause.
+ * @type {(args: string[], options: SpawnOptions & { lock: Lock }) => Promise<void>}
+ */
+export function runNpm(args, options) {
+  const quiet = ["--no-audit", "--no-fund", "--loglevel=error"];
+  return run("npm", [...args, ...quiet], { ...options, log: join(cacheDir, "npm.log"), tailLines: Infinity });
 }
 
 /**

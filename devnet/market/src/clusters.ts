@@ -12,6 +12,7 @@ import {
   startCluster,
   stopCluster,
   type TaskImageName,
+  tellEachSecond,
 } from "@dekuper/kubernetes";
 import {
   type Isolation,
@@ -205,7 +206,9 @@ async function startEmbedded(
     for (const dir of dirs) await stopCluster(dir, { remove: true });
     return startAll(undefined);
   };
-  return startAll(await offerRealGpus({ onNote: progress.step, signal }));
+  const real = await offerRealGpus({ onNote: progress.step, signal });
+  const line = (seconds: number): string => `starting Kubernetes and a trial pod, ${Math.round(seconds)} s`;
+  return tellEachSecond(progress.activity, line, () => startAll(real));
 }
 
 /** Unique on the machine: two local networks may run at once. */

@@ -5,6 +5,7 @@ import { join, resolve } from "node:path";
 import { readTaskFile } from "@dekuper/client/node";
 import { metricsOnDisk } from "@dekuper/client/node/internal";
 import { DekuperError, parseProviders } from "@dekuper/protocol";
+import { isDappBuilt } from "@dekuper/provision/app";
 import { repositoryRoot } from "@dekuper/provision/checkout";
 import { terminalProgress } from "@dekuper/provision/progress";
 import type { Hex } from "viem";
@@ -15,7 +16,7 @@ import {
   shellQuote,
   stateFolder,
 } from "../../../cli/src/plugin-api.ts";
-import { startDapp } from "./dapp.ts";
+import { addDapp, startDapp } from "./dapp.ts";
 import { printDemo } from "./demo/page.ts";
 import { runDemo, type Sample, samples } from "./demo/run.ts";
 import { stopNetwork } from "./down.ts";
@@ -120,9 +121,11 @@ export const startUntilInterrupted: Handler<PartOptions> = async (context, _, op
   const { state, progress } = plan;
   const { out } = context;
   warnOfOtherMarket(out, state);
+  // The sample needs no app, so a build of it comes last.
+  const withDapp = await isDappBuilt();
   // If this finds another network there, that one must keep running.
-  await withLightFallback(startNetwork, { ...plan, withDapp: true }, options);
-  const { dappUrl, providers } = state.require();
+  await withLightFallback(startNetwork, { ...plan, withDapp }, options);
+  const { network, providers } = state.require();
   const shared = shareWithSudoUser(context.env, state);
   const ended = new AbortController();
   const signal = AbortSignal.any([context.signal, ended.signal]);
@@ -148,7 +151,14 @@ export const startUntilInterrupted: Handler<PartOptions> = async (context, _, op
           "dekuper run --gpu 1 train.py\n" +
           "The first GPU task downloads PyTorch for CUDA, which is several gigabytes.",
       );
-    out.line(`\nOpen ${dappUrl}\nCtrl-C stops everything.`);
+    if (!withDapp) {
+      out.line("\nThe command works now. The app's link follows once the app is built.\n");
+      await addDapp({ state, progress, signal, isLight: network.light !== undefined });
+    }
+    if (!signal.aborted) {
+      const { dappUrl } = state.require();
+      out.line(`\n${dappUrl ? `Open ${dappUrl}\n` : ""}Ctrl-C stops everything.`);
+    }
   } catch (error) {
     ended.abort();
     if (!(await wasRemoved)) throw error;

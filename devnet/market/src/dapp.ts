@@ -5,7 +5,7 @@ import type { Progress } from "@dekuper/provision/progress";
 import { isAlive, startDetached } from "../../../cli/src/plugin-api.ts";
 import { admitConsumers, appAccounts } from "./admission.ts";
 import { freePort } from "./ports.ts";
-import { untilReady } from "./processes.ts";
+import { stopProcess, untilReady } from "./processes.ts";
 import type { NetworkState } from "./state.ts";
 
 /** Longest time until the server answers, milliseconds. */
@@ -35,13 +35,29 @@ export async function startDapp(
     token,
     true,
   );
-  state.update((record) => ({ ...record, processes: [...record.processes, server] }));
+  try {
+    state.update((record) => ({ ...record, processes: [...record.processes, server] }));
+  } catch (error) {
+    // `dekuper down` has removed the market during the build.
+    await stopProcess(server);
+    throw error;
+  }
   await isReady(signal);
   progress.done(`app at ${url}`);
   await market;
   if (isLight) await admitConsumers(state, await appAccounts(state.require(), new URL(url).origin));
   await showMarket(signal);
   state.update((record) => ({ ...record, dappUrl: url }));
+}
+
+/** Starts the app of a market that may already have runs. So a failure is only reported, and an interruption is none. */
+export async function addDapp(options: DappOptions, start = startDapp): Promise<void> {
+  const { progress, signal } = options;
+  await start(options).catch((error: Error) => {
+    if (signal?.aborted) return;
+    progress.step("the market runs without the app; `dekuper up --dapp` tries again");
+    progress.detail(error.message);
+  });
 }
 
 /**

@@ -32,7 +32,7 @@ export interface UpOptions extends ClusterOptions {
   readonly keepFinishedPods?: boolean;
   /** Whether daemons read the chain and copy results as seldom as on a public network. */
   readonly isUnhurried?: boolean;
-  /** Whether to build and serve the app while the market starts. */
+  /** Whether to serve the app while the market starts. */
   readonly withDapp?: boolean;
   /** Default: none. */
   readonly hosts?: PrivateHosts;

@@ -10,7 +10,7 @@ export { acquireLock } from "./machine/file-lock.ts";
 export { isBusy, Patience } from "./machine/patience.ts";
 export { SLICE } from "./machine/systemd.ts";
 export { type PrepareOptions, prepareCluster } from "./prepare.ts";
-export { type Progress, printProgress } from "./progress.ts";
+export { type Progress, printProgress, tellEachSecond } from "./progress.ts";
 export type { ClusterImage, Distribution, Gpus, MachineSettings, OwnerReserve } from "./settings.ts";
 export {
   mountsSharedFolders,

@@ -21,13 +21,29 @@ export async function tellEachSecond<T>(
   }
 }
 
-/** Lets steps that run side by side share one line, which has the last message of each that has not ended. */
+/**
+ * Lets steps that run side by side share one line. It counts the steps that have ended, and follows one step until that ends,
+ * because several messages do not fit into 80 columns.
+ */
 export function shareProgress(onProgress: Progress): <T>(work: (tell: Progress) => Promise<T>) => Promise<T> {
   const lines = new Map<symbol, string>();
+  let [begun, ended] = [0, 0];
+  const show = (): void => {
+    const [first] = lines.values();
+    if (first !== undefined) onProgress(`[${ended}/${begun}] ${first}`);
+  };
   return (work) => {
     const step = Symbol();
-    const tell: Progress = (line) => onProgress([...lines.set(step, line).values()].join("; "));
-    return work(tell).finally(() => lines.delete(step));
+    begun += 1;
+    const tell: Progress = (line) => {
+      lines.set(step, line);
+      show();
+    };
+    return work(tell).finally(() => {
+      lines.delete(step);
+      ended += 1;
+      show();
+    });
   };
 }
 

@@ -21,14 +21,22 @@ describe("progress", () => {
     assert.deepEqual(lines, ["step 0", "step 1"]);
   });
 
-  it("of steps side by side is one line, without those that have ended", async () => {
+  it("of steps side by side follows one until it ends, and counts those that have ended", async () => {
     const lines: string[] = [];
     const withProgress = shareProgress((line) => lines.push(line));
-    await withProgress(async (tell) => {
-      tell("long 1");
-      await withProgress(async (tellToo) => tellToo("short"));
-      tell("long 2");
-    });
-    assert.deepEqual(lines, ["long 1", "long 1; short", "long 2"]);
+    const [first, second] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const steps = Object.entries({ first, second }).map(([name, { promise }]) =>
+      withProgress(async (tell) => {
+        await Promise.resolve();
+        tell(name);
+        await promise;
+      }),
+    );
+    await withProgress(async () => undefined);
+    first.resolve();
+    await steps[0];
+    second.resolve();
+    await steps[1];
+    assert.deepEqual([...new Set(lines)], ["[0/3] first", "[1/3] first", "[2/3] second"]);
   });
 });

@@ -4,13 +4,14 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { acquireLock } from "@dekuper/kubernetes";
+import { acquireLock, tellEachSecond } from "@dekuper/kubernetes";
 import { repositoryRoot, runNode } from "./checkout.ts";
 import type { Progress } from "./progress.ts";
 
 const frontend = join(repositoryRoot, "frontend");
 /** The static files that `buildDapp` makes. */
 export const dappFolder = join(frontend, "out");
+const stampFile = join(dappFolder, ".sources");
 /** Longest time to wait for another process that builds, milliseconds. */
 const LOCK_MS = 30 * 60_000;
 const NEXT_ENV = { NEXT_TELEMETRY_DISABLED: "1", NODE_ENV: "production", DEKUPER_EXPORT: "true" } as const;
@@ -35,7 +36,15 @@ const MANUAL = [
   "packages/python/README.md",
 ];
 
-/** Builds the dApp once for each content of its sources, also if several processes ask at the same time. */
+/** Tells whether `dappFolder` was built from today's sources. */
+export async function isDappBuilt(): Promise<boolean> {
+  return existsSync(stampFile) && readFileSync(stampFile, "utf8") === (await stampOfSources());
+}
+
+/**
+ * Builds the dApp once for each content of its sources, also if several processes ask at the same time. First it installs the app's
+ * npm packages, if set-up has left them for later.
+ */
 export async function buildDapp(progress: Progress, signal?: AbortSignal): Promise<void> {
   const lock = await acquireLock(join(repositoryRoot, "node_modules", ".dekuper-dapp.lock"), {
     waitMs: LOCK_MS,
@@ -43,16 +52,30 @@ export async function buildDapp(progress: Progress, signal?: AbortSignal): Promi
     signal,
   });
   try {
-    const stampFile = join(dappFolder, ".sources");
-    const stamp = (await contentOf(SOURCES)) + (await contentOf(MANUAL));
-    if (existsSync(stampFile) && readFileSync(stampFile, "utf8") === stamp) return;
+    if (await isDappBuilt()) return;
+    const stamp = await stampOfSources();
+    const run = (doing: string, work: () => Promise<unknown>) =>
+      tellEachSecond(progress.activity, (seconds) => `${doing}, ${Math.round(seconds)} s`, work);
     progress.step("building the app");
-    const built = { cwd: frontend, env: NEXT_ENV, signal };
-    await runNode("The app could not be built", [nextBinary(), "build"], built);
+    const install = [join(repositoryRoot, "scripts", "add-app-packages.mjs")];
+    await run("installing the app's npm packages", () =>
+      runNode("The app's packages could not be installed", install, { env: {}, signal }),
+    );
+    await run("compiling the app", () =>
+      runNode("The app could not be built", [nextBinary(), "build"], {
+        cwd: frontend,
+        env: NEXT_ENV,
+        signal,
+      }),
+    );
     writeFileSync(stampFile, stamp);
   } finally {
     lock.release();
   }
+}
+
+async function stampOfSources(): Promise<string> {
+  return (await contentOf(SOURCES)) + (await contentOf(MANUAL));
 }
 
 /** A digest over the tracked and untracked (but not ignored) files below these paths. */

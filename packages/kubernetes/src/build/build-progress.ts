@@ -58,5 +58,5 @@ function keyOf({ path, version }: GoPackage): string {
 }
 
 function timeLeft(seconds: number): string {
-  return seconds < 60 ? "less than a minute left" : `about ${Math.round(seconds / 60)} min left`;
+  return seconds < 60 ? "under 1 min left" : `about ${Math.round(seconds / 60)} min left`;
 }

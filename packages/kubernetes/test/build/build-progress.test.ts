@@ -26,7 +26,7 @@ describe("the progress of a build", () => {
     progress.begin("one");
     for (let index = 50; index < 75; index += 1) progress.compiles(`p${index}`);
     assert.equal(progress.text(100), "building one: 75 of 150 packages, about 5 min left");
-    assert.equal(progress.text(10), "building one: 75 of 150 packages, less than a minute left");
+    assert.equal(progress.text(10), "building one: 75 of 150 packages, under 1 min left");
   });
 
   it("counts a package once that two programs share, and twice in two versions", () => {
