@@ -82,17 +82,17 @@ async function install(node, stage, onOutdated) {
     const { what, workspaces } = STAGES[stage];
     const selection = ["--include=dev", ...workspaces.map((name) => `--workspace=${name}`)];
     /** @type {(...args: string[]) => Promise<void>} */
-    const npm = (...args) =>
-      withProgress(`installing ${what}`, () =>
-        runNpm([...args, ...selection], { cwd: root, env: withNode(node), lock }),
-      );
-    if (stamp?.digest === digest) {
+    const npm = (...args) => runNpm([...args, ...selection], { cwd: root, env: withNode(node), lock });
+    await withProgress(`installing ${what}`, async () => {
+      if (stamp?.digest !== digest) return onOutdated(digest, npm);
       // npm takes a half-written package for installed once it has its package.json.
       for (const path of stamp.unfinished ?? []) rmSync(join(root, path), { recursive: true, force: true });
       writeStamp({ ...stamp, unfinished: packageFolders().filter((path) => !existsSync(join(root, path))) });
+      // npm replaces a package whose link in .bin is missing, and npm 10 deletes anvil's along with another processor's package.
+      await npm("rebuild", "--ignore-scripts");
       await npm("install", "--no-save");
       writeStamp({ digest, stage });
-    } else await onOutdated(digest, npm);
+    });
     returnToSudoUser();
   });
 }

@@ -19,7 +19,8 @@ function stagedProject(t: TestContext): Project {
   const project = new Project(t, { standIns: [] });
   const manifest = (name: string, more = {}) => JSON.stringify({ name, version: "1.0.0", ...more });
   for (const name of PACKAGES) {
-    writeFiles(project.path("package"), { "package.json": manifest(name), "index.js": name });
+    const files = { "package.json": manifest(name, { bin: "bin.js" }), "index.js": name, "bin.js": "" };
+    writeFiles(project.path("package"), files);
     execFileSync("tar", ["-czf", `${name}.tgz`, "package"], { cwd: project.dir });
   }
   const needing = (name: string) => ({ devDependencies: { [name]: `file:${project.path(`${name}.tgz`)}` } });
@@ -53,6 +54,7 @@ describe("the stages of the npm packages", { concurrency: true, timeout: 300_000
     const identities = () =>
       [fileOf(project, "for-market"), project.path("package-lock.json")].map(identityOf);
     const before = identities();
+    rmSync(project.path("node_modules/.bin/for-market")); // as npm 10 does with anvil's
     await endsWith(project.start([], ADD_APP), done);
     assert.deepEqual(installedIn(project), ["for-market", "for-app"]);
     await endsWith(project.start(), done);
