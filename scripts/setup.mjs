@@ -4,7 +4,7 @@
  *
  *   node scripts/setup.mjs [--with-cluster] [--with-tests] [--with-bench] [--with-go] [--market-only] [-- FILE ARGS...]
  *
- * Installs Node 24 and the npm packages, and bundles the command. `--with-cluster` first checks which local market this machine can run,
+ * Installs Node 24, npm 10 and the npm packages, and bundles the command. `--with-cluster` first checks which local market this machine can run,
  * and installs the Debian packages of the embedded Kubernetes if that is the one. `--with-tests` and `--with-bench` add their Debian
  * packages and Go, and `--with-go` only Go. `--market-only` leaves out the npm packages of the app and of the development tools.
  * Then runs FILE under Node 24 in this terminal.
@@ -19,6 +19,7 @@ import { isBundleFresh } from "../cli/bin/launcher/bundle-stamp.mjs";
 import { isNodeAtLeast } from "../cli/bin/launcher/machine.mjs";
 import { exitWith, SetupError, say, toSetupError } from "../cli/bin/launcher/messages.mjs";
 import { installNode } from "../cli/bin/launcher/newer-node.mjs";
+import { provideNpm } from "../cli/bin/launcher/newer-npm.mjs";
 import { handOn } from "../cli/bin/launcher/programs.mjs";
 import { installSystemPackages, warnOfRegistryService } from "../packages/machine/apt.mjs";
 import { chooseMode, isDebian, kubernetesBlockers, permanentBlockers } from "../packages/machine/check.mjs";
@@ -46,6 +47,7 @@ try {
   const node = isNodeAtLeast(24, 9) ? process.execPath : await installNode();
   const trainsSample = ["start", "demo"].includes(args[0]) && !["--sample", "--help", "-h"].some(hasFlag);
   if (withKubernetes && trainsSample) startTorchLayer(node);
+  await provideNpm();
   await installPackages(node, options.includes("--market-only") ? "market" : "all");
   if (withTests || withBench || options.includes("--with-go")) provideGo(node);
   bundleCommand(node);

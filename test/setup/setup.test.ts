@@ -22,6 +22,23 @@ describe("the npm packages", { concurrency: true, timeout: 300_000 }, () => {
     assert.equal(project.asked("npm").length, 2);
   });
 
+  it("are installed by a newer npm where the machine has npm 9, as Debian does", async (t) => {
+    const project = new Project(t);
+    const newer = `printf '#!/bin/sh\\necho "$1" >> ${project.path("newer")}\\n'`;
+    project.replace(
+      "npm",
+      `cd "$3" && mkdir -p node_modules/.bin && ${newer} > npm && install npm node_modules/.bin`,
+    );
+    writeFileSync(project.path("package.json"), JSON.stringify({ name: "npm", version: "9.2.0" })); // above bin/npm
+    const first = project.start();
+    await endsWith(first, done);
+    assert.match(first.stderr(), /^set-up: installing npm 10\.[\d.]+ \(this is 9\.2\.0\)$/m);
+    project.writeLock("second");
+    await endsWith(project.start(), done);
+    assert.equal(project.asked("npm").length, 1);
+    assert.equal(readFileSync(project.path("newer"), "utf8"), "ci\nci\n");
+  });
+
   it("are installed by the real npm ci without a network", async (t) => {
     const project = new Project(t, { standIns: [] });
     mkdirSync(project.path("part"));
