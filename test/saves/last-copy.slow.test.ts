@@ -1,5 +1,7 @@
 /** What is copied after the command's end, as a user meets it. */
 import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { findSavedWork } from "@dekuper/client";
 import { folderSink } from "@dekuper/client/node";
@@ -61,6 +63,21 @@ describe("the copy that is in progress when the command ends", () => {
       assert.equal(previousCheckpoint, undefined);
       assert.deepEqual(await checkpointOf(run), ["step-2"]);
     });
+
+  it("is interrupted after a success if it is a volume's, which then has the final files", async () => {
+    const stored = () => readdirSync(join(market.provider(0).nodeDir ?? "", "state/blobs/parts")).length;
+    const fill = saveChunks(CHUNKS).replace("$CHECKPOINT_DIR", "/notes");
+    const script = `ls /notes | sed 's/^/found /' | grep . && exit; ${fill}; echo saved; ${HOLD}; ${REPLACE}`;
+    const before = stored();
+    await using run = await start("notes", script, { resources, volumes: { notes: "/notes" } });
+    await run.line(/^saved$/, 0);
+    await until("the volume's copy", () => stored() > before + 16);
+    await run.user.release("notes");
+    await run.command.output();
+    assert.ok(stored() < before + CHUNKS);
+    run.follow();
+    assert.deepEqual((await run.command.output()).match(/^found .*/gm), ["found step-2"]);
+  });
 
   it("is completed if it is a commit", async () => {
     const script = `dekuper-commit; echo begun; ${HOLD}; ${saveChunks(25)}; dekuper-commit; ${REPLACE}`;
@@ -144,6 +161,19 @@ describe("with `finalCheckpoint: skip`", { concurrency: true }, () => {
     run.follow("--resume");
     assert.equal((await run.line(/^found/)).text, "found 1 1");
     await run.command.output();
+  });
+
+  it("a sweep counts its trials as done, and a volume has the files of their ends", async () => {
+    const { user } = await market.consumer();
+    const fields = { ...SKIP, volumes: { notes: "/notes" } };
+    const file = user.task("grid", `${save(1)}; echo $A >/notes/$A; echo has $(ls /notes)`, fields);
+    await user.run("run", file, "--sweep", "A=1,2");
+    const { sweep } = JSON.parse(await user.run("plan", file, "--sweep", "A=1,2", "--json"));
+    assert.deepEqual(
+      sweep.trials.map(({ action }: { action: string }) => action),
+      ["keep", "keep"],
+    );
+    assert.match(await user.run("run", file, "--env", "A=3", "--name", "later"), /^has 1 2 3$/m);
   });
 
   it("`--resume` says why there is nothing, if the only save came at the end", async () => {
