@@ -14,7 +14,11 @@ import { markdownTable, type Report, rounded, say } from "../report.ts";
 const SIZE = { count: 200, accounts: 16, calmMs: 20_000 };
 /** A claim is late if it is mined so long after it was due. The lease's money would last for another half hour. */
 const LATE_SECONDS = 60;
-const TASK = { script: "while :; do date | tee /output/now; sleep 60; done", resources: { duration: "3h" } };
+/** With its agent, each pod requests 96 MiB, so the machine needs 19 GiB. */
+const TASK = {
+  script: "while :; do date | tee /output/now; sleep 60; done",
+  resources: { duration: "3h", memory: "32Mi" },
+};
 
 /** Measures one daemon with 200 running leases whose claims all fall due at once. */
 export async function measureLeases(): Promise<Report> {
