@@ -16,6 +16,7 @@ import { testRuns } from "../integration/runs.ts";
 import { runHere } from "../kit/in-process.ts";
 import { TestMarket } from "../kit/market.ts";
 import { Program } from "../kit/program.ts";
+import { until } from "../kit/until.ts";
 import { leftOf } from "../lib/leftovers.ts";
 import { unless } from "../lib/needs.ts";
 
@@ -63,6 +64,17 @@ it("npm start trains the sample, serves the app, and Ctrl-C stops everything", a
     for (const folder of [state, results()])
       if (folder !== undefined) await rm(folder, { recursive: true, force: true });
   }
+});
+
+it("SIGTERM to npm alone stops everything too", async (t) => {
+  const state = await mkdtemp(join(tmpdir(), "dekuper-start-"));
+  t.after(() => rm(state, { recursive: true, force: true }));
+  const command = new Program("npm", ["start", "--", "--state", state, "--light", "--providers", "1"]);
+  await until("the chain", () => /chain at/.test(command.stderr()), { context: () => command.tail() });
+  command.child.kill("SIGTERM");
+  await command.ended;
+  assert.deepEqual(await leftOf(state), []);
+  assert.doesNotMatch(command.stdout(), /outcome/);
 });
 
 async function testMarket(state: string, url: string): Promise<void> {

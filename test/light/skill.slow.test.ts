@@ -35,7 +35,7 @@ test("a coding agent can do what SKILL.md says", async () => {
   assert.ok(BigInt(plan.atMost) <= 2_000_000n);
   for (const key of ["provider", "ratePerHour", "warnings", "declined"]) assert.ok(key in plan, key);
   assert.match(answerOf("task.yaml --detach").taskId, /^0x/);
-  for (const key of ["isActive", "phase", "cost", "figures", "pace", "advice"])
+  for (const key of ["isActive", "phase", "cost", "figures", "pace", "end", "advice"])
     assert.ok(key in answerOf("show"), key);
   assert.deepEqual([answerOf("fetch").outcome, answerOf("fetch").exitCode], ["Success", 0]);
   assert.equal(textOf("cat "), "3\n");
@@ -48,6 +48,6 @@ test("a coding agent can do what SKILL.md says", async () => {
   await type("dekuper stop trial");
   const [, save = ""] = /`(dekuper plan [^`]*--save[^`]*)`/.exec(readFileSync(skill, "utf8")) ?? [];
   await type(
-    `mkdir other; cd other; git init -q; echo 'print(1)' > train.py; ${save}; grep budget task.yaml`,
+    `mkdir other; cd other; git init -q; echo 'print(1)' > train.py; ${save}; grep budget train.yaml`,
   );
 });
