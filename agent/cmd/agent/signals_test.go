@@ -38,10 +38,12 @@ except KeyboardInterrupt:
 // forwarderScript passes SIGTERM on to its child, as uv does.
 const forwarderScript = `$child = fork or exec @ARGV; $SIG{TERM} = sub { kill TERM => $child }; waitpid $child, 0; exit $? >> 8`
 
-// torchrunScript imitates torchrun: its worker has a session of its own, and gets the signal that it gets.
-const torchrunScript = `import os, signal, subprocess, sys
+// torchrunScript imitates torchrun: its worker has a session of its own, and gets the signal that it gets
+// unless it has ended. With a long grace period, the agent signals torchrun just when that happens.
+const torchrunScript = `import contextlib, os, signal, subprocess, sys
 def forward(number, _):
-    os.killpg(worker.pid, number)
+    with contextlib.suppress(ProcessLookupError):
+        os.killpg(worker.pid, number)
 signal.signal(signal.SIGTERM, forward)
 signal.signal(signal.SIGINT, forward)
 worker = subprocess.Popen([sys.executable, *sys.argv[1:]], start_new_session=True)
