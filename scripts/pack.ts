@@ -28,20 +28,26 @@ const packages = {
 const NODE = ">=22.13";
 const ARCHITECTURES = ["amd64", "arm64"];
 
-/** Compiles all packages at once into `stage`, each into the folder that it has here. */
+/** Compiles the packages into `stage`, each into the folder that it has here. The command has no API, and so no declarations. */
 async function compile(stage: string): Promise<void> {
+  const libraries = Object.keys(packages).filter((name) => name !== "cli");
+  await runCompiler(stage, ["cli"], { noCheck: true });
+  await runCompiler(stage, libraries, { declaration: true });
+}
+
+async function runCompiler(stage: string, names: readonly string[], options: object): Promise<void> {
   const config = {
     extends: join(root, "tsconfig.base.json"),
     compilerOptions: {
       noEmit: false,
       allowImportingTsExtensions: false,
       rewriteRelativeImportExtensions: true,
-      declaration: true,
+      ...options,
       rootDir: root,
       outDir: stage,
       typeRoots: [join(root, "node_modules", "@types")],
     },
-    include: Object.keys(packages).map((name) => join(root, name, "src")),
+    include: names.map((name) => join(root, name, "src")),
   };
   const file = join(stage, "tsconfig.json");
   await writeFile(file, JSON.stringify(config));

@@ -75,8 +75,7 @@ describe("the copy that is in progress when the command ends", () => {
     await run.user.release("notes");
     await run.command.output();
     assert.ok(stored() < before + CHUNKS);
-    run.follow();
-    assert.deepEqual((await run.command.output()).match(/^found .*/gm), ["found step-2"]);
+    assert.deepEqual((await run.user.run("run", "task.yaml")).match(/^found .*/gm), ["found step-2"]);
   });
 
   it("is completed if it is a commit", async () => {
