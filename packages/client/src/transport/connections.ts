@@ -115,8 +115,7 @@ export type PeerConnections = Pick<ConnectionPool, Exclude<keyof ConnectionPool,
 class ConnectionPool {
   /** Decrypts chunks on worker threads, where those are available. */
   readonly openPart: DecryptChunk | undefined;
-  /** @internal */
-  readonly transfers = new Map<Address, NodeTransfers>();
+  private readonly byNode = new Map<Address, NodeTransfers>();
   private readonly options: ConnectionOptions;
   private readonly stopped = new AbortController();
   private readonly failedAt = new Map<Address, number>();
@@ -281,6 +280,11 @@ class ConnectionPool {
   /** @internal Returns the libp2p identity by which nodes know this client. */
   async peerId(): Promise<string> {
     return (await this.dialer()).libp2p.peerId.toString();
+  }
+
+  /** @internal */
+  transfers(): Map<Address, NodeTransfers> {
+    return this.byNode;
   }
 
   /** Tells whether the node could not be reached recently. */

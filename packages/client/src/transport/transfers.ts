@@ -12,13 +12,13 @@ export interface NodeTransfers {
 }
 
 export interface SharesTransfers {
-  /** @internal */
-  readonly transfers?: Map<Address, NodeTransfers> | undefined;
+  /** @internal A method, because programs wrap the connections in proxies that bind every member. */
+  transfers?(): Map<Address, NodeTransfers>;
 }
 
 /** A caller's own implementation of the connections shares nothing. */
 export function transfersWith(links: object, node: Address): NodeTransfers {
-  const { transfers } = links as SharesTransfers;
+  const transfers = (links as SharesTransfers).transfers?.();
   const window = (): TransferWindow => new TransferWindow(transfers && SHARED_CONNECTION);
   const create = (): NodeTransfers => ({ put: window(), get: window(), uploading: new Map() });
   return transfers === undefined ? create() : getOrCreate(transfers, node, create);
