@@ -28,14 +28,15 @@ import { sendTask } from "../../../packages/client/src/lease/upload/inputs.ts";
 import type { TestAccount } from "../../../packages/client/test/chain.ts";
 import { growingPauses } from "../until.ts";
 import { chain } from "./chain.ts";
+import { unlessKilled } from "./running-oracle.ts";
 
 const PATIENCE_MS = 400_000;
 
 /** Tries again until the node answers: it may be down. */
-async function again<T>(work: () => Promise<T>): Promise<T> {
+async function again<T>(node: Address, work: () => Promise<T>): Promise<T> {
   for (const end = Date.now() + PATIENCE_MS; ; ) {
     try {
-      return await work();
+      return await unlessKilled(node, work);
     } catch (error) {
       if (Date.now() > end) throw error;
       await sleep(100);
@@ -96,7 +97,7 @@ export async function startConsumer(t: Pick<TestContext, "after">, given?: TestA
     const lease = { taskId: taskIdOf(network.deployment, address, order), index: 0 };
     const pause = growingPauses(50);
     for (const end = Date.now() + PATIENCE_MS; ; await pause()) {
-      const answer = await again(() => links.ask(node, "prepare", { order, index: 0, envelope }));
+      const answer = await again(node, () => links.ask(node, "prepare", { order, index: 0, envelope }));
       if (isPassing(answer) && Date.now() < end) continue;
       assert.ok(!("refused" in answer) && Date.now() < end, inspect(answer));
       if (answer.isReady) return;
@@ -109,7 +110,7 @@ export async function startConsumer(t: Pick<TestContext, "after">, given?: TestA
     const taskId = taskIdOf(network.deployment, address, prepared.order);
     for (const end = Date.now() + PATIENCE_MS; ; ) {
       await prepare(node, prepared);
-      const answer = await again(() => links.ask(node, "quote", { taskId, index: 0 }));
+      const answer = await again(node, () => links.ask(node, "quote", { taskId, index: 0 }));
       if (isPassing(answer) && Date.now() < end) continue;
       assert.ok("quote" in answer && Date.now() < end, inspect(answer));
       const sent = await market.createTask(prepared.order, [answer.quote]).catch((error: DekuperError) => {
@@ -128,7 +129,7 @@ export async function startConsumer(t: Pick<TestContext, "after">, given?: TestA
       ...{ taskId, index: 0, key: seed, salt: spec.salt, spec: sealedSpec.name },
       ...(tree && { inputs: tree.root }),
     };
-    return again(() =>
+    return again(node, () =>
       links.ask(node, "start", request).catch(async (error: DekuperError) => {
         // If the test stalls between quote and order, the node deletes the data.
         if (error.code === "BLOB_NOT_FOUND") await sendTask(links, node, { taskId, index: 0 }, prepared);
@@ -137,10 +138,11 @@ export async function startConsumer(t: Pick<TestContext, "after">, given?: TestA
     );
   };
 
-  const status = (node: Address, taskId: Hex) => again(() => links.ask(node, "status", { taskId, index: 0 }));
+  const status = (node: Address, taskId: Hex) =>
+    again(node, () => links.ask(node, "status", { taskId, index: 0 }));
 
   const stop = (node: Address, taskId: Hex, why?: EndReason) =>
-    again(() => links.ask(node, "stop", { taskId, index: 0, ...(why && { why }) }));
+    again(node, () => links.ask(node, "stop", { taskId, index: 0, ...(why && { why }) }));
 
   /** Orders a task and hands over its key. */
   const run = async (node: Address, change: Partial<TaskFile> = {}): Promise<Hex> => {

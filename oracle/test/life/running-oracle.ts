@@ -5,7 +5,7 @@ import type { TestContext } from "node:test";
 import { inspect } from "node:util";
 import { DekuperError } from "@dekuper/protocol";
 import { encryptKeystore, Secret, writeKeystore } from "@dekuper/protocol/node";
-import { parseEther } from "viem";
+import { type Address, parseEther } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
 import { freePort } from "../../../devnet/market/src/ports.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
@@ -30,6 +30,18 @@ const say = (fields: object, event: string) => {
   if (said.at(-1) !== line) said.push(line);
 };
 const log = { debug: say, info: say, warn: say, error: say };
+
+/** For each node, aborts when its latest daemon is killed. */
+const kills = new Map<Address, AbortSignal>();
+
+/** A killed daemon shares this process, and answers until it has stopped. This drops those answers, which a real one cannot send. */
+export async function unlessKilled<T>(node: Address, ask: () => Promise<T>): Promise<T> {
+  const killed = kills.get(node);
+  killed?.throwIfAborted();
+  const answer = await ask();
+  killed?.throwIfAborted();
+  return answer;
+}
 
 export interface OracleChange {
   readonly rpcs?: number;
@@ -57,7 +69,13 @@ interface Life {
 export async function startOracle(t: Pick<TestContext, "after">, change: OracleChange = {}) {
   const dir = scratchFolder();
   const running: OracleHandle[] = [];
-  t.after(() => Promise.allSettled(running.map((oracle) => oracle.stop())));
+  let isTestOver = false;
+  let revival: Promise<void> | undefined;
+  t.after(async () => {
+    isTestOver = true;
+    await revival?.catch(() => undefined);
+    await Promise.allSettled(running.map((oracle) => oracle.stop()));
+  });
   const operator = generatePrivateKey();
   const node = privateKeyToAccount(operator).address;
   await chain.control.setBalance({ address: node, value: parseEther("1") });
@@ -83,6 +101,7 @@ export async function startOracle(t: Pick<TestContext, "after">, change: OracleC
     const [rpc] = rpcs;
     assert.ok(rpc);
     const killed = new AbortController();
+    kills.set(node, killed.signal);
     /** What kill -9 leaves: the folder as it is at this moment, and a process that reaches nothing any more. */
     const kill = () => {
       life++;
@@ -160,8 +179,10 @@ export async function startOracle(t: Pick<TestContext, "after">, change: OracleC
     /** Starts the daemon again after each kill, until it has been killed at all steps of `killAt`. */
     outliveKills: async (): Promise<void> => {
       while (killAt.size > 0 || daemon.killed.aborted) {
-        await until(`it is killed at one of ${[...killAt]}`, () => daemon.killed.aborted);
-        await daemon.revive();
+        await until(`it is killed at one of ${[...killAt]}`, () => daemon.killed.aborted || isTestOver);
+        if (isTestOver) return;
+        revival = daemon.revive();
+        await revival;
       }
     },
   };
