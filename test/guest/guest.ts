@@ -46,6 +46,8 @@ export class Guest implements AsyncDisposable {
   readonly #folder: string;
   readonly #command: readonly string[];
   #machine: Program | undefined;
+  /** Rejects with the console's text if the kernel panics. ssh would wait for many minutes, and name no cause. */
+  readonly #panic = Promise.withResolvers<never>();
 
   static async start(options: GuestOptions): Promise<Guest> {
     const folder = scratchFolder();
@@ -66,6 +68,7 @@ export class Guest implements AsyncDisposable {
   private constructor(folder: string, command: readonly string[]) {
     this.#folder = folder;
     this.#command = command;
+    this.#panic.promise.catch(() => undefined);
   }
 
   /** Types a line into a new session. With `hasTerminal`, the session has a terminal of 80 columns. */
@@ -84,19 +87,25 @@ export class Guest implements AsyncDisposable {
   }
 
   /** Returns what the line printed, as one line. */
-  run(account: Account, line: string, exitCode = 0): Promise<string> {
-    return this.start(account, line).said(exitCode);
+  async run(account: Account, line: string, exitCode = 0): Promise<string> {
+    await using session = this.start(account, line);
+    return await Promise.race([session.said(exitCode), this.#panic.promise]);
   }
 
   /** Returns the standard output of a line that root types. */
   async read(line: string): Promise<string> {
-    return (await this.start("root", line).output()).trim();
+    await using session = this.start("root", line);
+    return (await Promise.race([session.output(), this.#panic.promise])).trim();
   }
 
   async boot(): Promise<void> {
     const alone = ["unshare", "--mount", "--pid", "--fork", "--kill-child"];
     const [program = "", ...args] = endingWithUs([...alone, ...this.#command], "KILL");
-    this.#machine = new Program(program, args, { cwd: this.#folder });
+    const machine = new Program(program, args, { cwd: this.#folder });
+    machine.child.stdout?.on("data", () => {
+      if (machine.stdout().includes("end Kernel panic")) this.#panic.reject(new Error(machine.tail()));
+    });
+    this.#machine = machine;
     await this.#untilBooted();
   }
 
@@ -141,9 +150,10 @@ function qemu(system: string, disk: string): string[] {
     globSync(join(system, `boot/${name}-*`)),
   );
   // Vector instructions are slow to emulate, and so are the mitigations of a processor's faults.
+  // With a thread for each core, QEMU before 8.1 may run stale code after the kernel has patched itself, which panics at an `int3`.
   const processor = hasKvm()
     ? ["-accel", "kvm", "-cpu", "host"]
-    : ["-accel", "tcg,tb-size=1024", "-cpu", "Westmere,+rdrand"];
+    : ["-accel", "tcg,thread=single,tb-size=1024", "-cpu", "Westmere,+rdrand"];
   return [
     ...["qemu-system-x86_64", "-machine", "q35", ...processor, "-smp", "2", "-m", MEMORY],
     ...["-nodefaults", "-display", "none", "-serial", "stdio", "-kernel", kernel, "-initrd", initrd],
