@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { mkdir, readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
@@ -13,7 +14,8 @@ import {
   type Page,
 } from "playwright-core";
 import { getAddress, type Hex } from "viem";
-import { CHROMIUM } from "../../test/lib/needs.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { CHROMIUM, unless } from "../../test/lib/needs.ts";
 
 export type { Locator, Page };
 
@@ -50,6 +52,14 @@ export const CHROMIUM_FLAGS: readonly string[] = [
   `--disable-features=${DISABLED_FEATURES.join(",")}`,
 ];
 
+/** Hides from Chromium that other suites change the machine's network. Without gcc it cannot. */
+export function chromiumEnvironment(): NodeJS.ProcessEnv {
+  if (process.platform !== "linux" || unless("gcc")) return process.env;
+  const library = join(scratchFolder(), "steady-network.so");
+  execFileSync("gcc", ["-shared", "-fPIC", "-o", library, join(import.meta.dirname, "steady-network.c")]);
+  return { ...process.env, LD_PRELOAD: library };
+}
+
 /** The same engine without the browser's own interface, which a headless Chromium still draws for each profile. */
 const HEADLESS_SHELL = `${CHROMIUM}-headless-shell`;
 
@@ -58,7 +68,7 @@ export const launchHeadlessShell = (): Promise<Browser> =>
   launchBrowser(existsSync(HEADLESS_SHELL) ? HEADLESS_SHELL : CHROMIUM);
 
 export function launchBrowser(executablePath = CHROMIUM, args: readonly string[] = []): Promise<Browser> {
-  return chromium.launch({ executablePath, args: [...CHROMIUM_FLAGS, ...args] });
+  return chromium.launch({ executablePath, args: [...CHROMIUM_FLAGS, ...args], env: chromiumEnvironment() });
 }
 
 /** Starts a profile without data. It shows no animations, because a browser without a GPU spends a processor on them. */

@@ -8,7 +8,7 @@ import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { sized } from "../../../test/kit/sizes.ts";
 import { until } from "../../../test/kit/until.ts";
 import { CHROMIUM } from "../../../test/lib/needs.ts";
-import { CHROMIUM_FLAGS, type Locator, looksRight, type Page } from "../browser.ts";
+import { CHROMIUM_FLAGS, chromiumEnvironment, type Locator, looksRight, type Page } from "../browser.ts";
 import { addData, dataPanelOf, draftTaskOf, explained, serveHub } from "../data-panel.ts";
 import { chooseStart } from "../form-page.ts";
 import { type GpuMarket, startGpuMarket } from "../gpu-market.ts";
@@ -216,6 +216,7 @@ it("checks a large file in a worker with a small heap, onto the disk, which a la
   await using context = await chromium.launchPersistentContext(scratchFolder(), {
     executablePath: CHROMIUM,
     args: [...CHROMIUM_FLAGS, "--js-flags=--max-old-space-size=200"],
+    env: chromiumEnvironment(),
     reducedMotion: "reduce",
   });
   context.setDefaultTimeout(sized(120_000, 600_000));

@@ -10,7 +10,7 @@ import { build } from "esbuild";
 import { chromium, type Frame, type Page } from "playwright-core";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { CHROMIUM } from "../../../test/lib/needs.ts";
-import { CHROMIUM_FLAGS } from "../browser.ts";
+import { CHROMIUM_FLAGS, chromiumEnvironment } from "../browser.ts";
 
 /** Like MetaMask, it identifies a caller by its frame's URL. Unlike MetaMask, it also enters frames that have no web address. */
 const WALLET_EXTENSION = {
@@ -76,6 +76,7 @@ const profile = await chromium.launchPersistentContext("", {
   executablePath: CHROMIUM,
   ignoreDefaultArgs: ["--disable-extensions"],
   args: [...CHROMIUM_FLAGS, `--load-extension=${scratchFolder(WALLET_EXTENSION)}`],
+  env: chromiumEnvironment(),
   permissions: ["clipboard-read", "clipboard-write"],
 });
 after(() => profile.close().finally(() => server.close()));
