@@ -4,6 +4,7 @@ import { copySpeedCheckOf } from "../monitoring/doctor/copy-speed.ts";
 import { throttlingChecksOf } from "../monitoring/doctor/gpu-probe.ts";
 import { startHttpServer } from "../monitoring/http-server.ts";
 import { holdsMachines, leaseStatusOf, type NodeStatus } from "../monitoring/status.ts";
+import { readDrain } from "../offers/availability/drain.ts";
 import { SUGGESTED_FIXES } from "../offers/availability/health.ts";
 import type { PeerNode } from "../peers/peer-node.ts";
 import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
@@ -25,25 +26,29 @@ export async function serveMonitoring(
       await Promise.all([refreshMetrics(base, chain, market), refreshGpuMetrics(base, driver)]);
       return { type: metrics.registry.contentType, body: await metrics.registry.metrics() };
     },
-    status: (): NodeStatus => ({
-      node,
-      peerId: peer.peerId,
-      multiaddrs: peer.multiaddrs,
-      reachability: peer.reachability,
-      headBlock: reader.head?.number,
-      problem: health.problems[0]?.words,
-      problems: health.problems,
-      gpuWarnings: health.gpuWarnings,
-      rentedGpuChecks: throttlingChecksOf(health.throttlingInLeases()),
-      copySpeedCheck: copySpeed && copySpeedCheckOf(copySpeed.found),
-      configWarnings: health.configWarnings,
-      drain: health.drain,
-      formerKeys: formerKeys?.found ?? [],
-      leases: state.leases.live().map(leaseStatusOf),
-      gpus: gpuCountsOf(base, market),
-      heartbeats: { peers: peer.presence().size, received: peer.heartbeatsReceived },
-      connected: peer.connectedNodes(),
-    }),
+    status: (): NodeStatus => {
+      // `node drain` and `node resume` ask right after their change, so it is in force before they say so.
+      health.drain = readDrain(config.stateDir);
+      return {
+        node,
+        peerId: peer.peerId,
+        multiaddrs: peer.multiaddrs,
+        reachability: peer.reachability,
+        headBlock: reader.head?.number,
+        problem: health.problems[0]?.words,
+        problems: health.problems,
+        gpuWarnings: health.gpuWarnings,
+        rentedGpuChecks: throttlingChecksOf(health.throttlingInLeases()),
+        copySpeedCheck: copySpeed && copySpeedCheckOf(copySpeed.found),
+        configWarnings: health.configWarnings,
+        drain: health.drain,
+        formerKeys: formerKeys?.found ?? [],
+        leases: state.leases.live().map(leaseStatusOf),
+        gpus: gpuCountsOf(base, market),
+        heartbeats: { peers: peer.presence().size, received: peer.heartbeatsReceived },
+        connected: peer.connectedNodes(),
+      };
+    },
   });
   life.onStop(() => http.stop());
   return http.url;

@@ -60,6 +60,7 @@ export const resume: Handler<{ config: string }> = async (context, _, options) =
   const node = await loadOwnNode(context, options.config);
   const wasDraining = readDrain(node.config.stateDir) !== undefined;
   writeDrain(node.config.stateDir, undefined);
+  await node.status(); // This makes a running daemon read the change at once.
   return {
     json: { isDraining: false, wasDraining },
     print: (out) => {
