@@ -92,7 +92,7 @@ export async function testGpus(
   const again = (await testGpusOnce(options, machine, signal)).found;
   if (again?.state !== "failed") return again;
   const detail = `A pod gets its ${machine.gpuModel || "GPU"} only without a user namespace, so tasks get none`;
-  const hint = "NVIDIA does not support user namespaces. A newer container toolkit may allow both.";
+  const hint = `NVIDIA does not support user namespaces. A newer container toolkit may allow both. The error with one: ${again.check.detail}`;
   const check = plain.check.hint ? plain.check : passed(GPU_CHECK_NAME, detail);
   return { ...plain, check, withoutUserNamespaces: failed(GPU_CHECK_NAME, detail, hint) };
 }

@@ -14,9 +14,11 @@ import (
 	"tags.cncf.io/container-device-interface/pkg/cdi"
 
 	"dekuper/kubernetes/gpus/internal/bundle"
+	"dekuper/kubernetes/gpus/internal/idmap"
 )
 
 func main() {
+	idmap.HoldIfAsked()
 	fmt.Fprintln(os.Stderr, "nvidia-runtime:", bundle.EditAndExec(cmp.Or(os.Getenv("RUNC"), "runc"), os.Args[1:], addDevices))
 	os.Exit(1)
 }
@@ -30,8 +32,29 @@ func addDevices(spec *specs.Spec) error {
 	if err != nil {
 		return err
 	}
-	_, err = cache.InjectDevices(spec, devices...)
-	return err
+	former := slices.Clone(spec.Mounts)
+	if _, err = cache.InjectDevices(spec, devices...); err != nil {
+		return err
+	}
+	for i, mount := range spec.Mounts {
+		isAdded := !slices.ContainsFunc(former, func(other specs.Mount) bool { return other.Source == mount.Source })
+		if isAdded && slices.ContainsFunc(mount.Options, isMapping) {
+			unmapIfUnsupported(&spec.Mounts[i])
+		}
+	}
+	return nil
+}
+
+// unmapIfUnsupported lets a pod keep its user namespace where the driver lies on a file system without ID-mapped mounts, such as
+// an overlay. Anybody may read the driver's files, so it does not matter that they then belong to nobody.
+func unmapIfUnsupported(mount *specs.Mount) {
+	if isSupported, err := idmap.IsSupported(mount.Source); err == nil && !isSupported {
+		mount.Options = slices.DeleteFunc(slices.Clone(mount.Options), isMapping)
+	}
+}
+
+func isMapping(option string) bool {
+	return option == "idmap" || option == "ridmap"
 }
 
 func requestedDevices(env []string) (devices []string) {

@@ -16,14 +16,12 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 
 	"dekuper/kubernetes/gpus/internal/bundle"
+	"dekuper/kubernetes/gpus/internal/idmap"
 )
 
 func main() {
 	args := os.Args[1:]
-	if slices.Equal(args, []string{probeArgument}) {
-		waitForParent()
-		return
-	}
+	idmap.HoldIfAsked()
 	err := bundle.EditAndExec(cmp.Or(os.Getenv("NEXT_RUNC"), "runc"), args, func(spec *specs.Spec) error {
 		return addFolders(spec, os.Getenv("SHARED_FOLDERS_FILE"), inspect)
 	})
