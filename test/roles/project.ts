@@ -43,6 +43,10 @@ export interface ShownGroup {
   readonly members: readonly ShownMember[];
 }
 
+/** `isActive` is not enough: a node ends the billing before the supervisor has recorded each member's end. */
+const hasEnded = ({ isActive, members }: ShownGroup): boolean =>
+  !isActive && members.every(({ phase }) => phase === "ended");
+
 interface GroupFields extends TaskFields {
   readonly trainer?: object;
   readonly server?: object;
@@ -75,7 +79,7 @@ export async function aGroup(
     funds: () => market.funds(key.account.address).then(({ free, tokens }) => free + tokens),
     untilSeen: (pattern: RegExp) => user.untilLogged(`${name}-trainer`, pattern),
     untilEnded: () =>
-      until(`the end of ${name}`, () => show().then((group) => (group.isActive ? undefined : group)), {
+      until(`the end of ${name}`, () => show().then((group) => (hasEnded(group) ? group : undefined)), {
         intervalMs: 2_000,
       }),
   };
