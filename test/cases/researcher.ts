@@ -131,6 +131,8 @@ export const testResearcher: typeof testByCommand = (network, servers) => {
       [await failing.ended, failing.stdout(), failing.stderr()],
       [3, "in\n/input yes\n", "oh\n"],
     );
+    const inTerminal = sh(`script -qec "ssh $F box.dekuper true" /dev/null < /dev/null`);
+    assert.match(await inTerminal.output(), /box belongs to the project/);
     assert.match(await sh("ssh $F -tt 0.box.dekuper tty").output(), /^\/dev\/pts\/\d/);
     // On the direct way, the sshd's input is a socket.
     const way = "ssh $F box.dekuper 'readlink /proc/$PPID/fd/0'";

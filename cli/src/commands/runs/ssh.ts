@@ -37,6 +37,8 @@ export const proxy: Handler = async (context, [host = ""]) => {
     .replace(/\.dekuper$/, "")
     .split(".")
     .reverse();
+  // ssh gives the proxy its own stderr, where a program expects only the remote command's.
+  context.out.isQuiet ||= context.out.streams.stderr.isTTY !== true;
   await context.session(); // open it here, because a session opened by the `silent` copy would never be closed
   // Suppress progress output, because ssh is using the terminal.
   const silent: CommandContext = Object.assign(Object.create(context), {
