@@ -19,7 +19,7 @@ const CHAPTER_TITLES = {
   providers: "Providers",
   reference: "Reference",
 };
-/** Users' pages outside of `docs/`. `buildDapp` lists them too, to rebuild the app when they change. */
+/** Users' pages outside of `docs/`. `app-sources.ts` lists them too, to rebuild the app when they change. */
 const OTHER_ROUTES = {
   "deploy/README.md": "/docs/providers/chart",
   "packages/client/README.md": "/docs/reference/typescript",

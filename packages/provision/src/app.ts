@@ -1,10 +1,8 @@
-import { execFile } from "node:child_process";
-import { createHash } from "node:crypto";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { acquireLock, tellEachSecond } from "@dekuper/kubernetes";
+import { stampOfApp } from "./app-sources.ts";
 import { repositoryRoot, runNode } from "./checkout.ts";
 import type { Progress } from "./progress.ts";
 
@@ -15,30 +13,10 @@ const stampFile = join(dappFolder, ".sources");
 /** Longest time to wait for another process that builds, milliseconds. */
 const LOCK_MS = 30 * 60_000;
 const NEXT_ENV = { NEXT_TELEMETRY_DISABLED: "1", NODE_ENV: "production", DEKUPER_EXPORT: "true" } as const;
-/** What the build is made from, as git's pathspecs. */
-const SOURCES = [
-  "frontend",
-  "packages/client",
-  "packages/protocol",
-  "packages/python",
-  "package-lock.json",
-  ":!frontend/test",
-  ":!packages/*/test/*",
-  ":!*.md",
-];
-/** The pages of the manual that the app includes. */
-const MANUAL = [
-  "docs",
-  ":!docs/internals",
-  "SECURITY.md",
-  "deploy/README.md",
-  "packages/client/README.md",
-  "packages/python/README.md",
-];
 
 /** Tells whether `dappFolder` was built from today's sources. */
 export async function isDappBuilt(): Promise<boolean> {
-  return existsSync(stampFile) && readFileSync(stampFile, "utf8") === (await stampOfSources());
+  return existsSync(stampFile) && readFileSync(stampFile, "utf8") === stampOfApp(repositoryRoot);
 }
 
 /**
@@ -53,7 +31,7 @@ export async function buildDapp(progress: Progress, signal?: AbortSignal): Promi
   });
   try {
     if (await isDappBuilt()) return;
-    const stamp = await stampOfSources();
+    const stamp = stampOfApp(repositoryRoot);
     const run = (doing: string, work: () => Promise<unknown>) =>
       tellEachSecond(progress.activity, (seconds) => `${doing}, ${Math.round(seconds)} s`, work);
     progress.step("building the app");
@@ -72,22 +50,6 @@ export async function buildDapp(progress: Progress, signal?: AbortSignal): Promi
   } finally {
     lock.release();
   }
-}
-
-async function stampOfSources(): Promise<string> {
-  return (await contentOf(SOURCES)) + (await contentOf(MANUAL));
-}
-
-/** A digest over the tracked and untracked (but not ignored) files below these paths. */
-async function contentOf(paths: readonly string[]): Promise<string> {
-  const args = ["ls-files", "--cached", "--others", "--exclude-standard", "-z", ...paths];
-  const { stdout: names } = await promisify(execFile)("git", args, { cwd: repositoryRoot });
-  const hash = createHash("sha256");
-  for (const name of names.split("\0").filter(Boolean).sort()) {
-    const path = join(repositoryRoot, name);
-    if (existsSync(path)) hash.update(name).update("\0").update(readFileSync(path));
-  }
-  return hash.digest("hex");
 }
 
 function nextBinary(): string {
