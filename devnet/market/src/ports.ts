@@ -1,5 +1,5 @@
 import { randomInt } from "node:crypto";
-import { createServer } from "node:net";
+import { createServer, type ListenOptions, type Server } from "node:net";
 
 /** Ports below the ephemeral range, so that no outgoing connection takes a port before its server listens. */
 const PORTS = { first: 10_000, last: 32_000 } as const;
@@ -10,7 +10,7 @@ export async function freePort(): Promise<number> {
   for (;;) {
     lastPort = lastPort < PORTS.last ? lastPort + 1 : PORTS.first;
     const port = lastPort; // concurrent calls change `lastPort`
-    if (await isFree(port)) return port;
+    if (await reservePort(port)) return port;
   }
 }
 
@@ -18,13 +18,29 @@ export async function freePort(): Promise<number> {
 export async function hiddenEndpoint(): Promise<{ host: string; port: number }> {
   const host = `127.${randomInt(1, 255)}.${randomInt(256)}.${randomInt(256)}`;
   const port = randomInt(PORTS.first, PORTS.last);
-  return (await isFree(port)) ? { host, port } : hiddenEndpoint();
+  return (await reservePort(port)) ? { host, port } : hiddenEndpoint();
 }
 
-async function isFree(port: number): Promise<boolean> {
-  const server = createServer();
+/**
+ * Keeps other processes from choosing a port until this one exits, and returns false if it is in use or reserved.
+ * A probe alone is not enough, because a port looks free until its server listens, and again while that restarts.
+ * The reservation is an abstract socket, which only Linux has. Like the port, it belongs to the network namespace.
+ */
+export async function reservePort(port: number): Promise<boolean> {
+  if (process.platform === "linux") {
+    const reservation = await tryListen({ path: `\0dekuper-port-${port}` });
+    if (reservation instanceof Error && reservation.code === "EADDRINUSE") return false;
+  }
+  const probe = await tryListen({ port, host: "127.0.0.1" });
+  if (probe instanceof Error) return false;
+  await probe[Symbol.asyncDispose]();
+  return true;
+}
+
+function tryListen(address: ListenOptions): Promise<Server | NodeJS.ErrnoException> {
+  const server = createServer((socket) => socket.destroy());
   return new Promise((resolve) => {
-    server.once("error", () => resolve(false));
-    server.listen(port, "127.0.0.1", () => server.close(() => resolve(true)));
+    server.on("error", resolve);
+    server.listen(address, () => resolve(server.unref()));
   });
 }
