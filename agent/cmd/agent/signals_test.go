@@ -8,7 +8,7 @@ import (
 )
 
 // trainScript saves on Ctrl-C, prints while it does so, and exits with 0. Its arguments are Python statements that run first.
-const trainScript = `import os, signal, subprocess, sys, time
+const trainScript = `import _thread, ctypes, mmap, os, signal, subprocess, sys, time
 def save(name):
     print("saving on", name, flush=True)
     time.sleep(0.3)
@@ -24,6 +24,20 @@ def fork_worker():
         time.sleep(600)
     os.read(reader, 1)
     signal.signal(signal.SIGCHLD, lambda *_: os.waitpid(-1, os.WNOHANG)[0] and os._exit(9))
+def block(kind):
+    libc, lock = ctypes.CDLL(None), ctypes.create_string_buffer(64)
+    getattr(libc, f"pthread_{kind}_init")(lock, 0)
+    take = getattr(libc, f"pthread_{kind}_lock")
+    take(lock)
+    sys.setswitchinterval(600)  # The other thread runs only once this one is inside its call.
+    _thread.start_new_thread(lambda: open("../output/ready", "w").write("!"), ())
+    take(lock)
+def allocate(seconds):
+    for _ in range(seconds * 10):
+        mmap.mmap(-1, 1)[0] = 1
+        time.sleep(0.1)
+def prepare(work):
+    signal.signal(signal.SIGINT, lambda *_: (work(), save("SIGINT")))
 for statement in sys.argv[1:]:
     exec(statement)
 try:
@@ -116,6 +130,40 @@ func TestDeathByTheAgentsSigintHasTheExitCodeOfAStop(t *testing.T) {
 	p.waitForFile("ready")
 	p.stop()
 	equal(t, "exit code", *p.end().ExitCode, 143)
+}
+
+func TestAProcessThatWaitsForALostPeerGetsSigterm(t *testing.T) {
+	for name, script := range map[string]string{
+		"asleep, like Gloo":   `exec python3 train.py 'block("mutex")'`,
+		"spinning, like CUDA": `exec nice python3 train.py 'block("spin")'`,
+		"under torchrun":      `python3 torchrun train.py 'block("mutex")' | cat && echo evaluated`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := startPod(t)
+			p.startTrainer(script, nil)
+			p.waitForFile("ready")
+			p.call("POST", "/stop", fields{"reason": "peer"})
+			equal(t, "exit code", *p.end().ExitCode, 143)
+			equal(t, "log", p.log(), "dekuper: the command has not reacted to SIGINT, so it gets SIGTERM. "+
+				"It is probably waiting for the worker that failed.\n")
+		})
+	}
+}
+
+func TestASlowSaveIsNotTakenForAWaitForALostPeer(t *testing.T) {
+	for name, test := range map[string]struct{ reason, work, log string }{
+		"if it has printed":   {"peer", `(print("wait", flush=True), time.sleep(7))`, "wait\n"},
+		"if it fills memory":  {"peer", `allocate(7)`, ""},
+		"if no peer has gone": {"stopped", `time.sleep(7)`, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := startPod(t)
+			p.startTrainer(`python3 torchrun train.py 'prepare(lambda: `+test.work+`)'`, nil)
+			p.waitForFile("ready")
+			p.call("POST", "/stop", fields{"reason": test.reason})
+			equal(t, "log", p.log(), test.log+savedOn("SIGINT"))
+		})
+	}
 }
 
 func TestATrapForSigtermRunsEvenIfItsProgramSwallowsSigint(t *testing.T) {

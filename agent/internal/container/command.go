@@ -50,7 +50,7 @@ func (f *first) run(order Order, standard [3]*os.File, told <-chan struct{}) (ex
 	if err != nil {
 		return userland.NotStarted
 	}
-	signals := newEnding(process, order)
+	signals := newEnding(process, order, f.log)
 	if order.IsTask {
 		f.taskEnding.Store(signals)
 	}

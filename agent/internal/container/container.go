@@ -25,8 +25,11 @@ import (
 // ErrGone means that the task's container has ended.
 var ErrGone = errors.New("the task's container has ended")
 
-// evictionNotice may follow an Order on its pipe.
-const evictionNotice = "evicted"
+// One of these notices may follow an Order on its pipe.
+const (
+	evictionNotice = "evicted"
+	lostPeerNotice = "peer"
+)
 
 // Order says which command to start, and how.
 type Order struct {
@@ -131,6 +134,12 @@ func (c *Command) End() { c.order.Close() }
 // Evict is End for a pod that is being deleted. The kubelet's own signal may reach the task's container later.
 func (c *Command) Evict() {
 	_, _ = c.order.WriteString(evictionNotice)
+	c.End()
+}
+
+// EndAfterLostPeer is End for a command that may be waiting for another worker, which has failed.
+func (c *Command) EndAfterLostPeer() {
+	_, _ = c.order.WriteString(lostPeerNotice)
 	c.End()
 }
 

@@ -1,8 +1,10 @@
 package container
 
 import (
+	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -38,6 +40,9 @@ type ending struct {
 	group  int
 	grace  time.Duration
 	chosen Signal
+	log    io.Writer
+	// hasLostPeer is true if the command ends because another worker has failed.
+	hasLostPeer atomic.Bool
 
 	lock sync.Mutex // lock guards the fields below.
 	// waiting has the deliveries that wait for other processes.
@@ -50,6 +55,8 @@ type ending struct {
 	// startedAt is when the grace period began, and signalledAt when the usual signals were sent.
 	startedAt, signalledAt time.Time
 	saving                 stallDetector
+	// blocked is nil unless a peer is lost. Otherwise a long call may still return within the grace period.
+	blocked *blockedWatch
 }
 
 type waitingDelivery struct {
@@ -57,8 +64,8 @@ type waitingDelivery struct {
 	clearedAt time.Time
 }
 
-func newEnding(group int, order Order) *ending {
-	e := &ending{group: group, grace: time.Duration(order.GraceSeconds) * time.Second, chosen: order.Signal}
+func newEnding(group int, order Order, log io.Writer) *ending {
+	e := &ending{group: group, grace: time.Duration(order.GraceSeconds) * time.Second, chosen: order.Signal, log: log}
 	e.saving.readCounters = func() writeCounters { return sumWriteCounters(descendants()) }
 	if !order.IsTask || !hasOwnProc() {
 		e.chosen = Signal{Name: "SIGTERM"}
@@ -88,6 +95,9 @@ func (e *ending) end() {
 	var launchers, workers []*observed
 	e.whileStopped(func(all []*observed, groups []int) []delivery {
 		plan := planFor(all, groups)
+		if e.hasLostPeer.Load() {
+			e.blocked = newBlockedWatch(plan, all)
+		}
 		for i, next := range plan {
 			own := workersOf(next.to, all)
 			if len(own) == 0 || e.grace <= torchrunKillDelay {
@@ -289,14 +299,30 @@ func (e *ending) exitCodeOf(status syscall.WaitStatus) int {
 func (e *ending) waitWhile(condition func() bool) {
 	for !e.saving.hasStalled() && condition() && time.Since(e.startedAt) < e.grace {
 		e.deliverDue()
+		e.terminateBlocked()
 		time.Sleep(groupCheck)
 	}
 }
 
+// terminateBlocked ends the processes that wait for a lost peer, and so can never act on their SIGINT.
+func (e *ending) terminateBlocked() {
+	if e.blocked == nil {
+		return
+	}
+	blocked := e.blocked.takeBlocked(e.saving.progressedAt, e.quietPeriod())
+	if len(blocked) > 0 {
+		_, _ = io.WriteString(e.log, blockedNotice)
+	}
+	for _, pid := range blocked {
+		_ = syscall.Kill(pid, syscall.SIGTERM)
+	}
+}
+
+func (e *ending) quietPeriod() time.Duration { return min(e.grace/4, overdueQuietPeriod) }
+
 // isOverdue reports whether the processes that were signalled at this time seem to have gone on with their work.
 func (e *ending) isOverdue(signalledAt time.Time) bool {
-	return time.Since(signalledAt) > min(e.grace/2, maxPatience) &&
-		time.Since(e.saving.progressedAt) > min(e.grace/4, overdueQuietPeriod)
+	return time.Since(signalledAt) > min(e.grace/2, maxPatience) && time.Since(e.saving.progressedAt) > e.quietPeriod()
 }
 
 func (e *ending) deliverDue() {

@@ -2,6 +2,7 @@ package container
 
 import (
 	"bufio"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -27,7 +28,7 @@ func runAndTerminate(t *testing.T, name, script string) string {
 	defer syscall.Kill(-command.Process.Pid, syscall.SIGKILL)
 	_, _ = bufio.NewReader(out).ReadString('\n')
 	go command.Wait()
-	newEnding(command.Process.Pid, Order{IsTask: true, GraceSeconds: 3600}).end()
+	newEnding(command.Process.Pid, Order{IsTask: true, GraceSeconds: 3600}, io.Discard).end()
 	saved, _ := os.ReadFile(filepath.Join(dir, "saved"))
 	return strings.TrimSpace(string(saved))
 }

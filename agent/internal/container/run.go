@@ -163,6 +163,9 @@ func (f *first) serve(c command) {
 		if strings.HasSuffix(string(rest), evictionNotice) {
 			f.isEvicted.Store(true)
 		}
+		if signals := f.taskEnding.Load(); signals != nil && strings.HasSuffix(string(rest), lostPeerNotice) {
+			signals.hasLostPeer.Store(true)
+		}
 		close(told)
 	}()
 	if c.IsUnframed {

@@ -348,9 +348,12 @@ func (a *Attempts) endSaying(reason, line string) {
 		if line != "" {
 			a.log.Write([]byte(line))
 		}
-		if reason == evicted {
+		switch reason {
+		case evicted:
 			command.Evict()
-		} else {
+		case Peer:
+			command.EndAfterLostPeer()
+		default:
 			command.End()
 		}
 	}
