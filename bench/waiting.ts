@@ -25,10 +25,10 @@ export async function measureWaiting(): Promise<Report> {
   const running = await start(`echo begun; ${HOLD}`);
   await running.run.until(/^begun$/m);
   const waiting = await start("true");
-  await until("the first search", async () => {
+  await until("a place in the queue", async () => {
     const shown = waiting.user.start("show", "job");
     await shown.ended;
-    return /Room\s+is\s+expected/.test(shown.stdout());
+    return /in\s+the\s+queue/.test(shown.stdout());
   });
   assert.ok(waiting.rpc.calls > 0, "The command does not use the counting proxy.");
   say(`a waiting run, for ${WINDOW_SECONDS} seconds`);
