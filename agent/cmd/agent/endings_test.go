@@ -66,6 +66,7 @@ func TestStopKillsAfterTheGracePeriodWhatIgnoresTerm(t *testing.T) {
 		t.Errorf("KILL came after %d ms, before the grace period was over", took)
 	}
 	equal(t, "lives on", p.beats(), false)
+	equal(t, "log", p.log(), "dekuper: killing the command: its grace of 1s is over\n")
 }
 
 func TestTimeLimitEndsTheCommand(t *testing.T) {

@@ -144,8 +144,7 @@ func TestAProcessThatWaitsForALostPeerGetsSigterm(t *testing.T) {
 			p.waitForFile("ready")
 			p.call("POST", "/stop", fields{"reason": "peer"})
 			equal(t, "exit code", *p.end().ExitCode, 143)
-			equal(t, "log", p.log(), "dekuper: the command has not reacted to SIGINT, so it gets SIGTERM. "+
-				"It is probably waiting for the worker that failed.\n")
+			equal(t, "log", p.log(), "dekuper: a worker failed; no reaction to SIGINT, so sending SIGTERM\n")
 		})
 	}
 }

@@ -9,8 +9,7 @@ import (
 )
 
 // blockedNotice is the line for the log when a blockedWatch ends processes.
-const blockedNotice = "dekuper: the command has not reacted to SIGINT, so it gets SIGTERM. " +
-	"It is probably waiting for the worker that failed.\n"
+const blockedNotice = "dekuper: a worker failed; no reaction to SIGINT, so sending SIGTERM\n"
 
 // blockedWatch finds the processes that cannot act on SIGINT. Python handles a signal only between two native calls,
 // and a collective operation with a lost worker returns after ten minutes or more. CPU time tells nothing, because

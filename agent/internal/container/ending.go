@@ -1,6 +1,7 @@
 package container
 
 import (
+	"fmt"
 	"io"
 	"slices"
 	"sync"
@@ -67,6 +68,9 @@ type waitingDelivery struct {
 func newEnding(group int, order Order, log io.Writer) *ending {
 	e := &ending{group: group, grace: time.Duration(order.GraceSeconds) * time.Second, chosen: order.Signal, log: log}
 	e.saving.readCounters = func() writeCounters { return sumWriteCounters(descendants()) }
+	if !order.IsTask {
+		e.log = io.Discard
+	}
 	if !order.IsTask || !hasOwnProc() {
 		e.chosen = Signal{Name: "SIGTERM"}
 	}
@@ -78,6 +82,7 @@ func newEnding(group int, order Order, log io.Writer) *ending {
 func (e *ending) end() {
 	e.lock.Lock()
 	defer e.lock.Unlock()
+	defer e.announceKill()
 	e.startedAt = time.Now()
 	if e.chosen.Name == "SIGTERM" {
 		e.terminate([]int{e.group})
@@ -118,6 +123,17 @@ func (e *ending) end() {
 		e.waiting = append(e.waiting, &waitingDelivery{delivery: delivery{to: launcher, after: workers, suspends: true}})
 	}
 	e.waitWhile(func() bool { return slices.ContainsFunc(groups, groupExists) })
+}
+
+// announceKill tells the log why the processes that are left will be killed.
+func (e *ending) announceKill() {
+	switch {
+	case !groupExists(e.group):
+	case time.Since(e.startedAt) >= e.grace:
+		fmt.Fprintf(e.log, "dekuper: killing the command: its grace of %.0fs is over\n", e.grace.Seconds())
+	case e.saving.hasStalled():
+		fmt.Fprintf(e.log, "dekuper: killing the command: it has saved nothing for %.0fm\n", saveStallTimeout.Minutes())
+	}
 }
 
 // awaitReceivers waits for the save on the chosen signal. A program may go on after it, as Lightning does on
@@ -311,7 +327,7 @@ func (e *ending) terminateBlocked() {
 	}
 	blocked := e.blocked.takeBlocked(e.saving.progressedAt, e.quietPeriod())
 	if len(blocked) > 0 {
-		_, _ = io.WriteString(e.log, blockedNotice)
+		fmt.Fprint(e.log, blockedNotice)
 	}
 	for _, pid := range blocked {
 		_ = syscall.Kill(pid, syscall.SIGTERM)

@@ -62,6 +62,17 @@ func TestASaveStallsOnlyWhenNothingHasBeenWrittenForTwoMinutes(t *testing.T) {
 	}
 }
 
+func TestTheLogNamesAStalledSaveAsTheCauseOfAKill(t *testing.T) {
+	var log strings.Builder
+	e := newEnding(syscall.Getpgrp(), Order{IsTask: true, GraceSeconds: 3600}, &log)
+	now := time.Now()
+	e.startedAt, e.saving.checkedAt, e.saving.progressedAt = now, now.Add(time.Hour), now.Add(-saveStallTimeout-time.Second)
+	e.announceKill()
+	if got := log.String(); got != "dekuper: killing the command: it has saved nothing for 2m\n" {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestWhatAnotherProcessWritesIsCounted(t *testing.T) {
 	command := exec.Command("bash", "-c", `printf '%2000000s' > /dev/null; echo; read`)
 	in, _ := command.StdinPipe()
