@@ -214,6 +214,12 @@ describe("dekuper", () => {
       assert.match(shown, /^loss 0\.5$/m);
     });
 
+    it("shows no exit code for a worker whose own is unknown", async () => {
+      const file = await market.task("half", "exit $((NODE_RANK * 3))", { workers: 2 });
+      await market.run(["run", file, "--to", join(market.stateDir, "half")]);
+      assert.match((await market.run(["show", "half"])).stdout, /^worker-0 +ended +-\nworker-1 +failed +3$/m);
+    });
+
     it("leaves a run to a background process, which brings the result", async () => {
       const sign = join(market.stateDir, "go-on");
       const script = `echo early > /output/early; echo waiting; until [ -e ${sign} ]; do sleep 0.1; done; echo late > /output/late`;

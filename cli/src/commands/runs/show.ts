@@ -296,7 +296,8 @@ function printWorkers(out: Terminal, status: RunStatus | undefined): void {
   const exitCode = status.result?.statement.exitCode;
   const codeOf = (state: WorkerState) => {
     if (exitCode === undefined || state === "lost" || state === "unknown") return "-";
-    return state === "failed" ? `${exitCode}` : "0";
+    // Beside a failed worker, one that has merely ended may have been killed.
+    return state === "failed" || exitCode === 0 ? `${exitCode}` : "-";
   };
   const shown = status.workers.slice(0, MAX_SHOWN_WORKERS);
   out.line();
