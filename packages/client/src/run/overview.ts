@@ -19,7 +19,18 @@ import { conditionsOf } from "./health/run-conditions.ts";
 import type { LockHolder } from "./host.ts";
 import { isStopAwaitingOrder, phaseOf } from "./phase.ts";
 import { queuePlaceOf } from "./queue-place.ts";
-import { isOpenRequest, ordersIn, type Phase, type RunEnd, type RunRecord, runOf } from "./record.ts";
+import {
+  isOpenRequest,
+  labelOf,
+  ordersIn,
+  type Phase,
+  type RunEnd,
+  type RunRecord,
+  runOf,
+} from "./record.ts";
+
+/** How long an order may be missing from its run's record. After that it is listed by itself, so that no report can hide it. */
+const MAX_RECORD_LAG_SECONDS = 60;
 
 /** The current or former controller of a managed run. Amounts are in token base units. */
 export interface ControllerOverview {
@@ -134,8 +145,10 @@ export function overviewsOf(
       return overviewOf({ key, tasks: mined, record, supervisor, others, controller }, now);
     });
     const known = new Set(own.flatMap(ordersIn));
+    const active = recorded.filter(({ isActive }) => isActive);
     const rest = tasks
       .filter(({ taskId }) => !known.has(taskId) && !controllers.has(taskId))
+      .filter((task) => !active.some((run) => isAboutToRecord(run, task, key, now)))
       .map((task) => overviewOf({ key, tasks: [task] }, now));
     // Orders placed in the same second keep their sequence from the chain.
     const places = new Map(tasks.map(({ taskId }, at) => [taskId, at]));
@@ -146,6 +159,22 @@ export function overviewsOf(
       : all.map((run) => ({ ...run, allowance, name: sanitizeName(run.name) }));
   });
   return runs.sort((one, other) => other.startedAt - one.startedAt);
+}
+
+/**
+ * Tells whether an order that no record has is the newest of an active run. A record and the chain are not read at the
+ * same instant, so the run's supervisor can order in between. In a controller's allowance, only the name shows whose it is.
+ */
+function isAboutToRecord(
+  { record, supervisor, name }: RunOverview,
+  { taskId, order, orderedAt }: RunSummary,
+  key: SpendingKey,
+  now: number,
+): boolean {
+  if (now >= orderedAt + MAX_RECORD_LAG_SECONDS) return false;
+  return (
+    taskId === record?.id || (supervisor?.isController === true && runName(key, order) === labelOf(name))
+  );
 }
 
 /** Makes a name safe to print and to use as a folder name. The holder of an allowance can put any bytes into a label. */
