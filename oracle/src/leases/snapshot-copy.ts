@@ -46,7 +46,7 @@ export async function copySnapshot(
   const lease = journal.find(given) ?? given;
   const { taskId, index } = lease;
   const { frozen } = job;
-  const { takenAt, steps } = frozen;
+  const { takenAt, hold, steps } = frozen;
   await allocator?.admitSnapshot(lease, frozenBytesOf(lease, job));
   const copyingCheckpoint = bundles.copy(lease, "checkpoint", job);
   // The scratch data comes at the end of the output, and must not compete with the checkpoint.
@@ -70,6 +70,7 @@ export async function copySnapshot(
   const taken: StoredSnapshot = {
     kind: checkpoint === "void" && frozen.kind !== "cut" ? kindWithoutCheckpoint : frozen.kind,
     takenAt,
+    hold,
     step: steps?.last ?? current.step,
     savedAtMs,
     ...folders,

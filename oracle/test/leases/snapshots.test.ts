@@ -175,6 +175,20 @@ describe("snapshots of running workers", () => {
     assert.deepEqual(await textsIn("output"), ["c", "b"], "the missing rank's output stays");
   });
 
+  it("keep the previous save if the next one follows within the same second, but not for another pass", async (t) => {
+    const { clock, folders, record, save, state } = await running(t);
+    clock.takesMs = 0;
+    const previousAfter = async (text: string, hold: string) => {
+      folders.output = [text];
+      state.moments = [{ hold }];
+      await save([], [0]);
+      return record().previous?.output?.trees[0]?.root;
+    };
+    await previousAfter("a", "first");
+    assert.equal(await previousAfter("b", "second"), rootOf("a"));
+    assert.equal(await previousAfter("b, with scratch data", "second"), rootOf("a"));
+  });
+
   it("are the same bundle as long as nothing changes", async (t) => {
     const { save, record } = await running(t);
     await save(["a"]);

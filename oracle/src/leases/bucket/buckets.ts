@@ -182,7 +182,13 @@ export class Buckets {
       const sizes = await blobs.partsOf([pin]);
       if (![...bundleAndTreeDigests(checkpoint, output)].every((holder) => sizes.has(holder)))
         throw new Error("the node has lost a part of the snapshot");
-      await uploader.upload(snapshotInfoOf(snapshot), sizes, await line(), signal, previous?.takenAt);
+      await uploader.upload(
+        snapshotInfoOf(snapshot),
+        sizes,
+        await line(),
+        signal,
+        previous && snapshotInfoOf(previous),
+      );
       if (checkpoint !== undefined) journal.recordKept(lease, checkpoint.digest);
       entry.failures = 0;
       this.retries.succeeded(stateFileName(lease));

@@ -108,15 +108,15 @@ export class Uploader {
   }
 
   /**
-   * Uploads a snapshot. `sizes` gives the size of each of its chunks, in file order. `previousSaveAt` is the time of the
-   * last snapshot that had the script's previous save. Calls must not overlap.
+   * Uploads a snapshot. `sizes` gives the size of each of its chunks, in file order. `previous` is the last snapshot
+   * that had the script's previous save. Calls must not overlap.
    */
   async upload(
     snapshot: SnapshotInfo,
     sizes: Map<Digest, number>,
     line: BucketTransport,
     signal: AbortSignal,
-    previousSaveAt: number = Number.POSITIVE_INFINITY,
+    previous?: SnapshotInfo,
   ): Promise<void> {
     await this.commit(line, signal);
     if (this.state === undefined || this.has(snapshot)) return;
@@ -125,7 +125,7 @@ export class Uploader {
     const { kept, fresh } = await planPacks(sizes, held, links.signatures.length, this.unlisted, this.now);
     this.unlisted = this.unlisted.filter((pack) => kept.includes(pack)); // the others may now be overwritten
     // A snapshot of the same save takes over the newest manifest's slot, so that the other slot keeps the previous save.
-    const isSameSave = held.length > 1 && (held[0]?.snapshot?.takenAt ?? 0) > previousSaveAt;
+    const isSameSave = held.length > 1 && previous !== undefined && this.listsNewerThan(previous);
     const sequence = (held[0]?.sequence ?? -1) + (isSameSave ? MANIFEST_SLOTS : 1);
     const pending: Manifest = { version: 1, sequence, checkpoint, snapshot, packs: [...kept, ...fresh] };
     if ((await serializeManifest(pending)).length > MAX_MANIFEST_PARTS * MAX_PART_BYTES)
@@ -138,6 +138,12 @@ export class Uploader {
     await this.save({ pending });
     this.unlisted = [];
     await this.commit(line, signal);
+  }
+
+  /** Two snapshots can be from the same second, so their bundles break a tie. */
+  private listsNewerThan(snapshot: SnapshotInfo): boolean {
+    const takenAt = this.state?.held[0]?.snapshot?.takenAt ?? 0;
+    return takenAt === snapshot.takenAt ? !this.lists(snapshot) : takenAt > snapshot.takenAt;
   }
 
   /** Adds an empty placeholder checkpoint, because Dekuper 0.3.0 clients expect a checkpoint in every manifest. */

@@ -103,6 +103,8 @@ export interface StoredSnapshot {
   readonly isGiven?: boolean;
   /** When the script wrote its newest save, if that is known. Snapshots that agree on it differ only in files such as logs. */
   readonly savedAtMs?: number | undefined;
+  /** The agents' name for the frozen files, which all passes of one copy share. Agents up to Dekuper 0.4.0 have none. */
+  readonly hold?: string | undefined;
   /** When the snapshot was taken, in Unix seconds. */
   readonly takenAt: number;
   /** The last training step that had been logged when the snapshot was taken. */

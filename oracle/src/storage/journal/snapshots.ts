@@ -88,7 +88,8 @@ function hasNewSave(facts: LeaseSnapshotState, taken: StoredSnapshot, hasStepped
   const isSameSave = taken.savedAtMs !== undefined && taken.savedAtMs === current.savedAtMs;
   if (isSameSave || hasSameBundles(taken, current)) return false;
   if (taken.checkpoint?.digest !== current.checkpoint?.digest) return true;
-  if (taken.takenAt === current.takenAt) return false; // another pass of the same copy, with more scratch data
+  // Another pass of the same copy only adds scratch data.
+  if (taken.takenAt === current.takenAt && taken.hold === current.hold) return false;
   // A restarted command may write some files before it fails to load its save.
   const { attempt, round } = facts;
   const isRestart = attempt > (round?.firstAttempt ?? 1);

@@ -19,7 +19,7 @@ async function aBucket() {
   const [key, file] = [new TaskKey(randomBytes(32), zeroHash), join(scratchFolder(), "state")];
   const stored = new Map<Digest | undefined, Uint8Array>();
   const objects = new Map<number, { readonly names: readonly Digest[]; readonly writtenAt: number }>();
-  const state = { now: 1_000 * DAY, sent: [] as number[], refused: 0 };
+  const state = { now: 1_000 * DAY, sent: [] as number[], refused: 0, takenAt: 0 };
   const open = (): Uploader =>
     new Uploader(file, key, async ({ name, bytes }) => void stored.set(name, bytes), {
       now: () => state.now * 1000,
@@ -41,15 +41,22 @@ async function aBucket() {
     restart: (): void => {
       uploader = open();
     },
-    /** The last chunk gives the snapshot its name and its time. */
-    upload: (chunks: readonly number[], previousSaveAt?: number): Promise<void> => {
-      const takenAt = chunks.at(-1) ?? 0;
+    /** The last chunk gives the snapshot its name, and its time unless `state.takenAt` is set. */
+    upload: (chunks: readonly number[], previous?: number): Promise<void> => {
+      const infoOf = (chunk: number) => {
+        const takenAt = state.takenAt || chunk;
+        return {
+          kind: "preferred",
+          takenAt,
+          checkpoint: { digest: nameOf(chunk), size: 1, takenAt },
+        } as const;
+      };
       return uploader.upload(
-        { kind: "preferred", takenAt, checkpoint: { digest: nameOf(takenAt), size: 1, takenAt } },
+        infoOf(chunks.at(-1) ?? 0),
         new Map(chunks.map((chunk) => [nameOf(chunk), CHUNK_BYTES])),
         { put } as BucketTransport,
         new AbortController().signal,
-        previousSaveAt,
+        previous === undefined ? undefined : infoOf(previous),
       );
     },
     /** Returns the chunks that are really in the packs of each manifest, newest first. */
@@ -96,23 +103,25 @@ it("a failed pack is sent again without the others, also for a newer snapshot", 
   assert.deepEqual(await snapshots(), [[1, 2, 3, 5, 7]]);
 });
 
-it("the previous save stays in the bucket while only a log changes", async () => {
-  const { upload, snapshots, restart } = await aBucket();
-  await upload([1, 10]);
-  for (const log of [11, 12, 13, 14]) {
-    await upload([2, log], 10);
+for (const takenAt of [0, 1])
+  it(`the previous save stays in the bucket while only a log changes${takenAt ? ", also within one second" : ""}`, async () => {
+    const { state, upload, snapshots, restart } = await aBucket();
+    state.takenAt = takenAt;
+    await upload([1, 10]);
+    for (const log of [11, 12, 13, 14]) {
+      await upload([2, log], 10);
+      assert.deepEqual(await snapshots(), [
+        [2, log],
+        [1, 10],
+      ]);
+      restart();
+    }
+    await upload([3, 15], 14);
     assert.deepEqual(await snapshots(), [
-      [2, log],
-      [1, 10],
+      [3, 15],
+      [2, 14],
     ]);
-    restart();
-  }
-  await upload([3, 15], 14);
-  assert.deepEqual(await snapshots(), [
-    [3, 15],
-    [2, 14],
-  ]);
-});
+  });
 
 it("a moved or resumed lease uploads the snapshot that it started from, unless it soon takes another", () => {
   const checkpoint = { digest: nameOf(1), size: 1, takenAt: 1, trees: [] };
