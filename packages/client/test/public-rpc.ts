@@ -24,6 +24,8 @@ export interface Limits {
   lagCalls?: number;
   /** Tells whether to cut the connection after the chain has taken a call. */
   losesAnswer?: (method: string) => boolean;
+  /** Asked for each HTTP request, before the chain gets its calls and after it has served them. True cuts the connection. */
+  cuts?: ((calls: readonly Call[], moment: "before" | "after") => boolean | Promise<boolean>) | undefined;
 }
 
 const BATCH = 10;
@@ -88,7 +90,9 @@ export async function startPublicRpc(t: Pick<TestContext, "after">, upstream: st
     try {
       const body = (await json(request)) as Call | Call[];
       const calls = [body].flat();
+      if (await limits.cuts?.(calls, "before")) return void response.destroy();
       const answers = calls.length > BATCH ? [] : await Promise.all(calls.map(answer));
+      if (await limits.cuts?.(calls, "after")) return void response.destroy();
       if (calls.some(({ method }) => limits.losesAnswer?.(method))) return void response.destroy();
       const whole = calls.length > BATCH ? refusal(null, -32_014, "maximum 10 calls in 1 batch") : answers;
       response.setHeader("content-type", "application/json");
