@@ -128,11 +128,8 @@ export const marketSuites: readonly Suite[] = [
   eachFile(
     { group: "releases", files: ["test/releases/*.slow.test.ts"], needs: [...realPods, "releases"] },
     {
-      together: { isHeavy: true },
-      // These install their one release themselves.
+      // It installs its one release itself.
       allowances: { needs: [...isolatedLightPods, "git-history"] },
-      "gated-inputs": { needs: [...ownHub, "git-history"] },
-      newest: { tier: "ci", needs: [...realPods, "git-history"] },
     },
   ),
   eachFile(

@@ -3,15 +3,13 @@ import { join } from "node:path";
 import type { Hex } from "viem";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import { terminalProgress } from "../../packages/provision/src/progress.ts";
-import { MixedMarket } from "../../test/releases/mixed-market.ts";
 import { type Release, releases } from "../../test/releases/releases.ts";
 import { versionOf } from "../../test/releases/version.ts";
 import { cleanedUp } from "../clean-up.ts";
+import { MixedMarket } from "./mixed-market.ts";
 
 /** The last release whose daemon moves chunks itself. */
 export const BASELINE = releases.find(({ version }) => version === "0.2.0") as Release;
-
-export const NEWEST_RELEASE = releases.at(-1) as Release;
 
 /** Starts a market with one provider of a release and one of the checkout. */
 export async function openBesideRelease(

@@ -1,10 +1,11 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
+import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import { FollowedRun } from "../../test/kit/followed-run.ts";
 import { until } from "../../test/kit/until.ts";
-import type { MixedMarket, Provider } from "../../test/releases/mixed-market.ts";
 import { markdownTable, type Report, rounded } from "../report.ts";
 import { checkpointsOf, openBesideRelease } from "./beside-release.ts";
+import type { MixedMarket } from "./mixed-market.ts";
 
 const CHECKPOINT_MIB = 32;
 
@@ -30,7 +31,7 @@ export async function measureDisk(saves = 50): Promise<Report> {
 
 async function saveOften(
   { network }: MixedMarket,
-  provider: Provider,
+  provider: LocalProvider,
   saves: number,
 ): Promise<Record<"last" | "most", number>> {
   const command = `cd $CHECKPOINT_DIR; while :; do head -c ${CHECKPOINT_MIB * 2 ** 20} /dev/urandom > model.new; mv model.new model.pt; sleep 3; done`;

@@ -1,11 +1,13 @@
+import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import { processOf } from "../../test/kit/faults.ts";
 import { until } from "../../test/kit/until.ts";
-import type { MixedMarket, Provider } from "../../test/releases/mixed-market.ts";
+import { newestRelease } from "../../test/releases/releases.ts";
 import { cpuMsOf } from "../daemon-meter.ts";
 import { markdownTable, quantile, type Report, rounded, say } from "../report.ts";
 import { podProcesses, textOf } from "../training/pod-processes.ts";
 import { UPTIME_LINE, uptimeMs } from "../uptime.ts";
-import { checkpointsOf, NEWEST_RELEASE, openBesideRelease } from "./beside-release.ts";
+import { checkpointsOf, openBesideRelease } from "./beside-release.ts";
+import type { MixedMarket } from "./mixed-market.ts";
 
 const LARGE_GIB = 10;
 const SAMPLE_MS = 50;
@@ -21,7 +23,7 @@ interface Cost {
 
 /** Measures the way of a checkpoint from its pod to the node's disk, at two sizes. */
 export async function measureSealing(runs = 3): Promise<Report> {
-  await using market = await openBesideRelease(true, NEWEST_RELEASE);
+  await using market = await openBesideRelease(true, newestRelease);
   const [before, small]: [Cost[], Cost[]] = [[], []];
   for (let run = 0; run < runs; run++) {
     before.push(await seal(market, market.released, 1));
@@ -69,7 +71,7 @@ function medianOf(costs: readonly Cost[]): Cost {
   };
 }
 
-async function seal({ network }: MixedMarket, provider: Provider, gib: number): Promise<Cost> {
+async function seal({ network }: MixedMarket, provider: LocalProvider, gib: number): Promise<Cost> {
   // No snapshot includes the folder of a restore, so nothing is copied before the time begins.
   const script = `cd $CHECKPOINT_DIR; mkdir .dekuper-restore; echo begun
 dd if=/dev/urandom of=.dekuper-restore/new bs=1M count=${gib * 1024} conv=fsync 2>&-; mv .dekuper-restore/new model.pt; cat /proc/uptime`;

@@ -1,12 +1,13 @@
 import { globSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { podOf } from "../../devnet/market/src/demo/pod.ts";
+import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import { podPids } from "../../test/kit/faults.ts";
 import { FollowedRun } from "../../test/kit/followed-run.ts";
 import type { TestMarket } from "../../test/kit/market.ts";
 import { smallTask } from "../../test/kit/tasks.ts";
-import type { Provider } from "../../test/releases/mixed-market.ts";
-import { NEWEST_RELEASE, openBesideRelease } from "../checkpoints/beside-release.ts";
+import { newestRelease } from "../../test/releases/releases.ts";
+import { openBesideRelease } from "../checkpoints/beside-release.ts";
 import { markdownTable, type Report, rounded } from "../report.ts";
 import { textOf } from "./pod-processes.ts";
 
@@ -27,7 +28,7 @@ type Task = (typeof TASKS)[keyof typeof TASKS];
 
 /** Measures the processor time of a pod's agents beside a task that saves nothing. */
 export async function measureAgent(): Promise<Report> {
-  await using market = await openBesideRelease(true, NEWEST_RELEASE);
+  await using market = await openBesideRelease(true, newestRelease);
   await using runs = new AsyncDisposableStack();
   const tasks = Object.entries(TASKS);
   const agents = await Promise.all(
@@ -57,7 +58,7 @@ export async function measureAgent(): Promise<Report> {
 /** Returns the process ids of its agents. */
 async function startTask(
   market: TestMarket,
-  provider: Provider,
+  provider: LocalProvider,
   runs: AsyncDisposableStack,
   name: string,
   task: Task,

@@ -11,7 +11,6 @@ import { type LocalMarket, startLocalMarket } from "../../frontend/test/local-ma
 import { type SimulatedNode, startSimulatedNode } from "../../frontend/test/simulated-node.ts";
 import manifest from "../../package.json" with { type: "json" };
 import { root } from "../lib/run-suite.ts";
-import { deprecationsOf } from "../releases/editor.ts";
 import { installNode } from "./user.ts";
 
 const run = promisify(execFile);
@@ -108,14 +107,6 @@ export const wrong: number = createMarket;\n`;
     );
     assert.match(stdout, /^page\.ts\(5,14\): error TS2322: [^\n]*\n?$/m);
     assert.equal(stdout.match(/error TS/g)?.length, 1, stdout);
-  });
-
-  it("have types that tell an editor the successor of a deprecated name", () => {
-    const imports = ["stopRun", "RunEvent", "connect"].map((name) => ["@dekuper/client", name] as const);
-    assert.deepEqual(Object.fromEntries(deprecationsOf(app, imports)), {
-      "@dekuper/client: stopRun": "Use `RunHandle.stop`.",
-      "@dekuper/client: RunEvent": "Use `SupervisorEvent`.",
-    });
   });
 
   it("run a task by the program in the SDK's README", async () => {

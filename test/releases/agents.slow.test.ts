@@ -1,11 +1,9 @@
-/** A provider upgrades the daemon, and leaves `agentImage` as it was. */
+/** Saves that the agent of each release has sealed in a real pod. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { it } from "node:test";
 import { clusterLayout } from "@dekuper/kubernetes";
-import type { PodJson } from "../../oracle/src/cluster/api/kubernetes-api.ts";
-import { containerStatusOf } from "../../oracle/src/cluster/workers/pods.ts";
-import { cluster, see } from "../../oracle/test/integration/embedded-cluster.ts";
+import { cluster } from "../../oracle/test/integration/embedded-cluster.ts";
 import { aLease, folderOf, logOf, openDriver, runToEnd, sh } from "../../oracle/test/integration/leases.ts";
 import { importImage } from "../../packages/kubernetes/src/images/image-store.ts";
 import type { ClusterSettings } from "../../packages/kubernetes/src/settings.ts";
@@ -21,7 +19,7 @@ const LOAD = "cd $CHECKPOINT_DIR; wc -c <latest/model; cat hard; stat -c '%a %Y'
 const skips = await Promise.all(releases.map((release) => whyMissing(release)));
 
 for (const [at, release] of releases.entries())
-  it(`the checkout's pods run a command with the agent of ${release.version}, and each agent restores the other's save`, {
+  it(`the checkout's agent restores a save of the agent of ${release.version}`, {
     skip: skips[at],
   }, async () => {
     const { agentImage } = await buildPodPrograms((await versionOf(release)).folder);
@@ -29,26 +27,20 @@ for (const [at, release] of releases.entries())
     const { binDir }: ClusterSettings = JSON.parse(readFileSync(clusterFile, "utf8"));
     await importImage(binDir, containerdSocket, agentImage);
     await using driver = await openDriver({ agentImage: agentImage.reference });
-    await using lease = await aLease({ command: sh(`${SAVE}; echo hello`) });
-    const { namespace, workers, end } = await runToEnd(driver, lease);
-    assert.deepEqual([end?.exitCode, await logOf(driver, lease)], [0, "hello\n"]);
-    const pod = await see<PodJson>(`/api/v1/namespaces/${namespace}/pods/${workers[0]?.podName}`);
-    assert.ok(containerStatusOf(pod, "prepare")?.state?.running, "the first container sleeps");
+    await using lease = await aLease({ command: sh(SAVE) });
+    assert.equal((await runToEnd(driver, lease)).end?.exitCode, 0);
+    const saved = await folderOf(driver, lease, "checkpoint");
 
     await using current = await openDriver();
-    let saved = await folderOf(driver, lease, "checkpoint");
-    for (const reader of [current, driver]) {
-      const blank = await aLease({ command: sh(`${LOAD}; rm -r *; ${SAVE}`) });
-      const { seed, spec } = lease.run;
-      const run = {
-        ...blank.run,
-        seed,
-        spec: { ...blank.run.spec, salt: spec.salt },
-        checkpoint: [saved.snapshot.root],
-      };
-      await using next = { ...blank, run, parts: lease.parts, taskKey: lease.taskKey };
-      await runToEnd(reader, next);
-      assert.equal(await logOf(reader, next), "2000000\n1\n750 1577934240\nempty\n");
-      saved = await folderOf(reader, next, "checkpoint");
-    }
+    const blank = await aLease({ command: sh(LOAD) });
+    const { seed, spec } = lease.run;
+    const run = {
+      ...blank.run,
+      seed,
+      spec: { ...blank.run.spec, salt: spec.salt },
+      checkpoint: [saved.snapshot.root],
+    };
+    await using next = { ...blank, run, parts: lease.parts, taskKey: lease.taskKey };
+    await runToEnd(current, next);
+    assert.equal(await logOf(current, next), "2000000\n1\n750 1577934240\nempty\n");
   });

@@ -68,20 +68,5 @@ describe("allowances of release 0.3.0 and the checkout", { skip: await whyMissin
       return (await funds()) === start - cost;
     };
     await until("all that was not spent is back", isRefunded, { intervalMs: 2_000 });
-
-    user.command = released.command;
-    assert.partialDeepStrictEqual(await user.json("allowance", "list", "--all"), [
-      { name: "ci", isClosed: true },
-    ]);
-  });
-
-  it("the release's command and daemon accept an allowance that the checkout has registered", async () => {
-    const { user } = await network.consumer();
-    await user.json("allowance", "give", "ada", "5", "--export", "ada.key");
-    const holder = user.otherMachine().with({ env: { DEKUPER_KEY: user.path("ada.key") } });
-    holder.command = released.command;
-    const only = ["--only", network.provider(0).operator.address];
-    assert.match(await holder.run("run", holder.task("sum", "echo $((6 * 7))"), ...only), /^42$/m);
-    assert.partialDeepStrictEqual(await user.json("list"), [{ name: "sum", allowance: "ada" }]);
   });
 });

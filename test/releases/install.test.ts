@@ -82,7 +82,14 @@ describe("a source archive", () => {
 
   it("installs no release and skips the tests that need one, with a line that says why", () => {
     const archive = scratchFolder();
-    const copied = ["test/integration", "test/kit", "test/lib", "test/releases", "package.json"];
+    const copied = [
+      "test/integration",
+      "test/kit",
+      "test/lib",
+      "test/managed",
+      "test/releases",
+      "package.json",
+    ];
     for (const path of copied) cpSync(join(root, path), join(archive, path), { recursive: true });
     for (const name of readdirSync(root))
       if (![".git", "test", ...copied].includes(name)) symlinkSync(join(root, name), join(archive, name));
@@ -96,7 +103,7 @@ describe("a source archive", () => {
     assert.match(outputOf("test/releases/install.ts"), why);
     const reported = outputOf(
       "--test-reporter=./test/lib/reporter.ts",
-      "test/releases/together.slow.test.ts",
+      "test/releases/allowances.slow.test.ts",
     );
     for (const line of reported.trim().split("\n")) {
       const outcome = JSON.parse(line);

@@ -13,7 +13,7 @@ export const firstLabRelease: Release = {
   commit: "7fec32f8d1d0b17d0a53f65f148f6262645c0829",
 };
 
-/** The releases that the checkout must work with, oldest first. After adding one, run `node test/releases/snapshot.ts VERSION`. */
+/** The releases whose data the checkout must open, oldest first. */
 export const releases: readonly Release[] = [
   firstRelease,
   // Its package files and its `--version` say 0.1.0.
@@ -21,4 +21,7 @@ export const releases: readonly Release[] = [
   { version: "0.3.0", commit: "e24d7bd1145859c6ce08b6963ed3fd63e0e4acea" },
   { version: "0.4.0", commit: "e018e807f9dbf9202237c16a5a52ecbd8cc5a180" },
   firstLabRelease,
+  { version: "0.6.0", commit: "a951d8aa70bfdf915b9c39bebdbc213709ad166c" },
 ];
+
+export const newestRelease: Release = releases.at(-1) ?? firstRelease;
