@@ -13,6 +13,7 @@ import { chartSchema } from "./generators/chart-schema.ts";
 import { cliPage } from "./generators/cli-page.ts";
 import { currentRevision } from "./generators/current-revision.ts";
 import { errorsPage } from "./generators/errors-page.ts";
+import { findingsPage } from "./generators/findings-page.ts";
 import { type GeneratedFile, pathOf } from "./generators/generated-file.ts";
 import { installerSource } from "./generators/installer-source.ts";
 import { localBytecode } from "./generators/local-bytecode.ts";
@@ -28,6 +29,7 @@ const files: readonly GeneratedFile[] = [
   installerSource,
   recipeSources,
   errorsPage,
+  findingsPage,
   cliPage,
   chartRights,
   chartSchema,

@@ -55,7 +55,7 @@ export const wordForApp = (message: Message): string =>
 /** Words an error's hint. One that advises an option is dropped, because the app has none of them. */
 export function hintForApp(hint: Message): string {
   if (typeof hint === "string") return hint;
-  return hint.some((part) => typeof part !== "string" && part.kind === "option")
+  return hint.some((part) => typeof part !== "string" && ["option", "allow"].includes(part.kind))
     ? ""
     : wordForApp(hint).trim();
 }

@@ -96,6 +96,8 @@ export function renderForCaller(caller: Caller, message: Message): string {
         return String(caller.typed?.[mention.name] ?? mention.text);
       case "option":
         return caller.isPython ? PYTHON_OPTIONS[mention.name] : mention.text;
+      case "allow":
+        return caller.isPython ? `\`allow=${JSON.stringify(mention.kinds)}\`` : mention.text;
       case "task-file":
       case "secrets":
       case "command-line":

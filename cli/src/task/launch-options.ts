@@ -1,6 +1,7 @@
-import { checkedTrustOption } from "@dekuper/client/internal";
+import { checkedTrustOption, type FindingOptions } from "@dekuper/client/internal";
 import type { TaskOptions } from "@dekuper/client/node";
 import type { CommandContext } from "../context/context.ts";
+import { findingOptionsOf } from "../runs/findings.ts";
 import { accessOptionsFor } from "./access.ts";
 import { isManaged, type ManagedFlags } from "./managed.ts";
 import { withNetworkAccess } from "./network-access.ts";
@@ -13,7 +14,17 @@ export async function taskOptionsOf(
   task: ResolvedTask,
   { overrides, isLaunch = true }: { readonly overrides?: TaskFlags; readonly isLaunch?: boolean } = {},
 ): Promise<
-  Pick<TaskOptions, "file" | "access" | "again" | "isNameChosen" | "choice" | "trust" | keyof ManagedFlags>
+  Pick<
+    TaskOptions,
+    | "file"
+    | "access"
+    | "again"
+    | "isNameChosen"
+    | "choice"
+    | "trust"
+    | keyof ManagedFlags
+    | keyof FindingOptions
+  >
 > {
   const options: CommandContext["options"] & ManagedFlags & ProviderFlags = {
     ...context.options,
@@ -24,6 +35,7 @@ export async function taskOptionsOf(
   context.out.caller = { ...context.out.caller, typed, isInferred: task.inference !== undefined };
   const { only, never, controller } = task.nodes ?? (await resolveNodeFlags(context));
   return {
+    ...findingOptionsOf(context),
     access: accessOptionsFor(context, task, typed, isLaunch),
     again: task.recorded,
     isNameChosen: typed.name !== undefined,

@@ -17,6 +17,7 @@ export const machineOptions = (about: { readonly gpu: string; readonly duration:
     "Limits:",
     ["--duration <time>", about.duration],
     ["--budget <amount>", "maximum cost of the run, or of each trial of a sweep"],
+    ["--allow <kind>", "launch despite a finding of this kind; can be repeated", REPEATABLE_OPTION],
     "Environment:",
     ["--image <name>", "container image (default: the market's PyTorch)"],
     [

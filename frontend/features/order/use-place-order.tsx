@@ -1,6 +1,6 @@
 import type { Proposal, RunOptions, SupervisorEvent } from "@dekuper/client";
 import { describeTrial, formatPathList, type IfRunningChoice } from "@dekuper/client/internal";
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import Router from "next/router";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
@@ -15,10 +15,11 @@ import type { Supervision } from "../supervisor/supervision.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { useSecretConsent } from "../trust/use-secret-consent.tsx";
 import { describeProgress } from "../watch/order-progress.ts";
+import { FindingsDialog } from "./findings-dialog.tsx";
 import { placeOrder } from "./place-order.ts";
 import { PriceConfirmation, priceOfOrder, unusedFilesOf } from "./price-question.tsx";
 
-export interface OrderIntent extends Pick<RunOptions, "trust"> {
+export interface OrderIntent extends Pick<RunOptions, "trust" | "allow"> {
   readonly draft: Draft;
   /** The total hourly price that the page showed along with the maximum cost. If set, the click counts as agreeing to it. */
   readonly shownRate?: bigint | undefined;
@@ -40,8 +41,8 @@ export function usePlaceOrder(onPlaced?: () => void) {
     if (event.kind === "progress")
       setLaunchStep((step) => step && (describeProgress(event.progress) ?? step));
   };
-  const { mutate, error, isPending, reset } = useAction(
-    ({ draft, shownRate, trust }: OrderIntent) => {
+  const { mutate, variables, error, isPending, reset } = useAction(
+    ({ draft, shownRate, trust, allow }: OrderIntent) => {
       if (step === "replace")
         throw new DekuperError(
           "NOT_ALLOWED",
@@ -73,6 +74,7 @@ export function usePlaceOrder(onPlaced?: () => void) {
         confirm,
         confirmSecrets: consent.confirmSecrets,
         trust,
+        allow,
         onEvent,
         signal,
       }).finally(() => setLaunchStep(undefined));
@@ -84,6 +86,7 @@ export function usePlaceOrder(onPlaced?: () => void) {
   );
   const choose = (choice: IfRunningChoice) => () => namesake.asked?.answer(choice);
   const proposal = price.asked?.question;
+  const refusal = isDekuperError(error, "LAUNCH_REFUSED") ? error : undefined;
   const dialogs = (
     <>
       {launchStep && (
@@ -131,8 +134,15 @@ export function usePlaceOrder(onPlaced?: () => void) {
         )}
       </Dialog>
       {consent.dialog}
+      {refusal && variables && (
+        <FindingsDialog
+          error={refusal}
+          onAllow={(kinds) => mutate({ ...variables, allow: [...(variables.allow ?? []), ...kinds] })}
+          onClose={reset}
+        />
+      )}
       <Dialog
-        open={error !== null && error.name !== "AbortError"}
+        open={error !== null && !refusal && error.name !== "AbortError"}
         title="Nothing was ordered"
         onClose={reset}
       >

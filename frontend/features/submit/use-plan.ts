@@ -191,7 +191,8 @@ async function proposeManagedRun(
   const submissions = submissionsOf(draft, { trust: task.choice?.trust, signal });
   const first = draft.resume ? submissions[0] : { ...submissions[0], load: async () => task };
   const proposal = await dekuper.propose(first, { ...runOptionsOf(draft), signal }, submissions.length);
-  if (proposal.problem && proposal.offers.length > 0 && !proposal.controller) throw proposal.problem;
+  const { problem, offers, controller } = proposal;
+  if (problem && problem.code !== "LAUNCH_REFUSED" && offers.length > 0 && !controller) throw problem;
   return proposal;
 }
 

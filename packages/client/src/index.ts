@@ -5,6 +5,7 @@ export type { Allowances } from "./account/allowances.ts";
 // biome-ignore lint/performance/noReExportAll: legacy.ts lists each name
 export * from "./legacy.ts";
 export type { EndKind } from "./model/ends.ts";
+export type { Finding } from "./model/findings.ts";
 export { Dekuper } from "./run/dekuper.ts";
 export type { SupervisorEvent } from "./run/events.ts";
 export type { RunGroup } from "./run/groups/group.ts";

@@ -157,6 +157,7 @@ export { describeCopy, estimateCopy } from "./model/copy-cost.ts";
 export { describeEnd, describeMove, describeStop, endMessage } from "./model/end-messages.ts";
 export { endKindOf, endRuleOf } from "./model/ends.ts";
 export { describeExposure, type Exposure } from "./model/exposure.ts";
+export { type FindingOptions, findingsError, openFindings, settleFindings } from "./model/findings.ts";
 export { describeIncidents, type Incident } from "./model/incidents.ts";
 export { describeInheritance } from "./model/inheritance.ts";
 export type { InputSummary } from "./model/input-facts.ts";

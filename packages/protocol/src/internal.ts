@@ -4,6 +4,7 @@ export { allowanceRegistryAbi } from "./abi/allowanceRegistry.ts";
 export { endorsementRegistryAbi } from "./abi/endorsementRegistry.ts";
 export { addressScopeOf } from "./base/address-scope.ts";
 export {
+  allowKinds,
   inTaskFile,
   locationPrefix,
   type Mention,
@@ -72,6 +73,8 @@ export {
 } from "./chain/lab-updates.ts";
 export { SMALL_CONTROLLER } from "./chain/price.ts";
 export { readMany, readNumbersOrZeros } from "./chain/read-many.ts";
+export { FINDING_RULES, findingRuleOf } from "./findings/kinds.ts";
+export type { FindingRule } from "./findings/rule.ts";
 export {
   type DeliveryProof,
   deliveryProofOf,

@@ -68,6 +68,7 @@ def plan(
     interruptible: bool = False,
     trust: Literal["anyone"] | None = None,
     trust_saved: bool = False,
+    allow: Words = (),
     managed: bool = False,
     controller: Words = (),
     controller_disk: str | None = None,
@@ -85,7 +86,7 @@ def plan(
     flags += _to_flags(signal=signal, trust=trust, slurm=slurm)
     flags += _to_flags(after=_name_of(after))
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
-    flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
+    flags += _to_flags(trust_saved=trust_saved, allow=allow, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
     return answer(["plan", *flags, "--", os.fspath(file), *args], _encode_task_env(env))
 
@@ -125,6 +126,7 @@ def run(
     interruptible: bool = False,
     trust: Literal["anyone"] | None = None,
     trust_saved: bool = False,
+    allow: Words = (),
     managed: bool = False,
     controller: Words = (),
     controller_disk: str | None = None,
@@ -152,6 +154,7 @@ def run(
         earlier: Resumes from the files that the run saved before a restart.
         previous: Resumes from the save before the newest, for a script that cannot load that one.
         trust_saved: Loads saved files beside secrets, even if a node that you do not trust held them.
+        allow: The kinds of finding that do not stop the launch, such as "sweep-not-read".
         managed: Supervises the run from a controller at a provider instead of from this machine.
         controller: The nodes that may host that controller.
         stop_on_exit: Stops the run when this program exits, unless the program is killed.
@@ -163,7 +166,7 @@ def run(
     flags += _to_flags(signal=signal, trust=trust, slurm=slurm)
     flags += _to_flags(after=_name_of(after))
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
-    flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
+    flags += _to_flags(trust_saved=trust_saved, allow=allow, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
     submitted = _submit(file, args, env, if_running, [*flags, *_to_flags(to=to, wait=wait)], is_single=True)
     started = _run_from_submission(submitted, stop_on_exit)
@@ -210,6 +213,7 @@ def sweep(
     interruptible: bool = False,
     trust: Literal["anyone"] | None = None,
     trust_saved: bool = False,
+    allow: Words = (),
     managed: bool = False,
     controller: Words = (),
     controller_disk: str | None = None,
@@ -234,7 +238,7 @@ def sweep(
     flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
     flags += _to_flags(signal=signal, trust=trust, slurm=slurm)
     flags += _to_flags(after=_name_of(after))
-    flags += _to_flags(trust_saved=trust_saved, managed=managed, controller=controller)
+    flags += _to_flags(trust_saved=trust_saved, allow=allow, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
     flags += _to_flags(resume=resume, rerun=rerun)
     return [

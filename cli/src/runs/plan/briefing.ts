@@ -33,6 +33,11 @@ export function planSummaryJson(
       kind,
       message: renderForCaller(caller, parts ?? message),
     })),
+    findings: (found?.findings ?? []).map(({ kind, consequence, message, parts }) => ({
+      kind,
+      consequence,
+      message: renderForCaller(caller, parts ?? message),
+    })),
     shortfall: (found && balanceShortfallOf(found)) ?? null,
     resume: found?.resume ?? null,
     ...(found && controllerJson(found)),

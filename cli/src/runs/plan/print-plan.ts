@@ -20,7 +20,7 @@ import {
   warningsOf,
 } from "@dekuper/client/internal";
 import { handOverSeconds } from "@dekuper/protocol";
-import type { Message } from "@dekuper/protocol/internal";
+import { findingRuleOf, type Message } from "@dekuper/protocol/internal";
 import { type Caller, describeSetting, renderForCaller } from "../../output/caller-messages.ts";
 import {
   formatBytes,
@@ -124,6 +124,12 @@ function cheaperGpuNote(caller: Caller, { cheaperGpu, task, token }: Proposal): 
   return `\`${describeSetting(caller, "gpu", "1")}\` costs less: ${formatCost(ratePerHour, token)} an hour, with ${plural(size.vCpus, "vCPU")} and ${formatMiB(size.memoryMiB)}.`;
 }
 
+/** Returns the findings that the proposal's error does not list. Those that the user has agreed to are not among them. */
+export const unlistedFindingsOf = ({
+  problem,
+  findings = [],
+}: Proposal): NonNullable<Proposal["findings"]> => (problem?.code === "LAUNCH_REFUSED" ? [] : findings);
+
 /** Returns what may go wrong with a proposal, and what else is worth knowing. */
 export function proposalMessages(
   { caller }: Terminal,
@@ -131,7 +137,10 @@ export function proposalMessages(
 ): Record<"warnings" | "notes", string[]> {
   const { task } = found;
   const cheaperGpu = cheaperGpuNote(caller, found);
-  const ofTask = warningsOf(task, chosenOffersOf(found)?.chosen ?? []).filter(
+  const others = warningsOf(task, chosenOffersOf(found)?.chosen ?? []).filter(
+    ({ kind }) => !findingRuleOf(kind),
+  );
+  const ofTask = [...unlistedFindingsOf(found), ...others].filter(
     // The warning about access was printed while the task was loaded, before any login was used.
     ({ kind }) => kind !== UNAPPROVED_ACCESS && (kind !== "raised-price" || cheaperGpu === undefined),
   );

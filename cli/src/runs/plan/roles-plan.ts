@@ -13,6 +13,7 @@ import {
   proposalMessages,
   providerAndCostFields,
   taskFields,
+  unlistedFindingsOf,
 } from "./print-plan.ts";
 import { type PlanField, planTitleOf, shortPlanFields } from "./short-plan.ts";
 
@@ -54,7 +55,8 @@ function messagesOf(out: Terminal, found: Proposal): ReturnType<typeof proposalM
       return names.length === roles.length ? text : `${names.join(", ")}: ${text}`;
     });
   const ofBudget = (task.warnings ?? []).flatMap(({ kind, message }) => (kind === "budget" ? message : []));
-  const ofGroup = [...ofBudget, balanceWarning(found) ?? [], controller?.warnings ?? []].flat();
+  const findings = unlistedFindingsOf(found).map(({ message }) => message);
+  const ofGroup = [...findings, ...ofBudget, balanceWarning(found) ?? [], controller?.warnings ?? []].flat();
   return { warnings: [...merged("warnings"), ...ofGroup], notes: merged("notes") };
 }
 

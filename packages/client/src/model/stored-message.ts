@@ -19,7 +19,13 @@ const KNOWN_NAMES: readonly (SettingName | OptionName)[] = [
   ...(["after", "network", "inputs", "name", "wait", "to", "resume", "replace", "new"] as const),
   ...(["interruptible", "trust-saved", "trust"] as const),
 ];
-const NAMELESS_KINDS: readonly Mention["kind"][] = ["subject", "task-file", "secrets", "command-line"];
+const NAMELESS_KINDS: readonly Mention["kind"][] = [
+  "subject",
+  "task-file",
+  "secrets",
+  "command-line",
+  "allow",
+];
 
 /** Returns what to store beside a message's text, or undefined if the text alone is restored as it is. */
 export function partsToStore(message: Message): Message | undefined {

@@ -3,7 +3,7 @@ import { type Message, msg, plainText, subject } from "@dekuper/protocol/interna
 
 /** Something in a task that probably does not do what its author means. */
 export interface TaskWarning {
-  /** A stable, machine-readable identifier, such as `no-set-e`. */
+  /** A stable, machine-readable identifier, such as `sweep-not-read`. */
   readonly kind: string;
   /** What will happen, and how to change it. */
   readonly message: string;

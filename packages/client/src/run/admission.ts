@@ -23,6 +23,7 @@ import { withEarlierFileWarnings } from "./after/earlier-files.ts";
 import { consentToProposal, type InitialConsent, savedFileWarnings } from "./consent/at-admission.ts";
 import { type AdmissionDecision, decideAdmission } from "./decision.ts";
 import { cleanUpEndedRuns, listRelevantRuns, settleOrphanedOrders } from "./earlier-run.ts";
+import { confirmProposal, withFindings } from "./findings.ts";
 import { attemptsInFolder, joinSweep, setAttemptsAside } from "./groups/join-sweep.ts";
 import { keepLateSuccesses } from "./groups/late-successes.ts";
 import { type LoadedSubmission, type MatchedSweep, matchTrials } from "./groups/match-trials.ts";
@@ -39,7 +40,7 @@ import { readAhead } from "./read-ahead.ts";
 import type { RunRecord } from "./record.ts";
 import type { RunHandle } from "./run-handle.ts";
 import { findResumableRun, prepareResume, proposeWarmMachine, type StartingPoint } from "./starting-point.ts";
-import { type RunOptions, reportActivity, type Submission, withTrustOption } from "./submission.ts";
+import { type RunOptions, reportActivity, type Submission, withUserConsent } from "./submission.ts";
 
 /** Returns the providers and the price that a task would get, without storing or ordering anything. */
 export async function propose(
@@ -48,7 +49,7 @@ export async function propose(
   options: RunOptions,
   trials = 1,
 ): Promise<Proposal> {
-  const [submission] = withPredecessors(account, [withTrustOption(given, options)], options) as [Submission];
+  const [submission] = withPredecessors(account, [withUserConsent(given, options)], options) as [Submission];
   const task = await submission.load(account.access(), undefined);
   const entry = { submission, task };
   const runs = await listRelevantRuns(account, [entry], options, false);
@@ -58,8 +59,7 @@ export async function propose(
   const { proposal } = start;
   const warnings = [...(proposal.task.warnings ?? []), ...(await savedFileWarnings(account, start, options))];
   return {
-    ...proposal,
-    task: { ...proposal.task, warnings },
+    ...withFindings({ ...proposal, task: { ...proposal.task, warnings } }, options),
     namesakes: (await namesakesOfTask(account, runs, submission, task, options.signal)).map(({ run }) => run),
   };
 }
@@ -70,7 +70,7 @@ export async function proposeSweep(
   given: readonly Submission[],
   options: RunOptions,
 ): Promise<Proposal> {
-  const trusting = given.map((submission) => withTrustOption(submission, options));
+  const trusting = given.map((submission) => withUserConsent(submission, options));
   const loaded: LoadedSubmission[] = [];
   for (const submission of withPredecessors(account, trusting, options))
     loaded.push({ submission, task: await submission.load(account.access(), undefined) });
@@ -83,13 +83,14 @@ export async function proposeSweep(
   const starts = await resumeEach(account, runs, fresh, start, options);
   const { task, problem } = start.proposal;
   const rivals = fresh.map((one) => namesakesOfTask(account, runs, one.submission, one.task, options.signal));
-  return {
+  const warnings = [...(task.warnings ?? []), ...(await savedFileWarnings(account, start, own))];
+  const priced = {
     ...start.proposal,
-    task: {
-      ...task,
-      warnings: [...(task.warnings ?? []), ...(await savedFileWarnings(account, start, own))],
-    },
+    task: { ...task, warnings },
     problem: fresh.length > 0 ? problem : undefined,
+  };
+  return {
+    ...withFindings(priced, options, tasksOf(starts)),
     sweep: await planOfSweep(account, matched, starts, options),
     namesakes: (await Promise.all(rivals)).flat().map(({ run }) => run),
   };
@@ -106,7 +107,7 @@ export async function admit(
 ): Promise<RunHandle[]> {
   const submissions = withPredecessors(
     account,
-    given.map((submission) => withTrustOption(submission, options)),
+    given.map((submission) => withUserConsent(submission, options)),
     options,
   );
   const readRecords = () =>
@@ -153,7 +154,7 @@ export async function admit(
     const warm = mayReuse ? await proposeWarmMachine(account, runs, first, options) : undefined;
     if (warm !== undefined) {
       await requireFolder(account, first.submission, warm.task);
-      await options.confirm?.(warm.proposal);
+      await confirmProposal(warm.proposal, options);
       const consent = await consentToProposal(account, warm, options);
       return [await recordNewRun(account, first.submission, warm, warm.proposal, { consent }, options)];
     }
@@ -181,6 +182,9 @@ function findUnorderedRecord(
   const isUnused = last !== undefined && (last.run ?? last.resumes ?? last.trial) === undefined;
   return isUnused && (last.isClosed || !last.terms?.waits) ? last : undefined;
 }
+
+const tasksOf = (starts: ReadonlyMap<LoadedSubmission, StartingPoint>): PreparedTask[] =>
+  [...starts.values()].map(({ task }) => task);
 
 async function admitAll(
   account: Account,
@@ -227,8 +231,8 @@ async function admitAll(
     const salt = follows ? (follows.record?.run ?? follows.record?.task) : starts.get(entry)?.task;
     if (leaving[at]?.length === 0) await requireFolder(account, entry.submission, salt);
   }
-  if (proposed !== undefined) await options.confirm?.({ ...proposed.proposal, ...(sweep && { sweep }) });
-  if (proposed?.proposal.problem) throw proposed.proposal.problem;
+  if (proposed !== undefined)
+    await confirmProposal({ ...proposed.proposal, ...(sweep && { sweep }) }, options, tasksOf(starts));
   const proposal = proposed?.proposal as Proposal;
   const consents = new Map<LoadedSubmission, InitialConsent>();
   // Each trial that resumes loads other files, but no question is asked twice.

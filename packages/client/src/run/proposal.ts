@@ -20,6 +20,7 @@ import { noProviderError } from "../lease/order/no-provider.ts";
 import { gpusOfOffers, lookUpGpus, offeredGpus } from "../lease/order/offered-gpus.ts";
 import { keptWorkerSize, rerunCostOf } from "../lease/order/rerun.ts";
 import type { ResumeSummary } from "../lease/resume/resume-task.ts";
+import type { Finding } from "../model/findings.ts";
 import type { FoundOffer } from "../model/offer.ts";
 import { leaseAt } from "../model/run.ts";
 import { commonSize, withSize } from "../model/sizing.ts";
@@ -65,6 +66,8 @@ export interface Proposal extends FoundOffers {
   readonly price?: { readonly ratePerHour: bigint; readonly atMost: bigint } | undefined;
   /** @internal The GPUs that `price` buys for each worker. A sweep or a waiting run may get those of several providers. */
   readonly gpu?: string | undefined;
+  /** The mistakes and risks that stop the launch, unless they are allowed or the user agrees to them. */
+  readonly findings?: readonly Finding[] | undefined;
   /** The reason why the task cannot be ordered, if any. */
   readonly problem?: DekuperError | undefined;
   /** True if no provider is free now. `offers` then has the published prices of busy ones. */

@@ -1,5 +1,6 @@
 import type { TaskFile } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
+import type { FindingOptions } from "../model/findings.ts";
 import { checkedTrustOption, mergeProviderChoices } from "../model/provider-choice.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { AccountSigner } from "./account.ts";
@@ -35,7 +36,7 @@ export interface SweepFolder {
 }
 
 /** How to launch or attach a run, and the callbacks through which a program answers questions and hears of events. */
-export interface RunOptions extends ConfirmCallbacks, ControllerSettings {
+export interface RunOptions extends ConfirmCallbacks, ControllerSettings, FindingOptions {
   /** Resumes from the newest work saved by a run of the same name and project. A string selects the run by name or id. */
   readonly resume?: boolean | string | undefined;
   /**
@@ -84,15 +85,23 @@ export interface RunOptions extends ConfirmCallbacks, ControllerSettings {
   readonly by?: string | undefined;
 }
 
-/** Returns a submission whose task carries the `trust` option, which is how it gets into the run's record. */
-export function withTrustOption(submission: Submission, options: Pick<RunOptions, "trust">): Submission {
+/** Returns a submission whose task carries the options `trust` and `allow`, which is how they get into the run's record. */
+export function withUserConsent(
+  submission: Submission,
+  options: Pick<RunOptions, "trust" | "allow">,
+): Submission {
+  const { allow } = options;
   const trust = checkedTrustOption(options.trust);
-  if (trust === undefined) return submission;
+  if (trust === undefined && allow === undefined) return submission;
   return {
     ...submission,
     load: async (access, salt) => {
       const task = await submission.load(access, salt);
-      return { ...task, choice: mergeProviderChoices(task.choice, { trust }) };
+      return {
+        ...task,
+        ...(trust && { choice: mergeProviderChoices(task.choice, { trust }) }),
+        ...(allow && { allow: [...(task.allow ?? []), ...allow] }),
+      };
     },
   };
 }

@@ -12,6 +12,8 @@ import { resolveWebhookUrl } from "./webhook.ts";
 export interface ClientSettings {
   /** The name or id of the run with whose files the task starts. */
   readonly after?: string | undefined;
+  /** The kinds of finding that do not stop the launch. */
+  readonly allow?: readonly string[] | undefined;
   /** Which providers may run the task. Default: all. */
   readonly choice?: ProviderChoice | undefined;
   /** The bucket or repository that gets a copy of the result. */
@@ -33,6 +35,7 @@ const SETTING_READERS: {
   readonly [Name in keyof ClientSettings]-?: (file: TaskFile, env?: Environment) => ClientSettings[Name];
 } = {
   after: ({ after }) => after,
+  allow: ({ allow }) => allow,
   choice: (file) => providerChoiceOf(file),
   copyTo: copyTargetOf,
   copyFolder: ({ output }) => output?.folder,

@@ -74,6 +74,10 @@ export const catalogue = {
     "The configuration is not valid",
     "Correct the named key. docs/reference/node-settings.md explains each one.",
   ),
+  LAUNCH_REFUSED: errorEntry(
+    "The plan has found a mistake or a risk",
+    "Correct it, or allow its kind. docs/reference/findings.md lists the kinds.",
+  ),
   USAGE: errorEntry("The command line is not valid", [onCommandLine("Run the command with --help.")]),
   INVITATION_INVALID: errorEntry(
     "The invitation is damaged, or not meant for this command or server",

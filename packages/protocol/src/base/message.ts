@@ -43,6 +43,7 @@ export type Mention = { readonly text: string } & (
   | { readonly kind: "value"; readonly name: SettingName }
   | { readonly kind: "option"; readonly name: OptionName }
   | { readonly kind: "task-file" }
+  | { readonly kind: "allow"; readonly kinds: readonly string[] }
   | { readonly kind: "secrets"; readonly names: readonly string[] }
   | { readonly kind: "command-line"; readonly instead: string }
 );
@@ -84,6 +85,13 @@ export const setting = (
 ): Mention => ({ kind: "setting", name, values, text });
 
 export const option = (name: OptionName, text = `--${name}`): Mention => ({ kind: "option", name, text });
+
+/** Mentions the override of these kinds of finding. */
+export const allowKinds = (kinds: readonly string[]): Mention => ({
+  kind: "allow",
+  kinds,
+  text: `\`--allow ${kinds.join(",")}\``,
+});
 
 /** Mentions secret variables that the task lacks, so that a client can ask for them. */
 export const missingSecrets = (names: readonly string[], text: string): Mention => ({

@@ -12,6 +12,7 @@ import {
   parseVCpus,
   parseWorkers,
 } from "../base/units.ts";
+import { findingRuleOf } from "../findings/kinds.ts";
 import { DESTINATIONS, destinationSchema, destinationsSchema } from "../task/destinations.ts";
 import { exclusionsSchema } from "../task/exclusions.ts";
 import { parseGpu } from "../task/gpu.ts";
@@ -377,6 +378,19 @@ const fieldsSchema = z.strictObject({
     .describe(
       "Stops the task if its log is silent for this long, also while your machine is off. With several providers, all logs must be silent. Default: never.",
     ),
+  allow: z
+    .array(
+      z
+        .string("expected the kind of a finding")
+        .refine(
+          (kind) => findingRuleOf(kind)?.about !== "access",
+          "expected a finding about the task; only the user can allow one about access, with --allow",
+        ),
+      "expected a list such as [sweep-not-read]",
+    )
+    .optional()
+    .meta({ examples: [["sweep-not-read"]] })
+    .describe("The kinds of [finding](findings.md) that do not stop this task's launch."),
 });
 
 const roleSchema = z.strictObject(

@@ -2,7 +2,7 @@ import type { CommandDefinition } from "../../../context/handler.ts";
 
 /** The flags of `dekuper run` that suit one process, which starts with the files of another run. */
 const SHARED_FLAG =
-  /--(gpu|cpu|memory|storage|duration|budget|image|env|allow-host|rebuild|only|never|region|trust|trust-saved|interruptible|name|dry-run|to|detach|quiet|stop-on-exit|resume|replace|new|wait|no-wait)(?![\w-])/;
+  /--(gpu|cpu|memory|storage|duration|budget|allow|image|env|allow-host|rebuild|only|never|region|trust|trust-saved|interruptible|name|dry-run|to|detach|quiet|stop-on-exit|resume|replace|new|wait|no-wait)(?![\w-])/;
 
 const systemOption = [
   "--system-message <text>",

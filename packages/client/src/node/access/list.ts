@@ -128,6 +128,8 @@ const FIELDS: Readonly<Record<keyof typeof taskFileSchema.shape, Lister>> = {
   prepaid: NOTHING,
   rate: NOTHING,
   idle: NOTHING,
+  /** The schema refuses the kinds about access. */
+  allow: NOTHING,
 };
 
 /** Lists what a task reaches. Only the Hub can tell which repositories need the user's login, so the loader adds those later. */

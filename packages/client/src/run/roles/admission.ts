@@ -5,6 +5,7 @@ import { requireFolder, stopReplaced } from "../admission-effects.ts";
 import { lockName } from "../admission-locks.ts";
 import { consentToProposal, type InitialConsent } from "../consent/at-admission.ts";
 import { cleanUpEndedRuns, settleOrphanedOrders, unfinishedRun } from "../earlier-run.ts";
+import { confirmProposal, withFindings } from "../findings.ts";
 import { trialsNamed } from "../groups/group.ts";
 import { compareWork, type Namesake, namesakesOfTask, RunExists } from "../namesakes.ts";
 import type { RunOverview } from "../overview.ts";
@@ -14,7 +15,7 @@ import {
   reportActivity,
   reportMessage,
   type Submission,
-  withTrustOption,
+  withUserConsent,
 } from "../submission.ts";
 import { GroupHandle } from "./group-handle.ts";
 import { isReplica, loadMembers, type ReplicaRecord } from "./members.ts";
@@ -29,7 +30,7 @@ async function loadReplicas(
 ): Promise<[ReplicaEntry, ...ReplicaEntry[]]> {
   await reportActivity(options, "reading the task and its inputs");
   const entries = [];
-  for (const submission of submissions.map((one) => withTrustOption(one, options)))
+  for (const submission of submissions.map((one) => withUserConsent(one, options)))
     entries.push({ submission, task: await submission.load(account.access(), undefined) });
   return entries as [ReplicaEntry, ...ReplicaEntry[]];
 }
@@ -44,7 +45,7 @@ export async function proposeRoles(
   const runs = await account.list();
   const { proposal } = await proposeGroup(account, runs, entries, [], options);
   const rivals = await findRivals(account, runs, entries, options);
-  return { ...proposal, namesakes: rivals.map(({ run }) => run) };
+  return { ...withFindings(proposal, options), namesakes: rivals.map(({ run }) => run) };
 }
 
 export async function admitRoles(
@@ -64,8 +65,7 @@ export async function admitRoles(
     if (follows !== undefined) return await followGroup(account, follows, entries, options);
     let proposed = await proposeGroup(account, runs, entries, stopped, options);
     for (const { entry, task } of proposed.members) await requireFolder(account, entry.submission, task);
-    await options.confirm?.(proposed.proposal);
-    if (proposed.proposal.problem) throw proposed.proposal.problem;
+    await confirmProposal(proposed.proposal, options);
     let consents = await consentToGroup(account, proposed, options);
     await stopReplaced(account, stopped, options);
     // The saved work to resume from is final only once the replaced members have ended.

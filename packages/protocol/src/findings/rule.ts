@@ -1,0 +1,11 @@
+/** What a kind of finding does to a launch. */
+export interface FindingRule {
+  /** `ask` puts a question to the user, and refuses if nobody can answer it. */
+  readonly consequence: "refuse" | "ask";
+  /** A task file may override a finding about the `task`, but never one about `access` to the user's files, logins or trust. */
+  readonly about: "task" | "access";
+  /** What was found, as one sentence for the manual. */
+  readonly summary: string;
+}
+
+export type FindingRules = Readonly<Record<string, FindingRule>>;
