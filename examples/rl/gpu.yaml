@@ -6,10 +6,11 @@ roles:
   trainer:
     template: pytorch
     setup: |
+      dekuper-apt gcc libc6-dev # Triton compiles its launcher
       dekuper-install -r requirements.txt
       . dekuper-activate
     command: python3 -m dekuper.pool connect rollout --share out -- torchrun train.py
-    env: { MODEL: Qwen/Qwen3-4B-Instruct-2507, STEPS: 200, LORA_RANK: 8 }
+    env: { MODEL: Qwen/Qwen3-4B-Instruct-2507, STEPS: 200, LORA_RANK: 8, USE_HUB_KERNELS: 0 }
     inputs: [train.py, requirements.txt, from: hf://Qwen/Qwen3-4B-Instruct-2507]
     network: "*" # for the packages, and for the attention kernel that TRL downloads
     resources: { gpu: H100, duration: 2h }

@@ -6,7 +6,7 @@
 
 import { graceOf, type TaskSpec } from "@dekuper/protocol";
 import { groupVariables } from "./group-variables.ts";
-import { huggingFaceVariables } from "./hub-variables.ts";
+import { hubKernelVariables, huggingFaceVariables } from "./hub-variables.ts";
 import { proxyVariables } from "./proxy-variables.ts";
 import { slurmVariables } from "./slurm-variables.ts";
 import { type EnvVariableDefinition, type WorkerContext, workerNameOf } from "./variable.ts";
@@ -83,6 +83,11 @@ export const defaultVariables: readonly EnvVariableDefinition[] = [
     "TORCH_ELASTIC_SHUTDOWN_TIMEOUT",
     (spec) => String(graceOf(spec)),
     "torchrun gives its processes the task's `grace`.",
+  ),
+  defineVariable(
+    "TORCH_DISABLE_NATIVE_JIT",
+    "1",
+    "Eager torch uses its prebuilt kernels. Its others need a C compiler and Python's headers, which most images lack.",
   ),
   defineVariable("NCCL_DEBUG", "WARN", "NCCL prints a warning if it finds no network between the workers."),
   defineVariable(
@@ -195,6 +200,7 @@ export function environmentOf(spec: TaskSpec, place: WorkerContext): Record<stri
     ...valuesOf(spec.resources.interconnect === "rdma" ? rdmaVariables : []),
     ...valuesOf(spec.network === undefined ? [] : proxyVariables),
     ...huggingFaceVariables(spec),
+    ...hubKernelVariables(spec),
     ...slurmVariables(spec),
     ...spec.env,
     ...valuesOf(reservedVariables),

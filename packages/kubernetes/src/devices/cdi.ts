@@ -5,6 +5,7 @@ import { type DriverFiles, writeJson } from "../settings.ts";
 import { WSL_DEVICE } from "./driver-files.ts";
 
 interface ContainerEdits {
+  readonly env?: readonly string[];
   readonly mounts?: readonly object[];
   readonly deviceNodes?: readonly { readonly path: string }[];
 }
@@ -44,6 +45,8 @@ export function describeRealGpus(folder: string, uuids: readonly string[], files
     (uuid) => [uuid, { deviceNodes: [{ path: files.cardDevices[uuid] ?? WSL_DEVICE }] }] as const,
   );
   writeCdiFile(folder, new Map(devices), {
+    // Triton looks for the driver only in the loader's cache, which nothing refreshes here.
+    env: [`TRITON_LIBCUDA_PATH=${LIBRARY_DIR}`],
     deviceNodes: files.sharedDevices.map((path) => ({ path })),
     mounts: [
       readOnlyMount(files.nvidiaSmi, "/usr/bin/nvidia-smi"),

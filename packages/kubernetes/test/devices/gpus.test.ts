@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { mkdtempDisposableSync, writeFileSync } from "node:fs";
+import { mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, it } from "node:test";
-import { findCdiDir } from "../../src/devices/cdi.ts";
+import { describeRealGpus, findCdiDir } from "../../src/devices/cdi.ts";
 import { findRealGpus } from "../../src/devices/gpus.ts";
 import { field, valuesOf } from "../../src/devices/grpc.ts";
 import { offerRealGpus } from "../../src/devices/real-gpus.ts";
@@ -86,6 +86,15 @@ it("an nvidia-smi that hangs is given up", async () => {
 
 it("with DEKUPER_REAL_GPUS=none, nvidia-smi is not asked", async () => {
   assert.equal(await notesOf("exit 1", "none"), "");
+});
+
+it("our own CDI file tells Triton the folder into which it mounts the driver", () => {
+  const folder = folderWith("libcuda.so.580", "");
+  const libraries = { "libcuda.so.1": join(folder, "libcuda.so.580") };
+  describeRealGpus(folder, [], { nvidiaSmi: "/bin/true", libraries, sharedDevices: [], cardDevices: {} });
+  const { env, mounts } = JSON.parse(readFileSync(join(folder, "nvidia.json"), "utf8")).containerEdits;
+  const driver = join(env[0].replace("TRITON_LIBCUDA_PATH=", ""), "libcuda.so.1");
+  assert.ok(mounts.some(({ containerPath }: { containerPath: string }) => containerPath === driver));
 });
 
 it("NVIDIA's CDI file is used only if it names the cards, and its files exist", () => {

@@ -77,6 +77,7 @@ async function taskOf(tuned: TunedRun, parts: Parts): Promise<RecipeTask> {
         RECIPE: recipe,
         DATA_KIND: tuned.kind,
         HF_HUB_OFFLINE: "1",
+        USE_HUB_KERNELS: "0",
         OMP_WAIT_POLICY: "PASSIVE",
       },
       network: [...indexHosts, ...(needsLlama && !indexHosts.includes("*") ? ["conda"] : [])],

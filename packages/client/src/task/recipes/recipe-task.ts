@@ -83,6 +83,7 @@ export async function recipeTaskOf({
         RECIPE: recipe.name,
         DATA_VERSION: data.digest,
         HF_HUB_OFFLINE: "1",
+        USE_HUB_KERNELS: "0",
         // Threads that spin starve each other on shared cores.
         OMP_WAIT_POLICY: "PASSIVE",
         TORCH_CPP_LOG_LEVEL: "ERROR",
