@@ -33,7 +33,7 @@ describe("the npm packages", () => {
       env: inherited,
     });
   const packed = (...names: string[]) =>
-    names.map((name) => join(folder, "packed", `${name}-${manifest.version}.tgz`));
+    names.map((name) => join(folder, "dist", `${name}-${manifest.version}.tgz`));
   /** Runs `npx dekuper ARGS` in the folder where it is installed. */
   const dekuper = async (args: readonly string[], node = process.execPath) => {
     const path = [dirname(node), process.env.PATH].join(delimiter);
@@ -49,7 +49,7 @@ describe("the npm packages", () => {
     await run(process.execPath, [
       join(root, "scripts", "pack.ts"),
       "--to",
-      join(folder, "packed"),
+      join(folder, "dist"),
       "--arch",
       "amd64",
     ]);
@@ -128,6 +128,17 @@ export const wrong: number = createMarket;\n`;
     const { stdout } = await run(process.execPath, ["run.ts"], { cwd: app, env: inherited });
     assert.equal(stdout, "from the SDK\n");
     assert.equal(await readFile(join(app, "result", "output", "words"), "utf8"), stdout);
+  });
+
+  it("install globally by the manual's line, as it is written", async () => {
+    const page = await readFile(join(root, "docs", "start", "install.md"), "utf8");
+    const line = /^npm install --global .*tgz$/m.exec(page)?.[0] ?? assert.fail(page);
+    const prefix = join(folder, "global");
+    // With only `file` allowed, a path that npm takes for a repository fails without a request.
+    const env = { ...inherited, npm_config_prefix: prefix, GIT_ALLOW_PROTOCOL: "file" };
+    await run("sh", ["-c", line], { cwd: folder, env: { ...env, npm_config_prefer_offline: "true" } });
+    const { stdout } = await run(join(prefix, "bin", "dekuper"), ["--version"], { env });
+    assert.equal(stdout.trim(), manifest.version);
   });
 
   it("add the daemon to the command, with the programs of pods", async () => {

@@ -4,7 +4,7 @@ import { DekuperError } from "@dekuper/protocol";
 const IF_MISSING = {
   "@dekuper/node": {
     message: "To run a node, install the package @dekuper/node too.",
-    hint: "Clone Dekuper's repository, run `npm run pack` there, and install all of dist/*.tgz.",
+    hint: "Clone Dekuper's repository, and there run `npm run pack` and `npm install --global ./dist/*.tgz`.",
   },
   "@dekuper/lab": {
     message: "A lab's founder and workstations need Dekuper's repository.",
