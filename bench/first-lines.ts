@@ -4,7 +4,9 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { taskRegistryAbi } from "@dekuper/protocol";
-import { createPublicClient, webSocket } from "viem";
+import { createPublicClient } from "viem";
+import { ipc } from "viem/node";
+import { IPC_SOCKET } from "../devnet/market/src/private-rpc.ts";
 import { LEASE_NAMESPACE_PREFIX, labels } from "../oracle/src/cluster/objects/names.ts";
 import type { TestMarket } from "../test/kit/market.ts";
 import { root } from "../test/lib/run-suite.ts";
@@ -35,10 +37,10 @@ export class FirstLines implements AsyncDisposable {
   #count = 0;
 
   private constructor(market: TestMarket, kubectl: Kubectl) {
-    const { rpcUrls, deployment } = market.record.network;
+    const { deployment } = market.record.network;
     this.#market = market;
     this.kubectl = kubectl;
-    const transport = webSocket(rpcUrls[0]?.replace(/^http/, "ws"), { reconnect: false });
+    const transport = ipc(market.state.path("chain-states", IPC_SOCKET), { reconnect: false });
     this.#chain = createPublicClient({ transport });
     this.#chain.watchContractEvent({
       address: deployment.taskRegistry,

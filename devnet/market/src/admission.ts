@@ -14,7 +14,7 @@ const RELOAD_TIMEOUT_MS = 120_000;
 /** The app's first spending key, and those of nine rotations. */
 const APP_KEYS = 10;
 
-/** Lets more accounts order, and waits until the running daemons know. A market with Kubernetes serves everybody anyway. */
+/** Lets more accounts order, and waits until the running daemons know. A market with Kubernetes serves all who have its chain's secret. */
 export async function admitConsumers(state: NetworkState, accounts: readonly Address[]): Promise<void> {
   const { network, providers } = state.require();
   if (network.light === undefined) return;

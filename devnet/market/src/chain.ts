@@ -4,7 +4,7 @@ import { dirname, join, resolve } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
 import { type DetachedProcess, startDetached } from "../../../cli/src/plugin-api.ts";
 import { newSecret } from "../../light/src/secret.ts";
-import { freePort, hiddenEndpoint } from "./ports.ts";
+import { freePort } from "./ports.ts";
 import { IPC_SOCKET } from "./private-rpc.ts";
 import { untilReady } from "./processes.ts";
 import type { LocalAccount } from "./state.ts";
@@ -23,20 +23,18 @@ export async function startChain(options: {
   logFile: string;
   /** See `anvil`. */
   statesFolder: string;
-  /** The program in this folder through which the chain answers. Default: none. */
-  proxy?: "private-rpc.ts" | "origin-proxy.ts";
+  /** Serves only the methods of a public chain, and only at a secret URL. */
+  isPrivate?: boolean;
   /** More arguments for anvil. */
   args?: readonly string[];
   signal?: AbortSignal | undefined;
   onStarted: (process: DetachedProcess) => void;
 }): Promise<{ rpcUrl: string }> {
-  const { logFile, statesFolder, proxy } = options;
-  const isPrivate = proxy === "private-rpc.ts";
+  const { logFile, statesFolder, isPrivate } = options;
   const port = await freePort();
   const rpcUrl = `http://127.0.0.1:${port}${isPrivate ? `/${newSecret()}` : ""}`;
   mkdirSync(statesFolder, { recursive: true, mode: 0o700 });
-  const inner = proxy && (isPrivate ? { host: UNREACHABLE, port } : await hiddenEndpoint());
-  const { file, args } = anvil(inner?.port ?? port, resolve(statesFolder), inner?.host);
+  const { file, args } = anvil(port, resolve(statesFolder), isPrivate ? UNREACHABLE : undefined);
   const chain = startDetached({
     name: "chain",
     file,
@@ -45,10 +43,10 @@ export async function startChain(options: {
     cwd: statesFolder,
   });
   options.onStarted(chain);
-  if (proxy && inner) {
-    const program = { file: process.execPath, args: [join(import.meta.dirname, proxy)] };
+  if (isPrivate) {
+    const program = { file: process.execPath, args: [join(import.meta.dirname, "private-rpc.ts")] };
     // Other accounts can read a process's arguments, but not its environment.
-    const env = { RPC_URL: rpcUrl, CHAIN_URL: `http://${inner.host}:${inner.port}` };
+    const env = { RPC_URL: rpcUrl };
     options.onStarted(startDetached({ ...program, name: "chain proxy", logFile, cwd: statesFolder, env }));
   }
   await untilReady(chain, async () => (await rpc(rpcUrl, "eth_chainId", [])) === "0x7a69", {

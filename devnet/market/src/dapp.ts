@@ -28,11 +28,10 @@ export async function startDapp(
 ): Promise<void> {
   await buildDapp(progress, signal);
   signal?.throwIfAborted();
-  const token = isLight ? newSecret() : undefined;
   const { url, server, isReady, showMarket } = await launchDapp(
     state.networkFile,
     state.path("dapp.log"),
-    token,
+    newSecret(),
     true,
   );
   try {

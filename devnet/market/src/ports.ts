@@ -14,13 +14,6 @@ export async function freePort(): Promise<number> {
   }
 }
 
-/** Picks a random loopback address and a random free port, which a web page cannot find by scanning. */
-export async function hiddenEndpoint(): Promise<{ host: string; port: number }> {
-  const host = `127.${randomInt(1, 255)}.${randomInt(256)}.${randomInt(256)}`;
-  const port = randomInt(PORTS.first, PORTS.last);
-  return (await reservePort(port)) ? { host, port } : hiddenEndpoint();
-}
-
 /**
  * Keeps other processes from choosing a port until this one exits, and returns false if it is in use or reserved.
  * A probe alone is not enough, because a port looks free until its server listens, and again while that restarts.

@@ -31,7 +31,7 @@ async function forward(call: unknown): Promise<string> {
   if (typeof method !== "string" || !ALLOWED_METHODS.some((pattern) => pattern.test(method)))
     return JSON.stringify({
       ...envelope,
-      error: { code: -32_601, message: "Method not found on a light market" },
+      error: { code: -32_601, message: "Method not found on a local market" },
     });
   const chain = connect(IPC_SOCKET).setEncoding("utf8");
   chain.write(JSON.stringify({ ...envelope, method, params }));

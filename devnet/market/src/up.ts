@@ -190,10 +190,10 @@ async function openChain(options: UpOptions, deployerKey: Hex) {
   return { rpcUrl: url, deployment };
 }
 
-async function startLocalChain({ state, mode, signal }: UpOptions): Promise<string> {
+async function startLocalChain({ state, signal }: UpOptions): Promise<string> {
   const { rpcUrl } = await startChain({
     logFile: state.path("chain.log"),
-    proxy: mode === "light" ? "private-rpc.ts" : "origin-proxy.ts",
+    isPrivate: true,
     statesFolder: state.path("chain-states"),
     signal,
     onStarted: (process) => {

@@ -11,53 +11,29 @@ import { stopProcess } from "../src/processes.ts";
 import { staticSite } from "../src/static-site.ts";
 
 const CALL = JSON.stringify({ jsonrpc: "2.0", id: 1, method: "eth_chainId", params: [] });
-const UPGRADE = {
-  connection: "upgrade",
-  upgrade: "websocket",
-  "sec-websocket-version": "13",
-  "sec-websocket-key": Buffer.alloc(16).toString("base64"),
-};
 
 async function statusOf(url: string, headers: Record<string, string>, body?: string): Promise<number> {
   const sent = request(url, { method: body ? "POST" : "GET", headers, agent: false }).end(body);
-  const [answer] = await Promise.race([once(sent, "response"), once(sent, "upgrade")]);
+  const [answer] = await once(sent, "response");
   answer.socket.destroy();
   return answer.statusCode;
 }
 
-describe("a local market without a secret", () => {
-  it("serves its chain to programs, local pages and wallets, but not to websites", async (t) => {
+describe("a local market", () => {
+  it("serves its chain only to those who have the secret", async (t) => {
     const started: DetachedProcess[] = [];
     t.after(() => Promise.all(started.map((one) => stopProcess(one))));
     const statesFolder = scratchFolder();
     const { rpcUrl } = await startChain({
       logFile: join(statesFolder, "log"),
       statesFolder,
-      proxy: "origin-proxy.ts",
+      isPrivate: true,
       onStarted: (one) => started.push(one),
     });
-    const statusesFor = async (origin: string) => [
-      await statusOf(rpcUrl, { origin, "content-type": "application/json" }, CALL),
-      await statusOf(rpcUrl, { origin, ...UPGRADE }),
-    ];
-    for (const origin of ["http://localhost:3000", "http://127.0.0.1:1", "chrome-extension://wallet"])
-      assert.deepEqual(await statusesFor(origin), [200, 101], origin);
-    for (const origin of [
-      "https://site.test",
-      "null",
-      "http://localhost.site.test",
-      "http://127.0.0.1.site.test",
-    ])
-      assert.deepEqual(await statusesFor(origin), [403, 403], origin);
-
-    const socket = new WebSocket(rpcUrl.replace("http", "ws"));
-    await once(socket, "open");
-    socket.send(CALL);
-    assert.match((await once(socket, "message"))[0].data, /"0x7a69"/);
-    socket.close();
-    assert.equal(await rpc(rpcUrl, "anvil_getAutomine", []), true);
-    await stopProcess(started[0] ?? assert.fail());
-    await assert.rejects(rpc(rpcUrl, "eth_chainId", []), /fetch failed/);
+    const { origin } = new URL(rpcUrl);
+    for (const url of [origin, `${origin}/guess`, `${rpcUrl}0`]) assert.equal(await statusOf(url, {}, CALL), 403);
+    assert.equal(await statusOf(rpcUrl, {}, CALL), 200);
+    await assert.rejects(rpc(rpcUrl, "anvil_getAutomine", []), /not found/);
   });
 
   it("withholds its key from a website whose name resolves to loopback", async (t) => {

@@ -1,6 +1,6 @@
 import { once } from "node:events";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
+import { createServer, type IncomingMessage } from "node:http";
+import { type AddressInfo, isIP } from "node:net";
 import { DekuperError } from "@dekuper/protocol";
 
 /** The data that the daemon serves over HTTP: whether it accepts orders, its metrics, and its state. */
@@ -21,6 +21,8 @@ export async function startHttpServer(
   const server = createServer((request, response) => {
     const send = ({ code, type, body }: HttpResponse) =>
       response.writeHead(code, { "content-type": type }).end(body);
+    if (isRebound(request))
+      return send({ code: 403, type: "text/plain", body: "on loopback, ask for localhost or an IP address\n" });
     handleRequest(request.url ?? "/", source).then(send, (error: unknown) =>
       send({ code: 500, type: "text/plain", body: `${String(error)}\n` }),
     );
@@ -37,6 +39,13 @@ export async function startHttpServer(
         server.closeAllConnections();
       }),
   };
+}
+
+/** A website can point its own name at loopback, and then read these pages as if they were its own. */
+function isRebound({ headers, socket }: IncomingMessage): boolean {
+  if (!/^((::ffff:)?127\.|::1$)/.test(socket.localAddress ?? "")) return false;
+  const name = URL.parse(`http://${headers.host ?? "localhost"}`)?.hostname ?? "";
+  return name !== "localhost" && !name.startsWith("[") && isIP(name) === 0;
 }
 
 interface HttpResponse {

@@ -18,10 +18,10 @@ const server = await startHttpServer("127.0.0.1", 0, source);
 after(() => server.stop());
 
 /** Also paths that `fetch` would mend. */
-function get(path: string): Promise<{ code: number; type: string; body: string }> {
+function get(path: string, headers = {}): Promise<{ code: number; type: string; body: string }> {
   return new Promise((resolve, reject) => {
     const { hostname, port } = new URL(server.url);
-    const sent = request({ hostname, port, path, agent: false }, async (response) => {
+    const sent = request({ hostname, port, path, headers, agent: false }, async (response) => {
       const { statusCode: code = 0, headers } = response;
       resolve({ code, type: headers["content-type"] ?? "", body: await text(response) });
     });
@@ -33,6 +33,13 @@ describe("the daemon's HTTP server", () => {
   it("lives", async () => {
     assert.deepEqual(await get("/healthz"), { code: 200, type: "text/plain", body: "ok\n" });
     assert.equal((await get("/healthz?verbose=1")).code, 200);
+  });
+
+  it("refuses a website whose name resolves to loopback", async () => {
+    for (const host of ["site.test", "localhost.site.test:9464", "127.0.0.1.site.test"])
+      assert.equal((await get("/status", { host })).code, 403, host);
+    for (const host of ["localhost:9464", "127.0.0.1", "[::1]:9464"])
+      assert.equal((await get("/status", { host })).code, 200, host);
   });
 
   it("is ready, or says why not; it lives all the same", async () => {
