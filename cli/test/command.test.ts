@@ -354,16 +354,16 @@ describe("dekuper", () => {
       );
     });
 
-    it("warns that retiring strands results, before it asks for confirmation", async () => {
+    it("does not retire a node that may hold results, even with --yes", async () => {
       const key = await market.write("retiring", await market.newAccount());
-      const { stderr } = await market.run(["node", "retire", market.node.address, "--key", key]);
-      assert.match(stderr.replace(/\s+/g, " "), /results that they have not fetched.*needs a confirmation/);
+      const { stderr } = await market.run(["node", "retire", market.node.address, "--key", key, "--yes"]);
+      assert.match(stderr.replace(/\s+/g, " "), /results that they have not fetched.*add --abandon/);
     });
 
     it("withdraws and retires only with the owner's key", async () => {
       assert.match((await errorOf("node", "withdraw", "all")).message, /needs the key of the node's owner/);
       const key = await market.write("stranger", await market.newAccount());
-      const refused = await errorOf("node", "retire", market.node.address, "--key", key, "--yes");
+      const refused = await errorOf("node", "retire", market.node.address, "--key", key, "--yes", "--abandon");
       assert.equal(refused.code, "NOT_ALLOWED");
     });
   });

@@ -6,7 +6,7 @@ import { TestMarket } from "../kit/market.ts";
 import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 
-it("`node retire` refuses while consumers would lose something, unless it gets --yes", async () => {
+it("`node retire` refuses while consumers would lose something, unless it gets --abandon", async () => {
   await using network = await TestMarket.open({ mode: "light", providers: 1 });
   const { user } = network;
   const { operator, nodeDir } = network.provider(0);
@@ -23,15 +23,16 @@ it("`node retire` refuses while consumers would lose something, unless it gets -
 
   const run = await network.start({ script: `echo begun; ${HOLD}` });
   await network.untilLogged(run, "begun");
-  assert.match(await retire(), /from 1 running lease\..*add --yes/);
+  assert.match(await retire(), /from 1 running lease\..*add --abandon/);
 
   await network.release(run);
   await network.until(run, ({ kind }) => kind === "over");
   await until("only the result is left", async () =>
-    /from 1 unfetched result.*add --yes/.test(await retire()),
+    /from 1 unfetched result.*add --abandon/.test(await retire()),
   );
+  assert.match(await retire("--yes"), /add --abandon/);
   assert.equal(await isRetired(), false);
 
-  assert.match(await retire("--yes"), /from 1 unfetched result/);
+  assert.match(await retire("--yes", "--abandon"), /from 1 unfetched result/);
   assert.equal(await isRetired(), true);
 });

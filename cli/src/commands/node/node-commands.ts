@@ -163,6 +163,7 @@ const ownNodeCommands: readonly CommandDefinition[] = [
   {
     usage: "retire <node>",
     about: "remove a node from the market for ever; needs the owner's --key",
+    options: [["--abandon", "retire it although consumers may lose runs or results"]],
     load: async () => (await import("./retire.ts")).retire,
   },
   {

@@ -13,12 +13,14 @@ import type { Handler } from "../../context/handler.ts";
 
 /** The daemon may be gone, or in a thief's hands. */
 const DAEMON_TIMEOUT_MS = 10_000;
+const UNKNOWN_LOSS =
+  "Consumers cannot connect to a retired node, so they lose its current runs and any results that they have not fetched.";
 
 /**
- * `dekuper node retire NODE`: removes a node from the market permanently. Requires the owner's key. Without `--yes`, it
- * refuses while consumers would lose runs or results.
+ * `dekuper node retire NODE`: removes a node from the market permanently. Requires the owner's key. Without `--abandon`, it
+ * refuses while consumers would lose runs or results. If the daemon does not say, only somebody at a terminal can agree.
  */
-export const retire: Handler = async (context, [text = ""]) => {
+export const retire: Handler<{ abandon?: boolean }> = async (context, [text = ""], { abandon }) => {
   const { market, owner } = await context.ownersMarket();
   const node = readAddress(text, "node");
   context.progress.step("asking the node what it still holds");
@@ -29,18 +31,13 @@ export const retire: Handler = async (context, [text = ""]) => {
       context.out.warn(`The daemon did not say what it holds. ${error.message}`);
     });
   const loss = status && describeRetirementLoss(status);
-  if (loss !== undefined && !context.options.yes)
-    throw new DekuperError("WRONG_STATE", loss, {
-      hint: "Run `dekuper node drain`, and try again later. If its key is stolen, add --yes to retire it now.",
+  const risk = loss ?? (status?.unfetched === undefined ? UNKNOWN_LOSS : undefined);
+  if (risk !== undefined && !abandon && (loss !== undefined || !context.isAttended))
+    throw new DekuperError("WRONG_STATE", risk, {
+      hint: "Run `dekuper node drain`, and try again later. If its key is stolen or its daemon is gone, add --abandon.",
     });
-  if (loss !== undefined) context.out.warn(loss);
-  else if (status?.unfetched !== undefined)
-    context.out.note("It has no runs and no unfetched results. Consumers lose any volumes that it stores.");
-  else
-    context.out.warn(
-      "Consumers cannot connect to a retired node, so they lose its current runs and any results that they have not fetched. " +
-        "Unless its key is stolen, run `dekuper node drain` first, and give them time.",
-    );
+  if (risk !== undefined) context.out.warn(risk);
+  else context.out.note("It has no runs and no unfetched results. Consumers lose any volumes that it stores.");
   await context.confirm(`Remove ${node} from the market for ever?`);
   context.progress.step("retiring the node");
   const sent = await market.retire(node);
