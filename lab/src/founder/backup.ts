@@ -13,7 +13,7 @@ const NOT_COPIED: readonly string[] = [LAB_FILES.chain, LAB_FILES.locks, LAB_FIL
 const UNFINISHED = /\.(draft|part|new)$/;
 
 /** `dekuper market backup FILE`: works whether or not the server runs. */
-export const backup: Handler<{ encrypt?: boolean }> = async (context, [typed = ""], { encrypt = false }) => {
+export const backup: Handler<{ encrypt?: boolean }> = async (context, [typed = ""], { encrypt = true }) => {
   const { env, progress, signal } = context;
   const file = resolve(typed);
   const lab = await findLab(context);
@@ -41,7 +41,7 @@ export const backup: Handler<{ encrypt?: boolean }> = async (context, [typed = "
       out.warningParagraph(
         encrypt
           ? "Nobody can restore it without its password. Keep both on other machines, and apart."
-          : "The file holds the founder's keys, unencrypted: whoever reads it controls the lab. Keep it private, and on another machine, or add --encrypt.",
+          : "The file holds the founder's keys, unencrypted: whoever reads it controls the lab. Keep it private, and on another machine.",
       );
     },
   };

@@ -104,7 +104,8 @@ it("a lab on its own chain", async (t) => {
 
   await t.test("is backed up into a private file while it serves", async () => {
     later = await invite(user, "bob");
-    await jsonHere(user, "market", "backup", file);
+    assert.match((await failure(user, "market", "backup", file)).message, /needs a password/);
+    await jsonHere(user, "market", "backup", file, "--no-encrypt");
     assert.equal(statSync(file).mode & 0o077, 0);
     assert.match((await failure(user, "market", "backup", file)).message, /exists already/);
   });
@@ -141,7 +142,7 @@ it("a lab on its own chain", async (t) => {
 
   await t.test("moves to a new machine by a backup of the stopped lab", async (t) => {
     await service.stop();
-    await jsonHere(user, "market", "backup", user.path("last.tar"));
+    await jsonHere(user, "market", "backup", user.path("last.tar"), "--no-encrypt");
     const next = newFounder(t).user;
     const { code, seen } = await askHere(["market", "restore", user.path("last.tar")], {
       ...next,
@@ -154,7 +155,7 @@ it("a lab on its own chain", async (t) => {
 
   await t.test("neither serves nor backs up an empty chain if its database is lost", async () => {
     rmSync(join(folder, "chain/data"), { recursive: true });
-    for (const args of [["serve"], ["backup", user.path("empty.tar")]])
+    for (const args of [["serve"], ["backup", user.path("empty.tar"), "--no-encrypt"]])
       assert.match((await failure(user, "market", ...args)).message, /lost the market's contracts/);
   });
 });
@@ -187,7 +188,7 @@ it("a lab on an existing chain waits for its key's coin, and keeps the founder's
   ];
   assert.doesNotMatch(JSON.stringify(shown), /SECRET/);
   assert.equal(existsSync(join(folder, "chain")), false);
-  await jsonHere(plain, "market", "backup", user.path("lab.tar"));
+  await jsonHere(plain, "market", "backup", user.path("lab.tar"), "--no-encrypt");
   await jsonHere(plain, "market", "restore", user.path("lab.tar"));
   assert.equal(await members(plain), "ada active 7000000");
 });

@@ -61,7 +61,7 @@ it("a market on a lab's chain", async (t) => {
       `echo at $((6 * 7)); read line; touch ${GO}`,
     );
     await shell.until(/at 42/);
-    await jsonHere(founder, "market", "backup", user.path("lab.tar"));
+    await jsonHere(founder, "market", "backup", user.path("lab.tar"), "--no-encrypt");
     await fixture.stop();
     await until("a daemon that misses the chain", async () => /chain/.test(await readiness()));
     shell.type("\n");
