@@ -39,6 +39,26 @@ it("tune --check takes test rows, shows a whole example, and names both answers 
   assert.match(stderr, /warning: The column "title".*--text '\{text\}\\n\{title\}'.*--ignore title/s);
 });
 
+it("tune stops at an open question, even with --yes, until it is answered or allowed", async () => {
+  const table = `text,label,title\n${rows.map((_, at) => `Row ${at},${at % 2},My title ${at}\n`).join("")}`;
+  const stateDir = scratchFolder({ "a.csv": table });
+  // The model is looked at only after the data.
+  const later = ["--eject", join(stateDir, "task"), "--model", "not a model"];
+  const tune = async (...flags: string[]) =>
+    JSON.parse(
+      (await runHere(["tune", join(stateDir, "a.csv"), "--yes", "--json", ...later, ...flags], { stateDir }))
+        .stdout,
+    ).error;
+  const { code, message, hint } = await tune();
+  assert.equal(code, "LAUNCH_REFUSED");
+  assert.match(`${message} ${hint}`, /--ignore title.*--allow unused-column/s);
+  for (const answer of [
+    ["--ignore", "title"],
+    ["--allow", "unused-column"],
+  ])
+    assert.match((await tune(...answer)).message, /not a model/);
+});
+
 it("a run of 0.5.0 resumes with the rows that it had, and a later one gets no other flags", async () => {
   const stateDir = scratchFolder({
     "a.txt": rows.map((_, at) => `Paragraph ${at} has\ntwo lines.\n\n`).join(""),

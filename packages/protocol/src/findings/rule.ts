@@ -4,6 +4,8 @@ export interface FindingRule {
   readonly consequence: "refuse" | "ask";
   /** A task file may override a finding about the `task`, but never one about `access` to the user's files, logins or trust. */
   readonly about: "task" | "access";
+  /** Set if only the running script can find it. The pod hears of its override through `ALLOWED_FINDINGS`. */
+  readonly isInPod?: true;
   /** What was found, as one sentence for the manual. */
   readonly summary: string;
 }

@@ -1,4 +1,24 @@
 import type { FindingRules } from "./rule.ts";
 
 /** Findings of `dekuper tune` and `dekuper.torch`. */
-export const TRAINING_FINDINGS = {} as const satisfies FindingRules;
+export const TRAINING_FINDINGS = {
+  "unused-column": {
+    consequence: "ask",
+    about: "task",
+    summary: "`tune` would train without a column that seems to matter.",
+  },
+  "schedule-not-passed": {
+    consequence: "refuse",
+    about: "task",
+    isInPod: true,
+    summary:
+      "The optimizer has a schedule that `dekuper.torch.across` was not given. This ends the script at its start.",
+  },
+  "frozen-changed": {
+    consequence: "refuse",
+    about: "task",
+    isInPod: true,
+    summary:
+      "`dekuper.torch` would resume on other frozen weights than it has trained on. This ends the script at its start.",
+  },
+} as const satisfies FindingRules;

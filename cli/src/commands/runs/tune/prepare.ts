@@ -10,14 +10,16 @@ import {
   planRecipe,
   type RecipeTask,
   recipeTaskOf,
+  settleFindings,
+  type TaskWarning,
 } from "@dekuper/client/internal";
 import { indexHostsOf, readHubLoginForInputs } from "@dekuper/client/node/internal";
 import { isDekuperError } from "@dekuper/protocol";
 import { plainText, slugify } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../../../context/context.ts";
-import { confirm } from "../../../output/prompt.ts";
 import { type Field, formatFields } from "../../../output/table.ts";
 import type { Terminal } from "../../../output/terminal.ts";
+import { findingOptionsOf } from "../../../runs/findings.ts";
 import { gpuListingsOf } from "../gpus.ts";
 import { checkDataAt } from "./data-on-disk.ts";
 import type { TuneFlags } from "./flags.ts";
@@ -36,7 +38,13 @@ function noteFields(out: Terminal, fields: readonly Field[]): void {
   );
 }
 
-/** Throws `DATA_INVALID`, after showing how the data was read. */
+const questionsOf = ({ questions, ignoredColumns }: CheckedData): TaskWarning[] =>
+  questions.map((question) => ({
+    kind: "unused-column",
+    message: `${question.message}\n${plainText(hintFor(question, ignoredColumns))}`,
+  }));
+
+/** Throws `DATA_INVALID`, after showing how the data was read. Only a check or a dry run prints its open questions. */
 export async function requireGoodData(
   context: CommandContext,
   path: string,
@@ -47,11 +55,12 @@ export async function requireGoodData(
   const data = await checkDataAt(context, path, flags, folder);
   const objection = objectionTo(data, flags.skipBadRows);
   if (!flags.check || objection) noteFields(out, dataFields(data));
-  for (const warning of data.warnings) {
-    const question = data.questions.find(({ message }) => message === warning);
-    if (warning === objection?.message) continue;
-    out.warn(question ? `${warning}\n${plainText(hintFor(question, data.ignoredColumns))}` : warning);
-  }
+  const others = data.warnings.filter(
+    (warning) => !data.questions.some(({ message }) => message === warning),
+  );
+  const asked = flags.check || flags.dryRun ? questionsOf(data).map(({ message }) => message) : [];
+  for (const warning of [...others, ...asked])
+    if (!objection || !warning.startsWith(objection.message)) out.warn(warning);
   if (objection) throw objection;
   if (data.rows.bad > 0) out.warn(`Skipping ${counted(data.rows.bad, "row")}:\n${describeBadRows(data)}`);
   return data;
@@ -62,12 +71,12 @@ export async function prepareRecipe(
   path: string,
   flags: TuneFlags,
   folder: string,
+  isResumed = false,
 ): Promise<Pick<RecipeTask, "task"> & { readonly data: CheckedData }> {
   const { out, env, signal } = context;
   const data = await requireGoodData(context, path, flags, folder);
-  // A script has had the warning, and must keep working.
-  if (data.questions.length > 0 && out.isInteractive && flags.eject === undefined && !flags.dryRun)
-    await confirm(out, "Train on the rows as shown?", Boolean(context.options.yes), signal);
+  // A resumed run must get the rows that it had, so its questions are settled.
+  if (!flags.dryRun && !isResumed) await settleFindings(questionsOf(data), findingOptionsOf(context));
   const market = await context.readMarket().catch((error: unknown) => {
     // The code can be had without a market.
     if (flags.eject === undefined || !isDekuperError(error, "NETWORK_UNKNOWN")) throw error;

@@ -65,7 +65,7 @@ async function launch(
     ...flags,
     ...(isSameModel && { model: `${earlier.MODEL}@${earlier.MODEL_REVISION}` }),
   };
-  const { task, data } = await prepareRecipe(context, path, pinned, folder);
+  const { task, data } = await prepareRecipe(context, path, pinned, folder, earlier !== undefined);
   const changes = earlier
     ? changesSince(earlier, withEnvFlags(task, flags.env ?? [], context.env).env as typeof task.env)
     : [];

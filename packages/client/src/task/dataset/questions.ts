@@ -24,6 +24,8 @@ const KEPT_LENGTH = 200;
 const BOILERPLATE_LENGTH = 400;
 const YES = /^(true|1(\.0)?|yes)$/i;
 const NO = /^(false|0(\.0)?|no|-1)$/i;
+/** A few small values alone may as well be a topic or a difficulty. */
+const NAMES_RATING = /label|score|rating|quality|reward|stars|helpful|correct|approved|accepted/;
 
 export interface Question {
   readonly about: "input" | "options" | "rating" | "label" | "preference-pairs";
@@ -181,14 +183,17 @@ function findingOf(
   // One number may be an id, but a list of them is data, such as the operands of a sum.
   const isNumberList = isSpaced && shareOf(seen, ({ text }) => text.split(/\s+/).every(isNumber)) >= 0.9;
   if (kind === "chat" && content === "code" && isNumberList && !isCopy) return "input";
+  const mayRate = kind === "chat" && (NAMES_RATING.test(foldName(column)) || tellsApart(seen));
   if (kind === "chat" && content === "number")
-    return shareOf(seen, ({ text }) => /^-?\d{1,2}\.\d*[1-9]/.test(text)) > 0.5 ? "rating" : undefined;
+    return mayRate && shareOf(seen, ({ text }) => /^-?\d{1,2}\.\d*[1-9]/.test(text)) > 0.5
+      ? "rating"
+      : undefined;
   if (content === "constant") return kind === "chat" && isPhrase && !isCopy ? "input" : undefined;
   // Only a one-word answer is like a label. A column that follows longer ones may well rate them.
   const isLabelLike = kind !== "chat" || seen.every(({ output }) => !output.includes(" "));
   if (content !== "category" || kind === "text" || (isLabelLike && restatesOutput(seen, facts)))
     return undefined;
-  if (kind === "chat" && distinct.size <= (isNumeric ? 11 : 3) && !isPhrase) return "rating";
+  if (mayRate && distinct.size <= (isNumeric ? 11 : 3) && !isPhrase) return "rating";
   if (tellsApart(seen) || (isPhrase && !isCopy)) return "input";
   return isLabelGuessed ? "label" : undefined;
 }

@@ -46,11 +46,21 @@ describe("an unused column", () => {
         }),
       ],
       ["input x", (n) => ({ prompt: `Sum ${n}: add a and b`, x: `${n + 40} 7.5`, answer: n + 47.5 })],
-      ["rating x", (n) => ({ ...pair(n), x: n % 5 })],
+      ["rating x", (n) => ({ prompt: `Say ${n >> 1}, please`, answer: `It is ${n}`, x: n % 5 })],
       ["label x", (n) => ({ text: `Tweet ${n}`, target: n % 3, x: n % 2 ? "for" : "against" })],
       ["options A,B", (n) => ({ question: `Quiz ${n}`, A: n, B: n + 1, answer: "AB"[n % 2] })],
     ] as [string, (n: number) => object][])
       assert.deepEqual(await asked(make), [wanted]);
+  });
+
+  it("of a few values is taken for a rating only if its name says so too", async () => {
+    const others = (n: number) => ({
+      type: n % 2 ? "Adversarial" : "Plain",
+      level: n % 5,
+      seconds: n + 0.25,
+    });
+    assert.deepEqual(await asked((n) => ({ ...pair(n), ...others(n) })), []);
+    assert.deepEqual(await asked((n) => ({ ...pair(n), Helpfulness: n % 5 })), ["rating Helpfulness"]);
   });
 
   it("is noticed if only a late row fills it", async () => {
@@ -61,7 +71,7 @@ describe("an unused column", () => {
     );
   });
 
-  it("only warns, so that scripts keep working, and is silent once it is ignored", async () => {
+  it("passes the check with a question, and is silent once it is ignored", async () => {
     const source = records((n) => ({ ...review(n), title: `A title for ${n}` }));
     const [data, ignoring] = [await check(source), await check(source, { ignore: ["Title"] })];
     assert.deepEqual([objectionTo(data), data.warnings.length], [undefined, 1]);
