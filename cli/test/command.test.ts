@@ -363,7 +363,15 @@ describe("dekuper", () => {
     it("withdraws and retires only with the owner's key", async () => {
       assert.match((await errorOf("node", "withdraw", "all")).message, /needs the key of the node's owner/);
       const key = await market.write("stranger", await market.newAccount());
-      const refused = await errorOf("node", "retire", market.node.address, "--key", key, "--yes", "--abandon");
+      const refused = await errorOf(
+        "node",
+        "retire",
+        market.node.address,
+        "--key",
+        key,
+        "--yes",
+        "--abandon",
+      );
       assert.equal(refused.code, "NOT_ALLOWED");
     });
   });

@@ -195,7 +195,8 @@ it("a lab shares two workstations, and has everything after a power cut", {
     await until("the last payment", async () => BigInt((await member.json("account show")).prepaid) === 0n);
     const { free } = await member.json("account show");
     await founder.run("echo a long enough password > password");
-    for (const line of next("The founder")) await founder.run(`export DEKUPER_PASSWORD_FILE=password; ${line}`);
+    for (const line of next("The founder"))
+      await founder.run(`export DEKUPER_PASSWORD_FILE=password; ${line}`);
     await until("a refusal", async () => /member/.test(await member.run("dekuper plan -- true || true")));
     assert.match(await member.run(`! ${train}`), /member/);
     await member.run(`dekuper fetch ${moved} --to ../again`);

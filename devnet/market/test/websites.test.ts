@@ -31,7 +31,8 @@ describe("a local market", () => {
       onStarted: (one) => started.push(one),
     });
     const { origin } = new URL(rpcUrl);
-    for (const url of [origin, `${origin}/guess`, `${rpcUrl}0`]) assert.equal(await statusOf(url, {}, CALL), 403);
+    for (const url of [origin, `${origin}/guess`, `${rpcUrl}0`])
+      assert.equal(await statusOf(url, {}, CALL), 403);
     assert.equal(await statusOf(rpcUrl, {}, CALL), 200);
     await assert.rejects(rpc(rpcUrl, "anvil_getAutomine", []), /not found/);
   });

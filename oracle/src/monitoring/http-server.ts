@@ -22,7 +22,11 @@ export async function startHttpServer(
     const send = ({ code, type, body }: HttpResponse) =>
       response.writeHead(code, { "content-type": type }).end(body);
     if (isRebound(request))
-      return send({ code: 403, type: "text/plain", body: "on loopback, ask for localhost or an IP address\n" });
+      return send({
+        code: 403,
+        type: "text/plain",
+        body: "on loopback, ask for localhost or an IP address\n",
+      });
     handleRequest(request.url ?? "/", source).then(send, (error: unknown) =>
       send({ code: 500, type: "text/plain", body: `${String(error)}\n` }),
     );

@@ -70,9 +70,24 @@ class CheckpointTest(ClusterTest):
         self.assertLess(sum(map(os.path.getsize, self.checkpoint_files())), 512 * 512)
         self.assert_same_model(self.start(fine_tuning_script()), self.start(fine_tuning_script(), providers=0))
 
-    def test_a_changed_frozen_base_model_is_logged(self):
+    def test_a_changed_frozen_base_model_ends_the_script_unless_it_is_allowed(self):
         self.start(fine_tuning_script(stop_at=4)).exit_codes()
-        self.start(fine_tuning_script(seed=1)).wait_for("the frozen 0.weight is not saved, and differs")
+        refused = self.start(fine_tuning_script(seed=1))
+        self.assertEqual(refused.exit_codes(), [1])
+        self.assertRegex(refused.log(), "frozen 0.weight is not saved, and differs.*--allow frozen-changed")
+
+        def allowed():
+            os.environ["ALLOWED_FINDINGS"] = "frozen-changed"
+            return fine_tuning_script(seed=1)()
+
+        self.assertEqual(self.start(allowed).exit_codes(), [0])
+
+    def test_a_schedule_that_would_not_be_saved_is_refused(self):
+        net = nn.Linear(4, 1)
+        optimizer = torch.optim.SGD(net.parameters(), 1)
+        torch.optim.lr_scheduler.StepLR(optimizer, 2)
+        with self.assertRaisesRegex(dekuper.torch.TrainingError, "scheduler=.*--allow schedule-not-passed"):
+            dekuper.torch.across(net, optimizer, [0], steps=4)
 
     def test_training_continues_during_a_background_save_without_altering_it(self):
         def train():

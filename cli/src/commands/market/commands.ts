@@ -50,7 +50,10 @@ export const marketCommands: readonly CommandDefinition[] = [
   {
     usage: "backup <file>",
     about: "save your lab with its keys, while it runs",
-    options: [["--encrypt", "encrypt it with a password, in the format of age (the default)"], ["--no-encrypt", "store the founder's keys in the clear"]],
+    options: [
+      ["--encrypt", "encrypt it with a password, in the format of age (the default)"],
+      ["--no-encrypt", "store the founder's keys in the clear"],
+    ],
     more: "The password is asked for, or read from the file that DEKUPER_PASSWORD_FILE names.",
     load: labHandlerLoader("market backup"),
   },

@@ -37,7 +37,8 @@ export const retire: Handler<{ abandon?: boolean }> = async (context, [text = ""
       hint: "Run `dekuper node drain`, and try again later. If its key is stolen or its daemon is gone, add --abandon.",
     });
   if (risk !== undefined) context.out.warn(risk);
-  else context.out.note("It has no runs and no unfetched results. Consumers lose any volumes that it stores.");
+  else
+    context.out.note("It has no runs and no unfetched results. Consumers lose any volumes that it stores.");
   await context.confirm(`Remove ${node} from the market for ever?`);
   context.progress.step("retiring the node");
   const sent = await market.retire(node);

@@ -124,7 +124,14 @@ describe("a spending key", () => {
     for (const [, advised = ""] of rotated.stderr.matchAll(/`dekuper (.*?)`/g))
       await dekuper(...advised.split(" "));
     assert.equal((await node.market.node(node.address)).owner, account.address);
-    await dekuper("node", "retire", node.address, "--abandon", "--key", rotated.json<{ file: string }>().file);
+    await dekuper(
+      "node",
+      "retire",
+      node.address,
+      "--abandon",
+      "--key",
+      rotated.json<{ file: string }>().file,
+    );
     const [{ taskId }] = await dekuper<[{ taskId: Hex }]>("list");
     const edited = await market.task("before", "true");
     assert.match((await market.run(["run", edited, ...own])).stderr, /before is still running/);

@@ -1,8 +1,9 @@
 import type { TaskFile } from "@dekuper/protocol";
+import { findingRuleOf } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
 import type { FindingOptions } from "../model/findings.ts";
 import { checkedTrustOption, mergeProviderChoices } from "../model/provider-choice.ts";
-import type { PreparedTask } from "../task/task.ts";
+import { encryptSpecForOrder, type PreparedTask } from "../task/task.ts";
 import type { AccountSigner } from "./account.ts";
 import type { SupervisorEvent } from "./events.ts";
 import type { ControllerSettings } from "./managed/proposal.ts";
@@ -92,18 +93,24 @@ export function withUserConsent(
 ): Submission {
   const { allow } = options;
   const trust = checkedTrustOption(options.trust);
-  if (trust === undefined && allow === undefined) return submission;
   return {
     ...submission,
     load: async (access, salt) => {
       const task = await submission.load(access, salt);
-      return {
+      return withOverridesForPod(access, {
         ...task,
         ...(trust && { choice: mergeProviderChoices(task.choice, { trust }) }),
         ...(allow && { allow: [...(task.allow ?? []), ...allow] }),
-      };
+      });
     },
   };
+}
+
+async function withOverridesForPod({ key }: AccountSigner, task: PreparedTask): Promise<PreparedTask> {
+  const kinds = new Set(task.allow?.filter((kind) => findingRuleOf(kind)?.isInPod));
+  if (kinds.size === 0) return task;
+  const env = { ...task.spec.env, ALLOWED_FINDINGS: [...kinds].sort().join(",") };
+  return { ...task, ...(await encryptSpecForOrder(key, { ...task.spec, env }, task.prepaid)) };
 }
 
 export const reportMessage = async (

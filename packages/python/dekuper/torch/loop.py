@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Generic, TypeVar
 
 import torch
 
 from dekuper.torch.data import ResumableBatches
-from dekuper.torch.errors import TrainingError
+from dekuper.torch.errors import TrainingError, refuse_unless_allowed
 from dekuper.torch.syncs import SyncStats
 from dekuper.torch.tensors import ceil_div
 from dekuper.torch.training import Training, require_positive_integers
@@ -135,6 +134,8 @@ def across(
     if isinstance(scheduler, torch.optim.lr_scheduler.ReduceLROnPlateau):
         raise TrainingError("ReduceLROnPlateau does not count steps. Pass it as state={'plateau': scheduler}.")
     if scheduler is None and not state and "initial_lr" in optimizer.param_groups[0]:
-        warnings.warn("Pass scheduler= to across(), or the schedule neither follows the run nor resumes.", stacklevel=2)
+        refuse_unless_allowed(
+            "schedule-not-passed", "Pass scheduler= to across(), or the schedule neither follows the run nor resumes."
+        )
     training = Training(model, {**(state or {}), "optimizer": optimizer}, scheduler, steps, sync_every)
     return Loop(training, data, accumulate)

@@ -11,8 +11,8 @@ from typing import Any
 import torch
 
 from dekuper.torch.archive import Packer, TensorPlaceholder, Unpacker
-from dekuper.torch.errors import TrainingError
-from dekuper.torch.ranks import RankGroup, log_line
+from dekuper.torch.errors import TrainingError, refuse_unless_allowed
+from dekuper.torch.ranks import RankGroup
 from dekuper.torch.tensors import in_memory_order, is_plain_tensor, is_sharded, local_size_bytes, local_tensor
 
 ZERO_OPTIMIZER_ADVICE = (
@@ -131,13 +131,14 @@ class TrainingState:
             except (KeyError, RuntimeError, ValueError) as cause:
                 raise _mismatch_error(name) from cause
 
-    def warn_if_frozen_changed(self, checksums: Mapping[str, int]) -> None:
-        for name, checksum in checksums.items():
-            if self.frozen_checksums.get(name, checksum) != checksum:
-                log_line(
-                    f"the frozen {name} is not saved, and differs from the last start's. Load or seed it the same way"
+    def require_same_frozen(self, checksums: Mapping[str, int]) -> None:
+        """Compares the frozen tensors with those of a checkpoint. A checksum of 0 may be that of a sharded one."""
+        for name, saved in checksums.items():
+            if saved and self.frozen_checksums.get(name, 0) not in (0, saved):
+                refuse_unless_allowed(
+                    "frozen-changed",
+                    f"The frozen {name} is not saved, and differs from the last start's. Load or seed it the same way.",
                 )
-                return
 
     def _names_to_load(self, only_model: bool) -> list[str]:
         return ["model"] if only_model else ["model", *self._components]

@@ -258,8 +258,9 @@ class Training:
             return {}
         unpacker = Unpacker(folder, ranks)
         self.is_finished = header["loop"] > self.loop_index
+        if not self.is_finished:
+            ranks.compute_on_rank_zero(partial(self._training_state.require_same_frozen, header["frozen"]))
         if header["processes"] == ranks.size and not self.is_finished:
-            self._training_state.warn_if_frozen_changed(header["frozen"])
             with ranks.propagate_errors():
                 rank_state, syncs = read_object(folder, f"rank{ranks.rank}")
             self.restored_state = unpacker.unpack(rank_state, allocate_on_cpu, is_rank_local=True)

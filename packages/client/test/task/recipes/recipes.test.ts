@@ -184,10 +184,11 @@ for (const kind of ["chat", "labelled-text", "labelled-images"] as const)
       .join("\n")
       .matchAll(/^from (\w+) import/gm))
       assert.equal(`${module}.py` in files, `${module}.py` in RECIPE_SOURCES, module);
+    assert.equal(task.env.USE_HUB_KERNELS, "0");
     for (const [name, value] of Object.entries(task.env)) {
       assert.ok(!isSecret(name, value), name);
       assert.ok(
-        /^(RECIPE|HF_|OMP_|TORCH_)/.test(name) || Object.values(files).join().includes(`"${name}"`),
+        /^(RECIPE|HF_|USE_HUB_|OMP_|TORCH_)/.test(name) || Object.values(files).join().includes(`"${name}"`),
         name,
       );
     }
