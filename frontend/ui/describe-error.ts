@@ -11,7 +11,7 @@ export function isRejectedByUser(error: unknown): boolean {
 
 /** Some of the SDK's hints speak to the command line or to operators; these say what to do on this page. */
 const PAGE_HINTS: Partial<Record<ErrorCode, string>> = {
-  RPC_UNAVAILABLE: "Nothing is lost. This page reconnects as soon as the chain responds.",
+  RPC_UNAVAILABLE: "This page reconnects as soon as the chain responds.",
   NETWORK_MISMATCH: "This site's network file and its RPC do not match. Do not sign anything here.",
   CONTRACT_MISSING: "This site's network file is outdated or wrong. Do not sign anything here.",
   CHAIN_CHANGED:
@@ -68,7 +68,7 @@ export function describeError(thrown: unknown) {
   return {
     message: wordForApp(parts.message),
     isAboutTrust: trustHint !== undefined,
-    hint: trustHint ?? PAGE_HINTS[code] ?? hintForApp(parts.hint),
+    hint: trustHint ?? (error.details.mayBePaid ? undefined : PAGE_HINTS[code]) ?? hintForApp(parts.hint),
     code,
   };
 }

@@ -170,9 +170,9 @@ export class CommandContext {
         hint: "Give --key FILE, or set DEKUPER_KEY. Keep that key off the machines of nodes.",
       });
     }
-    const { createMarket, walletClientOf } = await import("@dekuper/client/internal");
-    const { network } = await this.findNetwork();
-    const market = createMarket({ network, wallet: walletClientOf(network, owner.account) });
+    const { marketOfKey } = await import("./session.ts");
+    const { network, stateDir } = await this.findNetwork();
+    const market = marketOfKey(stateDir, network, owner);
     await market.check();
     return { market, owner };
   }

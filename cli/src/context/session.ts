@@ -1,7 +1,15 @@
 import { join } from "node:path";
-import type { LogStore, Market, PeerConnections, SpendingKey, TokenInfo } from "@dekuper/client/internal";
+import {
+  createMarket,
+  type LogStore,
+  type Market,
+  type PeerConnections,
+  type SpendingKey,
+  type TokenInfo,
+  walletClientOf,
+} from "@dekuper/client/internal";
 import type { NodeDekuper } from "@dekuper/client/node";
-import { logFolder } from "@dekuper/client/node/internal";
+import { logFolder, paymentFolder } from "@dekuper/client/node/internal";
 import type { Network } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { runsFolder } from "../base/folders.ts";
@@ -29,6 +37,12 @@ export async function openSession(dekuper: NodeDekuper): Promise<Session> {
 export function sessionForConsumer(session: Session, consumer: Address): Session {
   const { key, market, links } = session.dekuper.account.access(consumer);
   return { ...session, key, market, links };
+}
+
+/** Returns a market client for any key. Its payments are followed across the commands of this machine. */
+export function marketOfKey(stateDir: string, network: Network, { account }: SpendingKey): Market {
+  const paymentStore = paymentFolder(runsFolder(stateDir, network));
+  return createMarket({ network, wallet: walletClientOf(network, account), paymentStore });
 }
 
 /** Returns this machine's on-disk cache of a network's chain event logs. */

@@ -16,6 +16,7 @@ import { KeyCard, SignedOutCard } from "./key-card.tsx";
 import { SignInDialog } from "./sign-in-dialog.tsx";
 import { Spending } from "./spending.tsx";
 import { StatementSection } from "./statement-section.tsx";
+import { useIsClosedAllowance } from "./use-closed-allowance.ts";
 import { Withdraw } from "./withdraw.tsx";
 
 /** The Balance page: deposits, withdrawals, the spending key and the account statement. */
@@ -52,6 +53,7 @@ function Account({ spendingKey }: { spendingKey: SpendingKey }) {
   const { data: account, error, refetch } = useFunds();
   const { former } = useKey();
   const step = useRotationStep();
+  const isClosed = useIsClosedAllowance();
   const { address } = spendingKey.account;
   const others = former.map((key) => key.account.address);
   return (
@@ -64,7 +66,9 @@ function Account({ spendingKey }: { spendingKey: SpendingKey }) {
         {token !== undefined && account !== undefined && (
           <Fragment key={address}>
             <Card className={styles.adding}>
-              <h2 className={styles.title}>{step ? "Replace your key" : "Add money"}</h2>
+              <h2 className={styles.title}>
+                {isClosed ? "Closed allowance" : step ? "Replace your key" : "Add money"}
+              </h2>
               <AddMoney spendingKey={spendingKey} token={token} />
             </Card>
             <Card>

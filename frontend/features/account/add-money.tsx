@@ -1,4 +1,4 @@
-import type { SpendingKey } from "@dekuper/client/internal";
+import { describeAlreadyPaid, type SpendingKey } from "@dekuper/client/internal";
 import { formatCost, formatMoney, type Token } from "@dekuper/protocol";
 import { formatCoinNeeded, formatExactAmount } from "@dekuper/protocol/internal";
 import { type FormEvent, useState } from "react";
@@ -24,6 +24,7 @@ import { KeyBackupReminder } from "./key-file.tsx";
 import { KeyRotation } from "./key-rotation.tsx";
 import { PlayMoneyButton, useOffersPlayMoney } from "./play-money.tsx";
 import { TransferInstructions } from "./transfer.tsx";
+import { useIsClosedAllowance } from "./use-closed-allowance.ts";
 import { useKeyExposureCheck } from "./use-origin-check.ts";
 
 /** Suggested first deposit, in tokens. */
@@ -40,6 +41,13 @@ export function AddMoney(props: Props) {
   const { lab } = useNetwork();
   const step = useRotationStep();
   useKeyExposureCheck(useWallet().address);
+  if (useIsClosedAllowance())
+    return (
+      <p>
+        This key is an allowance that has been closed. You can still read its runs. To launch more, ask for a
+        new key.
+      </p>
+    );
   if (step !== undefined) return <KeyRotation step={step} current={props.spendingKey} />;
   if (lab !== undefined)
     return <p>Ask your lab's founder for more credits. Gas is refilled automatically.</p>;
@@ -64,13 +72,15 @@ function DepositForm({ spendingKey, token, missing = 0n, isExact, isGasOnly, min
   const amount = isGasOnly ? 0n : tryParseAmount(text, token);
   const coin = useGasTopUp(minGas);
   const offersPlayMoney = useOffersPlayMoney();
-  const adding = useAction(async (paid: { amount: bigint; coin: bigint }) => {
-    await (await wallet.market()).deposit(paid.amount, { to, coin: paid.coin, mints: network.local });
-  }, onAdded);
+  const adding = useAction(
+    async (paid: { amount: bigint; coin: bigint }) =>
+      (await wallet.market()).deposit(paid.amount, { to, coin: paid.coin, mints: network.local }),
+    () => onAdded?.(),
+  );
   // A deposit can take several requests, and none of them may begin while an earlier one is open.
   const isWaiting = useWalletRequests().some(({ state }) => state === "pending");
   const isConnected = wallet.address !== undefined;
-  const mistake = isGasOnly ? undefined : describeAmountProblem(amount, undefined, token);
+  const mistake = isGasOnly ? undefined : describeAmountProblem(text, undefined, token);
   // On a local network, the app mints missing tokens.
   const limit = isConnected && !network.local ? inWallet?.tokens : undefined;
   const canPay =
@@ -136,7 +146,7 @@ function DepositForm({ spendingKey, token, missing = 0n, isExact, isGasOnly, min
               Add {canPay ? sums.join(" and ") : "money"}
             </Button>
             <p className={styles.done} role="status">
-              {adding.isSuccess && "Added."}
+              {adding.isSuccess && (adding.data.wasAlreadyPaid ? describeAlreadyPaid("deposit") : "Added.")}
             </p>
           </div>
           {adding.error !== null && <ErrorNotice error={adding.error} />}

@@ -1,4 +1,4 @@
-import { formatMoney, parseAmount, type Token } from "@dekuper/protocol";
+import { formatMoney, isDekuperError, parseAmount, type Token } from "@dekuper/protocol";
 
 /** Parses an amount that the user typed into token base units. Returns undefined if the text is invalid. */
 export function tryParseAmount(text: string, token: Token): bigint | undefined {
@@ -9,13 +9,20 @@ export function tryParseAmount(text: string, token: Token): bigint | undefined {
   }
 }
 
-/** Returns a validation message if the amount cannot be transferred. `limit` is what is available, in token base units. */
+/** Says why a typed amount cannot be transferred, if it cannot. `limit` is what is available, in token base units. */
 export function describeAmountProblem(
-  amount: bigint | undefined,
+  text: string,
   limit: bigint | undefined,
   token: Token,
 ): string | undefined {
-  if (amount === undefined || amount === 0n) return `Enter an amount such as 40 ${token.symbol}.`;
-  if (limit === undefined || amount <= limit) return undefined;
-  return `Only ${formatMoney(limit, token)} is available.`;
+  try {
+    const amount = parseAmount(text, token);
+    if (amount === 0n) return "Enter an amount above zero.";
+    return limit === undefined || amount <= limit
+      ? undefined
+      : `Only ${formatMoney(limit, token)} is available.`;
+  } catch (error) {
+    if (isDekuperError(error)) return error.message;
+    throw error;
+  }
 }

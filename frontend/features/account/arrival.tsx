@@ -1,3 +1,4 @@
+import { AS_STEP } from "@dekuper/client/internal";
 import { isDekuperError, type Token } from "@dekuper/protocol";
 import { coinSymbol, formatExactAmount } from "@dekuper/protocol/internal";
 import { skipToken, useQuery, useQueryClient } from "@tanstack/react-query";
@@ -35,7 +36,7 @@ export function Arrival({ token, linksToGas = false }: { token: Token; linksToGa
     refetchInterval: ({ state }) => state.error !== null && RETRY_DELAY_MS,
     gcTime: 0,
   });
-  const adding = useAction((amount: bigint) => market.deposit(amount));
+  const adding = useAction((amount: bigint) => market.deposit(amount, AS_STEP));
   if (tokens === 0n) return null;
   const sum = formatExactAmount(tokens, token);
   if (coin === 0n || isDekuperError(error, "INSUFFICIENT_GAS"))

@@ -1,4 +1,4 @@
-import type { Market } from "@dekuper/client/internal";
+import { AS_STEP, type Market } from "@dekuper/client/internal";
 import { type Address, erc20Abi } from "viem";
 import { readText, storeText } from "../storage/kept-text.ts";
 
@@ -29,7 +29,7 @@ export function depositIncomingTokens(market: Market, address: Address): Promise
     const [, seenNonce = "0", seenTokens = "0"] = /^(\d+) (\d+)$/.exec(readText(slot) ?? "") ?? [];
     const left = BigInt(seenTokens);
     const isNew = nonce === Number(seenNonce) && tokens > left;
-    const sent = isNew && (await market.deposit(tokens - left));
+    const sent = isNew && (await market.deposit(tokens - left, AS_STEP));
     storeText(slot, sent ? `${await nonceAt(sent.block)} ${left}` : `${nonce} ${tokens}`);
     return isNew;
   });

@@ -1,11 +1,12 @@
 import {
   ALLOWANCE_NAME,
   type Allowance,
+  describeAlreadyPaid,
   isManagedName,
   unfundedCostOf,
   writeKeyFile,
 } from "@dekuper/client/internal";
-import { formatCost, formatMoney, type Token } from "@dekuper/protocol";
+import { formatMoney, type Token } from "@dekuper/protocol";
 import { type FormEvent, useState } from "react";
 import { stringToBytes } from "viem";
 import { Button } from "../../ui/button.tsx";
@@ -14,7 +15,8 @@ import { TextField } from "../../ui/field.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { saveAs } from "../../ui/save-as.ts";
 import { useLeaveWarning } from "../../ui/use-leave-warning.ts";
-import { useCommitments } from "../market/market-queries.ts";
+import { useMarket } from "../market/market-provider.tsx";
+import { useCommitments, useFunds } from "../market/market-queries.ts";
 import { useAction } from "../market/use-action.ts";
 import { useAllowances } from "../supervisor/run-queries.ts";
 import type { Supervision } from "../supervisor/supervision.ts";
@@ -36,6 +38,8 @@ function describeNameProblem(name: string): string | undefined {
 export function GiveAllowance({ to, token }: { to: string | undefined; token: Token }) {
   const supervision = useSupervision();
   const { free, leases = [] } = useCommitments().data ?? {};
+  const { payments } = useMarket();
+  const { tokens = 0n } = useFunds().data ?? {};
   const [name, setName] = useState(to ?? "");
   const [text, setText] = useState("");
   const exists = useAllowances().data?.some((one) => one.name === name && !one.isClosed);
@@ -50,9 +54,10 @@ export function GiveAllowance({ to, token }: { to: string | undefined; token: To
     return (
       <div className="stack">
         <p role="status">
-          {given.name} has {formatCost(given.left, token)}. Anyone with its key file can spend or withdraw
+          {given.name} has {formatMoney(given.left, token)}. Anyone with its key file can spend or withdraw
           that.
         </p>
+        {given.wasAlreadyPaid && <p>{describeAlreadyPaid("gift")}</p>}
         <Button variant="primary" onClick={() => saveAllowanceKey(given)}>
           Save its key file
         </Button>
@@ -62,7 +67,10 @@ export function GiveAllowance({ to, token }: { to: string | undefined; token: To
     );
   const amount = tryParseAmount(text, token);
   const nameProblem = describeNameProblem(name);
-  const amountProblem = isPending ? undefined : describeAmountProblem(amount, free, token);
+  // An interrupted gift may have left its tokens at the key's address, or have paid already.
+  const isRepeated = payments.unfinished().some((one) => one.to === name && one.amount === `${amount}`);
+  const limit = isRepeated || free === undefined ? undefined : free + tokens;
+  const amountProblem = isPending ? undefined : describeAmountProblem(text, limit, token);
   const isReady = amount !== undefined && (nameProblem ?? amountProblem) === undefined;
   const submit = (event: FormEvent): void => {
     event.preventDefault();

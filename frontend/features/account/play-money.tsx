@@ -9,11 +9,13 @@ import { useAction } from "../market/use-action.ts";
 import { useNetwork } from "../network/network-provider.tsx";
 import styles from "./account.module.css";
 import type { DepositRequest } from "./deposit-request.ts";
+import { useIsClosedAllowance } from "./use-closed-allowance.ts";
 
-/** Returns the key that pays out play money. Only a local market has one, and an exposed key gets no money. */
+/** Returns the key that pays out play money. Only a local market has one, and an exposed or closed key gets none. */
 function useFaucetKey(): Hex | undefined {
   const { burnerKey, lab } = useNetwork();
-  return useRotationStep() === undefined && lab === undefined ? burnerKey : undefined;
+  const isClosed = useIsClosedAllowance();
+  return useRotationStep() === undefined && !isClosed && lab === undefined ? burnerKey : undefined;
 }
 
 export function useOffersPlayMoney(): boolean {

@@ -7,6 +7,7 @@ import { useKey } from "../key/key-provider.tsx";
 import { useRotationStep } from "../key/use-rotation-step.ts";
 import { useCommitments } from "../market/market-queries.ts";
 import type { DepositRequest } from "./deposit-request.ts";
+import { useIsClosedAllowance } from "./use-closed-allowance.ts";
 
 const SignInSteps = dynamic(async () => (await import("./sign-in-steps.tsx")).SignInSteps, {
   loading: () => <Skeleton height="10rem" />,
@@ -20,6 +21,8 @@ export function SignInDialog({
 }: DepositRequest & { open: boolean; onClose: () => void }) {
   const { key } = useKey();
   const step = useRotationStep();
+  const isClosed = useIsClosedAllowance();
+  const adding = step ? "Replace your key" : steps.isGasOnly ? "Add gas" : "Add money";
   const hasMoney = Boolean(useCommitments().data?.free);
   const [beganSignedOut, setBeganSignedOut] = useState(false);
   const isSignIn = open && (beganSignedOut || key === undefined);
@@ -29,9 +32,7 @@ export function SignInDialog({
   return (
     <Dialog
       open={open}
-      title={
-        key === undefined ? "Sign in" : step ? "Replace your key" : steps.isGasOnly ? "Add gas" : "Add money"
-      }
+      title={key === undefined ? "Sign in" : isClosed ? "Closed allowance" : adding}
       onClose={onClose}
     >
       <SignInSteps {...steps} />

@@ -1,24 +1,26 @@
 import {
+  type AccountStatement,
+  type AccountStatementLine,
   describeStatementLine,
   type Statement,
-  type StatementLine,
   statementCsv,
+  withOwnTransfers,
 } from "@dekuper/client/internal";
 import { type Token, toJson } from "@dekuper/protocol";
 import { formatExactAmount } from "@dekuper/protocol/internal";
 import Link from "next/link";
-import { type Address, type Hex, stringToBytes } from "viem";
+import { type Hex, stringToBytes } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Empty, Skeleton } from "../../ui/page.tsx";
 import { saveAs } from "../../ui/save-as.ts";
 import { Time } from "../../ui/time.tsx";
+import { useKey } from "../key/key-provider.tsx";
 import type { useStatement } from "../market/market-queries.ts";
 import { useNodeNames } from "../market/use-provider-names.ts";
 import { useRuns } from "../supervisor/run-queries.ts";
 import styles from "./account.module.css";
 import { useAllowanceLabels } from "./use-allowance-labels.ts";
-import { useAllowanceTransferText } from "./use-transfer-text.ts";
 
 const MAX_SHOWN_LINES = 100;
 
@@ -33,26 +35,32 @@ function useRunAndProviderNames(statement: Statement | null | undefined): Readon
   return new Map([...nodes, ...(runs ?? [])]);
 }
 
+/** Returns a function that marks a statement's transfers between the user's own keys and allowances. */
+function useOwnTransfers(): (statement: Statement) => AccountStatement {
+  const { key, former } = useKey();
+  const keys = [...former, ...(key ? [key] : [])].map(({ account }) => account.address);
+  const allowances = useAllowanceLabels();
+  return (statement) => withOwnTransfers(statement, { keys, allowances });
+}
+
 /** Lists the account's transactions, newest first. */
 export function StatementLines(props: { query: ReturnType<typeof useStatement>; token: Token | undefined }) {
   const { data, error, refetch } = props.query;
   const token = props.token;
   const names = useRunAndProviderNames(data);
-  const allowances = useAllowanceLabels();
+  const markOwnTransfers = useOwnTransfers();
   if (error !== null) return <ErrorNotice error={error} onRetry={() => void refetch()} />;
   if (data === null) return null;
   if (data === undefined || token === undefined) return <Skeleton height="6rem" />;
   if (data.lines.length === 0) return <Empty title="Nothing yet">Every payment will be listed here.</Empty>;
   return (
     <ul className={styles.statement}>
-      {data.lines
-        .slice(-MAX_SHOWN_LINES)
+      {markOwnTransfers(data)
+        .lines.slice(-MAX_SHOWN_LINES)
         .toReversed()
         .map((line) => (
           <StatementRow
             key={`${line.transaction}:${line.kind}:${line.balance}`}
-            account={data.account}
-            allowances={allowances}
             line={line}
             names={names}
             token={token}
@@ -66,23 +74,18 @@ export function StatementLines(props: { query: ReturnType<typeof useStatement>; 
 }
 
 function StatementRow({
-  account,
-  allowances,
   line,
   names,
   token,
 }: {
-  account: Address;
-  allowances: ReadonlyMap<Address, string>;
-  line: StatementLine;
+  line: AccountStatementLine;
   names: ReadonlyMap<Hex, string>;
   token: Token;
 }) {
-  const transfer = useAllowanceTransferText(account, line, allowances, token);
   return (
     <li>
       <span>
-        {transfer ?? describeStatementLine(line, token, { names })}
+        {describeStatementLine(line, token, { names })}
         {"taskId" in line && (
           <Link href={`/runs/${line.taskId}`} className={styles.run}>
             {names.get(line.taskId) ?? "Show run"}
@@ -102,14 +105,15 @@ function StatementRow({
 /** Buttons that download the statement as CSV or JSON. */
 export function StatementDownloads({ statement, token }: { statement: Statement; token: Token }) {
   const names = useRunAndProviderNames(statement);
+  const marked = useOwnTransfers()(statement);
   const save = (ending: string, text: string) =>
     saveAs(`dekuper-statement-${statement.account.slice(0, 10)}.${ending}`, stringToBytes(text));
   return (
     <span className={styles.downloads}>
-      <Button size="small" onClick={() => save("csv", statementCsv(statement, token, names))}>
+      <Button size="small" onClick={() => save("csv", statementCsv(marked, token, names))}>
         Download CSV
       </Button>
-      <Button size="small" onClick={() => save("json", toJson({ ...statement, token }))}>
+      <Button size="small" onClick={() => save("json", toJson({ ...marked, token }))}>
         Download JSON
       </Button>
     </span>

@@ -1,4 +1,4 @@
-import { type Funds, receiverProblem } from "@dekuper/client/internal";
+import { describeAlreadyPaid, type Funds, receiverProblem } from "@dekuper/client/internal";
 import { formatMoney, type Token } from "@dekuper/protocol";
 import { formatCoin } from "@dekuper/protocol/internal";
 import { type FormEvent, useState } from "react";
@@ -23,23 +23,23 @@ export function Withdraw({ funds, token }: { funds: Funds; token: Token }) {
   const [typed, setTyped] = useState<string>();
   const [isTicked, setTicked] = useState(false);
   const [reviewed, setReviewed] = useState<Withdrawal>();
-  const [isDone, setDone] = useState(false);
+  const [outcome, setOutcome] = useState<string>();
   const to = (typed ?? address ?? "").trim();
   const withGas = isTicked && isIdle && coin > 0n;
   const amount = withGas && text === "" ? 0n : tryParseAmount(text, token);
-  const wrongAmount = withGas && amount === 0n ? undefined : describeAmountProblem(amount, free, token);
+  const wrongAmount = withGas && amount === 0n ? undefined : describeAmountProblem(text, free, token);
   const wrongReceiver = addressProblem(to) ?? receiverProblem(network, to);
   const isReady = amount !== undefined && to !== "" && (wrongAmount ?? wrongReceiver) === undefined;
   const review = (event: FormEvent) => {
     event.preventDefault();
-    setDone(false);
+    setOutcome(undefined);
     if (isReady) setReviewed({ amount, to: getAddress(to), withGas });
   };
-  const onSent = (rest: Withdrawal | undefined): void => {
+  const onSent = (rest: Withdrawal | undefined, wasAlreadyPaid = false): void => {
     setText("");
     setTicked(rest !== undefined);
     setReviewed((open) => open && rest);
-    setDone(rest === undefined);
+    if (rest === undefined) setOutcome(wasAlreadyPaid ? describeAlreadyPaid("withdrawal") : "Withdrawn.");
   };
   return (
     <>
@@ -85,7 +85,7 @@ export function Withdraw({ funds, token }: { funds: Funds; token: Token }) {
             Maximum
           </Button>
           <p className={styles.done} role="status">
-            {isDone && text === "" && "Withdrawn."}
+            {text === "" && outcome}
           </p>
         </div>
       </form>

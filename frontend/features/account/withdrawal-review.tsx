@@ -29,7 +29,7 @@ interface Props {
   readonly funds: Funds;
   readonly token: Token;
   /** Called after each transaction with what remains to be sent, so that a retry sends nothing twice. */
-  readonly onSent: (rest: Withdrawal | undefined) => void;
+  readonly onSent: (rest: Withdrawal | undefined, wasAlreadyPaid?: boolean) => void;
   readonly onClose: () => void;
 }
 
@@ -45,12 +45,12 @@ export function WithdrawalReview({ withdrawal, funds, token, onSent, onClose }: 
     queryFn: address ? async () => (await publicClient.getCode({ address })) !== undefined : skipToken,
   });
   const sending = useAction(async ({ amount, to, withGas }: Withdrawal) => {
-    if (amount > 0n) await market.withdraw(amount, to);
+    const sent = amount > 0n ? await market.withdraw(amount, to) : undefined;
     if (withGas) {
       onSent({ amount: 0n, to, withGas });
       await sendAllCoin(market, to);
     }
-    onSent(undefined);
+    onSent(undefined, sent?.wasAlreadyPaid);
   });
   const error = sending.error !== null && <PaymentError error={sending.error} />;
   const { amount = 0n, withGas = false } = withdrawal ?? {};

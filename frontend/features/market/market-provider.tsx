@@ -3,6 +3,7 @@ import { createContext, type ReactNode, use, useMemo } from "react";
 import { useKey } from "../key/key-provider.tsx";
 import { useNetwork } from "../network/network-provider.tsx";
 import { browserChainLogStore } from "../storage/browser-logs.ts";
+import { browserPaymentStore } from "../storage/browser-payments.ts";
 
 const MarketContext = createContext<Market | undefined>(undefined);
 
@@ -24,6 +25,7 @@ export function MarketProvider({ children }: { children: ReactNode }) {
       publicClient,
       wallet,
       logStore: browserChainLogStore(network.deployment),
+      paymentStore: browserPaymentStore(network),
     });
   }, [network, publicClient, key]);
   return <MarketContext value={market}>{children}</MarketContext>;

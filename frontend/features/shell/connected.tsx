@@ -18,6 +18,9 @@ import { HeaderTools } from "./header-tools.tsx";
 
 const BackgroundSupervisor = dynamic(async () => (await import("./background.tsx")).Background);
 const IncomingTokensBanner = dynamic(async () => (await import("../account/arrival.tsx")).ArrivalAbovePage);
+const InterruptedPayments = dynamic(
+  async () => (await import("../account/interrupted-payments.tsx")).InterruptedPayments,
+);
 const RotationAlert = dynamic(async () => (await import("../account/rotation-alert.tsx")).RotationAlert);
 
 /** Provides the network, key, market, peer connections and supervisor to pages. It stays mounted during navigation. */
@@ -56,6 +59,7 @@ function PageWithNotices({ children }: { children: ReactNode }) {
       {tools && createPortal(<HeaderTools />, tools)}
       <NetworkCheck />
       <StorageNotice />
+      {key && <InterruptedPayments />}
       {key && (step ? <RotationAlert step={step} /> : <IncomingTokensBanner />)}
       <ErrorBoundary key={useRouter().pathname}>{children}</ErrorBoundary>
       {key && <BackgroundSupervisor />}

@@ -6,6 +6,7 @@ import { Button, LinkButton } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { BalanceSummary, useBalanceRunwaySeconds } from "../account/balance-figures.tsx";
 import { SignInDialog } from "../account/sign-in-dialog.tsx";
+import { useIsClosedAllowance } from "../account/use-closed-allowance.ts";
 import { useKey } from "../key/key-provider.tsx";
 import { ChainStatus } from "../market/chain-status.tsx";
 import { useCommitments, usePaymentToken } from "../market/market-queries.ts";
@@ -19,6 +20,7 @@ export function HeaderTools() {
   const free = useCommitments().data?.free;
   const lasts = useBalanceRunwaySeconds();
   const running = useRuns().data?.filter(({ isActive, tasks }) => isActive && tasks.length > 0).length ?? 0;
+  const isClosed = useIsClosedAllowance();
   const [isPanelOpen, setPanelOpen] = useState(false);
   const [isAdding, setAdding] = useState(false);
   return (
@@ -44,9 +46,11 @@ export function HeaderTools() {
       <Dialog open={isPanelOpen} title="Your balance" onClose={() => setPanelOpen(false)}>
         <div className="stack">
           <BalanceSummary />
-          <Button variant="primary" onClick={() => setAdding(true)}>
-            Add money
-          </Button>
+          {!isClosed && (
+            <Button variant="primary" onClick={() => setAdding(true)}>
+              Add money
+            </Button>
+          )}
           <LinkButton href="/account" onClick={() => setPanelOpen(false)}>
             Withdraw, payments and key
           </LinkButton>

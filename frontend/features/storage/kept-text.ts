@@ -28,9 +28,11 @@ export function storeText(slot: string, text: string | undefined): boolean {
 }
 
 export function storageKeysStartingWith(prefix: string): string[] {
+  const slots = new Set(memoryFallback.keys());
   try {
-    return Object.keys(localStorage).filter((slot) => slot.startsWith(prefix));
+    for (const slot of Object.keys(localStorage)) slots.add(slot);
   } catch {
-    return []; // storage is blocked
+    // storage is blocked
   }
+  return [...slots].filter((slot) => slot.startsWith(prefix));
 }

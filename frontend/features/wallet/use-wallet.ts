@@ -11,6 +11,7 @@ import {
   switchChain,
 } from "wagmi/actions";
 import { useMarket } from "../market/market-provider.tsx";
+import { browserPaymentStore } from "../storage/browser-payments.ts";
 import { storingTracker } from "./stored-requests.ts";
 
 interface WalletControls {
@@ -61,7 +62,13 @@ export function useWallet(): WalletControls {
         { client: publicClient, network, wallet },
         () => isMounted.current,
       );
-      return createMarket({ network, publicClient, wallet, walletTracker });
+      return createMarket({
+        network,
+        publicClient,
+        wallet,
+        walletTracker,
+        paymentStore: browserPaymentStore(network),
+      });
     },
   };
 }

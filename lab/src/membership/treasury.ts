@@ -6,6 +6,7 @@
  */
 
 import {
+  AS_STEP,
   chainError,
   createMarket,
   findReceipt,
@@ -14,7 +15,7 @@ import {
   sendTransfer,
   walletClientOf,
 } from "@dekuper/client/internal";
-import { withFileLock } from "@dekuper/client/node/internal";
+import { paymentFolder, withFileLock } from "@dekuper/client/node/internal";
 import { type Address, BaseError, keccak256, type LocalAccount } from "viem";
 import type { Lab } from "../founder/lab-folder.ts";
 import { recentRefills } from "./gas-policy.ts";
@@ -43,6 +44,7 @@ export class Treasury {
     this.market = createMarket({
       network,
       wallet: walletClientOf(network, { ...key.account, signTransaction }),
+      paymentStore: paymentFolder(locksFolder(folder)),
     });
   }
 
@@ -65,7 +67,7 @@ export class Treasury {
     const { tokens } = await this.market.funds(address);
     if (tokens < credits) await this.market.issue(credits - tokens, address);
     await this.#pay({ entry: member, credits: String(credits), orders: 0 }, () =>
-      this.market.deposit(credits, { to: member }),
+      this.market.deposit(credits, { ...AS_STEP, to: member }),
     );
   }
 

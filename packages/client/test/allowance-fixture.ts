@@ -46,9 +46,9 @@ export function openAllowances(
   let sent = 0;
   const signerOf = (key: SpendingKey): Signer => {
     const real = walletClientOf(network, key.account);
-    const sendTransaction = (request: never) =>
-      sent++ >= (diesAfter ?? sent) ? Promise.reject(new Error("killed")) : real.sendTransaction(request);
-    const market = createMarket({ network, wallet: { ...real, sendTransaction } as typeof real });
+    const sendRawTransaction: typeof real.sendRawTransaction = (request) =>
+      sent++ >= (diesAfter ?? sent) ? Promise.reject(new Error("killed")) : real.sendRawTransaction(request);
+    const market = createMarket({ network, wallet: { ...real, sendRawTransaction } });
     return { key, links, market: { ...market, ...adapt?.(market) } };
   };
   const signers = keys.map(signerOf) as [Signer];

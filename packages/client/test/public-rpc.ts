@@ -22,6 +22,8 @@ export interface Limits {
   age?: Age;
   /** After each new block, head and state stay behind for so many calls. Receipts do not. */
   lagCalls?: number;
+  /** True to show pending transactions, as a chain's own RPC does. */
+  countsPending?: boolean;
   /** Tells whether to cut the connection after the chain has taken a call. */
   losesAnswer?: (method: string) => boolean;
   /** Asked for each HTTP request, before the chain gets its calls and after it has served them. True cuts the connection. */
@@ -74,7 +76,7 @@ export async function startPublicRpc(t: Pick<TestContext, "after">, upstream: st
         return refusal(id, -32_600, `eth_getLogs takes at most ${logBlocks} blocks`);
     }
     const at = BLOCK_AT[method];
-    if (at === undefined) return pass(call);
+    if (at === undefined || (limits.countsPending && params[at] === "pending")) return pass(call);
     const block = Number.isNaN(Number(params[at])) ? head : Number(params[at]);
     if (block > head) return refusal(id, -32_000, "header not found");
     if (block < prunedBelow) return refusal(id, 4444, "pruned history unavailable");

@@ -92,6 +92,6 @@ export async function rotateKey(context: CommandContext, isNew: boolean): Promis
 
 function rethrowWithCollectHint(cause: unknown): never {
   if (!(cause instanceof DekuperError)) throw cause;
-  const hint = `${cause.hint} Nothing is lost: \`dekuper account key --collect\` moves the money later.`;
+  const hint = `${cause.hint} \`dekuper account key --collect\` moves what is left at the old key.`;
   throw new DekuperError(cause.code, cause.message, { details: cause.details, hint, cause });
 }

@@ -1,4 +1,9 @@
-import type { AccountInfo, Market } from "@dekuper/client/internal";
+import {
+  type AccountInfo,
+  closedAllowanceError,
+  describePayment,
+  type Market,
+} from "@dekuper/client/internal";
 import {
   ADVISED_ORDERS,
   addFundsHint,
@@ -32,7 +37,11 @@ export const show: Handler = async (context, [text = ""]) => {
   ]);
   const inAllowances = allowances.reduce((sum, { left }) => sum + left, 0n);
   const atFormerKeys = former.reduce((sum, { free, tokens }) => sum + free + tokens, 0n);
-  const { network } = market;
+  const { network, payments } = market;
+  const unfinished = await Promise.all(
+    payments.unfinished().map(async (payment) => ({ payment, outcome: await payments.check(payment) })),
+  );
+  const closed = own && (await closedAllowanceError(own));
   // If the account has too little gas for its next order, tell the user how much to send.
   const advised = own === undefined ? 0n : await market.coinFor(ADVISED_ORDERS);
   const isShort = account.coin * BigInt(ADVISED_ORDERS) < 3n * advised;
@@ -44,6 +53,12 @@ export const show: Handler = async (context, [text = ""]) => {
       lastsSeconds,
       atFormerKeys,
       inAllowances,
+      unfinishedPayments: unfinished.map(({ payment: { kind, to, amount }, outcome }) => ({
+        kind,
+        to,
+        amount,
+        outcome,
+      })),
       token,
       network: network.name,
       chainId: network.deployment.chainId,
@@ -67,6 +82,9 @@ export const show: Handler = async (context, [text = ""]) => {
         ["explorer", explorerUrl(network, "address", address)],
       ]);
       if (own === undefined) return;
+      if (unfinished.length > 0 || closed !== undefined) out.line();
+      for (const { payment, outcome } of unfinished) out.paragraph(describePayment(payment, outcome, token));
+      if (closed !== undefined) return out.paragraph(`${closed.message} ${closed.hint}`);
       if (atFormerKeys > 0n) return out.next("dekuper account key --collect");
       const hasMoney = account.free + account.tokens > 0n;
       if (network.lab !== undefined && (isShort || !hasMoney)) {

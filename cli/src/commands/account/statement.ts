@@ -1,13 +1,15 @@
 import type { RunOverview } from "@dekuper/client";
 import {
+  type AccountStatement,
+  allowanceLabelsOf,
   describeStatementLine,
   type Period,
   type Spending,
-  type Statement,
   spendingCsv,
   spendingOf,
   statementCsv,
   type TokenInfo,
+  withOwnTransfers,
 } from "@dekuper/client/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Address } from "viem";
@@ -37,12 +39,18 @@ export const statement: Handler<Options> = async (context, [text = ""], { csv = 
   const own = text === "" ? await context.session() : undefined;
   const market = own?.market ?? (await context.readMarket());
   const address = own?.key.account.address ?? readAddress(text, "address");
-  const [found, token] = await Promise.all([
+  const [onChain, token] = await Promise.all([
     market.statement(address, period, context.scan).catch(rethrowWithRpcHint),
     market.token(),
   ]);
-  const names = await providerNames(market, context.out.json ? [] : found.lines);
+  const names = await providerNames(market, context.out.json ? [] : onChain.lines);
   const listed = (await own?.dekuper.list()) ?? [];
+  const found = own
+    ? withOwnTransfers(onChain, {
+        keys: own.dekuper.account.signers.map(({ key }) => key.account.address),
+        allowances: allowanceLabelsOf(await own.dekuper.allowances.list(), listed),
+      })
+    : onChain;
   const spending = spendingOf(listed, period);
   const ids = new Set(spending.flatMap(({ runs }) => runs.map(({ id }) => id)));
   const runs = listed.filter(({ id }) => ids.has(id));
@@ -83,7 +91,7 @@ async function spendingByRun(context: CommandContext, period: Period, csv: boole
 
 function printStatement(
   out: Terminal,
-  { account, opening, closing, lines, totals }: Statement,
+  { account, opening, closing, lines, totals }: AccountStatement,
   token: TokenInfo,
   {
     names,
@@ -122,7 +130,10 @@ function printStatement(
   out.line();
   const kinds = Object.entries(totals).filter(([, total]) => total !== 0n);
   printFields(out, [
-    ...kinds.map(([kind, total]) => [kind, amount(total < 0n ? -total : total)] as const),
+    ...kinds.map(([kind, total]) => {
+      const label = kind === "moved" ? `moved ${total < 0n ? "out" : "in"}` : kind;
+      return [label, amount(total < 0n ? -total : total)] as const;
+    }),
     ["balance", out.bold(amount(closing))],
   ]);
   out.next("dekuper account statement --csv");

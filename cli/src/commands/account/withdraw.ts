@@ -4,6 +4,7 @@ import { readAddress, readAmount } from "../../base/arguments.ts";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult, Handler } from "../../context/handler.ts";
 import { formatAmount } from "../../output/format.ts";
+import { printAlreadyPaid } from "./already-paid.ts";
 import { reclaimLockedFunds } from "./reclaim.ts";
 
 /** `dekuper account withdraw AMOUNT`: sends tokens from the escrow balance to a wallet. */
@@ -32,7 +33,8 @@ async function withdrawFrom(
   const to = named === undefined ? account.address : readAddress(named, "--to");
   requireReceiver(market.network, to);
   const amount = readAmount(text, token, free);
-  if (amount > free) {
+  const intent = { kind: "withdrawal", to, amount } as const;
+  if (amount > free && !market.payments.mayBePaid(intent)) {
     throw new DekuperError(
       "INSUFFICIENT_FUNDS",
       `${formatAmount(amount, token)} is more than the free balance of ${formatAmount(free, token)}.`,
@@ -41,11 +43,16 @@ async function withdrawFrom(
   }
   await context.confirm(`Send ${formatAmount(amount, token)} to ${to}?`);
   context.progress.step(`withdrawing ${formatAmount(amount, token)}`);
-  const sent = await market.withdraw(amount, to);
+  const sent = await market.payments.make(intent, async ({ earlier, onSigned }) =>
+    earlier
+      ? { ...earlier, free: (await market.funds(account.address)).free }
+      : { ...(await market.withdraw(amount, to, { onSigned })), free: free - amount },
+  );
   return {
-    json: { ...sent, account: account.address, to, amount, free: free - amount },
+    json: { ...sent, account: account.address, to, amount },
     print: (out) => {
       out.paragraph(`Sent ${out.bold(formatAmount(amount, token))} to ${to}.`);
+      printAlreadyPaid(out, "withdrawal", sent);
       out.next("dekuper account statement");
     },
   };

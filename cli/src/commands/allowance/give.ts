@@ -7,7 +7,8 @@ import { readAmount } from "../../base/arguments.ts";
 import { shellQuote } from "../../base/invocation.ts";
 import { refuseToOverwrite, writePrivateFile } from "../../base/private-files.ts";
 import type { Handler } from "../../context/handler.ts";
-import { formatAmount, formatCost } from "../../output/format.ts";
+import { formatAmount, formatMoney } from "../../output/format.ts";
+import { printAlreadyPaid } from "../account/already-paid.ts";
 import { allowanceJson } from "./list.ts";
 
 /** `dekuper allowance give NAME [AMOUNT]`: creates an allowance or adds to its balance. */
@@ -24,8 +25,10 @@ export const give: Handler<{ export?: string }> = async (context, [name = "", te
   const isWritten = file !== null && before !== undefined && fileContainsKey(file, before);
   if (file !== null && !isWritten) refuseToOverwrite(file, "Nothing was given. Choose another file.");
   context.progress.step(`giving ${amount === 0n ? "gas" : formatAmount(amount, token)} to ${name}`);
-  const allowance = await dekuper.allowances.give(name, amount);
   const again = `dekuper allowance give ${name} --export ${name}.key`;
+  const enough = await market.coinFor(ADVISED_ORDERS / 2);
+  // Nothing is read after the gift, because a command that is killed then could not know that it has paid.
+  const allowance = await dekuper.allowances.give(name, amount);
   try {
     if (file !== null && !isWritten) writePrivateFile(file, writeKeyFile(allowance.key));
   } catch (cause) {
@@ -35,22 +38,16 @@ export const give: Handler<{ export?: string }> = async (context, [name = "", te
       cause,
     });
   }
-  // The money has moved, so a failed read must not make the user give again.
-  const isLowOnGas = await Promise.all([
-    market.funds(allowance.address),
-    market.coinFor(ADVISED_ORDERS / 2),
-  ]).then(
-    ([{ coin }, enough]) => coin < enough,
-    () => false,
-  );
+  const { coin, wasAlreadyPaid } = allowance;
   return {
-    json: { ...allowanceJson(allowance), amount, isNew: before === undefined, file },
+    json: { ...allowanceJson(allowance), amount, isNew: before === undefined, file, wasAlreadyPaid },
     print: (out) => {
       const gave = amount > 0n ? `Gave ${formatAmount(amount, token)} to ${name}. It` : name;
-      out.paragraph(`${gave} has ${formatCost(allowance.left, token)} left.`);
+      out.paragraph(`${gave} has ${formatMoney(allowance.left, token)} left.`);
+      printAlreadyPaid(out, "gift", allowance);
       if (before === undefined && namesakes.length > 0)
         out.paragraph("It has a new key. The closed one gets nothing.");
-      if (isLowOnGas)
+      if (coin < enough)
         out.paragraph(
           `Its share of your gas pays for only a few runs. Once your account has more, \`dekuper allowance give ${name}\` refills it.`,
         );

@@ -1,10 +1,11 @@
-import { type Market, requireReceiver } from "@dekuper/client/internal";
+import { type Market, requireReceiver, type SentPayment } from "@dekuper/client/internal";
 import { DekuperError, parseAmount } from "@dekuper/protocol";
 import { lacksCoin } from "@dekuper/protocol/internal";
 import { type Address, parseEther } from "viem";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult } from "../../context/handler.ts";
 import { formatAmount, formatCoin } from "../../output/format.ts";
+import { printAlreadyPaid } from "../account/already-paid.ts";
 
 export interface IssueOptions {
   readonly coin: string;
@@ -40,7 +41,8 @@ export async function giveCredits(context: CommandContext, gift: Gift): Promise<
     );
   const { network } = market;
   const [funds, gas] = await Promise.all([market.funds(account), market.coinFor(1)]);
-  if (funds.coin < coin + gas)
+  const intent = { kind: "grant", to, amount, coin } as const;
+  if (funds.coin < coin + gas && !market.payments.mayBePaid(intent))
     throw lacksCoin(network, "give this", { account, has: funds.coin, needs: coin + gas });
   const gifts = [
     amount > 0n && formatAmount(amount, token),
@@ -51,19 +53,23 @@ export async function giveCredits(context: CommandContext, gift: Gift): Promise<
     context.out.warn(`${name} is a node, which orders nothing. Credits belong to its group's account.`);
   await context.confirm(`Give ${words} to ${name}?`);
   context.progress.step(`giving ${words}`);
-  const send = async () => {
-    // An interrupted attempt may have left credits in the founder's wallet, so issue only the difference.
-    const { tokens } = await market.funds(account);
-    if (amount > tokens) await market.issue(amount - tokens, account);
-    return market.deposit(amount, { to, coin });
-  };
-  const sent = await (exclusively?.(send) ?? send());
-  const { free } = await market.funds(to);
+  const { free, ...sent } = await market.payments.make(intent, async ({ earlier, onSigned }) => {
+    const send = async (): Promise<SentPayment> => {
+      // An interrupted attempt may have left credits in the founder's wallet, so issue only the difference.
+      await market.untilPendingMined?.();
+      const { tokens } = await market.funds(account);
+      if (amount > tokens) await market.issue(amount - tokens, account);
+      return market.deposit(amount, { to, coin, onSigned });
+    };
+    return { ...(earlier ?? (await (exclusively?.(send) ?? send()))), free: (await market.funds(to)).free };
+  });
   return {
     json: { ...sent, to, amount, coin, free },
-    print: (out) =>
+    print: (out) => {
       out.paragraph(
         `Gave ${words} to ${name}. ${name === to ? "Its" : "The"} balance is ${formatAmount(free, token)}.`,
-      ),
+      );
+      printAlreadyPaid(out, "grant", sent);
+    },
   };
 }

@@ -6,6 +6,7 @@ import { DekuperError, inParallel, isDekuperError, MIN_SECONDS } from "@dekuper/
 import { endedBecause, msg, onCommandLine } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
 import { untilNextBlock } from "../chain/confirmation.ts";
+import { AS_STEP } from "../chain/payments.ts";
 import { lockedForRuns, type RunSummary } from "../chain/runs.ts";
 import { stopOnChain, stopRun } from "../lease/order/stop.ts";
 import type { SpendingKey } from "../model/keys.ts";
@@ -183,6 +184,7 @@ export class Closing {
   async #refund(holder: Signer): Promise<void> {
     const { market } = holder;
     const parent = addressOf(this.#parent);
+    await market.untilPendingMined?.();
     await market.reclaim();
     const { free, tokens } = await market.funds(addressOf(holder));
     try {
@@ -191,10 +193,10 @@ export class Closing {
     } catch (error) {
       if (!isRefusal(error) || (await market.funds(addressOf(holder))).free === 0n) throw error;
       // The token may have blacklisted the allowance, so bypass its wallet.
-      await market.withdraw(free, parent);
+      await market.withdraw(free, parent, AS_STEP);
       this.#amount += free;
       // If this fails, the tokens stay in the parent's own wallet.
-      await this.#failureOf(this.#parent.market.deposit(free));
+      await this.#failureOf(this.#parent.market.deposit(free, AS_STEP));
       if (tokens > 0n) throw error;
     }
   }

@@ -1,6 +1,6 @@
 /** Supplies allowances with gas. Amounts are in wei. */
 import { ADVISED_ORDERS } from "@dekuper/protocol/internal";
-import { zeroAddress } from "viem";
+import { type Hex, zeroAddress } from "viem";
 import { failedTo } from "../chain/errors.ts";
 import type { Market } from "../chain/market.ts";
 import { requireWallet, senderOf, sendTransfer } from "../chain/send.ts";
@@ -36,13 +36,19 @@ export async function prepareKey(payer: Market, { account }: SpendingKey, needed
   const what = "send gas to the allowance";
   const { publicClient: client, network } = payer;
   const { address } = account;
-  const [own, held, code, nonce] = await Promise.all([
-    client.getBalance({ address: requireWallet(payer, what).account.address }),
-    client.getBalance({ address }),
-    client.getCode({ address }),
-    client.getTransactionCount({ address }),
-  ]).catch(failedTo(what, network));
-  const value = min(max(0n, needed - held), own / 2n);
+  const read = async (): Promise<{ value: bigint; code: Hex | undefined; nonce: number }> => {
+    const [own, held, code, nonce] = await Promise.all([
+      client.getBalance({ address: requireWallet(payer, what).account.address }),
+      client.getBalance({ address }),
+      client.getCode({ address }),
+      client.getTransactionCount({ address }),
+    ]).catch(failedTo(what, network));
+    return { value: min(max(0n, needed - held), own / 2n), code, nonce };
+  };
+  const first = await read();
+  // An interrupted attempt's gas may still be on its way.
+  const { value, code, nonce } =
+    first.value > 0n && (await payer.untilPendingMined?.()) ? await read() : first;
   if (value === 0n && code === undefined) return;
   const reset = { address: zeroAddress, chainId: network.deployment.chainId, nonce };
   const authorizationList = code && [await account.signAuthorization(reset)];

@@ -9,6 +9,7 @@ import { DekuperError, formatAmount } from "@dekuper/protocol";
 import { ADVISED_ORDERS, lacksCoin, MAX_ALLOWANCE_DEPTH } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import type { LogStore } from "../chain/log-cache.ts";
+import { AS_STEP, type PaymentAttempt, type PaymentOptions, type SentPayment } from "../chain/payments.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import { addressOf, type Signer, transferToAccount } from "../transport/signer.ts";
 import {
@@ -50,6 +51,12 @@ export interface GiveOptions {
   readonly coin?: bigint | undefined;
 }
 
+/** An allowance after `give`. */
+export interface GivenAllowance extends Allowance, Pick<SentPayment, "wasAlreadyPaid"> {
+  /** @internal Its gas, in wei. */
+  readonly coin: bigint;
+}
+
 /** The result of closing an allowance. */
 export interface ClosedAllowance extends Pick<Allowance, "name" | "address">, ClosingResult {}
 
@@ -80,39 +87,27 @@ export class Allowances {
 
   /**
    * Moves `amount` (in token base units) and some coin for gas from the account to the open allowance with this name. If
-   * there is none, creates one with a new key. A failure loses nothing, and repeating the call resumes it.
+   * there is none, creates one with a new key. After an error or a crash, the same call on the same machine completes the
+   * gift, and never pays it twice.
    *
    * @example
    * const { key } = await dekuper.allowances.give("ci", 200_000_000n);
    * await writeFile("ci.key", writeKeyFile(key), { mode: 0o600 });
    */
-  async give(name: string, amount: bigint, { isTotal = false, coin }: GiveOptions = {}): Promise<Allowance> {
+  async give(name: string, amount: bigint, options: GiveOptions = {}): Promise<GivenAllowance> {
     if (!ALLOWANCE_NAME.test(name))
       throw new DekuperError("USAGE", `${JSON.stringify(name)} cannot be the name of an allowance.`, {
         hint: "Take up to 32 small letters, digits, dots, hyphens and underscores. Begin with a letter or a digit.",
       });
     if (amount < 0n) throw new DekuperError("USAGE", "An amount cannot be negative.");
-    const [current] = this.#parent.signers;
+    const [{ market }] = this.#parent.signers;
     await this.#parent.check();
-    await current.market.requireRevision(2, "have allowances");
-    const release = await this.#parent.lock();
-    try {
-      const before = await this.#openOne(name);
-      const has = isTotal && before !== undefined ? before.left + before.spent : 0n;
-      const missing = amount > has ? amount - has : 0n;
-      const gas = await this.#requireFunds(missing, before?.address, coin);
-      const { key, address, ledger = "registry" } = before ?? (await this.#create(name));
-      await vouchFor(current, key, ledger);
-      await transferToAccount(current.market, address, missing, gas);
-      const after = (await this.list()).find((one) => one.address === address) as Allowance;
-      if (!after.isClosed) return after;
-      await this.#close([after], {});
-      throw new DekuperError("WRONG_STATE", `The allowance ${name} was closed meanwhile.`, {
-        hint: "The money has come back. Giving it again makes a new key.",
-      });
-    } finally {
-      release();
-    }
+    await market.requireRevision(2, "have allowances");
+    // A failed launch takes a managed run's money back, so its next launch has to pay again.
+    if (isManagedName(name)) return this.#give(name, amount, options, AS_STEP);
+    return market.payments.make({ kind: "gift", to: name, amount }, (attempt) =>
+      this.#give(name, amount, options, attempt),
+    );
   }
 
   /**
@@ -197,6 +192,41 @@ export class Allowances {
     const signers = [...this.#signers.values()];
     this.#signers.clear();
     await Promise.all(signers.map(({ links }) => links.stop()));
+  }
+
+  async #give(
+    name: string,
+    amount: bigint,
+    { isTotal = false, coin }: GiveOptions,
+    { earlier, onSigned }: PaymentOptions & Partial<Pick<PaymentAttempt, "earlier">>,
+  ): Promise<GivenAllowance> {
+    const [current] = this.#parent.signers;
+    const release = await this.#parent.lock();
+    try {
+      await current.market.untilPendingMined?.();
+      const before = await this.#openOne(name);
+      const withGas = async (one: Allowance): Promise<GivenAllowance> => ({
+        ...one,
+        coin: (await current.market.funds(one.address)).coin,
+      });
+      if (earlier && before) return { ...(await withGas(before)), wasAlreadyPaid: true };
+      onSigned?.(); // what an earlier attempt has paid came back when the allowance was closed
+      const has = isTotal && before !== undefined ? before.left + before.spent : 0n;
+      const missing = amount > has ? amount - has : 0n;
+      const gas = await this.#requireFunds(missing, before?.address, coin);
+      const { key, address, ledger = "registry" } = before ?? (await this.#create(name));
+      await vouchFor(current, key, ledger);
+      await transferToAccount(current.market, address, missing, gas, { onSigned });
+      const after = (await this.list()).find((one) => one.address === address) as Allowance;
+      if (!after.isClosed) return await withGas(after);
+      await this.#close([after], {});
+      onSigned?.();
+      throw new DekuperError("WRONG_STATE", `The allowance ${name} was closed meanwhile.`, {
+        hint: "The money has come back. Giving it again makes a new key.",
+      });
+    } finally {
+      release();
+    }
   }
 
   async #openOne(name: string): Promise<Allowance | undefined> {

@@ -1,10 +1,11 @@
 import { gasLimitOf, isDekuperError } from "@dekuper/protocol";
-import type { Address, Hex } from "viem";
+import type { Address } from "viem";
 import { readCommitments, unfundedCostOf } from "../chain/balance.ts";
 import { chainError } from "../chain/errors.ts";
 import type { Market } from "../chain/market.ts";
 import { chainOf } from "../chain/network-client.ts";
-import { requireWallet, senderOf, sendThroughWallet, waitUntilMined } from "../chain/send.ts";
+import { AS_STEP } from "../chain/payments.ts";
+import { requireWallet, senderOf, sendThroughWallet, sendTransfer } from "../chain/send.ts";
 
 /** The result of moving a balance to another account. `amount` and `kept` are in token base units, `coin` is in wei. */
 export interface MovedBalance {
@@ -20,15 +21,16 @@ export interface MovedBalance {
  */
 export async function moveBalance(market: Market, to: Address): Promise<MovedBalance> {
   const { address } = requireWallet(market, "move the balance").account;
+  await market.untilPendingMined?.();
   await market.reclaim();
   const { free, leases } = await readCommitments(market, address);
   const needed = unfundedCostOf(leases);
   const kept = needed < free ? needed : free;
-  if (free > kept) await market.withdraw(free - kept);
+  if (free > kept) await market.withdraw(free - kept, address, AS_STEP);
   const [funds, reserve] = await Promise.all([market.funds(address), market.coinFor(leases.length + 3)]);
   const moved = { amount: funds.tokens, coin: funds.coin > reserve ? funds.coin - reserve : 0n, kept };
   if (moved.amount === 0n && moved.coin <= reserve) return { amount: 0n, coin: 0n, kept };
-  await market.deposit(moved.amount, { to, coin: moved.coin });
+  await market.deposit(moved.amount, { ...AS_STEP, to, coin: moved.coin });
   return moved;
 }
 
@@ -48,10 +50,12 @@ export async function sendAllCoin(market: Market, to: Address): Promise<bigint> 
   // Rollups charge a data fee on top of the gas price, so double the reserve until the transfer succeeds.
   for (let fee = 2n * gas * price + 1n; 2n * fee < coin; fee *= 2n) {
     try {
-      const request = { to, value: coin - fee, gas, chain: chainOf(network) };
-      const submit = (): Promise<Hex> => wallet.sendTransaction(request);
-      if (wallet.account.type === "local") await waitUntilMined(senderOf(market), what, await submit());
-      else await sendThroughWallet(senderOf(market), { what, to }, submit);
+      const transfer = { to, value: coin - fee, gas };
+      if (wallet.account.type === "local") await sendTransfer(senderOf(market), what, transfer);
+      else
+        await sendThroughWallet(senderOf(market), { what, to }, () =>
+          wallet.sendTransaction({ ...transfer, chain: chainOf(network) }),
+        );
       return coin - fee;
     } catch (cause) {
       if (!isDekuperError(chainError(cause, what, network), "INSUFFICIENT_GAS")) return failed(cause);

@@ -7,6 +7,7 @@
  */
 import { type Address, concatBytes, getAddress, sha256, slice, stringToBytes } from "viem";
 import type { Market } from "../chain/market.ts";
+import { AS_STEP } from "../chain/payments.ts";
 import type { SpendingKey } from "../model/keys.ts";
 
 /** Earlier releases set no mark. But they left a replaced key only the gas for about three orders. */
@@ -20,7 +21,8 @@ const isMarkedReplaced = async (market: Pick<Market, "publicClient">, key: Spend
 
 /** Marks a key as replaced, unless it already is. The market's wallet pays the gas. */
 export async function markReplaced(market: Market, key: SpendingKey): Promise<void> {
-  if (!(await isMarkedReplaced(market, key))) await market.deposit(0n, { to: markAddressOf(key), coin: 1n });
+  if (!(await isMarkedReplaced(market, key)))
+    await market.deposit(0n, { ...AS_STEP, to: markAddressOf(key), coin: 1n });
 }
 
 /** Tells whether a key has a balance and gas, and no mark. If not, only the next key's signature can tell. */

@@ -1,7 +1,8 @@
 import { type CsvCell, formatAmount, formatSeconds, toCsv } from "@dekuper/protocol";
 import { type Address, formatUnits } from "viem";
 import type { TokenInfo } from "../chain/account.ts";
-import type { PaymentLine, Statement, StatementLine } from "../chain/statement.ts";
+import type { PaymentLine } from "../chain/statement.ts";
+import type { AccountStatement, AccountStatementLine } from "./own-transfers.ts";
 
 export type Token = Pick<TokenInfo, "symbol" | "decimals">;
 
@@ -14,14 +15,20 @@ interface LineFormatOptions {
 
 /** Describes one line, such as `Paid 0.5 USDC to Halle 4 for 15m at 2 USDC an hour`. */
 export function describeStatementLine(
-  line: StatementLine,
+  line: AccountStatementLine,
   token: Token,
   wording: LineFormatOptions = {},
 ): string {
   const { format = formatAmount, names } = wording;
   const money = (amount: bigint) => format(amount, token);
-  if ("party" in line)
-    return line.kind === "deposited" ? `Deposited ${money(line.change)}` : `Withdrew ${money(-line.change)}`;
+  if ("party" in line) {
+    const sum = money(line.change < 0n ? -line.change : line.change);
+    if (line.kind === "given") return `Gave ${sum} to ${line.allowance}`;
+    if (line.kind === "returned") return `${sum} came back from ${line.allowance}`;
+    if (line.kind === "moved")
+      return `Moved ${sum} ${line.change < 0n ? "to" : "from"} your key ${line.party}`;
+    return `${line.kind === "deposited" ? "Deposited" : "Withdrew"} ${sum}`;
+  }
   const time = `${formatSeconds(line.seconds)} at ${money(line.ratePerHour)} an hour`;
   const to = names === undefined ? "" : ` to ${names.get(line.node) ?? line.node}`;
   if (line.kind === "spent") return `Paid ${money(line.amount)}${to} for ${time}`;
@@ -38,10 +45,10 @@ export const formatDecimalAmount = (amount: bigint, { decimals }: Token): string
 /** Defines a column that is empty for every line except payments. */
 const paymentColumn =
   (cell: (line: PaymentLine, token: Token) => CsvCell) =>
-  (line: StatementLine, token: Token): CsvCell =>
+  (line: AccountStatementLine, token: Token): CsvCell =>
     "taskId" in line ? cell(line, token) : undefined;
 
-const columns: Readonly<Record<string, (line: StatementLine, token: Token) => CsvCell>> = {
+const columns: Readonly<Record<string, (line: AccountStatementLine, token: Token) => CsvCell>> = {
   time: ({ time }) => formatIsoTime(time),
   kind: ({ kind }) => kind,
   change: ({ change }, token) => formatDecimalAmount(change, token),
@@ -65,10 +72,10 @@ const columns: Readonly<Record<string, (line: StatementLine, token: Token) => Cs
 
 /**
  * Returns the lines as CSV (RFC 4180). Amounts are decimal numbers of tokens. Missing values are empty.
- * @param names Run names by task id, and provider names by node address. Adds `run` and `provider` as the last columns.
+ * @param names Run names by task id, and provider names by node address. Adds the columns `run`, `provider` and `allowance`.
  */
 export function statementCsv(
-  { lines }: Statement,
+  { lines }: AccountStatement,
   token: Token,
   names?: ReadonlyMap<string, string>,
 ): string {
@@ -77,6 +84,7 @@ export function statementCsv(
     ...(names && {
       run: paymentColumn(({ taskId }) => names.get(taskId)),
       provider: paymentColumn(({ node }) => names.get(node)),
+      allowance: (line: AccountStatementLine) => ("allowance" in line ? line.allowance : undefined),
     }),
   };
   const rows = lines.map((line) => Object.values(all).map((cell) => cell(line, token)));

@@ -5,6 +5,7 @@ import { readFunds, type TokenInfo } from "./account.ts";
 import { type ConfirmableCall, effectOf } from "./effects.ts";
 import { failedTo } from "./errors.ts";
 import { chainOf, type MarketWallet } from "./network-client.ts";
+import type { PaymentOptions } from "./payments.ts";
 import { signPermit } from "./permit.ts";
 import { requireReceiver } from "./receiver.ts";
 import {
@@ -16,7 +17,7 @@ import {
   transactionError,
 } from "./send.ts";
 
-export interface DepositOptions {
+export interface DepositOptions extends PaymentOptions {
   /** The account to credit. Default: the wallet's own. */
   readonly to?: Address | undefined;
   /** Coin to send to the credited account for gas, in wei. Default: 0. */
@@ -70,24 +71,23 @@ export async function deposit(
     const sent = await sendBatch(sender, wallet, [...(isShort ? [mint] : []), approval], call);
     if (sent !== undefined) return sent;
   }
+  const payer = { ...sender, onSigned: options.onSigned };
   let last = isShort ? await send(sender, "mint demo tokens", mint) : undefined;
   if (allowance < amount) {
     const permit = await signPermit(sender, amount);
     if (permit !== undefined) {
       const args = [options.to ?? owner, amount, permit.deadline, permit.v, permit.r, permit.s] as const;
-      return send(sender, "deposit", { ...escrow, functionName: "depositWithPermit", args, value }, last);
+      return send(payer, "deposit", { ...escrow, functionName: "depositWithPermit", args, value }, last);
     }
     last = await send(sender, "approve the deposit", approval);
   }
-  return send(sender, "deposit", call, last);
+  return send(payer, "deposit", call, last);
 }
 
-export async function withdraw(sender: Sender, amount: bigint, to?: Address): Promise<SentTransaction> {
-  const wallet = requireWallet(sender, "withdraw");
+export async function withdraw(sender: Sender, amount: bigint, to: Address): Promise<SentTransaction> {
   const escrow = { address: sender.network.deployment.paymentEscrow, abi: paymentEscrowAbi } as const;
-  const args = [to ?? wallet.account.address, amount] as const;
-  requireReceiver(sender.network, args[0]);
-  return send(sender, "withdraw", { ...escrow, functionName: "withdraw", args });
+  requireReceiver(sender.network, to);
+  return send(sender, "withdraw", { ...escrow, functionName: "withdraw", args: [to, amount] });
 }
 
 /** Tells whether the wallet can send several calls after one confirmation. */

@@ -32,7 +32,6 @@ import {
   InsufficientFundsError,
   isHex,
   UserRejectedRequestError,
-  WaitForTransactionReceiptTimeoutError,
 } from "viem";
 
 /** Holds the errors of the market's contracts and its token. The registry's ABI includes those of the other two contracts. */
@@ -154,11 +153,6 @@ export function chainError(cause: unknown, what: string, network?: Network): Dek
   if (is(UserRejectedRequestError)) {
     const hint = "Confirm the request in the wallet to continue.";
     return new DekuperError("NOT_ALLOWED", `The wallet declined to ${what}.`, { cause, hint });
-  }
-  if (is(WaitForTransactionReceiptTimeoutError)) {
-    const message = `The transaction to ${what} was not mined in time.`;
-    const hint = "It may still be mined. Look at your balance before you try again.";
-    return new DekuperError("TRANSACTION_STUCK", message, { cause, hint });
   }
   const fault = rpcFaultOf(cause);
   if (fault !== undefined && fault !== "reverted") return rpcFailure(cause, network);

@@ -39,6 +39,8 @@ import { LogCache, type LogStore, type ScanOptions } from "./log-cache.ts";
 import { LogHistory } from "./log-history.ts";
 import { type MarketWallet, publicClientOf } from "./network-client.ts";
 import { type MarketNode, type NodeDirectory, NodeReader } from "./nodes.ts";
+import { type PaymentOptions, type PaymentStore, Payments, type SentPayment } from "./payments.ts";
+import { untilPendingMined } from "./pending.ts";
 import { requireReceiver } from "./receiver.ts";
 import { type ReclaimResult, reclaim } from "./reclaim.ts";
 import { lockedForRuns, type RunSummary } from "./runs.ts";
@@ -56,6 +58,8 @@ export interface Market {
   readonly directory: NodeDirectory;
   /** Who vouches for which nodes and accounts. */
   readonly endorsements: Endorsements;
+  /** @internal */
+  readonly payments: Payments;
   /** Checks that the RPC serves the market of the network file. */
   check(): Promise<void>;
   /** @internal Prefetches the registry's node list for the next call of `nodes` or `allNodes`. */
@@ -83,10 +87,15 @@ export interface Market {
   funds(address: Address): Promise<Funds>;
   /** Like `funds`, but also returns the money locked for runs. */
   account(address: Address): Promise<AccountInfo>;
-  /** Deposits tokens from the wallet into an account's balance, optionally with coin for gas. */
-  deposit(amount: bigint, options?: DepositOptions): Promise<SentTransaction>;
+  /**
+   * Deposits tokens from the wallet into an account's balance, optionally with coin for gas. Like `withdraw`, it is safe to
+   * repeat after an error: if the failed call has paid, the next one returns its transaction.
+   */
+  deposit(amount: bigint, options?: DepositOptions): Promise<SentPayment>;
   /** Withdraws from the free balance to `to`, by default the account itself. Throws `USAGE` if `to` is a market contract. */
-  withdraw(amount: bigint, to?: Address): Promise<SentTransaction>;
+  withdraw(amount: bigint, to?: Address, options?: PaymentOptions): Promise<SentPayment>;
+  /** @internal Waits for the wallet's transactions that are still on their way. Returns false if there are none. */
+  untilPendingMined?(): Promise<boolean>;
   /** Estimates the gas cost of placing and stopping this many orders, in wei. Always counts at least three orders. */
   coinFor(orders: number): Promise<bigint>;
   /** Orders a task from the nodes that signed the quotes. */
@@ -133,6 +142,8 @@ export interface MarketOptions {
   readonly scan?: ScanOptions | undefined;
   /** @internal Follows the requests to an external wallet. By default, they are given two minutes. */
   readonly walletTracker?: WalletTracker | undefined;
+  /** @internal Lets an interrupted payment be followed after a restart. By default, payments are only held in memory. */
+  readonly paymentStore?: PaymentStore | undefined;
 }
 
 /** Creates a client for a deployed market. Without a wallet, it is read-only. */
@@ -141,6 +152,8 @@ export function createMarket(options: MarketOptions): Market {
   const { deployment } = network;
   const client = options.publicClient ?? publicClientOf(network);
   const sender = { client, network, wallet, walletTracker };
+  const payments = new Payments(sender, options.paymentStore);
+  const ownAddress = (what: string): Address => requireWallet(sender, what).account.address;
   const directory = new NodeReader(client, network, logStore);
   const token = memoizeRead(() => readToken(client, network));
   const revision = memoizeRead(() =>
@@ -170,6 +183,7 @@ export function createMarket(options: MarketOptions): Market {
     publicClient: client,
     wallet,
     directory,
+    payments,
     endorsements: endorsementsOf(sender),
     token,
     revision,
@@ -196,8 +210,19 @@ export function createMarket(options: MarketOptions): Market {
       const [funds, own] = await Promise.all([readFunds(client, network, address), runs(address)]);
       return { ...funds, prepaid: lockedForRuns(own) };
     },
-    deposit: async (amount, deposited) => deposit(sender, await token(), amount, deposited),
-    withdraw: (amount, to) => withdraw(sender, amount, to),
+    deposit: async (amount, deposited = {}) => {
+      const { to = ownAddress("deposit"), coin } = deposited;
+      const intent = { kind: "deposit", to, amount, coin: amount === 0n ? coin : undefined } as const;
+      return payments.send(intent, deposited, async (onSigned) =>
+        deposit(sender, await token(), amount, { ...deposited, onSigned }),
+      );
+    },
+    withdraw: async (amount, to = ownAddress("withdraw"), payment = {}) =>
+      payments.send({ kind: "withdrawal", to, amount }, payment, (onSigned) =>
+        withdraw({ ...sender, onSigned }, amount, to),
+      ),
+    untilPendingMined: async () =>
+      untilPendingMined(client, ownAddress("pay")).catch(failedTo("read the account", network)),
     coinFor: (orders) => gasCostOfOrders(sender, orders),
     expectOrder: (order, quotes) => void drafts.set(quotes, prepareOrderTransaction(sender, order, quotes)),
     createTask: (order, quotes) => {
@@ -207,10 +232,8 @@ export function createMarket(options: MarketOptions): Market {
     },
     stopLeases: (taskId, indexes) => stopLeases(sender, taskId, indexes),
     extendLeases: (leases) => extendLeases(sender, leases),
-    reclaim: async () => {
-      const { account } = requireWallet(sender, "take back unclaimed money");
-      return reclaim(sender, await runs(account.address), await revision());
-    },
+    reclaim: async () =>
+      reclaim(sender, await runs(ownAddress("take back unclaimed money")), await revision()),
     task: (taskId) => readTask(sender, taskId),
     lease: (taskId, index) => readLease(sender, taskId, index),
     retire: (node) => {

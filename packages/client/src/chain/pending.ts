@@ -1,15 +1,19 @@
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, rpcFaultOf } from "@dekuper/protocol";
 import {
   type Address,
+  BaseError,
   type Hex,
   isAddressEqual,
   keccak256,
+  type LocalAccount,
   type PublicClient,
   type Transaction,
   type TransactionReceipt,
   TransactionReceiptNotFoundError,
 } from "viem";
+import { getTransactionError } from "viem/utils";
 import { pause } from "../base/clock.ts";
+import { poll } from "../base/polling.ts";
 import type { MarketWallet } from "./network-client.ts";
 
 /** A transaction with its nonce and fees, as returned by `prepareTransactionRequest`. Fees are in wei per gas. */
@@ -26,7 +30,7 @@ export const MINE_TIMEOUT_MS = 120_000;
 export const REPLACE_AFTER_MS = 20_000;
 /** Number of polls between checks whether another transaction has used the nonce. */
 const POLLS_PER_NONCE_CHECK = 4;
-export const NONCE_SEARCH_BLOCKS = 64n;
+const NONCE_SEARCH_BLOCKS = 64n;
 /** Raises a fee by an eighth. RPCs only accept a replacement transaction that pays at least 10% more. */
 const bumpFee = (fee: bigint): bigint => fee + fee / 8n + 1n;
 
@@ -35,45 +39,129 @@ export interface Clients {
   readonly wallet: MarketWallet;
 }
 
+/** The versions of one transaction, which differ in their fees. They share a nonce, so at most one is mined. */
+export interface SignedVersions {
+  readonly nonce: number;
+  readonly hashes: readonly Hex[];
+}
+
+/** Called before each version of a transaction is broadcast, and without a value once none of them can take effect. */
+export type OnSigned = (signed?: SignedVersions) => void;
+
 /**
- * Waits for the receipt of a transaction sent with a local key, and resends it with higher fees while it is stuck. All
- * versions share a nonce, so at most one is mined. Returns undefined if an unrelated transaction used that nonce. Throws
- * `TRANSACTION_STUCK` on timeout.
+ * Signs a transaction with a local key, broadcasts it, and waits for its receipt. Resends it with higher fees while it is
+ * stuck. Returns undefined if an unrelated transaction has used its nonce.
+ *
+ * Once it may have reached the chain, an outage of the RPC is no failure, because that would invite a second payment. The
+ * only error is then `TRANSACTION_STUCK`, on timeout.
  */
-export async function waitForReceipt(
+export async function sendUntilMined(
   clients: Clients,
   what: string,
   first: PreparedTransaction,
-  hash: Hex,
+  onSigned?: OnSigned,
 ): Promise<TransactionReceipt | undefined> {
   const { client, wallet } = clients;
-  const hashes = [hash];
+  const account = wallet.account as LocalAccount;
+  let signed: SignedVersions = { nonce: first.nonce, hashes: [] };
+  const sign = async (transaction: PreparedTransaction): Promise<Hex> => {
+    const serialized = await account.signTransaction(transaction as never);
+    signed = { ...signed, hashes: [...signed.hashes, keccak256(serialized)] };
+    onSigned?.(signed);
+    return serialized;
+  };
+  /** The version that no RPC has answered yet. */
+  let unanswered: Hex | undefined = await sign(first);
+  const broadcast = async (): Promise<void> => {
+    try {
+      if (unanswered !== undefined) await wallet.sendRawTransaction({ serializedTransaction: unanswered });
+      unanswered = undefined;
+    } catch (error) {
+      if (isOutage(error)) return;
+      unanswered = undefined;
+      throw error instanceof BaseError ? getTransactionError(error, { ...first, account } as never) : error;
+    }
+  };
+  await broadcast().catch(async (rejection: unknown) => {
+    // A gateway can report an error of its own after it has passed the transaction on.
+    const lookup = client.request({ method: "eth_getTransactionByHash", params: [signed.hashes[0] as Hex] });
+    if (await lookup.then(Boolean, isOutage)) return;
+    onSigned?.();
+    throw rejection;
+  });
   let sent = first;
+  let replaced = 0;
   const began = Date.now();
-  for (let replaced = 0, polls = 1; ; polls++, await pause(client.pollingInterval)) {
-    const receipts = await Promise.all(hashes.map((one) => findReceipt(client, one)));
-    const receipt = receipts.find((one) => one !== undefined);
-    if (receipt !== undefined) return receipt;
-    const taker =
-      polls % POLLS_PER_NONCE_CHECK === 0
-        ? await findTransactionByNonce(client, wallet.account.address, sent.nonce)
-        : undefined;
-    if (taker !== undefined && !hashes.includes(taker.hash)) return undefined;
-    const waitedMs = Date.now() - began;
-    if (waitedMs > MINE_TIMEOUT_MS)
-      throw new DekuperError("TRANSACTION_STUCK", `The transaction to ${what} was not mined in time.`, {
-        details: { txHash: hashes.at(-1), nonce: sent.nonce },
-        hint: "It may still be mined. Look at your balance and your runs before you try again.",
-      });
-    if (waitedMs < (replaced + 1) * REPLACE_AFTER_MS) continue;
-    replaced++;
-    sent = await withHigherFees(client, sent);
-    const serializedTransaction = await wallet.signTransaction(sent as never);
-    hashes.push(keccak256(serializedTransaction));
+  const look = async (polls: number): Promise<TransactionReceipt | "replaced" | undefined> => {
+    const outcome = await (polls % POLLS_PER_NONCE_CHECK === 0
+      ? findOutcome(client, account.address, signed)
+      : findAnyReceipt(client, signed));
+    if (outcome !== undefined) return outcome;
+    const isStuck = unanswered === undefined && Date.now() - began >= (replaced + 1) * REPLACE_AFTER_MS;
+    if (isStuck) {
+      sent = await withHigherFees(client, sent);
+      replaced++;
+      unanswered = await sign(sent);
+    }
     // A rejection is harmless: an earlier version has been mined in the meantime, or is still pending.
-    await wallet.sendRawTransaction({ serializedTransaction }).catch(() => undefined);
-    if (replaced > 1) await cancelEarlierTransactions(clients, sent).catch(() => undefined);
+    await broadcast().catch(() => undefined);
+    if (isStuck && replaced > 1) await cancelEarlierTransactions(clients, sent);
+    return undefined;
+  };
+  for (let polls = 1; ; polls++, await pause(client.pollingInterval)) {
+    const outcome = await look(polls).catch(() => undefined); // a failed read says nothing about the transaction
+    if (outcome === "replaced" || outcome?.status === "reverted") onSigned?.();
+    if (outcome !== undefined) return outcome === "replaced" ? undefined : outcome;
+    if (Date.now() - began > MINE_TIMEOUT_MS)
+      throw new DekuperError("TRANSACTION_STUCK", `The transaction to ${what} was not confirmed in time.`, {
+        details: { txHash: signed.hashes.at(-1), nonce: signed.nonce },
+        hint: "It may still take effect. Look at your balance and your runs before you try again.",
+      });
   }
+}
+
+/** Tells whether the RPC gave no verdict on a request. */
+export const isOutage = (error: unknown): boolean => ["away", "busy"].includes(rpcFaultOf(error) ?? "");
+
+/** Returns a transaction's receipt, "replaced" if it can never be mined, or undefined if that is not known yet. */
+export async function findOutcome(
+  client: PublicClient,
+  from: Address,
+  signed: SignedVersions,
+): Promise<TransactionReceipt | "replaced" | undefined> {
+  const { nonce, hashes } = signed;
+  const receipt = await findAnyReceipt(client, signed);
+  if (receipt !== undefined || (await client.getTransactionCount({ address: from })) <= nonce) return receipt;
+  const mined = await findTransactionByNonce(client, from, nonce);
+  if (mined !== undefined) return hashes.includes(mined.hash) ? undefined : "replaced";
+  if ((await findOldBlockAfterNonce(client, from, nonce)) === undefined) return undefined;
+  return (await findAnyReceipt(client, signed)) ?? "replaced";
+}
+
+async function findAnyReceipt(
+  client: PublicClient,
+  { hashes }: SignedVersions,
+): Promise<TransactionReceipt | undefined> {
+  const receipts = await Promise.all(hashes.map((hash) => findReceipt(client, hash)));
+  return receipts.find((receipt) => receipt !== undefined);
+}
+
+/**
+ * Waits for the transactions of an account that are still on their way, such as those of a killed process, so that the next
+ * read sees their effect. Returns false if there are none. Gives up on a stuck one, which the next transaction cancels.
+ */
+export async function untilPendingMined(client: PublicClient, address: Address): Promise<boolean> {
+  const countMined = (): Promise<number> => client.getTransactionCount({ address });
+  const [mined, sent] = await Promise.all([
+    countMined(),
+    client.getTransactionCount({ address, blockTag: "pending" }),
+  ]);
+  if (sent <= mined) return false;
+  await poll(async () => (await countMined()) >= sent, {
+    everyMs: client.pollingInterval,
+    forMs: REPLACE_AFTER_MS,
+  });
+  return true;
 }
 
 export async function findReceipt(client: PublicClient, hash: Hex): Promise<TransactionReceipt | undefined> {
@@ -81,6 +169,20 @@ export async function findReceipt(client: PublicClient, hash: Hex): Promise<Tran
     if (error instanceof TransactionReceiptNotFoundError) return undefined;
     throw error;
   });
+}
+
+/**
+ * If a nonce was used so long ago that no RPC's receipts or logs can lag behind it, returns a block by which it was used.
+ * Otherwise returns undefined.
+ */
+export async function findOldBlockAfterNonce(
+  client: PublicClient,
+  address: Address,
+  nonce: number,
+): Promise<bigint | undefined> {
+  const blockNumber = (await client.getBlockNumber({ cacheTime: 0 })) - NONCE_SEARCH_BLOCKS / 2n;
+  const isOld = blockNumber > 0n && (await client.getTransactionCount({ address, blockNumber })) > nonce;
+  return isOld ? blockNumber : undefined;
 }
 
 /**

@@ -22,14 +22,22 @@ import {
 } from "viem";
 import { estimateMaxPriorityFeePerGas, getBlock, getTransactionCount } from "viem/actions";
 import { pause } from "../base/clock.ts";
-import { backoff, poll } from "../base/polling.ts";
+import { backoff, poll, retry } from "../base/polling.ts";
 import { type ConfirmableFunction, effectOf } from "./effects.ts";
 import { chainError, walletError } from "./errors.ts";
 import { chainOf, type MarketWallet } from "./network-client.ts";
-import { type Clients, MINE_TIMEOUT_MS, type PreparedTransaction, waitForReceipt } from "./pending.ts";
+import {
+  type Clients,
+  isOutage,
+  MINE_TIMEOUT_MS,
+  type OnSigned,
+  type PreparedTransaction,
+  sendUntilMined,
+} from "./pending.ts";
 import {
   checkWalletRequest,
   describeWalletOutcome,
+  findSentDespiteError,
   type WalletOutcome,
   type WalletRequest,
   type WalletTracker,
@@ -61,6 +69,8 @@ export interface Sender {
   readonly network: Network;
   readonly wallet: MarketWallet | undefined;
   readonly walletTracker?: WalletTracker | undefined;
+  /** Set only for the transaction that completes a payment: see `Payments`. */
+  readonly onSigned?: OnSigned | undefined;
 }
 
 /** Returns a market's clients. */
@@ -127,7 +137,7 @@ export function prepareSend<const abi extends Abi, name extends WriteFunctionNam
       return await confirmReceipt(
         sender,
         what,
-        await sendWithNonceRetry({ client, wallet }, what, request, first),
+        await sendWithNonceRetry({ ...sender, wallet }, what, request, first),
       );
     } catch (cause) {
       throw await transactionError(sender, what, cause, { estimated, value: call.value });
@@ -141,12 +151,13 @@ export async function sendThroughWallet(
   action: Pick<WalletRequest, "what" | "to" | "effect">,
   submit: () => Promise<string>,
 ): Promise<SentTransaction> {
-  const { client, network, walletTracker = timeLimitedTracker(sender) } = sender;
+  const { client, walletTracker = timeLimitedTracker(sender) } = sender;
   const { what } = action;
   const from = requireWallet(sender, what).account.address;
   const nextBlock = Number(await client.getBlockNumber({ cacheTime: 0 })) + 1;
-  const outcome = await walletTracker({ ...action, from, nextBlock }, () =>
-    submit().catch((cause) => Promise.reject(walletError(cause, what, network))),
+  const request = { ...action, from, nextBlock };
+  const outcome = await walletTracker(request, () =>
+    submit().catch((cause: unknown) => recoverFromWalletError(sender, request, cause)),
   );
   if (outcome.state === "done") return confirmReceipt(sender, what, outcome.receipt);
   const message = describeWalletOutcome(what, outcome.state);
@@ -162,6 +173,17 @@ export async function sendThroughWallet(
     hint: "You can send it again.",
     retryable: outcome.state === "failed",
   });
+}
+
+/** Rethrows a wallet's error, unless the chain shows that the wallet has sent the request. Then returns its hash. */
+async function recoverFromWalletError(sender: Sender, request: WalletRequest, cause: unknown): Promise<Hex> {
+  const { what } = request;
+  const error = walletError(cause, what, sender.network);
+  if (error.code !== "TRANSACTION_REVERTED" || error.details.error !== undefined) throw error;
+  const pace = { everyMs: sender.client.pollingInterval, forMs: MINE_TIMEOUT_MS, mayPass: isOutage };
+  const hash = await retry(() => findSentDespiteError(sender, request), pace).catch(() => undefined);
+  if (hash === undefined) throw error; // its hint asks the user to look at the wallet's activity
+  return hash;
 }
 
 function timeLimitedTracker(sender: Sender): WalletTracker {
@@ -182,19 +204,20 @@ function timeLimitedTracker(sender: Sender): WalletTracker {
 export async function sendTransfer(
   sender: Sender,
   what: string,
-  transfer: { to: Address; value: bigint; authorizationList?: SignedAuthorization[] },
+  transfer: { to: Address; value: bigint; gas?: bigint; authorizationList?: SignedAuthorization[] },
 ): Promise<SentTransaction> {
   const { client, network } = sender;
   const wallet = requireWallet(sender, what);
   const { account } = wallet;
   try {
     const gas =
+      transfer.gas ??
       gasLimitOf(await client.estimateGas({ ...transfer, account: account.address })) + nextGasJitter();
     const request = { ...transfer, gas, account, chain: chainOf(network) };
     return await confirmReceipt(
       sender,
       what,
-      await sendWithNonceRetry({ client, wallet }, what, request, {}),
+      await sendWithNonceRetry({ ...sender, wallet }, what, request, {}),
     );
   } catch (cause) {
     throw await transactionError(sender, what, cause, transfer);
@@ -242,7 +265,7 @@ async function nonceAndFees(wallet: MarketWallet, network: Network): Promise<obj
 
 /** Signs and sends a transaction, and waits for it. Retries if another process takes its nonce, or the RPC's nonce was stale. */
 async function sendWithNonceRetry(
-  clients: Clients,
+  clients: Clients & Pick<Sender, "onSigned">,
   what: string,
   request: object,
   first: object,
@@ -251,10 +274,11 @@ async function sendWithNonceRetry(
   for (let tries = 0; tries < MAX_TRIES; await pause(++tries * RETRY_DELAY_MS)) {
     const known = tries === 0 ? { ...request, ...first } : request;
     const prepared = (await wallet.prepareTransactionRequest(known as never)) as PreparedTransaction;
-    const hash = await wallet.sendTransaction(prepared as never).catch((error: unknown) => {
-      if (!isNonceTaken(error)) throw error;
-    });
-    const receipt = hash === undefined ? undefined : await waitForReceipt(clients, what, prepared, hash);
+    const receipt = await sendUntilMined(clients, what, prepared, clients.onSigned).catch(
+      (error: unknown) => {
+        if (!isNonceTaken(error)) throw error;
+      },
+    );
     if (receipt !== undefined) return receipt;
   }
   throw new DekuperError(
@@ -273,17 +297,8 @@ function isNonceTaken(error: unknown): boolean {
   return error.walk(isIt) !== null;
 }
 
-/** Waits until a local key's transaction is mined, and throws if it reverted. */
-export async function waitUntilMined(sender: Sender, what: string, hash: Hex): Promise<SentTransaction> {
-  return confirmReceipt(
-    sender,
-    what,
-    await sender.client.waitForTransactionReceipt({ hash, timeout: MINE_TIMEOUT_MS }),
-  );
-}
-
 /** Throws if a transaction reverted. Otherwise waits until reads reflect it, since public RPCs return the receipt earlier. */
-async function confirmReceipt(
+export async function confirmReceipt(
   { client }: Sender,
   what: string,
   receipt: TransactionReceipt,

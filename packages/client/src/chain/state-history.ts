@@ -15,7 +15,7 @@ import {
   withTimestamps,
 } from "./logs.ts";
 import { lockedForRuns, type RunSummary } from "./runs.ts";
-import { makeStatement, type Period, type Statement } from "./statement.ts";
+import { isWithdrawalToSelf, makeStatement, type Period, type Statement } from "./statement.ts";
 import { readRuns, readRunsOf } from "./task-book.ts";
 
 /** Maximum number of task ids in one filter. */
@@ -120,7 +120,11 @@ export class StateHistory implements History {
     const all = hadFees
       ? await read({ name: "payments", filters: [[[eventTopic("LeasePaid"), changed]]] })
       : [];
-    const events = decodeEvents(sortAndDedupeLogs([...own, ...all]));
+    const filters = [[eventTopic("Deposited"), undefined, accountTopic(account)]];
+    const paidIn = decodeEvents(own).some((event) => isWithdrawalToSelf(event, account))
+      ? await read({ name: `${account.toLowerCase()}-paid-in`, filters })
+      : [];
+    const events = decodeEvents(sortAndDedupeLogs([...own, ...all, ...paidIn]));
     const unknown = new Set(events.flatMap((event) => (event.name === "LeasePaid" ? event.args.taskId : [])));
     for (const { taskId } of runs) unknown.delete(taskId);
     const others = await readRuns(this.access, [...unknown]);

@@ -1,5 +1,5 @@
 import { type Address, type Hex, isAddressEqual } from "viem";
-import type { MarketEvent } from "./events.ts";
+import type { MarketEvent, MoneyEvent } from "./events.ts";
 import type { RunSummary } from "./runs.ts";
 
 /** A range of Unix times that includes `from` and excludes `until`. The defaults are the beginning and now. */
@@ -42,6 +42,8 @@ export interface TransferLine extends LineBase {
   readonly kind: "deposited" | "withdrawn";
   /** The sender of a deposit, or the recipient of a withdrawal. */
   readonly party: Address;
+  /** The escrow has no transfers, so a key withdraws to itself, and then deposits for this other account. */
+  readonly forwardedTo?: Address;
 }
 
 export type StatementLine = PaymentLine | TransferLine;
@@ -96,6 +98,28 @@ export function makeStatement(events: readonly MarketEvent[], of: StatementConte
   return { account, period, opening, closing: balance, lines, totals };
 }
 
+export const isWithdrawalToSelf = (event: MarketEvent, account: Address): boolean =>
+  event.name === "Withdrawn" &&
+  isAddressEqual(event.args.account, account) &&
+  event.args.to === event.args.account;
+
+/** Finds the other accounts that got what a key had withdrawn to itself. A deposit uses up the latest such withdrawals. */
+function forwardsOf(events: readonly MarketEvent[], account: Address): Map<MarketEvent, Address> {
+  const forwards = new Map<MarketEvent, Address>();
+  const inWallet: MoneyEvent[] = [];
+  for (const event of events) {
+    if (isWithdrawalToSelf(event, account)) inWallet.push(event as MoneyEvent);
+    if (event.name !== "Deposited" || !isAddressEqual(event.args.from, account)) continue;
+    let rest = event.args.amount;
+    for (let last = inWallet.at(-1); last !== undefined && last.args.amount <= rest; last = inWallet.at(-1)) {
+      rest -= last.args.amount;
+      inWallet.pop();
+      if (!isAddressEqual(event.args.account, account)) forwards.set(last, event.args.account);
+    }
+  }
+  return forwards;
+}
+
 function* entriesOf(
   events: readonly MarketEvent[],
   { account, feeRecipient: lastRecipient, runs = [] }: StatementContext,
@@ -109,6 +133,7 @@ function* entriesOf(
     if (name === "LeaseStarted") rates.set(`${args.taskId}/${args.index}`, args.ratePerHour);
   }
   const isOwn = (address: Address | undefined) => address !== undefined && isAddressEqual(address, account);
+  const forwards = forwardsOf(events, account);
   for (const event of events) {
     const { time, block, transaction } = event;
     const place = { time, block, transaction };
@@ -117,8 +142,11 @@ function* entriesOf(
     if ("amount" in event.args && event.args.amount === 0n) continue;
     if (event.name === "Deposited" && isOwn(event.args.account))
       yield { ...place, kind: "deposited", change: event.args.amount, party: event.args.from };
-    if (event.name === "Withdrawn" && isOwn(event.args.account))
-      yield { ...place, kind: "withdrawn", change: -event.args.amount, party: event.args.to };
+    if (event.name === "Withdrawn" && isOwn(event.args.account)) {
+      const { amount, to } = event.args;
+      const forwardedTo = forwards.get(event);
+      yield { ...place, kind: "withdrawn", change: -amount, party: to, ...(forwardedTo && { forwardedTo }) };
+    }
     if (event.name !== "LeasePaid") continue;
     const { taskId, index, node, payee, amount, fee } = event.args;
     const [from, until] = [Number(event.args.from), Number(event.args.until)];

@@ -22,7 +22,7 @@ import {
 import { type Effect, showsEffect } from "./effects.ts";
 import { type ChainAccess, scanLogs } from "./logs.ts";
 import type { MarketWallet } from "./network-client.ts";
-import { findReceipt, findTransactionByNonce, NONCE_SEARCH_BLOCKS } from "./pending.ts";
+import { findOldBlockAfterNonce, findReceipt, findTransactionByNonce, untilPendingMined } from "./pending.ts";
 
 /** All that is needed to follow a request. It is plain JSON, so that a page can store it. */
 export interface WalletRequest {
@@ -74,6 +74,16 @@ export async function checkWalletRequest(access: Access, known: WalletRequest): 
     // An outage says nothing about the request.
     return { state: "pending", request };
   }
+}
+
+/**
+ * A wallet that loses its RPC's answer reports an error, although it has sent the transaction. Returns the hash of such a
+ * transaction, or undefined if the request has had no effect. Throws if the chain cannot be read.
+ */
+export async function findSentDespiteError(access: Access, request: WalletRequest): Promise<Hex | undefined> {
+  await untilPendingMined(access.client, request.from);
+  const outcome = await searchLogs(access, request);
+  return outcome.state === "done" ? outcome.receipt.transactionHash : undefined;
 }
 
 export function describeWalletOutcome(what: string, state: WalletOutcome["state"]): string {
@@ -137,9 +147,8 @@ async function checkByNonce(
     return { state: isDone ? "done" : "cancelled", receipt };
   }
   // Either the RPC's blocks lag, or the nonce was used long ago, while nobody was watching.
-  const blockNumber = (await client.getBlockNumber({ cacheTime: 0 })) - NONCE_SEARCH_BLOCKS / 2n;
-  const isOld = blockNumber > 0n && (await client.getTransactionCount({ address, blockNumber })) > nonce;
-  return searchLogs(access, request, isOld ? { state: "cancelled", block: Number(blockNumber) } : undefined);
+  const block = await findOldBlockAfterNonce(client, address, nonce);
+  return searchLogs(access, request, block ? { state: "cancelled", block: Number(block) } : undefined);
 }
 
 interface CallsStatus {

@@ -44,6 +44,7 @@ import { followLab } from "./lab-updates.ts";
 import { LocalCopies } from "./local-copies.ts";
 import { logFolder } from "./log-folder.ts";
 import { derivedNameOf, originHere, originOf } from "./origin.ts";
+import { paymentFolder } from "./payment-folder.ts";
 import { chooseProject, type KnownProjects } from "./project-name.ts";
 import { runsFolder, stateFolder } from "./state-folder.ts";
 import { copyKeptResults, inSweepFolder, setAside, sweepFoldersOf } from "./sweep-folder.ts";
@@ -130,7 +131,8 @@ export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
       : undefined;
   if (before === undefined) await after?.close();
   const signerOf = (key: SpendingKey): Signer => {
-    const market = createMarket({ network, logStore, scan, wallet: walletClientOf(network, key.account) });
+    const wallet = walletClientOf(network, key.account);
+    const market = createMarket({ network, logStore, scan, wallet, paymentStore: paymentFolder(folder) });
     const userTrust = () => readUserTrust(folder);
     return {
       key,

@@ -19,6 +19,7 @@ export type { LocalCopy } from "./local-copies.ts";
 export { logFolder } from "./log-folder.ts";
 export { originHere, originOf } from "./origin.ts";
 export { indexHostsOf } from "./package-index.ts";
+export { paymentFolder } from "./payment-folder.ts";
 export { isSharedFolder, projectRootOf } from "./project-root.ts";
 export { openWithReceipt } from "./receipt-files.ts";
 export { readRecord, tryReadRecord, writeRecord } from "./record-file.ts";

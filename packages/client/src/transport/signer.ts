@@ -1,6 +1,7 @@
 import type { Address } from "viem";
 import { type FundingNeed, readCommitments, shortfallOf } from "../chain/balance.ts";
 import type { Market } from "../chain/market.ts";
+import { AS_STEP, type PaymentOptions } from "../chain/payments.ts";
 import { requireWallet } from "../chain/send.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import type { PeerConnections } from "./connections.ts";
@@ -18,6 +19,7 @@ export const addressOf = ({ key }: Pick<Signer, "key">): Address => key.account.
 export async function fundFormerKey(current: Signer, former: Signer, demand: FundingNeed): Promise<void> {
   const { market } = current;
   const to = addressOf(former);
+  await market.untilPendingMined?.();
   const [commitments, theirs, own, gas] = await Promise.all([
     readCommitments(market, to),
     market.funds(to),
@@ -33,17 +35,19 @@ export async function fundFormerKey(current: Signer, former: Signer, demand: Fun
 /**
  * Transfers `amount` from the wallet's market balance to another account's, along with `coin` wei for gas. Tokens that a
  * failed transfer left in the wallet are used first. If the wallet holds more than `amount`, they are taken to be the
- * user's own, and only cover what the balance lacks.
+ * user's own, and only cover what the balance lacks. `payment` applies to the deposit that completes the transfer.
  */
 export async function transferToAccount(
   market: Market,
   to: Address,
   amount: bigint,
   coin: bigint,
+  payment: PaymentOptions = AS_STEP,
 ): Promise<void> {
   if (amount === 0n && coin === 0n) return;
-  const { free, tokens } = await market.funds(requireWallet(market, "pay").account.address);
+  const { address } = requireWallet(market, "pay").account;
+  const { free, tokens } = await market.funds(address);
   const wanted = tokens <= amount ? amount - tokens : amount;
-  if (wanted > 0n && free > 0n) await market.withdraw(wanted < free ? wanted : free);
-  await market.deposit(amount, { to, coin });
+  if (wanted > 0n && free > 0n) await market.withdraw(wanted < free ? wanted : free, address, AS_STEP);
+  await market.deposit(amount, { ...payment, to, coin });
 }

@@ -150,10 +150,10 @@ describe("closing an allowance", () => {
     const adapt: Machine["adapt"] = ({ wallet = assert.fail() }) => ({
       wallet: {
         ...wallet,
-        sendTransaction: async (request) => {
+        prepareTransactionRequest: async (request) => {
           if (request.to === lab.address) inFlight ??= late();
           await inFlight;
-          return wallet.sendTransaction(request);
+          return wallet.prepareTransactionRequest(request as never) as never;
         },
       },
     });

@@ -160,7 +160,8 @@ describe("contracts that keep their runs", () => {
       { onProgress: (...both) => progress.push(both) },
     );
     deepEqual([first.opening, first.closing], [100n * DOLLAR, 99n * DOLLAR]);
-    deepEqual([progress.length, progress.at(-1)], [4, [32, 32]]);
+    // The key has withdrawn to itself, so a second scan looks for an account that got the tokens.
+    deepEqual([progress.length, progress.at(-1)], [2 * 4, [32, 32]]);
     const asked = rpc.count("eth_getLogs");
     deepEqual(await open().statement(address, { from, until }), first);
     equal(rpc.count("eth_getLogs"), asked);

@@ -80,9 +80,9 @@ describe("the market of a deployment", () => {
   });
 
   it("sends several transactions of one account at the same time, as two commands with the same key do", async () => {
-    const { market, address } = await chain.account({ balance: 5 });
-    await Promise.all([1, 2, 3, 4].map(() => market.withdraw(DOLLAR)));
-    equal((await market.funds(address)).tokens, 4n * DOLLAR);
+    const { market, address } = await chain.account({ balance: 12 });
+    await Promise.all([1n, 2n, 3n, 4n].map((dollars) => market.withdraw(dollars * DOLLAR)));
+    equal((await market.funds(address)).tokens, 10n * DOLLAR);
   });
 
   it("withdraws free money, and says how much there is if that is not enough", async () => {

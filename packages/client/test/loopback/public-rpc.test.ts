@@ -4,7 +4,7 @@ import { createMarket, walletClientOf } from "@dekuper/client";
 import { type DekuperError, taskIdOf } from "@dekuper/protocol";
 import { bytesToHex, createWalletClient, custom, http, parseGwei, RpcRequestError } from "viem";
 import { until } from "../../../../oracle/test/until.ts";
-import { REPLACE_AFTER_MS } from "../../src/chain/pending.ts";
+import { MINE_TIMEOUT_MS, REPLACE_AFTER_MS } from "../../src/chain/pending.ts";
 import { startTestChain } from "../chain.ts";
 import { registerNode } from "../operator.ts";
 import { type Limits, startPublicRpc } from "../public-rpc.ts";
@@ -109,6 +109,68 @@ describe("a client behind a public RPC", () => {
     const { market, funds } = await behind(t, { losesAnswer }, { balance: 5 });
     await market.withdraw(DOLLAR);
     deepEqual([sends, (await funds()).tokens], [2, DOLLAR]);
+  });
+});
+
+describe("a payment whose outcome is unknown", () => {
+  /** Cuts the RPC from the first broadcast on, for as long as `isOver` says, given the number of requests that were cut. */
+  function cutFrom(
+    moment: "before" | "after",
+    isOver: (cuts: number) => boolean,
+  ): NonNullable<Limits["cuts"]> {
+    let cuts = 0;
+    return (calls, at) =>
+      cuts > 0
+        ? !isOver(cuts++)
+        : at === moment && calls.some(({ method }) => method === "eth_sendRawTransaction") && ++cuts > 0;
+  }
+
+  for (const moment of ["before", "after"] as const) {
+    it(`succeeds by itself if the RPC is away for a while ${moment} the broadcast`, async (t) => {
+      const cuts = cutFrom(moment, (count) => count > 5);
+      const { market, sent, funds } = await behind(t, { cuts }, { balance: 5 });
+      await market.withdraw(DOLLAR);
+      deepEqual([await sent(), (await funds()).tokens], [1, DOLLAR]);
+    });
+
+    it(`is made once if it is repeated after a long outage ${moment} the broadcast`, async (t) => {
+      const { now } = Date;
+      let skew = 0;
+      const clock = t.mock.method(Date, "now", () => now() + skew * MINE_TIMEOUT_MS);
+      const cuts = cutFrom(moment, () => skew++ < 0);
+      const { rpc, market, funds } = await behind(t, { cuts }, { balance: 5 });
+      await rejects(market.withdraw(DOLLAR), { code: "TRANSACTION_STUCK", hint: /may have gone through/ });
+      clock.mock.restore();
+      rpc.limits.cuts = undefined;
+      // Too many blocks to search for the transaction's nonce.
+      await market.withdraw(2n * DOLLAR);
+      await chain.control.mine({ blocks: 70 });
+      const { wasAlreadyPaid = false } = await market.withdraw(DOLLAR);
+      deepEqual([wasAlreadyPaid, (await funds()).tokens], [moment === "after", 3n * DOLLAR]);
+      await market.withdraw(DOLLAR);
+      equal((await funds()).tokens, 4n * DOLLAR, "once its result is known, it is a new payment");
+    });
+  }
+
+  it("is found on the chain if an external wallet reports an error after sending it", async () => {
+    const rpc = http(chain.rpcUrl)({});
+    const request = async ({ method, params }: { method: string; params?: unknown }) => {
+      const answer = await rpc.request({ method, params });
+      if (method !== "eth_sendTransaction") return answer;
+      throw new RpcRequestError({
+        body: { method },
+        error: { code: -32_603, message: "Failed to fetch" },
+        url: "",
+      });
+    };
+    const { deployer, network } = chain;
+    const wallet = createWalletClient({
+      account: deployer.address,
+      transport: custom({ request }, { retryCount: 0 }),
+    });
+    const { address, market } = await chain.account();
+    await createMarket({ network, wallet }).deposit(5n * DOLLAR, { to: address, mints: true });
+    equal((await market.funds(address)).free, 5n * DOLLAR);
   });
 });
 

@@ -18,7 +18,8 @@ const DURATION_TERM_PATTERN =
 /** Slurm's `days-hours:minutes:seconds`. */
 const SLURM_DURATION_PATTERN = /^(?:(\d+)-)?(\d+):(\d\d):(\d\d)$/;
 /** Matches an amount of money: an optional `$`, the number, and an optional currency symbol. */
-export const AMOUNT = /^(\$)?\s*(\d+(?:\.\d+)?)\s*(\$|[A-Za-z][A-Za-z0-9.]*)?$/;
+export const AMOUNT =
+  /^(\$)?\s*(\d+(?:,\d\d?)?|(?:\d*|\d{1,3}(?:,\d{3})+)\.\d+)\s*(\$|[A-Za-z][A-Za-z0-9.]*)?$/;
 /** A number without a unit that is at least this large must be bytes. */
 const MIN_UNITLESS_BYTES = 1e8;
 /** Maximum length of a quantity, in characters. */
@@ -86,12 +87,15 @@ export function parseProviders(text: string | number): { fewest: number; most?: 
 
 /**
  * Parses `40 USDC` or `40.25` into the token's base units. A symbol, if given, must match the token. `$40` is accepted for
- * dollar tokens.
+ * dollar tokens. So are `.5`, `12,5` and `1,234.50`, but not `1,234`, which means 1.234 in many countries.
  */
 export function parseAmount(text: string | number, token: { symbol: string; decimals: number }): bigint {
-  const [, sign, digits, symbol = sign] = AMOUNT.exec(String(text).trim()) ?? [];
-  if (digits === undefined || digits.length > MAX_QUANTITY_LENGTH)
+  const [, sign, number, symbol = sign] = AMOUNT.exec(String(text).trim()) ?? [];
+  if (number === undefined && /\d,\d/.test(String(text)))
+    throw unreadable(String(text), "an amount without a comma, such as 1234 or 1.234");
+  if (number === undefined || number.length > MAX_QUANTITY_LENGTH)
     throw unreadable(String(text), `an amount such as 40 ${token.symbol}`);
+  const digits = number.replaceAll(",", number.includes(".") ? "" : ".");
   const isDollars = /^(\$|usd|dollars?)$/i.test(symbol ?? "") && /usd/i.test(token.symbol);
   if (symbol !== undefined && !isDollars && symbol.toLowerCase() !== token.symbol.toLowerCase())
     throw unreadable(String(text), `an amount in ${token.symbol}, this network's payment token`);

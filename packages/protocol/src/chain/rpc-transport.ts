@@ -74,7 +74,9 @@ async function callWithFailover(
         failed[fault] ??= error;
       }
     }
-    if (failed.refused !== undefined) throw failed.refused;
+    // One RPC's refusal of a transaction does not mean that another has not taken it.
+    const isUndecided = call.method === "eth_sendRawTransaction" && mayHaveArrived;
+    if (failed.refused !== undefined) throw isUndecided ? failed.away : failed.refused;
     // Add jitter, so that calls that were rejected together do not retry together.
     const pauseMs =
       Math.min(MAX_BACKOFF_MS, INITIAL_BACKOFF_MS * 2 ** (round - 1)) * (0.5 + Math.random() / 2);

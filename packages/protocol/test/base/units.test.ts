@@ -39,6 +39,10 @@ describe("units", () => {
     assert.deepEqual(["4", 4, "4+", "500m", 0.5, 2.5].map(parseVCpus), [4, 4, 4, 1, 1, 3]);
     for (const text of ["40.25 usdc", "$40.25", "40.25 USD", "40.25$", " 40.25 "])
       assert.equal(parseAmount(text, usdc), 40_250_000n);
+    assert.deepEqual(
+      [".5", "12,5", "1,234.50"].map((text) => parseAmount(text, usdc)),
+      [500_000n, 12_500_000n, 1_234_500_000n],
+    );
   });
 
   it("refuses what it would have to guess, and says what it takes", () => {
@@ -59,6 +63,7 @@ describe("units", () => {
       [() => parseAmount("40 ETH", usdc), /expected an amount in USDC/],
       [() => parseAmount("$40", { symbol: "WETH", decimals: 18 }), /expected an amount in WETH/],
       [() => parseAmount("0.0000001", usdc), /expected at most 6 digits/],
+      [() => parseAmount("1,234", usdc), /expected an amount without a comma/],
       [() => parseAmount("-1", usdc), /expected an amount such as 40 USDC/],
     ] as const) {
       assert.throws(read, { code: "UNIT_INVALID", message: expected });
