@@ -1,8 +1,16 @@
 /** `@dekuper/client/internal`: what Dekuper's own packages need. Any release may change it. */
 
 export { ALLOWANCE_NAME, type Allowance, activeOrdersOf, isManagedName } from "./account/allowance.ts";
+export { isMarkedClosed } from "./account/allowance-ledgers.ts";
+export { closedAllowanceError } from "./account/allowance-return.ts";
 export { readKeyFile, writeKeyFile } from "./account/key-file.ts";
 export { type MovedBalance, moveBalance, sendAllCoin } from "./account/move-balance.ts";
+export {
+  type AccountStatement,
+  type AccountStatementLine,
+  allowanceLabelsOf,
+  withOwnTransfers,
+} from "./account/own-transfers.ts";
 export { isKeyInUse, markReplaced } from "./account/replaced-key.ts";
 export {
   isAccountUsed,
@@ -72,6 +80,15 @@ export {
 } from "./chain/network-client.ts";
 export { readNodeOwners, readNodes } from "./chain/node-owners.ts";
 export { DISPLAY_SAMPLE, type MarketNode } from "./chain/nodes.ts";
+export {
+  AS_STEP,
+  describeAlreadyPaid,
+  describePayment,
+  PAYMENT_FORMAT,
+  type PaymentStore,
+  type SentPayment,
+  type StoredPayment,
+} from "./chain/payments.ts";
 export { findReceipt } from "./chain/pending.ts";
 export { receiverProblem, requireReceiver } from "./chain/receiver.ts";
 export { costSoFarOf, type RunSummary } from "./chain/runs.ts";
