@@ -36,7 +36,7 @@ env:
   HF_TOKEN: # from your shell
 \`\`\`
 
-Values under \`env\` are not expanded, so \`$NAME\` stays as it is. Inside \`{ }\` or \`[ ]\`, quote a value that contains commas.
+Values under \`env\` are not expanded, so a launch asks before it passes \`$NAME\` on as it is. A variable that nothing sets is refused. Inside \`{ }\` or \`[ ]\`, quote a value that contains commas.
 
 A \`.env\` file follows python-dotenv's rules:
 
@@ -50,9 +50,9 @@ E=pa$sword        # not expanded
 \`\`\`
 
 **Logs mask up to ${MAX_SECRETS} secrets**, including each of their lines and their shell, JSON and URL encodings. A variable is a secret if its name
-suggests it, like \`HF_TOKEN\`, or if its value looks like a token, a password or a URL with credentials. Secrets in \`command\`, \`setup\` and inputs' URLs count too, and are copied into \`MASKED_IN_*\` variables.
+suggests it, like \`HF_TOKEN\`, or if its value looks like a token, a password or a URL with credentials. Secrets in \`command\`, \`setup\`, inputs' URLs and [uploaded files](projects.md#files-with-tokens) count too, and are copied into \`MASKED_IN_*\` variables.
 
-This is a heuristic, so check the plan. Values under 6 characters are not masked, nor are plain settings such as numbers, paths and model names. Secrets in your files and the output of
+This is a heuristic, so check the plan. Values under 6 characters are not masked, nor are plain settings such as numbers, paths and model names. Passwords in your files and the output of
 \`dekuper shell\` are not masked either.`;
 
 const ROLES = `## Roles
@@ -116,7 +116,7 @@ Each replica has its own key, and its own copy of its inputs and saves. Members 
 | --- | --- |
 | The task file | None, even if it lies in a folder under \`inputs\` |
 | A role's \`envFile\` | No other role |
-| A file that one role names, in a folder that another role uploads | Both, and the plan warns of that. Name it in \`.dekuperignore\`, or narrow the other role's \`inputs\`. |
+| A file that one role names, in a folder that another role uploads | Only the first, unless the top level names it too, or it is code that the other role runs |
 | Cached inputs and downloads | Only the role that brought them |
 | A named volume | Each role that mounts it, as the last run left it. Members do not see each other's writes. |`;
 

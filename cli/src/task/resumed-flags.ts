@@ -1,9 +1,15 @@
-/** Gives `--resume` the machine of the run which it resumes, and the flags from the command line in that run's record. */
+/** Gives `--resume` the machine of the run which it resumes, and the flags and arguments from the command line in that run's record. */
 
 import { existsSync } from "node:fs";
-import { basename, isAbsolute, join, relative, resolve } from "node:path";
+import { basename, isAbsolute, join, normalize, relative, resolve } from "node:path";
 import type { RunOverview } from "@dekuper/client";
-import { belongsToProject, isConcealed, type RunRecord } from "@dekuper/client/internal";
+import {
+  belongsToProject,
+  describeCommand,
+  isConcealed,
+  type RunRecord,
+  splitAtArguments,
+} from "@dekuper/client/internal";
 import { readTaskFile } from "@dekuper/client/node";
 import { originOf } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError, isRemote, parseGpu } from "@dekuper/protocol";
@@ -30,12 +36,17 @@ interface ResumeRequest {
   readonly isEarlier?: boolean | undefined;
 }
 
+interface ResumedRun {
+  readonly record?: RunRecord | undefined;
+  readonly run?: RunOverview;
+}
+
 /** Finds the run whose files `--resume` will take. Without a record, it is a run of the app or of another machine. */
 export async function findResumedRun(
   context: CommandContext,
   task: ResolvedTask,
   request: ResumeRequest,
-): Promise<{ readonly record?: RunRecord | undefined; readonly run?: RunOverview }> {
+): Promise<ResumedRun> {
   const { resume, isSweep } = request;
   const dekuper = await context.dekuper();
   const origin = originOf(task.path);
@@ -94,10 +105,9 @@ async function resumedNameOf(
 export async function settingsToKeep(
   context: CommandContext,
   task: ResolvedTask,
-  request: ResumeRequest,
+  { record, run }: ResumedRun,
   typed: TaskFlags,
 ): Promise<TaskFlags> {
-  const { record, run } = await findResumedRun(context, task, request);
   const isSameTask = basename(record?.origin.file ?? "") === basename(task.path);
   const { file, inference } = task;
   if (file === undefined || inference === undefined)
@@ -124,6 +134,54 @@ export async function settingsToKeep(
   const untyped = Object.entries(whole).filter(([key]) => typed[key as keyof TaskFlags] === undefined);
   return { ...Object.fromEntries(untyped), ...kept };
 }
+
+/** Returns the command of a resumed run, as it is shown. */
+export async function commandOfResumed(
+  context: CommandContext,
+  { record, run }: ResumedRun,
+): Promise<string> {
+  if (record?.run !== undefined) return describeCommand(record.run);
+  return (run && (await (await context.dekuper()).read(run, context.signal).note())?.command) ?? "";
+}
+
+/**
+ * Returns the arguments that a resumed run gave to `script`. Throws `USAGE` if its `command` had some, but its command
+ * line cannot supply them: it was launched elsewhere, or named the script from another folder.
+ */
+export function argumentsToKeep(
+  script: string,
+  command: string,
+  line: string | undefined,
+  shell: Shell,
+): string[] {
+  const { options, rest } = splitLine(line ?? "");
+  const unquoted = (word: string): string => unquote(word, shell, "argument");
+  if (rest.length > 0 && normalize(unquoted(options[2] ?? "")) === normalize(script))
+    return rest.map(unquoted);
+  const args = splitAtArguments(command, script)?.args;
+  if (!args) return [];
+  throw new DekuperError("USAGE", `The resumed run gave ${basename(script)} the arguments${args}.`, {
+    hint: "Type them again after --. For none, end the line with --.",
+  });
+}
+
+function requireSecret(name: string, shell: Shell, place: string): string {
+  const value = shell[name];
+  if (value !== undefined) return value;
+  throw new DekuperError(
+    "ENV_MISSING",
+    `The resumed run had a secret in its ${place}, and secrets are not stored.`,
+    {
+      hint: `Set ${name} in your environment, or type that ${place} again.`,
+    },
+  );
+}
+
+const unquote = (word: string, shell: Shell, place: string): string =>
+  word.replace(
+    QUOTED_PART,
+    (_, quoted, escaped, name) => quoted ?? escaped ?? requireSecret(name, shell, place),
+  );
 
 export function splitLine(line: string): { readonly options: string[]; readonly rest: string[] } {
   const words: string[] = line.match(SHELL_WORD) ?? [];
@@ -160,22 +218,8 @@ export function flagsToKeep(
       .replace(/-(.)/g, (_, letter: string) => letter.toUpperCase()) as keyof TaskFlags;
     const found = words.flatMap((word, at) => (word === flag ? (words[at + 1] ?? "") : []));
     if (found.length === 0 || (typed[key] !== undefined && key !== "env")) continue;
-    const requireSecret = (name: string): string => {
-      const value = shell[name];
-      if (value !== undefined) return value;
-      throw new DekuperError(
-        "ENV_MISSING",
-        `The resumed run had a secret in ${flag}, and secrets are not stored.`,
-        {
-          hint: `Set ${name} in your environment, or type that ${flag} again.`,
-        },
-      );
-    };
     const values = (placeholder ? found : []).flatMap((word) => {
-      const value = word.replace(
-        QUOTED_PART,
-        (_, quoted, escaped, name) => quoted ?? escaped ?? requireSecret(name),
-      );
+      const value = unquote(word, shell, flag);
       const isPath =
         flag === "--input" ||
         (flag === "--with" && /[./]/.test(value) && existsSync(resolve(startedIn, value)));
@@ -183,7 +227,7 @@ export function flagsToKeep(
       if (typed.env?.some((one) => one.split("=")[0] === value)) return [];
       const stored = task?.spec.env[value];
       if (stored !== undefined && !isConcealed([stored])) return `${value}=${stored}`;
-      requireSecret(value);
+      requireSecret(value, shell, flag);
       return value;
     });
     const value = placeholder === undefined || (option[2] === REPEATABLE_OPTION ? values : values.at(-1));

@@ -75,7 +75,7 @@ export function withSecretsFromShell(
 }
 
 /** Adds variables that a task requires from the user's environment. */
-export function withShellVariables(file: TaskFile, names: readonly string[]): TaskFile {
+function withShellVariables(file: TaskFile, names: readonly string[]): TaskFile {
   if (names.length === 0) return file;
   const { env = [] } = file;
   const own = Array.isArray(env)

@@ -13,7 +13,7 @@ import { saveTaskAs } from "./generated-file.ts";
 import { type ManagedFlags, managedFlagsToArgs } from "./managed.ts";
 import { type ProviderFlags, providerFlagsToArgs, resolveNodeFlags } from "./provider-flags.ts";
 import { normalizeResumeFlags, type ResumeFlags } from "./resume-flag.ts";
-import { settingsToKeep } from "./resumed-flags.ts";
+import { argumentsToKeep, commandOfResumed, findResumedRun, settingsToKeep } from "./resumed-flags.ts";
 import {
   referToSecrets,
   type Shell,
@@ -46,7 +46,7 @@ export interface TaskCommandLineFlags
 /** Resolves the arguments to a task, and writes it to a file with `--save`. `again` is the `dekuper run` command that runs it. */
 export async function taskFromCommandLine(
   context: CommandContext,
-  args: readonly string[],
+  words: readonly string[],
   given: TaskCommandLineFlags,
 ): Promise<ResolvedTask & { readonly again: string }> {
   if (given.prepared !== undefined)
@@ -54,7 +54,7 @@ export async function taskFromCommandLine(
       ...given.prepared,
       ...(given.prepared.file && { typed: generatedAccessOf(given.prepared.file) }),
     };
-  const typed = await withResumedFlags(context, args, given);
+  const { args, typed } = await withResumedSettings(context, words, given);
   const { network } = await context.findNetwork();
   const task = await findTask(args, { ...typed, images: Object.keys(network.images), shell: context.env });
   const nodes = await resolveNodeFlags(context);
@@ -97,28 +97,41 @@ export async function taskFromCommandLine(
 export const variableNamesOf = ({ env }: TaskFlags): string[] | undefined =>
   env?.map((flag) => flag.replace(/=.*/s, ""));
 
-/** With `--resume`, adds the resumed run's settings to the flags and to the context's options, and says so. */
-async function withResumedFlags(
+/** With `--resume`, adds the resumed run's settings to the arguments, the flags and the context's options, and says so. */
+async function withResumedSettings(
   context: CommandContext,
   args: readonly string[],
   given: TaskCommandLineFlags,
-): Promise<TaskCommandLineFlags> {
+): Promise<{ readonly args: readonly string[]; readonly typed: TaskCommandLineFlags }> {
   const { resume } = normalizeResumeFlags(given);
-  if (!resume) return given;
+  if (!resume) return { args, typed: given };
   const task = await findTask(args, { ...given, shell: context.env });
   const isCommand = task.file?.inferred?.hasFile === false;
   const line = formatRunCommand(args, {}, isCommand, context.env);
   const isSweep = (given.sweep ?? task.array) !== undefined;
   const own = taskFlagsOf(context);
   const request = { resume, name: own.name, line, isSweep, isEarlier: given.earlier };
-  const kept = await settingsToKeep(context, task, request, own);
-  if (Object.keys(kept).length === 0) return given;
-  const shown = formatRunCommand([], { ...kept, env: variableNamesOf(kept) }, true, context.env);
+  const resumed = await findResumedRun(context, task, request);
+  const kept = await settingsToKeep(context, task, resumed, own);
+  const [script = ""] = args;
+  // An edited task file has its own arguments.
+  const isBare =
+    args.length === 1 && given.afterDashes !== 0 && task.inference && task.file?.inferred?.hasFile;
+  const more = isBare
+    ? argumentsToKeep(
+        script,
+        await commandOfResumed(context, resumed),
+        resumed.record?.origin.again,
+        context.env,
+      )
+    : [];
+  if (Object.keys(kept).length + more.length === 0) return { args, typed: given };
+  const shown = formatRunCommand(more, { ...kept, env: variableNamesOf(kept) }, true, context.env);
   context.out.remark(`Keeping the resumed run's settings:${shown.replace("dekuper run", "")}`);
   const added = { ...kept, ...(kept.env && { env: [...kept.env, ...(own.env ?? [])] }) };
   Object.assign(context.options, added);
   context.out.caller = callerOf(context.env, context.options);
-  return { ...given, ...added };
+  return { args: [...args, ...more], typed: { ...given, ...added } };
 }
 
 /** Builds a `dekuper run` command line without secrets. `isCommand` means that `args` are a plain command, not a script or task file. */

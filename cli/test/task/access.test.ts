@@ -80,8 +80,9 @@ describe("a command line's access", () => {
     const text = `duration: 1h\ntemplate: pytorch\ncommand: python3 train.py --seed "\${MINE:?}"\nenv: [MINE]\ninputs: [., ../mail]`;
     for (const content of [text, renderGeneratedTaskFile(parseTaskFile(text), "dekuper run train.py")]) {
       writeFiles(home, { "clone/train.task.yaml": content });
-      for (const _ of ["first", "after it was saved again"])
-        assert.deepEqual((await run("train.py")).listed, ["path ~/mail: none", "variable MINE: none"]);
+      const foreign = ["path ~/mail: none", "variable MINE: none"];
+      assert.deepEqual((await run("train.task.yaml")).listed, foreign);
+      assert.deepEqual((await run("train.py")).listed, content === text ? foreign : []);
     }
   });
 
@@ -91,7 +92,7 @@ describe("a command line's access", () => {
     const place = { here: "loose", shell: { MY_TOKEN: token } };
     const first = await run(`src/fit.py --data data --token ${token}`, {}, place);
     assert.deepEqual(first.listed, ["path ~/loose/data: typed"]);
-    const second = await run("src/fit.py", {}, place);
+    const second = await run("src/fit.task.yaml", {}, place);
     assert.deepEqual(second.listed, ["path ~/loose/data: approved", "variable MY_TOKEN: approved"]);
   });
 

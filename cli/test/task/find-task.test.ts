@@ -66,15 +66,15 @@ describe("a script", () => {
 });
 
 describe("the task file of a script", () => {
-  it("keeps GPUs and arguments, and follows the project until it is edited", async () => {
+  it("keeps GPUs but no arguments, and follows the project until it is edited", async () => {
     const folder = scratchFolder({ "a.py": "from transformers import Trainer\nTrainer(model)" });
     await typed(folder, "a.py -- --epochs 1", { gpu: "1" });
     await writeFile(join(folder, "requirements.txt"), "peft\n");
-    const more = await typed(folder, "a.py", { gpu: "4x L40S" });
-    assert.equal(more.command, "torchrun a.py --epochs 1");
+    const more = await typed(folder, "a.py -- --epochs 2", { gpu: "4x L40S" });
+    assert.equal(more.command, "torchrun a.py --epochs 2");
     assert.match(String(more.setup), /requirements\.txt/);
-    assert.match(String(more.inferred?.warnings[0]?.message), /arguments of its last run: --epochs 1\./);
-    const bare = await typed(folder, "a.py --");
+    assert.equal((await readTaskFile(more.path)).command, more.command);
+    const bare = await typed(folder, "a.py");
     assert.deepEqual([bare.command, bare.resources.gpu], ["torchrun a.py", "4x L40S"]);
   });
 
@@ -124,7 +124,7 @@ describe("the task file of a script", () => {
       assert.deepEqual([first.command, first.template], ["sh a.sh b", "pytorch"]);
       if (isEdited) await writeFile(first.path, "budget: 4\n", { flag: "a" });
       await writeFile(join(folder, "a.sh"), "#!/usr/bin/env bash\n");
-      assert.equal((await typed(folder, "a.sh")).command, `"$(command -v bash || echo sh)" a.sh b`);
+      assert.equal((await typed(folder, "a.sh -- b")).command, `"$(command -v bash || echo sh)" a.sh b`);
     });
 });
 

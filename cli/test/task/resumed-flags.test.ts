@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RunRecord } from "@dekuper/client/internal";
-import { flagsToKeep } from "../../src/task/resumed-flags.ts";
+import { argumentsToKeep, flagsToKeep } from "../../src/task/resumed-flags.ts";
 import { formatRunCommand, type TaskCommandLineFlags } from "../../src/task/typed-task.ts";
 
 const recordOf = (flags: TaskCommandLineFlags, env: Record<string, string> = {}) =>
@@ -40,4 +40,19 @@ test("variables keep their values one by one, and secrets must be set again", ()
     env: ["LR=0.1", "HF_TOKEN"],
   });
   assert.throws(() => flagsToKeep(record, {}, {}), { code: "ENV_MISSING", hint: /HF_TOKEN/ });
+});
+
+test("a resume repeats the resumed run's arguments, with their secrets from the shell", () => {
+  const shell = { MINE: "hf_NotRealNotReal0123456789abcd" };
+  const args = ["--note", "it's $1", "--token", shell.MINE];
+  const line = formatRunCommand(["train.py", ...args], { cpu: "2" }, false, shell);
+  assert.deepEqual(argumentsToKeep("./train.py", "python3 train.py …", line, shell), args);
+  assert.throws(() => argumentsToKeep("train.py", "", line, {}), { code: "ENV_MISSING", hint: /MINE/ });
+  assert.deepEqual(argumentsToKeep("eval.py", "python3 train.py --note 1", line, shell), []);
+});
+
+test("a resume is refused if the run had arguments that its record cannot repeat", () => {
+  for (const line of [undefined, "dekuper run train.py", "dekuper run src/train.py -- --lr 1"])
+    assert.throws(() => argumentsToKeep("train.py", "python3 train.py --lr 1", line, {}), /arguments --lr 1/);
+  assert.deepEqual(argumentsToKeep("train.py", "python3 train.py", undefined, {}), []);
 });

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { describe, it } from "node:test";
-import { scratchFolder, writeFiles } from "../../../packages/protocol/test/scratch.ts";
+import { parseTaskFile } from "@dekuper/protocol";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { findTask } from "../../src/task/find-task.ts";
 import { formatRunCommand } from "../../src/task/typed-task.ts";
 
@@ -53,8 +54,7 @@ it("a generated task file takes a secret argument from the shell", async () => {
   const { file, text = "" } = await findTask(["train.py", "--token", TOKEN], { shell }, folder);
   assert.ok(file?.command?.includes(TOKEN));
   assert.doesNotMatch(text, /NotReal/);
-  writeFiles(folder, { "train.task.yaml": text });
-  const again = await findTask(["train.py"], { shell }, folder);
-  assert.match(`${again.file?.command}`, /--token "\$\{MINE:\?\}"$/);
-  assert.deepEqual([again.file?.env, again.text], [["MINE"], undefined]);
+  const saved = parseTaskFile(text);
+  assert.match(`${saved.command}`, /--token "\$\{MINE:\?\}"$/);
+  assert.deepEqual(saved.env, ["MINE"]);
 });

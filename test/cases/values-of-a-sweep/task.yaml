@@ -10,5 +10,6 @@ env:
   - LR: 1e-4
   - FLAG: no
   - PROMPT: "it's \"50%\" & $HOME $(id)  two  spaces"
+allow: [env-not-expanded]
 output: { maxSize: 2Mi }
 resources: { cpu: 1, memory: 256Mi, storage: 256Mi, duration: 2m }

@@ -1,4 +1,10 @@
-import { describeConflict, listVolumes, removeVolumes, type Volume } from "@dekuper/client/internal";
+import {
+  describeConflict,
+  listVolumes,
+  recordVolumeRemoval,
+  removeVolumes,
+  type Volume,
+} from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { Handler } from "../../context/handler.ts";
@@ -101,6 +107,7 @@ export const remove: Handler<{ project?: string }> = async (context, names, opti
   // Delete the oldest copy first, so that a failure halfway never leaves an outdated copy as the newest.
   for (const volume of removed.toReversed())
     await removeVolumes(dekuper.account.access(volume.owner).links, [volume], context.signal);
+  await recordVolumeRemoval(dekuper.account, removed);
   return {
     json: { removed, silent },
     print: (out) => {

@@ -7,15 +7,19 @@ export function projectStorageFields(
   { project, spec }: PreparedTask,
   hired: FoundOffer | undefined,
 ): [string, string][] {
-  const fields: [string, string][] = (project?.named ?? []).map(({ name, newest }, at) => {
-    const moves =
-      newest && hired && newest.node !== hired.node ? "; it moves here from another provider" : "";
-    const merged = newest?.merge ? `merged from ${newest.merge.saves} runs, ` : "";
-    const state = newest
-      ? `${formatBytes((newest.merge ?? newest).bytes)}, ${merged}saved ${formatTime(newest.savedAt)}${moves}`
-      : "new and empty";
-    return ["volume", `${name} at ${spec.mounts?.[at]}: ${state}`];
-  });
+  const fields: [string, string][] = (project?.named ?? []).map(
+    ({ name, newest, missed, lostSaveAt }, at) => {
+      const moves =
+        newest && hired && newest.node !== hired.node ? "; it moves here from another provider" : "";
+      const merged = newest?.merge ? `merged from ${newest.merge.saves} runs, ` : "";
+      const state = newest
+        ? `${formatBytes((newest.merge ?? newest).bytes)}, ${merged}saved ${formatTime(newest.savedAt)}${moves}`
+        : (missed ?? lostSaveAt)
+          ? "empty, because its last save is missing"
+          : "new and empty";
+      return ["volume", `${name} at ${spec.mounts?.[at]}: ${state}`];
+    },
+  );
   const { sharedFolders = [], sharedPaths } = spec;
   if (sharedPaths !== undefined) {
     const used = sharedFolders.filter((folder) => sharedPaths.some((path) => sharedFolderOf(path, [folder])));
@@ -45,6 +49,7 @@ export function projectStorageFields(
 /** Returns a warning if a previously used provider does not respond, because it may hold a newer copy of a volume. */
 export function unreachableProviderWarning({ project }: PreparedTask): string | undefined {
   const silent = project?.silent ?? [];
-  if (silent.length === 0 || project?.named.some(({ missed }) => missed)) return undefined;
+  if (silent.length === 0 || project?.named.some(({ missed, lostSaveAt }) => missed ?? lostSaveAt))
+    return undefined;
   return `No answer from ${silent.join(", ")}, which you have used before. If a run of another machine has left a volume there, this run lacks that.`;
 }

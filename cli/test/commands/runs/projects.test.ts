@@ -159,7 +159,7 @@ describe("a training that is resumed", () => {
       );
       assert.match(
         await said("plan", "train.sh", `--resume=${id.slice(0, 10)}`),
-        /Keeping the resumed run's settings: --gpu A40 --cpu 1 .*--env LR/,
+        /Keeping the resumed run's settings: --gpu A40 --cpu 1 .*--env LR.* -- 8/,
       );
     });
 

@@ -54,6 +54,10 @@ export interface LeaseVolumes {
     readonly savedBy?: readonly Hex[];
     /** @internal The lost provider whose snapshots are missing from this volume. */
     readonly missed?: string;
+    /** @internal Unix time of the node's latest snapshot of the volume when the run was closed. */
+    readonly lastSavedAt?: number;
+    /** @internal Set once the user has removed the volume. */
+    readonly isRemoved?: true;
   })[];
 }
 

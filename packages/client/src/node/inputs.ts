@@ -1,7 +1,6 @@
 import { realpath } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { isRemote, type SourceFolder, type TaskFile } from "@dekuper/protocol";
-import { below } from "../base/paths.ts";
 import type { InputSummary } from "../model/input-facts.ts";
 import type { TaskWarning } from "../model/task-problems.ts";
 import { placeholdersFor, withEmptyFolders } from "../task/inputs/empty-folders.ts";
@@ -10,16 +9,17 @@ import { lfsPointersError } from "../task/inputs/lfs.ts";
 import { assignFilesToRanks, sharesOf } from "../task/inputs/split.ts";
 import { detectPathUsage, fileNamesInCommand } from "../task/inputs/uses.ts";
 import { type WalkContext, type WalkResult, walk } from "../task/inputs/walk.ts";
+import { withholdPrivateFiles } from "../task/inputs/withhold.ts";
 import type { LabFolders, SharedLink } from "../task/project/shared/lab-folders.ts";
 import type { PreparedTask } from "../task/task.ts";
 import { resultFoldersAround } from "./folder-state.ts";
-import { localFileSystem, requireHeapSpace } from "./inputs/disk.ts";
-import { folderRulesOf, type RulesContext, unusedIgnoreFileWarnings } from "./inputs/folder-rules.ts";
+import { isWithin, localFileSystem, requireHeapSpace } from "./inputs/disk.ts";
+import { folderRulesOf, type RulesContext } from "./inputs/folder-rules.ts";
 import { gitMetadataOf } from "./inputs/git-metadata.ts";
-import { ignoredFilesOf } from "./inputs/git-rules.ts";
+import { hasTrackedFiles, ignoredMatchesOf } from "./inputs/git-rules.ts";
 import { listExcludedPaths } from "./inputs/left-out.ts";
 import { namedPathOf, resolveInputPaths } from "./inputs/named.ts";
-import { otherRolesOf } from "./inputs/other-roles.ts";
+import { foreignEntriesOf, type OtherRoles, otherRolesOf } from "./inputs/other-roles.ts";
 import { SharedLinks } from "./inputs/shared-links.ts";
 import { remoteInputPathOf, sourceOf } from "./sources/table.ts";
 
@@ -29,6 +29,8 @@ export interface FoundInputs extends SourceFolder, Pick<InputSummary, "leftOut" 
   readonly warnings?: readonly TaskWarning[];
   /** The same files in the layout of release 0.1.0, used to recognise its runs. Undefined if the layouts are identical. */
   readonly asReleased?: SourceFolder;
+  /** @internal The tokens in the files. */
+  readonly tokens?: readonly string[];
   /** @internal */
   readonly resultFolders?: PreparedTask["resultFolders"];
 }
@@ -57,9 +59,8 @@ const LFS_PULL_HINT =
  * relative to `folder` and under its base name, unless `to` gives another path. A symlink that points outside its input is
  * replaced by its target.
  *
- * Folders are uploaded without the matches of `.dekuperignore`, key files, version control data, virtual environments,
- * earlier results and the task file (`own`). For `.` and its parents, whatever git ignores is excluded too, and ignored
- * folders arrive empty.
+ * Folders are uploaded without the matches of ignore files, files with keys or tokens, version control data, virtual
+ * environments, earlier results and the task file (`own`). Folders that git ignores arrive empty, unless they are named.
  * @throws `PATH_INVALID`, or `INPUT_MISSING` for a missing input or a Git LFS pointer
  */
 export async function readInputs(
@@ -83,9 +84,14 @@ export async function walkLocalInputs(
 ): Promise<LocalInputs> {
   const warnings: TaskWarning[] = [];
   const others = await otherRolesOf(file, folder, own);
+  const project = await real(folder);
+  const local = [];
+  for (const input of (file.inputs ?? []).filter(({ from }) => !isRemote(from)))
+    local.push({ input, roots: await resolveInputPaths(input, folder, project) });
+  const projects = local.flatMap(({ roots }) => roots).filter(({ kind }) => kind === "project");
   const context: InputContext = {
     fs: localFileSystem,
-    project: await real(folder),
+    project,
     withheld: others?.withheld,
     taskFile: own === undefined ? undefined : join(await real(dirname(own)), basename(own)),
     tool: file.translated?.tool,
@@ -94,40 +100,42 @@ export async function walkLocalInputs(
       if (!warnings.some(({ message }) => message === warning.message)) warnings.push(warning);
     },
     rulesAt: (root, kind, isLinked) => folderRulesOf(root, kind, isLinked, context),
-    onLinkedFolder: (path) => {
-      const message = `The folder behind the link ${path} is uploaded, unlike with ${context.tool}. To exclude it, name it in .dekuperignore.`;
-      if (context.tool !== undefined) context.warn({ kind: "link-followed", message });
-    },
+    isNamedAgain: (path) => projects.some(({ root }) => isWithin(path, root)),
     keepsLink: async (absolute, path) => (await shared?.takesLink(absolute, path)) === true,
     onProgress: requireHeapSpace,
     signal,
   };
   const shared: SharedLinks | undefined = lab && new SharedLinks(lab, context.project, context.warn);
   const inputs: WalkedInput[] = [];
-  for (const input of (file.inputs ?? []).filter(({ from }) => !isRemote(from))) {
+  for (const { input, roots } of local) {
     const written = { named: namedPathOf(input.from, folder), split: input.split ? input : undefined };
-    for (const root of await resolveInputPaths(input, folder, context.project))
-      if (input.split || !(await shared?.takesInput(written.named, root)))
+    const matches = roots.flatMap(({ kind, root }) =>
+      kind === "pattern" && !context.isNamedAgain(root) ? root : [],
+    );
+    const ignored = matches.length > 1 ? await ignoredMatchesOf(matches, context) : undefined;
+    for (const root of roots)
+      if (ignored?.has(root.root)) {
+        const leftOut = [{ path: root.own ?? root.place, absolute: root.root }];
+        inputs.push({ ...root, entries: [], leftOut, pointers: [], ...written });
+      } else if (input.split || !(await shared?.takesInput(written.named, root)))
         inputs.push({ ...(await walk(root, context)), ...written });
   }
   const pointers = new Set(inputs.flatMap(({ pointers }) => pointers));
   if (pointers.size > 0) throw lfsPointersError([...pointers], LFS_PULL_HINT);
-  others?.warningsAbout(inputs).forEach(context.warn);
-  if (context.tool === undefined) await warnOfIgnored(inputs, context);
-  for (const { root, entries } of inputs)
-    if (entries.length > 1) unusedIgnoreFileWarnings(root, context.tool).forEach(context.warn);
+  if (context.tool === undefined) for (const input of inputs) await checkPartlyIgnored(input, context);
   return {
     walked: inputs,
     sharedLinks: shared?.links,
-    finish: () => finishInputs(file, [...inputs], context, warnings),
+    finish: () => finishInputs(file, [...inputs], context, warnings, others),
   };
 }
 
 async function finishInputs(
   file: TaskFile,
-  inputs: (WalkResult & Pick<LocalInput, "split">)[],
+  found: (WalkResult & Pick<LocalInput, "split">)[],
   context: InputContext,
   warnings: readonly TaskWarning[],
+  others: OtherRoles | undefined,
 ): Promise<FoundInputs> {
   const { signal } = context;
   const commits: string[] = [];
@@ -140,9 +148,12 @@ async function finishInputs(
     }
     const { folder, name, address, commit } = await source.checkOut(input.from, signal);
     const walked = await walk({ root: folder, place: input.to || name, kind: "repository" }, context);
-    inputs.push({ ...walked, split: input.split ? input : undefined });
+    found.push({ ...walked, split: input.split ? input : undefined });
     commits.push(`${address}@${commit}`);
   }
+  const named = new Set(found.flatMap(({ kind, root }) => (kind === "path" ? root : [])));
+  const foreign = others && foreignEntriesOf(found, others);
+  const { inputs, withheld, tokens, ...screened } = await withholdPrivateFiles(file, found, named, foreign);
   const empty = await placeholdersFor(
     localFileSystem,
     inputs.flatMap(({ leftOut }) => leftOut),
@@ -160,9 +171,10 @@ async function finishInputs(
     ...layout,
     ...(resultFolders.length > 0 && { resultFolders }),
     ...(metadata && { metadata }),
-    leftOut: await listExcludedPaths(inputs),
+    ...(tokens.length > 0 && { tokens }),
+    leftOut: [...new Set([...withheld, ...(await listExcludedPaths(inputs))])],
     commits,
-    warnings: [...warnings, ...layout.warnings],
+    warnings: [...warnings, ...screened.warnings, ...layout.warnings],
   };
 }
 
@@ -182,25 +194,20 @@ export function summariseInputs({ files, leftOut, commits }: FoundInputs): Input
 }
 
 /**
- * Warns if an explicitly listed folder mixes git-ignored files with others, since the user may not expect them to be
- * uploaded.
+ * Stops a launch that would get only part of a folder that git does not track. It may be a data set, of which a rule
+ * such as `*.png` happens to match some files.
  */
-async function warnOfIgnored(inputs: readonly WalkResult[], context: InputContext): Promise<void> {
-  const paths = new Set<string>();
-  for (const { kind, root, own, place, entries } of inputs) {
-    const files = entries.filter(
-      (entry) => entry.kind === "file" && !basename(entry.path).startsWith(".git"),
-    );
-    if (kind === "project" || files.length < 2) continue;
-    const ignored = new Set(await ignoredFilesOf(root, context));
-    const sent = files.filter(({ path }) => ignored.has(path));
-    if (sent.length < files.length) for (const { path } of sent) paths.add(below(own ?? place, path));
-  }
-  const [first] = paths;
-  if (first === undefined) return;
-  const more = paths.size > 1 ? ` and ${paths.size - 1} more` : "";
+async function checkPartlyIgnored(
+  { kind, root, own, place, leftOut }: WalkResult,
+  context: InputContext,
+): Promise<void> {
+  const [first, ...rest] = leftOut.filter(
+    ({ path, isIgnored, isFolder }) => isIgnored && !isFolder && !basename(path).startsWith("."),
+  );
+  if (kind === "project" || first === undefined || (await hasTrackedFiles(root, context))) return;
+  const more = rest.length > 0 ? ` and ${rest.length} more` : "";
   context.warn({
-    kind: "ignored-files-sent",
-    message: `A named folder is uploaded with the files that git ignores: ${first}${more}. To exclude a file, name it in .dekuperignore.`,
+    kind: "input-withheld",
+    message: `Only part of ${own ?? place} is uploaded, because git ignores ${first.path}${more}. To upload a file, write !NAME in .dekuperignore. To exclude it, write NAME.`,
   });
 }

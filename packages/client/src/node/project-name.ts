@@ -182,7 +182,7 @@ async function chooseProjectForVolumes(
       ? { name, warnings: [] }
       : choiceWithWarning(
           name,
-          "project-renamed",
+          "project-note",
           msg`they are older than this repository's remote. Its clones find them only with ${inTaskFile(`\`project: ${name}\``)}.`,
         );
 
@@ -198,12 +198,12 @@ async function chooseProjectForVolumes(
   if (maker !== undefined)
     return choiceWithWarning(
       name,
-      "project-apart",
+      maker.by === "gone" ? "volume-missed" : "project-note",
       msg`${first.name} begins empty. For the one of ${maker.folder}, write ${inTaskFile(`\`project: ${first.project}\``)}.`,
     );
   return choiceWithWarning(
     released,
-    "project-by-folder",
+    "project-shared",
     msg`${first.name} is that of the project ${released}, which only has the name of this folder. If it is another repository's, write ${inTaskFile(`\`project: ${usual}\``)}; else ${inTaskFile(`\`project: ${released}\``)}.`,
   );
 }

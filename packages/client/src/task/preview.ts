@@ -9,7 +9,6 @@ import { secretLabelsOf, type TaskSecrets } from "./env/credentials.ts";
 import { replaceValues } from "./env/inline-secrets.ts";
 import { fitWarnings, ignoredSignalWarnings, shortNoticeWarnings } from "./fit-warnings.ts";
 import { unreachableWarning } from "./needed-hosts.ts";
-import { hubTokenWarnings } from "./sources/hub-token.ts";
 import type { PreparedTask } from "./task.ts";
 
 /** Shorter values occur too often in ordinary text to be masked. */
@@ -24,7 +23,6 @@ type PreviewTask = Pick<
   | "warnings"
   | "project"
   | "sizing"
-  | "hubLogin"
   | "featureWarnings"
   | "isInLab"
 >;
@@ -60,7 +58,6 @@ export function warningsOf(
     ),
     ...volumeWarnings(task.project, task.spec),
     ...unreachableWarning(hired, task.isInLab),
-    ...hubTokenWarnings(task, hired),
     ...hired.flatMap((offer) => fitWarnings(task, offer)),
     ...hired.flatMap((offer) => shortNoticeWarnings(task.spec, offer)),
     ...hired.flatMap((offer) => ignoredSignalWarnings(task.spec, offer)),

@@ -43,7 +43,8 @@ export function replicasOf(file: TaskFile, groupId: Hex): readonly Replica[] {
   const seatFiles = replicas.map((replica) => withoutValues(replica.file));
   return replicas.map((replica) => {
     const prefix = file.name.slice(0, MAX_NAME_LENGTH - replica.name.length - 1).replace(/-+$/, "");
-    return { ...replica, file: { ...replica.file, name: `${prefix}-${replica.name}`, seatFiles } };
+    const name = `${prefix}-${replica.name}`;
+    return { ...replica, file: { ...replica.file, name, seatFiles, topLevelInputs: file.inputs } };
   });
 }
 

@@ -4,8 +4,9 @@ import { describe, it } from "node:test";
 import { readTaskFile } from "@dekuper/client/node";
 import { MAX_TASK_FILE_BYTES } from "@dekuper/protocol";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
+import { openFindings } from "../../src/model/findings.ts";
 import { readEnvFiles } from "../../src/node/env-files.ts";
-import { kindsOf, withEnvFile } from "../prepared.ts";
+import { withEnvFile } from "../prepared.ts";
 
 const envOf = async (content: string | Uint8Array) =>
   (await withEnvFile(content, { SHELLS: "shell", EMPTY: "" })).spec.env;
@@ -43,15 +44,30 @@ describe("a .env file", () => {
     deepEqual((await readEnvFiles({ envFile: ["a", "b"] }, folder)).values, { A: "12" });
   });
 
-  it("has a warning for each line that sets nothing, which shows no value", async () => {
+  it("stops the launch at each line that sets nothing, and shows no value", async () => {
     const task = await withEnvFile(`A=1\n\nB: hidden\nhidden\nC=\${NONE}\nD="hidden\nE=2`);
     deepEqual(task.spec.env, { A: "1", C: "", E: "2" });
     deepEqual(
       task.warnings?.map(({ message }) => message.split(": ")[0]),
-      [".env:3", ".env:4", ".env:6", ".env:5"],
+      [".env:3", ".env:4", ".env:5", ".env:6"],
     );
-    deepEqual(new Set(kindsOf(task)), new Set(["env-line-skipped", "env-not-set"]));
+    deepEqual(new Set(openFindings(task.warnings ?? []).map(({ kind }) => kind)), new Set(["env-not-set"]));
     doesNotMatch(JSON.stringify(task.warnings), /hidden/);
+  });
+
+  it("keeps HF_TOKEN on this machine, unless the task lists it, reads it or can reach the Hub", async () => {
+    const isSent = async (fields: string) =>
+      "HF_TOKEN" in (await withEnvFile("HF_TOKEN=hf_own", {}, fields)).spec.env;
+    for (const fields of ["", "network: [pypi.org]"]) equal(await isSent(fields), false, fields);
+    for (const fields of [
+      "env: [HF_TOKEN]",
+      "sendHubToken: true",
+      "setup: echo $HF_TOKEN",
+      "network: [huggingface.co]",
+      'network: ["*"]',
+      "network: [hub.example.org]\nenv: { HF_ENDPOINT: https://hub.example.org }",
+    ])
+      equal(await isSent(fields), true, fields);
   });
 
   it("is refused at a name that a task cannot have", async () => {

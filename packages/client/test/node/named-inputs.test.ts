@@ -180,13 +180,13 @@ describe("what git ignores", () => {
   project.write({ ".gitignore": "data/\n*.bin\n__pycache__/\n", "data/b/.gitignore": "*\n" });
   project.git("init", "--quiet");
 
-  it("travels in a named folder, and the plan warns if git keeps other files there", async () => {
+  it("is uploaded in a named folder only if git keeps no other files there", async () => {
     const data = await project.read(["data"]);
     deepEqual(pathsOf(data), ["data/a/x.bin", "data/a/y.bin", "data/b/.gitignore", "data/b/z.bin"]);
     deepEqual(data.warnings, []);
     const code = await project.read(["../src"], { at: "data" });
-    deepEqual([pathsOf(code), code.leftOut], [["src/m.bin", "src/m.py"], ["src/__pycache__"]]);
-    match(code.warnings?.[0]?.message ?? "", /git ignores: src\/m\.bin\./);
+    deepEqual([pathsOf(code), code.leftOut], [["src/m.py"], ["src/__pycache__", "src/m.bin"]]);
+    match(code.warnings?.[0]?.message ?? "", /git ignores src\/m\.bin\./);
   });
 
   it("stays in `.` and its parents, however they are written", async () => {

@@ -126,7 +126,7 @@ describe("a task's default project", () => {
     deepEqual(machine.warnings, []);
     git(root, "remote", "add", "origin", "https://example.org/lab/net");
     equal(await machine.run(root, "data"), name);
-    deepEqual(machine.warnings, ["project-renamed"]);
+    deepEqual(machine.warnings, ["project-note"]);
   });
 
   it("follows a new remote with its first volume, so that clones find that", async () => {
@@ -154,7 +154,7 @@ describe("a task's default project", () => {
     const name = await machine.run(root, "data");
     rmSync(root, { recursive: true });
     notEqual(await machine.run(copy, "data"), name);
-    deepEqual(machine.warnings, ["project-apart"]);
+    deepEqual(machine.warnings, ["volume-missed"]);
   });
 
   it("reads the records of runs only once for tasks without volumes", async () => {
@@ -170,7 +170,7 @@ describe("a project that release 0.2.0 has named after a folder", () => {
     machine.ran(join(maker, "jobs"), "jobs", "data");
     machine.ran(join(maker, "scripts"), "scripts", "models");
     notEqual(await machine.run(join(other, "jobs"), "data"), "jobs");
-    deepEqual(machine.warnings, ["project-apart"]);
+    deepEqual(machine.warnings, ["project-note"]);
     equal(await machine.run(join(maker, "jobs"), "data"), "jobs");
     equal(await machine.run(join(maker, "scripts"), "models"), "scripts");
     equal(await machine.run(maker, "data"), "jobs");
@@ -191,6 +191,6 @@ describe("a project that release 0.2.0 has named after a folder", () => {
     deepEqual(machine.warnings, ["project-shared"]);
     const elsewhere = new Machine(machine.volumes);
     equal(await elsewhere.run(join(one, "jobs"), "data"), "jobs");
-    deepEqual(elsewhere.warnings, ["project-by-folder"]);
+    deepEqual(elsewhere.warnings, ["project-shared"]);
   });
 });

@@ -1,4 +1,42 @@
 import type { FindingRules } from "./rule.ts";
 
 /** Findings about the files, variables and volumes with which a run starts. */
-export const INPUT_FINDINGS = {} as const satisfies FindingRules;
+export const INPUT_FINDINGS = {
+  "input-withheld": {
+    consequence: "ask",
+    about: "task",
+    summary:
+      "A file that the task seems to need is not uploaded, because it holds a token, git ignores it, or it is another role's.",
+  },
+  "stale-input": {
+    consequence: "ask",
+    about: "task",
+    summary: "An earlier run has a newer version of one of your files, and only one of the two can be used.",
+  },
+  "volume-missed": {
+    consequence: "ask",
+    about: "task",
+    summary:
+      "A volume would start empty or from an older copy, because its last save has expired or its provider is lost.",
+  },
+  "env-not-set": {
+    consequence: "refuse",
+    about: "task",
+    summary: "A variable would be empty, or a line of an `envFile` sets nothing.",
+  },
+  "env-not-expanded": {
+    consequence: "ask",
+    about: "task",
+    summary: "A value under `env` contains `$NAME`, which the task would get as it is written.",
+  },
+  "secrets-not-masked": {
+    consequence: "refuse",
+    about: "access",
+    summary: "The log could show some of the task's secrets.",
+  },
+  "hub-login-expires": {
+    consequence: "ask",
+    about: "task",
+    summary: "The task needs your Hugging Face login, which expires before its time limit.",
+  },
+} as const satisfies FindingRules;

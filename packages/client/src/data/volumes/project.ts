@@ -38,6 +38,8 @@ export interface Project {
     readonly savedBy?: readonly Hex[];
     /** @internal The provider that last had the volume, if that provider was lost. */
     readonly missed?: string;
+    /** @internal Unix time of a snapshot that this machine knows of, if no node has it or a later one. */
+    readonly lostSaveAt?: number;
   }[];
   /** Nodes that may have a newer copy, but did not answer. */
   readonly silent?: readonly Address[] | undefined;
@@ -144,7 +146,8 @@ export async function locateVolumes<Task extends SizedTask & { readonly project?
     .sort((one, other) => other.orderBefore - one.orderBefore);
   const named = only.map((wanted) => {
     const { name } = wanted;
-    const savedBy = historyFromSurvey(survey, wanted).sides.map(({ taskId }) => taskId);
+    const { sides, saves } = historyFromSurvey(survey, wanted);
+    const savedBy = sides.map(({ taskId }) => taskId);
     const current = volumes.filter((volume) => volume.name === name && !volume.isOutdated);
     const found = { name, newest: current[0], savedBy, holders: current.map(({ node }) => node) };
     const last = leases.find(
@@ -156,7 +159,14 @@ export async function locateVolumes<Task extends SizedTask & { readonly project?
     if (last === undefined) return found;
     const { state } = runs.find(({ taskId }) => taskId === last.taskId)?.leases[last.index] ?? {};
     const isGivenUp = last.node === search.lost || state === "stopped" || state === "left";
-    if (!silent.includes(last.node)) return { ...found, holders: [...found.holders, last.node] };
+    const {
+      savedAt = 0,
+      lastSavedAt = 0,
+      isRemoved,
+    } = last.volumes?.named.find((one) => one.name === name) ?? {};
+    const knownAt = isRemoved ? 0 : Math.max(savedAt, lastSavedAt);
+    const lost = knownAt > (saves[0]?.savedAt ?? 0) && { lostSaveAt: knownAt };
+    if (!silent.includes(last.node)) return { ...found, ...lost, holders: [...found.holders, last.node] };
     if (isGivenUp) return { ...found, missed: last.provider };
     throw unreachableVolumeError(name, last);
   });

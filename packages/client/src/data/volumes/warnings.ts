@@ -14,13 +14,24 @@ export function missedVolumeWarning(name: string, provider: string, hasCopy: boo
   );
 }
 
+function lostSaveWarning(name: string, savedAt: number, hasCopy: boolean): string {
+  const day = new Date(savedAt * 1_000).toISOString().slice(0, 10);
+  return (
+    `The volume ${name} was saved on ${day}, but that save has expired, was removed, or is at a provider that does not answer. ` +
+    `So it begins ${hasCopy ? "with an older copy" : "empty"}.`
+  );
+}
+
 export function volumeWarnings(
   project: Pick<Project, "named"> | undefined,
   { mounts }: Pick<TaskSpec, "mounts">,
 ): TaskWarning[] {
-  return (project?.named ?? []).flatMap(({ name, newest, missed }, at) => [
+  return (project?.named ?? []).flatMap(({ name, newest, missed, lostSaveAt }, at) => [
     ...(missed
       ? [{ kind: "volume-missed", message: missedVolumeWarning(name, missed, newest !== undefined) }]
+      : []),
+    ...(lostSaveAt
+      ? [{ kind: "volume-missed", message: lostSaveWarning(name, lostSaveAt, newest !== undefined) }]
       : []),
     ...(newest?.conflicts
       ? [{ kind: "volume-conflict", message: describeConflict(name, newest.conflicts, mounts?.[at]) }]

@@ -116,8 +116,10 @@ export async function resumeTask(
     outputs: (await resolveConflicts(saved.key, saved.fallback.outputs.slice(0, workers), changes)).outputs,
   };
   const checkpoints = saved.checkpoints.flat();
+  const message = `The run's saved files would replace your changed ${formatPathList(olderInputs)}, whose date is before the run. To use yours, \`touch\` it.`;
   const taskWith = async (outputs: SavedTrees) => ({
     ...withStorageFor(task, savedBytesOf({ ...saved, outputs })),
+    ...(olderInputs.length > 0 && { warnings: [...(task.warnings ?? []), { kind: "stale-input", message }] }),
     choice: resumedProviderChoice(options.saved.run.choice, task.choice),
     ...(await encryptSpecForOrder(
       key,
@@ -161,8 +163,6 @@ export async function resumeTask(
       "The earlier provider did not record which files were in the working folder. All come back in /output.",
     placed.outputs.slice(workers).some(Boolean) &&
       `The task has fewer workers now. The files of worker-${workers} and later ones do not come back.`,
-    olderInputs.length > 0 &&
-      `The run's saved files win over these inputs, which are older than the run: ${formatPathList(olderInputs)}. To use an input instead, \`touch\` it.`,
     saved.edited.length > 0 &&
       `Left out, because they were changed on this machine: ${formatPathList(saved.edited)}.`,
     unfinished.length > 0 &&

@@ -2,26 +2,29 @@
 
 import { existsSync } from "node:fs";
 import { join, parse } from "node:path";
-import type { TaskWarning } from "../../model/task-problems.ts";
 import {
   combineRules,
   dekuperRules,
   dstackRules,
   type FolderRules,
+  type IgnoreFileStack,
+  onlyExcluding,
   skyPilotRules,
   type UploadRules,
 } from "../../task/inputs/ignore-rules.ts";
 import type { InputRoot } from "../../task/inputs/walk.ts";
 import { foldersAbove, localFileSystem } from "./disk.ts";
-import { type GitContext, gitRulesOf, gitRulesOfDataFolder } from "./git-rules.ts";
+import { type GitContext, gitRulesOf, gitRulesOfDataFolder, gitRulesOfNamedFolder } from "./git-rules.ts";
 
-const TOOL_IGNORE_FILES = { SkyPilot: ".skyignore", dstack: ".dstackignore" };
+const RULES_OF_TOOLS = { SkyPilot: skyPilotRules, dstack: dstackRules };
 
 export interface RulesContext extends GitContext {
   /** The real path of the task file's folder. */
   readonly project: string;
   /** The tool that the task file was written for, if that is not Dekuper. */
   readonly tool?: string | undefined;
+  /** Tells whether a folder or a match is named although the project around it is uploaded, which asks for its ignored files. */
+  isNamedAgain(path: string): boolean;
 }
 
 /** Returns the rules at the top of an input, or of a folder that one of its symlinks leads to. */
@@ -32,15 +35,24 @@ export async function folderRulesOf(
   context: RulesContext,
 ): Promise<FolderRules> {
   if (kind === "repository") return {};
-  let own = dekuperRules(localFileSystem);
-  for (const parent of isLinked ? [] : foldersAbove(folder, context.project)) own = await own.enter(parent);
-  // A rule such as `data/*` must not empty a folder that the task file names.
-  own = await own.without(join(folder, "any name"), false).enter(folder);
-  if (context.tool !== undefined) return toolRulesOf(context.tool, folder, own, context);
-  const warn: GitContext["warn"] = (warning) => {
-    if (!isLinked || warning.kind !== "folder-ignored") context.warn(warning);
+  const above = isLinked ? [] : foldersAbove(folder, context.project);
+  const read = async (rules: IgnoreFileStack): Promise<IgnoreFileStack> => {
+    for (const parent of above) rules = await rules.enter(parent);
+    // A rule such as `data/*` must not empty a folder that the task file names.
+    return rules.without(join(folder, "any name"), false).enter(folder);
   };
-  return { own, git: kind === "project" ? await gitRulesOf(folder, { ...context, warn }) : undefined };
+  let own: UploadRules = await read(dekuperRules(localFileSystem));
+  for (const [tool, rulesOf] of Object.entries(RULES_OF_TOOLS)) {
+    const rules = rulesOf(localFileSystem);
+    if (tool !== context.tool && [...above, folder].some((one) => existsSync(join(one, rules.name))))
+      own = combineRules(own, onlyExcluding(await read(rules)));
+  }
+  if (context.tool !== undefined) return toolRulesOf(context.tool, folder, own, context);
+  if (kind === "project") return { own, git: await gitRulesOf(folder, context) };
+  return {
+    own,
+    git: context.isNamedAgain(folder) ? undefined : await gitRulesOfNamedFolder(folder, context),
+  };
 }
 
 /**
@@ -55,26 +67,12 @@ async function toolRulesOf(
   context: GitContext,
 ): Promise<FolderRules> {
   if (tool === "SkyPilot") {
-    if (!existsSync(join(folder, TOOL_IGNORE_FILES.SkyPilot)))
+    if (!existsSync(join(folder, ".skyignore")))
       return { own: ours, git: await gitRulesOfDataFolder(folder, context) };
     return { own: combineRules(ours, await skyPilotRules(localFileSystem).enter(folder)) };
   }
   let theirs = dstackRules(localFileSystem);
   for (const holder of [...foldersAbove(folder, parse(folder).root), folder])
     theirs = await theirs.enter(holder);
-  const warn: GitContext["warn"] = (warning) => {
-    if (warning.kind !== "folder-ignored") context.warn(warning);
-  };
-  return { own: combineRules(ours, theirs), git: await gitRulesOf(folder, { ...context, warn }) };
-}
-
-/** Returns a warning for each ignore file of another tool that is at the top of a folder but is not applied. */
-export function unusedIgnoreFileWarnings(folder: string, tool: string | undefined): TaskWarning[] {
-  if (existsSync(join(folder, ".dekuperignore"))) return [];
-  return Object.entries(TOOL_IGNORE_FILES)
-    .filter(([owner, name]) => owner !== tool && existsSync(join(folder, name)))
-    .map(([owner, name]) => ({
-      kind: "rules-not-read",
-      message: `${name} is not read, because the task is no file of ${owner}. Copy it to .dekuperignore.`,
-    }));
+  return { own: combineRules(ours, theirs), git: await gitRulesOf(folder, context) };
 }

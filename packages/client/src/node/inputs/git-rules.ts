@@ -1,10 +1,13 @@
-import { join, relative, sep } from "node:path";
+import { basename, dirname, join, relative, sep } from "node:path";
 import { parentsOf } from "../../base/paths.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import { type GitRules, gitRulesFromFiles, IgnoreFileStack } from "../../task/inputs/ignore-rules.ts";
 import { GitError, runGit } from "../run-git.ts";
-import { foldersAbove, localFileSystem } from "./disk.ts";
+import { foldersAbove, isWithin, localFileSystem } from "./disk.ts";
 import { findGitRoot, gitFolderOf, readGitSettings } from "./git-settings.ts";
+
+/** How many entries of a folder show whether all are ignored, if git cannot be asked. */
+const MAX_SAMPLED_ENTRIES = 1_024;
 
 export interface GitContext {
   readonly warn: (warning: TaskWarning) => void;
@@ -38,32 +41,65 @@ export async function gitRulesOf(folder: string, context: GitContext): Promise<G
       });
   }
   const { above, isIgnored } = await readInheritedRules(folder, top);
-  if (isIgnored)
-    context.warn({
-      kind: "folder-ignored",
-      message: `The repository ${top} ignores all of ${folder}. Its files are uploaded, except those that other rules name.`,
-    });
   const rules = isIgnored ? above.without(folder, true) : above;
   return rulesWithoutGit(folder, await rules.enter(folder), context);
 }
 
 /** Like `gitRulesOf`, but if git ignores everything in the folder, as with a data set, only the rules inside the folder apply. */
 export async function gitRulesOfDataFolder(folder: string, context: GitContext): Promise<GitRules> {
-  const kept = await gitLsFiles(folder, ["--cached", "--others"], context).catch((error: unknown) => {
-    if (!(error instanceof GitError)) throw error;
-  });
-  if (kept?.length !== 0) return gitRulesOf(folder, context);
+  if ((await listKeptFiles(folder, context))?.length !== 0) return gitRulesOf(folder, context);
   return rulesWithoutGit(folder, await noRules().enter(folder), context);
 }
 
-/** Lists the files that git ignores in a folder, as relative paths. Empty outside a repository or if git fails. */
-export async function ignoredFilesOf(folder: string, context: GitContext): Promise<string[]> {
-  if ((await findGitRoot(folder)) === undefined) return [];
-  return gitLsFiles(folder, ["--others", "--ignored"], context).catch((error: unknown) => {
-    if (error instanceof GitError) return [];
-    throw error;
-  });
+/** Files that only describe a data set, or keep its folder in a repository. */
+const PLACEHOLDER_NAME = /^(\.git|\.keep$|\.DS_Store$|readme|licen[cs]e)|\.dvc$/i;
+const isContent = (path: string): boolean => !PLACEHOLDER_NAME.test(basename(path));
+
+/** Returns git's rules for a folder that a task names, or none if git ignores all of its content, as with a data set. */
+export async function gitRulesOfNamedFolder(
+  folder: string,
+  context: GitContext,
+): Promise<GitRules | undefined> {
+  const top = await findGitRoot(folder);
+  if (top === undefined) return undefined;
+  const kept = await listKeptFiles(folder, context);
+  if (kept !== undefined) return kept.some(isContent) ? gitRulesOf(folder, context) : undefined;
+  if ((await readInheritedRules(folder, top)).isIgnored) return undefined;
+  const rules = await gitRulesOf(folder, context);
+  const entries = (await localFileSystem.peek(folder, MAX_SAMPLED_ENTRIES)).filter(({ name }) =>
+    isContent(name),
+  );
+  return (await rules.ignored(entries)).size < entries.length ? rules : undefined;
 }
+
+/** Returns the matches of a pattern that git ignores. If it ignores all of them, as with a data set, it returns none. */
+export async function ignoredMatchesOf(paths: readonly string[], context: GitContext): Promise<Set<string>> {
+  let folder = dirname(paths[0] ?? "");
+  for (const path of paths)
+    while (!isWithin(path, folder) && dirname(folder) !== folder) folder = dirname(folder);
+  const rules = await gitRulesOfNamedFolder(folder, context);
+  if (rules === undefined) return new Set();
+  const entries = await Promise.all(
+    paths.map(async (path) => ({
+      name: relative(folder, path) || ".",
+      isFolder: (await localFileSystem.stat(path)).isDirectory(),
+    })),
+  );
+  const ignored = await rules.ignored(entries);
+  const isMixed = entries.some(({ name }) => !ignored.has(name) && isContent(name));
+  return new Set(isMixed ? [...ignored].map((name) => join(folder, name)) : []);
+}
+
+/** Tells whether git tracks any content of a folder. If git fails, it may. */
+export const hasTrackedFiles = async (folder: string, context: GitContext): Promise<boolean> =>
+  (await unlessGitFails(gitLsFiles(folder, ["--cached"], context)))?.some(isContent) ?? true;
+
+/** Lists the files that git does not ignore in a folder. */
+const listKeptFiles = (folder: string, context: GitContext): Promise<string[] | undefined> =>
+  unlessGitFails(gitLsFiles(folder, ["--cached", "--others"], context));
+
+const unlessGitFails = (listing: Promise<string[]>): Promise<string[] | undefined> =>
+  listing.catch((error: unknown) => (error instanceof GitError ? undefined : Promise.reject(error)));
 
 /** The output of `git ls-files` in `root`: the files that git does not ignore, and their parent folders. */
 interface Listing {

@@ -1,21 +1,22 @@
-/** Keeps the files with other roles' variables out of a replica's upload, and finds their inputs within it. */
+/** Finds what a replica must not get: the files with other roles' variables, and the inputs that only they name. */
 
 import { realpath } from "node:fs/promises";
-import { relative, resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import { isRemote, type TaskFile } from "@dekuper/protocol";
-import type { TaskWarning } from "../../model/task-problems.ts";
+import { below, folderOf } from "../../base/paths.ts";
+import type { InputEntry } from "../../task/inputs/layout.ts";
 import type { WalkResult } from "../../task/inputs/walk.ts";
+import type { ForeignInput } from "../../task/inputs/withhold.ts";
 import { roleOf } from "../../task/roles.ts";
 import { isWithin } from "./disk.ts";
 import { resolveInputPaths } from "./named.ts";
 
-interface OtherRoles {
+export interface OtherRoles {
   /** The real paths of the task file, and of the env files that only other roles read. */
   readonly withheld: ReadonlySet<string>;
-  warningsAbout(inputs: readonly WalkResult[]): TaskWarning[];
+  /** The real paths that other roles name in their inputs and the top level does not, each with one such role. */
+  readonly owners: ReadonlyMap<string, string>;
 }
-
-const MAX_NAMED_PATHS = 10;
 
 const real = (path: string): Promise<string> => realpath(path).catch(() => resolve(path));
 
@@ -26,9 +27,9 @@ export async function otherRolesOf(
   taskFile: string | undefined,
 ): Promise<OtherRoles | undefined> {
   if (file.seatFiles === undefined) return undefined;
-  const [role, project] = [roleOf(file), await real(folder)];
+  const project = await real(folder);
   const others = new Map(file.seatFiles.map((seat) => [roleOf(seat), seat]));
-  others.delete(role);
+  others.delete(roleOf(file));
   const envFilesOf = ({ envFile = [] }: TaskFile) =>
     Promise.all(envFile.map((name) => real(resolve(folder, name))));
   const own = await envFilesOf(file);
@@ -36,51 +37,41 @@ export async function otherRolesOf(
   const withheld = new Set(theirs.filter((path) => !own.includes(path)));
   if (taskFile !== undefined) withheld.add(await real(taskFile));
 
-  const named = new Map<string | undefined, string[]>();
-  for (const [other, { inputs = [] }] of others) {
+  const rootsOf = async (inputs: TaskFile["inputs"] = []): Promise<string[]> => {
     const local = inputs.filter(({ from }) => !isRemote(from));
     // That role's own replicas report an input that is missing.
     const found = local.map((input) => resolveInputPaths(input, folder, project).catch(() => []));
-    named.set(other, [...new Set((await Promise.all(found)).flat().map(({ root }) => root))]);
-  }
-  const listOf = (paths: readonly string[]): string => {
-    const more = paths.length > MAX_NAMED_PATHS ? [`${paths.length - MAX_NAMED_PATHS} more`] : [];
-    const shown = paths.slice(0, MAX_NAMED_PATHS).map((path) => relative(project, path));
-    return new Intl.ListFormat("en").format([...shown, ...more]);
+    return (await Promise.all(found)).flat().map(({ root }) => root);
   };
-  return {
-    withheld,
-    warningsAbout(inputs) {
-      const roots = new Set(inputs.map(({ root }) => root));
-      const warnings: TaskWarning[] = [...roots]
-        .filter((root) => withheld.has(root))
-        .map((root) => ({
-          kind: "role-secrets-withheld",
-          message: `${role} does not get ${listOf([root])}, because it may hold another role's variables.`,
-        }));
-      for (const [other, paths] of named) {
-        const sent = sentAmong(
-          paths.filter((path) => !roots.has(path)),
-          inputs,
-        );
-        if (sent.length > 0)
-          warnings.push({
-            kind: "role-input-shared",
-            message: `${role} also gets ${listOf(sent)}, which ${other} names in its inputs, as part of a folder. To prevent that, name it in .dekuperignore, or give ${role} narrower inputs.`,
-          });
-      }
-      return warnings;
-    },
-  };
+  const owners = new Map<string, string>();
+  for (const [role = "", { inputs }] of others)
+    for (const root of await rootsOf(inputs)) owners.set(root, role);
+  for (const root of [...(await rootsOf(file.inputs)), ...(await rootsOf(file.topLevelInputs))])
+    owners.delete(root);
+  return { withheld, owners };
 }
 
-/** Returns the paths that are uploaded because they lie in one of the inputs, or behind one of its symlinks. */
-function sentAmong(paths: readonly string[], inputs: readonly WalkResult[]): string[] {
-  if (paths.length === 0) return [];
-  const wanted = new Set(paths);
-  const sent = new Set<string>();
-  for (const { root, entries } of inputs)
-    for (const { kind, source } of entries)
-      if (kind !== "link" && wanted.has(source) && !isWithin(root, source)) sent.add(source);
-  return paths.filter((path) => sent.has(path));
+/** Returns the entries that belong to another role, and that a replica reaches only through a folder or a symlink. */
+export function foreignEntriesOf(
+  inputs: readonly WalkResult[],
+  { owners }: OtherRoles,
+): Map<InputEntry, ForeignInput> {
+  const foreign = new Map<InputEntry, ForeignInput>();
+  for (const { root, own, place, entries } of owners.size > 0 ? inputs : []) {
+    const ownerOf = (path: string): string | undefined =>
+      isWithin(root, path) || dirname(path) === path
+        ? undefined
+        : (owners.get(path) ?? ownerOf(dirname(path)));
+    const folders = new Map<string, ForeignInput>();
+    for (const entry of entries) {
+      const role = ownerOf(entry.source);
+      const owner =
+        folders.get(folderOf(entry.path)) ??
+        (role === undefined ? undefined : { role, path: below(own ?? place, entry.path) });
+      if (owner === undefined) continue;
+      foreign.set(entry, owner);
+      if (entry.kind === "folder") folders.set(entry.path, owner);
+    }
+  }
+  return foreign;
 }

@@ -168,5 +168,5 @@ function earlierVersionWarning(
   const remedy = canBeFollowed(record)
     ? msg`To start with that run's files, use ${setting("after", `\`--after ${name}\``, [name])}.`
     : `That run did not succeed. To use its files anyway, copy them from ${record.folder}/output.`;
-  return taskWarning("earlier-version", msg`${fact} ${remedy}`);
+  return taskWarning(isLocal ? "stale-input" : "earlier-version", msg`${fact} ${remedy}`);
 }

@@ -83,7 +83,7 @@ function layOutGroups({ last, ancestors }: Chain): { relocations: Relocations; w
     warnings: [
       ...layouts.flatMap(({ contested, example = "" }) =>
         warningAbout(
-          "inherited-apart",
+          "project-note",
           contested,
           (list) =>
             `Several trials wrote ${list}. Each version is below its trial's name instead, as in ${formatPathList([example])}.`,
@@ -138,13 +138,21 @@ export async function planInheritance<Task extends PreparedTask>(
   }
   warnings.push(
     ...warningAbout(
-      "edit-wins",
+      "project-note",
       merged.replaced,
       (list) => `Your newer edits replace the inherited ${list}.`,
     ),
     ...warningAbout(
-      "inherited-wins",
-      layers.flatMap(({ olderInputs }) => olderInputs),
+      "stale-input",
+      layers.flatMap(({ backdatedInputs }) => backdatedInputs),
+      (list) =>
+        `The earlier run's work would replace your changed ${list}, whose date is before the run. To use yours, \`touch\` it.`,
+    ),
+    ...warningAbout(
+      "project-note",
+      layers.flatMap(({ olderInputs, backdatedInputs }) =>
+        olderInputs.filter((path) => !backdatedInputs.includes(path)),
+      ),
       (list) => `The earlier run's work replaces your older ${list}. To use yours, \`touch\` it.`,
     ),
     ...warningAbout(
@@ -210,7 +218,14 @@ async function compareInputs(
   for (const file of inputs?.files ?? [])
     if (written.collides(file.path) && (await isChanged?.(file)))
       (file.mtime > 0 && file.mtime <= launchedAt ? olderInputs : newerInputs).push(file.path);
-  return { indexes, newerInputs, olderInputs };
+  // The run started with another version of these, so the user has replaced them since.
+  const uploaded = new Map(run.record?.run?.inputs?.files?.digests);
+  return {
+    indexes,
+    newerInputs,
+    olderInputs,
+    backdatedInputs: olderInputs.filter((path) => uploaded.has(path)),
+  };
 }
 
 /** Adds the trees of the chosen files to a task. This reads the files that come from the user's copy. */

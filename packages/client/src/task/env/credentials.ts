@@ -16,6 +16,7 @@ export function secretLabelsOf({ spec, secrets = [] }: TaskSecrets): string[] {
     const place = placeOfSecret(variable);
     if (place === undefined) return variable;
     if (place === "inputs") return "the key in an input's URL";
+    if (place === "files") return "a token in your files";
     const name = nameOfSecretIn(place === "setup" ? (spec.setup ?? "") : command, spec.env[variable] ?? "");
     return `${name ?? "a secret"} in the ${place}`;
   };

@@ -14,8 +14,7 @@ import type { EnvFiles } from "./task-variables.ts";
 const MAX_ENV_FILES = 64;
 /** Limits the characters added by all `${NAME}` expansions. Thirty lines that each double a value would exhaust memory. */
 const MAX_EXPANDED_LENGTH = MAX_TASK_FILE_BYTES;
-/** Maximum number of warnings of one kind. */
-const MAX_WARNINGS_PER_KIND = 5;
+const MAX_WARNINGS = 5;
 
 interface Variable {
   /** Undefined for a name without `=`, which sets nothing. */
@@ -35,9 +34,7 @@ export async function parseEnvFiles(
   if (envFile.length > MAX_ENV_FILES)
     throw invalidFieldError("envFile", `${envFile.length} files`, `at most ${MAX_ENV_FILES}`);
   const variables = new Map<string, Variable>();
-  const notes = new Map<string, string[]>();
-  const warn = (kind: string, message: string) =>
-    notes.get(kind)?.push(message) ?? notes.set(kind, [message]);
+  const unset: string[] = [];
   const fromShell: [string, string][] = [];
   let expanded = 0;
   for (const file of envFile) {
@@ -46,12 +43,11 @@ export async function parseEnvFiles(
       const place = `${file}:${statement.line}`;
       // Messages never quote the line, because it may contain a secret.
       if (statement.name === undefined) {
-        warn("env-line-skipped", `${place}: this line is skipped. Write NAME=value, and close its quotes.`);
+        unset.push(`${place}: this line cannot be read. Write NAME=value, and close its quotes.`);
         continue;
       }
       if (statement.value === undefined) {
-        warn(
-          "env-line-skipped",
+        unset.push(
           `${place}: this line has no =, so it sets nothing. To pass a value from your shell, name it under \`env\`.`,
         );
         own.set(statement.name, { value: undefined, holdsSecret: false });
@@ -63,10 +59,9 @@ export async function parseEnvFiles(
         const known = own.get(name) ?? variables.get(name);
         const found = known ? (known.value ?? "") : Object.hasOwn(shell, name) ? shell[name] : undefined;
         if (found === undefined && fallback === undefined) {
-          const reference = `\${${isVariableName(name) ? name : "..."}}`;
-          warn(
-            "env-not-set",
-            `${place}: ${reference} becomes empty, because neither a line above nor your shell sets it.`,
+          const shown = isVariableName(name) ? name : "...";
+          unset.push(
+            `${place}: \${${shown}} would be empty, because neither a line above nor your shell sets it. If you mean that, write \${${shown}:-}.`,
           );
         }
         if (found === undefined) return fallback ?? "";
@@ -89,16 +84,16 @@ export async function parseEnvFiles(
     values: Object.fromEntries([...variables].map(([name, { value = "" }]) => [name, value])),
     derivedSecrets: new Set([...variables].flatMap(([name, { holdsSecret }]) => (holdsSecret ? [name] : []))),
     fromShell,
-    warnings: [...notes].flatMap(([kind, messages]) => truncateWarnings(kind, messages)),
+    warnings: truncateWarnings(unset),
   };
 }
 
-function truncateWarnings(kind: string, messages: readonly string[]): TaskWarning[] {
+function truncateWarnings(messages: readonly string[]): TaskWarning[] {
   const more =
-    messages.length > MAX_WARNINGS_PER_KIND
-      ? [`envFile: the same holds in ${messages.length - MAX_WARNINGS_PER_KIND} more places.`]
+    messages.length > MAX_WARNINGS
+      ? [`envFile: the same holds in ${messages.length - MAX_WARNINGS} more places.`]
       : [];
-  return [...messages.slice(0, MAX_WARNINGS_PER_KIND), ...more].map((message) => ({ kind, message }));
+  return [...messages.slice(0, MAX_WARNINGS), ...more].map((message) => ({ kind: "env-not-set", message }));
 }
 
 function requireVariableName(name: string, file: string, line: number): void {

@@ -77,17 +77,21 @@ export function replaceValues(
   return result;
 }
 
-export type SecretPlace = "command" | "setup" | "inputs";
+export type SecretPlace = "command" | "setup" | "inputs" | "files";
 
 /** Returns where the value of a variable from `maskingVariables` is written, or undefined for any other variable. */
 export const placeOfSecret = (name: string): SecretPlace | undefined =>
-  /^MASKED_IN_(COMMAND|SETUP|INPUTS)_\d+$/.exec(name)?.[1]?.toLowerCase() as SecretPlace | undefined;
+  /^MASKED_IN_(COMMAND|SETUP|INPUTS|FILES)_\d+$/.exec(name)?.[1]?.toLowerCase() as SecretPlace | undefined;
 
-/** Returns a variable for each secret in these texts. */
-export function maskingVariables(texts: Readonly<Record<SecretPlace, string>>): Record<string, string> {
+/** Returns a variable for each secret in these texts, and for each of the tokens in the uploaded files. */
+export function maskingVariables(
+  texts: Readonly<Record<Exclude<SecretPlace, "files">, string>>,
+  fileTokens: readonly string[] = [],
+): Record<string, string> {
+  const written = Object.entries(texts).map(([place, text]) => [place, secretsIn(text)] as const);
   return Object.fromEntries(
-    Object.entries(texts).flatMap(([place, text]) =>
-      secretsIn(text).map((value, at) => [`MASKED_IN_${place.toUpperCase()}_${at + 1}`, value]),
+    [...written, ["files", fileTokens] as const].flatMap(([place, values]) =>
+      values.map((value, at) => [`MASKED_IN_${place.toUpperCase()}_${at + 1}`, value]),
     ),
   );
 }

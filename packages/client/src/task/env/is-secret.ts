@@ -131,3 +131,23 @@ export function tokensIn(text: string): string[] {
     ...[...passwords].flatMap(([, word]) => word ?? []),
   ];
 }
+
+/** The complete forms of well-known services' tokens. The boundaries rule out a match within Base64. */
+const SERVICE_TOKEN =
+  /(?<![\w+-]|[^/]\/)(?:(?:hf|gh[pousr]|gsk|r8|[sr]k_live)_[A-Za-z0-9]{24,256}|(?:sk-|xai-|github_pat_|glpat-|xox[abprs]-|wandb_v1_|pypi-Ag)[\w-]{20,256}|(?<![?&]key=)AIza[\w-]{35})(?![\w+/-])/g;
+/** Keys without a prefix, such as those of AWS and Weights & Biases, count only by their name or their place in a URL. */
+const ASSIGNED_TOKEN =
+  /(?:(?:api|access|secret|wandb)[-_]?key|(?:hf|hub|auth|access|api)[-_]?token|secret|password|login\(key)["'\]]{0,2} ?[=:] ?["']?([\w+/=-]{20,256})(?![\w+/=.(-])|:\/\/[^\s/:@]{0,256}:([\w%+=.-]{16,256})@|\bAKIA[A-Z0-9]{16},([\w+/]{40})(?!\w)/gi;
+const EXAMPLE_TOKEN = /(.)\1{5}|example|your|dummy|fake|placeholder|abcdefg|1234567/i;
+
+/**
+ * Like `tokensIn`, but strict enough to decide whether a file is uploaded. Names such as `sk-toggleable__content`, the
+ * placeholders of a manual, and weak passwords do not count.
+ */
+export function tokensInFile(text: string): string[] {
+  const isRandom = (token: string): boolean =>
+    alphanumericParts(token).some((part) => part.length >= 12 && looksRandom(part));
+  const assigned = [...text.matchAll(ASSIGNED_TOKEN)].flatMap(([, ...values]) => values.find(Boolean) ?? []);
+  const tokens = [...(text.match(SERVICE_TOKEN) ?? []), ...assigned.filter((value) => /\d/.test(value))];
+  return [...new Set(tokens)].filter((token) => isRandom(token) && !EXAMPLE_TOKEN.test(token));
+}

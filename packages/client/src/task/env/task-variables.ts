@@ -78,7 +78,9 @@ export function reviewVariables(
   const warnings = [
     ...files.warnings,
     ...[...written]
-      .flatMap(([name, value]) => unexpandedWarnings(name, value ?? ""))
+      .flatMap(([name, value]) =>
+        unexpandedWarnings(name, value ?? "", (one) => written.has(one) || isSet(one)),
+      )
       .slice(0, MAX_NAMES_PER_WARNING),
     ...(unset.length === 0 ? [] : [unsetVariablesWarning(unset.map(([name]) => name))]),
     ...(names.length > MAX_SECRETS ? [unmaskedWarning(names.slice(MAX_SECRETS))] : []),
@@ -107,13 +109,20 @@ function mostSecretFirst(variables: readonly (readonly [string, string])[]): (re
   ].filter(([, value]) => !seen.has(value) && seen.add(value));
 }
 
-/** Matches `${name}` anywhere, upper-case `$NAME`, or `$name` as a whole word, but not a password such as `pa$sword`. */
-const VARIABLE_REFERENCE =
-  /\$\{([A-Za-z_]\w{0,127})[}:-]|\$([A-Z_][A-Z0-9_]{0,127})\b|(?<![^\s/:=])\$([a-z]\w{0,127})(?![^\s/:])/;
+/** Matches `${name}` anywhere, and `$name` unless it continues a word, as in the password `pa$sword`. */
+const VARIABLE_REFERENCE = /\$\{([A-Za-z_]\w{0,127})(?:\}|:?[-?])|(?<![A-Za-z0-9$])\$([A-Za-z_]\w{0,127})/g;
+/** Lower-case names count only if the task has such a variable, because Hydra and templates expand their own. */
+const SHELL_STYLE_NAME = /^[A-Z][A-Z_][A-Z0-9_]*$/;
 
-function unexpandedWarnings(name: string, value: string): TaskWarning[] {
-  const [, braced, capitals, word] = VARIABLE_REFERENCE.exec(value) ?? [];
-  const other = braced ?? capitals ?? word;
+function unexpandedWarnings(
+  name: string,
+  value: string,
+  isVariable: (name: string) => boolean,
+): TaskWarning[] {
+  const [, braced, other = braced] =
+    [...value.matchAll(VARIABLE_REFERENCE)].find(
+      ([, braced = "", word = braced]) => SHELL_STYLE_NAME.test(word) || isVariable(word),
+    ) ?? [];
   if (other === undefined) return [];
   const reference = braced === undefined ? `$${other}` : `\${${other}}`;
   const passing = `To pass the value from your shell, name it without a value: \`env: [${other}]\`.`;
@@ -133,7 +142,7 @@ function unexpandedWarnings(name: string, value: string): TaskWarning[] {
 function unsetVariablesWarning(names: readonly string[]): TaskWarning {
   return {
     kind: "env-not-set",
-    message: `env: your shell does not set ${formatNames(names)}, so the task gets an empty value. Export it, or write "" if you mean that.`,
+    message: `env: your shell does not set ${formatNames(names)}, so the task would get an empty value. Export it, or write "" if you mean that.`,
   };
 }
 

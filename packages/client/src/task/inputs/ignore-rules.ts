@@ -117,6 +117,12 @@ export const combineRules = (first: UploadRules, second: UploadRules): UploadRul
   enter: async (folder) => combineRules(await first.enter(folder), await second.enter(folder)),
 });
 
+/** Drops the `!` rules of a tool that the task was not written for, so that they do not include what git ignores. */
+export const onlyExcluding = (rules: UploadRules): UploadRules => ({
+  ignores: (path, isFolder) => rules.ignores(path, isFolder) || undefined,
+  enter: async (folder) => onlyExcluding(await rules.enter(folder)),
+});
+
 /**
  * Translates a .skyignore to .gitignore syntax. In a .skyignore, surrounding spaces are ignored, `data/raw` matches at any
  * depth, and `!` does not re-include files.

@@ -34,6 +34,8 @@ export type PathUsage = "own" | "short" | "moves";
 
 export interface InputLayout extends Required<Omit<SourceFolder, "metadata">> {
   readonly warnings: readonly TaskWarning[];
+  /** The tokens in the files. */
+  readonly tokens?: readonly string[];
   /**
    * The layout that release 0.1.0 would upload, with short paths only. Undefined if it is no different, or if that release
    * could not run these inputs.

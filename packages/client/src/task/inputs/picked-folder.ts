@@ -12,6 +12,7 @@ import {
   type FolderRules,
   gitRulesFromFiles,
   IgnoreFileStack,
+  onlyExcluding,
   skyPilotRules,
   type UploadRules,
 } from "./ignore-rules.ts";
@@ -126,12 +127,6 @@ export async function createExclusionMatcher(
 
 /** A folder is picked before its task file is known, so the rules of SkyPilot and dstack always apply. */
 const otherToolsRules = (fs: ProjectFileSystem): IgnoreFileStack[] => [dstackRules(fs), skyPilotRules(fs)];
-
-/** The task may not be that tool's, so its `!` rules must not include what git ignores. */
-const onlyExcluding = (rules: UploadRules): UploadRules => ({
-  ignores: (path, isFolder) => rules.ignores(path, isFolder) || undefined,
-  enter: async (folder) => onlyExcluding(await rules.enter(folder)),
-});
 
 const repositoryRules = (fs: ProjectFileSystem): Promise<IgnoreFileStack> =>
   new IgnoreFileStack(fs, ".gitignore", false).withFile(`${ROOT}/.git/info/exclude`, ROOT);

@@ -11,6 +11,7 @@ import type { PickedFile } from "./picked-folder.ts";
 import { type ProjectFiles, projectFromFileList, type ResolvedPath } from "./project-files.ts";
 import { assignFilesToRanks } from "./split.ts";
 import { detectPathUsage, fileNamesInCommand } from "./uses.ts";
+import { withholdPrivateFiles } from "./withhold.ts";
 
 /** Wraps files picked in a browser as the `ProjectFiles` that `inferTask` takes. */
 export function pickedProject(files: readonly PickedFile[]): ProjectFiles {
@@ -65,7 +66,7 @@ export async function layOutPicked(
   });
   const paths = new Set(["", ...files.flatMap(({ path }) => [...parentsOf(path), path])]);
   const local = (file.inputs ?? []).filter(({ from }) => !isRemote(from));
-  const inputs = local.flatMap((input) => {
+  const found = local.flatMap((input) => {
     const { from, to } = input;
     const root = normalizePath(from);
     const isFile = files.some(({ path }) => path === root);
@@ -76,16 +77,19 @@ export async function layOutPicked(
     if (matches.length === 0) throw notPickedError("inputs", from);
     return matches.sort().map((match) => inputOf(match, below(to ?? "", baseNameOf(match)), input));
   });
+  const named = new Set(local.map(({ from }) => normalizePath(from)));
+  const { inputs, tokens, warnings } = await withholdPrivateFiles(file, found, named);
   const empty = local
     .filter(({ from }) => normalizePath(from) === "")
     .flatMap(({ to = "" }) =>
       picked.flatMap(({ path }) => (path.endsWith("/") ? below(to, path.slice(0, -1)) : [])),
     );
-  return withEmptyFolders(
+  const layout = withEmptyFolders(
     layOutInputs(inputs, remote, await detectPathUsage(file, inputs), assignFilesToRanks(file, inputs)),
     empty,
     remote,
   );
+  return { ...layout, ...(tokens.length > 0 && { tokens }), warnings: [...warnings, ...layout.warnings] };
 }
 
 export const notPickedError = (field: string, from: string): DekuperError =>

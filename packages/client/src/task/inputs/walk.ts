@@ -61,8 +61,6 @@ export interface WalkContext {
   readonly command: ReadonlySet<string>;
   /** Returns the ignore rules for the root of an input, or for a folder reached through one of its symlinks. */
   rulesAt(folder: string, kind: InputRoot["kind"], isLinked: boolean): Promise<FolderRules>;
-  /** Called with the path of each symlink that is replaced by the folder it points to. */
-  onLinkedFolder?(path: string): void;
   /** Returns true if the pod will get the symlink at `absolute` as the link `path`, so that its target needs no upload. */
   keepsLink?(absolute: string, path: string): Promise<boolean>;
   /** Called periodically with the number of entries found so far. It may throw to abort the walk. */
@@ -221,7 +219,6 @@ class InputWalker {
         `is a link to ${target}, which holds it`,
         "Name the link in .dekuperignore.",
       );
-    if (info.isDirectory()) this.context.onLinkedFolder?.(this.shown(path));
     await this.entry(source, path, info, () => this.start(source, holders));
   }
 
@@ -230,7 +227,7 @@ class InputWalker {
     const { kind } = this.input;
     if (kind === "repository") return false;
     const name = this.fs.path.basename(absolute);
-    // Every local run rewrites `__pycache__`, and .gitignore does not apply to a folder that is listed explicitly.
+    // Every local run rewrites `__pycache__`, and .gitignore does not apply to every folder that is listed explicitly.
     return (
       absolute === this.context.taskFile ||
       TOOL_FOLDERS.includes(name) ||

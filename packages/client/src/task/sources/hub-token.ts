@@ -3,10 +3,9 @@
  * otherwise the task needs a node that can download through links. Nothing that a node says or does can add it.
  */
 
-import { DekuperError, needsToken, type TaskFile, type TaskSpec } from "@dekuper/protocol";
+import { DekuperError, needsToken, type RemoteInput, type TaskFile, type TaskSpec } from "@dekuper/protocol";
 import { inTaskFile, msg, subject } from "@dekuper/protocol/internal";
 import type { FoundOffer } from "../../model/offer.ts";
-import type { TaskWarning } from "../../model/task-problems.ts";
 
 export const LOGIN_HINT =
   "Run `hf auth login` with a token that may read it, or export HF_TOKEN. The token stays on this machine unless the task's variables have it.";
@@ -14,14 +13,35 @@ export const SEND_TOKEN_HINT = msg`With \`env: [HF_TOKEN]\` ${inTaskFile("in the
 
 type Variables = Readonly<Record<string, string>>;
 type HubTask = { readonly spec: TaskSpec; readonly hubLogin?: object | undefined };
-type ChosenNode = Pick<FoundOffer, "provider" | "features">;
 
-/** Applies `sendHubToken: false` to the variables of a task's `envFile`. Throws if its `env` asks for the token. */
+/** Tells whether a provider may need the token: to download an input, or for `code` that reads it or can reach the Hub. */
+export function mayNeedHubToken(
+  task: Pick<HubTask, "hubLogin"> & {
+    readonly file: Pick<TaskFile, "network" | "env">;
+    readonly envFiles?: { readonly values: Variables } | undefined;
+    readonly remoteInputs?: readonly RemoteInput[] | undefined;
+  },
+  code: readonly string[],
+): boolean {
+  const { network = [], env } = task.file;
+  const hasMirror = JSON.stringify([env, Object.keys(task.envFiles?.values ?? {})]).includes("HF_ENDPOINT");
+  return (
+    (task.hubLogin === undefined && task.remoteInputs?.some(needsToken) === true) ||
+    network.some((host) => hasMirror || /^\*(:|$)|huggingface|hf\.co/.test(host)) ||
+    code.some((text) => /(HF|HUGGING_FACE_HUB)_TOKEN/.test(text))
+  );
+}
+
+/**
+ * Removes the token from the variables of a task's `envFile`, if the task neither needs nor lists it, or has
+ * `sendHubToken: false`. In that last case, it throws if another variable would send the token.
+ */
 export function withholdHubToken<Files extends { readonly values: Variables }>(
   { env = {}, sendHubToken }: Pick<TaskFile, "env" | "sendHubToken">,
   files: Files | undefined,
+  isNeeded: boolean,
 ): Files | undefined {
-  if (sendHubToken !== false) return files;
+  if (sendHubToken ?? isNeeded) return files;
   const isToken = (name: string): boolean => /^(HF|HUGGING_FACE_HUB)_TOKEN$/.test(name);
   const names = Array.isArray(env) ? env.map((item) => item.replace(/=.*/s, "")) : Object.keys(env);
   const all = Object.entries(files?.values ?? {});
@@ -30,6 +50,7 @@ export function withholdHubToken<Files extends { readonly values: Variables }>(
   const leak =
     names.find(isToken) ?? rest.find(([, value]) => tokens.some((token) => value.includes(token)))?.[0];
   if (leak === undefined) return files && { ...files, values: Object.fromEntries(rest) };
+  if (sendHubToken === undefined) return files;
   throw new DekuperError(
     "TASK_FILE_INVALID",
     msg`${subject("sendHubToken")}got false, but the variable ${leak} would send the token.`,
@@ -47,21 +68,5 @@ export const needsHubLinks = ({ needs }: Pick<TaskSpec, "needs">): boolean =>
 /** Tells whether a node will download a task's private inputs through links, before the order. */
 export const usesHubLinks = (
   { spec, hubLogin }: HubTask,
-  { features }: Pick<ChosenNode, "features">,
+  { features }: Pick<FoundOffer, "features">,
 ): boolean => needsHubLinks(spec) || (hubLogin !== undefined && features?.includes("hub-links") === true);
-
-/** Warns if a provider gets the token for a task's inputs. */
-export function hubTokenWarnings(task: HubTask, hired: readonly ChosenNode[]): TaskWarning[] {
-  const { remoteInputs, env, network } = task.spec;
-  if (!remoteInputs?.some(needsToken) || !env.HF_TOKEN) return [];
-  const unlinked = hired.filter((offer) => !usesHubLinks(task, offer)).map(({ provider }) => provider);
-  if (task.hubLogin === undefined || unlinked.length > 0) {
-    const who = task.hubLogin ? `The release at ${new Intl.ListFormat("en").format(unlinked)}` : "This run";
-    const message = `${who} cannot use signed links, so the provider downloads your private inputs with your HF_TOKEN, on paid time. \`sendHubToken: false\` forbids that.`;
-    return [{ kind: "hub-token-sent", message }];
-  }
-  if (network !== undefined) return []; // the script may use the token itself
-  const message =
-    "The provider gets your HF_TOKEN, but the inputs do not need it. Remove it from the task's variables to keep it on this machine.";
-  return [{ kind: "hub-token-unneeded", message }];
-}

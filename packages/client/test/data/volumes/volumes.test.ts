@@ -9,11 +9,14 @@ import { scratchFolder } from "../../../../protocol/test/scratch.ts";
 import { bytesFile } from "../../../src/data/sources.ts";
 import { hasStaleVolumes, locateVolumes, projectOf } from "../../../src/data/volumes/project.ts";
 import { rankOffers } from "../../../src/lease/order/ranking.ts";
+import { openFindings } from "../../../src/model/findings.ts";
 import { newSpendingKey } from "../../../src/model/keys.ts";
 import type { FoundOffer } from "../../../src/model/offer.ts";
 import { volumeKeyOf, volumeKeysOf, volumeNameOf } from "../../../src/model/volume-keys.ts";
 import { chunkCache } from "../../../src/node/chunk-cache.ts";
 import { sourceFileFromDisk } from "../../../src/node/source-file.ts";
+import type { RunRecord } from "../../../src/run/record.ts";
+import { recordVolumeRemoval, recordVolumeSaves } from "../../../src/run/volume-records.ts";
 import { warningsOf } from "../../../src/task/preview.ts";
 import { aSpec } from "../../builders.ts";
 
@@ -68,9 +71,47 @@ describe("a volume", () => {
       });
   });
 
-  it("goes on without a provider that was given up, and warns", async () => {
+  it("goes on without a provider that was given up only if the user agrees", async () => {
     for (const task of [await locateAfter("stopped"), await locateAfter("completed", { lost: here })])
-      assert.match(warningsOf(task, [])[0]?.message ?? "", /data was last at Halle 4.* begins empty/);
+      assert.match(
+        openFindings(warningsOf(task, []))[0]?.message ?? "",
+        /data was last at Halle 4.* begins empty/,
+      );
+  });
+
+  it("stops the launch once its known save is gone, unless the user has removed it or it was never saved", async () => {
+    const volumes = { project: "llm", isCached: false, named: [{ name: "data" }] };
+    const [listed = assert.fail()] = await volumeKeysOf(key, here, volumes);
+    const order = { taskId: pad("0x1"), orderedAt: 1, leases: [{ node: here, state: "completed" }] };
+    let record = {
+      run: { leases: [{ taskId: order.taskId, node: here, index: 0, volumes }] },
+    } as never as RunRecord;
+    const searchWith = (savedAt?: number) => {
+      const copies = savedAt
+        ? [{ id: listed.id, label: listed.label, bytes: 1, taskId: order.taskId, savedAt }]
+        : [];
+      const [market, links] = [{ runs: async () => [order] }, { ask: async () => ({ volumes: copies }) }];
+      return { key, market, links, runs: { all: async () => [record.run] } } as never;
+    };
+    const findingsWith = async (savedAt?: number) => {
+      const project = projectOf("llm", { volumes: { data: "/data" } }, key, undefined);
+      const task = await locateVolumes({ project, spec: aSpec() }, searchWith(savedAt));
+      return openFindings(warningsOf(task, []))
+        .map(({ message }) => message)
+        .join();
+    };
+    const update = async (change: (now: RunRecord) => RunRecord) => (record = change(record));
+
+    await recordVolumeSaves({ record, update }, searchWith());
+    assert.equal(await findingsWith(), "");
+    await recordVolumeSaves({ record, update }, searchWith(86_400));
+    assert.equal(await findingsWith(86_400), "");
+    assert.match(await findingsWith(), /data was saved on 1970-01-02.* begins empty/);
+    assert.match(await findingsWith(5), /begins with an older copy/);
+    await recordVolumeRemoval({ records: async () => [record], update: (_, change) => update(change) }, [
+      data,
+    ]);
+    assert.equal(await findingsWith(), "");
   });
 
   it("needs another machine than a kept one of release 0.2.0, if another run has saved it since", () => {

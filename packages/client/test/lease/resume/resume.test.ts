@@ -37,6 +37,7 @@ import { restoreDataForLease } from "../../../src/data/restore.ts";
 import { withSuccessor } from "../../../src/lease/order/successor.ts";
 import { inputDigestsOf } from "../../../src/lease/upload/changed-inputs.ts";
 import { uploadChunks } from "../../../src/lease/upload/chunks.ts";
+import { openFindings } from "../../../src/model/findings.ts";
 import { address, aNetwork, aRun, aSpec } from "../../builders.ts";
 
 type Texts = Readonly<Record<string, string>>;
@@ -168,9 +169,12 @@ describe("resumeTask", () => {
     const trial = { "last.ckpt": "1", "best/model": "1", logs: "1", unrelated: "1" };
     const [run, links] = [await runOf(await prepare(script)), await nodeWith(saved)];
     const dated = (seconds: number) => prepare([...script, ...filesOf(trial, { mtime: 1_000 * seconds })]);
-    const { workers, facts } = await resume(await dated(ORDERED_AT - 1), { run, links });
+    const { workers, facts, task } = await resume(await dated(ORDERED_AT - 1), { run, links });
     deepEqual([workers, facts.changedInputs, facts.replacedFiles], [[saved], ["unrelated"], []]);
-    match(facts.notes.join(), /older than the run: best\/model, last\.ckpt, logs\./);
+    match(
+      openFindings(task.warnings ?? [])[0]?.message ?? "",
+      /replace your changed best\/model, last\.ckpt, logs,/,
+    );
 
     const rerun = { taskId: run.taskId, at: ORDERED_AT + 10, extendedSeconds: 0 };
     const onKeptMachine = await resume(await dated(ORDERED_AT + 5), { run: { ...run, rerun }, links });

@@ -16,7 +16,7 @@ import { HubLinkSupplier } from "../../../src/lease/upload/hub-links.ts";
 import { readHubLoginForInputs } from "../../../src/node/hub-login.ts";
 import { pinRemoteInputs } from "../../../src/node/sources/table.ts";
 import { hubSource } from "../../../src/task/sources/hub.ts";
-import { withholdHubToken } from "../../../src/task/sources/hub-token.ts";
+import { mayNeedHubToken, withholdHubToken } from "../../../src/task/sources/hub-token.ts";
 import { HUB_COMMIT, MockHub, SIGNATURE_MARK } from "../../mock-hub.ts";
 
 const FILES = {
@@ -213,14 +213,25 @@ describe("where links cannot work, only a task that lists HF_TOKEN is accepted",
   });
 });
 
+it("a private input needs the token of an envFile only if links cannot reach it", () => {
+  const task = { file: {}, remoteInputs: [{ from: "hf://org/gated@1", to: "gated", privateBytes: 1 }] };
+  assert.deepEqual(
+    [mayNeedHubToken(task, []), mayNeedHubToken({ ...task, hubLogin: {} }, [])],
+    [true, false],
+  );
+});
+
 describe("sendHubToken: false", () => {
   it("withholds the token of an envFile, and refuses variables that would send it", () => {
     const values = { HF_TOKEN: "hf_own", LR: "3" };
-    assert.deepEqual(withholdHubToken({}, { values }), { values });
-    assert.deepEqual(withholdHubToken({ sendHubToken: false }, { values }), { values: { LR: "3" } });
+    assert.deepEqual(withholdHubToken({}, { values }, true), { values });
+    assert.deepEqual(withholdHubToken({ sendHubToken: false }, { values }, true), { values: { LR: "3" } });
     for (const env of [["HF_TOKEN"], ["HF_TOKEN=a"], { HF_TOKEN: "a" }])
-      assert.throws(() => withholdHubToken({ sendHubToken: false, env }, undefined), /HF_TOKEN would send/);
+      assert.throws(
+        () => withholdHubToken({ sendHubToken: false, env }, undefined, true),
+        /HF_TOKEN would send/,
+      );
     const derived = { values: { ...values, AUTH: "Bearer hf_own" } };
-    assert.throws(() => withholdHubToken({ sendHubToken: false }, derived), /AUTH would send/);
+    assert.throws(() => withholdHubToken({ sendHubToken: false }, derived, true), /AUTH would send/);
   });
 });

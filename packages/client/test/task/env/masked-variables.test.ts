@@ -1,7 +1,9 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { MAX_SECRETS } from "@dekuper/protocol";
+import { openFindings } from "../../../src/model/findings.ts";
 import { isSecret } from "../../../src/task/env/is-secret.ts";
+import { reviewVariables } from "../../../src/task/env/task-variables.ts";
 import { kindsOf, prepared, withEnvFile } from "../../prepared.ts";
 
 const variables = (lines: string): [string, string][] =>
@@ -73,15 +75,30 @@ describe("the variables that logs mask", () => {
     deepEqual(task.secrets, ["A_TOKEN", "B_TOKEN", "LOGIN", "ARGS"]);
   });
 
-  it("are limited, and a warning names those beyond the limit", async () => {
+  it("are limited, and a finding names those beyond the limit", async () => {
     const lines = Array.from(
       { length: MAX_SECRETS },
       (_, at) => `A${at}=9f86d081884c7d659a2feaa0c55ad015${at}\n`,
     );
-    const task = await withEnvFile(`${lines.join("")}HF_TOKEN=the-last-line`);
+    const task = await withEnvFile(`${lines.join("")}MY_TOKEN=the-last-line`);
     equal(task.secrets?.length, MAX_SECRETS);
-    ok(task.secrets?.includes("HF_TOKEN"));
+    ok(task.secrets?.includes("MY_TOKEN"));
     deepEqual(kindsOf(task), ["secrets-not-masked"]);
     match(task.warnings?.[0]?.message ?? "", new RegExp(`A${MAX_SECRETS - 1}\\b`));
+  });
+});
+
+describe("a reference in a variable's value", () => {
+  const stopsAt = (value: string) =>
+    openFindings(reviewVariables({ env: { A: value, base: "1" } }).warnings).map(({ kind }) => kind);
+
+  it("stops the launch if it is a shell's name or one of the task's", () => {
+    for (const value of ["$HOME/data", "Bearer $TOKEN", `x\${base}`, `\${SEED:-1}`, "$5 for $USER"])
+      deepEqual(stopsAt(value), ["env-not-expanded"], value);
+  });
+
+  it("does not if it may be a password, a price or a program's own syntax", () => {
+    for (const value of ["pa$SWORD", "$5", "^a$", `\${now:%Y}`, `\${model.name}`, "Hello $name", "$X$"])
+      deepEqual(stopsAt(value), [], value);
   });
 });

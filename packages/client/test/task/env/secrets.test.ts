@@ -29,11 +29,11 @@ describe("a task's secrets", () => {
   };
 
   it("come from .env files, of which a later one and the task file itself count more", async () => {
-    await write(".env", "\ufeffexport HF_TOKEN='a b'\r\nLR=1e-4 # rate\nPYTHON=3.10\n");
+    await write(".env", "\ufeffexport MY_TOKEN='a b'\r\nLR=1e-4 # rate\nPYTHON=3.10\n");
     await write("more.env", "LR=2e-4\n");
     const files = "template: batch\nenvFile: [.env, more.env]\n";
     deepEqual((await load(`${files}env: { PYTHON: 3.11 }\n`)).spec.env, {
-      ...{ HF_TOKEN: "a b", LR: "2e-4", PYTHON: "3.11" },
+      ...{ MY_TOKEN: "a b", LR: "2e-4", PYTHON: "3.11" },
     });
     deepEqual(
       (await load(`template: batch\nenv_file: .env\nenv: [LR]\n`, { LR: "shell" })).spec.env.LR,

@@ -139,14 +139,14 @@ describe("in a repository", () => {
     for (const at of ["exp", "shortcut"]) deepEqual(pathsOf(await project.read(["."], { at })), ["lib/a.py"]);
   });
 
-  it("a project that git ignores as a whole travels by the other rules, and the plan says so", async () => {
+  it("a project that git ignores as a whole travels by the other rules", async () => {
     newHome();
     const project = repository({ ".gitignore": "runs/*\nsecrets.yaml\n" }, [
       "runs/a/train.py",
       "runs/a/secrets.yaml",
     ]);
     const found = await project.read(["."], { at: "runs/a" });
-    deepEqual([pathsOf(found), found.warnings?.map(({ kind }) => kind)], [["train.py"], ["folder-ignored"]]);
+    deepEqual([pathsOf(found), found.warnings], [["train.py"], []]);
   });
 
   it(".dekuperignore takes in a folder that git ignores, and leaves out a committed file", async () => {
@@ -180,5 +180,52 @@ describe("in a repository", () => {
     writeFileSync(join(project.folder, ".git/index"), "damaged");
     const failed = await read();
     deepEqual([pathsOf(failed), failed.warnings?.map(({ kind }) => kind)], [["three"], ["git-failed"]]);
+  });
+});
+
+describe("a folder or a pattern that the task names", () => {
+  const rules = { ".gitignore": "local.yaml\n*.bin\nsets/\n/kept/*\n!.gitkeep\n*.png\n" };
+  const committed = ["conf/train.yaml", "kept/.gitkeep", "text/prepare.py", "dvc/README.md", "dvc/a.bin.dvc"];
+  const others = ["conf/local.yaml", "sets/a.bin", "sets/b.json", "kept/a.csv", "text/a.bin", "dvc/a.bin"];
+  const aProject = (): Project => {
+    newHome();
+    const project = repository(rules, [...committed, ...others, "photos/a.png", "photos/b.jpg"]);
+    project.git("add", ...committed);
+    return project;
+  };
+
+  for (const env of [{}, withoutGit])
+    it(`loses what git ignores, unless that is all of its content: ${env === withoutGit ? "without" : "with"} git`, async () => {
+      const project = aProject();
+      for (const [input, expected] of Object.entries({
+        conf: "conf/train.yaml",
+        "conf/*": "conf/train.yaml",
+        "conf/local.yaml": "conf/local.yaml",
+        sets: "sets/a.bin sets/b.json",
+        "sets/*": "sets/a.bin sets/b.json",
+        kept: "kept/.gitkeep kept/a.csv",
+        dvc: "dvc/README.md dvc/a.bin dvc/a.bin.dvc",
+        "{text,conf}/{a.bin,local.yaml}": "conf/local.yaml text/a.bin",
+      })) {
+        const found = await withEnv(env, () => project.read([input]));
+        deepEqual([pathsOf(found).join(" "), found.warnings], [expected, []], input);
+      }
+    });
+
+  it("keeps its ignored files if the project around it is uploaded too, since only they need the name", async () => {
+    const paths = pathsOf(await aProject().read([".", "text"]));
+    deepEqual([paths.includes("text/a.bin"), paths.includes("conf/local.yaml")], [true, false]);
+  });
+
+  it("stops the launch if git tracks none of it and ignores a part, until .dekuperignore decides", async () => {
+    const project = aProject();
+    const found = await project.read(["photos"]);
+    deepEqual(
+      [found.leftOut, found.warnings?.map(({ kind }) => kind)],
+      [["photos/a.png"], ["input-withheld"]],
+    );
+    project.write({ ".dekuperignore": "!*.png\n" });
+    const whole = await project.read(["photos"]);
+    deepEqual([pathsOf(whole), whole.warnings], [["photos/a.png", "photos/b.jpg"], []]);
   });
 });

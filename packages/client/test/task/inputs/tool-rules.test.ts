@@ -1,7 +1,5 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { symlinkSync } from "node:fs";
-import { join } from "node:path";
 import { describe, it } from "node:test";
 import { choosePicked } from "@dekuper/client";
 import { readInputs } from "@dekuper/client/node";
@@ -53,12 +51,6 @@ describe("the files of a SkyPilot task", () => {
     const { paths, warnings } = await sent("run: ls\nworkdir: src\nfile_mounts: { set: data }", folder);
     assert.deepEqual([paths, warnings], ["a.py set/set.csv", []]);
   });
-
-  it("come with a warning if a link leads to a folder outside", async () => {
-    const folder = repository({}, "a.py");
-    symlinkSync(scratchFolder({ b: "x" }), join(folder, "data"));
-    assert.deepEqual(await sent(task, folder), { paths: "a.py data/b", warnings: ["link-followed"] });
-  });
 });
 
 it("the files of a dstack task follow git, and before it .dstackignore, also from above", async () => {
@@ -70,12 +62,11 @@ it("the files of a dstack task follow git, and before it .dstackignore, also fro
   );
 });
 
-it("a task of our own says that it does not read another tool's rules", async () => {
-  const folder = repository({ ".skyignore": "a" }, "a b");
-  assert.deepEqual(await sent("command: ls\ninputs: [.]", folder), {
-    paths: "a b",
-    warnings: ["rules-not-read"],
-  });
+it("a task of our own obeys the other tools' rules, but they include nothing that git ignores", async () => {
+  const rules = { ".skyignore": "a\ndata", ".dstackignore": "b\n!c", ".gitignore": "c" };
+  const folder = repository(rules, "a b c d data/a data/e");
+  assert.deepEqual(await sent("command: ls\ninputs: [.]", folder), { paths: "d", warnings: [] });
+  assert.equal((await sent("command: ls\ninputs: [data]", folder)).paths, "data/e");
 });
 
 it("a folder that is picked in a browser loses what the other tools' rules name", async () => {
