@@ -108,10 +108,10 @@ describe("gated Hugging Face inputs", () => {
     assert.equal(downloads(), 2);
   });
 
-  it("reach each provider of a run, with an envFile's token that sendHubToken withholds", async () => {
+  it("reach each provider of a run, which does not get an envFile's token", async () => {
     const { loggedOut: user } = await aConsumer();
     user.write({ ".env": `HF_TOKEN=${hub.token}\n` });
-    const fields = { inputs, envFile: ".env", sendHubToken: false, providers: 2, workers: 2 };
+    const fields = { inputs, envFile: ".env", providers: 2, workers: 2 };
     assert.match(await user.run("run", user.task("spread", CHECK, fields)), checked());
     assert.deepEqual([downloads(), hasNodeUsedToken()], [2, false]);
   });
@@ -122,7 +122,6 @@ describe("gated Hugging Face inputs", () => {
       .start("run", user.task("listed", CHECK, { inputs, env: ["HF_TOKEN"] }), "--yes")
       .said();
     assert.match(said, checked(hub.token));
-    assert.match(said, /the inputs do not need it/);
     assert.ok(!hasNodeUsedToken());
   });
 

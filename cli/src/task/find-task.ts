@@ -11,19 +11,18 @@ import {
   inferSlurmTask,
   SCRIPT_EXTENSION,
   type SetupAdditions,
-  splitAtArguments,
   type TaskRequest,
 } from "@dekuper/client/internal";
 import { projectFiles } from "@dekuper/client/node";
 import { approveSavedAccess, isSharedFolder, projectRootOf } from "@dekuper/client/node/internal";
-import { DekuperError, parseGpu, parseWorkers, type TaskFile } from "@dekuper/protocol";
+import { DekuperError, parseGpu, parseWorkers } from "@dekuper/protocol";
 import { parseFlagValue } from "../base/arguments.ts";
 import { shellQuote } from "../base/invocation.ts";
 import { inferredAccessOf } from "./access.ts";
-import { applyScriptInvocation, commandTextOf, containsPath, relativePosixPath } from "./edited-task.ts";
+import { applyScriptInvocation, containsPath, relativePosixPath } from "./edited-task.ts";
 import { readGeneratedTaskFile, renderGeneratedTaskFile } from "./generated-file.ts";
 import { requestedPackagesOf } from "./package-flags.ts";
-import { type Shell, withSecretsFromShell, withShellVariables } from "./secret-references.ts";
+import { type Shell, withSecretsFromShell } from "./secret-references.ts";
 import { slurmCommandOf } from "./slurm-script.ts";
 import type { ResolvedTask, TaskFlags } from "./task-flags.ts";
 
@@ -189,28 +188,19 @@ async function taskForScript(
     variables,
   };
   const { file: made, unseenProgram } = await inferTask(request);
-  const withArguments = (task: TaskFile) =>
-    hasArguments || saved === undefined ? task : withLastArguments(task, saved.file, named);
   // Packages that flags add are for one run, so the saved task lacks them.
   const requested = start === here ? requestedPackagesOf(options) : undefined;
-  const file = withArguments(requested ? (await inferTask({ ...request, requested })).file : made);
-  const stored = withSecretsFromShell(withArguments(made), options.shell ?? {});
+  const file = requested ? (await inferTask({ ...request, requested })).file : made;
+  const stored = withSecretsFromShell(made, options.shell ?? {});
   const text = renderGeneratedTaskFile(stored.file, `dekuper run ${shellQuote(basename(named))}`);
-  const message = `${path} will not store the secret in the arguments. To reuse them, set ${stored.names.join(", ")}.`;
-  const isNews = stored.names.length > 0 && text !== saved?.text;
-  const warnings = [
-    ...(file.inferred?.warnings ?? []),
-    ...(isNews ? [{ kind: "secret-not-saved", message }] : []),
-  ];
   const inferred = {
-    warnings,
+    warnings: file.inferred?.warnings ?? [],
     hasFile: true,
     name: made.name,
     ...(requested && { hasRequestedPackages: true }),
   };
-  // The last run's arguments and inputs come from a file, which a repository may have brought along.
   const typed = inferredAccessOf(made, resolve(here, path), root);
-  const granted = { ...typed, variables: hasArguments ? stored.names : [] };
+  const granted = { ...typed, variables: stored.names };
   return {
     path,
     typed,
@@ -219,27 +209,5 @@ async function taskForScript(
     file: { ...file, inferred },
     inference: { root, unseenProgram },
     ...(text !== saved?.text && { text, isNew: saved === undefined }),
-  };
-}
-
-/** Reuses the arguments of a script's last run when none are given, provided that both runs start in the same folder. */
-function withLastArguments(made: TaskFile, saved: TaskFile, script: string): TaskFile {
-  const [now, last] = [made, saved].map((file) => splitAtArguments(commandTextOf(file), script));
-  const folderOf = (before: string): string | undefined => /^cd .* && /.exec(before)?.[0];
-  if (!now || !last?.args || folderOf(now.before) !== folderOf(last.before)) return made;
-  const message = `${basename(script)} gets the arguments of its last run:${last.args}. For none, end the line with --.`;
-  const secrets = Array.isArray(saved.env)
-    ? saved.env.filter((name) => last.args.includes(`{${name}:?}`))
-    : [];
-  return {
-    ...withShellVariables(made, secrets),
-    command: now.before + last.args,
-    inputs: [
-      ...new Map([made, saved].flatMap(({ inputs = [] }) => inputs).map((one) => [one.from, one])).values(),
-    ],
-    inferred: {
-      hasFile: true,
-      warnings: [...(made.inferred?.warnings ?? []), { kind: "last-arguments", message }],
-    },
   };
 }

@@ -265,6 +265,7 @@ export { recordText } from "./run/record-format.ts";
 export { belongsToProject, hasSavedWork } from "./run/saved-work.ts";
 export { isConcealed } from "./run/secrets.ts";
 export { type RunSpending, type Spending, spendingCsv, spendingOf } from "./run/spending.ts";
+export { recordVolumeRemoval } from "./run/volume-records.ts";
 export { describeAwaited, describeExpectedCapacity, describeWait, isPreempted } from "./run/waiting.ts";
 export { withoutInstaller, withRebuild } from "./task/command/installer.ts";
 export { interpreterPrefixFor } from "./task/command/interpreter.ts";

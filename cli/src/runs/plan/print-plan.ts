@@ -100,13 +100,9 @@ export function balanceWarning(found: Proposal): string | undefined {
 /** The kinds of task warning that tell of no danger. */
 const NOTE_KINDS: readonly string[] = [
   "raised-price",
-  "last-arguments",
   "package-uploaded",
   "slurm-note",
   "project-note",
-  "edit-wins",
-  "inherited-wins",
-  "inherited-apart",
   "wider-choice",
   "hub-endpoint-skipped",
   "python-replaced",

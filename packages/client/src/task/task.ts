@@ -66,6 +66,7 @@ import { type EnvFiles, reviewVariables, variablesOf } from "./env/task-variable
 import { cudaOfImage } from "./image-cuda.ts";
 import { downloadSizesOf, inputSizesOf } from "./input-sizes.ts";
 import { createInputTrees, type InputEncryptionOptions } from "./input-trees.ts";
+import type { InputLayout } from "./inputs/layout.ts";
 import { reviewForLightMarket } from "./light-market.ts";
 import { packageIndexHostsOf } from "./needed-hosts.ts";
 import { unsentPackageWarnings } from "./project/packages/unsent-packages.ts";
@@ -76,7 +77,7 @@ import { type LocalLayout, planStandIns } from "./project/stand-ins.ts";
 import { type LegacyWork, legacyWorkOf } from "./released-work.ts";
 import { requireNoRoles, roleOf } from "./roles.ts";
 import type { HubLogin } from "./sources/hub-files.ts";
-import { withholdHubToken } from "./sources/hub-token.ts";
+import { mayNeedHubToken, withholdHubToken } from "./sources/hub-token.ts";
 import type { RunInputs } from "./sources/run-inputs.ts";
 import { requiredTorchFeatures } from "./torch-needs.ts";
 
@@ -151,7 +152,7 @@ export async function prepareTask(
     readonly token: Pick<TokenInfo, "symbol" | "decimals">;
     readonly key: SpendingKey;
     /** Files below /input: see `bytesFile` and `blobFile`. Default: none. */
-    readonly inputs?: SourceFolder | undefined;
+    readonly inputs?: (SourceFolder & Pick<InputLayout, "tokens">) | undefined;
     /** @internal Returns the hosts of pip's default index, so that providers can check that they are reachable. */
     readonly defaultIndex?: (() => Promise<readonly string[] | undefined>) | undefined;
     /** @internal How the task depends on its project's place on this machine. */
@@ -213,10 +214,11 @@ export async function prepareTask(
   if (mounts.length > 0) needs.push("volumes");
   if (file.keep !== undefined) needs.push("keep");
   if (from.remoteInputs?.some(({ select }) => select !== undefined)) needs.push("hub-paths");
-  const envFiles = withholdHubToken(file, from.envFiles);
+  const scripts = await readCommandSources(command, folder);
+  const needsHubToken = mayNeedHubToken(from, [command.text, setup ?? "", ...scripts]);
+  const envFiles = withholdHubToken(file, from.envFiles, needsHubToken);
   const variables = variablesOf(file, from.env, envFiles);
   if (from.hubLogin !== undefined && !variables.HF_TOKEN) needs.push("hub-links");
-  const scripts = await readCommandSources(command, folder);
   needs.push(...requiredTorchFeatures(scripts, (file.providers ?? 1) !== 1));
   const restartCommand = restartCommandOf(file);
   if (restartCommand !== undefined) needs.push("on-restart");
@@ -250,11 +252,14 @@ export async function prepareTask(
     );
   if (checkpoints !== undefined && file.keep !== undefined)
     throw invalidFieldError("keep", `${file.keep}`, "none in a task with `checkpoints`");
-  const masking = maskingVariables({
-    command: [command.text, file.onRestart ?? []].flat().join(" "),
-    setup: setup ?? "",
-    inputs: (from.remoteInputs ?? []).map((input) => input.from.replace(/#.*/s, "")).join("\n"),
-  });
+  const masking = maskingVariables(
+    {
+      command: [command.text, file.onRestart ?? []].flat().join(" "),
+      setup: setup ?? "",
+      inputs: (from.remoteInputs ?? []).map((input) => input.from.replace(/#.*/s, "")).join("\n"),
+    },
+    folder?.tokens,
+  );
   const { lab, sharedLinks: links = [], existsHere } = from;
   const shared = await planSharedFolders({ file, variables, inputs: folder, links, lab, existsHere });
   if (shared.spec.sharedPaths !== undefined) needs.push("shared-folders");

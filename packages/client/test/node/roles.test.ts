@@ -5,6 +5,7 @@ import type { PreparedTask } from "@dekuper/client";
 import { parseTaskFile } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { writeFiles } from "../../../protocol/test/scratch.ts";
+import { openFindings } from "../../src/model/findings.ts";
 import type { AccessOptions } from "../../src/node/access/gate.ts";
 import { loadTask, readTaskFile } from "../../src/node/task-file.ts";
 import { replicasOf } from "../../src/task/roles.ts";
@@ -134,24 +135,35 @@ test("a role that replaces the top level's env file does not get it as an input"
     "inputs: [settings.txt]\nenvFile: settings.txt\nroles:\n  a:\n  b: { envFile: [] }",
   );
   assert.deepEqual(pathsOf(b) ?? [], []);
-  assert.deepEqual(warningsOf(b), [
-    "b does not get settings.txt, because it may hold another role's variables.",
-  ]);
 });
 
-test("a warning names another role's input within a shared folder, until .dekuperignore has it", async () => {
+test("a role does not get what only another role names, through a folder or a link", async () => {
+  const home = aHome({ "clone/answers/test.csv": "1" }, { "clone/links/one": "clone/answers/test.csv" });
+  const roles = "roles:\n  a:\n  b: { inputs: [links] }\n  judge: { inputs: [., answers] }";
+  const [a, b, judge] = await loadAll(home, `inputs: [.]\n${roles}`);
+  assert.deepEqual([pathsOf(a), pathsOf(b) ?? []], [["train.py"], []]);
+  assert.ok(judge && pathsOf(judge)?.includes("answers/test.csv"));
+  assert.match(warningsOf(a).join(), /Only judge gets answers/);
+  assert.deepEqual(openFindings(a.warnings ?? []), []);
+});
+
+test("a role still gets the top level's inputs, and the code that it runs", async () => {
+  const home = aHome({
+    "clone/a.py": "import lib.common",
+    "clone/lib/common.py": "",
+    "clone/lib/key.csv": "",
+  });
+  const roles = "roles:\n  a: { command: python3 a.py, inputs: [.] }\n  b:\n  c: { inputs: [lib] }";
+  const [a] = await loadAll(home, `inputs: [train.py]\n${roles}`);
+  assert.deepEqual(pathsOf(a), ["a.py", "lib/common.py", "train.py"]);
+});
+
+test("a role whose command names another role's file stops the launch", async () => {
   const home = aHome({ "clone/answers/test.csv": "1" });
-  const fields = "inputs: [.]\nroles:\n  a:\n  judge: { inputs: [., answers] }";
-  const [a, judge] = await loadAll(home, fields);
-  assert.match(warningsOf(a).join(), /^a also gets answers, which judge names in its inputs/);
-  assert.deepEqual(warningsOf(judge), []);
-  writeFiles(home.home, { "clone/.dekuperignore": "answers\n" });
-  const again = await loadAll(home, fields);
-  assert.deepEqual(
-    again.map((task) => pathsOf(task)?.includes("answers/test.csv")),
-    [false, true],
-  );
-  assert.deepEqual(again.flatMap(warningsOf), []);
+  const roles = "roles:\n  a: { command: cat answers/test.csv }\n  judge: { inputs: [answers] }";
+  const [a] = await loadAll(home, `inputs: [.]\n${roles}`);
+  assert.ok(openFindings(a.warnings ?? []).some(({ kind }) => kind === "input-withheld"));
+  assert.deepEqual(pathsOf(a), ["train.py"]);
 });
 
 test("roles share their project's volumes, but no cache", async () => {

@@ -140,7 +140,7 @@ const fieldsSchema = z.strictObject({
     .boolean()
     .optional()
     .describe(
-      "With false, providers never get HF_TOKEN: one in `envFile` stays on your machine, and one under `env` is an error. Default: they get it if either has it.",
+      "With false, providers never get HF_TOKEN: one in `envFile` stays on your machine, and one under `env` is an error. Default: they get it if `env` has it, or if `envFile` has it and the task can use it.",
     ),
   login: z
     .boolean("expected true or nothing")
@@ -452,6 +452,8 @@ export type TaskFile = z.infer<typeof taskFileSchema> & {
   group?: TaskGroup;
   /** @internal For a replica, what each seat of its group takes from this machine. It has no scripts and no variable's value. */
   seatFiles?: readonly TaskFile[];
+  /** @internal For a replica, the inputs that the file names outside its roles, which belong to none of them. */
+  topLevelInputs?: TaskFile["inputs"];
   /** Details of how the task was inferred. Set only if `inferTask` generated it. */
   inferred?: {
     /** Whether the inferred task is stored in a task file. */

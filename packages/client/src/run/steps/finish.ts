@@ -21,6 +21,7 @@ import {
   unassignedSitesOf,
 } from "../record.ts";
 import { pruneCheckpointsAtEnd } from "../superseded.ts";
+import { recordVolumeSaves } from "../volume-records.ts";
 import { emitMessage, type StepContext } from "./context.ts";
 
 type RunOverEvent = RunEvent & { readonly kind: "over" };
@@ -202,11 +203,12 @@ function explainRoundMismatch(cause: unknown, { end }: RunRecord): never {
   );
 }
 
-async function warnOfVolumeConflicts(context: StepContext): Promise<void> {
+async function checkVolumes(context: StepContext): Promise<void> {
   const { access, record, signal } = context;
   const [lease] = record.run?.leases ?? [];
   if (!record.run || !lease?.volumes?.named.length) return;
   const search = { ...access, signal: timeoutSignal(CONFLICT_CHECK_TIMEOUT_MS, signal) };
+  await recordVolumeSaves(context, search).catch(() => undefined); // the next launch then knows only the earlier save
   // A failure does not matter, because the next run and the volume list report conflicts too.
   for (const words of await conflictWarningsAfterRun(search, lease, record.run.spec).catch(() => []))
     emitMessage(context, words, true);
@@ -220,7 +222,7 @@ export async function closeRun(context: StepContext<RecordAtStage<"ended">>): Pr
   // A controller's copy is only a spare: the user fetches the result from the run's provider.
   const isSpare = record.controller?.isHere && error?.code === "DISK_FULL";
   const problem = record.isDelivered || isSpare ? undefined : error?.message;
-  await warnOfVolumeConflicts(context);
+  await checkVolumes(context);
   // Skip the webhook if the run failed before its order without waiting, because the user has just seen that error.
   if (runOf(record) !== undefined || (kind === "not-ordered" && record.terms?.waits))
     await context.health.notify({
