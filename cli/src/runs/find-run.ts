@@ -22,7 +22,7 @@ import { originHere } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError, TOKEN_DECIMALS } from "@dekuper/protocol";
 import type { CommandContext } from "../context/context.ts";
 import { type Session, sessionForConsumer } from "../context/session.ts";
-import { formatCost, formatTime } from "../output/format.ts";
+import { formatMoney, formatTime } from "../output/format.ts";
 
 /**
  * Finds a run by its name or an id prefix, or the newest run if `text` is empty, and says so if that is another project's.
@@ -226,7 +226,7 @@ export function describeActiveRun({ token }: Session, run: RunOverview): string 
   const from =
     path === "." ? "this folder" : (path ?? (run.record?.run ? "this machine" : "another machine"));
   const whose = run.allowance === undefined ? "" : `, of ${run.allowance}`;
-  const price = run.state === "running" ? `${formatCost(run.ratePerHour, token)} an hour` : run.phase;
+  const price = run.state === "running" ? `${formatMoney(run.ratePerHour, token)} an hour` : run.phase;
   return `${run.taskId.slice(0, 10)} since ${formatTime(run.startedAt)}, ${price}, from ${from}${whose}`;
 }
 

@@ -3,7 +3,7 @@
 import type { RunGroup, RunOverview } from "@dekuper/client";
 import { formatProviderNames } from "@dekuper/client/internal";
 import type { Token } from "@dekuper/protocol";
-import { formatCost } from "../output/format.ts";
+import { formatMoney } from "../output/format.ts";
 import { printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import { shortRunId, withAllowancePrefix } from "./find-run.ts";
@@ -32,7 +32,7 @@ export function printMembers(out: Terminal, group: RunGroup, token: Token): void
       run.end?.kind === "cancelled" ? "not used" : formatRunState(out, run),
       run.record?.run ? formatProviderNames(run.record.run) : "-",
       run.record?.run?.leases[0]?.gpu ?? "-",
-      formatCost(cost, token),
+      formatMoney(cost, token),
     ]),
   );
   for (const run of failedReplicasOf(group)) out.paragraph(`${memberNameOf(run)}: ${run.end?.words}`);

@@ -1,7 +1,7 @@
 /** The flags and output for managed runs, which a rented controller supervises instead of the user's machine. */
 import type { Proposal, RunOverview } from "@dekuper/client";
 import type { Token } from "@dekuper/protocol";
-import { formatBytes, formatCost, formatSeconds, shortAddress } from "../output/format.ts";
+import { formatBytes, formatCost, formatMoney, formatSeconds, shortAddress } from "../output/format.ts";
 
 export interface ManagedFlags {
   readonly managed?: boolean | undefined;
@@ -73,5 +73,5 @@ export function describeController(
   if (controller === undefined) return undefined;
   const { node, taskId, cost, isGone } = controller;
   const state = isGone ? "gone" : supervisor?.isController ? "at work" : "done";
-  return `${state} at ${provider ?? "unnamed"} (${shortAddress(node)}), for ${formatCost(cost, token)} of the cost. Its log: dekuper logs ${taskId}`;
+  return `${state} at ${provider ?? "unnamed"} (${shortAddress(node)}), for ${formatMoney(cost, token)} of the cost. Its log: dekuper logs ${taskId}`;
 }

@@ -1,6 +1,6 @@
 import { describeAlreadyPaid, type SpendingKey } from "@dekuper/client/internal";
 import { formatCost, formatMoney, type Token } from "@dekuper/protocol";
-import { formatCoinNeeded, formatExactAmount } from "@dekuper/protocol/internal";
+import { formatCoinNeeded } from "@dekuper/protocol/internal";
 import { type FormEvent, useState } from "react";
 import { formatUnits } from "viem";
 import { Button } from "../../ui/button.tsx";
@@ -93,7 +93,7 @@ function DepositForm({ spendingKey, token, missing = 0n, isExact, isGasOnly, min
     event.preventDefault();
     if (isConnected && canPay && !isWaiting) adding.mutate({ amount, coin });
   };
-  const sums = [amount && formatExactAmount(amount, token), coin && formatCoinNeeded(coin, network)].filter(
+  const sums = [amount && formatMoney(amount, token), coin && formatCoinNeeded(coin, network)].filter(
     Boolean,
   );
   // No phone or exchange can reach a local chain.

@@ -1,5 +1,5 @@
 import { type Allowance, activeOrdersOf, isManagedName } from "@dekuper/client/internal";
-import { formatCost, type Token } from "@dekuper/protocol";
+import { formatMoney, type Token } from "@dekuper/protocol";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
@@ -45,7 +45,7 @@ export function Allowances({ token }: { token: Token }) {
       title="Allowances"
       aside={
         <span className="row">
-          {shown.length > 0 && <span className="muted">{formatCost(left, token)} left in total</span>}
+          {shown.length > 0 && <span className="muted">{formatMoney(left, token)} left in total</span>}
           <Button size="small" disabled={!canGive || data === undefined} onClick={() => setGiving({})}>
             Give an allowance
           </Button>
@@ -63,9 +63,9 @@ export function Allowances({ token }: { token: Token }) {
           {shown.map((allowance) => (
             <li key={allowance.address}>
               <span className={styles.name}>{labels.get(allowance.address)}</span>
-              <span className={styles.amount}>{formatCost(allowance.left, token)} left</span>
+              <span className={styles.amount}>{formatMoney(allowance.left, token)} left</span>
               <span className={styles.detail}>{describeState(allowance, token)}</span>
-              <span className={styles.after}>{formatCost(allowance.spent, token)} spent</span>
+              <span className={styles.after}>{formatMoney(allowance.spent, token)} spent</span>
               {actionsOf(allowance)}
             </li>
           ))}
@@ -94,7 +94,7 @@ function describeState(allowance: Allowance, token: Token): string {
   const runs =
     running === 0
       ? "No active runs."
-      : `${counted(running, "run")} at ${formatCost(ratePerHour, token)} an hour.`;
+      : `${counted(running, "run")} at ${formatMoney(ratePerHour, token)} an hour.`;
   if (allowance.isClosed) return `Closed. ${runs}`;
   return allowance.isOfFormerKey
     ? `${runs} Your former key opens it too, so close it and give it again.`

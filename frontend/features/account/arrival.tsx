@@ -1,6 +1,6 @@
 import { AS_STEP } from "@dekuper/client/internal";
-import { isDekuperError, type Token } from "@dekuper/protocol";
-import { coinSymbol, formatExactAmount } from "@dekuper/protocol/internal";
+import { formatMoney, isDekuperError, type Token } from "@dekuper/protocol";
+import { coinSymbol } from "@dekuper/protocol/internal";
 import { skipToken, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useRouter } from "next/router";
 import type { Address } from "viem";
@@ -38,7 +38,7 @@ export function Arrival({ token, linksToGas = false }: { token: Token; linksToGa
   });
   const adding = useAction((amount: bigint) => market.deposit(amount, AS_STEP));
   if (tokens === 0n) return null;
-  const sum = formatExactAmount(tokens, token);
+  const sum = formatMoney(tokens, token);
   if (coin === 0n || isDekuperError(error, "INSUFFICIENT_GAS"))
     return (
       <Notice tone="warning">

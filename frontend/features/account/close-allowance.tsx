@@ -1,5 +1,5 @@
 import { type Allowance, activeOrdersOf } from "@dekuper/client/internal";
-import { formatCost, type Token } from "@dekuper/protocol";
+import { formatMoney, type Token } from "@dekuper/protocol";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
 import { useLeaveWarning } from "../../ui/use-leave-warning.ts";
@@ -26,12 +26,12 @@ export function CloseAllowance({ allowance, token }: { allowance: Allowance; tok
     return (
       <p role="status">
         It is closed. {closed.stopped > 0 && `Stopped ${counted(closed.stopped, "run")}. `}
-        {formatCost(closed.amount, token)} came back.
+        {formatMoney(closed.amount, token)} came back.
         {closed.refundProblem &&
           ` Billing has ended, but a refund failed. ${closed.refundProblem} Collect tries again.`}
         {closed.locked > 0n &&
           !closed.refundProblem &&
-          ` ${formatCost(closed.locked, token)} stay locked for providers. In a day, use Collect to recover what they have not claimed.`}
+          ` ${formatMoney(closed.locked, token)} stay locked for providers. In a day, use Collect to recover what they have not claimed.`}
       </p>
     );
   const { running } = activeOrdersOf(allowance);
@@ -39,7 +39,7 @@ export function CloseAllowance({ allowance, token }: { allowance: Allowance; tok
     <div className="stack">
       <p>
         {running > 0 && `This saves and stops ${counted(running, "run")}. `}
-        Up to {formatCost(allowance.left, token)} return to your balance. Its key never gets money from you
+        Up to {formatMoney(allowance.left, token)} return to your balance. Its key never gets money from you
         again, and you can still fetch its results.
       </p>
       {error !== null && <PaymentError error={error} />}

@@ -1,6 +1,5 @@
 import { type RunSpending, spendingCsv, spendingOf } from "@dekuper/client/internal";
-import type { Token } from "@dekuper/protocol";
-import { formatExactAmount } from "@dekuper/protocol/internal";
+import { formatMoney, type Token } from "@dekuper/protocol";
 import { stringToBytes } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
@@ -35,7 +34,7 @@ export function Spending({ token }: { token: Token }) {
         title="Spending by run"
         aside={
           <span className="row">
-            <span className="muted">{formatExactAmount(totalCostOf(named), token)} in total</span>
+            <span className="muted">{formatMoney(totalCostOf(named), token)} in total</span>
             <Button size="small" onClick={save}>
               Download CSV
             </Button>
@@ -60,6 +59,6 @@ function spendingRowsOf(all: readonly SpendingGroup[], token: Token): Fact[] {
   if (others.length > 0) groups.push(["All others", others]);
   return groups.map(([name, some]) => [
     some.length > 1 ? `${name} (${counted(some.length, "run")})` : name,
-    formatExactAmount(totalCostOf(some), token),
+    formatMoney(totalCostOf(some), token),
   ]);
 }

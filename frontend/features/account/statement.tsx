@@ -6,8 +6,7 @@ import {
   statementCsv,
   withOwnTransfers,
 } from "@dekuper/client/internal";
-import { type Token, toJson } from "@dekuper/protocol";
-import { formatExactAmount } from "@dekuper/protocol/internal";
+import { formatMoney, type Token, toJson } from "@dekuper/protocol";
 import Link from "next/link";
 import { type Hex, stringToBytes } from "viem";
 import { Button } from "../../ui/button.tsx";
@@ -94,10 +93,10 @@ function StatementRow({
       </span>
       <span className={styles.amount} data-gain={line.change > 0n}>
         {line.change > 0n && "+"}
-        {formatExactAmount(line.change, token)}
+        {formatMoney(line.change, token)}
       </span>
       <Time at={line.time} />
-      <span className={styles.after}>{formatExactAmount(line.balance, token)} left, including reserved</span>
+      <span className={styles.after}>{formatMoney(line.balance, token)} left, including reserved</span>
     </li>
   );
 }

@@ -1,5 +1,5 @@
 import { formatMoney, type Token } from "@dekuper/protocol";
-import { coinSymbol, formatCoinNeeded, formatExactAmount } from "@dekuper/protocol/internal";
+import { coinSymbol, formatCoinNeeded } from "@dekuper/protocol/internal";
 import dynamic from "next/dynamic";
 import { useState } from "react";
 import type { Address } from "viem";
@@ -35,7 +35,7 @@ export function TransferInstructions({ to, amount, coin, token }: Props) {
   const isGas =
     amount === 0n || (coin > 0n && (choice?.hasArrived === hasArrived ? choice.isGas : hasArrived));
   if (isGas && coin === 0n) return null;
-  const tokens = amount === undefined ? token.symbol : formatExactAmount(amount, token);
+  const tokens = amount === undefined ? token.symbol : formatMoney(amount, token);
   const gas = formatCoinNeeded(coin, network);
   const request = isGas
     ? `ethereum:${to}@${chainId}?value=${coin}`

@@ -1,6 +1,6 @@
 import { type Funds, sendAllCoin, unfundedCostOf } from "@dekuper/client/internal";
-import { formatCost, type Token } from "@dekuper/protocol";
-import { formatCoin, formatExactAmount } from "@dekuper/protocol/internal";
+import { formatCost, formatMoney, type Token } from "@dekuper/protocol";
+import { formatCoin } from "@dekuper/protocol/internal";
 import { skipToken, useQuery } from "@tanstack/react-query";
 import type { Address } from "viem";
 import { Button } from "../../ui/button.tsx";
@@ -55,7 +55,7 @@ export function WithdrawalReview({ withdrawal, funds, token, onSent, onClose }: 
   const error = sending.error !== null && <PaymentError error={sending.error} />;
   const { amount = 0n, withGas = false } = withdrawal ?? {};
   const rest = funds.free - amount;
-  const sum = amount > 0n ? formatExactAmount(amount, token) : "the gas";
+  const sum = amount > 0n ? formatMoney(amount, token) : "the gas";
   const facts: (Fact | false)[] = [
     amount > 0n && ["Amount", sum],
     withGas && ["Unused gas", `${formatCoin(funds.coin, network)}, less the fees`],

@@ -1,5 +1,5 @@
-import type { NodeOffer, Token } from "@dekuper/protocol";
-import { advertisedGpuGb, formatExactAmount, markSimulated } from "@dekuper/protocol/internal";
+import { formatMoney, type NodeOffer, type Token } from "@dekuper/protocol";
+import { advertisedGpuGb, markSimulated } from "@dekuper/protocol/internal";
 import { counted } from "../../ui/count.ts";
 import { type Column, Table } from "../../ui/table.tsx";
 import { MachinePrice } from "../gpus/machine-price.tsx";
@@ -21,7 +21,7 @@ export function HardwareTable({
       title: "Each extra vCPU",
       isNumeric: true,
       isOptional: true,
-      cell: () => formatExactAmount(offer.rates.vCpuHour, token),
+      cell: () => formatMoney(offer.rates.vCpuHour, token),
     },
     { title: "Price", isNumeric: true, cell: (machine) => <MachinePrice {...{ machine, offer, token }} /> },
   ];

@@ -1,5 +1,5 @@
 import { DISPLAY_SAMPLE, type MarketNode } from "@dekuper/client/internal";
-import { formatCost, type Token } from "@dekuper/protocol";
+import { formatCost, formatMoney, type Token } from "@dekuper/protocol";
 import Link from "next/link";
 import { Figures } from "../../ui/facts.tsx";
 import { Card, Empty, Section } from "../../ui/page.tsx";
@@ -95,7 +95,7 @@ function Totals({ nodes, peers, token }: Supply) {
           ],
           [
             "Paid to listed nodes",
-            formatCost(
+            formatMoney(
               nodes.reduce((sum, { paid }) => sum + paid, 0n),
               token,
             ),

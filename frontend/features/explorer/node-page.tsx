@@ -1,5 +1,5 @@
 import type { MarketNode } from "@dekuper/client/internal";
-import { formatCost, formatSeconds, type Presence, type Token } from "@dekuper/protocol";
+import { formatMoney, formatSeconds, type Presence, type Token } from "@dekuper/protocol";
 import { useRouter } from "next/router";
 import { useState } from "react";
 import { type Address, getAddress, isAddress } from "viem";
@@ -99,7 +99,7 @@ function LiveFigures({
           ],
           ["GPUs free", free ?? unknown],
           ["Active leases", presence?.heartbeat.leases ?? unknown],
-          ["Paid in total", formatCost(node.paid, token)],
+          ["Paid in total", formatMoney(node.paid, token)],
         ]}
       />
     </Card>

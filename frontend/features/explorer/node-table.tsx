@@ -1,5 +1,5 @@
 import { judgeNode, type MarketNode, type TrustPolicy } from "@dekuper/client/internal";
-import { formatCost, type Token } from "@dekuper/protocol";
+import { formatMoney, type Token } from "@dekuper/protocol";
 import { markSimulated } from "@dekuper/protocol/internal";
 import { shortHex } from "../../ui/short-hex.ts";
 import { type Column, Table, usePages } from "../../ui/table.tsx";
@@ -47,7 +47,7 @@ export function NodeTable({
       isOptional: true,
       cell: ({ address }) => peers.presence.get(address)?.heartbeat.leases ?? <Unknown />,
     },
-    { title: "Paid in total", isNumeric: true, cell: ({ paid }) => formatCost(paid, token) },
+    { title: "Paid in total", isNumeric: true, cell: ({ paid }) => formatMoney(paid, token) },
   ];
   return (
     <Table label="Nodes" columns={columns} rows={shown} keyOf={({ address }) => address} footer={pager} />

@@ -1,5 +1,5 @@
 import { type Coverage, describePeriod, type Payment } from "@dekuper/client/internal";
-import { formatCost, formatSeconds, type Token } from "@dekuper/protocol";
+import { formatMoney, formatSeconds, type Token } from "@dekuper/protocol";
 import { BarChart } from "../../ui/bar-chart.tsx";
 import { formatTime } from "../../ui/format-time.ts";
 import { DAY_SECONDS, paymentBarsOf } from "./payment-bars.ts";
@@ -18,14 +18,14 @@ export function PaymentsChart(props: {
   return (
     <BarChart
       total={{
-        text: formatCost(total, token),
+        text: formatMoney(total, token),
         label: `in ${describePeriod(coverage)}, one bar per ${each}`,
       }}
       bars={bars.map(({ start, amount }) => ({
         key: start,
         label: formatTime(start, precision),
         size: Number(amount),
-        text: formatCost(amount, token),
+        text: formatMoney(amount, token),
       }))}
     />
   );

@@ -1,4 +1,4 @@
-import { formatCost, formatMoney } from "@dekuper/protocol";
+import { formatMoney } from "@dekuper/protocol";
 import { useRouter } from "next/router";
 import { type Address, getAddress, isAddress } from "viem";
 import { Figures } from "../../ui/facts.tsx";
@@ -42,7 +42,7 @@ function AccountView({ address }: { address: Address }) {
                 ["Tasks ordered", tasks.length.toLocaleString("en")],
                 [
                   "Paid for tasks",
-                  formatCost(
+                  formatMoney(
                     leases.reduce((sum, { paid }) => sum + paid, 0n),
                     token,
                   ),

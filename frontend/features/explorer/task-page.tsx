@@ -5,8 +5,7 @@ import {
   taskCostOf,
   timelineOf,
 } from "@dekuper/client/internal";
-import { formatSeconds, type Token } from "@dekuper/protocol";
-import { formatExactAmount } from "@dekuper/protocol/internal";
+import { formatMoney, formatSeconds, type Token } from "@dekuper/protocol";
 import Link from "next/link";
 import { useRouter } from "next/router";
 import { type Hex, isHash } from "viem";
@@ -69,9 +68,9 @@ function TaskDetails({ task, feeBps, token }: { task: PublicTask; feeBps: number
         <Figures
           long
           facts={[
-            [task.state === "running" ? "Cost so far" : "Cost", formatExactAmount(taskCostOf(task), token)],
+            [task.state === "running" ? "Cost so far" : "Cost", formatMoney(taskCostOf(task), token)],
             ["Billed time", formatSeconds(Math.max(...bills.map(({ seconds }) => seconds)))],
-            ["Hourly rate", formatExactAmount(task.ratePerHour, token)],
+            ["Hourly rate", formatMoney(task.ratePerHour, token)],
             ["Maximum billed time", formatSeconds(task.order.duration + extended)],
           ]}
         />

@@ -4,8 +4,7 @@ import {
   type TaskStateLabel,
   taskCostOf,
 } from "@dekuper/client/internal";
-import type { Token } from "@dekuper/protocol";
-import { formatExactAmount } from "@dekuper/protocol/internal";
+import { formatMoney, type Token } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { Badge } from "../../ui/badge.tsx";
 import type { Tone } from "../../ui/notice.tsx";
@@ -49,7 +48,7 @@ export function TaskTable({ ids, token }: { ids: readonly Hex[]; token: Token })
       isOptional: true,
       cell: ({ orderedAt }) => <Time at={orderedAt} />,
     },
-    { title: "Cost", isNumeric: true, cell: (task) => formatExactAmount(taskCostOf(task), token) },
+    { title: "Cost", isNumeric: true, cell: (task) => formatMoney(taskCostOf(task), token) },
   ];
   return (
     <>

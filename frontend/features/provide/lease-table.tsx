@@ -1,4 +1,4 @@
-import { formatCost, type RunPhase, type Token } from "@dekuper/protocol";
+import { formatMoney, type RunPhase, type Token } from "@dekuper/protocol";
 import type { OwnerStatus } from "@dekuper/protocol/internal";
 import { type Column, Table, usePages } from "../../ui/table.tsx";
 import { Time } from "../../ui/time.tsx";
@@ -35,7 +35,7 @@ export function LeaseTable({ leases, token }: { leases: readonly Lease[]; token:
       cell: ({ consumer }) => <ExplorerLink kind="account" id={consumer} />,
     },
     { title: "Since", isOptional: true, cell: ({ orderedAt }) => <Time at={orderedAt} /> },
-    { title: "Per hour", isNumeric: true, cell: ({ ratePerHour }) => formatCost(ratePerHour, token) },
+    { title: "Per hour", isNumeric: true, cell: ({ ratePerHour }) => formatMoney(ratePerHour, token) },
   ];
   return (
     <Table

@@ -1,6 +1,6 @@
 import type { MarketNode, OwnerConsole } from "@dekuper/client/internal";
-import { formatCost, isGpuWanted, type Token } from "@dekuper/protocol";
-import { formatExactAmount, type NodePrices, type OwnerStatus } from "@dekuper/protocol/internal";
+import { formatCost, formatMoney, isGpuWanted, type Token } from "@dekuper/protocol";
+import type { NodePrices, OwnerStatus } from "@dekuper/protocol/internal";
 import { type FormEvent, useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
@@ -102,6 +102,6 @@ function PriceForm({ access, node, status, models, token, onDone }: PriceProps &
 
 function describePrices({ gpuHour, vCpuHour, gpus }: NodePrices, token: Token): string {
   return Object.entries({ "any GPU": gpuHour, ...gpus, vCPU: vCpuHour })
-    .map(([name, price]) => `${name} ${formatExactAmount(price, token)}`)
+    .map(([name, price]) => `${name} ${formatMoney(price, token)}`)
     .join(", ");
 }

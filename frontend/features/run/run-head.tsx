@@ -1,5 +1,5 @@
 import { describeWorkAtRisk, shortfallOfRunning } from "@dekuper/client/internal";
-import { formatCost, formatSeconds, type Token } from "@dekuper/protocol";
+import { formatMoney, formatSeconds, type Token } from "@dekuper/protocol";
 import { describeSnapshot, USAGE_GAP_SECONDS } from "@dekuper/protocol/internal";
 import Link from "next/link";
 import { Fragment, useState } from "react";
@@ -96,8 +96,8 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
               `. GPU ${Math.round(percent)} %, ${formatMbOrGb(usedMiB ?? 0)} of ${formatMbOrGb(gpu.memoryMiB)}`}
           </p>
           <p className="muted">
-            <strong>{formatCost(run.cost, token)}</strong> {run.isActive ? "so far" : "in total"}, at{" "}
-            {formatCost(run.ratePerHour, token)} an hour
+            <strong>{formatMoney(run.cost, token)}</strong> {run.isActive ? "so far" : "in total"}, at{" "}
+            {formatMoney(run.ratePerHour, token)} an hour
             {run.controller && " plus its controller"}. <BillLinks run={run} />
           </p>
         </div>

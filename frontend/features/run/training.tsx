@@ -1,6 +1,6 @@
 import type { RunOverview } from "@dekuper/client";
 import { describeChange, type Training } from "@dekuper/client/internal";
-import { formatCost, type Token } from "@dekuper/protocol";
+import { formatMoney, type Token } from "@dekuper/protocol";
 import Link from "next/link";
 import { counted } from "../../ui/count.ts";
 import { formatTime } from "../../ui/format-time.ts";
@@ -39,14 +39,14 @@ export function TrainingRuns({ run, token }: { run: RunOverview; token: Token })
           ))
         ),
     },
-    { title: "Cost", cell: ({ run: one }) => formatCost(one.cost, token), isNumeric: true },
+    { title: "Cost", cell: ({ run: one }) => formatMoney(one.cost, token), isNumeric: true },
   ];
   return (
     <>
       <h2>
         Training{" "}
         <span className="muted">
-          {formatCost(training.cost, token)} for {counted(training.runs.length, "run")}
+          {formatMoney(training.cost, token)} for {counted(training.runs.length, "run")}
         </span>
       </h2>
       <Table label="Training" columns={columns} rows={shown} keyOf={(row) => row.run.id} footer={pager} />

@@ -1,6 +1,6 @@
 import type { RunOverview } from "@dekuper/client";
 import { describeTrial } from "@dekuper/client/internal";
-import { formatCost, type Token } from "@dekuper/protocol";
+import { formatMoney, type Token } from "@dekuper/protocol";
 import Link from "next/link";
 import { useEffect, useMemo } from "react";
 import { Badge } from "../../ui/badge.tsx";
@@ -63,9 +63,9 @@ export function SweepSummary({ id, all, entries, reader, token, now }: SweepSumm
       isNumeric: true,
       cell: ({ value }) => (value === undefined ? "" : formatMetricValue(value)),
     },
-    { title: "Cost", isNumeric: true, cell: ({ cost }) => formatCost(cost, token) },
+    { title: "Cost", isNumeric: true, cell: ({ cost }) => formatMoney(cost, token) },
   ];
-  const total = `Total: ${formatCost(sweep.cost, token)}${sweep.runs.some(({ isActive }) => isActive) ? " so far" : ""}`;
+  const total = `Total: ${formatMoney(sweep.cost, token)}${sweep.runs.some(({ isActive }) => isActive) ? " so far" : ""}`;
   return (
     <Section
       title={`${sweep.hasRoles ? "Members of" : "Sweep"} ${sweep.name}`}

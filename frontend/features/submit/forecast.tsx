@@ -1,6 +1,6 @@
 /** What a recipe's plan can foresee: how long the run will take, and whether this browser can back it up. */
 
-import { costOf, formatCost, formatNumber, formatSeconds, type Token } from "@dekuper/protocol";
+import { costOf, formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 import { useQuery } from "@tanstack/react-query";
 import type { ReactNode } from "react";
 import { Notice } from "../../ui/notice.tsx";
@@ -24,7 +24,7 @@ export function CostEstimate({ draft, plan: { task, ratePerHour, runs }, token }
   const costFor = (seconds: number): bigint => costOf(ratePerHour, seconds) * BigInt(runs);
   return (
     <p>
-      Roughly {formatNumber(costFor(least), token)} to {formatCost(costFor(most), token)}, for{" "}
+      Roughly {formatCost(costFor(least), token)} to {formatCost(costFor(most), token)}, for{" "}
       {formatSeconds(least)} to {formatSeconds(most)}
     </p>
   );

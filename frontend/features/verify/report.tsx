@@ -10,8 +10,7 @@ import {
   type VerifiedResult,
   verdictOf,
 } from "@dekuper/client/internal";
-import type { Token } from "@dekuper/protocol";
-import { formatExactAmount } from "@dekuper/protocol/internal";
+import { formatMoney, type Token } from "@dekuper/protocol";
 import Link from "next/link";
 import type { Hex } from "viem";
 import { HexText } from "../../ui/address.tsx";
@@ -131,5 +130,5 @@ function Provider({ lease }: { lease: BilledLease }) {
 function Cost({ amount, token: given }: { amount: bigint; token?: Token | undefined }) {
   const own = usePaymentToken();
   const token = given ?? own;
-  return token ? formatExactAmount(amount, token) : "…";
+  return token ? formatMoney(amount, token) : "…";
 }

@@ -40,7 +40,6 @@ export {
 } from "./chain/chain-messages.ts";
 export type { Endorser, Lab } from "./chain/deployment.ts";
 export { earningsCsv, groupEarnings, sumEarnings } from "./chain/earnings.ts";
-export { formatExactAmount } from "./chain/format-money.ts";
 export {
   ADVISED_ORDERS,
   ADVISED_RUNS,

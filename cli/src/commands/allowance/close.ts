@@ -1,5 +1,5 @@
 import type { Handler } from "../../context/handler.ts";
-import { formatAmount, formatCost, plural } from "../../output/format.ts";
+import { formatAmount, formatMoney, plural } from "../../output/format.ts";
 
 /** `dekuper allowance close NAME`: stops the allowance's runs and takes its money back. */
 export const close: Handler<{ now?: boolean }> = async (context, [name = ""], { now }) => {
@@ -16,8 +16,8 @@ export const close: Handler<{ now?: boolean }> = async (context, [name = ""], { 
       if (refundProblem !== undefined) out.warningParagraph(refundProblem);
       out.paragraph(
         refundProblem !== undefined
-          ? `Billing has ended, but ${formatCost(locked, token)} could not come back. When the token allows transfers again, run:`
-          : `${formatCost(locked, token)} stay locked for providers. What they have not claimed in a day, this fetches:`,
+          ? `Billing has ended, but ${formatMoney(locked, token)} could not come back. When the token allows transfers again, run:`
+          : `${formatMoney(locked, token)} stay locked for providers. What they have not claimed in a day, this fetches:`,
       );
       out.next(`dekuper allowance close ${address}`);
     },

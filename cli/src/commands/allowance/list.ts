@@ -1,6 +1,6 @@
 import { type Allowance, activeOrdersOf } from "@dekuper/client/internal";
 import type { Handler } from "../../context/handler.ts";
-import { formatCost, shortAddress } from "../../output/format.ts";
+import { formatMoney, shortAddress } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
 
 type AllowanceJson = Omit<Allowance, "key" | "runs" | "isSettled" | "children" | "ledger"> &
@@ -41,10 +41,10 @@ export const list: Handler<{ all?: boolean }> = async (context, _, { all = false
         shown.map(({ name, isClosed, isOfFormerKey, left, spent, running, ratePerHour, address }) => [
           name,
           isClosed ? "closed" : isOfFormerKey ? out.paint("yellow", "old key") : "open",
-          formatCost(left, token),
-          formatCost(spent, token),
+          formatMoney(left, token),
+          formatMoney(spent, token),
           `${running}`,
-          running === 0 ? "-" : formatCost(ratePerHour, token),
+          running === 0 ? "-" : formatMoney(ratePerHour, token),
           shortAddress(address),
         ]),
       );
@@ -57,7 +57,7 @@ export const list: Handler<{ all?: boolean }> = async (context, _, { all = false
         exposed
           ? `Whoever has your former key can spend what ${due.name} has. Close it, and give it again.`
           : unlaunched
-            ? `${due.name} was funded for a managed run that has not started. Unless a machine is still launching it, close it to take back ${formatCost(due.left, token)}.`
+            ? `${due.name} was funded for a managed run that has not started. Unless a machine is still launching it, close it to take back ${formatMoney(due.left, token)}.`
             : `${due.name} is closed, but still has money. Close it again to collect that.`,
       );
       // If another allowance has reused the name, the suggested command must identify this one by address.

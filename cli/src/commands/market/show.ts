@@ -28,7 +28,6 @@ import {
   taskCostOf,
 } from "@dekuper/client/internal";
 import { DekuperError, type Token } from "@dekuper/protocol";
-import { formatExactAmount } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
 import type { CommandContext } from "../../context/context.ts";
 import type { Handler } from "../../context/handler.ts";
@@ -186,7 +185,7 @@ async function taskListView({ market, token, isThorough }: Explorer, ids: readon
           out.isVerbose ? task.taskId : shortId(task.taskId),
           formatTime(task.orderedAt),
           describeTaskState(task).toLowerCase(),
-          formatExactAmount(taskCostOf(task), token),
+          formatMoney(taskCostOf(task), token),
           task.leases.length > 1 ? plural(task.leases.length, "provider") : (task.providers[0] ?? "unnamed"),
         ]),
       );
@@ -223,7 +222,7 @@ async function nodeView(explorer: Explorer, address: Address): Promise<View> {
         endorserField(endorsed(address)),
         ["region", offer?.region],
         ...(machines ?? []),
-        ["extra vCPU", offer && `${formatExactAmount(offer.rates.vCpuHour, token)} an hour`],
+        ["extra vCPU", offer && `${formatMoney(offer.rates.vCpuHour, token)} an hour`],
         [
           "interruptible",
           offer?.interruptible && `with ${formatSeconds(offer.interruptible.noticeSeconds)} of notice`,

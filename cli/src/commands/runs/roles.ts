@@ -5,7 +5,7 @@ import type { RunGroup, RunHandle } from "@dekuper/client";
 import { describeWait, endRuleOf, formatProviderNames } from "@dekuper/client/internal";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult } from "../../context/handler.ts";
-import { formatCost, formatTime } from "../../output/format.ts";
+import { formatMoney, formatTime } from "../../output/format.ts";
 import { printFields } from "../../output/table.ts";
 import { detach } from "../../runs/background.ts";
 import { groupName, runsOfGroup } from "../../runs/find-group.ts";
@@ -129,7 +129,7 @@ export async function showRoles(context: CommandContext, group: RunGroup): Promi
       members: membersJson(group),
     },
     print: (out) => {
-      const money = (amount: bigint): string => formatCost(amount, session.token);
+      const money = (amount: bigint): string => formatMoney(amount, session.token);
       printMembers(out, group, session.token);
       out.line();
       printFields(out, [

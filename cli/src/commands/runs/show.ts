@@ -30,16 +30,11 @@ import {
   resultTypedData,
   type WorkerState,
 } from "@dekuper/protocol";
-import {
-  describeSnapshot,
-  formatExactAmount,
-  hasSkippedCheckpoint,
-  type TaskGroup,
-} from "@dekuper/protocol/internal";
+import { describeSnapshot, hasSkippedCheckpoint, type TaskGroup } from "@dekuper/protocol/internal";
 import type { Handler } from "../../context/handler.ts";
 import { sessionForConsumer } from "../../context/session.ts";
 import { metricsJson, printMetrics, selectMetrics } from "../../output/figures.ts";
-import { formatBytes, formatCost, formatSeconds, formatTime, shortAddress } from "../../output/format.ts";
+import { formatBytes, formatMoney, formatSeconds, formatTime, shortAddress } from "../../output/format.ts";
 import { printFields, printTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
 import { orGroup } from "../../runs/find-group.ts";
@@ -93,7 +88,7 @@ const showRun: Handler<{ payments?: boolean; metric?: string[] }> = async (conte
   const controllerAt = run.controller && (await market.node(run.controller.node));
   const funded = run.leases.flatMap((lease) => lease.fundedUntil ?? []);
   const fundedUntil = funded.length === 0 ? null : Math.min(...funded);
-  const wording = { format: formatExactAmount, names: await providerNames(market, payments) };
+  const wording = { format: formatMoney, names: await providerNames(market, payments) };
   const history = historyOf(run, statuses);
   const { metric: wanted = [] } = options;
   // If the user asked for a metric by name, it is worth waiting for a slow provider.
@@ -159,7 +154,7 @@ const showRun: Handler<{ payments?: boolean; metric?: string[] }> = async (conte
       training: trainingJson(training),
     },
     print: (out) => {
-      const amount = (value: bigint) => (run.isActive ? formatCost : formatExactAmount)(value, token);
+      const amount = (value: bigint) => formatMoney(value, token);
       const restarts = (status?.attempt ?? 1) - 1;
       const prepaid = fundedUntil === null ? "" : `, prepaid until ${formatTime(fundedUntil)}`;
       printFields(out, [

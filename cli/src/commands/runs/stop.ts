@@ -8,11 +8,11 @@ import {
 } from "@dekuper/client/internal";
 import { originHere } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { endedBecause, formatExactAmount, LEAD_SEAT } from "@dekuper/protocol/internal";
+import { endedBecause, LEAD_SEAT } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult, Handler } from "../../context/handler.ts";
 import { type Session, sessionForConsumer } from "../../context/session.ts";
-import { plural } from "../../output/format.ts";
+import { formatMoney, plural } from "../../output/format.ts";
 import { FOREGROUND_RETRY_TIMEOUT_MS, withBackgroundRetry } from "../../runs/background.ts";
 import { findRunsOrGroups, flattenGroups, runsOfGroup } from "../../runs/find-group.ts";
 import {
@@ -78,7 +78,7 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
       for (const [at, run] of runs.entries())
         out.paragraph(describeStoppedRun(session, after[at] ?? run, isOver(run)));
       const total = after.reduce((sum, { cost }) => sum + cost, 0n);
-      if (after.length > 1 && total > 0n) out.line(`Total: ${formatExactAmount(total, session.token)}`);
+      if (after.length > 1 && total > 0n) out.line(`Total: ${formatMoney(total, session.token)}`);
       if (all && runs.length > 0 && hasActiveAllowanceRuns(listed))
         out.line("Runs of your allowances keep running.");
       out.next("dekuper list");
@@ -102,7 +102,7 @@ const describeNothingToStop = (listed: readonly RunOverview[]): string =>
     : "Nothing runs.";
 
 function describeStoppedRun({ token }: Session, run: RunOverview, wasOver: boolean): string {
-  const cost = run.cost > 0n ? ` It cost ${formatExactAmount(run.cost, token)}.` : "";
+  const cost = run.cost > 0n ? ` It cost ${formatMoney(run.cost, token)}.` : "";
   return `${runNameOrId(run)} ${wasOver ? "has ended already" : "is stopped"}.${cost}`;
 }
 

@@ -2,11 +2,10 @@
 
 import { existsSync } from "node:fs";
 import { describeChange, joinMetrics, type Training } from "@dekuper/client/internal";
-import { formatExactAmount } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../../context/context.ts";
 import type { Session } from "../../context/session.ts";
 import type { MetricCurves } from "../../output/figures.ts";
-import { formatCost, formatTime, plural } from "../../output/format.ts";
+import { formatMoney, formatTime, plural } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
 import { shortRunId } from "../../runs/find-run.ts";
@@ -58,7 +57,7 @@ export const trainingJson = ({ runs, cost }: Training): object => ({
 export function describeTotal({ runs, cost }: Training, token: Session["token"]): string | undefined {
   if (runs.length < 2) return undefined;
   const isActive = runs.some(({ run }) => run.isActive);
-  const amount = (isActive ? formatCost : formatExactAmount)(cost, token);
+  const amount = formatMoney(cost, token);
   return `${amount}${isActive ? " so far" : ""} for ${plural(runs.length, "run")}`;
 }
 
@@ -76,7 +75,7 @@ export function printTraining(out: Terminal, { runs }: Training, token: Session[
       shortRunId(run),
       formatTime(run.startedAt),
       formatRunState(out, run, run.end?.kind),
-      formatCost(run.cost, token),
+      formatMoney(run.cost, token),
     ]),
   );
   const changes = shown.flatMap(({ run, changes }) =>

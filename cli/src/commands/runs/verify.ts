@@ -20,10 +20,9 @@ import {
 } from "@dekuper/client/internal";
 import { openWithReceipt } from "@dekuper/client/node/internal";
 import { DekuperError } from "@dekuper/protocol";
-import { formatExactAmount } from "@dekuper/protocol/internal";
 import { readAddress } from "../../base/arguments.ts";
 import type { Handler } from "../../context/handler.ts";
-import { formatBytes, formatTime, shortAddress, shortId } from "../../output/format.ts";
+import { formatBytes, formatMoney, formatTime, shortAddress, shortId } from "../../output/format.ts";
 import { printFields } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
 import { joinResults } from "./each-member.ts";
@@ -144,13 +143,13 @@ function printSignedResult(
     ["billed", `from ${formatTime(orderedAt)}${endedAt === undefined ? "" : ` to ${formatTime(endedAt)}`}`],
     [
       "paid",
-      `${formatExactAmount(paid, token)}${record === "pending" ? " so far" : ""}, at ${formatExactAmount(ratePerHour, token)} an hour`,
+      `${formatMoney(paid, token)}${record === "pending" ? " so far" : ""}, at ${formatMoney(ratePerHour, token)} an hour`,
     ],
   ]);
 }
 
 const describeLease = ({ taskId, provider, node, paid }: BilledLease, token: TokenInfo): string =>
-  `${shortId(taskId)} at ${shortAddress(node)}${provider ? ` (${provider})` : ""}, paid ${formatExactAmount(paid, token)}`;
+  `${shortId(taskId)} at ${shortAddress(node)}${provider ? ` (${provider})` : ""}, paid ${formatMoney(paid, token)}`;
 
 const FILE_PROBLEMS: Readonly<Record<string, string>> = {
   ENOENT: "does not exist",

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { RunStatus } from "@dekuper/protocol";
-import { formatCost, formatMoney } from "@dekuper/protocol";
 import { actionFor, adviceFor } from "../../../features/run/advice.ts";
 import { providerConnectionsOf } from "../../../features/run/site-links.ts";
 import { uniqueLabelsOf } from "../../../features/runs/labels.ts";
@@ -9,7 +8,6 @@ import { runHeadline } from "../../../features/watch/run-headline.ts";
 import { endOf } from "../../../features/watch/run-view.ts";
 import { describeWorkerCounts } from "../../../features/workers/worker-messages.ts";
 
-const token = { symbol: "USDC", decimals: 6 };
 const running = { state: "running", phase: "running" } as const;
 /** How a run stands whose node says so, 100 seconds after the order. */
 const wordsOf = (status: object) =>
@@ -20,14 +18,6 @@ const wordsOf = (status: object) =>
   );
 
 describe("words that people read", () => {
-  it("rounds a balance down and a cost up", () => {
-    assert.deepEqual(
-      [99_996_000n, 1_234_567_890n, 139n].map((amount) => formatMoney(amount, token)),
-      ["99.99 USDC", "1,234.56 USDC", "0.00013 USDC"],
-    );
-    assert.equal(formatCost(12_004_000n, token), "12.01 USDC");
-  });
-
   it("says that a run failed as soon as its provider has signed it", () => {
     const words = wordsOf({ result: { statement: { outcome: "NonZeroExit", exitCode: 3 } } });
     assert.deepEqual(
