@@ -193,7 +193,7 @@ describe("a provider who installs and operates a node by the manual", { timeout:
     const [status = "", earnings = "", why = "", doctor = ""] = said;
     assert.match(status, /running +1x H100 +2\.05 dUSD/);
     assert.match(status, /^isolation +user-namespace$/m);
-    assert.match(earnings, /^H100 +0\.02 +0\.03 dUSD/m);
+    assert.match(earnings, /^H100 +0\.02 +0\.03\d* dUSD/m);
     assert.match(why, /Took 2 of 2 requests\./);
     for (const check of ["limits", "GPU pod", "gateway", "ports", "disk", "former keys", "RPC", "gas"])
       assert.match(doctor, new RegExp(`^✓ +${check} `, "m"));

@@ -1,6 +1,6 @@
 import type { RunOverview } from "@dekuper/client";
 import { describeTrial, mainMetricName } from "@dekuper/client/internal";
-import { formatCost, formatSeconds, type Token } from "@dekuper/protocol";
+import { formatMoney, formatSeconds, type Token } from "@dekuper/protocol";
 import Link from "next/link";
 import { memo, useEffect, useEffectEvent, useRef, useState } from "react";
 import type { Hex } from "viem";
@@ -107,7 +107,7 @@ export const RunRow = memo(function RunRow({ run, entry, token, now, reader, ...
         <small>{value !== undefined && metric}</small>
       </div>
       <div className={styles.cost}>
-        <span>{formatCost(run.cost, token)}</span>
+        <span>{formatMoney(run.cost, token)}</span>
         <small>{formatSeconds((run.endedAt ?? now) - run.startedAt)}</small>
       </div>
       <div className={styles.action}>
@@ -188,7 +188,7 @@ export function SweepRow({
         <small>{value !== undefined && metric}</small>
       </div>
       <div className={styles.cost}>
-        <span>{formatCost(cost, row.token)}</span>
+        <span>{formatMoney(cost, row.token)}</span>
       </div>
       <div className={styles.action}>
         <Button size="small" aria-expanded={isOpen} onClick={onToggle}>

@@ -11,7 +11,7 @@ import {
 import { DekuperError, KEPT_FETCHED_SECONDS, KEPT_SECONDS } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult } from "../../context/handler.ts";
-import { formatCost, formatSeconds, formatTime } from "../../output/format.ts";
+import { formatMoney, formatSeconds, formatTime } from "../../output/format.ts";
 import { type Field, printFields } from "../../output/table.ts";
 import { detach, ensureStandbyProcess } from "../../runs/background.ts";
 import { displayPath, shortRunId, unambiguousRunName } from "../../runs/find-run.ts";
@@ -156,7 +156,7 @@ export async function followToEnd(
       const reuse = `--after ${name} starts another run with these files\nrun://${name} is an input for other runs until ${formatTime(keptUntil)}`;
       const details: Field[] = [
         ...resultFields(out, delivery, shortRunId(run)),
-        ["paid", isWarm ? undefined : `${formatCost(cost, token)}${payees}`],
+        ["paid", isWarm ? undefined : `${formatMoney(cost, token)}${payees}`],
         [
           "resume",
           canResume
@@ -173,7 +173,7 @@ export async function followToEnd(
       printFields(out, [
         [
           "outcome",
-          `${describeOutcome(out, delivery, end.words)} It took ${took} and cost ${formatCost(cost, token)}.`,
+          `${describeOutcome(out, delivery, end.words)} It took ${took} and cost ${formatMoney(cost, token)}.`,
         ],
         ["error", error],
         ["cause", advice?.cause],

@@ -1,5 +1,5 @@
 import type { Handler } from "../../context/handler.ts";
-import { formatCost, formatSeconds } from "../../output/format.ts";
+import { formatMoney, formatSeconds } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
 import { projectColumnFor, shortRunId, withAllowancePrefix } from "../../runs/find-run.ts";
 import { groupNameOrId } from "../../runs/member-table.ts";
@@ -53,7 +53,7 @@ export const list: Handler<{ all?: boolean }> = async (context, _, { all = false
           formatRunState(out, run),
           formatSeconds(runSecondsOf(run, now)),
           ...(hasLimits ? [leftOf(run)] : []),
-          formatCost(run.cost, token),
+          formatMoney(run.cost, token),
           formatSeconds(now - run.startedAt).replace(/ .*/, ""),
         ]),
       );

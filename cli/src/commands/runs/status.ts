@@ -5,7 +5,7 @@ import { isInstalled } from "../../base/optional-packages.ts";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult, Handler } from "../../context/handler.ts";
 import { knownMarkets, LOCAL_MARKET_NAME, readDefaultMarket } from "../../context/known-markets.ts";
-import { formatCost } from "../../output/format.ts";
+import { formatMoney } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
 import {
@@ -108,8 +108,8 @@ export function printActiveRuns(out: Terminal, runs: readonly ActiveRun[], token
       shortRunId(run),
       formatRunState(out, run),
       run.gpu ?? "-",
-      formatCost(rateOf(run), token),
-      formatCost(run.cost, token),
+      formatMoney(rateOf(run), token),
+      formatMoney(run.cost, token),
     ]),
   );
   // The trials of a managed sweep share one controller.
@@ -121,7 +121,7 @@ export function printActiveRuns(out: Terminal, runs: readonly ActiveRun[], token
   const total = [...runs.map(rateOf), ...controllers.values()].reduce((sum, rate) => sum + rate, 0n);
   out.line();
   out.line(
-    `You are paying ${out.bold(formatCost(total, token))} an hour${controllers.size > 0 ? ", including controllers" : ""}.`,
+    `You are paying ${out.bold(formatMoney(total, token))} an hour${controllers.size > 0 ? ", including controllers" : ""}.`,
   );
   for (const run of runs) printConditions(out, run, withAllowancePrefix(run));
   printStrandedRuns(out, runs);

@@ -10,7 +10,7 @@ import { shellQuote } from "../../base/invocation.ts";
 import type { CommandResult } from "../../context/handler.ts";
 import { formatMetricValue } from "../../output/chart.ts";
 import { describeMetrics, type MetricCurves } from "../../output/figures.ts";
-import { formatCost, plural } from "../../output/format.ts";
+import { formatMoney, plural } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
 import { displayPath } from "../../runs/find-run.ts";
@@ -83,7 +83,7 @@ export function reportSweep(
           "The copy is public, so the logs were excluded. To copy them too, set `output.publicLog`.",
         );
       out.line();
-      out.paragraph(`Total: ${formatCost(cost, token)}`);
+      out.paragraph(`Total: ${formatMoney(cost, token)}`);
       const sound = ranked.filter(({ isDiverged, isFailed }) => !isDiverged && !isFailed);
       const [worst] = ranked.slice(-1);
       const { error, advice, steps = [] } = failure ?? {};
@@ -150,7 +150,7 @@ export function printTrialTable(
       name,
       ...names.map((variable) => (values[variable] ?? "").replace(/\p{Cc}/gu, "?")),
       value === undefined ? "-" : formatTrialScore(value),
-      formatCost(cost, token),
+      formatMoney(cost, token),
       result,
     ]),
   );

@@ -1,5 +1,5 @@
 import { describeTrial, rankTrials } from "@dekuper/client/internal";
-import { formatCost } from "../../output/format.ts";
+import { formatMoney } from "../../output/format.ts";
 import { type GroupHandler, groupName, runsOfGroup } from "../../runs/find-group.ts";
 import { describeActiveRun, displayPath, unambiguousRunName } from "../../runs/find-run.ts";
 import { formatRunState, printConditions, runJson } from "../../runs/run-view.ts";
@@ -70,7 +70,7 @@ export const showGroup: GroupHandler<{ metric?: string[] }> = async (
       }));
       printTrialTable(out, rows, metric, token);
       out.line();
-      out.paragraph(`Total: ${formatCost(group.cost, token)}${group.isActive ? " so far" : ""}`);
+      out.paragraph(`Total: ${formatMoney(group.cost, token)}${group.isActive ? " so far" : ""}`);
       const folder = best?.run.record?.isDelivered && best.run.record.folder;
       if (best !== undefined && ranked.length > 1)
         out.paragraph(
