@@ -64,7 +64,7 @@ dekuper.run("bound.yaml", stop_on_exit=True)`;
 next(dekuper.run("long.yaml").follow())
 run = dekuper.find("long")
 run.stop()
-print(run.fetch()["outcome"])
+print(run.fetch(check=False)["outcome"])
 try:
     dekuper.plan("--missing.yaml")
 except dekuper.DekuperError as error:

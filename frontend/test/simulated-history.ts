@@ -51,7 +51,10 @@ export function deletionOf({
   fetchedAt = Number.POSITIVE_INFINITY,
 }: Remembered): Partial<RunStatus> {
   return result
-    ? { deletesAt: Math.min(result.statement.endedAt + KEPT_SECONDS, fetchedAt + KEPT_FETCHED_SECONDS) }
+    ? {
+        deletesAt: Math.min(result.statement.endedAt + KEPT_SECONDS, fetchedAt + KEPT_FETCHED_SECONDS),
+        ...(Number.isFinite(fetchedAt) && { isFetched: true }),
+      }
     : {};
 }
 

@@ -183,12 +183,12 @@ export class Python extends NodeClient implements Client {
 
   async crash(): Promise<void> {
     await this[Symbol.asyncDispose]();
-    this.#waiting = this.#start(`dekuper.find("${NAME}").wait()`);
+    this.#waiting = this.#start(`dekuper.find("${NAME}").wait(check=False)`);
   }
 
   async result(): ReturnType<Client["result"]> {
     assert.equal((await this.#waiting?.ended) ?? 0, 0, this.#waiting?.stderr());
-    return [(await this.#call("wait()")).end?.label, this.starts()];
+    return [(await this.#call("wait(check=False)")).end?.label, this.starts()];
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -168,7 +168,8 @@ export function testKeptMachine(network: TestMarket, provider: LocalProvider): v
     await until("it has begun", async () => /begun/.test((await dekuper(["logs", "loop"])).text));
     await dekuper(["stop", "loop"]);
     await until("its result is here", async () => (await json(["show", "loop"])).follower === null);
-    const { files, skipped } = await json(["fetch", "loop"]);
+    const { exitCode } = (await json(["show", "loop"])).status.result.statement;
+    const { files, skipped } = await json(["fetch", "loop"], Math.max(1, exitCode));
     assert.deepEqual([files, skipped], [[{ path: "out/notes", size: 5 }], []]);
     write("job.sh", "cat out/last out/notes\n");
     assert.equal((await run(task, ["--resume", ...only(provider)])).log, "trained\nmore\n");

@@ -163,7 +163,7 @@ import dekuper, json
 run = dekuper.find("snake")
 run.extend("10m")
 run.stop()
-fetched, status = run.fetch("copy"), run.show()
+fetched, status = run.fetch("copy", check=False), run.show()
 members = [[one["name"], one["extendedSeconds"], one["end"]["kind"]] for one in status["members"]]
 is_total = int(status["cost"]) == sum(int(one["cost"]) for one in status["members"])
 print(json.dumps([run.name, members, is_total, len(fetched["members"])]))`;

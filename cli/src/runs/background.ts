@@ -6,7 +6,13 @@
 
 import { join } from "node:path";
 import type { RunHandle } from "@dekuper/client";
-import { poll, type RunRecord } from "@dekuper/client/internal";
+import {
+  awaitsCollection,
+  findResultsToCollect,
+  formatPathList,
+  poll,
+  type RunRecord,
+} from "@dekuper/client/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { bytesToHex, type Hex } from "viem";
 import { Interrupt, STANDBY_ENV_VAR, SUPERVISOR_LOG_ENV_VAR } from "../base/interrupt.ts";
@@ -94,7 +100,9 @@ export async function detach(
   // A managed run also needs a local process while a pending request has to be delivered to its controller.
   const orphans = runs.filter(
     (_, at) =>
-      before[at] === undefined || (before[at].isController && hasOpenRequest(records[at] as RunRecord)),
+      before[at] === undefined ||
+      awaitsCollection(records[at] as RunRecord) ||
+      (before[at].isController && hasOpenRequest(records[at] as RunRecord)),
   );
   const child = started ?? (orphans.length > 0 ? await startSupervisor(context, orphans) : undefined);
   const look = async () => {
@@ -124,6 +132,19 @@ export async function takeOver(context: CommandContext, ids: readonly Hex[]): Pr
   await detach(context, runs).catch(({ message, hint }: DekuperError) =>
     context.out.warn(`${message} ${hint}`),
   );
+}
+
+/** Starts a background supervisor for the results of runs that ended while this machine had none, as after a reboot. */
+export async function collectResults(context: CommandContext): Promise<void> {
+  const dekuper = await context.dekuper();
+  const records = await findResultsToCollect(dekuper.account);
+  if (records.length === 0) return;
+  await startSupervisor(
+    context,
+    records.map(({ id }) => dekuper.handle(id)),
+  );
+  const names = formatPathList(records.map(({ name }) => name));
+  context.out.remark(`Downloading in the background what has finished meanwhile: ${names}.`);
 }
 
 /** Stops runs even though the command's signal has aborted. A background supervisor retries any stop that gets no response. */

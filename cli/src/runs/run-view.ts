@@ -15,22 +15,17 @@ export interface RunJson
     | (Omit<RunOutcome, "error"> & { readonly error: NonNullable<RunOutcome["error"]> | null })
     | null;
   readonly supervisor: number | null;
+  readonly isDelivered: boolean;
 }
 
-export function runJson({
-  record: _,
-  tasks: __,
-  isListed: ___,
-  supervisor,
-  end,
-  ...run
-}: RunOverview): RunJson {
+export function runJson({ record, tasks: _, isListed: __, supervisor, end, ...run }: RunOverview): RunJson {
   return {
     ...run,
     timeLimitAt: run.timeLimitAt ?? null,
     conditions: run.conditions.map(publicCondition),
     end: end ? { ...end, error: end.error ? { ...end.error, parts: undefined } : null } : null,
     supervisor: supervisor?.pid ?? null,
+    isDelivered: record?.isDelivered === true,
   };
 }
 

@@ -86,7 +86,7 @@ describe("the former commands", () => {
     assert.equal((await json("task", "cancel", id)).taskId, submitted.taskId);
     assert.equal((await json("task", "show", id)).state, "completed");
     const to = join(market.stateDir, "fetched");
-    await json("task", "fetch", id, "--to", to, "--no-receipt");
+    await market.run(["task", "fetch", id, "--to", to, "--no-receipt"]);
     assert.equal(await readFile(join(to, "output", "note"), "utf8"), "kept\n");
   });
 

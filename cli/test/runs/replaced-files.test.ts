@@ -97,7 +97,7 @@ describe("the files of a lost provider", () => {
     }
     await rm(place("lost"), { recursive: true });
     const { code, stdout, stderr } = await market.run(["fetch", "lost", "--to", place("one")]);
-    assert.equal(code, 0, stderr);
+    assert.equal(code, 1, stderr);
     assert.match(stdout, /without a result.*No provider has signed/s);
     await broken.forget();
     const again = await market.run(["fetch", "lost", "--to", place("two"), "--json"]);

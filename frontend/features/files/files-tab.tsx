@@ -130,7 +130,7 @@ export function FilesTab({ run, view }: RunSectionProps) {
       {files.length === 0 ? (
         <Empty title={leftOut?.privateFiles ? "No other files" : isSettled ? "No files" : "No files yet"}>
           {isDeleted
-            ? "A provider keeps them for 7 days at most."
+            ? "A provider keeps them for 30 days at most."
             : "What the script writes to its working folder or to /output appears here."}
         </Empty>
       ) : (

@@ -1,9 +1,11 @@
+import { deletionTimeOf } from "@dekuper/client/internal";
 import { formatBytes } from "@dekuper/protocol";
 import { hasSkippedCheckpoint, MIN_PRIVATE_WORK_BYTES } from "@dekuper/protocol/internal";
 import { skipToken, useQuery } from "@tanstack/react-query";
 import { Button } from "../../ui/button.tsx";
 import { Snippet } from "../../ui/copy.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { formatTime } from "../../ui/format-time.ts";
 import { Notice } from "../../ui/notice.tsx";
 import { useAccess } from "../supervisor/supervision-provider.tsx";
 import { describeDeletion } from "../watch/deletion.ts";
@@ -31,7 +33,10 @@ export function ResultDownload({
     retry: false,
   });
   if (view.isDeleted) return <p className="muted">The provider has deleted the files.</p>;
-  if ((view.files.length === 0 && download.bytes < MIN_PRIVATE_WORK_BYTES) || !view.isSettled) return null;
+  const { checkpointBytes } = download;
+  const hasFiles = view.files.length > 0 || download.bytes >= MIN_PRIVATE_WORK_BYTES;
+  if ((!hasFiles && checkpointBytes === undefined) || !view.isSettled) return null;
+  const keptUntil = deletionTimeOf(sites ?? view.sites ?? [view.status]);
   const deletion = describeDeletion(
     sites ?? (isError ? (view.sites ?? [view.status]) : []),
     now,
@@ -53,6 +58,16 @@ export function ResultDownload({
           {download.words ?? deletion}
         </p>
       </div>
+      {checkpointBytes !== undefined && keptUntil > now && !run.isSuperseded && (
+        <div className="row">
+          <Button size="small" disabled={download.isPending} onClick={download.startCheckpoint}>
+            Download the final checkpoint, {formatBytes(checkpointBytes)}
+          </Button>
+          <p className="muted">
+            The result does not include it. The provider keeps it until {formatTime(keptUntil)}.
+          </p>
+        </div>
+      )}
       {download.privateLabel !== undefined && (
         <div className="row">
           <Button size="small" disabled={download.isPending} onClick={download.startPrivate}>

@@ -7,6 +7,7 @@
 import {
   type ByteSink,
   decodeReceipt,
+  finalCheckpointOf,
   logPath,
   OUTPUT_PREFIX,
   RECEIPT_PATH,
@@ -94,28 +95,35 @@ export function extrasOf({ result, leftOut, status, sites = [status] }: RunView)
   };
 }
 
-const savedArchives = new WeakMap<object, Set<ArchiveKind>>();
+/** Returns the size of the final checkpoints, which only the providers have. Undefined if the run has left none. */
+export function checkpointBytesOf({ status, sites = [status] }: RunView): number | undefined {
+  const sizes = sites.flatMap((site) => finalCheckpointOf(site)?.size ?? []);
+  return sizes.length === 0 ? undefined : sizes.reduce((sum, size) => sum + size, 0);
+}
+
+const savedArchives = new WeakMap<object, Set<ArchiveKind | "checkpoint">>();
 
 /**
- * Saves one of a run's two archives. Once the user has all that may hold the run's work, it acknowledges the download, and
+ * Saves one of a run's archives. Once the user has all that may hold the run's work, it acknowledges the download, and
  * providers retain the result for only one more day.
  */
 export async function downloadArchive(
   watch: Pick<RunViewStore, "view" | "reader">,
   source: FileSource,
   save: StreamConsumer<void>,
-  kind: ArchiveKind,
+  kind: ArchiveKind | "checkpoint",
 ): Promise<void> {
   const { status, sites = [status] } = watch.view;
-  await streamZip(source, save, kind);
+  await streamZip(source, save, kind === "checkpoint" ? undefined : kind);
   if (status?.result === undefined) return;
-  const saved = (savedArchives.get(watch) ?? new Set<ArchiveKind>()).add(kind);
+  const saved = (savedArchives.get(watch) ?? new Set<typeof kind>()).add(kind);
   savedArchives.set(watch, saved);
   const { privateFiles, hasSnapshot } = extrasOf(watch.view);
   const hasPrivateWork = hasSnapshot || (privateFiles?.bytes ?? 0) >= MIN_PRIVATE_WORK_BYTES;
   const lacksOutput = watch.view.files.length > 0 && !saved.has("result");
   // Until the files are listed, nobody knows what the other archive holds.
   if (watch.view.leftOut === undefined || lacksOutput || (hasPrivateWork && !saved.has("private"))) return;
+  if (checkpointBytesOf(watch.view) !== undefined && !saved.has("checkpoint")) return;
   await watch.reader.confirmDownload(sites);
 }
 

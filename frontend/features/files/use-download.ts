@@ -3,7 +3,14 @@ import { useState } from "react";
 import { saveStream } from "../../ui/save-stream.ts";
 import { useRunViewStore } from "../supervisor/use-watch.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
-import { type ArchiveKind, downloadArchive, extrasOf, outputSourceOf } from "./transfer.ts";
+import {
+  type ArchiveKind,
+  checkpointBytesOf,
+  downloadArchive,
+  extrasOf,
+  type FileSource,
+  outputSourceOf,
+} from "./transfer.ts";
 
 export const saveAsZip = (name: string, size: number) => (stream: ReadableStream<Uint8Array>) =>
   saveStream(`${name}.zip`, stream, size);
@@ -26,21 +33,28 @@ export function useDownload({ run, view }: Pick<RunSectionProps, "run" | "view">
     ...(view.status?.result ? ["logs", ...(hasSnapshot ? ["snapshot"] : [])] : []),
     ...(privateFiles ? ["private files"] : []),
   ];
-  const save = async (kind: ArchiveKind, name: string, bytes: number): Promise<void> => {
+  const checkpointBytes = checkpointBytesOf(view);
+  const save = async (kind: ArchiveKind | "checkpoint", name: string, bytes: number): Promise<void> => {
     if (watch === undefined) return;
-    await downloadArchive(watch, outputSourceOf(watch, onProgress), saveAsZip(name, bytes), kind);
+    const source: FileSource =
+      kind === "checkpoint"
+        ? (sink) => watch.reader.checkpoint(sink, onProgress)
+        : outputSourceOf(watch, onProgress);
+    await downloadArchive(watch, source, saveAsZip(name, bytes), kind);
     void queries.invalidateQueries({ queryKey: ["deletion"] });
   };
   return {
     start: mutate,
     startResult: () => mutate(() => save("result", run.name, listedBytes)),
     startPrivate: () => mutate(() => save("private", `${run.name}-private`, privateBytes)),
+    startCheckpoint: () => mutate(() => save("checkpoint", `${run.name}-checkpoint`, checkpointBytes ?? 0)),
     /** The label of the private download. Undefined if it would be empty. */
     privateLabel:
       contents.length > 0 ? `Download ${new Intl.ListFormat("en-GB").format(contents)}` : undefined,
     isPending,
     onProgress,
-    bytes: listedBytes + privateBytes,
+    bytes: listedBytes + privateBytes + (checkpointBytes ?? 0),
+    checkpointBytes,
     listedBytes,
     privateBytes,
     words: isPending ? `Downloading: ${percent} %. Keep this site open.` : undefined,

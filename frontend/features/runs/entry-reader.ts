@@ -101,7 +101,7 @@ export class RunDetailsLoader {
 
   /** Looks up how a run ended, if its record does not say. Returns false if the provider has no result yet. */
   async #readEnd(run: RunOverview, isSilent: boolean): Promise<boolean> {
-    if (run.state !== "completed" || run.end?.words) return true;
+    if (run.state !== "completed" || (run.end?.words && run.end.kind !== "silent")) return true;
     const id = idOf(run);
     const kept = await endStatementStore.get(id);
     if (kept === undefined && (isSilent || run.isSuperseded)) return true;

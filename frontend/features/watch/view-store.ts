@@ -7,6 +7,8 @@ import type { Dekuper, RunOverview, SupervisorEvent } from "@dekuper/client";
 import {
   changesOf,
   describeMove,
+  endKindOf,
+  finalCheckpointOf,
   listingSink,
   MAX_FOLLOWED_LOGS,
   mainMetricName,
@@ -158,10 +160,24 @@ export class RunViewStore {
     const kept = await summaries.get(this.#id);
     const figures = withMissingMetrics(await collectMetrics(this.#files, log), kept?.figures ?? new Map());
     this.#update({ figures, isSettled: true });
+    if (this.view.end?.kind === "silent") this.#awaitLateResult().catch(() => undefined); // it ends with the tab
     if (status === undefined) return;
     const lastLine = log.newest(failedRank(status));
     await summaries.put(this.#id, { figures, lastLine });
     await persistEntry(this.#id, { last: lastPointsOf(figures), lastLine });
+  }
+
+  /** Follows the run again once a provider that was silent at its end has a result after all. */
+  async #awaitLateResult(): Promise<void> {
+    while (this.view.end?.kind === "silent") {
+      await pause(RETRY_DELAY_MS, this.#signal);
+      // Only a lease that the chain shows as completed has a result.
+      if (this.run.state !== "completed" || this.run.isSuperseded || this.listeners.size === 0) continue;
+      const status = await this.reader.status().catch(() => undefined);
+      if (status?.result === undefined) continue;
+      this.#isFollowing = false;
+      return this.follow();
+    }
   }
 
   /** Makes this tab the run's supervisor, or an observer while the run has another supervisor. */
@@ -253,7 +269,9 @@ export class RunViewStore {
         );
       }
       case "over":
-        return this.#update({ notice: undefined, end: await this.reader.end(event.status, event.words) });
+        this.#update({ notice: undefined, end: await this.reader.end(event.status, event.words) });
+        // The listing may still have the end from before a late result.
+        if (this.run.end?.kind === "silent") this.#tab.onChange();
     }
   }
 
@@ -330,7 +348,10 @@ export class RunViewStore {
     };
     await resultStore.put(this.#id, result);
     void navigator.storage?.persist?.().catch(() => undefined); // otherwise the browser may evict the cache at any time
-    await this.reader.markDelivered();
+    // The next run on a kept machine would delete the final checkpoint of a success, which the cache lacks.
+    const lacksCheckpoint =
+      endKindOf(status) === "succeeded" && sites.some((site) => finalCheckpointOf(site));
+    if (!lacksCheckpoint) await this.reader.markDelivered();
     this.#show(result, (rank) => this.view.log.newest(rank) === "");
   }
 

@@ -276,7 +276,7 @@ describe("a run that the browser has ordered", () => {
     const week = await dateIn(page.getByText(/^The provider deletes the files on .*downloaded\.$/));
     await download(page, /^Download the result/);
     const day = await dateIn(page.getByText(/^The provider deletes the files on .*M\.$/));
-    assert.equal(Math.round((week - day) / 86_400_000), 6);
+    assert.equal(Math.round((week - day) / 86_400_000), 29);
   });
 
   it("calls the rest of its first minute the minimum, and no ending", async () => {

@@ -156,6 +156,7 @@ export class RunService
         : { links: [...this.deps.linksOf(lease)] }),
       ...(result === undefined ? {} : { result }),
       ...(deletesAt && { deletesAt: Math.floor(deletesAt) }),
+      ...(record.fetchedAt !== undefined && { isFetched: true }),
       ...(left === undefined ? {} : { left }),
       ...(ended === undefined ? {} : { ended }),
       ...(record.pause?.sentAt !== undefined &&

@@ -62,9 +62,10 @@ describe("a consumer who hands over the task's key", () => {
     await assert.rejects(runs.note(lease, { ...caller, consumer: address(4) }), { code: "NOT_FOUND" });
     const daysLeft = async () =>
       Math.round((((await runs.status(lease, caller)).deletesAt ?? 0) - Date.now() / 1000) / 86_400);
-    assert.equal(await daysLeft(), 7);
+    assert.equal(await daysLeft(), 30);
     await runs.kept({ ...lease, checkpoint: aResult().statement.delivery }, caller);
     assert.equal(await daysLeft(), 1);
+    assert.equal((await runs.status(lease, caller)).isFetched, true);
   });
 
   it("is told which data is missing, and can send it again", async (t) => {

@@ -68,13 +68,13 @@ async function aNode(t: TestContext) {
 describe("upkeep", () => {
   const RESULT = "spec previous checkpoint log";
 
-  it("keeps all of a live lease, and of a closed one its result for 7 days", async (t) => {
+  it("keeps all of a live lease, and of a closed one its result for 30 days", async (t) => {
     const { journal, lease, keptAfter } = await aNode(t);
     assert.equal(await keptAfter(30 * DAY), "input spec previous checkpoint arriving log");
     journal.recordResult(lease, aResult());
     journal.close(lease);
     assert.deepEqual(
-      [await keptAfter(0), await keptAfter(7 * DAY - 1), await keptAfter(2)],
+      [await keptAfter(0), await keptAfter(30 * DAY - 1), await keptAfter(2)],
       [RESULT, RESULT, ""],
     );
   });

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Union
 
-from dekuper.command import Json, answer, events
+from dekuper.command import DekuperError, Json, answer, events
 
 # These aliases use `Union` because pods import this package with their image's Python, which may be 3.8.
 Path = Union[str, "os.PathLike[str]"]
@@ -48,16 +48,27 @@ class Run:
             if event["event"] == "log":
                 yield LogPiece(event["worker"], event["text"])
 
-    def wait(self, seconds_between_looks: float = 2) -> Json:
+    def wait(self, seconds_between_looks: float = 2, *, check: bool = True) -> Json:
         """Waits until the run has ended, even if it changes providers, and returns the same status as `show`.
 
-        By then, the result has been downloaded to this machine. For a managed run, call `fetch` to download
-        it. `seconds_between_looks` is the polling interval. For a run that another machine supervises, it grows
-        to 15 seconds.
+        Raises `DekuperError` unless the run has succeeded and its whole result is on this machine. With
+        `check=False`, it returns however the run has ended, and downloads nothing itself. `seconds_between_looks` is the
+        polling interval. For a run that another machine supervises, it grows to 15 seconds.
         """
         status = self._poll_until(lambda phase: phase in ("ended", "warm"), seconds_between_looks)
-        if advice := status.get("advice"):
-            warnings.warn(f"{self.name}: {advice['cause']} Next, {advice['change']}.", stacklevel=2)
+        if not check:
+            if advice := status.get("advice"):
+                warnings.warn(f"{self.name}: {advice['cause']} Next, {advice['change']}.", stacklevel=2)
+            return status
+        # A controller leaves the result at the provider, and so does a supervisor that died or ran out of disk space.
+        if status["statement"] is not None and not status["isDelivered"]:
+            _fetch_and_warn(["fetch", self.id])
+            status = answer(["show", self.id], {"DEKUPER_POLLING": "1"})
+        end = status["end"] or {"kind": "unknown", "words": "The run has ended without a result."}
+        if end["kind"] != "succeeded":
+            raise _run_failed(self.name, end["words"], status)
+        if not status["isDelivered"]:
+            _fetch_and_warn(["fetch", self.id])
         return status
 
     def extend(self, by: str) -> Json:
@@ -72,20 +83,26 @@ class Run:
         """Stops the run. With `now`, billing ends immediately, and the latest output is lost."""
         return answer(["stop", self.id, *(["--now"] if now else [])])
 
-    def fetch(self, to: Path | None = None) -> Json:
+    def fetch(self, to: Path | None = None, *, check: bool = True) -> Json:
         """Waits for the run to end, then downloads and verifies its result.
 
-        The returned `outputPath` is the folder that contains the files.
+        The returned `outputPath` is the folder that contains the files. If the run has not succeeded, or its result
+        is incomplete, this downloads what there is and raises `DekuperError`, unless `check` is false.
         """
-        self.wait()
-        return _fetch_and_warn(["fetch", self.id, *_to_flags(to=to)])
+        self.wait(check=False)
+        result = _fetch_and_warn(["fetch", self.id, *_to_flags(to=to)])
+        return _checked(self.name, result) if check else result
 
     def fetch_checkpoint(self, to: Path | None = None) -> Json:
         """Downloads the run's newest checkpoint, even while it is running.
 
-        The returned `path` is the folder that contains the files.
+        The returned `path` is the folder that contains the files. `older` is set if they are from an earlier copy,
+        because the provider has deleted the last checkpoint or does not answer.
         """
-        return _fetch_and_warn(["fetch", self.id, "--checkpoint", *_to_flags(to=to)])
+        fetched = _fetch_and_warn(["fetch", self.id, "--checkpoint", *_to_flags(to=to)])
+        if "older" in fetched:
+            warnings.warn(f"{self.name}: This is an earlier copy, and may not be the last checkpoint.", stacklevel=2)
+        return fetched
 
     def fetch_earlier(self, to: Path | None = None) -> Json:
         """Downloads the files that the run saved before it was restarted, moved or resumed.
@@ -134,9 +151,14 @@ class _RunWithRoles(Run):
         """Returns the lead's status, with the status of all `members` and their total `cost`."""
         return self._join([run.show(*metrics) for _, run in self._members])
 
-    def wait(self, seconds_between_looks: float = 2) -> Json:
-        lead = super().wait(seconds_between_looks)
-        return self._join([lead, *(run.wait(seconds_between_looks) for _, run in self._members[1:])])
+    def wait(self, seconds_between_looks: float = 2, *, check: bool = True) -> Json:
+        statuses = [run.wait(seconds_between_looks, check=False) for _, run in self._members]
+        if check:
+            for (_, run), status in zip(self._members[1:], statuses[1:]):
+                if status["statement"] is not None and not status["isDelivered"]:
+                    _fetch_and_warn(["fetch", run.id])
+            statuses[0] = super().wait(seconds_between_looks)
+        return self._join(statuses)
 
     def extend(self, by: str) -> Json:
         """Extends the members that are running. `more` is the most that it costs for all of them."""
@@ -152,15 +174,16 @@ class _RunWithRoles(Run):
         stopped: Json = answer(["stop", *self._ids(), *_to_flags(now=now)])
         return {**stopped["stopped"][0], **stopped} if "stopped" in stopped else stopped
 
-    def fetch(self, to: Path | None = None) -> Json:
+    def fetch(self, to: Path | None = None, *, check: bool = True) -> Json:
         """Returns the lead's result, with the results of all `members` that have run. `to` gets a folder for each."""
-        statuses = self.wait()["members"]
+        statuses = self.wait(check=False)["members"]
         results = []
         for (member, run), status in zip(self._members, statuses):
             if status["leases"] or run.id == self.id:
                 flags = _to_flags(to=None if to is None else os.path.join(to, member))
                 results.append({**_fetch_and_warn(["fetch", run.id, *flags]), "member": member})
-        return {**results[0], "members": results}
+        result = {**results[0], "members": results}
+        return _checked(self.name, result) if check else result
 
     def _join(self, statuses: Sequence[Json]) -> Json:
         members = [{**status, "member": member} for (member, _), status in zip(self._members, statuses)]
@@ -191,11 +214,23 @@ class Group:
         """Returns the run of each trial, best first."""
         return [Run(trial["id"], trial["name"]) for trial in self.show()["trials"]]
 
-    def wait(self, seconds_between_looks: float = 2) -> Json:
-        """Waits until all trials have ended, and returns the same status as `show`."""
+    def wait(self, seconds_between_looks: float = 2, *, check: bool = True) -> Json:
+        """Waits until all trials have ended, and returns the same status as `show`.
+
+        It then raises `DekuperError` if a trial has not succeeded or its result is missing, unless `check` is false.
+        """
+        failures = []
         for trial in self.runs():
-            trial.wait(seconds_between_looks)
-        return self.show()
+            try:
+                trial.wait(seconds_between_looks, check=check)
+            except DekuperError as error:
+                if error.code != "RUN_FAILED":
+                    raise
+                failures.append(trial.name)
+        status = self.show()
+        if failures:
+            raise _run_failed(self.name, f"These trials have not succeeded: {', '.join(failures)}.", status)
+        return status
 
     def extend(self, by: str) -> Json:
         """Extends each running trial by a duration such as `4h`, even if that exceeds its budget."""
@@ -209,10 +244,41 @@ class Group:
         """Stops all trials. With `now`, billing ends immediately, and the latest output is lost."""
         return answer(["stop", self.name, *_to_flags(now=now)])
 
-    def fetch(self, to: Path | None = None) -> Json:
-        """Waits for all trials, then downloads and verifies their results. `to` gets a folder for each."""
-        self.wait()
-        return answer(["fetch", self.name, *_to_flags(to=to)])
+    def fetch(self, to: Path | None = None, *, check: bool = True) -> Json:
+        """Waits for all trials, then downloads and verifies their results. `to` gets a folder for each.
+
+        It then raises `DekuperError` if a trial has not succeeded or its result is incomplete, unless `check` is false.
+        """
+        self.wait(check=False)
+        fetched: Json = answer(["fetch", self.name, *_to_flags(to=to)])
+        failures = [trial["name"] for trial in fetched["trials"] if _problem_of(trial)] + fetched["skipped"]
+        if check and failures:
+            raise _run_failed(self.name, f"These trials have not succeeded: {', '.join(failures)}.", fetched)
+        return fetched
+
+
+def _problem_of(result: Json) -> str | None:
+    """Says why an answer of `fetch` is no success."""
+    if "problem" in result:
+        return str(result["problem"]["message"])
+    if result["outcome"] is None:
+        return "The run has ended without a result."
+    if result["outcome"] != "Success":
+        return f"The run has ended with {result['outcome']}, exit code {result['exitCode']}."
+    return None
+
+
+def _checked(name: str, result: Json) -> Json:
+    if problem := _problem_of(result):
+        raise _run_failed(name, problem, result)
+    return result
+
+
+def _run_failed(name: str, words: str, returned: Json) -> DekuperError:
+    """Returns the error for a run that has not succeeded. Its `details` are what `check=False` would return."""
+    advice = returned.get("advice")
+    hint = f"{advice['cause']} Next, {advice['change']}." if advice else "With check=False, this call returns instead."
+    return DekuperError({"code": "RUN_FAILED", "message": f"{name}: {words}", "hint": hint, "details": returned})
 
 
 def _warn(texts: Iterable[str]) -> None:

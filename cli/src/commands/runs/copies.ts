@@ -50,7 +50,7 @@ export const list: Handler = async (context) => {
       out.paragraph(`Total: ${formatBytes(totalBytes(copies))}, in ${folder.replace(homedir(), "~")}`);
       const ended = saved.find(({ state }) => state === "done" || state === "unfinished");
       if (ended !== undefined)
-        out.paragraph("Providers keep a run for 7 days at most. After that, these are the only copies.");
+        out.paragraph("Providers keep a run for 30 days at most. After that, these are the only copies.");
       out.next(
         ...(ended === undefined ? [] : [`dekuper fetch ${shortRunId(ended)} --checkpoint`]),
         ...(copies.some(({ state }) => state !== "in-use") ? ["dekuper copies clear"] : []),

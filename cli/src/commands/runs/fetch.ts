@@ -3,17 +3,21 @@ import type { Delivery, RunHandle, RunOverview } from "@dekuper/client";
 import {
   bucketOf,
   describeEnd,
+  describeSparedFiles,
+  type FetchedCheckpoint,
   fetchCheckpoint,
   fetchEarlier,
   fetchFilesAfterSnapshot,
   formatPathList,
+  type ResultSink,
 } from "@dekuper/client/internal";
 import { folderSink, resultName } from "@dekuper/client/node/internal";
-import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { DekuperError, type Digest, isDekuperError } from "@dekuper/protocol";
+import type { Hex } from "viem";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult, Handler } from "../../context/handler.ts";
 import type { Session } from "../../context/session.ts";
-import { formatBytes, plural } from "../../output/format.ts";
+import { formatBytes, formatTime, plural } from "../../output/format.ts";
 import { printFields } from "../../output/table.ts";
 import { orGroup } from "../../runs/find-group.ts";
 import { displayPath, findLaunchedRun, runNameOrId, shortRunId } from "../../runs/find-run.ts";
@@ -25,6 +29,7 @@ import {
   printFiles,
   printResult,
   printSkipped,
+  resultExitCode,
   resultJson,
   skippedJson,
 } from "./result.ts";
@@ -73,7 +78,7 @@ const fetchRun: Handler<{
         ...(model && { model: model.json }),
         ...followUp?.json,
       },
-      exitCode: incompleteResultError(result) === undefined ? 0 : 1,
+      exitCode: resultExitCode(result),
       print: (out) => {
         printResult(out, result, shortRunId(run));
         model?.print(out);
@@ -132,7 +137,7 @@ async function saveCheckpoint(
   const sink = await folderSink(to ?? `${resultName(run)}${previous ? "-previous" : ""}-checkpoint`);
   const from = {
     run: own ?? run,
-    checkpoints: run.record && own && host.checkpoints(run.record),
+    checkpoints: run.record && host.checkpoints(run.record),
     bucket: run.record && own && bucketOf(host, run.record),
     previous,
   };
@@ -142,7 +147,15 @@ async function saveCheckpoint(
     const handle = run.controller && (await session.dekuper.attach(run, { signal: context.signal }));
     return (await handle?.inherit()) ? fetching() : Promise.reject(error);
   });
-  const { files, unfinished } = fetched;
+  const { files, unfinished, digests } = fetched;
+  warnOfSparedFiles(context, sink);
+  // A delivery leaves the last checkpoint here, so its provider need not confirm that.
+  const older =
+    fetched.older?.last === "unconfirmed" && run.record?.isDelivered && run.end?.outcome === "Success"
+      ? undefined
+      : fetched.older;
+  if (!previous && older === undefined && run.record?.retries.deliver && !run.record.isDelivered)
+    await completeDelivery(context, session, run.record.id, digests);
   const path = join(sink.folder, "output");
   const isFinalSkipped = own?.spec.skipsFinalCheckpoint === true && run.end?.kind === "succeeded";
   return {
@@ -152,10 +165,15 @@ async function saveCheckpoint(
       unfinished,
       skipped: skippedJson(fetched),
       ...(isFinalSkipped && { isFinalSkipped }),
+      ...(older && { older }),
     },
+    // A lost provider has no last checkpoint, so the copy is all that its run has saved.
+    exitCode:
+      older?.last === "deleted" || (older && run.state === "completed" && !run.record?.isDelivered) ? 1 : 0,
     print: (out) => {
       out.paragraph(`${plural(files.length, "file")} in ${displayPath(path)}`);
       printSkipped(out, fetched);
+      if (older !== undefined) out.warningParagraph(describeOlderCheckpoint(older));
       if (isFinalSkipped)
         out.noteParagraph("The task skips its final checkpoint, so this one may be older than the result.");
       if (unfinished === undefined) return;
@@ -163,6 +181,34 @@ async function saveCheckpoint(
       if (!previous) out.next(`dekuper fetch ${runNameOrId(run)} --previous`);
     },
   };
+}
+
+function describeOlderCheckpoint({ last, takenAt, step }: NonNullable<FetchedCheckpoint["older"]>): string {
+  const copy = `the copy of ${formatTime(takenAt)}${step === undefined ? "" : `, at step ${step}`}`;
+  return last === "deleted"
+    ? `This is not the run's last checkpoint, which its provider has deleted, but ${copy}.`
+    : `This is ${copy}. The provider does not answer, and may have had a newer checkpoint.`;
+}
+
+/** Finishes a delivery that lacked only room for these checkpoints, which the user has saved elsewhere. */
+async function completeDelivery(
+  context: CommandContext,
+  { dekuper }: Session,
+  id: Hex,
+  exportedCheckpoints: readonly Digest[],
+): Promise<void> {
+  await dekuper.account.update(id, (record) => ({ ...record, exportedCheckpoints }));
+  const handle = await dekuper.open(id, { signal: context.signal });
+  await handle.fetch().catch((error: unknown) => {
+    if (!isDekuperError(error)) throw error;
+    context.out.warn(`${error.message} ${error.hint}`);
+  });
+}
+
+function warnOfSparedFiles({ out, progress }: CommandContext, { spared = [] }: ResultSink): void {
+  if (spared.length === 0) return;
+  progress.clear();
+  out.warn(describeSparedFiles(spared));
 }
 
 const SNAPSHOT_DOWNLOADS = {
@@ -185,12 +231,13 @@ async function saveSnapshot(
   const { step, output, checkpoint } = await download({
     ...session,
     run: record?.run ?? run,
-    checkpoints: record?.run && session.dekuper.account.host.files.checkpoints(record),
+    checkpoints: record && session.dekuper.account.host.files.checkpoints(record),
     sink,
     onProgress: (done, total) =>
       context.progress.step(doing, `${formatBytes(done)} of ${formatBytes(total)}`),
     signal: context.signal,
   });
+  warnOfSparedFiles(context, sink);
   const [path, checkpointPath] = [join(sink.folder, "output"), join(sink.folder, "checkpoint")];
   const skipped = [...(output?.skipped ?? []), ...(checkpoint?.skipped ?? [])];
   return {
@@ -241,7 +288,7 @@ async function saveLastOutput(
       skipped,
       ...(problem && { problem: problem.toJSON() }),
     },
-    exitCode: problem === undefined ? 0 : 1,
+    exitCode: 1,
     print: (out) => {
       printFields(out, [
         ["outcome", out.paint("red", ended)],

@@ -1,9 +1,11 @@
+import { findUnfetchedResults } from "@dekuper/client/internal";
 import type { Handler } from "../../context/handler.ts";
 import { formatMoney, formatSeconds } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
 import { projectColumnFor, shortRunId, withAllowancePrefix } from "../../runs/find-run.ts";
 import { groupNameOrId } from "../../runs/member-table.ts";
 import { formatRunState, runJson, runSecondsOf } from "../../runs/run-view.ts";
+import { fetchCommandsFor, printUnfetched } from "../../runs/unfetched.ts";
 
 /** How many runs the table has without `--all`, besides older ones that are active. */
 const SHOWN_RUNS = 50;
@@ -13,7 +15,13 @@ export const list: Handler<{ all?: boolean }> = async (context, _, { all = false
   const { dekuper, token } = await context.session();
   const isComplete = all || context.out.json;
   const found = await dekuper.listSelected(isComplete ? undefined : { newest: SHOWN_RUNS + 1 });
-  const runs = found.filter(({ isActive }, at) => isComplete || isActive || at < SHOWN_RUNS);
+  // JSON has `isDelivered`, so it needs the providers only for a result that may have come late.
+  const asked = context.out.json ? found.filter(({ end }) => end?.kind === "silent") : found;
+  const unfetched = await findUnfetchedResults(dekuper.account, asked, context.signal);
+  const unfetchedById = new Map(unfetched.map((one) => [one.run.id, one]));
+  const runs = found
+    .filter(({ isActive }, at) => isComplete || isActive || at < SHOWN_RUNS)
+    .map((run) => unfetchedById.get(run.id)?.run ?? run);
   const now = Date.now() / 1000;
   const earlier = Map.groupBy(
     runs.filter(({ isSuperseded }) => isSuperseded),
@@ -50,7 +58,7 @@ export const list: Handler<{ all?: boolean }> = async (context, _, { all = false
           withAllowancePrefix(run),
           ...project.cellOf(run),
           shortRunId(run),
-          formatRunState(out, run),
+          formatRunState(out, run, unfetchedById.get(run.id)?.endKind),
           formatSeconds(runSecondsOf(run, now)),
           ...(hasLimits ? [leftOf(run)] : []),
           formatMoney(run.cost, token),
@@ -67,8 +75,13 @@ export const list: Handler<{ all?: boolean }> = async (context, _, { all = false
       const troubled = runs.filter(({ isActive, conditions }) => isActive && conditions.length > 0);
       if (troubled.length > 0)
         out.warningParagraph(`\nNeeds your attention: ${troubled.map((run) => shortRunId(run)).join(" ")}`);
+      printUnfetched(out, unfetched);
+      const fetch = fetchCommandsFor(unfetched);
       if (unattended.length === 0)
-        return out.next(`dekuper show ${troubled[0] ? shortRunId(troubled[0]) : groupNameOrId(newest)}`);
+        return out.next(
+          ...fetch,
+          `dekuper show ${troubled[0] ? shortRunId(troubled[0]) : groupNameOrId(newest)}`,
+        );
       const names = [
         ...new Set(
           unattended.map((run) =>
@@ -78,7 +91,7 @@ export const list: Handler<{ all?: boolean }> = async (context, _, { all = false
       ].join(" ");
       out.line();
       out.warningParagraph(`Nobody looks for a provider for ${names}.`);
-      out.next(`dekuper attach ${names} --detach`);
+      out.next(`dekuper attach ${names} --detach`, ...fetch);
     },
   };
 };

@@ -1,7 +1,7 @@
 import type { RunHandle } from "@dekuper/client";
 import { DekuperError } from "@dekuper/protocol";
 import type { Handler } from "../../context/handler.ts";
-import { superviseInForeground } from "../../runs/background.ts";
+import { collectResults, superviseInForeground } from "../../runs/background.ts";
 import { unambiguousRunName } from "../../runs/find-run.ts";
 import { launchWithManagedOffer } from "../../runs/going-home.ts";
 import { planSummaryJson } from "../../runs/plan/briefing.ts";
@@ -32,10 +32,12 @@ export interface RunFlags extends TaskCommandLineFlags, NameConflictFlags, Resum
 }
 
 /** `dekuper run FILE`: launches a task, follows its log and downloads the result. */
-export const run: Handler<RunFlags> = async (context, args, flags) =>
-  flags.dryRun === true
-    ? plan(context, args, flags)
-    : expireLocalCopies(context, await submit(context, args, flags));
+export const run: Handler<RunFlags> = async (context, args, flags) => {
+  if (flags.dryRun === true) return plan(context, args, flags);
+  const answer = await submit(context, args, flags);
+  await collectResults(context).catch(() => undefined); // `list` and `status` still name those results
+  return expireLocalCopies(context, answer);
+};
 
 const submit: Handler<RunFlags> = async (context, args, flags) => {
   if (flags.detach && flags.stopOnExit)

@@ -1,4 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
+import { findUnfetchedResults, type UnfetchedResult } from "@dekuper/client/internal";
 import { type DekuperError, isDekuperError, type Token } from "@dekuper/protocol";
 import { stateFolder } from "../../base/folders.ts";
 import { isInstalled } from "../../base/optional-packages.ts";
@@ -18,28 +19,37 @@ import { groupNameOrId } from "../../runs/member-table.ts";
 import { rentedGpusOf } from "../../runs/rented-gpus.ts";
 import { formatRunState, printConditions, runJson } from "../../runs/run-view.ts";
 import { printStrandedRuns } from "../../runs/unattended.ts";
+import { fetchCommandsFor, printUnfetched, unfetchedJson } from "../../runs/unfetched.ts";
 import { localMarketHandlerLoader } from "../plugins.ts";
 
 type ActiveRun = RunOverview & { readonly gpu: string | undefined };
 
 interface ActiveRuns {
   readonly runs: readonly ActiveRun[];
+  readonly unfetched?: readonly UnfetchedResult[];
   readonly token?: Token;
   /** Set if the market could not be read, so that runs may be billed although none is listed. */
   readonly problem?: DekuperError;
 }
 
+/** How many of the newest runs to search for unfetched results, besides all that are unfinished or managed. */
+const SEARCHED_RUNS = 50;
 const NO_LOCAL_MARKET = { isRunning: false, providers: [], parts: [] };
 
-/** `dekuper status`: shows the local market, if there is one, and the active runs. The exit code is about the local market only. */
+/** `dekuper status`: shows the local market, if there is one, the active runs and the unfetched results. The exit code is about the local market only. */
 export const status: Handler<{ state?: string }> = async (context, args, options) => {
-  const [local, { runs, token, problem }] = await Promise.all([
+  const [local, { runs, unfetched = [], token, problem }] = await Promise.all([
     readLocalMarket(context, args, options),
     readActiveRuns(context),
   ]);
   const market = (local?.json ?? NO_LOCAL_MARKET) as object;
   return {
-    json: { ...market, runs: problem ? null : runs.map(runJson), problem: problem?.toJSON() ?? null },
+    json: {
+      ...market,
+      runs: problem ? null : runs.map(runJson),
+      unfetched: unfetched.map(unfetchedJson),
+      problem: problem?.toJSON() ?? null,
+    },
     exitCode: local?.exitCode ?? 0,
     print: (out) => {
       const hasLocalMarket = "network" in market;
@@ -53,10 +63,13 @@ export const status: Handler<{ state?: string }> = async (context, args, options
       else if (hasLocalMarket) out.line("No runs are being billed.");
       else if (token === undefined && local !== undefined) local.print(out);
       else out.line("Nothing runs.");
+      printUnfetched(out, unfetched);
       if (knownMarkets(stateFolder(context.env)).length > 1)
         out.paragraph("You have joined several markets. --market NAME shows your runs on another.");
       const own = runs.find((run) => otherProjectFolderOf(run) === undefined);
-      if (runs.length > 0) out.next(...(own ? [`dekuper stop ${groupNameOrId(own)}`] : []), "dekuper list");
+      const stop = own ? [`dekuper stop ${groupNameOrId(own)}`] : [];
+      if (runs.length + unfetched.length > 0)
+        out.next(...fetchCommandsFor(unfetched), ...stop, "dekuper list");
     },
   };
 };
@@ -72,11 +85,13 @@ async function readActiveRuns(context: CommandContext): Promise<ActiveRuns> {
   const { options, env } = context;
   try {
     const session = await context.session();
-    const active = (await session.dekuper.listSelected({})).filter(
+    const listed = await session.dekuper.listSelected({ newest: SEARCHED_RUNS });
+    const active = listed.filter(
       ({ isActive, phase, conditions }) => isActive || (phase === "delivering" && conditions.length > 0),
     );
     const runs = active.map(async (run) => ({ ...run, gpu: (await rentedGpusOf(session, run)).gpu }));
-    return { runs: await Promise.all(runs), token: session.token };
+    const unfetched = await findUnfetchedResults(session.dekuper.account, listed, context.signal);
+    return { runs: await Promise.all(runs), unfetched, token: session.token };
   } catch (problem) {
     if (!isDekuperError(problem) || context.signal.aborted) throw problem;
     const hasNoMarket =

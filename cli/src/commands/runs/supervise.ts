@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { RunRecord } from "@dekuper/client/internal";
+import { findResultsToCollect, type RunRecord } from "@dekuper/client/internal";
 import type { Hex } from "viem";
 import type { CommandContext } from "../../context/context.ts";
 import type { Handler } from "../../context/handler.ts";
@@ -12,7 +12,7 @@ const POLL_INTERVAL_MS = 2_000;
 /** How long to wait before supervising the same run again, in milliseconds. */
 const RETRY_DELAY_MS = 60_000;
 
-/** `dekuper supervise`: until interrupted, adopts each run on this machine that has no supervisor. It submits no new runs. */
+/** `dekuper supervise`: until interrupted, adopts each run on this machine that has no supervisor, and downloads the results of managed runs. It submits no new runs. */
 export const supervise: Handler = async (context) => {
   const { out, signal } = context;
   const { account, folder } = await context.dekuper();
@@ -20,6 +20,7 @@ export const supervise: Handler = async (context) => {
   const rest = (ms: number) => sleep(ms, undefined, { signal }).catch(() => undefined);
   out.tell(`Supervising the runs in ${folder}.`);
   // Adopt a run only if two scans in a row find it unsupervised: the command that just created it may be about to lock it.
+  let collectAt = 0;
   for (let seen = new Set<Hex>(); !signal.aborted; await rest(POLL_INTERVAL_MS)) {
     const orphans: RunRecord[] = [];
     for (const record of await account.recent())
@@ -29,7 +30,13 @@ export const supervise: Handler = async (context) => {
         !(await account.host.locks.supervisorOf(record))
       )
         orphans.push(record);
-    for (const record of orphans.filter(({ id }) => seen.has(id))) {
+    const due = orphans.filter(({ id }) => seen.has(id));
+    if (Date.now() >= collectAt) {
+      collectAt = Date.now() + RETRY_DELAY_MS;
+      const owed = await findResultsToCollect(account).catch(() => []); // the chain may answer at the next scan
+      due.push(...owed.filter(({ id, isClosed }) => isClosed && !taken.has(id)));
+    }
+    for (const record of due) {
       const done = superviseToEnd(context, record).then(() => rest(RETRY_DELAY_MS));
       taken.set(
         record.id,

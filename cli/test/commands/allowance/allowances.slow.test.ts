@@ -88,7 +88,7 @@ describe("dekuper allowance", () => {
     );
     await running.code;
     assert.equal((await holder.json<unknown[]>("list")).length, 1, "the holder hires no replacement");
-    await other.json("fetch", "ci/train", "--to", join(other.stateDir, "got"));
+    await other.run("fetch", "ci/train", "--to", join(other.stateDir, "got"));
     assert.equal(readFileSync(join(other.stateDir, "got/output/words"), "utf8"), "42 begun\n");
 
     const [{ spent, left }] = await other.json<[Listed]>("allowance", "list");
@@ -122,7 +122,7 @@ describe("dekuper allowance", () => {
     assert.deepEqual(await other.json("allowance", "list"), []);
     const [{ spent }] = await other.json<[Listed]>("allowance", "list", "--all");
     assert.equal((await other.json("account")).free, `${20_000_000n - BigInt(spent)}`);
-    await other.json("fetch", "ada/long", "--to", join(other.stateDir, "got"));
+    await other.run("fetch", "ada/long", "--to", join(other.stateDir, "got"));
     assert.equal(readFileSync(join(other.stateDir, "got/output/words"), "utf8"), "42 begun\n");
     assert.match((await other.run("allowance", "give", "ada", "1")).stdout, /It has a new key/);
     assert.match((await holder.run("run", await market.task("more", "true"))).stderr, /has been closed/);

@@ -136,7 +136,7 @@ describe("a spending key", () => {
     const edited = await market.task("before", "true");
     assert.match((await market.run(["run", edited, ...own])).stderr, /before is still running/);
     await dekuper("stop");
-    await dekuper("fetch", taskId, "--to", "fetched");
+    await market.run(["fetch", taskId, "--to", "fetched", ...own]);
     assert.equal(readFileSync(join(market.stateDir, "fetched/output/words"), "utf8"), "42 begun\n");
     await dekuper("account", "key", "--collect");
     const { paid } = await dekuper<{ paid: string }>("show", "before");

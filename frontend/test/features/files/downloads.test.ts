@@ -22,12 +22,13 @@ const read: Arguments[2] = async (bytes) => void (await new Response(bytes).blob
 async function toldAfter(
   view: object,
   save: Arguments[2],
-  kinds: readonly ArchiveKind[] = ["result"],
+  kinds: readonly Arguments[3][] = ["result"],
+  record: object = { task: {} },
 ): Promise<unknown[]> {
   const told: unknown[] = [];
   const links = { ask: async (...request: unknown[]) => told.push(request.slice(0, 3)) };
   const leases = ["a", "b", "c"].map((node, index) => ({ node, taskId: "task", index }));
-  const account = { access: () => ({ links }), host: { store: { load: async () => undefined } } };
+  const account = { access: () => ({ links }), host: { store: { load: async () => record } } };
   const reader = new RunReader(account as never, { leases } as never);
   const watch = { view, reader } as Arguments[0];
   for (const kind of kinds)
@@ -60,6 +61,16 @@ describe("downloading a result", () => {
     for (const kind of ["result", "private"] as const)
       assert.deepEqual(await toldAfter(view, read, [kind]), []);
     assert.equal((await toldAfter(view, read, ["result", "private"])).length, 2);
+  });
+
+  it("confirms nothing until the user also has the final checkpoint", async () => {
+    const view = { ...ended, sites: [{ ...signed("0xa"), checkpoint: { size: 5 } }] };
+    assert.deepEqual(await toldAfter(view, read, ["result", "private"]), []);
+    assert.equal((await toldAfter(view, read, ["result", "checkpoint"])).length, 1);
+  });
+
+  it("confirms nothing for a run that was launched elsewhere", async () => {
+    assert.deepEqual(await toldAfter(ended, read, ["result"], { foreign: {} }), []);
   });
 
   it("confirms nothing while a provider still works", async () => {

@@ -33,7 +33,7 @@ describe("the journal of leases", () => {
     journal.recordResult(LEASE, aResult());
     assert.equal(journal.unfetchedResults().count, 1);
     journal.close(LEASE);
-    const until = 1 + 7 * 86_400;
+    const until = 1 + 30 * 86_400;
     clock.now = until * 1000 + 1;
     assert.equal(journal.unfetchedResults().count, 0);
     clock.now--;

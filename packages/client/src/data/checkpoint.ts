@@ -8,6 +8,8 @@ import {
   openRoot,
   PartMemory,
   sealedSalt,
+  type TaskSpec,
+  workersOfSite,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { workAhead } from "../base/prefetch.ts";
@@ -50,7 +52,14 @@ export interface CheckpointStore {
 /** Returns the checkpoint store for one site of a run. */
 export type Checkpoints = (site: number) => CheckpointStore;
 
-/** Downloads a checkpoint into the store, and returns a function that commits it as the newest. */
+/** Returns the most that one site's checkpoint can take, in bytes. More is refused, so that no node fills this client's disk. */
+export const checkpointLimitOf = (spec: TaskSpec | undefined): number =>
+  spec ? 2 * spec.resources.storageMiB * 2 ** 20 * workersOfSite(spec) : Number.POSITIVE_INFINITY;
+
+/**
+ * Downloads a checkpoint into the store, and returns a function that commits it as the newest. A `fetch` can do so while
+ * the run's supervisor still copies, so that function commits neither an incomplete checkpoint nor one that was overtaken.
+ */
 export async function stageCheckpoint(from: {
   readonly links: Pick<PeerConnections, "get">;
   readonly key: SpendingKey;
@@ -59,9 +68,13 @@ export async function stageCheckpoint(from: {
   readonly store: CheckpointStore;
   readonly mostBytes: number;
   readonly step?: number | undefined;
+  /** Called with the bytes downloaded so far and the checkpoint's size. */
+  readonly onProgress?: ((done: number, total: number) => void) | undefined;
   readonly signal: AbortSignal;
 }): Promise<() => Promise<void>> {
-  const { links, key, node, checkpoint, store, mostBytes, step, signal } = from;
+  const { links, key, node, checkpoint, store, mostBytes, step, onProgress, signal } = from;
+  const readNewest = () => store.newest().catch(() => undefined); // a damaged copy is replaced
+  const before = await readNewest();
   let total = 0;
   const read = async (name: Digest, memory?: Uint8Array): Promise<Uint8Array> => {
     if ((await store.size(name)) !== undefined) return store.read(name);
@@ -70,6 +83,7 @@ export async function stageCheckpoint(from: {
     if (total > mostBytes)
       throw new DekuperError("BLOB_CORRUPT", "The node's checkpoint is larger than the task's storage.");
     await store.save(name, bytes);
+    onProgress?.(Math.min(total, checkpoint.size), checkpoint.size);
     return bytes;
   };
   const sealed = await read(checkpoint.digest);
@@ -99,10 +113,17 @@ export async function stageCheckpoint(from: {
     };
     await window.run(sizeOf(name), get, AbortSignal.any([signal, failed]));
   });
-  const parts = await Promise.all(
-    [...names].map(async (name) => ({ name, size: (await store.size(name)) ?? 0 })),
-  );
   return async () => {
+    const newest = await readNewest();
+    if (newest !== undefined && newest.digest !== before?.digest && newest.takenAt > checkpoint.takenAt)
+      return;
+    const parts = await Promise.all(
+      [...names].map(async (name) => ({ name, size: (await store.size(name)) ?? 0 })),
+    );
+    if (parts.some(({ size }) => size === 0))
+      throw new DekuperError("WRONG_STATE", "Another process has deleted a part of the checkpoint's copy.", {
+        retryable: true,
+      });
     await store.commit({ ...checkpoint, parts, ...(step !== undefined && { step }) });
     await store.retain(names);
   };

@@ -23,6 +23,7 @@ import { isConnectionFailure } from "../transport/retries.ts";
 import { downloadWindowOf } from "../transport/transfers.ts";
 import { type DownloadSummary, download } from "./download.ts";
 import { fetchSpec } from "./fetch-spec.ts";
+import { acknowledgeResult, finalCheckpointOf, type SiteStatuses } from "./final-checkpoint.ts";
 import { type IssuedReceipt, issueReceipt, writeReceipt } from "./receipt/issue.ts";
 import { type ResultSink, SNAPSHOT_PREFIX, subfolderSink } from "./sink.ts";
 
@@ -76,13 +77,11 @@ type Result = NonNullable<RunStatus["result"]>;
 /** How long to wait for the node's final transaction to be mined. */
 const MINING_TIMEOUT_MS = 120_000;
 const POLL_MS = 500;
-/** How long to wait for a node to accept the acknowledgement of a download. */
-const ACKNOWLEDGE_TIMEOUT_MS = 5_000;
 
 /**
  * Downloads the results of all of a run's providers into one sink. The sink is committed only after the statements, their
  * signatures, the digests on the chain and every chunk have been verified. The download is then acknowledged, after which
- * providers keep the result for only one more day.
+ * providers keep the result for only one more day, unless the run has a final checkpoint, which this does not download.
  *
  * Files that the sink already has are skipped, so passing the same sink resumes an interrupted download. A provider that
  * ended without a result is left out, as long as another provider has one.
@@ -103,6 +102,8 @@ export async function fetchRun(options: {
    * files permanently.
    */
   readonly isPreview?: boolean | undefined;
+  /** @internal Called with the status of each provider that has a result, once the sink is committed. */
+  readonly onCommitted?: ((sites: SiteStatuses) => void) | undefined;
   /** Called with the bytes downloaded so far and the total. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -174,7 +175,10 @@ export async function fetchRun(options: {
     const missing = run.leases.filter((lease) => !found.some((one) => one.lease === lease));
     if (missing.length > 0) await sink.preserve?.();
     await sink.commit();
-    if (!options.isPreview) await Promise.all(found.map((each) => acknowledgeDownload(links, each, until)));
+    const sites = run.leases.map((lease) => found.find((one) => one.lease === lease)?.status);
+    options.onCommitted?.(sites);
+    if (!options.isPreview && !sites.some((status) => finalCheckpointOf(status, run.spec)))
+      await acknowledgeResult(links, run, sites, until);
     const results = found.map(({ lease, result }) => ({
       node: lease.node,
       statement: result.statement,
@@ -213,17 +217,6 @@ export async function fetchRun(options: {
     if (!isConnectionFailure(error) && signal?.aborted !== true) await sink.abort();
     throw error;
   }
-}
-
-/** Tells a node that its result was downloaded. Never throws: at worst, the node keeps the result for longer. */
-async function acknowledgeDownload(
-  links: Pick<PeerConnections, "ask">,
-  { lease: { node, taskId, index }, result }: { readonly lease: NodeLeaseRef; readonly result: Result },
-  signal: AbortSignal,
-): Promise<void> {
-  const inTime = AbortSignal.any([signal, AbortSignal.timeout(ACKNOWLEDGE_TIMEOUT_MS)]);
-  const request = { taskId, index, checkpoint: result.statement.delivery };
-  await links.ask(node, "kept", request, inTime).catch(() => undefined);
 }
 
 /**

@@ -65,6 +65,8 @@ export interface ResultSink {
   readonly takesPrivate?: boolean | undefined;
   /** @internal True if the sink gets the receipt of a signed result, as the file `RECEIPT_PATH`. */
   readonly takesReceipt?: boolean | undefined;
+  /** @internal Where the commits have moved the user's own or edited files that were in their way. */
+  readonly spared?: readonly string[] | undefined;
   /** Discards everything since the last `commit`. */
   abort(): Promise<void>;
 }

@@ -147,6 +147,9 @@ export const isPreemption = (kind: EndKind | undefined): boolean =>
 export const isTakenBack = (kind: EndKind | undefined): boolean =>
   kind === "drained" || kind === "lead-lost" || kind === "lead-ended" || isPreemption(kind);
 
+/** How much longer a run waits for room if its provider took the machines back, in seconds. */
+export const TAKEN_BACK_WAIT_SECONDS = 7 * 86_400;
+
 const KIND_BY_OUTCOME: Readonly<Record<KnownOutcome, EndKind>> = {
   Success: "succeeded",
   NonZeroExit: "failed",

@@ -53,8 +53,12 @@ export function openCheckpointStore(
     lists.flatMap((list) => readIntactManifest(list)?.parts ?? []).map(({ name }) => name);
   const retain = async (parts: ReadonlySet<Digest> = new Set()) => {
     const kept = new Set<string>([...parts, ...namesOf(newest, previous, earlier)]);
-    for (const name of await readdir(folder).catch(() => []))
-      if (CHUNK_FILE_PATTERN.test(name) && !kept.has(name)) await rm(join(folder, name), { force: true });
+    for (const name of await readdir(folder).catch(() => [])) {
+      const [chunk] = CHUNK_FILE_PATTERN.exec(name) ?? [];
+      // Another process may be writing the temporary file of a wanted chunk.
+      if (chunk && !kept.has(name) && !parts.has(chunk as Digest))
+        await rm(join(folder, name), { force: true });
+    }
   };
   const dropPrevious = async (parts?: ReadonlySet<Digest>) => {
     await rm(previous, { force: true });

@@ -1,7 +1,7 @@
 /**
  * Writes a run's output into a local folder, and updates it as newer snapshots arrive. Files are downloaded into a staging
  * folder and moved into place by `commit`. A state file lists what was written, so unchanged files are not downloaded
- * again, and an update deletes only entries that an earlier one wrote.
+ * again. An update replaces or deletes only what an earlier one wrote, and moves the user's edits into `earlier-N/`.
  */
 
 import {
@@ -12,6 +12,7 @@ import {
   mkdir,
   open,
   readdir,
+  readlink,
   rename,
   rm,
   rmdir,
@@ -20,7 +21,7 @@ import {
 } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { DekuperError, digestOf, isDekuperError } from "@dekuper/protocol";
-import { msg, option } from "@dekuper/protocol/internal";
+import { contentDigest, msg, option } from "@dekuper/protocol/internal";
 import { type Hex, stringToBytes } from "viem";
 import { parentsOf } from "../base/paths.ts";
 import type { EntryOrigin, OutputCopy } from "../data/output-copy.ts";
@@ -48,6 +49,7 @@ import {
 import { GIT_IGNORE, hideFromGit, isHiddenFromGit, unhideFromGit, updateGitIgnore } from "./git-ignore.ts";
 import { readOutputCopy } from "./output-copy.ts";
 import { localPathIn, localSymlinkTarget } from "./place-in.ts";
+import { sourceFileFromDisk } from "./source-file.ts";
 
 /**
  * Opens a folder for the results of one run. It may be new, or contain earlier results of the same run: then
@@ -81,11 +83,13 @@ const STATE_ENTRY_BYTES = 512;
 export class FolderSink implements ResultSink {
   /**
    * The absolute path of the result folder. It contains `output/`, `log` and `receipt.json`, plus `logs/` if there are several workers,
-   * and `earlier-1/` after a restart from scratch.
+   * and `earlier-1/` for files that a restart or the user has changed.
    */
   readonly folder: string;
   /** @internal */
   readonly takesReceipt: boolean = true;
+  /** @internal */
+  readonly spared: string[] = [];
   private readonly incoming: string;
   private readonly quota: FolderQuota;
   private readonly isReplaced: boolean;
@@ -95,6 +99,10 @@ export class FolderSink implements ResultSink {
   private files: ResultFile[] = [];
   private expected = 0;
   private readonly starts: string[];
+  /** The `earlier-N` folder of the current commit, once it needs one. */
+  private aside: string | undefined;
+  /** True if the next version lacks a lost provider's files. */
+  private isPartial = false;
 
   constructor(folder: string, state: FolderState | undefined, isReplaced: boolean) {
     this.folder = folder;
@@ -125,6 +133,7 @@ export class FolderSink implements ResultSink {
     this.salt = salt;
     this.next = new Map();
     this.files = [];
+    this.isPartial = false;
     await mkdir(this.incoming, { recursive: true }).catch(this.failed);
     if (this.state === undefined) await hideFromGit(this.folder);
     await updateGitIgnore(this.folder).catch(this.failed);
@@ -201,9 +210,14 @@ export class FolderSink implements ResultSink {
   private async show(): Promise<void> {
     const names = new Set([...this.next.keys(), ...this.files.map(({ path }) => path)]);
     const preserved = new Set(this.state?.preserved);
+    this.aside = undefined;
     for (const [path, entry] of Object.entries(this.state?.entries ?? {}))
       if (names.has(path) ? entry.kind !== (this.next.get(path)?.kind ?? "file") : !preserved.has(path))
         await this.remove(path);
+    // The output of a complete result has only signed files.
+    const isComplete = names.has(RECEIPT_PATH) && !this.isPartial;
+    for (const path of isComplete ? preserved : [])
+      if (!names.has(path) && path.startsWith(OUTPUT_PREFIX)) await this.remove(path, true);
     const folders = new Set<string>();
     await this.makeFolders("output/", folders);
     for (const file of this.files) {
@@ -217,14 +231,18 @@ export class FolderSink implements ResultSink {
       else await chmod(localPathIn(this.folder, path), entry.mode | OWNER_MODE);
     }
     const entries = Object.fromEntries(this.next);
-    this.state = { ...this.state, salt: this.salt, entries, starts: [...this.starts] };
+    const retained = isComplete && {
+      preserved: [...preserved].filter((path) => !path.startsWith(OUTPUT_PREFIX)),
+    };
+    this.state = { ...this.state, salt: this.salt, entries, starts: [...this.starts], ...retained };
     await writeState(this.folder, this.state);
     await rm(this.incoming, { recursive: true, force: true });
   }
 
   async preserve(start?: NewPodStart): Promise<void> {
     if (start !== undefined && this.starts.includes(start.id)) return;
-    if (start !== undefined) this.starts.push(start.id);
+    if (start === undefined) this.isPartial = true;
+    else this.starts.push(start.id);
     if (this.state === undefined) return;
     // A receipt must not outlive the version that it describes.
     const entries = Object.entries(this.state.entries).filter(
@@ -306,7 +324,8 @@ export class FolderSink implements ResultSink {
     const known = this.state?.entries[path];
     const isNew = !(await this.isInPlace(file));
     if (isNew) await this.setAside(path);
-    if (path === RECEIPT_PATH && known === undefined) await this.spareUsersFile(path);
+    if (isNew && (await this.isUsers(path)) && !(await haveSameBytes(absolute, this.placeOf(file))))
+      await this.spare(path);
     if (isNew)
       await rename(this.placeOf(file), absolute).catch((cause) => throwPathConflict(absolute, cause));
     if (isNew || known?.kind !== "file" || known.mode !== mode || known.mtime !== mtime) {
@@ -331,22 +350,36 @@ export class FolderSink implements ResultSink {
     if (folder === undefined) return;
     const [from, to] = [localPathIn(this.folder, path), localPathIn(this.folder, `${folder}/${path}`)];
     // If the target exists, an interrupted commit has already moved the file.
-    if ((await tryLstat(from))?.isFile() && (await tryLstat(to)) === undefined) {
-      await mkdir(dirname(to), {
-        recursive: true,
-        mode: path.startsWith(PRIVATE_PREFIX) ? OWNER_MODE : 0o777,
-      });
-      await rename(from, to);
-    }
+    if ((await tryLstat(from))?.isFile() && (await tryLstat(to)) === undefined)
+      await this.moveInto(folder, path);
     delete this.state?.earlier?.[path];
   }
 
-  /** Moves a file that the user has put at this path into a new `earlier-N` folder. */
-  private async spareUsersFile(path: string): Promise<void> {
-    if ((await tryLstat(join(this.folder, path))) === undefined) return;
-    const aside = join(this.folder, await this.freeName(new Set(Object.values(this.state?.earlier ?? {}))));
-    await mkdir(aside);
-    await rename(join(this.folder, path), join(aside, path));
+  /** Tells whether a path has a file or a symlink that is not as a commit left it. */
+  private async isUsers(path: string): Promise<boolean> {
+    const absolute = localPathIn(this.folder, path);
+    const [known, facts] = [this.state?.entries[path], await tryLstat(absolute)];
+    if (facts === undefined || facts.isDirectory() || path.startsWith(`${METADATA_FOLDER}/`)) return false;
+    if (known?.kind === "link" && facts.isSymbolicLink())
+      return (await readlink(absolute)) !== localSymlinkTarget(known.target);
+    return known?.kind !== "file" || !isUnchanged(known, facts);
+  }
+
+  private async spare(path: string): Promise<void> {
+    this.spared.push(await this.moveAside(path));
+  }
+
+  /** Moves a file into this commit's `earlier-N` folder, and returns its new path. */
+  private async moveAside(path: string): Promise<string> {
+    this.aside ??= await this.freeName(new Set(Object.values(this.state?.earlier ?? {})));
+    await this.moveInto(this.aside, path);
+    return `${this.aside}/${path}`;
+  }
+
+  private async moveInto(subfolder: string, path: string): Promise<void> {
+    const to = localPathIn(this.folder, `${subfolder}/${path}`);
+    await mkdir(dirname(to), { recursive: true, mode: path.startsWith(PRIVATE_PREFIX) ? OWNER_MODE : 0o777 });
+    await rename(localPathIn(this.folder, path), to);
   }
 
   /** Creates the parent folders of a path. None of them may be a symlink, which could lead anywhere. */
@@ -364,17 +397,25 @@ export class FolderSink implements ResultSink {
 
   private async makeLink(path: string, target: string): Promise<void> {
     const absolute = localPathIn(this.folder, path);
-    if ((await tryLstat(absolute))?.isSymbolicLink()) await rm(absolute);
+    const found = await readlink(absolute).catch(() => undefined);
+    if (found === localSymlinkTarget(target)) return;
+    if (await this.isUsers(path)) await this.spare(path);
+    else if (found !== undefined) await rm(absolute);
     await symlink(localSymlinkTarget(target), absolute).catch((cause) => {
       // On Windows, only some users can create symlinks.
       if (process.platform !== "win32" || cause.code !== "EPERM") throwPathConflict(absolute, cause);
     });
   }
 
-  /** Removes an entry that an earlier commit wrote, and any parent folders that become empty. */
-  private async remove(path: string): Promise<void> {
+  /**
+   * Removes an entry that an earlier commit wrote, and any parent folders that become empty. A file that `isPreserved` or
+   * that the user has edited is moved instead.
+   */
+  private async remove(path: string, isPreserved = false): Promise<void> {
     const absolute = localPathIn(this.folder, path);
     await this.setAside(path);
+    if (isPreserved && (await tryLstat(absolute))?.isDirectory() === false) await this.moveAside(path);
+    else if (await this.isUsers(path)) await this.spare(path);
     if ((await tryLstat(absolute))?.isDirectory()) await rmdir(absolute).catch(() => undefined);
     else await rm(absolute, { force: true }).catch(() => undefined);
     for (const parent of parentsOf(path).reverse())
@@ -383,6 +424,17 @@ export class FolderSink implements ResultSink {
 }
 
 const tryLstat = (path: string) => lstat(path).catch(() => undefined);
+
+/** A copied or touched file only looks edited, and so does one that an interrupted commit has placed. */
+async function haveSameBytes(one: string, other: string): Promise<boolean> {
+  const [first, second] = await Promise.all([tryLstat(one), tryLstat(other)]);
+  if (!first?.isFile() || first.size !== second?.size) return false;
+  const digests = await Promise.all([
+    contentDigest(sourceFileFromDisk(one, one, first)),
+    contentDigest(sourceFileFromDisk(other, other, second)),
+  ]);
+  return digests[0] === digests[1];
+}
 
 function throwPathConflict(path: string, cause?: unknown): never {
   if (isDiskFullError(cause)) throw cause;

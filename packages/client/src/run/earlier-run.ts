@@ -5,6 +5,7 @@ import { wasOrdered } from "../lease/order/mining.ts";
 import { endRuleOf } from "../model/ends.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
+import { SECRET_RETENTION_SECONDS } from "./expiry.ts";
 import { compareWork } from "./namesakes.ts";
 import type { RunOverview } from "./overview.ts";
 import { requireStage, stopRequestOf } from "./record.ts";
@@ -118,7 +119,9 @@ export async function reopenLostRun(
 export async function cleanUpEndedRuns(account: Account, runs: readonly RunOverview[]): Promise<void> {
   for (const { record, phase, supervisor, endedAt = account.now() } of runs) {
     if (record?.run === undefined || phase !== "ended" || supervisor !== undefined) continue;
-    const isDue = record.isClosed ? hasLegacySecrets(record) : account.now() > endedAt + KEPT_SECONDS;
+    const isDue = record.isClosed
+      ? hasLegacySecrets(record)
+      : account.now() > endedAt + SECRET_RETENTION_SECONDS;
     if (!isDue) continue;
     await account.update(record.id, (now) => ({
       ...now,

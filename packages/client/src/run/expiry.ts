@@ -1,5 +1,4 @@
 /** Decides how long this machine keeps the copies and secrets of a run that has ended. */
-import { KEPT_SECONDS } from "@dekuper/protocol";
 import type { Account } from "./account.ts";
 import { type RunRecord, runOf } from "./record.ts";
 import { concealRecord, isConcealed } from "./secrets.ts";
@@ -8,6 +7,8 @@ const DAY = 86_400;
 /** A checkpoint may be the only copy of the work, so it is kept this long after the user is warned that it will expire. */
 const EXPIRY_NOTICE_SECONDS = 7 * DAY;
 const DEFAULT_RETENTION_SECONDS = 30 * DAY;
+/** How long a run that no supervisor has closed keeps its secrets after its end. */
+export const SECRET_RETENTION_SECONDS = 7 * DAY;
 
 /** The facts that decide when the local copies of an ended run expire. Times are Unix times. */
 export interface ExpiryFacts {
@@ -46,11 +47,11 @@ export async function endedAtOf(account: Account, record: RunRecord): Promise<nu
 }
 
 /**
- * Deletes the secrets of runs that ended longer ago than providers keep results. This covers runs that no supervisor
+ * Deletes the secrets of runs that ended a week ago. This covers runs that no supervisor
  * closed, and runs that an earlier release stored unencrypted.
  */
 export async function expireSecrets(account: Account, records: readonly RunRecord[]): Promise<void> {
-  const before = account.now() - KEPT_SECONDS;
+  const before = account.now() - SECRET_RETENTION_SECONDS;
   for (const record of records) {
     if (record.createdAt > before * 1000 || !(await holdsSecrets(account, record))) continue;
     const endedAt = await endedAtOf(account, record);

@@ -10,7 +10,7 @@ import { KEPT_SECONDS } from "@dekuper/protocol";
 import { backoff } from "../base/polling.ts";
 import { searchBackoff } from "../lease/order/capacity-watch.ts";
 import { type ObservedSite, planSites, type SiteChange } from "../lease/watch/plan-sites.ts";
-import { isTakenBack } from "../model/ends.ts";
+import { isTakenBack, TAKEN_BACK_WAIT_SECONDS } from "../model/ends.ts";
 import { leaseAt, leaseKey } from "../model/run.ts";
 import type { StoredError } from "../model/stored-error.ts";
 import { hasRemoteController } from "./managed/control.ts";
@@ -239,7 +239,7 @@ function shouldRetry(
     case "move": {
       // A drained or preempted run has its extra days only to wait for room, not for money or for a provider that it can afford.
       const { kind, until = 0 } = unassignedSitesOf(record)[step.site] ?? {};
-      const isOvertime = isTakenBack(kind) && now > until - KEPT_SECONDS;
+      const isOvertime = isTakenBack(kind) && now > until - TAKEN_BACK_WAIT_SECONDS;
       if (isOvertime && (code === "INSUFFICIENT_FUNDS" || details.isForNow === false)) return false;
       return retryable || isMarkets || code === "INSUFFICIENT_FUNDS";
     }
@@ -251,10 +251,16 @@ function shouldRetry(
       return retryable;
     case "deliver": {
       const until = end?.askUntil ?? (end?.at ?? 0) + KEPT_SECONDS;
-      // A relay's quota takes a day to refill and may never fit the result, so report that error instead of retrying.
-      return retryable && !/^(BLOB_NOT|BLOB_CORRUPT|BLOB_QUOTA|DISK)/.test(code) && now < until;
+      return isPassingDeliveryError({ code, retryable }) && now < until;
     }
     default:
       return true;
   }
 }
+
+/** Tells whether to repeat a failed download. A relay's quota takes a day to refill, and may never fit the result. */
+export const isPassingDeliveryError = ({
+  code,
+  retryable,
+}: Pick<StoredError, "code" | "retryable">): boolean =>
+  retryable && !/^(BLOB_NOT|BLOB_CORRUPT|BLOB_QUOTA|DISK)/.test(code);

@@ -47,6 +47,7 @@ export const RUN_RECORD_FORMAT: RecordFormat<StoredRecord> = {
     folder: "string?",
     end: "object?",
     isDelivered: "boolean?",
+    exportedCheckpoints: "array?",
     warmUntil: "number?",
     isClosed: "boolean?",
   },

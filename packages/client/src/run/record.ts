@@ -6,7 +6,7 @@
  * docs/internals/supervisor.md.
  */
 
-import type { EndReason, LeaseRef, Outcome, Reached, TaskSpec } from "@dekuper/protocol";
+import type { Digest, EndReason, LeaseRef, Outcome, Reached, TaskSpec } from "@dekuper/protocol";
 import { DekuperError } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { SnapshotCopy } from "../lease/watch/copies.ts";
@@ -329,8 +329,10 @@ export interface RunRecord {
   /** The local folder for the run's result. */
   readonly folder?: string | undefined;
   readonly end?: RunEnd | undefined;
-  /** True once the result is in `folder`, and at the task's `output.to`. */
+  /** True once the result is in `folder` and at the task's `output.to`, and the final checkpoint of a success is safe. */
   readonly isDelivered?: boolean | undefined;
+  /** The final checkpoints that the user has saved into a folder, so that this machine needs no copy of its own. */
+  readonly exportedCheckpoints?: readonly Digest[] | undefined;
   /** The Unix time until which the kept machine waits for the next run. */
   readonly warmUntil?: number | undefined;
   /** True when a supervisor has nothing left to do. */
@@ -390,6 +392,10 @@ export interface RecordHead
 }
 
 export const runOf = ({ run, foreign }: RunRecord): KnownRun | undefined => run ?? foreign;
+
+/** Only the download of the machine that launched a run lets providers delete its result, because that machine may still need it. */
+export const isLaunchedHere = ({ task, controller }: RunRecord): boolean =>
+  task !== undefined && !controller?.isHere;
 
 /** Returns the ids of a run's orders, the oldest first. */
 export const ordersIn = ({ run, foreign }: Pick<RunRecord, "run" | "foreign">): readonly Hex[] =>

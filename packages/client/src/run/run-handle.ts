@@ -263,9 +263,10 @@ export class RunHandle {
     if (failure !== undefined && this.#supervisor.hasFailedWith(failure))
       throw this.#supervisor.errorOf(failure);
     const isOwed = end?.outcome !== undefined && !this.admission.isDone;
-    const delivery = this.#supervisor.delivery ?? (isOwed ? await this.fetch(this.admission.to) : undefined);
+    const delivery =
+      this.#supervisor.delivery ?? (await (isOwed ? this.fetch(this.admission.to) : this.#fetchLate(record)));
     const run = await this.overview();
-    const canResume = end?.kind !== "succeeded" && (await this.hasSavedWork());
+    const canResume = run.end?.kind !== "succeeded" && (await this.hasSavedWork());
     return { run, end: run.end as RunResult["end"], delivery, canResume };
   }
 
@@ -402,6 +403,13 @@ export class RunHandle {
     // `result` and `events` throw the supervisor's error, and a failed input copy is a condition.
     await Promise.allSettled([this.#following, this.admission.copying]);
     await this.#supervisor.release();
+  }
+
+  /** Fetches a result that the chain has, but that no supervisor has seen. */
+  async #fetchLate({ end }: RunRecord): Promise<Delivery | undefined> {
+    const isUnseen = end?.outcome === undefined && (end?.kind === "silent" || end?.kind === "unknown");
+    if (!isUnseen || (await this.overview()).state !== "completed") return undefined;
+    return this.fetch(this.admission.to);
   }
 
   async #reader(signal = this.#signal): Promise<RunReader> {

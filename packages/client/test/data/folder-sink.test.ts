@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { mkdir, readdir, readFile, readlink, rm, stat, symlink, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, readlink, rm, stat, symlink, utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { bytesFile, newSpendingKey, taskKeyOf } from "@dekuper/client";
@@ -98,9 +98,29 @@ describe("a folder that takes results", () => {
     await show(target, [{ files: { b: "2".repeat(2 ** 20), c: "3" } }]);
     equal(asked, 4); // bundle, root, index and the part of c
     deepEqual(await visible(join(target, "output")), ["b", "c", "mine"]);
-    await writeFile(join(target, "output", "c"), "changed by hand");
-    await show(target, [{ files: { b: "2".repeat(2 ** 20), c: "3" } }]);
-    equal(await readFile(join(target, "output", "c"), "utf8"), "3");
+  });
+
+  it("moves aside what the user has edited or added, before it replaces or removes that path", async () => {
+    const target = join(folder, "edited");
+    const at = (path: string): string => join(target, "output", path);
+    const files = { same: "1", changed: "2", removed: "3", touched: "4", linked: "5" };
+    await show(target, [{ files }]);
+    for (const name of ["same", "changed", "removed", "added"]) await writeFile(at(name), `my ${name}`);
+    await utimes(at("touched"), 5, 5);
+    await rm(at("linked"));
+    await symlink("same", at("linked"));
+    const { removed: _, ...next } = { ...files, changed: "new", added: "6" };
+    const { spared } = await show(target, [{ files: next }]);
+    const names = ["added", "changed", "linked", "removed", "same"];
+    deepEqual(
+      spared.toSorted(),
+      names.map((name) => `earlier-1/output/${name}`),
+    );
+    equal(await readlink(join(target, "earlier-1/output/linked")), "same");
+    for (const name of names.filter((one) => one !== "linked"))
+      equal(await readFile(join(target, "earlier-1/output", name), "utf8"), `my ${name}`);
+    for (const [name, content] of Object.entries(next)) equal(await readFile(at(name), "utf8"), content);
+    deepEqual((await show(target, [{ files: next }])).spared, []);
   });
 
   it("shows only complete states, and continues an interrupted download", async () => {

@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { DekuperError, envelopeOf, KEPT_SECONDS, type RunStatus } from "@dekuper/protocol";
+import { DekuperError, envelopeOf, type RunStatus } from "@dekuper/protocol";
 import { savedUntil } from "../../src/lease/move/move.ts";
 import { END_RULES, endKindOf } from "../../src/model/ends.ts";
 import { leaseAt, leaseKey } from "../../src/model/run.ts";
@@ -129,7 +129,7 @@ describe("a preempted run", () => {
 
   it("waits beyond its usual time for room, but not for money", () => {
     const vacancies = {
-      [leaseKey(leaseAt(run, 0))]: { kind: "preempted", until: 600 + KEPT_SECONDS },
+      [leaseKey(leaseAt(run, 0))]: { kind: "preempted", until: 600 + 7 * 86_400 },
     } as const;
     const causes = [
       { details: { isForNow: true } },

@@ -184,6 +184,10 @@ export const catalogue = {
     "The receipt is damaged or forged",
     "Do not trust these files. Ask the run's owner for the original receipt.json.",
   ),
+  RUN_FAILED: errorEntry(
+    "A run that Python waited for has not succeeded",
+    "The error's `details` have its status or its result. With `check=False`, `wait` and `fetch` return them instead.",
+  ),
   RESULT_INCOMPLETE: errorEntry(
     "Files of the result were left out",
     msg`Raise ${inTaskFile("`output.maxSize` in the task file")}, or remove it: by default, all that fits into ${setting("storage")} comes back.`,

@@ -22,7 +22,7 @@ export const HAND_OVER_SECONDS = 600;
 export const PREPAID_SECONDS = 3_600;
 
 /** How long a node retains a result that no client has fetched, in seconds. */
-export const KEPT_SECONDS = 7 * 86_400;
+export const KEPT_SECONDS = 30 * 86_400;
 /** How long a node retains a result after a client has confirmed the complete download, in seconds. */
 export const KEPT_FETCHED_SECONDS = 86_400;
 

@@ -251,6 +251,8 @@ export const runStatusSchema = z.object({
       problem: printable(200).optional(),
     })
     .optional(),
+  /** True once a client has acknowledged the download of the result. */
+  isFetched: z.boolean().optional(),
   /** Peers of this node, which a client can ask whether the node is gone. See the `probe` channel. */
   witnesses: z.array(address).max(MAX_WITNESSES).optional(),
   /** How much time extensions can still add, if the node limits the length of runs. */

@@ -51,11 +51,9 @@ export function verdictOf(found: Verification, expected: Expectations = {}): Ver
     ...listed(found.missing, "missing file", (path) => `${path} is missing.`),
   ];
   const warnings = listed(found.absentSymlinks, "absent symlink", (path) => `The symlink ${path} is absent.`);
-  // An honest folder can retain files from before a move. But beside a partial receipt, an unlisted file could be a signed
-  // one that somebody has changed and then withheld.
-  const isComplete = withheld + absentProviders === 0;
+  // An added file changes what a model's folder loads as much as an edited one does. A note beside the output does not.
   for (const path of found.unsigned) {
-    const mayBeExtra = isFolder && verified.length > 0 && (isComplete || !path.startsWith(`${folder}/`));
+    const mayBeExtra = isFolder && verified.length > 0 && !path.startsWith(`${folder}/`);
     (mayBeExtra ? warnings : problems).push(`${printable(path)} is not in the receipt.`);
   }
   if (found.omitted > 0)

@@ -1,4 +1,4 @@
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, type Digest } from "@dekuper/protocol";
 import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";
 import type { Checkpoints } from "../../data/checkpoint.ts";
 import { type DownloadSummary, downloadAndCommit, type SiteBundle } from "../../data/download.ts";
@@ -16,16 +16,40 @@ type Options = Omit<Parameters<typeof fetchRun>[0], "market"> & {
   readonly previous?: boolean | undefined;
 };
 
+export interface FetchedCheckpoint extends DownloadSummary {
+  /** @internal The digest of each site's checkpoint. */
+  readonly digests: readonly Digest[];
+  /**
+   * Set if a copy stands in for a provider's own checkpoint. `deleted` means that the provider had a newer one, and
+   * `unconfirmed` that it does not say. `takenAt` is the copy's Unix time.
+   */
+  readonly older?:
+    | {
+        readonly last: "deleted" | "unconfirmed";
+        readonly takenAt: number;
+        readonly step?: number | undefined;
+      }
+    | undefined;
+}
+
 /**
- * Downloads each provider's newest checkpoint into a sink, during or after the run. Throws `NOT_FOUND` if the run has no
- * such checkpoint.
+ * Downloads each provider's newest checkpoint into a sink, during or after the run. If only an older one is left, it
+ * downloads that, and sets `older`. Throws `NOT_FOUND` if the run has no such checkpoint.
  */
-export async function fetchCheckpoint(options: Options): Promise<DownloadSummary> {
+export async function fetchCheckpoint(options: Options): Promise<FetchedCheckpoint> {
   const { key, run, sink, previous, onProgress } = options;
   const bundles = new Map<number, SiteBundle>();
+  let older: FetchedCheckpoint["older"];
   for (const site of run.leases.keys()) {
-    const found = await pickCheckpoint(new SnapshotList(options, site), previous === true);
-    if (found?.checkpoint) bundles.set(site, { bundle: found.checkpoint, read: found.read });
+    const list = new SnapshotList(options, site);
+    const found = await pickCheckpoint(list, previous === true);
+    if (found?.checkpoint === undefined) continue;
+    const { checkpoint, read, takenAt, step } = found;
+    bundles.set(site, { bundle: checkpoint, read });
+    if (previous || older?.last === "deleted") continue;
+    if (list.status === undefined) older = { last: "unconfirmed", takenAt, step };
+    else if ((list.status.checkpoint?.digest ?? checkpoint) !== checkpoint)
+      older = { last: "deleted", takenAt, step };
   }
   if (bundles.size === 0)
     throw new DekuperError(
@@ -40,7 +64,7 @@ export async function fetchCheckpoint(options: Options): Promise<DownloadSummary
       },
     );
   const spec = run.spec && { ...run.spec, output: { maxBytes: run.spec.resources.storageMiB * 2 ** 20 } };
-  return downloadAndCommit({
+  const summary = await downloadAndCommit({
     key,
     sink,
     bundles,
@@ -48,4 +72,5 @@ export async function fetchCheckpoint(options: Options): Promise<DownloadSummary
     onProgress,
     window: downloadWindowOf(options.links, run),
   });
+  return { ...summary, digests: [...bundles.values()].map(({ bundle }) => bundle), ...(older && { older }) };
 }

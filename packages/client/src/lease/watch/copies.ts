@@ -11,10 +11,9 @@ import {
   isDekuperError,
   type RunStatus,
   type TreeIndex,
-  workersOfSite,
 } from "@dekuper/protocol";
 import { isFallbackBetter, restartOutputOf } from "@dekuper/protocol/internal";
-import { type Checkpoints, stageCheckpoint } from "../../data/checkpoint.ts";
+import { type Checkpoints, checkpointLimitOf, stageCheckpoint } from "../../data/checkpoint.ts";
 import { download, type SiteBundle } from "../../data/download.ts";
 import type { NewPodStart, ResultSink } from "../../data/sink.ts";
 import { isLocalDiskFull } from "../../data/sink.ts";
@@ -32,7 +31,6 @@ import { CONTROLLER_DISK_REMEDY, LOCAL_DISK_REMEDY, largeCheckpointWarning } fro
 const OUTPUT_COPY_INTERVAL_MS = 3_000;
 /** Number of tries to copy the last state of a site. */
 const FINAL_COPY_ATTEMPTS = 3;
-const MIB = 2 ** 20;
 /** For checkpoints of at least this size, the user is warned that they are being copied to this machine. */
 const LARGE_CHECKPOINT_BYTES = 10 * 2 ** 30;
 /** Copying starts this long before access to the bucket ends. That is enough for a terabyte at 1 Gbit/s. */
@@ -138,6 +136,7 @@ export class RunCopier {
     const bundle = isFinalResult(result) ? undefined : restartOutputOf(status);
     this.paired.delete(site);
     // Copy the checkpoint, so that a later run can resume from it even after the node has deleted it.
+    // After a success, the final one comes with the result.
     if (checkpoint !== undefined && !isUploaded && result?.statement.outcome !== "Success") {
       const { digest } = checkpoint;
       const stage = (): Promise<CommitCheckpoint> =>
@@ -314,17 +313,13 @@ export class RunCopier {
       if (spec?.checkpoints === undefined)
         await this.notify("large-checkpoint", largeCheckpointWarning(checkpoint.size));
     }
-    // Refuse more than the task can have written, so that no node fills this client's disk.
-    const mostBytes = spec
-      ? 2 * spec.resources.storageMiB * MIB * workersOfSite(spec)
-      : Number.POSITIVE_INFINITY;
     const commit = await stageCheckpoint({
       links,
       key,
       node,
       checkpoint,
       store,
-      mostBytes,
+      mostBytes: checkpointLimitOf(spec),
       step,
       signal: this.signal,
     });

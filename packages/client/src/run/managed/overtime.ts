@@ -5,8 +5,9 @@
  * interruptible run is ordered with overtime from the start, as much as the budget can spare. It ends with its runs, so overtime
  * costs nothing unless a run waits. What it does cost counts against the budget of the next order.
  */
-import { costOf, HAND_OVER_SECONDS, KEPT_SECONDS, MAX_RUN_SECONDS } from "@dekuper/protocol";
+import { costOf, HAND_OVER_SECONDS, MAX_RUN_SECONDS } from "@dekuper/protocol";
 import type { Market } from "../../chain/market.ts";
+import { TAKEN_BACK_WAIT_SECONDS } from "../../model/ends.ts";
 import type { RunRecord } from "../record.ts";
 
 const HOUR = 3_600;
@@ -16,7 +17,7 @@ const HOUR = 3_600;
  * the `limits`, which are in token base units. Waiting is pointless once the provider has deleted the run's snapshot.
  */
 export function planOvertime(seconds: number, ratePerHour: bigint, limits: readonly bigint[]): number {
-  const useful = Math.min(KEPT_SECONDS, MAX_RUN_SECONDS - seconds) / HOUR;
+  const useful = Math.min(TAKEN_BACK_WAIT_SECONDS, MAX_RUN_SECONDS - seconds) / HOUR;
   const hours = Math.min(useful, ...limits.map((limit) => Number(limit / ratePerHour)));
   return Math.max(0, Math.floor(hours)) * HOUR;
 }

@@ -8,13 +8,14 @@
 
 import { DekuperError, isDekuperError, type RunStatus } from "@dekuper/protocol";
 import type { RunNote } from "@dekuper/protocol/internal";
-import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import type { DownloadSummary } from "../../data/download.ts";
 import { fetchIncidents } from "../../data/fetch-incidents.ts";
 import { type FetchedRun, fetchRun } from "../../data/fetch-result.ts";
 import { fetchSpec } from "../../data/fetch-spec.ts";
+import { acknowledgeResult, type SiteStatuses } from "../../data/final-checkpoint.ts";
 import type { ResultSink } from "../../data/sink.ts";
+import { fetchCheckpoint } from "../../lease/resume/fetch-checkpoint.ts";
 import { fetchLastOutput } from "../../lease/resume/fetch-last-output.ts";
 import type { LogEvent } from "../../lease/watch/logs.ts";
 import { watchRun } from "../../lease/watch/watch.ts";
@@ -30,7 +31,8 @@ import type { Account, AccountSigner } from "../account.ts";
 import { listingSink } from "../memory/copies.ts";
 import { readNote } from "../note.ts";
 import type { RunOverview } from "../overview.ts";
-import type { RunEnd, RunRecord } from "../record.ts";
+import { isLaunchedHere, type RunEnd, type RunRecord } from "../record.ts";
+import { withSignedEnd } from "../steps/finish.ts";
 import { shortIdOf } from "../submission.ts";
 import { type Advice, diagnose } from "./advice.ts";
 import { type RunDetails, readDetails } from "./details.ts";
@@ -41,7 +43,6 @@ import { findMetrics, type Metrics, outputInMemory, type SavedOutput } from "./m
 /** Enough of a log's end to hold a traceback's last line, even with torchrun's report after it. */
 const LOG_TAIL_BYTES = 16_384;
 const RECORD_POLL_MS = 250;
-const CONFIRM_TIMEOUT_MS = 5_000;
 
 export interface LogOptions {
   /** The workers whose logs to read. Default: all. */
@@ -170,9 +171,15 @@ export class RunReader {
     yield* watchRun({ ...this.access, run: await this.current(), output, signal: this.#signal });
   }
 
-  /** Returns how the run ended. It prefers the record, unless another machine ordered the run and its provider has a result. */
+  /**
+   * Returns how the run ended. It prefers the record, unless another machine ordered the run and its provider has a result.
+   * If the result came too late for the supervisor, it corrects the record.
+   */
   async end(status: EndReport | undefined, message?: string): Promise<Pick<RunEnd, "kind" | "words">> {
-    const { end, foreign } = (await this.#record()) ?? {};
+    let record = await this.#record();
+    if (record !== undefined && withSignedEnd(record, status) !== record)
+      record = await this.#account.update(record.id, (latest) => withSignedEnd(latest, status));
+    const { end, foreign } = record ?? {};
     if (end?.words && (foreign === undefined || status?.result === undefined)) return end;
     return { kind: endKindOf(status), words: message || describeEnd(status) };
   }
@@ -197,19 +204,25 @@ export class RunReader {
     return status?.result ? fetchRun(options) : fetchLastOutput(options);
   }
 
-  /** Tells the providers that the user has saved the result, after which they keep it for only one more day. */
-  async confirmDownload(sites: readonly (RunStatus | undefined)[]): Promise<void> {
-    const requests = (await this.current()).leases.map(async ({ node, taskId, index }, site) => {
-      const checkpoint = sites[site]?.result?.statement.delivery;
-      if (checkpoint)
-        await this.access.links.ask(
-          node,
-          "kept",
-          { taskId, index, checkpoint },
-          timeoutSignal(CONFIRM_TIMEOUT_MS),
-        );
+  /** Downloads the providers' newest checkpoint. */
+  async checkpoint(sink: ResultSink, onProgress?: (done: number, total: number) => void): Promise<void> {
+    await fetchCheckpoint({
+      ...this.access,
+      run: await this.current(),
+      sink,
+      onProgress,
+      signal: this.#signal,
     });
-    await Promise.allSettled(requests); // A provider that misses this only keeps the result longer.
+  }
+
+  /**
+   * Notes that the user has saved the result and the final checkpoint. If the run was launched here, the providers then keep
+   * them for only one more day.
+   */
+  async confirmDownload(sites: SiteStatuses): Promise<void> {
+    const record = await this.#record();
+    if (record !== undefined && isLaunchedHere(record))
+      await acknowledgeResult(this.access.links, await this.current(), sites);
     await this.markDelivered();
   }
 

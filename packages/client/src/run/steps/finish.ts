@@ -2,26 +2,40 @@ import { DekuperError, formatBytes, isDekuperError, KEPT_SECONDS } from "@dekupe
 import { MIN_PRIVATE_WORK_BYTES } from "@dekuper/protocol/internal";
 import { timeoutSignal } from "../../base/clock.ts";
 import { readMinedOrders } from "../../chain/runs.ts";
-import { fetchRun } from "../../data/fetch-result.ts";
-import { isLocalDiskFull } from "../../data/sink.ts";
+import { type FetchedRun, fetchRun } from "../../data/fetch-result.ts";
+import { acknowledgeResult, type SiteStatuses } from "../../data/final-checkpoint.ts";
+import { isLocalDiskFull, type ResultSink } from "../../data/sink.ts";
 import { conflictWarningsAfterRun } from "../../data/volumes/warnings.ts";
+import { formatPathList } from "../../lease/resume/resume-task.ts";
 import type { RunEvent } from "../../lease/watch/watch-options.ts";
 import { describeEnd, describeStop } from "../../model/end-messages.ts";
-import { END_RULES, endKindOf, endRuleOf, isTakenBack, kindOfReason } from "../../model/ends.ts";
+import {
+  END_RULES,
+  type EndReport,
+  endKindOf,
+  endRuleOf,
+  isTakenBack,
+  kindOfReason,
+} from "../../model/ends.ts";
 import { type KnownRun, leaseKey } from "../../model/run.ts";
 import { briefRestartOf, savedProgressOf } from "../../model/steps.ts";
+import { storedError } from "../../model/stored-error.ts";
 import type { Delivery } from "../host.ts";
+import { isPassingDeliveryError } from "../plan.ts";
 import {
+  isLaunchedHere,
   type RecordAtStage,
   type RunEnd,
   type RunRecord,
   requireOrdered,
+  requireStage,
   runOf,
   stopRequestOf,
   unassignedSitesOf,
 } from "../record.ts";
 import { pruneCheckpointsAtEnd } from "../superseded.ts";
 import { recordVolumeSaves } from "../volume-records.ts";
+import { checkpointLeftError, collectFinalCheckpoints } from "./collect-checkpoints.ts";
 import { emitMessage, type StepContext } from "./context.ts";
 
 type RunOverEvent = RunEvent & { readonly kind: "over" };
@@ -112,62 +126,119 @@ function endOf(record: RunRecord, over: RunOverEvent | undefined, at: number): R
   };
 }
 
-/** Downloads and verifies the result, and copies it to the task's `output.to` if it is not there yet. */
+/**
+ * Corrects the end of a run whose result came too late for its supervisor, as after a silence of its provider. Returns the
+ * same record if there is nothing to correct. `at` is the Unix time to record for a run that has no end yet.
+ */
+export function withSignedEnd(
+  record: RunRecord,
+  status: EndReport | undefined,
+  at = record.end?.at,
+): RunRecord {
+  const { outcome, reached, briefRestart } = record.end ?? {};
+  if (outcome !== undefined || status?.result === undefined || at === undefined) return record;
+  const end = endOf(record, { kind: "over", status, words: describeEnd(status) } as RunOverEvent, at);
+  return { ...record, end: { ...(reached && { reached }), ...(briefRestart && { briefRestart }), ...end } };
+}
+
+/** A lease that ended for a move or a drain also has a result, but the run may continue elsewhere. */
+const continuesElsewhere = (record: RunRecord, status: EndReport): boolean =>
+  record.end === undefined &&
+  !stopRequestOf(record) &&
+  (record.pending !== undefined ||
+    unassignedSitesOf(record).some(Boolean) ||
+    endRuleOf(endKindOf(status)).next === "move");
+
+export const describeSparedFiles = (paths: readonly string[]): string =>
+  `Your edits were in the way of the run's files, and have moved to ${formatPathList(paths)}.`;
+
+const reportOf = ({ statement, ended }: FetchedRun): EndReport => ({ result: { statement }, ended });
+
+/**
+ * Downloads and verifies the result and the final checkpoint, and copies the result to the task's `output.to` if it is not
+ * there yet. Only then are the providers told that they may delete them.
+ *
+ * A success is not delivered without its checkpoint: the result is then in its folder, but this throws.
+ */
 export async function deliver(context: StepContext, folder?: string): Promise<Delivery | undefined> {
   const { account, access, record, signal } = context;
   const onProgress = (what: string, done: number, total: number) =>
     context.emit({ kind: "activity", doing: what, detail: `${formatBytes(done)} of ${formatBytes(total)}` });
   context.emit({ kind: "activity", doing: FETCHING_LABEL });
   const run = requireOrdered(record);
-  const delivery = await account.host.files
-    .deliver?.(record, {
-      signer: access,
-      folder,
-      fetch: (sink) =>
-        fetchRun({
-          ...access,
-          run,
-          sink,
-          signal,
-          isPreview: record.controller?.isHere, // so the provider keeps it for the user
-          onProgress: (done, total) => onProgress(FETCHING_LABEL, done, total),
-        }).catch((error: unknown) => explainRoundMismatch(error, record)),
-      onProgress,
+  let sites: SiteStatuses = [];
+  let hasCheckpoints = false;
+  let checkpointError: DekuperError | undefined;
+  const fetch = async (sink: ResultSink): Promise<FetchedRun> => {
+    const fetched = await fetchRun({
+      ...access,
+      run,
+      sink,
       signal,
-    })
-    .catch((error: unknown) => Promise.reject(withDiskFullHint(error, run)));
+      isPreview: true,
+      onCommitted: (statuses) => {
+        sites = statuses;
+      },
+      onProgress: (done, total) => onProgress(FETCHING_LABEL, done, total),
+    }).catch((error: unknown) => explainRoundMismatch(error, record));
+    if (sink.spared?.length) emitMessage(context, describeSparedFiles(sink.spared), true);
+    // A controller's copy is only a spare, and the provider keeps everything for the user.
+    if (record.controller?.isHere || continuesElsewhere(record, reportOf(fetched))) return fetched;
+    try {
+      await collectFinalCheckpoints(context, sites);
+      hasCheckpoints = true;
+    } catch (error) {
+      if (signal.aborted || !isDekuperError(error)) throw error;
+      if (fetched.statement.outcome === "Success" && isPassingDeliveryError(error)) throw error;
+      checkpointError = error;
+    }
+    return fetched;
+  };
+  const delivery = await account.host.files
+    .deliver?.(record, { signer: access, folder, fetch, onProgress, signal })
+    .catch((error: unknown) => giveUp(context, withDiskFullHint(error, run), folder));
   if (delivery === undefined) return undefined;
-  const { statement, ended, keepsUntil, incidents } = delivery;
-  const status = { result: { statement }, ended };
+  const left =
+    checkpointError && checkpointLeftError(checkpointError, { ...run, folder: delivery.folder, sites });
+  const isDelivered = left === undefined || delivery.statement.outcome !== "Success";
   await context.update((now) => {
-    // A lease that ended for a move or a drain also has a result, but the run may continue elsewhere.
-    const goesOn =
-      now.end === undefined &&
-      !stopRequestOf(now) &&
-      (now.pending || unassignedSitesOf(now).some(Boolean) || endRuleOf(endKindOf(status)).next === "move");
-    if (goesOn) return { ...now, folder: delivery.folder };
-    const end = now.end?.outcome
-      ? now.end
-      : {
-          ...(now.end?.reached && { reached: now.end.reached }),
-          ...(now.end?.briefRestart && { briefRestart: now.end.briefRestart }),
-          ...endOf(now, { kind: "over", status, words: describeEnd(status) } as RunOverEvent, account.now()),
-        };
-    // A provider also snapshots an output that has only empty folders, which is nothing to resume from.
+    if (continuesElsewhere(now, reportOf(delivery))) return { ...now, folder: delivery.folder };
+    const { incidents, files, privateFiles, keepsUntil } = delivery;
+    const { end } = requireStage("ended", withSignedEnd(now, reportOf(delivery), account.now()));
     const saved = {
-      hasCheckpoint: now.saved?.hasCheckpoint ?? false,
-      hasFiles: delivery.files.length > 0 || (delivery.privateFiles?.bytes ?? 0) >= MIN_PRIVATE_WORK_BYTES,
+      hasCheckpoint: now.saved?.hasCheckpoint || sites.some((status) => status?.checkpoint !== undefined),
+      // A provider also snapshots an output that has only empty folders, which is nothing to resume from.
+      hasFiles: files.length > 0 || (privateFiles?.bytes ?? 0) >= MIN_PRIVATE_WORK_BYTES,
     };
     return {
       ...now,
       end: { ...end, ...(incidents && { incidents }) },
       saved,
       folder: delivery.folder,
-      isDelivered: true,
+      ...(isDelivered && { isDelivered }),
       warmUntil: keepsUntil,
     };
   });
+  if (!isDelivered) return giveUp(context, left);
+  if (left !== undefined) emitMessage(context, `${left.message} ${left.hint}`, true);
+  // A save from before a restart that the run never passed is work too, and only `fetchEarlier` downloads it.
+  const isAllHere = hasCheckpoints && (delivery.earlier === undefined || delivery.isEarlierPassed);
+  if (isAllHere && isLaunchedHere(record)) await acknowledgeResult(access.links, run, sites, signal);
   return delivery;
+}
+
+/** Throws the error of a delivery. No supervisor records the failures of a closed run, so this notes the lasting ones. */
+async function giveUp({ record, update }: StepContext, error: unknown, folder?: string): Promise<never> {
+  const isLasting =
+    isDekuperError(error) &&
+    !isPassingDeliveryError(error) &&
+    (folder === undefined || error.code !== "PATH_INVALID");
+  if (isLasting && record.isClosed && record.end?.outcome !== undefined && !record.isDelivered) {
+    const deliver = { tries: 1, error: storedError(error) };
+    // If the record cannot be written either, the first error is still the one to report.
+    await update((now) => ({ ...now, retries: { ...now.retries, deliver } })).catch(() => undefined);
+  }
+  throw error;
 }
 
 const FETCHING_LABEL = "fetching the result";

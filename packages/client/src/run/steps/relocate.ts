@@ -1,4 +1,4 @@
-import { DekuperError, isDekuperError, KEPT_SECONDS, ranksOfSite } from "@dekuper/protocol";
+import { DekuperError, isDekuperError, ranksOfSite } from "@dekuper/protocol";
 import { readMinedOrders } from "../../chain/runs.ts";
 import { allowedSecondsOf } from "../../chain/time-limit.ts";
 import { missedVolumeWarning } from "../../data/volumes/warnings.ts";
@@ -6,7 +6,7 @@ import { moveRun } from "../../lease/move/move.ts";
 import { replaceRun } from "../../lease/move/replace.ts";
 import { recordedInputs } from "../../lease/order/order.ts";
 import { formatPathList } from "../../lease/resume/resume-task.ts";
-import { type EndKind, isTakenBack } from "../../model/ends.ts";
+import { type EndKind, isTakenBack, TAKEN_BACK_WAIT_SECONDS } from "../../model/ends.ts";
 import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import { leaseAt, leaseKey, type OrderedLease, type Run } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
@@ -43,7 +43,7 @@ export async function unassignSites(
     const startedAt = run.rerun?.taskId === lease.taskId ? run.rerun.at : (order?.orderedAt ?? now);
     const left = (order ? allowedSecondsOf(run, lease, order) : lease.duration) - (endedAt - startedAt);
     // An owner's job may take days, so the run also waits for as long as its provider keeps the snapshot.
-    const extra = isTakenBack(kind) ? KEPT_SECONDS : 0;
+    const extra = isTakenBack(kind) ? TAKEN_BACK_WAIT_SECONDS : 0;
     const until = (isNews ? now : endedAt) + Math.max(MIN_SEARCH_SECONDS, left) + extra;
     return [leaseKey(lease), { kind, until }] as const;
   });

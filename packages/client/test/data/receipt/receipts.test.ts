@@ -201,17 +201,32 @@ describe("verifying files", () => {
     assert.ok(!(await verify()).isVerified);
   });
 
-  it("warns of an added file and a dropped symlink, and fails on them only if it is strict", async () => {
+  it("fails on a file that was added to the output", async () => {
     const { verify, at } = await aResult(TRAINING);
     writeFileSync(at("output/new\u001b[2J"), "");
+    assert.deepEqual((await verify()).problems, ["output/new?[2J is not in the receipt."]);
+    assert.ok(!(await verify("output/new\u001b[2J")).isVerified);
+  });
+
+  it("passes after a restart, because files that the result lacks have left the output", async () => {
+    const { folder, at, verify } = await aResult(siteWith({ before: "1" }));
+    const sink = await folderSink(folder);
+    await sink.preserve({ id: "replaced", isRestored: true });
+    await (await aSignedRun(siteWith({ after: "2" }))).fetch(sink);
+    assert.equal(readFileSync(at("earlier-2/output/before"), "utf8"), "1");
+    assert.ok((await verify()).isVerified);
+  });
+
+  it("warns of a file beside the output and a dropped symlink, and fails on them only if it is strict", async () => {
+    const { verify, at } = await aResult(TRAINING);
+    writeFileSync(at("notes"), "");
     rmSync(at("output/latest"));
     const found = await verify();
     assert.deepEqual(found.warnings, [
       "The symlink output/latest is absent.",
-      "output/new?[2J is not in the receipt.",
+      "notes is not in the receipt.",
     ]);
     assert.deepEqual([found.isVerified, verdictOf(found, { isStrict: true }).isVerified], [true, false]);
-    assert.ok(!(await verify("output/new\u001b[2J")).isVerified);
   });
 
   it("checks a copy in place of a symlink, and a symlink in place of a file", async () => {

@@ -122,5 +122,12 @@ describe("the last two checkpoints", () => {
     deepEqual(await both({ links: linksOf([away], { get }), checkpoints }), ["1", "5000"]);
     deepEqual(await both({ links: linksOf([ended], { get }), checkpoints }), ["1", "5000"]);
     equal(await textOf({ links: linksOf([newer], { get }), checkpoints }), "1");
+    const lastOf = async (links: ReturnType<typeof linksOf>) =>
+      (await fetchCheckpoint({ links, checkpoints, key, run, sink: memorySink() })).older?.last;
+    deepEqual(await Promise.all([ended, newer, away].map((status) => lastOf(linksOf([status], { get })))), [
+      undefined,
+      "deleted",
+      "unconfirmed",
+    ]);
   });
 });

@@ -1,0 +1,76 @@
+/** The app shows a result that arrives late, and lets its provider delete nothing that the user lacks. */
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { it } from "node:test";
+import type { Page } from "playwright-core";
+import { TestMarket } from "../../../test/kit/market.ts";
+import { launchHeadlessShell, looksRight, newProfile, signedIn } from "../browser.ts";
+import { serveDapp } from "../dapp-server.ts";
+import { button, download, endOfRun, orderRun, untilRunning } from "../task-path.ts";
+
+const SCRIPT = 'sleep 10; echo report > /output/report; echo final weights > "$CHECKPOINT_DIR/model"';
+
+it("the app shows a run as done when its provider answers again after the end", async (t) => {
+  await using stack = new AsyncDisposableStack();
+  const market = stack.use(await TestMarket.open({ mode: "light", providers: 1 }));
+  const { network } = market.record;
+  const { url } = stack.adopt(await serveDapp(network), (app) => app.stop());
+  const browser = stack.use(await launchHeadlessShell());
+  const profile = await newProfile(browser, signedIn(url, network, (await market.account()).privateKey));
+  // The page reaches the chain over HTTP, and providers over WebSockets.
+  let isCut = false;
+  const sockets: { close(): Promise<void> }[] = [];
+  await profile.addInitScript("delete window.RTCPeerConnection");
+  await profile.routeWebSocket(/./, (socket) =>
+    isCut ? socket.close() : void sockets.push(socket, socket.connectToServer()),
+  );
+  const page = await profile.newPage();
+  const headline = (name: string) => page.getByRole("heading", { name, exact: true }).waitFor();
+  const endWhileCutOff = async (name: string): Promise<void> => {
+    await orderRun(page, url, { name, script: SCRIPT });
+    await untilRunning(page);
+    isCut = true;
+    await Promise.all(sockets.splice(0).map((socket) => socket.close()));
+    assert.equal(await endOfRun(page), "No result");
+  };
+
+  await t.test("in a page that stays open", async () => {
+    await endWhileCutOff("open");
+    isCut = false;
+    await headline("Done");
+  });
+
+  await t.test("after a reload, also in the list of runs", async () => {
+    await endWhileCutOff("reloaded");
+    const address = page.url();
+    await page.goto("about:blank");
+    isCut = false;
+    await page.goto(address);
+    await headline("Done");
+    await page.getByText(/Signature checked/).waitFor();
+    assert.equal(await button(page, "Fix and run again").count(), 0);
+    await page.goto(`${url}/runs`);
+    await page.getByRole("article").filter({ hasText: "reloaded" }).getByText("Done").waitFor();
+    assert.doesNotMatch(await page.getByRole("main").innerText(), /No result/);
+    await page.goto(address);
+  });
+
+  await t.test("and the provider keeps the final checkpoint until that is downloaded too", async () => {
+    await looksRight(page, "final-checkpoint");
+    await download(page, /^Download the result/);
+    await page.reload();
+    assert.equal(await daysKept(page), 30);
+    await download(page, /^Download the result/);
+    const archive = await download(page, /^Download the final checkpoint/);
+    assert.match(readFileSync(archive, "latin1"), /final weights/);
+    await page.getByText(/^The provider deletes the files on .*M\.$/).waitFor();
+    assert.equal(await daysKept(page), 1);
+  });
+});
+
+async function daysKept(page: Page): Promise<number> {
+  const words = await page.getByText(/The provider keeps it until/).innerText();
+  const until = Date.parse(/until (.*?M)/.exec(words)?.[1]?.replace(/\s/g, " ") ?? "");
+  return Math.round((until - Date.now()) / 86_400_000);
+}

@@ -1,0 +1,57 @@
+/**
+ * Decides which final checkpoints belong to a result, and tells providers that a result has arrived. A provider deletes
+ * a lease's result and its checkpoint together, so it is told only once both are safe.
+ */
+
+import { type BundleInfo, KEPT_SECONDS, type RunStatus, type TaskSpec } from "@dekuper/protocol";
+import { hasSkippedCheckpoint } from "@dekuper/protocol/internal";
+import { timeoutSignal } from "../base/clock.ts";
+import type { RunRef } from "../model/run.ts";
+import type { PeerConnections } from "../transport/connections.ts";
+
+/** The last status of each site of a run. Undefined for a provider that has not answered. */
+export type SiteStatuses = readonly (RunStatus | undefined)[];
+
+/** How long to wait for a node to accept the acknowledgement of a download. */
+const ACKNOWLEDGE_TIMEOUT_MS = 5_000;
+
+/** Returns the checkpoint that a site has left beside its result, unless the task skips it. */
+export function finalCheckpointOf(
+  status: RunStatus | undefined,
+  spec?: Pick<TaskSpec, "skipsFinalCheckpoint">,
+): BundleInfo | undefined {
+  if (status?.result === undefined || hasSkippedCheckpoint(status)) return undefined;
+  const isSkipped = spec?.skipsFinalCheckpoint && status.result.statement.outcome === "Success";
+  return isSkipped ? undefined : status.checkpoint;
+}
+
+/** Returns the Unix time at which the first of these providers deletes its result, or infinity if none has one. */
+export const deletionTimeOf = (sites: SiteStatuses): number =>
+  Math.min(
+    ...sites.flatMap((site) =>
+      site?.result ? (site.deletesAt ?? site.result.statement.endedAt + KEPT_SECONDS) : [],
+    ),
+  );
+
+/**
+ * Tells the providers that their results were downloaded, after which they keep them for only one more day. Never throws:
+ * at worst, a provider keeps its result for longer.
+ */
+export async function acknowledgeResult(
+  links: Pick<PeerConnections, "ask">,
+  { leases }: Pick<RunRef, "leases">,
+  sites: SiteStatuses,
+  signal?: AbortSignal,
+): Promise<void> {
+  const requests = leases.map(async ({ node, taskId, index }, site) => {
+    const checkpoint = sites[site]?.result?.statement.delivery;
+    if (checkpoint === undefined) return;
+    await links.ask(
+      node,
+      "kept",
+      { taskId, index, checkpoint },
+      timeoutSignal(ACKNOWLEDGE_TIMEOUT_MS, signal),
+    );
+  });
+  await Promise.allSettled(requests);
+}
