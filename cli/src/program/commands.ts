@@ -216,7 +216,7 @@ export const runCommands: readonly CommandDefinition[] = [
       ["--receipt <file>", "the receipt (default: receipt.json of the result, or beside the path)"],
       [
         "--strict",
-        "also fail on warnings, such as an added file or a result that the chain has not recorded",
+        "also fail on warnings, such as a file beside output/ or a result that the chain has not recorded",
       ],
       ["--task <ids>", "fail unless the files come from this task: its whole id, or several with commas"],
       ["--payer <address>", "fail unless this account paid for the task"],

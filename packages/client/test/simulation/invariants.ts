@@ -4,6 +4,7 @@ import type { Condition } from "../../src/model/conditions.ts";
 import type { StoredError } from "../../src/model/stored-error.ts";
 import { overviewOf } from "../../src/run/overview.ts";
 import type { RunRecord } from "../../src/run/record.ts";
+import { requireArrived } from "./acknowledgements.ts";
 import { type Chain, type ChainObserver, costOfLease, type Lease } from "./chain.ts";
 import { confirmedSeconds, type Entry, Ledger, leasesOf, reachable, type Work } from "./ledger.ts";
 import type { Machine, MachineObserver } from "./machine.ts";
@@ -150,6 +151,10 @@ export class Invariants implements ChainObserver, PodObserver, MachineObserver {
     if (outcome !== "TimeLimit" || confirmedSeconds(record) === 0) return;
     this.#world.reached.add(leasesOf(entry).length > 1 ? "extension through a move" : "extension used up");
     if (early > 0) this.#world.fail("an extension holds", `The time limit has come ${early} s early.`);
+  }
+
+  onAcknowledged(pod: Pod, digest: Digest): void {
+    requireArrived(this.#machine, pod, this.ledger.entryAt(pod), digest);
   }
 
   onCopied(id: Hex, checkpoint: BundleInfo): void {

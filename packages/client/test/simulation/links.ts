@@ -50,13 +50,14 @@ export function linksOf(
       program.note("gets no answer", "lost answer");
       throw cut();
     }
+    if (kind === "kept") return program.read(() => provider.kept(request, consumer));
     if (kind === "probe")
       return program.read(() => ({ isGone: at((request as RequestOf<"probe">).node).state !== "up" }));
     if (kind === "copy") {
       const { parts, from } = request as RequestOf<"copy">;
       const source = await reach(from.node, "get", signal);
       await program.read(() => parts.map((name) => provider.parts.set(name, source.parts.require(name))));
-    } else if (kind !== "parts" && kind !== "kept") throw new Error(`The model has no channel ${kind}.`);
+    } else if (kind !== "parts") throw new Error(`The model has no channel ${kind}.`);
     return {};
   };
   const links = {

@@ -1,4 +1,4 @@
-import type { BundleInfo, SourceFolder } from "@dekuper/protocol";
+import type { BundleInfo, Digest, SourceFolder } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { Alarm } from "../../src/base/clock.ts";
 import type { CheckpointStore } from "../../src/data/checkpoint.ts";
@@ -25,6 +25,7 @@ export class Machine {
   readonly folders = new Map<string, MemorySink>();
   /** The runs whose inputs were copied in full at some time. */
   readonly copied = new Set<Hex>();
+  readonly newestCheckpoints = new Map<Hex, Digest>();
   trust: UserTrust = EMPTY_USER_TRUST;
   observer: MachineObserver | undefined;
   readonly #inputs = new Map<Hex, SourceFolder>();
@@ -109,6 +110,7 @@ export class Machine {
           commit: (checkpoint) =>
             program.effect("copying a checkpoint", () => {
               void store.commit(checkpoint);
+              this.newestCheckpoints.set(id, checkpoint.digest);
               this.observer?.onCopied(id, checkpoint);
             }),
         });

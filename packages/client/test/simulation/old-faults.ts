@@ -15,6 +15,12 @@ export const OLD_FAULTS: Readonly<Record<string, Patch & { readonly breaks: Inva
     to: "runs.slice(0, 1)",
     breaks: "the newest saved work is found",
   },
+  "the final checkpoint of a success stays at the provider": {
+    file: "client/src/run/steps/finish.ts",
+    from: "await collectFinalCheckpoints(context, sites);",
+    to: "",
+    breaks: "nothing is acknowledged before it is here",
+  },
   "background work discards its errors": {
     file: "client/src/lease/duties.ts",
     from: "if (!isWithdrawn()) this.failed(duty, error);",

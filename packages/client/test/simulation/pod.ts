@@ -39,6 +39,7 @@ export interface PodObserver {
   onStarted(pod: Pod): void;
   onSaved(digest: Digest, saved: Saved): void;
   onEnded(pod: Pod, outcome: Outcome): void;
+  onAcknowledged?(pod: Pod, digest: Digest): void;
 }
 
 /** What a pod needs of its provider. */

@@ -121,6 +121,11 @@ export class Provider implements Site {
     return { digests: round ? [round.sealedSpec] : [] };
   }
 
+  kept(request: RequestOf<"kept">, consumer: Address): AnswerOf<"kept"> {
+    this.observer.onAcknowledged?.(this.#find(request, consumer), request.checkpoint);
+    return {};
+  }
+
   listenerOf(request: RequestOf<"dial">, consumer: Address): NonNullable<Pod["listener"]> {
     const { listener, isWorking } = this.#find(request, consumer);
     if (listener !== undefined && isWorking) return listener;

@@ -12,6 +12,7 @@ export type Invariant =
   | "an extension holds"
   | "the newest saved work is found"
   | "the result arrives once"
+  | "nothing is acknowledged before it is here"
   | "a sweep has each trial once"
   | "a group starts whole"
   | "a group stays whole"

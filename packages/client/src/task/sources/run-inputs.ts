@@ -92,7 +92,7 @@ export async function runInputsOf(
         });
       if (!isDekuperError(error, "BLOB_NOT_FOUND") && !isDekuperError(error, "NOT_FOUND")) throw error;
       throw inputMissingError(from, "its provider has deleted the output", {
-        hint: "Providers keep it for 7 days, or for one day after you have it. Name your own copy: a folder beside the task file.",
+        hint: "Providers keep it for 30 days, or for one day after you have it. Name your own copy: a folder beside the task file.",
         cause: error,
       });
     });
