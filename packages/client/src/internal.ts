@@ -106,6 +106,7 @@ export type { CheckpointStore, StoredCheckpoint } from "./data/checkpoint.ts";
 export type { DownloadSummary } from "./data/download.ts";
 export { type FetchedRun, fetchRun } from "./data/fetch-result.ts";
 export { fetchSpec } from "./data/fetch-spec.ts";
+export { deletionTimeOf, finalCheckpointOf } from "./data/final-checkpoint.ts";
 export type { SkippedEntry } from "./data/layout.ts";
 export { describeSkippedFile } from "./data/layout.ts";
 export { extractReceipt, type FileSelection, WHOLE_OUTPUT } from "./data/receipt/compare.ts";
@@ -149,6 +150,7 @@ export { loadPickedTask, loginsOf } from "./lease/order/picked-task.ts";
 export { describePassedOver } from "./lease/order/ranking.ts";
 export type { StartProgress } from "./lease/order/start-options.ts";
 export { stopRun } from "./lease/order/stop.ts";
+export type { FetchedCheckpoint } from "./lease/resume/fetch-checkpoint.ts";
 export { fetchCheckpoint } from "./lease/resume/fetch-checkpoint.ts";
 export { fetchEarlier, fetchFilesAfterSnapshot } from "./lease/resume/fetch-earlier.ts";
 export { fetchLastOutput } from "./lease/resume/fetch-last-output.ts";
@@ -265,6 +267,13 @@ export { recordText } from "./run/record-format.ts";
 export { belongsToProject, hasSavedWork } from "./run/saved-work.ts";
 export { isConcealed } from "./run/secrets.ts";
 export { type RunSpending, type Spending, spendingCsv, spendingOf } from "./run/spending.ts";
+export { describeSparedFiles } from "./run/steps/finish.ts";
+export {
+  awaitsCollection,
+  findResultsToCollect,
+  findUnfetchedResults,
+  type UnfetchedResult,
+} from "./run/unfetched.ts";
 export { recordVolumeRemoval } from "./run/volume-records.ts";
 export { describeAwaited, describeExpectedCapacity, describeWait, isPreempted } from "./run/waiting.ts";
 export { withoutInstaller, withRebuild } from "./task/command/installer.ts";
