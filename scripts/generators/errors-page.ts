@@ -7,6 +7,7 @@ const SOURCES = [
   "{packages/{protocol,client,provision},cli,devnet/market,lab,oracle}/src/**/*.ts",
   "frontend/{app,features,ui}/**/*.{ts,tsx}",
   "{scripts,cli/bin/launcher}/*.mjs",
+  "packages/python/dekuper/*.py",
 ];
 
 /** `docs/reference/errors.md`: one heading for each code, so that a code is also an anchor. */
