@@ -139,11 +139,6 @@ describe("dekuper", () => {
       assert.match(stdout, /^excluded +\.env, \.git, task\.yaml$/m);
     });
 
-    it("warns if the command needs the Internet, and the task has no network", async () => {
-      const { stdout } = await market.run(["plan", await market.task("offline", "pip install torch")]);
-      assert.match(stdout.replace(/\s+/g, " "), /`pip install` needs the Internet.* network: \["\*"\]/);
-    });
-
     it("shows the price of all workers", async () => {
       const gang = await market.task("gang", "true", { workers: 4 });
       const { stdout } = await market.run(["plan", gang, "--verbose"]);

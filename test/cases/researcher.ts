@@ -37,7 +37,6 @@ export const testResearcher: typeof testByCommand = (network, servers) => {
       state.path("cloned"),
     );
     assert.match(await run.output(), /^loss 0.25, tqdm 99, hub 99, torch 2\.6, lr 3e-4, 2 threads$/m);
-    assert.doesNotMatch(run.stderr(), /needs the Internet/);
   });
 
   it("follows the guide on the next run", async () => {

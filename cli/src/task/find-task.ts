@@ -27,7 +27,9 @@ import { slurmCommandOf } from "./slurm-script.ts";
 import type { ResolvedTask, TaskFlags } from "./task-flags.ts";
 
 /** The flags that decide how a script starts. */
-export interface ScriptOptions extends SetupAdditions, Pick<TaskFlags, "slurm" | "duration" | "memory"> {
+export interface ScriptOptions
+  extends SetupAdditions,
+    Pick<TaskFlags, "slurm" | "duration" | "memory" | "after"> {
   /** The GPUs of each worker, such as `H100` or `8x H100`. */
   readonly gpu?: string | undefined;
   readonly workers?: string | undefined;
@@ -106,7 +108,7 @@ export async function taskForCommand(
 ): Promise<ResolvedTask> {
   const { root, ...place } = projectAt(here);
   const { gpu, workers, name } = options;
-  const { file, unseenProgram } = await inferTask({
+  const { file } = await inferTask({
     ...place,
     command,
     gpu,
@@ -116,7 +118,7 @@ export async function taskForCommand(
     requested: requestedPackagesOf(options),
   });
   const path = join(root, "dekuper.task.yaml");
-  return { path, file, inference: { root, unseenProgram }, typed: inferredAccessOf(file, path, root) };
+  return { path, file, inference: { root }, typed: inferredAccessOf(file, path, root) };
 }
 
 /** Infers a task for a batch script. As with sbatch, it starts in the user's folder, if that is in the script's project. */
@@ -131,21 +133,22 @@ async function taskForSlurmScript(
       ? here
       : dirname(script);
   const { root, ...place } = projectAt(start);
-  const { gpu, workers, duration, memory, images } = options;
+  const { gpu, workers, duration, memory, after, images } = options;
   parseFlagValue("--workers", () => parseWorkers(workers ?? 1));
-  const { file, unseenProgram, array } = await inferSlurmTask({
+  const { file, array } = await inferSlurmTask({
     ...place,
     command: [relativePosixPath(start, script), ...args],
     gpu,
     workers,
     duration,
     memory,
+    after,
     images,
     requested: start === here ? requestedPackagesOf(options) : undefined,
     variables: sweepVariableNames(options),
   });
   const path = join(root, "dekuper.task.yaml");
-  return { path, file, inference: { root, unseenProgram }, array, typed: inferredAccessOf(file, path, root) };
+  return { path, file, inference: { root }, array, typed: inferredAccessOf(file, path, root) };
 }
 
 /** Returns the task for a script. The task file of `train.py` is `train.task.yaml` in the same folder. */
@@ -187,7 +190,7 @@ async function taskForScript(
     images: options.images,
     variables,
   };
-  const { file: made, unseenProgram } = await inferTask(request);
+  const { file: made } = await inferTask(request);
   // Packages that flags add are for one run, so the saved task lacks them.
   const requested = start === here ? requestedPackagesOf(options) : undefined;
   const file = requested ? (await inferTask({ ...request, requested })).file : made;
@@ -207,7 +210,7 @@ async function taskForScript(
     approveSaved: () =>
       approveSavedAccess(resolve(here, path), stored.file, granted, options.shell ?? process.env),
     file: { ...file, inferred },
-    inference: { root, unseenProgram },
+    inference: { root },
     ...(text !== saved?.text && { text, isNew: saved === undefined }),
   };
 }

@@ -29,8 +29,8 @@ const questionAbout = (hosts: readonly string[] = []): string =>
 Allow all public hosts from now on? The code could send data anywhere.`;
 
 /**
- * Returns the task with the network that the user has chosen for its project, or with a warning if it may need more hosts than
- * it has. `file` must already include the flags. A plan passes false for `isLaunch`, and then asks only with `--ask-network`.
+ * Returns the task with the network that the user has chosen for its project, or with a warning if that choice does not
+ * apply. `file` must already include the flags. A plan passes false for `isLaunch`, and then asks only with `--ask-network`.
  */
 export async function withNetworkAccess(
   context: CommandContext,
@@ -63,12 +63,9 @@ export async function withNetworkAccess(
     return { ...file, network: [ALL_HOSTS] };
   }
 
-  const cause = isOpen
-    ? "Unattended runs ignore your choice to allow all hosts"
-    : inference.unseenProgram && `The plan cannot see what \`${inference.unseenProgram}\` downloads`;
-  if (cause === undefined) return file;
+  if (!isOpen) return file;
   const exception = file.network?.length ? " except for the listed hosts" : "";
-  const message = `${cause}, and the network is closed${exception}. \`${describeSetting(out.caller, "network", ALL_HOSTS)}\` opens it.`;
+  const message = `Unattended runs ignore your choice to allow all hosts, and the network is closed${exception}. \`${describeSetting(out.caller, "network", ALL_HOSTS)}\` opens it.`;
   const warnings = [...file.inferred.warnings, { kind: "network-closed", message }];
   return { ...file, inferred: { ...file.inferred, warnings } };
 }

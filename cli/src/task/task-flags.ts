@@ -48,7 +48,7 @@ export interface ResolvedTask {
   /** The task to use instead of reading the file at `path`. */
   readonly file?: TaskFile;
   /** Set only if the whole task was inferred from the project in the folder `root`, without a file that the user wrote or edited. */
-  readonly inference?: { readonly root: string; readonly unseenProgram: string | undefined };
+  readonly inference?: { readonly root: string };
   /** The job array of a Slurm script. */
   readonly array?: JobArray | undefined;
   /** The nodes that the flags name, if they have been looked up already. */

@@ -78,13 +78,4 @@ describe("access to all public hosts", () => {
     }
     assert.match((await launch("src/a.py", { isTTY: false })).warning, /^Unattended .*--allow-host/);
   });
-
-  it("is suggested only if the plan cannot see the code", async () => {
-    const { launch } = aProject();
-    assert.match(
-      (await launch("trl sft", { isTTY: false })).warning,
-      /`trl`.*network is closed.*--allow-host '\*'/,
-    );
-    assert.equal((await launch("python src/a.py", { isTTY: false })).warning, "");
-  });
 });

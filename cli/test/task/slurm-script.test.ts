@@ -3,7 +3,8 @@ import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { slurmHint } from "../../../packages/client/src/task/command/slurm-detection.ts";
+import { openFindings } from "../../../packages/client/src/model/findings.ts";
+import { slurmHints } from "../../../packages/client/src/task/command/slurm-detection.ts";
 import { SRUN_OPTIONS } from "../../../packages/client/src/task/slurm/srun.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { findTask, type ScriptOptions } from "../../src/task/find-task.ts";
@@ -116,7 +117,7 @@ describe("a Slurm script", () => {
     }
   });
 
-  it("has everything named that will not work as on a cluster", async () => {
+  it("has everything named that would silently differ from a cluster", async () => {
     const { said } = await job(
       "-N2 -p long -o x.out --signal=KILL@90 -d afterok:1 --licenses matlab --gres=gpu:1,nvme:9 -D /scratch",
       {},
@@ -124,9 +125,18 @@ describe("a Slurm script", () => {
       srun --container-image=x --mpi=pmix python train.py --data=/scratch/me/data >/dev/null`,
     );
     const names =
-      "--partition,--output,--signal,--after,--licenses,nvme,--chdir,`module`,bin/activate,pip install,scontrol requeue,END_TIME, sbatch,srun --container-image,mpirun,/scratch/me/data.,share no disk";
+      "--partition,--output,--signal,--after,--licenses,nvme,--chdir,`module`,bin/activate,pip install,END_TIME,mpirun,share no disk";
     for (const name of names.split(",")) assert.ok(said.includes(name), `${name} in ${said}`);
-    assert.match((await job("-N2", {}, "python train.py")).said, /only 1 of its 2 workers/);
+  });
+
+  it("is stopped if it would start before its dependency, or leave workers idle", async () => {
+    const stopsOf = async (...args: Parameters<typeof job>): Promise<string[]> =>
+      openFindings((await job(...args)).inferred?.warnings ?? []).map(({ kind }) => kind);
+    assert.deepEqual(await stopsOf("-d afterok:1"), ["setting-ignored"]);
+    assert.deepEqual(await stopsOf("--begin=now+1hour", { after: "prepare" }), ["setting-ignored"]);
+    assert.deepEqual(await stopsOf("-d afterok:1", { after: "prepare" }), []);
+    assert.deepEqual(await stopsOf("-d singleton -N2 -p long --exclusive"), []);
+    assert.deepEqual(await stopsOf("-N2", {}, "python train.py"), ["idle-gpus"]);
   });
 
   it("gets past the activation of its cluster's environments, and says so", async () => {
@@ -143,8 +153,6 @@ describe("a Slurm script", () => {
     });
     assert.deepEqual([stdout, status], ["own\n", 127], stderr);
     assert.match(stderr, /Skipped conda activate exp/);
-    const mixed = await job("-t 5", {}, "source options.sh; source $WORK/env/bin/activate");
-    assert.match(mixed.said, /add `\|\| true` to: source \$WORK/);
   });
 
   it("gets no warning for its project's environment and path, or for options of the scheduler", async () => {
@@ -155,15 +163,14 @@ describe("a Slurm script", () => {
       `srun --gres-flags=allow-task-sharing --mail-type END -k -I5 python ${folder}/train.py`,
     ];
     writeFileSync(join(folder, "job.sbatch"), lines.join("\n"));
-    const { file, inference } = await findTask(["job.sbatch"], {}, folder);
-    assert.deepEqual([file?.inferred?.warnings, inference?.unseenProgram], [[], undefined]);
+    const { file } = await findTask(["job.sbatch"], {}, folder);
+    assert.deepEqual(file?.inferred?.warnings, []);
   });
 
   it("gets no warning for the usual lines", async () => {
     const body =
       "cd $SLURM_SUBMIT_DIR\nA=$(scontrol show hostnames $SLURM_NODELIST | head -n1)\nsrun -n 1 hostname";
-    const { said, unseenProgram } = await job("-t 5", {}, body);
-    assert.deepEqual([said, unseenProgram], ["", undefined]);
+    assert.equal((await job("-t 5", {}, body)).said, "");
   });
 
   it("starts in the user's folder or that of --chdir, with its arguments and without a login shell", async () => {
@@ -187,7 +194,7 @@ describe("a Slurm script", () => {
       for (const slurm of [false, true]) {
         const { file } = await findTask(words, { slurm, afterDashes: words.length }, folder);
         assert.equal(file?.resources.gpu !== undefined, slurm);
-        assert.equal((await slurmHint(String(file?.command), inputs as never)) === undefined, slurm);
+        assert.equal((await slurmHints(String(file?.command), inputs as never)).length === 0, slurm);
       }
     const suggested = (...words: string[]) =>
       withSlurmFlag("dekuper run", words, [{ kind: "slurm-script", message: "" }]);

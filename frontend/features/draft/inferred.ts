@@ -82,7 +82,7 @@ async function withInferredTask(draft: Draft, images: readonly string[] | undefi
   });
   if (task === undefined) return draft; // a field is half typed, which the form reports
 
-  const { file, unseenProgram } = task;
+  const { file } = task;
   const followsSetup = isJsonEqual(fieldOf(draft, "setup"), before.setup);
   const fields: Fields = {
     ...before,
@@ -107,19 +107,8 @@ async function withInferredTask(draft: Draft, images: readonly string[] | undefi
     ...warning,
     parts: warning.parts,
     path: warning.path,
-    outsidePaths: warning.outsidePaths,
   }));
-  const warnings = [...(followsSetup ? found : []), ...closedNetworkWarnings(updated, unseenProgram)];
-  return { ...updated, inferred: { fields, warnings } };
-}
-
-/** Warns if the command starts a program whose downloads cannot be predicted, unless all hosts are allowed. */
-function closedNetworkWarnings(draft: Draft, program: string | undefined): TaskWarning[] {
-  const hosts = listFieldOf(draft, "network");
-  if (program === undefined || hosts.includes("*") || interactiveKindOfDraft(draft)) return [];
-  const exception = hosts.length > 0 ? " except for the listed hosts" : "";
-  const message = `This page cannot see what \`${program}\` downloads, and the network is closed${exception}.`;
-  return [{ kind: "network-closed", message }];
+  return { ...updated, inferred: { fields, warnings: followsSetup ? found : [] } };
 }
 
 function inferenceRequestOf(draft: Draft): Pick<TaskRequest, "command" | "extra"> {

@@ -49,7 +49,6 @@ export async function loadDraft(
   const from = {
     file: among ? { ...file, only: undefined } : file,
     files: allFilesOf(draft),
-    leftOut: excludedPathsOf(draft),
     env,
     project: taskFileOf(draft).name,
   };

@@ -5,6 +5,7 @@ import { advertisedGpuGb } from "@dekuper/protocol/internal";
 import { withSetupLine } from "../draft/add-files.ts";
 import type { Draft } from "../draft/draft.ts";
 import { withFields, withGpu, withListItems } from "../draft/edit.ts";
+import { withSecretNames } from "../draft/secrets.ts";
 import { formatMbOrGb } from "../gpus/models.ts";
 
 /** A change to the draft that may fix a failed run. */
@@ -13,7 +14,7 @@ export interface Remedy {
   readonly apply: (draft: Draft) => Draft;
 }
 
-type Spec = Pick<TaskSpec, "resources" | "network" | "duration">;
+type Spec = Pick<TaskSpec, "resources" | "network" | "duration"> & Partial<Pick<TaskSpec, "env">>;
 type Status = Pick<RunStatus, "result" | "ended">;
 
 function adviceOf(
@@ -46,6 +47,8 @@ export function hintFor(
     return `Python lacks \`${advice.module}\`. Add the package that provides it to your requirements or to \`setup\`.`;
   if (advice?.kind === "host" && advice.hosts.length === 0)
     return "The task may not reach the Internet. Add the host that it needs to `network`.";
+  if (advice?.kind === "file")
+    return "The task did not find a file or a program. Check its name. A file that git ignores is uploaded only if you add it by itself.";
   if (advice?.kind !== "unreachable-host") return undefined;
   return advice.isPrivate
     ? `${advice.host} has a private address at this provider. Ask the provider to open it.`
@@ -98,6 +101,8 @@ export function remedyFor(
       apply: (draft) => withSetupLine(draft, `pip install ${requirement}`),
     };
   }
+  if (advice?.kind === "login")
+    return { label: `Add ${advice.variable}`, apply: (draft) => withSecretNames(draft, [advice.variable]) };
   if (advice?.kind !== "host" || advice.hosts.length === 0) return undefined;
   return {
     label: `Allow ${advice.host === "*" ? "all hosts" : advice.hosts.join(", ")}`,

@@ -47,6 +47,8 @@ export interface Sweep {
   /** The best run's value of `metric`, or the sweep's sort key if the list is sorted by another metric. */
   readonly value: number | undefined;
   readonly best: TrialValues | undefined;
+  /** True if all trials with a value have the same one, so that none is the best. */
+  readonly isTied: boolean;
   readonly diverged: number;
 }
 
@@ -104,10 +106,10 @@ export function summarizeSweep(
       value: lastMetricValue(entries.get(idOf(one.run)), metric),
     }));
     const ordered = [...new Set([...valued.map(({ run }) => run), ...runs])];
-    const result = { metric, value: valued[0]?.value, best: undefined, diverged: 0 };
+    const result = { metric, value: valued[0]?.value, best: undefined, isTied: false, diverged: 0 };
     return { id, name, hasRoles: true, trials: valued, runs: ordered, cost, ...result };
   }
-  const { metric, ranked, best } = rankTrials(trials);
+  const { metric, ranked, best, isTied } = rankTrials(trials);
   const diverged = ranked.filter(({ isDiverged }) => isDiverged).length;
   return {
     id,
@@ -117,8 +119,9 @@ export function summarizeSweep(
     runs: [...new Set([...ranked.map(({ run }) => run), ...runs])],
     cost,
     metric,
-    value: best?.value,
+    value: (isTied ? ranked[0] : best)?.value,
     best: best?.values,
+    isTied,
     diverged,
   };
 }
@@ -164,7 +167,7 @@ export function runListRowsOf(
           sweep:
             metric === undefined || metric === sweep.metric
               ? sweep
-              : { ...sweep, metric, value: key, best: undefined },
+              : { ...sweep, metric, value: key, best: undefined, isTied: false },
         },
         ...(opened.has(id) ? trials.map((run) => ({ run, isTrial: true as const })) : []),
       ];

@@ -144,7 +144,7 @@ function OpenInForm({ run, cause }: { run: RunOverview; cause: string | undefine
 
 /** Summarizes a sweep or a task with roles in one row. `entry` holds the details of its best run, or of its lead. */
 export function SweepRow({
-  sweep: { id, name, hasRoles, runs, cost, metric, value, best, diverged },
+  sweep: { id, name, hasRoles, runs, cost, metric, value, best, isTied, diverged },
   entry,
   reader,
   isOpen,
@@ -175,6 +175,7 @@ export function SweepRow({
       <div className={styles.state}>
         <Badge tone={running > 0 ? "info" : tone}>{running > 0 ? `${running} running` : title}</Badge>
         {best && <small>Best: {describeTrial(best)}</small>}
+        {isTied && <small>No best: all have the same {metric}</small>}
         {diverged > 0 && <small>{diverged} diverged</small>}
       </div>
       <div className={styles.machine}>

@@ -14,14 +14,7 @@ import { useNodes, usePaymentToken } from "../market/market-queries.ts";
 import { useNetwork } from "../network/network-provider.tsx";
 import { formatRoundedUp, listRatesOf } from "./amounts.ts";
 import { BackupForecast } from "./forecast.tsx";
-import {
-  allowHosts,
-  goTo,
-  type Remedy,
-  remediesOfError,
-  remediesOfWarning,
-  usableRemedies,
-} from "./remedies.ts";
+import { goTo, type Remedy, remediesOfError, remediesOfWarning, usableRemedies } from "./remedies.ts";
 import { Strangers } from "./strangers.tsx";
 import type { DraftEditorProps } from "./use-draft.ts";
 import type { Plan } from "./use-plan.ts";
@@ -56,14 +49,10 @@ const textOf = ({ parts, message }: TaskWarning): string => wordForApp(parts ?? 
 export function warningsOfPlan(plan: Plan, draft: Draft): PlanWarning[] {
   const { task, controller, error } = plan;
   if (task === undefined || error !== null) return [];
-  const { missingNetwork: missing } = task;
   return [
-    ...(missing
-      ? [{ message: `\`${missing.sign}\` needs the Internet.`, remedies: [allowHosts(missing.add)] }]
-      : []),
     ...taskWarningsOf(plan)
       .filter((warning) => !isMereNote(warning, draft))
-      .map((warning) => ({ message: textOf(warning), remedies: remediesOfWarning(warning, draft) })),
+      .map((warning) => ({ message: textOf(warning), remedies: remediesOfWarning(warning) })),
     ...(controller?.advice ?? []).map(({ about, message, wantedGas }) => ({
       message,
       wantedGas,

@@ -7,15 +7,7 @@ import { isDekuperError } from "@dekuper/protocol";
 import type { Message, SettingName } from "@dekuper/protocol/internal";
 import { withoutFile } from "../draft/add-files.ts";
 import { type Draft, sourceOf, TASK_FILE } from "../draft/draft.ts";
-import {
-  commandOf,
-  fieldOf,
-  gpuOf,
-  isFormEditable,
-  withFields,
-  withGpu,
-  withListItems,
-} from "../draft/edit.ts";
+import { gpuOf, isFormEditable, withFields, withGpu, withListItems } from "../draft/edit.ts";
 import { fieldErrorsOf } from "../draft/fields.ts";
 import { withSecretNames } from "../draft/secrets.ts";
 import { withoutSource } from "../draft/sources.ts";
@@ -61,7 +53,7 @@ const USE_ONE_GPU: Remedy = {
 
 const USE_ONE_WORKER: Remedy = {
   label: "Use 1 worker",
-  change: (draft) => withFields(draft, { workers: undefined }),
+  change: (draft) => withFields(draft, { workers: undefined, providers: undefined }),
 };
 
 function remediesOfMessage(message: Message = ""): Remedy[] {
@@ -90,29 +82,16 @@ export function usableRemedies(remedies: readonly Remedy[], draft: Draft): Remed
   return [...new Map(usable.map((one) => [one.label, one])).values()];
 }
 
-export function remediesOfWarning({ kind, parts, path }: TaskWarning, draft: Draft): Remedy[] {
+export function remediesOfWarning({ kind, parts, path }: TaskWarning): Remedy[] {
   if (kind === UNUSED_FILE && path !== undefined) return remediesOfUnusedFile(path);
   switch (kind) {
-    case "network-closed":
-      return [allowHosts(["*"])];
-    case "no-launcher":
-      return [gpuOf(draft).count > 1 ? USE_ONE_GPU : USE_ONE_WORKER, goTo("command")];
-    case "no-set-e":
-      return typeof fieldOf(draft, "command") === "string"
-        ? [
-            {
-              label: "Stop at the first failure",
-              change: (now) => withFields(now, { command: `set -e\n${commandOf(now)}` }),
-            },
-          ]
-        : [goTo("command")];
-    case "path-missing":
+    case "idle-gpus":
+      return [USE_ONE_GPU, goTo("command")];
+    case "separate-models":
+      return [USE_ONE_WORKER, goTo("command")];
     case "sweep-not-read":
-    case "list-is-one-command":
-      return [goTo("command")];
-    case "excluded-path-named":
-    case "path-outside":
-    case "unlisted-imports":
+      return [goTo("command"), goTo("sweep")];
+    case "cpu-only-packages":
       return [{ label: "Go to the files", control: "files" }];
     // No setting changes these.
     case "not-isolated":

@@ -41,33 +41,28 @@ it("the form, from a first visit to a first run", async (t) => {
     await looksRight(page, "new-run", { isThorough: true, inView });
   });
 
-  await t.test(
-    "warns of idle GPUs, separate models, a mistyped script, a setup that is no command, and an unread variable",
-    async () => {
-      await unfold(page);
-      for (const [change, warning] of [
-        [() => field(page, "GPUs per worker").fill("8"), "it uses 1 of its 8 GPUs"],
-        [() => setTaskFields(page, { workers: 2 }), "the 2 workers do not train together"],
-        [() => setTaskFields(page, { providers: 2 }), "the 2 providers train separate models"],
-        [() => field(page, "Command").fill("python3 trian.py"), "trian.py is not among the files"],
-        [() => setTaskFields(page, { setup: "transformers" }), "pip install transformers"],
-        [() => field(page, "Sweep").fill("RATE=1,2"), "no uploaded file reads it"],
-      ] as const) {
-        await change();
-        await panelOf(page).getByText(warning).waitFor();
-      }
-      await looksRight(page, "slips", { inView: page.getByText(/^At most/) });
-      await page.setViewportSize({ width: 390, height: 844 });
-      await field(page, "Sweep").scrollIntoViewIfNeeded();
-      await button(page, /^\d warnings$/).click();
-      const top = (await panelOf(page).getByText("transformers is no command").boundingBox())?.y ?? -1;
-      assert.ok(top > 0 && top < 844, `${top}`);
-      await page.setViewportSize({ width: 1280, height: 844 });
-      await button(page, "Start over").click();
-      await button(page, "Discard my changes").click();
-      await shows(page, "python3 train.py");
-    },
-  );
+  await t.test("names idle GPUs, separate models and an unread variable", async () => {
+    await unfold(page);
+    for (const [change, warning] of [
+      [() => field(page, "GPUs per worker").fill("8"), "it uses 1 of its 8 GPUs"],
+      [() => setTaskFields(page, { workers: 2 }), "the 2 workers do not train together"],
+      [() => setTaskFields(page, { providers: 2 }), "the 2 providers train separate models"],
+      [() => field(page, "Sweep").fill("RATE=1,2"), "no uploaded file reads it"],
+    ] as const) {
+      await change();
+      await panelOf(page).getByText(warning).waitFor();
+    }
+    await looksRight(page, "slips", { inView: page.getByText(/^At most/) });
+    await page.setViewportSize({ width: 390, height: 844 });
+    await field(page, "Sweep").scrollIntoViewIfNeeded();
+    await button(page, /^\d warnings$/).click();
+    const top = (await panelOf(page).getByText("no uploaded file reads it").boundingBox())?.y ?? -1;
+    assert.ok(top > 0 && top < 844, `${top}`);
+    await page.setViewportSize({ width: 1280, height: 844 });
+    await button(page, "Start over").click();
+    await button(page, "Discard my changes").click();
+    await shows(page, "python3 train.py");
+  });
 
   await t.test("offers more money or a shorter run for a small budget", async () => {
     await field(page, "Budget").fill("0.1");

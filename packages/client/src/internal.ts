@@ -278,7 +278,6 @@ export { recordVolumeRemoval } from "./run/volume-records.ts";
 export { describeAwaited, describeExpectedCapacity, describeWait, isPreempted } from "./run/waiting.ts";
 export { withoutInstaller, withRebuild } from "./task/command/installer.ts";
 export { interpreterPrefixFor } from "./task/command/interpreter.ts";
-export { describeMissingNetwork, networkMessage } from "./task/command/missing-network.ts";
 export { SCRIPT_EXTENSION } from "./task/command/script-search.ts";
 export { SLURM_EXTENSION } from "./task/command/slurm-detection.ts";
 export { type CheckedData, checkData, type DataOptions } from "./task/dataset/check.ts";

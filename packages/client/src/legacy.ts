@@ -167,11 +167,6 @@ export { recordText } from "./run/record-format.ts";
 export { type RunSpending, type Spending, spendingCsv, spendingOf } from "./run/spending.ts";
 export { interpreterPrefixFor as scriptStarter } from "./task/command/interpreter.ts";
 export { choosePythonLauncher as pythonStarter } from "./task/command/launcher.ts";
-export {
-  describeMissingNetwork as networkWords,
-  type MissingNetwork,
-  missingNetworkOf,
-} from "./task/command/missing-network.ts";
 export { SCRIPT_EXTENSION as SCRIPT } from "./task/command/script-search.ts";
 export { hasSecretName, isSecret, tokensIn } from "./task/env/is-secret.ts";
 export type { EnvFiles } from "./task/env/task-variables.ts";

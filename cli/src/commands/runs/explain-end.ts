@@ -1,7 +1,7 @@
 /** Gathers what `run`, `attach`, `show` and `stop` say about a run that has ended: its error, the cause, and what to do next. */
 import { existsSync, realpathSync } from "node:fs";
 import { relative } from "node:path";
-import type { EndKind, RunOverview, TaskWarning } from "@dekuper/client";
+import type { EndKind, RunOverview } from "@dekuper/client";
 import {
   findPackageRemedy,
   findRunThatWrote,
@@ -40,7 +40,6 @@ interface End {
   readonly canResume: boolean;
   /** The command that started the run, if this process did. */
   readonly again?: string | undefined;
-  readonly warnings?: readonly TaskWarning[] | undefined;
 }
 
 export async function explainEnd(context: CommandContext, run: RunOverview, end: End): Promise<Explanation> {
@@ -66,8 +65,6 @@ export async function explainEnd(context: CommandContext, run: RunOverview, end:
     shell: context.env,
     advice: await reader.advice(kind, { isLocalOnly: true }),
     error: lastError,
-    // A resumed run has got past its start before, so its save is the likelier cause.
-    warnings: kind === "failed" && record.resumes === undefined ? end.warnings : undefined,
     incidents: kind === "failed" || kind === "succeeded" ? (record.end?.incidents ?? []) : [],
   });
   const resumeRemedy =

@@ -98,7 +98,7 @@ export async function followToEnd(
   const { error, advice, steps } = await explainEnd(
     context,
     { ...run, record },
-    { kind: end.kind, canResume, again, warnings: handle.admission.task?.warnings },
+    { kind: end.kind, canResume, again },
   );
   const rotations = await rotationWarningsOf(session.dekuper.account, run);
   context.progress.clear();

@@ -140,7 +140,7 @@ async function resolveNotebookTask(
   if (saved?.isEdited) return { path: NOTEBOOK_TASK_FILE, file: saved.file };
   const here = process.cwd();
   const { root, ...place } = projectAt(here);
-  const { file: made, unseenProgram } = await inferTask({
+  const { file: made } = await inferTask({
     ...place,
     command: NOTEBOOK_TASK.command.split(" "),
     name: "notebook",
@@ -160,7 +160,7 @@ async function resolveNotebookTask(
   return {
     path: NOTEBOOK_TASK_FILE,
     file,
-    inference: { root, unseenProgram },
+    inference: { root },
     ...(text !== saved?.text && { text, isNew: saved === undefined }),
   };
 }

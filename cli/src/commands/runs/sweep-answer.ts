@@ -45,8 +45,7 @@ export function reportSweep(
   token: Token,
   failure?: TrialFailure,
 ): CommandResult {
-  const { metric, direction, metrics, ranked, best } = rankTrials(trials, wanted);
-  const names = Object.keys(trials[0]?.values ?? {});
+  const { metric, direction, metrics, ranked, best, isTied } = rankTrials(trials, wanted);
   const cost = trials.reduce((sum, trial) => sum + trial.cost, 0n);
   const json = ranked.map(({ figures: _, value, ...trial }) => ({
     ...trial,
@@ -57,6 +56,7 @@ export function reportSweep(
       metric: metric || null,
       direction: direction ?? null,
       best: best ? json[0] : null,
+      isTied,
       trials: json,
       cost,
       advice: failure?.advice ?? null,
@@ -104,6 +104,10 @@ export function reportSweep(
         );
         return out.next(...cure);
       }
+      if (isTied) {
+        out.warningParagraph(describeTie(metric, ranked));
+        return out.next(...cure);
+      }
       const again = (goal: string): string => `dekuper attach ${sweep} --metric ${shellQuote(goal)}`;
       if (direction === undefined && metric !== "") {
         out.warningParagraph(`Dekuper does not know whether a higher ${metric} is better.`);
@@ -115,12 +119,6 @@ export function reportSweep(
         );
         return out.next(again("NAME"), ...cure);
       }
-      if (ranked.length > 1 && ranked.every(({ value }) => value === best.value) && sound.length > 1) {
-        out.warningParagraph(
-          `All trials have the same ${metric}. Check that the script uses ${names.join(" and ")}.`,
-        );
-        return out.next(...cure);
-      }
       const which = direction === "max" ? "highest" : "lowest";
       out.paragraph(
         `${out.bold(describeTrial(best.values))} has the ${which} ${metric}. Its result: ${displayPath(best.folder)}`,
@@ -128,6 +126,11 @@ export function reportSweep(
       out.next(`dekuper show ${best.name}`, ...cure);
     },
   };
+}
+
+export function describeTie(metric: string, trials: readonly Pick<TrialResult, "values">[]): string {
+  const names = Object.keys(trials[0]?.values ?? {}).join(" and ");
+  return `No trial is the best: all have the same ${metric}. Check that the script uses ${names}.`;
 }
 
 interface TrialRow extends Pick<TrialResult, "name" | "values" | "cost"> {

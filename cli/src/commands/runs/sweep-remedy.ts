@@ -1,5 +1,5 @@
 /** Decides what `next:` says after a sweep in which trials have failed. */
-import type { RunOverview, TaskWarning } from "@dekuper/client";
+import type { RunOverview } from "@dekuper/client";
 import { hasSavedWork } from "@dekuper/client/internal";
 import type { CommandContext } from "../../context/context.ts";
 import { type Explanation, explainEnd } from "./explain-end.ts";
@@ -12,9 +12,9 @@ export interface TrialFailure extends Explanation {
 export async function explainFailedTrial(
   context: CommandContext,
   run: RunOverview,
-  { again, warnings }: { again?: string | undefined; warnings?: readonly TaskWarning[] | undefined } = {},
+  again?: string,
 ): Promise<TrialFailure> {
   const { name, end, record } = run;
   const canResume = record !== undefined && (await hasSavedWork((await context.dekuper()).account, record));
-  return { ...(await explainEnd(context, run, { kind: end?.kind, canResume, again, warnings })), name };
+  return { ...(await explainEnd(context, run, { kind: end?.kind, canResume, again })), name };
 }

@@ -3,7 +3,7 @@ import { formatMoney } from "../../output/format.ts";
 import { type GroupHandler, groupName, runsOfGroup } from "../../runs/find-group.ts";
 import { describeActiveRun, displayPath, unambiguousRunName } from "../../runs/find-run.ts";
 import { formatRunState, printConditions, runJson } from "../../runs/run-view.ts";
-import { printTrialTable } from "./sweep-answer.ts";
+import { describeTie, printTrialTable } from "./sweep-answer.ts";
 import { explainFailedTrial } from "./sweep-remedy.ts";
 
 /** Each trial that has not been downloaded costs requests to its provider. */
@@ -32,7 +32,7 @@ export const showGroup: GroupHandler<{ metric?: string[] }> = async (
   const trials: Awaited<ReturnType<typeof read>>[] = [];
   for (let at = 0; at < group.members.length; at += MAX_READ_AT_ONCE)
     trials.push(...(await Promise.all(group.members.slice(at, at + MAX_READ_AT_ONCE).map(read))));
-  const { metric, direction, ranked, best } = rankTrials(trials, goal);
+  const { metric, direction, ranked, best, isTied } = rankTrials(trials, goal);
   const unfinished = trials.find(({ run }) => run.end !== undefined && run.end.kind !== "succeeded");
   // Advice is optional, and must not hide the table.
   const failure =
@@ -58,6 +58,7 @@ export const showGroup: GroupHandler<{ metric?: string[] }> = async (
       metric: metric || null,
       direction: direction ?? null,
       best: (best && json[ranked.indexOf(best)]) ?? null,
+      isTied,
       trials: json,
       outdated: group.outdated.map(runJson),
       advice: failure?.advice ?? null,
@@ -76,6 +77,7 @@ export const showGroup: GroupHandler<{ metric?: string[] }> = async (
         out.paragraph(
           `${out.bold(describeTrial(best.values))} has the ${direction === "max" ? "highest" : "lowest"} ${metric}${group.isActive ? " so far" : ""}.${folder ? ` Its result: ${displayPath(folder)}` : ""}`,
         );
+      if (isTied && !group.isActive) out.warningParagraph(describeTie(metric, ranked));
       for (const run of runsOfGroup(group)) if (run.isActive) printConditions(out, run, run.name);
       if (group.outdated.length > 0) out.warningParagraph("\nStill running with earlier code or data:");
       for (const run of group.outdated) out.paragraph(describeActiveRun(session, run));

@@ -175,10 +175,8 @@ export async function followTrials(
   // The advice for a trial that has saved its work has `--resume`, which suits the others too.
   const unfinished = own.flatMap((run, at) => (run && ends[at]?.endKind !== "succeeded" ? run : []));
   const failed = unfinished.find(({ record }) => record?.saved?.hasCheckpoint) ?? unfinished[0];
-  const { warnings } = runs[own.indexOf(failed)]?.admission.task ?? {};
   // Advice is optional, and must not hide results that have been paid for.
-  const failure =
-    failed && (await explainFailedTrial(context, failed, { again, warnings }).catch(() => undefined));
+  const failure = failed && (await explainFailedTrial(context, failed, again).catch(() => undefined));
   return reportSweep([...names].join(" "), results, metric, told ?? {}, token, failure);
 }
 

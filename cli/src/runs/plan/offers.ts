@@ -85,7 +85,6 @@ export function offersJson(found: Proposal): Record<string, unknown> {
     volumes: task.project?.named.map(({ name, newest }) => ({ name, newest: newest ?? null })) ?? [],
     keep: task.spec.keep ?? null,
     unusedPackageFiles: task.unusedPackageFiles ?? [],
-    missingNetwork: task.missingNetwork ?? null,
     offers: offers.map(({ hasQueue: _, ...offer }) => ({ ...offer, ...estimateCostAtRate(offer, found) })),
     declined: declined.map(({ parts: _parts, limit: _limit, ...offer }) => offer),
     balance: account.free,

@@ -14,7 +14,6 @@ import {
   estimateCopy,
   type FoundOffer,
   type InputSummary,
-  networkMessage,
   type ProviderTrackRecord,
   UNAPPROVED_ACCESS,
   warningsOf,
@@ -100,12 +99,9 @@ export function balanceWarning(found: Proposal): string | undefined {
 /** The kinds of task warning that tell of no danger. */
 const NOTE_KINDS: readonly string[] = [
   "raised-price",
-  "package-uploaded",
-  "slurm-note",
   "project-note",
   "wider-choice",
   "hub-endpoint-skipped",
-  "python-replaced",
   "slow-files",
 ];
 
@@ -148,7 +144,6 @@ export function proposalMessages(
     messages.flatMap((message) => (message === undefined ? [] : renderForCaller(caller, message)));
   return {
     warnings: render([
-      task.missingNetwork && networkMessage(task.missingNetwork),
       ...select(false),
       unreachableProviderWarning(task),
       balanceWarning(found),

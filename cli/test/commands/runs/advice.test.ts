@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { diagnose, findPackageRemedy, lastErrorIn, networkMessage } from "@dekuper/client/internal";
+import { diagnose, findPackageRemedy, lastErrorIn } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import {
   inTaskFile,
@@ -31,9 +31,14 @@ const FILES = [
   "wandb/run.log",
   "go.sh",
   "../corpus.txt",
+  "../libs/labkit/__init__.py",
 ];
 const root = join(
-  scratchFolder(Object.fromEntries(FILES.map((path) => [join("project", path), ""]))),
+  scratchFolder({
+    ...Object.fromEntries(FILES.map((path) => [join("project", path), ""])),
+    "project/fit.py": 'concat(glob("data/*.csv"))',
+    "project/log.py": 'batch["data"]\nlog(dir="wandb")',
+  }),
   "project",
 );
 
@@ -317,21 +322,22 @@ HTTPError: 403 Forbidden`;
     assert.equal(await advice("succeeded", "No module named 'a'"), undefined);
   });
 
-  it("falls back on the plan's fixes, and prefers its folder to one file", async () => {
-    const warning = (name: "env" | "inputs", value: string, step?: string) => ({
-      kind: "",
-      message: "",
-      fix: { missing: value, step, settings: [{ name, value }] },
-    });
-    const warnings = [warning("env", "SEED"), warning("inputs", "data")];
-    assert.match(
-      `${await advice("failed", "TypeError: x", { warnings })}`,
-      /^Likely.*--env SEED.*--input data`$/,
+  it("blames an excluded folder that the failing script names, if the error names no path", async () => {
+    const failing = (script: string) =>
+      `Traceback (most recent call last):\n  File "/input/${script}", line 2, in <module>\nValueError: No objects to concatenate`;
+    assert.equal(
+      await advice("failed", failing("fit.py")),
+      "Likely, but not certain: data was excluded from the upload. give `--input data`",
     );
-    assert.match(`${await advice("failed", "No module named 'timm'", { warnings })}`, /^Python lacks timm/);
+    assert.equal(await advice("failed", failing("log.py")), undefined);
+    assert.equal(await advice("failed", failing("fit.py"), { again: "dekuper run --input data" }), undefined);
+  });
+
+  it("uploads a module that the shell's PYTHONPATH finds outside the project", async () => {
+    const shell = { PYTHONPATH: join(root, "../libs") };
     assert.match(
-      `${await advice("failed", "cat: ../corpus.txt: No such file", { warnings: [warning("inputs", "..", "rename it")] })}`,
-      /outside the project\. rename it, and give `--input \.\.`$/,
+      `${await advice("failed", "ModuleNotFoundError: No module named 'labkit'", { shell })}`,
+      /outside the project\..*--input \S+\/libs\/labkit.*--env PYTHONPATH=\/input/,
     );
   });
 
@@ -381,9 +387,9 @@ describe("a message that names a field", () => {
       ],
       [msg`Write ${setting("cpu", "`cpu: 16`", ["16"])}.`, "Write `--cpu 16`.", "Write `cpu=16`."],
       [
-        networkMessage({ place: "a.py", sign: "x", add: ["wandb", "*.a.org"] }),
-        "a.py: `x` needs the Internet. Add `--allow-host wandb --allow-host '*.a.org'`.",
-        'a.py: `x` needs the Internet. Add `allow_host=["wandb", "*.a.org"]`.',
+        msg`Add ${setting("network", "them to `network`", ["wandb", "*.a.org"])}.`,
+        "Add `--allow-host wandb --allow-host '*.a.org'`.",
+        'Add `allow_host=["wandb", "*.a.org"]`.',
       ],
     ] as const)
       assert.deepEqual(

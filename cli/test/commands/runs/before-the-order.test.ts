@@ -37,20 +37,16 @@ describe("before the hire", () => {
     );
   });
 
-  it("warns of a block without `set -e` in the plan, in a sweep, and next to JSON", async () => {
-    const file = await market.task("block", "false\necho finished\n");
-    assert.match((await market.run(["plan", file])).stdout, /^command +false\n +echo finished$.*set -e/ms);
+  it("prints a plan's warnings once next to JSON, also for a sweep", async () => {
+    await market.write("job.sub.sh", "#SBATCH -t 5\necho $lr");
+    const file = await market.task("block", "sh job.sub.sh\necho finished\n", { inputs: "job.sub.sh" });
     for (const args of [["plan"], ["run"], ["run", "--sweep", "lr=1"]]) {
       const { stderr, json } = await market.run([...args, file, "--json"]);
-      assert.equal(
-        stderr.match(/^command +false\n +echo finished\nimage .*\ntrust .*\nwarning: .*set -e/gm)?.length,
-        1,
-        stderr,
-      );
-      assert.equal(json<Told>().command, "false\necho finished");
+      assert.equal(stderr.match(/^warning: job\.sub\.sh is written for Slurm/gm)?.length, 1, stderr);
+      assert.equal(json<Told>().command, "sh job.sub.sh\necho finished");
       assert.deepEqual(
         json<Told>().warnings.map(({ kind }) => kind),
-        ["no-set-e", ...(args.includes("--sweep") ? ["sweep-not-read"] : [])],
+        ["slurm-script"],
       );
     }
   });
@@ -71,19 +67,24 @@ describe("before the hire", () => {
   });
 
   it("counts all trials of a sweep", async () => {
-    const file = await market.task("trial", "true", lasting("15h"));
+    const file = await market.task("trial", "echo $lr", lasting("15h"));
     assert.equal((await market.run(["plan", file, "--json"])).json<Told>().shortfall, null);
     const { stderr } = await market.run(["run", file, "--sweep", "lr=1,2"]);
     assert.match(stderr, /^warning: Your balance ends before the 2 trials do\. Add 0\.5\d dUSD/m);
   });
 
-  it("prices a whole sweep in a dry run, and says that its values are only variables", async () => {
-    const file = await market.task("dry", "true", lasting("110m"));
+  it("prices a whole sweep in a dry run", async () => {
+    const file = await market.task("dry", "echo $lr", lasting("110m"));
     const { stdout } = await market.run(["run", file, "--sweep", "lr=1,2,3", "--dry-run"]);
-    assert.match(
-      stdout,
-      /gets lr only in its environment.*All 3 trials cost 0\.30 dUSD at most.*--sweep lr=1,2,3$/ms,
-    );
+    assert.match(stdout, /All 3 trials cost 0\.30 dUSD at most.*--sweep lr=1,2,3$/ms);
+  });
+
+  it("refuses a sweep over a value that nothing reads, even with --yes", async () => {
+    await market.write("noise.sh", "echo step 1 loss 0.$$");
+    const { code, stderr } = await market.run(["run", "noise.sh", "--sweep", "LR=1,2", "--yes"]);
+    assert.notEqual(code, 0);
+    assert.match(stderr.replace(/\s+/g, " "), /gets LR only in its environment.*--allow sweep-not-read/);
+    assert.doesNotMatch((await market.run(["list", "--json"])).stdout, /noise/);
   });
 
   it("passes a swept value to a script's flag, and names no winner of a tie", async () => {
@@ -93,33 +94,37 @@ describe("before the hire", () => {
     assert.match(await readFile("fit-sweep/fit-2/log", "utf8"), /^--lr=2 \$HOME$/m);
     assert.doesNotMatch(stderr, /only in its environment/);
     assert.match(stderr, /All 2 trials cost/);
-    assert.match(stdout, /All trials have the same loss/);
+    assert.match(stdout, /No trial is the best: all have the same loss/);
+    for (const command of ["show", "attach"])
+      assert.partialDeepStrictEqual((await market.run([command, "fit", "--json"])).json(), {
+        best: null,
+        isTied: true,
+      });
   });
 
-  it("repeats the plan's remedy after a failure of unknown cause", async () => {
-    await market.write("seeded.sh", 'test -n "$EXP_SEED"');
-    const { stdout } = await market.run(["run", "seeded.sh"], { EXP_SEED: "1" });
-    assert.match(stdout, /Likely.*dekuper run seeded\.sh --env EXP_SEED$/ms);
+  it("launches a script that reads a variable of this shell only once that is passed", async () => {
+    await market.write("seeded.sh", `echo seed \${EXP_SEED:-0}`);
+    const run = (...flags: string[]) => market.run(["run", "seeded.sh", ...flags], { EXP_SEED: "7" });
+    assert.match((await run()).stderr.replace(/\s+/g, " "), /`--env EXP_SEED`.*--allow env-not-passed/);
+    assert.match((await run("--env", "EXP_SEED")).stdout, /^seed 7$/m);
   });
 
   it("gives a mended sweep a fresh folder, and continues it there", async () => {
     const sweep = () => market.run(["run", "mend.sh", "--sweep", "lr=1"]);
-    await market.write("mend.sh", "exit 3");
+    await market.write("mend.sh", "exit 3$lr");
     await sweep();
-    await market.write("mend.sh", "echo mended");
+    await market.write("mend.sh", "echo mended $lr");
     assert.match((await sweep()).stderr, /mend-sweep-2/);
     assert.match(await readFile("mend-sweep-2/mend-1/log", "utf8"), /mended/);
     assert.doesNotMatch((await sweep()).stderr, /mend-sweep-3|dUSD|error/);
   });
 
-  it("warns of a script that is not uploaded, and says afterwards how to get a missing module", async () => {
+  it("says afterwards how to get a script that is not uploaded, or a missing module", async () => {
     await market.write("lost.py", "");
-    const file = await market.task(
-      "lost",
-      `echo lost.py "ModuleNotFoundError: No module named 'timm'"; false`,
-    );
-    const { stdout, stderr } = await market.run(["run", file]);
-    assert.match(stderr, /your lost\.py is not uploaded/);
+    const unsent = await market.run(["run", await market.task("unsent", "sh lost.py")]);
+    assert.match(unsent.stdout, /^next: dekuper run \S+ --input lost\.py$/m);
+    const file = await market.task("lost", `echo "ModuleNotFoundError: No module named 'timm'"; false`);
+    const { stdout } = await market.run(["run", file]);
     assert.match(stdout, /^cause +Python lacks timm\./m);
     assert.match(stdout, /^next: dekuper run \S+ --with timm$/m);
     const shown = await market.run(["show", "lost", "--json"]);

@@ -176,24 +176,6 @@ it("a run's copy of its files stays while it is active, and then while the newer
   assert.deepEqual([...fileSetsToRetain(drafts, 120)].sort(), ["0x1", "0x2", "0x3", "0x5"]);
 });
 
-it("warns of a closed network if a program's downloads cannot be seen, until all hosts are allowed", async () => {
-  const project = await withFiles(EXAMPLES.Script, inFolder({ "a.py": "" }));
-  const warningsWith = async (fields: Record<string, unknown>): Promise<string> => {
-    const { warnings = [] } = await inApp(await withInferredSettings(withFields(project, fields)));
-    return warnings.find(({ kind }) => kind === "network-closed")?.message ?? "";
-  };
-  assert.match(
-    await warningsWith({ command: "mytool --model a" }),
-    /`mytool` downloads, and the network is closed\.$/,
-  );
-  assert.match(
-    await warningsWith({ command: "mytool --model a", network: "example.org" }),
-    /except for the listed/,
-  );
-  assert.equal(await warningsWith({ command: "mytool --model a", network: "*" }), "");
-  assert.equal(await warningsWith({ command: "python3 a.py" }), "");
-});
-
 it("the form lists the settings that have no control, without the values of variables and webhooks", () => {
   const fields = {
     cache: false,

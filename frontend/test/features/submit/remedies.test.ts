@@ -13,7 +13,6 @@ import { inApp, picked, withFiles } from "../../drafts.ts";
 
 const FLAG = /(^|[\s`(])--[a-z]/;
 const { Script } = EXAMPLES;
-const withCode = (code: string): Promise<Draft> => withFiles(Script, picked({ "fit.py": code }));
 
 /** Returns a draft's warnings as they are after a reload. */
 async function warningsOf(draft: Draft) {
@@ -21,42 +20,34 @@ async function warningsOf(draft: Draft) {
   const stored = {
     ...rest,
     inferred: inferred && JSON.parse(JSON.stringify(inferred)),
-    secrets: { WANDB_API_KEY: "a-long-secret" },
   };
   return (await inApp(stored)).warnings ?? [];
 }
 
 for (const [kind, label, make] of [
-  ["login-missing", "Add WANDB_API_KEY", () => withCode("import wandb\nwandb.init()")],
-  ["no-launcher", "Use 1 GPU", () => withGpu(Script, { count: 8, model: "" })],
-  [
-    "no-set-e",
-    "Stop at the first failure",
-    () => withFields(Script, { command: "python3 train.py\nsleep 9" }),
-  ],
+  ["idle-gpus", "Use 1 GPU", () => withGpu(Script, { count: 8, model: "" })],
+  ["separate-models", "Use 1 worker", () => withFields(Script, { workers: 2, providers: 2 })],
   ["unused-file", "Leave it out", () => withFiles(Script, picked({ "a.csv": "" }))],
-  ["unlisted-imports", "Go to the files", () => withCode("import mystery")],
 ] as const)
   it(`the warning ${kind} names no flag, and has the button "${label}"`, async () => {
     const draft = await make();
     const find = async (one: Draft) => (await warningsOf(one)).find((warning) => warning.kind === kind);
     const warning = (await find(draft)) ?? assert.fail("no warning");
     assert.doesNotMatch(wordForApp(warning.parts ?? warning.message), FLAG);
-    const remedy =
-      remediesOfWarning(warning, draft).find((one) => one.label === label) ?? assert.fail("no button");
+    const remedy = remediesOfWarning(warning).find((one) => one.label === label) ?? assert.fail("no button");
     if ("change" in remedy) assert.equal(await find(remedy.change(draft)), undefined);
   });
 
 it("a warning of any kind gets a button for each value that it suggests", () => {
   const parts = msg`Use ${setting("memory", "`--memory 8Gi`", ["8Gi"])}.`;
   assert.equal(wordForApp(parts), "Use `memory: 8Gi`.");
-  const [remedy] = remediesOfWarning({ kind: "new", message: "", parts }, Script);
+  const [remedy] = remediesOfWarning({ kind: "new", message: "", parts });
   assert.ok(remedy && "change" in remedy);
   assert.equal(taskFileOf(remedy.change(Script)).resources.memory, "8Gi");
 });
 
 it("a price that is only explained gets no button", () =>
-  assert.deepEqual(remediesOfWarning({ kind: "raised-price", message: "" }, Script), []));
+  assert.deepEqual(remediesOfWarning({ kind: "raised-price", message: "" }), []));
 
 it("an error names no flag, and leads to its setting", async () => {
   for (const [label, load] of [

@@ -9,24 +9,9 @@ export interface TaskWarning {
   readonly message: string;
   /** @internal The structured form of `message`, if it mentions a setting. */
   readonly parts?: Message | undefined;
-  /** @internal The file that the warning expects to be missing. */
+  /** @internal The file or folder that the warning is about. */
   readonly path?: string | undefined;
-  /** @internal The paths that `message` lists as missing in a pod, which a lab's workstation may have after all. */
-  readonly outsidePaths?: readonly string[] | undefined;
-  /** @internal The change that `message` suggests, unless it could give away a secret or a login. */
-  readonly fix?: WarningFix | undefined;
 }
-
-export interface WarningFix {
-  /** The variables or paths that the pod will lack. */
-  readonly missing: string;
-  /** What the user must do by hand. */
-  readonly step?: string | undefined;
-  readonly settings: readonly { readonly name: "env" | "inputs"; readonly value: string }[];
-}
-
-export const withFix = (warning: TaskWarning, fix: WarningFix | undefined): TaskWarning =>
-  Object.defineProperty(warning, "fix", { value: fix });
 
 /** `parts` is not enumerable, so that programs which print or compare warnings see only `kind` and `message`. */
 export const taskWarning = (kind: string, parts: Message): TaskWarning =>
@@ -34,9 +19,6 @@ export const taskWarning = (kind: string, parts: Message): TaskWarning =>
 
 export const aboutPath = (path: string, warning: TaskWarning): TaskWarning =>
   Object.defineProperty(warning, "path", { value: path });
-
-export const aboutOutsidePaths = (paths: readonly string[], warning: TaskWarning): TaskWarning =>
-  Object.defineProperty(warning, "outsidePaths", { value: paths });
 
 /** Creates the error for an invalid field in a task file. */
 export function invalidFieldError(field: string, got: string, expected: string): DekuperError {

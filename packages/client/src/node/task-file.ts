@@ -23,8 +23,6 @@ import type { SpendingKey } from "../model/keys.ts";
 import { copyTargetOf } from "../task/client-settings.ts";
 import { missingGpuWarnings } from "../task/command/missing-gpu.ts";
 import { variablesOf } from "../task/env/task-variables.ts";
-import { excludedPathWarnings } from "../task/project/excluded-paths.ts";
-import { findMistakes } from "../task/project/mistakes.ts";
 import type { LabFolders } from "../task/project/shared/lab-folders.ts";
 import { sharedFoldersFor } from "../task/project/shared/plan.ts";
 import { canHaveStandIns } from "../task/project/stand-ins.ts";
@@ -38,7 +36,7 @@ import { chunkCache } from "./chunk-cache.ts";
 import { readEnvFiles } from "./env-files.ts";
 import { expiringLoginWarnings } from "./hub-login.ts";
 import { summariseInputs, walkLocalInputs } from "./inputs.ts";
-import { outsideProjectWarnings, readLayout } from "./outside/warnings.ts";
+import { environmentWarnings, readLayout } from "./outside/survey.ts";
 import { indexHostsOf } from "./package-index.ts";
 import { chooseProject, existingVolumes, type KnownProjects } from "./project-name.ts";
 import { checkOutputTarget } from "./results.ts";
@@ -195,25 +193,11 @@ export async function loadTask(from: {
       ...(inputs.warnings ?? []),
       ...(project?.warnings ?? []),
       ...(await missingGpuWarnings(read, inputs)),
-      ...(await findMistakes(read, inputs, (script) => existsSync(resolve(folder, script)), task.spec.env)),
-      ...(read.inferred
-        ? await excludedPathWarnings(String(read.command), inputs, localPathFormatter(read, folder))
-        : []),
+      ...(await environmentWarnings({ file: read, folder, inputs, spec: task.spec, env: from.env })),
     ];
-    const outside =
-      from.env &&
-      (await outsideProjectWarnings({
-        file: read,
-        folder,
-        inputs,
-        spec: task.spec,
-        env: from.env,
-        known,
-        layout,
-      }));
     return {
       ...(from.runs ? await locateVolumes(task, { ...from.runs, key, signal }) : task),
-      ...access.fieldsOf(task, [...known, ...(outside ?? [])]),
+      ...access.fieldsOf(task, known),
       inputFacts: summariseInputs(inputs),
       ...("resultFolders" in inputs && { resultFolders: inputs.resultFolders }),
       signInputs,
@@ -234,10 +218,4 @@ async function locateInRole(error: DekuperError, file: TaskFile, path: string): 
   } catch {
     return named; // a program may have built the task without a file
   }
-}
-
-/** Returns a function that converts a path below /input into a local path relative to the working directory. */
-function localPathFormatter({ inputs = [] }: TaskFile, folder: string): (path: string) => string {
-  const root = resolve(folder, inputs.find(({ to }) => to === "")?.from ?? ".");
-  return (path) => relative(".", resolve(root, path)) || ".";
 }

@@ -83,8 +83,8 @@ const EARLY_STOP_KINDS = ["time-limit", "stopped"];
 
 /**
  * Ranks trials by the last value of a metric, best first. Trials that were stopped early come after those that finished.
- * Failed and diverged trials come last and are never `best`. `wanted` uses the syntax of `goalOf`, and defaults to the
- * first metric with a known direction.
+ * Failed and diverged trials come last and are never `best`, and none is if the others all have the same value. `wanted`
+ * uses the syntax of `goalOf`, and defaults to the first metric with a known direction.
  */
 export function rankTrials<Trial extends TrialMetrics>(
   trials: readonly Trial[],
@@ -95,6 +95,8 @@ export function rankTrials<Trial extends TrialMetrics>(
   readonly metrics: readonly string[];
   readonly ranked: RankedTrial<Trial>[];
   readonly best: RankedTrial<Trial> | undefined;
+  /** True if several trials have a value, and it is the same for all. */
+  readonly isTied: boolean;
 } {
   const metrics = [...new Set(trials.flatMap(({ figures }) => [...figures.keys()]))];
   const swept = new Set(
@@ -116,8 +118,10 @@ export function rankTrials<Trial extends TrialMetrics>(
       isFailed: !["succeeded", ...EARLY_STOP_KINDS].includes(trial.endKind ?? "succeeded"),
     }))
     .sort((one, other) => tierOf(one) - tierOf(other) || costOf(one) - costOf(other));
-  const best = goal.direction && ranked.find((trial) => tierOf(trial) <= 1);
-  return { metric, direction: goal.direction, isHigherBetter, metrics, ranked, best };
+  const sound = ranked.filter((trial) => tierOf(trial) <= 1);
+  const isTied = sound.length > 1 && sound.every(({ value }) => value === sound[0]?.value);
+  const best = goal.direction === undefined || isTied ? undefined : sound[0];
+  return { metric, direction: goal.direction, isHigherBetter, metrics, ranked, best, isTied };
 }
 
 /** Returns true if the metric or a loss ends in NaN or infinity. A secondary loss that was never finite is ignored as unused. */

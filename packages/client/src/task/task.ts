@@ -54,13 +54,12 @@ import { requireDistinctPaths, requireNoOverlap, validateSpec } from "./checks.t
 import { type ClientSettings, readClientSettings } from "./client-settings.ts";
 import { installerVariablesFor, withInstaller, withPrelude } from "./command/installer.ts";
 import { scriptSetup } from "./command/interpreter.ts";
-import { missingLauncherWarnings } from "./command/launcher.ts";
-import { type MissingNetwork, missingNetworkOf } from "./command/missing-network.ts";
+import { launcherFindings } from "./command/launcher.ts";
 import { type FeatureWarning, olderSlurmWarnings } from "./command/older-slurm.ts";
-import { usesSlurm } from "./command/slurm-detection.ts";
+import { slurmHints, usesSlurm } from "./command/slurm-detection.ts";
 import { readCommandSources } from "./command/sources.ts";
 import { commandOf, restartCommandOf } from "./command/task-command.ts";
-import { commandWarnings } from "./command/warnings.ts";
+import { unreadSweepFindings } from "./command/unread-sweep.ts";
 import { maskingVariables } from "./env/inline-secrets.ts";
 import { type EnvFiles, reviewVariables, variablesOf } from "./env/task-variables.ts";
 import { cudaOfImage } from "./image-cuda.ts";
@@ -69,10 +68,10 @@ import { createInputTrees, type InputEncryptionOptions } from "./input-trees.ts"
 import type { InputLayout } from "./inputs/layout.ts";
 import { reviewForLightMarket } from "./light-market.ts";
 import { packageIndexHostsOf } from "./needed-hosts.ts";
-import { unsentPackageWarnings } from "./project/packages/unsent-packages.ts";
+import { carriedWarningsOf } from "./project/carried-warnings.ts";
 import { unusedPackageFilesOf } from "./project/packages/unused-files.ts";
 import type { LabFolders, SharedLink } from "./project/shared/lab-folders.ts";
-import { planSharedFolders, withoutSharedPaths } from "./project/shared/plan.ts";
+import { planSharedFolders } from "./project/shared/plan.ts";
 import { type LocalLayout, planStandIns } from "./project/stand-ins.ts";
 import { type LegacyWork, legacyWorkOf } from "./released-work.ts";
 import { requireNoRoles, roleOf } from "./roles.ts";
@@ -116,8 +115,6 @@ export interface PreparedTask extends ClientSettings {
   readonly budget?: bigint | undefined;
   /** How much time to pay for in advance, in seconds. Each order caps this at its own duration. */
   readonly prepaid: number;
-  /** Network access that the task seems to need but does not have. Undefined if it has all that it needs. */
-  readonly missingNetwork?: MissingNetwork | undefined;
   /** @internal Hosts of the package indexes that the task uses without naming them in `network`. */
   readonly indexHosts?: readonly string[] | undefined;
   /** @internal Set in a lab, whose founder opens private hosts and registries. */
@@ -274,11 +271,11 @@ export async function prepareTask(
     ...(file.shards === "own" && { ownShards: true }),
     ...(file.finalCheckpoint === "skip" && { skipsFinalCheckpoint: true }),
     ...(from.login === undefined ? {} : { login: from.login }),
-    ...(setup === undefined && standIns.lines.length === 0
+    ...(setup === undefined && standIns.length === 0
       ? {}
       : {
           setup: withPrelude(
-            standIns.lines,
+            standIns,
             withInstaller(scriptSetup(setup ?? ""), image, {
               variables: Object.keys(variables),
               debianMirror: network.debianMirror,
@@ -330,10 +327,6 @@ export async function prepareTask(
   return {
     ...work,
     ...(sizing && { sizing }),
-    missingNetwork: await missingNetworkOf(
-      { ...spec, command: [command.script ?? spec.command.join(" ")], setup },
-      folder,
-    ),
     ...(network.lab && { isInLab: true }),
     indexHosts: await packageIndexHostsOf(
       { ...spec, script: `${setup ?? ""}\n${command.script ?? spec.command.join(" ")}` },
@@ -344,19 +337,12 @@ export async function prepareTask(
     commandText: (file.translated ?? file.inferred)?.commandText ?? command.text,
     setupText: setup,
     warnings: [
-      ...withoutSharedPaths(
-        [
-          ...(file.inferred?.warnings ?? (await unsentPackageWarnings(setup ?? "", folder))),
-          ...(file.flagWarnings ?? []),
-        ],
-        spec.sharedFolders,
-      ),
+      ...carriedWarningsOf(file, spec),
       ...shared.warnings,
-      ...(file.translated?.notes.map((message) => ({ kind: "translated", message })) ??
-        (await commandWarnings(command, spec, folder))),
-      ...(await missingLauncherWarnings(file.translated?.commandText ?? command.text, spec, folder)),
+      ...(await slurmHints(command.text, folder)),
+      ...(await launcherFindings(command, file.translated?.commandText, spec, folder)),
+      ...(await unreadSweepFindings(file, command, folder)),
       ...warnings,
-      ...standIns.warnings,
       ...reviewForLightMarket(spec, scripts, network),
     ],
     featureWarnings: await olderSlurmWarnings(command.text, variables, folder),

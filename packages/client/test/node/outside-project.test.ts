@@ -3,8 +3,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { parseTaskFile } from "@dekuper/protocol";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
+import { openFindings } from "../../src/model/findings.ts";
 import { readInputs } from "../../src/node/inputs.ts";
-import { outsideProjectWarnings } from "../../src/node/outside/warnings.ts";
+import { environmentWarnings } from "../../src/node/outside/survey.ts";
 
 type Texts = Record<string, string>;
 
@@ -32,121 +33,49 @@ async function findWarnings(
     Object.entries({ ...shell, HOME: "~" }).map(([name, value]) => [name, value.replaceAll("~", home)]),
   );
   const inputs = await readInputs(file, folder, join(folder, "task.yaml"));
-  return outsideProjectWarnings({
+  return environmentWarnings({
     file,
     folder,
     inputs,
     spec: { env: fields.env ?? {} },
     env,
-    known: [],
   });
 }
 
 const warningsFor = async (...args: Parameters<typeof findWarnings>): Promise<string> =>
   (await findWarnings(...args)).map(({ message }) => message).join("\n");
 
-test("a warning carries its fix, except for a secret or a login", async () => {
-  const code =
-    'import os\nos.getenv("SEED"), os.getenv("API_TOKEN"), os.getenv("CONF")\nopen("~/.netrc")\nopen("~/corpus")';
-  const found = await findWarnings(
-    "python train.py",
-    { "study/train.py": code, ".netrc": "", ".kube/config": "", corpus: "" },
-    { SEED: "1", API_TOKEN: "abc", CONF: "~/.kube/config" },
-  );
-  assert.match(found.map(({ message }) => message).join(), /netrc.*CONF.*API_TOKEN/);
-  assert.deepEqual(
-    found.flatMap(({ fix }) => fix?.missing ?? []),
-    ["~/corpus", "SEED"],
-  );
-});
-
-test("Accelerate's saved settings are named, until the task installs them or has its own", async () => {
-  const at = [{ "hf/accelerate/default_config.yaml": "mixed_precision: bf16" }, { HF_HOME: "~/hf" }] as const;
-  const setup = "install -D /input/default_config.yaml ~/.cache/huggingface/accelerate/default_config.yaml";
-  const warning = await warningsFor("accelerate launch train.py --config a.yaml", ...at);
-  assert.ok(warning.includes(`\`--input ~/hf/accelerate/default_config.yaml --setup '${setup}'\``), warning);
-  assert.equal(await warningsFor("accelerate launch train.py", ...at, { setup }), "");
-  assert.equal(await warningsFor("accelerate launch --config_file own.yaml train.py", ...at), "");
-  assert.equal(await warningsFor("python train.py", ...at), "");
-});
-
-for (const path of [".anytool/anytool.json", ".anytoolrc", ".config/AnyTool/settings.json", "anytool.conf"])
-  test(`the settings of an imported module are found in ~/${path}`, async () => {
-    const files = {
-      "study/train.py": "import os, anytool.io",
-      [path]: "backend: jax",
-      "anytool/config.yaml": "a: 1",
-    };
-    assert.match(
-      await warningsFor("python train.py", files),
-      new RegExp(`^Your settings for anytool in ~/${path} [^\n]*\`\\.$`),
-    );
-  });
-
-test("logins are marked, and no value is shown", async () => {
-  const files = { "study/train.py": "import boto3", ".aws/credentials": "aws_secret_access_key = hunter22" };
-  const warnings = await warningsFor("python train.py", files, { AWS_SESSION_TOKEN: "hunter23" });
-  assert.match(
-    warnings,
-    /credentials.*may hold a login.*\n.*`--env AWS_SESSION_TOKEN`. The provider can read/,
-  );
-  assert.doesNotMatch(warnings, /hunter/);
-});
-
-test("variables are named if they are set here, and the code, its settings or its tools read them", async () => {
+test("a launch is stopped if the code or its settings read a variable that only this machine has", async () => {
   const files = {
     "study/run.sh": `LR=\${LR:-1}; OWN=2; python train.py $OWN c.yaml`,
     "study/c.yaml": `root: \${oc.env:DATA}`,
     "study/train.py":
-      "import keras, os\nos.getenv('SEED'), os.environ['GIVEN'], os.getenv('UNSET'), os.environ['RANK']\n# os.getenv('OTHER')",
-    "sets/text/a": "a",
+      "import os\nos.getenv('SEED'), os.environ['GIVEN'], os.getenv('UNSET')\n# os.getenv('OTHER')\nprint('$COST')",
   };
-  const shell = {
-    LR: "3",
-    OWN: "1",
-    SEED: "7",
-    GIVEN: "1",
-    RANK: "0",
-    OTHER: "1",
-    KERAS_BACKEND: "jax",
-    KERAS_DOWNLOAD_TIMEOUT: "9",
-    KERAS_HOME: "~/sets",
-    DATA: "~/sets/text",
-  };
-  assert.match(
-    await warningsFor("sh run.sh", files, shell, { env: { GIVEN: "1" } }),
-    /^DATA, KERAS_BACKEND, LR, SEED are .*`--input ~\/sets\/text --env DATA=\/input\/text --env KERAS_BACKEND --env LR --env SEED`\.$/,
-  );
+  const shell = { LR: "3", OWN: "1", SEED: "7", GIVEN: "1", OTHER: "1", COST: "1", DATA: "~/sets/text" };
+  const found = openFindings(await findWarnings("sh run.sh", files, shell, { env: { GIVEN: "1" } }));
+  assert.deepEqual(found, [
+    {
+      kind: "env-not-passed",
+      consequence: "ask",
+      message:
+        "The code reads DATA, LR, SEED, which are set here but not in the pod. To pass them, add `--env DATA --env LR --env SEED`.",
+    },
+  ]);
 });
 
-test("PYTHONPATH is translated for the folders that hold an imported module", async () => {
-  const files = {
-    "study/train.py": "import inner, outer",
-    "study/src/inner.py": "",
-    "libs/outer/__init__.py": "",
-    "unused/x.py": "",
-  };
-  assert.match(
-    await warningsFor("python train.py", files, { PYTHONPATH: "~/unused:src:~/libs" }),
-    /`--input ~\/libs --env PYTHONPATH=\/input\/src:\/input\/libs`/,
-  );
-  assert.equal(await warningsFor("python train.py", files, { PYTHONPATH: "~/unused" }), "");
-});
-
-test("existing paths outside the project are named in shell text and in code, unless they are written", async () => {
-  const code = "open('~/b.csv')\nopen('~/c.csv', 'w')\nopen('~/none.csv')\nopen('/etc/passwd')";
-  const files = { "study/train.py": code, "a.csv": "a", "b.csv": "b", "c.csv": "c" };
-  assert.match(
-    await warningsFor("sh -c 'python train.py data=[../a.csv,x]' >../c.csv", files),
-    /^The command names ..\/a.csv.*`--input ~\/a.csv`, and name it \/input\/a.csv.\ntrain.py names ~\/b.csv.*$/,
-  );
+test("secrets, and the variables of this machine and of libraries, stop nothing", async () => {
+  const names = ["HF_TOKEN", "API_KEY", "RANK", "CI", "HF_HOME", "OMP_NUM_THREADS", "WANDB_MODE", "USER"];
+  const code = names.map((name) => `os.getenv("${name}")`).join("\n");
+  const shell = Object.fromEntries(names.map((name) => [name, "1"]));
+  assert.equal(await warningsFor("python train.py", { "study/train.py": code }, shell), "");
 });
 
 test("a script of the same name in another folder does not count", async () => {
-  const files = { "study/a/prepare.py": "", "study/b/prepare.py": "import keras" };
-  assert.equal(await warningsFor("python a/prepare.py", files, { KERAS_BACKEND: "jax" }), "");
-  assert.equal(await warningsFor("cd a && python prepare.py", files, { KERAS_BACKEND: "jax" }), "");
-  assert.match(await warningsFor("python b/prepare.py", files, { KERAS_BACKEND: "jax" }), /KERAS_BACKEND/);
+  const files = { "study/a/prepare.py": "", "study/b/prepare.py": 'os.getenv("SEED")' };
+  assert.equal(await warningsFor("python a/prepare.py", files, { SEED: "1" }), "");
+  assert.equal(await warningsFor("cd a && python prepare.py", files, { SEED: "1" }), "");
+  assert.match(await warningsFor("python b/prepare.py", files, { SEED: "1" }), /SEED/);
 });
 
 const batchWarnings = (script: string, shell: Texts = {}, env: Texts = {}): Promise<string> =>
@@ -161,7 +90,7 @@ test("the variables that a batch script reads and nobody sets are named", async 
   const script = `mkdir "$PROJECT/out" \${lr} $((NGPU * 2)) $SLURM_ARRAY_TASK_ID $SLURM_GPUS_PER_NODE $GIVEN $HERE
     srun bash -c 'echo $INNER'; cat <<END\n$IN_TEXT\nEND`;
   const [here = "", unset = ""] = (await batchWarnings(script, { HERE: "1" }, { GIVEN: "1" })).split("\n");
-  assert.match(here, /^HERE is set here/);
+  assert.match(here, /^The code reads HERE, which is set here/);
   assert.match(
     unset,
     /^The script reads \$PROJECT, \$lr, \$NGPU, \$SLURM_ARRAY_TASK_ID, \$SLURM_GPUS_PER_NODE, \$IN_TEXT, \$INNER, which .* `--env PROJECT=VALUE`/,

@@ -217,7 +217,7 @@ test("a seat's name needs no network", async () => {
     home,
     `inputs: [ask.py]\nroles:\n  trainer:\n    command: ${command}\n  rollout: { replicas: 1 }`,
   );
-  assert.deepEqual([tasks[0].missingNetwork, warningsOf(tasks[0])], [undefined, []]);
+  assert.deepEqual(warningsOf(tasks[0]), []);
 });
 
 test("a light market without user namespaces refuses roles", async () => {

@@ -60,6 +60,14 @@ describe("the ranking of trials", () => {
     assert.deepEqual([ranking.metric, orderOf(ranking)], ["val/acc", "low,high"]);
   });
 
+  it("names no best among trials that all end with the same value", () => {
+    const same = [trial("1", { loss: [0.9, 0.3] }), trial("2", { loss: [0.9, 0.3] })];
+    for (const trials of [same, [...same, trial("3", { loss: [0.1] }, "failed")]])
+      assert.partialDeepStrictEqual(rankTrials(trials), { best: undefined, isTied: true });
+    assert.equal(rankTrials([...same, trial("3", { loss: [0.4] })]).best?.values.lr, "1");
+    assert.equal(rankTrials(same.slice(1)).best?.values.lr, "2");
+  });
+
   it("names no best if none is sound, or if the direction is unknown", () => {
     const broken = [trial("1", { loss: [0.1] }, "failed"), trial("2", { loss: [Number.NaN] })];
     assert.equal(rankTrials(broken).best, undefined);

@@ -7,4 +7,34 @@ export const SCRIPT_FINDINGS = {
     about: "task",
     summary: "Nothing reads a value that the sweep varies, so its trials would be the same.",
   },
+  "separate-models": {
+    consequence: "refuse",
+    about: "task",
+    summary: "Nothing joins the workers or providers, so each would train a model of its own.",
+  },
+  "cpu-only-packages": {
+    consequence: "refuse",
+    about: "task",
+    summary: "The task has GPUs, but its torch or JAX would be installed without CUDA.",
+  },
+  "idle-gpus": {
+    consequence: "ask",
+    about: "task",
+    summary: "Without a launcher, the command would use only one of its GPUs or workers.",
+  },
+  "path-outside": {
+    consequence: "ask",
+    about: "task",
+    summary: "An argument names a path of your machine that is not uploaded.",
+  },
+  "env-not-passed": {
+    consequence: "ask",
+    about: "task",
+    summary: "The code reads a variable that your shell sets, but that the task does not pass.",
+  },
+  "setting-ignored": {
+    consequence: "ask",
+    about: "task",
+    summary: "A Slurm, SkyPilot or dstack file would start or end at another time than it says.",
+  },
 } as const satisfies FindingRules;

@@ -437,6 +437,8 @@ export type TaskFile = z.infer<typeof taskFileSchema> & {
     readonly tool: string;
     readonly commandText: string;
     readonly notes: readonly string[];
+    /** @internal The differences that change what runs, and therefore stop a launch. */
+    readonly deviations?: readonly string[];
     /** The defaults used for `resources` that the original file does not specify. */
     readonly defaults?: Readonly<Record<string, string>>;
     /** The names of the variables that were substituted into a path or the image name. */

@@ -1,4 +1,4 @@
-import type { Advice, TaskWarning } from "@dekuper/client";
+import type { Advice } from "@dekuper/client";
 import type { findPackageRemedy, Incident, LastError, TokenInfo } from "@dekuper/client/internal";
 import type { Machine, TaskSpec } from "@dekuper/protocol";
 import type { Rerun } from "../advice.ts";
@@ -10,8 +10,6 @@ export interface Failure extends Rerun {
   readonly advice: Advice | undefined;
   readonly error: LastError | undefined;
   readonly incidents: readonly Incident[];
-  /** The plan's warnings, if this process has read the task and its command has failed. */
-  readonly warnings?: readonly TaskWarning[] | undefined;
   readonly token: Pick<TokenInfo, "symbol" | "decimals">;
   /** True in a lab's market, where only the founder can add credits. */
   readonly isLab?: boolean;

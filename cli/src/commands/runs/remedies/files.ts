@@ -1,6 +1,6 @@
 /** Remedies for paths that the task could not use. They come from a look at this machine and at earlier runs. */
-import { existsSync, globSync, type Stats, statSync } from "node:fs";
-import { basename, dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
+import { existsSync, globSync, readFileSync, type Stats, statSync } from "node:fs";
+import { basename, delimiter, dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
 import { isKeyPath } from "@dekuper/client/internal";
 import { shellQuote } from "../../../base/invocation.ts";
 import type { Remedy } from "../advice.ts";
@@ -12,6 +12,9 @@ const SYSTEM_PATH =
   /^\/(bin|sbin|usr|lib\w*|etc|proc|sys|dev|run|opt|output)(\/|$)|^\/(tmp|var|home|root)?\/?$/;
 const MISSING_PARENT = /Parent directory (.+) does not exist|non-existent directory: '(.+)'/;
 const WRITE = /open\(.*["'][wax][bt+]*["']|\.(write_(text|bytes)|save\w*)\(|cannot create/;
+/** Hidden folders, and the usual ones for results. */
+const UNLIKELY_INPUT =
+  /(^|\/)(\.[^/]*|wandb|(\w+_)?(out(put)?s?|logs?|runs?|results?|te?mp|cache|checkpoints?))$/i;
 const MAX_CANDIDATES = 12;
 
 const isWithin = (path: string, folder: string): boolean => `${path}${sep}`.startsWith(`${folder}${sep}`);
@@ -39,6 +42,31 @@ function uploadRemedy(local: string, { record: { origin, task }, folder }: Failu
   return isKeyPath(relative(folder, local), false)
     ? { cause: `${value} holds keys, so it was not uploaded.`, step: "pass the keys as variables" }
     : { cause: `${value} was excluded from the upload.`, setting: { name: "inputs", value } };
+}
+
+/**
+ * A folder that git ignores arrives empty, so code that lists it fails later, with an error that names no path. This blames an
+ * excluded path that a file of the traceback names.
+ */
+export function excludedPathRemedy(failure: Failure): Remedy | undefined {
+  const { error, record, folder } = failure;
+  const { root = folder } = record.origin;
+  if (record.resumes !== undefined || record.end?.reached?.step !== undefined) return undefined;
+  const code = (error?.lines ?? [])
+    .flatMap(
+      (line) => /^(?:\[\w+\]: )? *File "(?:\/input\/|\/workspace\/)?(\w[^"]*\.py)"/.exec(line)?.[1] ?? [],
+    )
+    .map((path) => join(root, path))
+    .filter((path) => isWithin(path, root) && statOf(path)?.isFile())
+    .flatMap((path) => readFileSync(path, "utf8").split("\n"));
+  const names = code
+    .filter((line) => !WRITE.test(line))
+    .flatMap((line) => [...line.matchAll(/(?<!\[)["'](?:\.\/)?([\w./-]+)/g)].map(([, name = ""]) => name));
+  const named = record.task?.leftOut?.find(
+    (path) => !UNLIKELY_INPUT.test(path) && names.some((name) => `${name}/`.startsWith(`${path}/`)),
+  );
+  const remedy = named && uploadRemedy(join(root, named), failure);
+  return remedy?.setting ? { ...remedy, cause: `Likely, but not certain: ${remedy.cause}` } : undefined;
 }
 
 /** `words` are those of the error, any of which may be the missing path. */
@@ -126,7 +154,7 @@ export function projectModuleRemedy(module: string, failure: Failure): Remedy | 
     .flatMap((base) => [join(base, `${module}.py`), join(base, module)])
     .find(holdsCode);
   const lacks = `Python lacks ${module}.`;
-  if (local === undefined) return undefined;
+  if (local === undefined) return pythonPathRemedy(module, failure);
   const excluded = uploadRemedy(local, failure);
   if (excluded !== undefined) return { ...excluded, cause: `${lacks} ${excluded.cause}` };
   const path = relative(folder, local);
@@ -136,6 +164,21 @@ export function projectModuleRemedy(module: string, failure: Failure): Remedy | 
   return {
     cause: `${lacks} Your project has ${path}, but not where Python looks.`,
     setting: { name: "env", value },
+  };
+}
+
+/** Handles a module that Python finds here through a folder of the user's PYTHONPATH. */
+function pythonPathRemedy(module: string, { shell, folder, spec }: Failure): Remedy | undefined {
+  const local = (shell.PYTHONPATH?.split(delimiter) ?? [])
+    .filter((entry) => entry !== "" && !/(site|dist)-packages$/.test(entry))
+    .flatMap((entry) => [resolve(folder, entry, `${module}.py`), resolve(folder, entry, module)])
+    .find(holdsCode);
+  if (local === undefined) return undefined;
+  const value = `PYTHONPATH=${[...new Set(["/input", ...(spec.env.PYTHONPATH?.split(":") ?? [])])].join(":")}`;
+  return {
+    cause: `Python lacks ${module}, which your PYTHONPATH finds outside the project.`,
+    setting: { name: "inputs", value: local },
+    more: [{ name: "env", value }],
   };
 }
 

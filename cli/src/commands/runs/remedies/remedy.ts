@@ -13,8 +13,7 @@ import { describeSetting } from "../../../output/caller-messages.ts";
 import { formatAmount, formatMiB, formatSeconds } from "../../../output/format.ts";
 import { REMEDY_SETTINGS, type Remedy } from "../advice.ts";
 import type { Failure } from "./failure.ts";
-import { fileRemedy, permissionRemedy, projectModuleRemedy } from "./files.ts";
-import { foreseenRemedy, widenedToPlan } from "./foreseen.ts";
+import { excludedPathRemedy, fileRemedy, permissionRemedy, projectModuleRemedy } from "./files.ts";
 import { closedHostRemedy, unreachableHostRemedy } from "./hosts.ts";
 import { skippedLineRemedy } from "./skipped-lines.ts";
 
@@ -22,16 +21,12 @@ import { skippedLineRemedy } from "./skipped-lines.ts";
 const MIN_MISSPELLED_LENGTH = 5;
 
 export async function findRemedy(failure: Failure): Promise<Remedy | undefined> {
-  const found = (await diagnosedRemedy(failure)) ?? (await remedyFromError(failure));
-  const remedy = found && widenedToPlan(found, failure);
-  const { setting } = remedy ?? {};
-  const wasTried = setting && hasFlag(failure.again, REMEDY_SETTINGS[setting.name].flag, setting.value);
-  if (remedy !== undefined && !wasTried) return remedy;
-  const observed = skippedLineRemedy(failure);
-  const foreseen = wasTried ? undefined : foreseenRemedy(failure);
-  // The plan's fixes supply files and variables, so they can cure only a missing path.
-  const isPath = failure.incidents.some((one) => one.kind === "not-run" && one.reason === "no-path");
-  return (isPath ? foreseen : undefined) ?? observed ?? foreseen;
+  const wasTried = ({ setting }: Remedy): boolean =>
+    setting !== undefined && hasFlag(failure.again, REMEDY_SETTINGS[setting.name].flag, setting.value);
+  const remedy = (await diagnosedRemedy(failure)) ?? (await remedyFromError(failure));
+  if (remedy !== undefined && !wasTried(remedy)) return remedy;
+  const guess = remedy === undefined ? excludedPathRemedy(failure) : undefined;
+  return skippedLineRemedy(failure) ?? (guess && !wasTried(guess) ? guess : undefined);
 }
 
 async function diagnosedRemedy(failure: Failure): Promise<Remedy | undefined> {

@@ -10,8 +10,6 @@ import { parseEnvFiles } from "../../task/env/env-files.ts";
 import { variablesOf } from "../../task/env/task-variables.ts";
 import { layOutPicked, notPickedError } from "../../task/inputs/picked.ts";
 import type { PickedFile } from "../../task/inputs/picked-folder.ts";
-import { excludedPathWarnings } from "../../task/project/excluded-paths.ts";
-import { findMistakes } from "../../task/project/mistakes.ts";
 import { earlierRunSource } from "../../task/sources/earlier-run.ts";
 import { hubSource } from "../../task/sources/hub.ts";
 import { pinInputs } from "../../task/sources/pin.ts";
@@ -38,8 +36,6 @@ export async function loadPickedTask(from: {
   readonly file: TaskFile;
   /** The files in the task file's folder. */
   readonly files: readonly PickedFile[];
-  /** @internal The paths that `choosePicked` has excluded. */
-  readonly leftOut?: readonly string[] | undefined;
   /** Values for the variables that the task's `env` lists without a value. */
   readonly env?: Readonly<Record<string, string>> | undefined;
   readonly market: Market;
@@ -90,19 +86,5 @@ export async function loadPickedTask(from: {
     salt,
     lab: await readLabFolders(from),
   });
-  const leftOut = from.leftOut?.map((path) => path.replace(/\/$/, "")) ?? [];
-  return {
-    ...(await locateVolumes(task, from)),
-    warnings: [
-      ...(task.warnings ?? []),
-      ...warnings,
-      ...(await findMistakes(
-        file,
-        inputs,
-        (script) => files.some(({ path }) => path === normalizePath(script)),
-        task.spec.env,
-      )),
-      ...(file.inferred ? await excludedPathWarnings(String(file.command), { ...inputs, leftOut }) : []),
-    ],
-  };
+  return { ...(await locateVolumes(task, from)), warnings: [...(task.warnings ?? []), ...warnings] };
 }

@@ -15,7 +15,7 @@ import type { LocalLayout } from "../../task/project/stand-ins.ts";
 import { POD_PATH } from "../../task/project/typed-paths.ts";
 import type { Usage } from "../../task/project/usage.ts";
 import { isWithin } from "../inputs/disk.ts";
-import { type Machine, outsideWarning, resolveHere } from "./machine.ts";
+import { type Machine, resolveHere } from "./machine.ts";
 
 /** Settings, lists of samples and code. A list that has absolute paths has one in its first lines. */
 const TEXT_FILE = /\.(ya?ml|jsonl?|toml|cfg|conf|config|ini|gin|xml|txt|[ct]sv|li?st|scp|data|py|sh)$/;
@@ -29,8 +29,6 @@ const ABSOLUTE_PATH = /(?<![\w.~/$)}-])(?:~|\$HOME|\$\{HOME\})?(?:\/[\p{L}\p{N}_
 const NAME_CHARACTER = /[\p{L}\p{N}_.@+-]/u;
 
 export interface ObservedLayout extends LocalLayout {
-  /** Like `projectPaths`, with those that a pod cannot have. */
-  readonly spellings: readonly string[];
   readonly warnings: readonly TaskWarning[];
 }
 
@@ -46,8 +44,7 @@ export async function observeLayout(
     );
   const projectPaths: string[] = [];
   const warnings: TaskWarning[] = [];
-  const spellings = await findProjectPaths(machine, usage);
-  for (const [path, source] of spellings) {
+  for (const [path, source] of await findProjectPaths(machine, usage)) {
     const obstacle = obstacleTo(path, machine, isIsolated);
     if (obstacle === undefined) projectPaths.push(path);
     warnings.push(
@@ -56,7 +53,10 @@ export async function observeLayout(
             kind: "project-note",
             message: `${source} names ${path}, so that path leads to /input in the pod.`,
           }
-        : outsideWarning(`${source} names ${path}, ${obstacle}. Use paths relative to the project.`),
+        : {
+            kind: "fixed-path",
+            message: `${source} names ${path}, ${obstacle}. Use paths relative to the project.`,
+          },
     );
   }
   const pythonPath = pythonPathInProject(machine);
@@ -73,17 +73,12 @@ export async function observeLayout(
     pythonPath,
     environments,
     isEnvironment,
-    spellings: [...spellings.keys()],
     warnings,
   };
 }
 
 /** Says why a pod cannot have the project at a path. */
-export function obstacleTo(
-  path: string,
-  { spec }: Pick<Machine, "spec">,
-  isIsolated: boolean,
-): string | undefined {
+function obstacleTo(path: string, { spec }: Pick<Machine, "spec">, isIsolated: boolean): string | undefined {
   if (sharedFolderOf(path, spec.sharedFolders))
     return "which is in a shared folder, so the task gets the workstation's files there, read-only";
   if (!/^~?\//.test(path) || POD_PATH.test(path) || spec.mounts?.some((mount) => isWithinFolder(path, mount)))
@@ -194,7 +189,7 @@ function pythonPathInProject(machine: Machine): string[] {
 }
 
 /** Returns a path relative to the project's root, or undefined if it lies outside, even after symlinks. */
-export function projectPathOf(root: string, path: string): string | undefined {
+function projectPathOf(root: string, path: string): string | undefined {
   const real = (one: string): string => (existsSync(one) ? realpathSync(one) : resolve(one));
   const [from, to] = isWithin(path, root) ? [root, path] : [real(root), real(path)];
   return isWithin(to, from) ? relative(from, to).replaceAll(sep, "/") : undefined;

@@ -11,6 +11,7 @@ import { isShell, type Usage } from "../../task/project/usage.ts";
 import { SITE_FOLDERS, siteFoldersUsedBy } from "../../task/slurm/site-folders.ts";
 import { slurmNotes, slurmWarnings } from "../../task/slurm/warnings.ts";
 import type { Machine } from "./machine.ts";
+import { isUsersSetting } from "./variables.ts";
 
 const SHELL_VARIABLE =
   /^(_|BASH\w*|COLUMNS|EPOCH\w+|E?UID|FUNCNAME|GROUPS|HOST(NAME|TYPE)|IFS|LINENO|MACHTYPE|MAPFILE|(OLD)?PWD|OPT(ARG|ERR|IND)|OSTYPE|PIPESTATUS|PPID|PS\d|S?RANDOM|REPLY|SECONDS|SHELL(OPTS)?|SHLVL|TERM)$/;
@@ -24,19 +25,20 @@ const HAS_DEFAULT = /^\$\{\w+:?[-=+]/;
 const SETS_ITS_ARGUMENTS = /^(read|mapfile|readarray|getopts|local|declare|typeset|let|unset)$/;
 const MAX_NAMES = 12;
 
-/** `command` is the pod's, with the options of `dekuper-sbatch`. `known` has the variables of a sweep, and those that other warnings name. */
+/** `command` is the pod's, with the options of `dekuper-sbatch`. */
 export function describeUnsetVariables(
-  { spec, setup }: Machine,
+  { spec, setup, env }: Machine,
   usage: Usage,
   command: string,
-  known: readonly string[],
 ): TaskWarning[] {
   const scripts = usage.sources
     .slice(1)
     .filter(isShell)
     .map(({ text }) => text);
   const all = [setup, ...scripts].join("\n");
-  const handled = new Set([...Object.keys(spec.env), ...known, ...SITE_FOLDERS.keys(), ...handledIn(all)]);
+  // Those that this machine has are a finding of their own.
+  const setHere = Object.keys(env).filter((name) => isUsersSetting(name, env[name]));
+  const handled = new Set([...Object.keys(spec.env), ...setHere, ...SITE_FOLDERS.keys(), ...handledIn(all)]);
   const lacksOption = (name: string): boolean => {
     const option = OPTION_VARIABLE.exec(name)?.[1]?.toLowerCase().replaceAll("_", "-");
     return (

@@ -1,6 +1,6 @@
 /** Finds the host that a failed command could not reach, and the least that its task must be allowed. */
 import { closedTo } from "@dekuper/protocol";
-import { allowlistEntryFor } from "../../task/command/network-signs.ts";
+import { allowlistEntryFor } from "../../task/command/possible-network.ts";
 import type { Observations, RefusedHost } from "./observations.ts";
 
 export type HostShortage =

@@ -1,6 +1,5 @@
 import type { TaskSpec } from "@dekuper/protocol";
 import type { Incident } from "../../model/incidents.ts";
-import { missingLoginIn } from "../../task/command/missing-logins.ts";
 import { packageProviding } from "../../task/project/packages/import-names.ts";
 import { type HostEvidence, type HostShortage, hostShortageAt, refusedHostShortage } from "./host-causes.ts";
 import { lastErrorIn, OWN_NOTE } from "./last-error.ts";
@@ -35,6 +34,20 @@ const SHARED_MEMORY_ERROR =
   /(insufficient|out of|unable to allocate) shared memory|unable to write to file <\/torch_|\/dev\/shm\/.*No space left/;
 /** Libraries often replace a proxy's answer with an error of their own. */
 const NETWORK_WORDS = /connect|proxy|download|fetch|\bURL|http|network|offline|\breach/i;
+/** What a service's libraries print if they have no login, and the variable that passes one. */
+const LOGINS = [
+  {
+    service: "W&B",
+    variable: "WANDB_API_KEY",
+    error: /api_key not configured|No API key configured\. Use `wandb login`|KeyError: 'WANDB_API_KEY'/,
+  },
+  {
+    service: "Hugging Face",
+    variable: "HF_TOKEN",
+    error:
+      /LocalTokenNotFoundError:|(?:GatedRepo|RepositoryNotFound|HfHubHTTP)Error: (?:Client error ')?401\b|\b401\b.* for url:? '?https:\/\/huggingface\.co\/|access (?:a )?gated repo|is a gated dataset on the Hub|KeyError: 'HF_TOKEN'/,
+  },
+] as const;
 
 type LogSpec = Pick<TaskSpec, "network"> & Partial<Pick<TaskSpec, "env">>;
 
@@ -66,8 +79,8 @@ export function findShortage(evidence: Evidence): Shortage | SharedMemoryShortag
     const [, module] = MISSING_MODULE_ERROR.exec(line) ?? [];
     if (module !== undefined)
       return setup ?? { kind: "module", module, package: packageProviding(module) ?? "" };
-    const login = missingLoginIn(line, spec.env ?? {});
-    if (login !== undefined) return { kind: "login", ...login };
+    const login = LOGINS.find(({ error, variable }) => !spec.env?.[variable] && error.test(line));
+    if (login !== undefined) return { kind: "login", service: login.service, variable: login.variable };
     const host = hostShortageAt(line, hosts);
     if (host !== undefined) return orSetup(host);
     if (MISSING_FILE_ERROR.test(line) && !HUB_NOT_FOUND.test(line))

@@ -1,13 +1,14 @@
 /**
  * Detects whether a task will use all the GPUs and workers it pays for. The command and its scripts are searched for a
  * launcher such as `torchrun`, or for a library that starts its own processes. This is only pattern matching, so there is
- * no warning if the command runs anything that cannot be inspected.
+ * no finding if the command runs anything that cannot be inspected.
  */
 import type { SourceFolder, TaskSpec } from "@dekuper/protocol";
-import { argumentsOf, parseShell } from "../../base/shell-syntax.ts";
+import { commandsIn } from "../../base/inline-scripts.ts";
+import { argumentsOf, parseShell, type SimpleCommand } from "../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
-import { readReferencedScripts } from "./missing-network.ts";
-import { importsDekuperTorch, readCommandSources } from "./sources.ts";
+import { importsDekuperTorch, readCommandSources, readReferencedScripts } from "./sources.ts";
+import type { TaskCommand } from "./task-command.ts";
 
 /** Strips comment lines and docstrings from a script. They often contain usage examples that would match by mistake. */
 export const withoutCommentLines = (script: string): string =>
@@ -52,23 +53,66 @@ const COMMAND_PREFIX = /^(?:exec|time|env|nice|\w+=.*)$/;
 const NON_GPU_PROGRAMS =
   /^(?:cd|set|export|source|\.|echo|printf|mkdir|cp|mv|rm|ln|ls|cat|tee|tar|unzip|wget|curl|git|pip3?|nvidia-smi|date|pwd|true|test|\[|fi|done|\})$/;
 
-/**
- * Warns if a task orders several GPUs or workers but would only use one. There is no warning unless every script that the
- * command starts could be read. `text` is the command as its author wrote it.
- */
-export async function missingLauncherWarnings(
-  text: string,
-  spec: Pick<TaskSpec, "resources" | "workers" | "providers" | "shareBytes">,
+type Spread = Pick<TaskSpec, "resources" | "workers" | "providers" | "minProviders" | "shareBytes">;
+
+/** The code that a command runs, without comments. */
+interface Code {
+  /** The command and its shell scripts. */
+  readonly shell: string;
+  /** All scripts that the command reaches. */
+  readonly code: string;
+}
+
+/** Finds GPUs that would stay idle, and workers that would not train together. `written` is a translated file's own command. */
+export async function launcherFindings(
+  command: TaskCommand,
+  written: string | undefined,
+  spec: Spread,
   inputs: SourceFolder | undefined,
 ): Promise<TaskWarning[]> {
-  const { workers, providers = 1, shareBytes } = spec;
-  const { gpus } = spec.resources;
-  if (gpus < 2 && workers < 2) return [];
+  if (spec.resources.gpus < 2 && spec.workers < 2) return [];
+  const text = written ?? command.text;
   const shellScripts = (await readReferencedScripts(text, inputs)).filter(({ path }) => path.endsWith(".sh"));
   const shell = [text, ...shellScripts.map((script) => script.text)].map(withoutCommentLines).join("\n");
-  const sent = (await readCommandSources({ text, words: [] }, inputs)).map(withoutCommentLines);
-  const code = sent.join("\n");
-  if (!runsOnlyOwnPython(shell, inputs?.files ?? [], shellScripts) || !TORCH_IMPORT.test(code)) return [];
+  const code = (await readCommandSources({ text, words: [] }, inputs)).map(withoutCommentLines).join("\n");
+  return runsOnlyOwnPython(shell, inputs?.files ?? [], shellScripts)
+    ? missingLauncherFindings({ shell, code }, spec)
+    : plainTorchrunFindings({ shell, code }, spec);
+}
+
+/** Signs that a script itself synchronizes training across providers. */
+const SYNCS_ACROSS_PROVIDERS = /\bDEKUPER_PROVIDERS?\b|\btorchft/;
+
+/** Without options, torchrun starts one process group at each provider. */
+function plainTorchrunFindings(
+  { shell, code }: Code,
+  { providers, minProviders, shareBytes }: Spread,
+): TaskWarning[] {
+  const isJoined = SYNCS_ACROSS_PROVIDERS.test(shell + code) || importsDekuperTorch(code);
+  // Workers with split inputs are meant to work apart.
+  if ((providers ?? minProviders) === undefined || isJoined || shareBytes !== undefined) return [];
+  if (!commandsIn(shell).some(isPlainTorchrun)) return [];
+  const message =
+    "command: a plain `torchrun` trains a separate model at each provider. `dekuper.torch` joins them in two lines. On a fast connection, you can instead write `torchrun --nnodes $NNODES --node-rank $NODE_RANK --master-addr $MASTER_ADDR train.py`.";
+  return [{ kind: "separate-models", message }];
+}
+
+function isPlainTorchrun(command: SimpleCommand): boolean {
+  const words = argumentsOf(command).map(({ text }) => text);
+  if (/^(echo|printf|which|type|command|pip3?)$/.test(words[0] ?? "")) return false;
+  const at = words.findIndex((word) => /(^|\/)torchrun$|^(-m)?torch\.distributed\.(run|launch)$/.test(word));
+  if (at < 0) return false;
+  const rest = words.slice(at + 1);
+  const script = rest.findIndex((word) => word.endsWith(".py"));
+  const options = rest.slice(0, script < 0 ? undefined : script).join(" ");
+  // A shell variable in place of an option could expand to `--nnodes`.
+  return !/--nnodes[= ](?!1( |$))|(?<!--[\w-]{1,32})(^| )\$/.test(options);
+}
+
+function missingLauncherFindings({ shell, code }: Code, spec: Spread): TaskWarning[] {
+  const { workers, providers = 1, shareBytes } = spec;
+  const { gpus } = spec.resources;
+  if (!TORCH_IMPORT.test(code)) return [];
   if (LAUNCHER.test(code) || MULTI_GPU_LIBRARY_IMPORT.test(code) || parallelizesItself(code)) return [];
   const canJoin = joinsProcessGroup(code) || mayJoinProcessGroup(code);
   // Without a launcher, Hugging Face's Trainer uses DataParallel.
@@ -95,9 +139,8 @@ export async function missingLauncherWarnings(
   const remedy = canJoin
     ? "Start the script with `torchrun`."
     : `Order one ${isIdle ? "GPU" : "worker"}, or use DistributedDataParallel and \`torchrun\`.`;
-  return [
-    { kind: "no-launcher", message: `command: without a launcher, ${faults.join(", and ")}. ${remedy}` },
-  ];
+  const message = `command: without a launcher, ${faults.join(", and ")}. ${remedy}`;
+  return [{ kind: isRepeated ? "separate-models" : "idle-gpus", message }];
 }
 
 /** Returns true if a shell script runs the project's Python scripts sequentially, and nothing else that could use GPUs. */

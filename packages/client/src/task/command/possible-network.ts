@@ -1,6 +1,4 @@
-import { destinationSchema, MAX_DESTINATIONS } from "@dekuper/protocol";
-import { isMissingFromAllowlist } from "./missing-network.ts";
-import { ANY_PACKAGE_HOST, allowlistEntryFor, isInternalHost } from "./network-signs.ts";
+import { closedTo, destinationSchema, destinationSets, MAX_DESTINATIONS } from "@dekuper/protocol";
 import { statementsOf } from "./python-statements.ts";
 
 const ALL_HOSTS = "*";
@@ -39,6 +37,19 @@ const DATASET_HOSTS: readonly (readonly [RegExp, ...string[]])[] = [
 const DOWNLOAD_CALL =
   /\b(?:curl|wget|git clone|urlopen|urlretrieve|requests\.\w+|httpx|read_csv|\w*download\w*(?![\w ]*=)|\w+_from_url)\b/;
 const URL_HOST = /\bhttps?:\/\/(?:[^\s/"']*@)?([a-z0-9.-]+\.[a-z]{2,})(?![\w.-])/gi;
+/** Host names that do not resolve on the public Internet. */
+const INTERNAL_HOST = /\.(local|localhost|internal|svc)$/;
+
+/** Returns the name of the predefined host set that contains a host, or else the host itself. */
+export function allowlistEntryFor(host: string): string {
+  return Object.keys(destinationSets).find((set) => closedTo([host], [set]) === undefined) ?? host;
+}
+
+/** A task that needs all hosts, as for packages, is assumed to use a mirror if it names a host of its own. */
+function isMissingFromAllowlist(needs: string, network: readonly string[]): boolean {
+  if (needs === ALL_HOSTS) return network.every((word) => Object.hasOwn(destinationSets, word));
+  return closedTo([needs], network) !== undefined;
+}
 
 /**
  * Returns the hosts and host sets that the given commands, scripts or notebooks might need and `network` does not allow.
@@ -50,7 +61,7 @@ export function possibleNetworkIn(texts: readonly string[], network: readonly st
 }
 
 function hostsIn(source: string): string[] {
-  const lines = statementsOf(extractNotebookCode(source)).map(({ text }) => text);
+  const lines = statementsOf(extractNotebookCode(source));
   const hostsOf = (table: typeof DOWNLOAD_PATTERNS) =>
     table.flatMap(([sign, ...hosts]) => (lines.some((line) => sign.test(line)) ? hosts : []));
   const has = (sign: RegExp): boolean => lines.some((line) => sign.test(line));
@@ -60,11 +71,11 @@ function hostsIn(source: string): string[] {
   return [
     ...hostsOf(DOWNLOAD_PATTERNS),
     // Ignore quoted text: in a Python string, `pip install` is only advice to the user.
-    ...(code.some((line) => INSTALL_COMMAND.test(line.replace(/["'].*/, ""))) ? [ANY_PACKAGE_HOST] : []),
+    ...(code.some((line) => INSTALL_COMMAND.test(line.replace(/["'].*/, ""))) ? [ALL_HOSTS] : []),
     ...(has(DOWNLOADS_DATA) ? (data.length > 0 ? data : [ALL_HOSTS]) : []),
     ...addresses
       .map(([, host = ""]) => host.toLowerCase())
-      .filter((host) => !isInternalHost(host) && destinationSchema.safeParse(host).success)
+      .filter((host) => !INTERNAL_HOST.test(host) && destinationSchema.safeParse(host).success)
       .map(allowlistEntryFor),
   ];
 }

@@ -1,7 +1,7 @@
 import type { SourceFolder } from "@dekuper/protocol";
 import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import { type TaskWarning, taskWarning } from "../../model/task-problems.ts";
-import { readReferencedScripts } from "./missing-network.ts";
+import { readReferencedScripts } from "./sources.ts";
 
 export const SLURM_EXTENSION = /\.(sbatch|slurm)$/;
 /** The pod's command that runs a batch script: see agent/internal/slurm. */
@@ -10,20 +10,17 @@ export const SBATCH_COMMAND = "dekuper-sbatch";
 export const usesSlurm = (command: string): boolean => command.split(/[\s;&|(]/).includes(SBATCH_COMMAND);
 
 /** Points to `--slurm` if a command runs a script for Slurm as an ordinary one. */
-export async function slurmHint(
-  command: string,
-  inputs: SourceFolder | undefined,
-): Promise<TaskWarning | undefined> {
-  if (usesSlurm(command)) return undefined;
+export async function slurmHints(command: string, inputs: SourceFolder | undefined): Promise<TaskWarning[]> {
+  if (usesSlurm(command)) return [];
   const scripts = await readReferencedScripts(command, inputs);
   const script = scripts.find(
     ({ path, text }) => /^#SBATCH\s/m.test(text) || (!path.endsWith(".py") && /^srun\s/m.test(text)),
   );
-  return (
-    script &&
+  if (script === undefined) return [];
+  return [
     taskWarning(
       "slurm-script",
       msg`${script.path} is written for Slurm, but this run ignores #SBATCH and has no srun. To get both, run the script with ${onCommandLine("--slurm", "the dekuper command")}.`,
-    )
-  );
+    ),
+  ];
 }

@@ -1,8 +1,12 @@
 import type { SourceFolder } from "@dekuper/protocol";
 import { baseNameOf, joinPaths, normalizePath } from "../../base/paths.ts";
 import { projectFromFileList } from "../inputs/project-files.ts";
-import { readReferencedScripts } from "./missing-network.ts";
-import { findReachableSources, type ProjectSource, SOURCE_EXTENSION } from "./script-search.ts";
+import {
+  findReachableSources,
+  MAX_SOURCE_BYTES,
+  type ProjectSource,
+  SOURCE_EXTENSION,
+} from "./script-search.ts";
 import type { TaskCommand } from "./task-command.ts";
 
 const DEKUPER_TORCH_IMPORT =
@@ -40,6 +44,20 @@ export async function findCommandSources(
     "",
     named.filter((path) => words.has(path) || !exact.has(baseNameOf(path))),
   );
+}
+
+/** Reads the Python and shell scripts among the inputs whose names occur in a command. */
+export async function readReferencedScripts(
+  command: string,
+  inputs: SourceFolder | undefined,
+): Promise<ProjectSource[]> {
+  const scripts = [];
+  for (const file of inputs?.files ?? []) {
+    const name = baseNameOf(file.path);
+    if (/\.(py|sh|sbatch|slurm)$/.test(name) && file.size <= MAX_SOURCE_BYTES && command.includes(name))
+      scripts.push({ path: file.path, text: new TextDecoder().decode(await file.read(0, file.size)) });
+  }
+  return scripts;
 }
 
 export const importsDekuperTorch = (source: string): boolean => DEKUPER_TORCH_IMPORT.test(source);

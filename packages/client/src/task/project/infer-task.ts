@@ -31,7 +31,6 @@ import { planInstallation } from "./packages/installation.ts";
 import { isOutside, uploadedPathOf } from "./packages/local-paths.ts";
 import type { PackageRequests } from "./packages/requested-packages.ts";
 import { type CommandPaths, gitIgnoredInputWarnings, resolveCommandPaths } from "./typed-paths.ts";
-import { COMMAND_PREFIX, unseenProgramIn } from "./unseen-program.ts";
 
 /** A project, and the command that the user would type to run it locally. */
 export interface TaskRequest {
@@ -71,8 +70,6 @@ export interface InferredTask {
   readonly file: TaskFile;
   /** Ways in which the run will differ from running the command locally. */
   readonly warnings: readonly TaskWarning[];
-  /** @internal A program of the command whose code could not be searched for the hosts that it needs. */
-  readonly unseenProgram?: string | undefined;
 }
 
 /**
@@ -157,12 +154,6 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
       },
     },
     warnings,
-    unseenProgram: await unseenProgramIn(text, {
-      files,
-      folder,
-      sources,
-      packages: installation.packages ?? [],
-    }),
   };
 }
 
@@ -245,6 +236,9 @@ function inferInputs(
   );
   return inputs.length > 0 ? inputs : undefined;
 }
+
+/** Words to skip when looking for the program's name: variable assignments, options and wrappers. */
+const COMMAND_PREFIX = /^(\w+=|-|(uv|poetry|conda|run|env|time|nohup)$)/;
 
 function defaultTaskName(main: string | undefined, words: readonly string[]): string {
   const program =

@@ -33,6 +33,7 @@ export interface SlurmRequest extends TaskRequest {
   /** The user's flags. The caller applies them, and their directives are not read. */
   readonly duration?: string | undefined;
   readonly memory?: string | undefined;
+  readonly after?: string | undefined;
 }
 
 export interface SlurmTask extends InferredTask {
@@ -78,6 +79,7 @@ export async function inferSlurmTask(request: SlurmRequest): Promise<SlurmTask> 
   const submitFolder =
     start === undefined ? [] : [`SLURM_SUBMIT_DIR=${shellQuoted(joinPaths("/input", folder))}`];
   const shell = sources.filter(isShellSource).map(({ text }) => text);
+  const python = sources.filter((source) => !isShellSource(source)).map(({ text }) => text);
   const interpreter = interpreterOf(script, path);
   const skipped = skippedActivations(
     /^(ba)?sh$/.test(shebangOf(script)?.name ?? "bash") && shell[0] === script ? shell : [],
@@ -109,8 +111,13 @@ export async function inferSlurmTask(request: SlurmRequest): Promise<SlurmTask> 
         start === undefined &&
         `#SBATCH --chdir is ignored, because ${chdir} is not in the project.`,
     ),
-    ...directiveWarnings(directives, allocation),
-    ...(await scriptWarnings(shell.join("\n"), allocation, skipped, knownPathsOf(sources, request))),
+    ...directiveWarnings(directives, allocation, request.after),
+    ...(await scriptWarnings(
+      { script: shell.join("\n"), python: python.join("\n") },
+      allocation,
+      skipped,
+      knownPathsOf(sources, request),
+    )),
   ];
   const env = [
     ...exportedVariables(values.get("export") ?? ""),

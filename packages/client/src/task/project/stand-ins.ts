@@ -7,7 +7,6 @@
 import type { SourceFolder, TaskFile, TaskSpec } from "@dekuper/protocol";
 import { baseNameOf, folderOf } from "../../base/paths.ts";
 import { shellQuoted } from "../../base/shell-syntax.ts";
-import type { TaskWarning } from "../../model/task-problems.ts";
 import {
   INSTALLER_FOLDER,
   installerArgumentsIn,
@@ -15,7 +14,6 @@ import {
   withPrelude,
 } from "../command/installer.ts";
 import { readShellScripts } from "../command/shell-scripts.ts";
-import { usesSlurm } from "../command/slurm-detection.ts";
 import { commandOf } from "../command/task-command.ts";
 import { type EnvironmentUse, findEnvironmentUsage } from "./environments.ts";
 import { isWithinFolder, resolveInPod, startFolderOf } from "./named-paths.ts";
@@ -32,12 +30,6 @@ export interface LocalLayout {
   readonly environments: readonly string[];
   /** Tells whether a path, as `resolveInPod` writes it, is a virtual environment. */
   readonly isEnvironment: (path: string) => boolean;
-}
-
-export interface StandIns {
-  /** Shell code to run before the setup. It never fails. */
-  readonly lines: readonly string[];
-  readonly warnings: readonly TaskWarning[];
 }
 
 const MAX_ENVIRONMENTS = 8;
@@ -134,15 +126,16 @@ export const canHaveStandIns = (file: TaskFile): boolean =>
   file.setup !== undefined ||
   /(^|\/)(ba)?sh$/.test(commandOf(file)?.words[0] ?? "");
 
+/** Returns shell code to run before the setup. It never fails. */
 export async function planStandIns(from: {
   readonly file: TaskFile;
   readonly env: Readonly<Record<string, string>>;
   readonly inputs: SourceFolder | undefined;
   readonly local: LocalLayout | undefined;
   readonly links?: readonly SharedLink[];
-}): Promise<StandIns> {
+}): Promise<string[]> {
   const { file, inputs, local } = from;
-  if (!canHaveStandIns(file)) return { lines: [], warnings: [] };
+  if (!canHaveStandIns(file)) return [];
   const [command, setup] = [commandOf(file)?.text ?? "", [file.setup ?? []].flat().join("\n")];
   const mounts = Object.values(file.volumes ?? {}).map((mount) => resolveInPod(mount));
   const { projectPaths = [], pythonPath = [] } = local ?? {};
@@ -167,37 +160,17 @@ export async function planStandIns(from: {
     .filter((folder) => !mounts.some((mount) => isWithinFolder(folder, mount)))
     .slice(0, MAX_ENVIRONMENTS);
   const programs = uses.map(({ program }) => program).filter((name) => !/^(activate|[-.])/.test(name));
-  const unknown = uses.find(
-    ({ typed, program, folders }) =>
-      program === "activate" && folders.length === 0 && !/\$\(\)|CONDA_PREFIX|VIRTUAL_ENV/.test(typed),
-  );
-  return {
-    lines: [
-      ...projectLines(projectPaths),
-      ...sharedLinkLines(from.links ?? []),
-      ...environmentLines(environments, programs),
-      ...(pythonPath.length > 0
-        ? [
-            `export PYTHONPATH=${shellQuoted(pythonPath.map(inPod).join(":"))}"\${PYTHONPATH:+:$PYTHONPATH}" # from the user's shell`,
-          ]
-        : []),
-    ],
-    // A batch script has warnings of its own.
-    warnings:
-      unknown &&
-      !usesSlurm(command) &&
-      !scripts.some(({ text }) => text.includes(assignmentIn(unknown.typed)))
-        ? [
-            {
-              kind: "environment-unknown",
-              message: `A pod has no ${unknown.typed}, because the task does not set that variable. Name the environment by its path, as in .venv/bin/activate.`,
-            },
-          ]
-        : [],
-  };
+  return [
+    ...projectLines(projectPaths),
+    ...sharedLinkLines(from.links ?? []),
+    ...environmentLines(environments, programs),
+    ...(pythonPath.length > 0
+      ? [
+          `export PYTHONPATH=${shellQuoted(pythonPath.map(inPod).join(":"))}"\${PYTHONPATH:+:$PYTHONPATH}" # from the user's shell`,
+        ]
+      : []),
+  ];
 }
-
-const assignmentIn = (word: string): string => `${/\$\{?(\w+)/.exec(word)?.[1]}=`;
 const isOutside = (path: string): boolean => /^([/~]|\.\.(\/|$))/.test(path);
 const inPod = (path: string): string => (path === "" ? "/input" : `/input/${path}`);
 

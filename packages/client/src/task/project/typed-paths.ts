@@ -1,7 +1,7 @@
 import { msg, onCommandLine } from "@dekuper/protocol/internal";
 import { folderOf, joinPaths } from "../../base/paths.ts";
 import { shellQuoted } from "../../base/shell-syntax.ts";
-import { aboutOutsidePaths, aboutPath, type TaskWarning, taskWarning } from "../../model/task-problems.ts";
+import { aboutPath, type TaskWarning, taskWarning } from "../../model/task-problems.ts";
 import { isKeyPath } from "../inputs/key-files.ts";
 import type { ProjectFiles } from "../inputs/project-files.ts";
 
@@ -15,12 +15,15 @@ export interface CommandPaths {
 
 /** Matches the names of options that specify an output path. */
 export const OUTPUT_OPTION =
-  /out(?:put|dir|_dir|-dir|$)|save|(?:log|logging|work|run|exp|result|ckpt|checkpoint)s?[-_.]?(?:dir|root)/i;
+  /^-o$|out(?:put|dir|_dir|-dir|$)|save|(?:log|logging|work|run|exp|result|ckpt|checkpoint)s?[-_.]?(?:dir|root)/i;
 /** Matches the names of options whose value may look like an input path but is not one. */
 const NON_INPUT_OPTION = /cache|report|logger|log[-_]with|track|name$|project/i;
 /** Absolute paths that also exist in every pod. */
 export const POD_PATH =
   /^\/(?:$|(?:dev|proc|sys|usr|bin|etc|input|workspace|output|checkpoint|dekuper)(?:\/|$))/;
+/** Paths outside the project that name no data: the system's folders, which an image has too, and mere starting points. */
+const NON_DATA_PATH =
+  /^\/(?:opt|var\/(?:lib|log|run)|run|sbin|lib\w*)(?:\/|$)|^(?:~|[./]+|\/(?:var\/)?tmp|\/root)\/?$/;
 /** Matches the `bin/` prefix of a program in a local Python environment. The pod has the program at a different path. */
 const VENV_BIN_PREFIX = /^(?!\w+=).*(?:env|conda|forge|mamba).*\/bin\/(?=[^/]+$)/;
 /**
@@ -31,8 +34,6 @@ const ABSOLUTE = /^~?\//;
 const EXPLICITLY_RELATIVE = /^\.\.?\//;
 /** Matches paths that start with a plain folder name, unlike `$ROOT/x` or `[a/b,c]`, which the program expands. */
 const STARTS_WITH_FOLDER = /^[\p{L}\p{N}_. -]+\//u;
-/** Matches a script, or a config file with a folder. Given a bare config name, a program such as Hydra may look elsewhere. */
-const SCRIPT_OR_CONFIG_PATH = /^(?:[\w./-]+\.(?:py|sh|ipynb)|[\w.-]*\/[\w./-]+\.(?:ya?ml|toml|gin|cfg))$/;
 /** Matches the absolute paths in a list or a map, such as `/a,/b`, `/a:/b` or `{"data": "/a"}`. */
 const LISTED_PATH = /(?<=^|[,:=[{"'] ?)\/[^\0\n,:=[\]{}"']*/g;
 /** Matches the absolute paths in a shell script. Only a quoted one can contain spaces. */
@@ -84,29 +85,12 @@ export async function resolveCommandPaths(
         (isOutput && (exists || STARTS_WITH_FOLDER.test(value))) ||
         EXPLICITLY_RELATIVE.test(value);
       if (ABSOLUTE.test(value) || (startsElsewhere && isPath)) words[at] = start + podPathOf(path, value);
-      if (
-        !exists &&
-        !isOutput &&
-        SCRIPT_OR_CONFIG_PATH.test(value) &&
-        (await files.read(path, 0)) === undefined
-      )
-        warnings.push(
-          aboutPath(path, { kind: "path-missing", message: `There is no ${value} here. Is it mistyped?` }),
-        );
       if (isInput && path !== "" && !isKeyPath(path, false)) named.push({ path, isIgnored });
-    } else if (files.locate === undefined || POD_PATH.test(value)) continue;
-    else if (isOutput && /^(?!~\/|\/tmp\/)[/~.]/.test(value))
-      warnings.push(
-        aboutOutsidePaths([value], {
-          kind: "output-outside",
-          message: `${value} lies outside the project, so what is written there does not come back. Use a folder in the project, or /output.`,
-        }),
-      );
-    else if (isInput) {
+    } else if (isInput && !POD_PATH.test(value) && !NON_DATA_PATH.test(value)) {
       const name = value.replace(/\/+$/, "").replace(/.*\//s, "");
       warnings.push(
-        aboutOutsidePaths(
-          [value],
+        aboutPath(
+          value,
           taskWarning(
             "path-outside",
             msg`${value} lies outside the project, and is not uploaded. Add ${onCommandLine(`--input ${shellQuoted(value)}`, "it to the files")}, and name it ${shellQuoted(`/input/${name}`)}.`,
@@ -177,10 +161,10 @@ async function rewriteEmbeddedPaths(
 
 const takesInput = (option: string): boolean => !OUTPUT_OPTION.test(option) && !NON_INPUT_OPTION.test(option);
 
-/** Warns about paths that are uploaded even though git ignores them. */
+/** Names the paths that are uploaded even though git ignores them. */
 export function gitIgnoredInputWarnings({ named }: Pick<CommandPaths, "named">): TaskWarning[] {
   const paths = new Set(named.flatMap(({ path, isIgnored }) => (isIgnored ? path : [])));
   if (paths.size === 0) return [];
   const message = `Git ignores ${[...paths].join(", ")}, but the task needs it, so it is uploaded. To exclude it, name it in .dekuperignore.`;
-  return [{ kind: "ignored-path-named", message }];
+  return [{ kind: "project-note", message }];
 }

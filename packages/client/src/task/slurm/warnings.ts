@@ -1,7 +1,7 @@
-/** Names everything in a batch script that will not work as on a Slurm cluster, before anything is ordered. */
+/** Names what a batch script would silently do otherwise than on a Slurm cluster. A line that fails is explained afterwards. */
 
 import { argumentsOf, parseShell } from "../../base/shell-syntax.ts";
-import { aboutOutsidePaths, type TaskWarning } from "../../model/task-problems.ts";
+import type { TaskWarning } from "../../model/task-problems.ts";
 import type { SkippedActivations } from "./activations.ts";
 import { type Allocation, isGpuResource } from "./allocation.ts";
 import type { Directives } from "./directives.ts";
@@ -12,25 +12,25 @@ type Sentence = string | false | undefined;
 
 const toWarnings = (kind: string, sentences: readonly Sentence[]): TaskWarning[] =>
   sentences.flatMap((message) => (message ? { kind, message: message.replace(/\p{C}/gu, "?") } : []));
-export const slurmWarnings = (...sentences: Sentence[]): TaskWarning[] =>
-  toWarnings("slurm-unsupported", sentences);
-export const slurmNotes = (...sentences: Sentence[]): TaskWarning[] => toWarnings("slurm-note", sentences);
+export const slurmWarnings = (...sentences: Sentence[]): TaskWarning[] => toWarnings("translated", sentences);
+export const slurmNotes = (...sentences: Sentence[]): TaskWarning[] => toWarnings("project-note", sentences);
 
 /** Completes a sentence with a list, unless that is empty. */
 const naming = (items: readonly (string | number)[], sentence: (list: string) => string): Sentence =>
   items.length > 0 && sentence([...new Set(items)].join(", "));
 
-/** The ignored options whose absence changes what a job does. */
-const CONSEQUENCES: ReadonlyMap<string, string> = new Map([
+/** The ignored options without which a job would start too early, each with the remedy. */
+const START_OPTIONS: ReadonlyMap<string, string> = new Map([
   ["dependency", "To wait for a run and start with its files, add --after RUN."],
-  ["begin", "The run starts at once."],
-  ["hold", "The run starts at once."],
-  ["exclusive", "A worker has only the CPUs, memory and GPUs of this plan."],
+  ["begin", "Remove the line, and launch the run when it is due."],
+  ["hold", "Remove the line, and launch the run when it is due."],
 ]);
 
+/** `after` is the run that the user has named to wait for. */
 export function directiveWarnings(
   { values, unknown, skippedLines }: Directives,
   { gpu, nodes, tasksPerNode, isReshaped }: Allocation,
+  after: string | undefined,
 ): TaskWarning[] {
   const unused = [...values.keys()].filter(
     (name) => !APPLIED_SBATCH_OPTIONS.some((entry) => entry.replace("=", "") === name),
@@ -40,8 +40,13 @@ export function directiveWarnings(
       .get("gres")
       ?.split(",")
       .filter((one) => !isGpuResource(one)) ?? [];
+  // A second run of one name is never launched unasked, which is what `singleton` is for.
+  const isDependencyMet = after !== undefined || values.get("dependency") === "singleton";
+  const early = unused.filter(
+    (name) => START_OPTIONS.has(name) && !(name === "dependency" && isDependencyMet),
+  );
   const ignored = [
-    ...unused.flatMap((name) => (CONSEQUENCES.has(name) ? [] : `--${name}`)),
+    ...unused.flatMap((name) => (START_OPTIONS.has(name) ? [] : `--${name}`)),
     ...resources.map((one) => `--gres=${one}`),
   ];
   const exported =
@@ -53,10 +58,13 @@ export function directiveWarnings(
   const mayNameGpu = /^[1-9]\d*$/.test(gpu ?? "") && (values.has("partition") || values.has("constraint"));
   const model = mayNameGpu ? ` To choose the GPU, add --gpu MODEL:${gpu}.` : "";
   return [
-    ...slurmWarnings(
-      ...unused.map(
-        (name) => CONSEQUENCES.has(name) && `#SBATCH --${name} is ignored. ${CONSEQUENCES.get(name)}`,
+    ...toWarnings(
+      "setting-ignored",
+      early.map(
+        (name) => `#SBATCH --${name} is ignored, so the run would start at once. ${START_OPTIONS.get(name)}`,
       ),
+    ),
+    ...slurmWarnings(
       naming(exported, (list) => `#SBATCH --export takes ${list} from your shell only with --env NAME.`),
       naming(unknown, (list) => `Dekuper ignores the #SBATCH options that it does not know: ${list}.`),
       naming(
@@ -74,24 +82,10 @@ export function directiveWarnings(
   ];
 }
 
-const MISSING_PROGRAMS =
-  /^(sacct|sacctmgr|salloc|sattach|sbatch|sbcast|scancel|seff|sinfo|sprio|squeue|sshare|sstat|ssh|pdsh)$/;
-const CONTAINER_PROGRAMS = /^(singularity|apptainer|enroot|shifter)$/;
-/** Matches paths in the home folder, and absolute ones outside the folders that a pod has. */
-const CLUSTER_PATH =
-  /^(?:~|\$HOME|\$\{HOME\})\/|^\/(?!(?:dev|proc|sys|usr|bin|tmp|input|workspace|output|checkpoint)\b)\w[\w.-]*\//;
+const STARTS_OTHER_WORKERS = /\b(srun|mpirun|mpiexec|horovodrun)\b/;
 /** The variables that agent/internal/slurm and the daemon set, without `SLURM_`. Some need their option, as in Slurm. */
 const KNOWN_VARIABLE =
   /^(ARRAY_\w+|JOB_?ID|JOB_(NAME|NODELIST|NUM_NODES|CPUS_PER_NODE|GPUS|ACCOUNT|PARTITION|QOS|START_TIME)|NODELIST|NNODES|NTASKS|NPROCS|N?TASKS_PER_NODE|(PROC|LOCAL|NODE|STEP_?)ID|GTIDS|[CG]PUS_ON_NODE|CPUS_PER_(TASK|GPU)|GPUS(_PER_(NODE|TASK))?|GPU_BIND|MEM_PER_\w+|SUBMIT_(DIR|HOST)|CLUSTER_NAME|RESTART_COUNT|TMPDIR|TASK_PID|STEP_(NUM_\w+|NODELIST|TASKS_PER_NODE|GPUS)|LAUNCH_NODE_IPADDR|SRUN_COMM_HOST)$/;
-
-export const clusterFileWarnings = (paths: readonly string[]): TaskWarning[] =>
-  slurmWarnings(
-    naming(
-      paths,
-      (list) =>
-        `A pod does not have your cluster's files: ${list}. Use paths in the project, and --input for data.`,
-    ),
-  ).map((warning) => aboutOutsidePaths(paths, warning));
 
 /** What a pod has of the paths in a batch script. */
 export interface KnownPaths {
@@ -101,9 +95,9 @@ export interface KnownPaths {
   readonly isInProject: (path: string) => Promise<boolean>;
 }
 
-/** `script` has the text of the batch script, and of the shell scripts that it starts. */
+/** `script` has the text of the batch script, and of the shell scripts that it starts. `python` has that of its other code. */
 export async function scriptWarnings(
-  script: string,
+  { script, python }: { readonly script: string; readonly python: string },
   { nodes }: Pick<Allocation, "nodes">,
   skipped: SkippedActivations,
   { standIns, isInProject }: KnownPaths,
@@ -126,55 +120,34 @@ export async function scriptWarnings(
   const programs = [...lines, ...steps.map(({ rest }) => rest)].map(([program = ""]) => program);
   const matching = (pattern: RegExp): string[] =>
     lines.flatMap((words) => pattern.exec(words.join(" "))?.[0] ?? []);
-  const unsupported = [
-    ...steps.flatMap(({ unknown }) => unknown.map((option) => `srun ${option}`)),
-    ...matching(/^scontrol (?!show hostn)(show )?\S+/),
-    ...programs.filter((program) => MISSING_PROGRAMS.test(program) || CONTAINER_PROGRAMS.test(program)),
-  ];
-  const image = unsupported.some((one) => CONTAINER_PROGRAMS.test(one) || one.includes("--container"));
   const ignored = steps.flatMap(({ values }) =>
     CONSEQUENTIAL_SRUN_OPTIONS.flatMap((name) => (values.has(name) ? `--${name}` : [])),
   );
   const activations = matching(/^(conda|mamba|micromamba) activate|^(source|\.) \S*(activate|conda\.sh)\b/);
   const words = commands.flatMap((command) => command.words.map(({ text }) => text));
-  const absolute = words
-    .map((word) => word.replace(/^[\w.-]+=/, ""))
-    .filter(
-      (word) => CLUSTER_PATH.test(word) && !/\s/.test(word) && !activations.some((one) => one.endsWith(word)),
-    );
-  const paths = await filterAsync([...new Set(absolute)], async (path) => !(await isInProject(path)));
   const variables = (words.join(" ").match(/(?<=\$\{?)SLURM_\w+/g) ?? []).filter(
     (name) => !KNOWN_VARIABLE.test(name.slice("SLURM_".length)) && !script.includes(`${name}=`),
   );
   return [
     ...slurmWarnings(
       naming(
-        unsupported,
-        (list) => `These will fail in a pod: ${list}.${image ? " To run in a container, use --image." : ""}`,
-      ),
-      naming(
         ignored,
         (list) =>
           `srun ignores ${list}.${ignored.includes("--mpi") ? " Start MPI programs with mpirun." : ""}`,
       ),
-      naming(
-        activations.filter((line) => !isAmong(standIns, line)),
-        (list) =>
-          `A pod has your project's packages, but not your cluster's environments. Under \`set -e\`, add \`|| true\` to: ${list}.`,
-      ),
-    ),
-    ...clusterFileWarnings(paths),
-    ...slurmWarnings(
       naming(variables, (list) => `A pod does not set ${list}.`),
       nodes > 1 &&
         naming(
           matching(/^(\S+ -m |uv )?(pip3?|conda|apt-get) install/),
           (list) => `Outside srun, ${list} affects only worker 0. Use --with or --setup.`,
         ),
-      nodes > 1 &&
-        !words.some((word) => /\b(srun|mpirun|mpiexec)\b/.test(word)) &&
-        `The script has no srun, so it uses only 1 of its ${nodes} workers.`,
     ),
+    ...toWarnings("idle-gpus", [
+      nodes > 1 &&
+        !STARTS_OTHER_WORKERS.test(words.join(" ")) &&
+        !STARTS_OTHER_WORKERS.test(python) &&
+        `The script has no srun, so it uses only 1 of its ${nodes} workers. Start the program with srun.`,
+    ]),
     ...slurmNotes(
       naming(
         [...skippedLines, ...activations.filter((line) => isAmong(standIns, line))].filter(

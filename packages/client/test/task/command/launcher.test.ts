@@ -1,7 +1,8 @@
-import { deepEqual, equal } from "node:assert/strict";
+import { deepEqual, equal, match } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { pythonStarter } from "@dekuper/client";
-import { prepared } from "../../prepared.ts";
+import { openFindings } from "../../../src/model/findings.ts";
+import { kindsOf, prepared } from "../../prepared.ts";
 
 const PLAIN = "import torch\nmodel = torch.nn.Linear(1, 1).to('cuda:0')\n";
 const DDP = `"""Start it with torchrun."""\nimport subprocess, torch\nif "RANK" in os.environ: dist.init_process_group("nccl")\ntorch.cuda.set_device(rank)\n`;
@@ -16,11 +17,11 @@ const SELF_STARTING = {
 
 async function warningOf(fields: string, command: string, inputs: Record<string, string>) {
   const { warnings } = await prepared(`${fields}\ncommand: ${JSON.stringify(command)}`, { inputs });
-  return warnings?.find(({ kind }) => kind === "no-launcher")?.message;
+  return warnings?.find(({ kind }) => ["idle-gpus", "separate-models"].includes(kind))?.message;
 }
 
 describe("a task with several GPUs or workers", () => {
-  it("gets a warning that says what stays idle, if nothing starts its processes", async () => {
+  it("is stopped with a message that says what stays idle, if nothing starts its processes", async () => {
     equal(
       await warningOf("gpu: 8", "python3 train.py", { "train.py": DDP }),
       "command: without a launcher, it uses 1 of its 8 GPUs. Start the script with `torchrun`.",
@@ -38,7 +39,7 @@ describe("a task with several GPUs or workers", () => {
     );
   });
 
-  it("gets a warning that names dekuper.torch at several providers, unless its script imports that", async () => {
+  it("is stopped with a message that names dekuper.torch at several providers, unless its script imports that", async () => {
     const warningsOf = async (fields: string, script: string) =>
       (await prepared(`${fields}\ncommand: python3 a.py`, { inputs: { "a.py": script } })).warnings?.map(
         ({ message }) => message,
@@ -103,5 +104,60 @@ describe("the starter of a script", () => {
   it("is Python if the script starts its own processes, or only mentions a group", () => {
     for (const script of [...Object.values(SELF_STARTING), `'''\ninit_process_group()\n'''\n${PLAIN}`])
       equal(pythonStarter(script, 2), "python3", script);
+  });
+});
+
+const kindsFor = async (command: string | readonly string[], more = "", inputs = {}): Promise<string[]> =>
+  kindsOf(await prepared(`command: ${JSON.stringify(command)}\n${more}`, { inputs }));
+
+it("idle GPUs are a question, and workers that train apart a refusal", async () => {
+  const consequencesOf = async (fields: string): Promise<string[]> => {
+    const { warnings = [] } = await prepared(`${fields}\ncommand: python3 a.py`, { inputs: { "a.py": DDP } });
+    return openFindings(warnings).map(({ kind, consequence }) => `${kind}: ${consequence}`);
+  };
+  deepEqual(await consequencesOf("gpu: 2"), ["idle-gpus: ask"]);
+  deepEqual(await consequencesOf("workers: 2"), ["separate-models: refuse"]);
+});
+
+describe("torchrun at several providers", () => {
+  const two = "providers: 2";
+
+  it("is stopped if it starts a group at each", async () => {
+    for (const command of [
+      ...[
+        "torchrun a.py",
+        "cd b && A=1 python -m torch.distributed.run a.py",
+        ["torchrun", "a.py", "--nnodes", "2"],
+      ],
+      ...["torchrun --nproc-per-node $GPUS a.py", "torchrun --nnodes=1 a.py"],
+    ])
+      deepEqual(await kindsFor(command, two), ["separate-models"], JSON.stringify(command));
+    deepEqual(await kindsFor("sh a.sh", two, { "a.sh": "torchrun a.py" }), ["separate-models"]);
+    deepEqual(await kindsFor("torchrun a.py", "providers: any\nworkers: 4"), ["separate-models"]);
+    match(
+      (await prepared(`command: torchrun a.py\n${two}`)).warnings?.[0]?.message ?? "",
+      /a separate model at each provider/,
+    );
+  });
+
+  it("starts at one provider, or if its options or its script join the groups", async () => {
+    deepEqual(await kindsFor("torchrun a.py", "workers: 2"), []);
+    deepEqual(
+      await kindsFor("torchrun --nnodes $NNODES --node-rank $NODE_RANK --master-addr $MASTER_ADDR a.py", two),
+      [],
+    );
+    const inputs = { "a.py": "import outer\n", "outer.py": 'os.environ["DEKUPER_PROVIDERS"]' };
+    deepEqual(await kindsFor("torchrun a.py", two, inputs), []);
+    for (const line of [
+      "import dekuper.torch",
+      "import os, torch.distributed as dist, dekuper.torch",
+      "import os; from dekuper.torch import across",
+      "from dekuper import run, torch as dt",
+    ])
+      deepEqual(await kindsFor("torchrun a.py", two, { "a.py": `${line}\n` }), [], line);
+    deepEqual(
+      (await kindsFor("torchrun a.py", two, { "a.py": "# later: import dekuper.torch\n" })).length,
+      1,
+    );
   });
 });

@@ -3,11 +3,9 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
-import { bytesFile } from "../../../src/data/sources.ts";
 import { projectFiles } from "../../../src/node/project-files.ts";
 import { findReachableSources } from "../../../src/task/command/script-search.ts";
 import { projectFromFileList } from "../../../src/task/inputs/project-files.ts";
-import { excludedPathWarnings } from "../../../src/task/project/excluded-paths.ts";
 import { inferTask, type TaskRequest } from "../../../src/task/project/infer-task.ts";
 
 const picked = (texts: Record<string, string>) =>
@@ -139,7 +137,7 @@ describe("the paths that a command names", () => {
     assert.deepEqual(await inRepository("python", "a.py", "data.root=data/tiny", "a.yaml"), {
       command: "python a.py data.root=data/tiny a.yaml",
       inputs: [".", "data/tiny"],
-      kinds: ["ignored-path-named"],
+      kinds: ["project-note"],
     });
   });
 
@@ -152,25 +150,12 @@ describe("the paths that a command names", () => {
     });
   });
 
-  it("get a warning if a script or a settings file is mistyped", async () => {
-    const { kinds } = await inRepository(
-      "python",
-      "b.py",
-      "./b.yaml",
-      "--config-name",
-      "b.yaml",
-      "--out",
-      "x/b.yaml",
-    );
-    assert.deepEqual(kinds, ["path-missing", "path-missing"]);
-  });
-
   it("lead to the pod's copy if they are absolute", async () => {
     const { command } = await inRepository("cat", (root) => `--config=${join(root, "a.yaml")}`, "/dev/null");
     assert.equal(command, "cat --config=/input/a.yaml /dev/null");
   });
 
-  it("get a warning if they lie outside the project", async () => {
+  it("stop the launch if they lie outside the project, unless they are outputs or hold no data", async () => {
     const { kinds } = await inRepository(
       "fit",
       (_, outside) => join(outside, "images"),
@@ -180,8 +165,12 @@ describe("the paths that a command names", () => {
       "/tmp/logs",
       "--save",
       "/output/a",
+      "/tmp",
+      "..",
+      "-o",
+      (_, outside) => outside,
     );
-    assert.deepEqual(kinds, ["path-outside", "output-outside"]);
+    assert.deepEqual(kinds, ["path-outside"]);
   });
 });
 
@@ -190,16 +179,13 @@ describe("the imports that a project does not list", () => {
     '"""\nimport this_text\n"""\nimport os, numpy\nimport pandas as pd\nfrom sklearn import svm\nimport datasets, mystery';
   const files = { "train.py": code, "datasets.py": "try:\n  import wandb\nexcept ImportError: pass" };
 
-  it("are installed if they are well known, and else named in a warning", async () => {
-    const { setup, inferred } = await taskOf(files, ["train.py"]);
+  it("are installed if they are well known", async () => {
+    const { setup } = await taskOf(files, ["train.py"]);
     assert.match(
       String(setup),
       /^# Installs the imported pandas, sklearn\n.* --imports pandas --imports sklearn=scikit-learn$/ms,
     );
-    assert.deepEqual(
-      inferred?.warnings.map(({ message }) => message.split(",")[0]),
-      ["The code imports mystery"],
-    );
+    assert.doesNotMatch(String(setup), /mystery/);
   });
 
   it("count in a branch of the script, but not where they may fail", async () => {
@@ -224,35 +210,5 @@ describe("the imports that a project does not list", () => {
       ["a.py"],
     );
     assert.deepEqual([setup, network], [undefined, undefined]);
-  });
-});
-
-describe("a path that is not uploaded", () => {
-  const warned = async (texts: Record<string, string>, ...leftOut: string[]) => {
-    const files = Object.entries(texts).map(([path, text]) =>
-      bytesFile(path, new TextEncoder().encode(text)),
-    );
-    const warnings = await excludedPathWarnings("python a.py -c a.json", { files, leftOut }, (path) => path);
-    return warnings.map(({ message }) => /--input (.*)\.$/.exec(message)?.[1]);
-  };
-
-  it("gets a warning if the code or its settings name it", async () => {
-    assert.deepEqual(await warned({ "a.py": "", "a.json": '{"data_dir": "data/"}' }, "data"), ["data"]);
-    assert.deepEqual(await warned({ "a.py": "default='c/b.yaml'", "c/b.yaml": "set: data/x" }, "data"), [
-      "data",
-    ]);
-    assert.deepEqual(await warned({ "a.py": "load('../data/cora/x.csv')" }, "data"), ["data"]);
-    const code = "open(join(root, 'train.bin')); open(join(root, 'val.bin'))";
-    assert.deepEqual(await warned({ "a.py": code }, "sets/a/train.bin", "sets/a/val.bin"), ["sets/a"]);
-  });
-
-  it("gets none if it is written, is a key, or is only a word", async () => {
-    assert.deepEqual(await warned({ "a.py": "load('data')" }, "other/data"), []);
-    const code =
-      "x = batch['data']\n# see 'big'\ntorch.save(m, 'model.pt')\nout_dir = 'exp'\nload('.env', 'checkpoints/a')";
-    assert.deepEqual(
-      await warned({ "a.py": code }, "data", "big", "model.pt", "exp", ".env", "checkpoints"),
-      [],
-    );
   });
 });

@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import { parseTaskFile, type TaskSpec } from "@dekuper/protocol";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
 import { readInputs } from "../../../src/node/inputs.ts";
-import { outsideProjectWarnings, readLayout } from "../../../src/node/outside/warnings.ts";
+import { readLayout } from "../../../src/node/outside/survey.ts";
 import { withInstaller, withoutInstaller, withPrelude } from "../../../src/task/command/installer.ts";
 import { planStandIns, withEarlierStandIns } from "../../../src/task/project/stand-ins.ts";
 
@@ -43,9 +43,8 @@ async function plan(command: string, { files = {}, shell = {}, fields = {}, ligh
   };
   const inputs = await readInputs(file, folder, join(folder, "task.yaml"));
   const layout = await readLayout({ file, folder, inputs, env, network: { light } });
-  const { lines, warnings } = await planStandIns({ file, env: file.env, inputs, local: layout });
-  const outside = await outsideProjectWarnings({ file, folder, inputs, spec: file, env, known: [], layout });
-  const all = [...(layout?.warnings ?? []), ...warnings, ...outside];
+  const lines = await planStandIns({ file, env: file.env, inputs, local: layout });
+  const all = layout?.warnings ?? [];
   return {
     command,
     home,
@@ -147,11 +146,6 @@ describe("a virtual environment", () => {
     ] as const)
       assert.deepEqual((await plan(command, options)).lines, [], command);
   });
-
-  it("is named if only a variable that the task lacks says where it is", async () => {
-    assert.match((await plan("source $LAB/bin/activate")).warned, /^A pod has no \$LAB\/bin\/activate/);
-    assert.equal((await plan("source $LAB/bin/activate", { fields: { env: { LAB: "lab" } } })).warned, "");
-  });
 });
 
 describe("the project's own path", () => {
@@ -172,18 +166,6 @@ describe("the project's own path", () => {
   it("stays unknown to the provider if nothing names it", async () => {
     const { lines } = await plan("python train.py", { files: { "notes.txt": "ROOT-old/data" } });
     assert.deepEqual(lines, []);
-  });
-
-  it("still needs --input for a file that is excluded, but no edit", async () => {
-    const files = {
-      ".dekuperignore": "big",
-      "big/a.bin": "",
-      "train.py": 'open("HOMEDIR/shortcut/big/a.bin")',
-    };
-    assert.match(
-      (await plan("python train.py", { files })).warned,
-      /Add `--input ~\/'[^`]*\/big\/a.bin'`\.$/,
-    );
   });
 
   it("is never created by a pod that shares the user's file system", async () => {

@@ -20,13 +20,15 @@ export function fromNodeGroups(task: YamlFields, to: Translation): TranslatedMem
   if (endsWithMaster && lead.hosts.length > 1)
     to.refuse("stop_criteria", "ends a run when all nodes of its first group have ended");
   const notes = resources == null ? [] : ["resources: as in dstack, only each group's own count."];
-  if (parts.length > 1 && !endsWithMaster)
-    notes.push(`The run ends with its first group, ${lead.role}, even if the others are still working.`);
   return groups.map((group, at) => {
     const { role } = parts[at] as Part;
     const own = to.forMember(`groups[${at}]`);
     own.check(group, GROUP_FIELD_SUPPORT);
     own.notes.push(...notes);
+    if (parts.length > 1 && !endsWithMaster)
+      own.deviations.push(
+        `The run would end with its first group, ${lead.role}, even if the others are still working.${lead.hosts.length === 1 ? " If that is right, write `stop_criteria: master-done`." : ""}`,
+      );
     const commands = toArray(group.commands).map((line) => withHostnames(String(line), parts, own));
     if (parts.length > 1 && commands.some((line) => line.includes("DSTACK_MPI_HOSTFILE")))
       own.refuse("DSTACK_MPI_HOSTFILE", "lets no group start processes on the nodes of another");

@@ -30,6 +30,10 @@ export function fromJobGroup(
     const { name, role } = parts[at] as Part;
     const own = to.forMember(name);
     own.notes.push(...notes);
+    if (parts.length > 1 && toArray(header.primary_tasks).length === 0)
+      own.deviations.push(
+        `The run would end with ${lead.name}, even if the other tasks are still working. Name the task that ends it in primary_tasks.`,
+      );
     const exports = ` SKYPILOT_JOBGROUP_NAME=${quoteShellPath(group)}`;
     const fields = fromSkyPilot(withHostnames(task, group, parts, own), own, local, exports);
     return { role, fields, ours, to: own };
@@ -51,10 +55,6 @@ function notesOn(header: YamlFields, parts: readonly Part[], lead: Part): string
   const notes = [
     `Host names are translated in run, setup and envs. In your own programs, write ${examples.join(", ")}.`,
   ];
-  if (parts.length > 1 && toArray(header.primary_tasks).length === 0)
-    notes.push(
-      `The run ends with ${lead.name}, even if the other tasks are still working. To choose another, name it in primary_tasks.`,
-    );
   if (parts.length > 1 && header.termination_delay != null)
     notes.push(
       `termination_delay: the other tasks get their signal to stop as soon as ${lead.name} has ended.`,

@@ -34,6 +34,8 @@ const SHELL_SHIMS: readonly (readonly [RegExp, string])[] = [
 export class Translation {
   readonly inputs: { from: string; to: string }[] = [];
   readonly notes: string[] = [];
+  /** The differences that change what runs. */
+  readonly deviations: string[] = [];
   /** Defaults for the resources that the file does not specify. A GPU task gets more than these if the machine has more. */
   readonly defaults: Record<string, string> = {};
   /** The names of the variables that were substituted into a path or the image name. */
@@ -65,11 +67,12 @@ export class Translation {
 
   /** Returns what the plan and the log need to know of the translation. */
   summary(): NonNullable<TaskFile["translated"]> {
-    const { tool, commandText, notes, defaults, secrets, expanded } = this;
+    const { tool, commandText, notes, deviations, defaults, secrets, expanded } = this;
     return {
       tool,
       commandText: commandText.trimEnd(),
       notes,
+      ...(deviations.length > 0 && { deviations }),
       defaults,
       ...(secrets.length > 0 && { secrets }),
       ...(expanded.size > 0 && { expanded: [...expanded] }),

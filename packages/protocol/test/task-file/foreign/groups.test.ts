@@ -74,8 +74,9 @@ run: |
   });
 
   it("says that the run ends with its first task, and at once", () => {
-    const notes = String(jobGroup("termination_delay: 30s", TRAINER, SERVER).translated?.notes);
-    assert.match(notes, /The run ends with trainer, even if .*termination_delay: /);
+    const { translated } = jobGroup("termination_delay: 30s", TRAINER, SERVER);
+    assert.match(String(translated?.roles?.trainer?.deviations), /would end with trainer, even if /);
+    assert.match(String(translated?.notes), /termination_delay: /);
   });
 
   it("takes Dekuper's settings for all tasks from the header, and for one from its document", () => {

@@ -54,7 +54,7 @@ export function loginWarnings(addresses: readonly PackageUrl[]): TaskWarning[] {
     return [];
   });
   const distinct = new Map(messages.map((message) => [plainText(message), message]));
-  return [...distinct.values()].map((message) => taskWarning("package-login", message));
+  return [...distinct.values()].map((message) => taskWarning("packages", message));
 }
 
 /** Returns the hosts of the repositories that have SSH URLs. */

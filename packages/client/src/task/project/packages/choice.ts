@@ -14,7 +14,7 @@ import { pipRecipe, type RequirementGroup, requirementGroupOf } from "./pip-reci
 import { type InstallRecipe, optionFor } from "./recipe.ts";
 import type { PackageUsage } from "./requests.ts";
 import { requirementFilesIn } from "./requirement-files.ts";
-import { readText, stringsOf, tableOf, valueAt } from "./text.ts";
+import { readText, tableOf, valueAt } from "./text.ts";
 import { isTorch, requiredCudaVersion } from "./torch.ts";
 import { normalizePackageName } from "./versions.ts";
 
@@ -32,7 +32,7 @@ export async function chooseRecipe(
   const isByUv = wishes
     .callsOf("uv")
     .some((words) => words.includes("run") && !words.some((word) => /^(python|torchrun)/.test(word)));
-  if (script !== undefined && isByUv) return uvScriptRecipe(script, await readPythonProject(wishes, "", []));
+  if (script !== undefined && isByUv) return uvScriptRecipe(script);
   const recipe = await projectRecipe(wishes, folders, script, warnings);
   if (script === undefined) return recipe;
   return {
@@ -44,13 +44,8 @@ export async function chooseRecipe(
 }
 
 /** uv creates the script's environment when the command starts, and may download a Python build from GitHub. */
-function uvScriptRecipe(
-  { file, requirements, addresses }: DeclaredDependencies,
-  project: PythonProject | undefined,
-): InstallRecipe {
+function uvScriptRecipe({ requirements, addresses }: DeclaredDependencies): InstallRecipe {
   const pin = requirements.find(isTorch);
-  const name = normalizePackageName(stringsOf(valueAt(project?.pyproject, "project.name")).join());
-  const message = `${file} names ${name} in its header, so uv takes it from the index unless the header gives a source, as at home. To run your own copy, start the script with python.`;
   return {
     names: ["uv"],
     isIsolated: true,
@@ -61,7 +56,7 @@ function uvScriptRecipe(
     sets: ["github"],
     torch: pin && { pin, isCertain: true },
     cuda: requiredCudaVersion(requirements, []),
-    warnings: requirements.some((one) => one.name === name) ? [{ kind: "project-from-index", message }] : [],
+    warnings: [],
   };
 }
 

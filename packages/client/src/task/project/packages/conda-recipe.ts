@@ -45,7 +45,7 @@ export async function readCondaFile(
   } catch (error) {
     const line = (error as { linePos?: { line: number }[] }).linePos?.[0]?.line;
     warnings.push({
-      kind: "package-file-invalid",
+      kind: "packages",
       message: `Setup does not use ${file}: line ${line} is not valid YAML.`,
     });
     return undefined;
@@ -57,7 +57,7 @@ export async function readCondaFile(
     const skipped = await reader.addLine(line, file);
     if (skipped === undefined) continue;
     const message = `${file} names ${skipped}, which pip cannot get in a pod. Setup skips it.`;
-    reader.list.warnings.push({ kind: "package-unavailable", message });
+    reader.list.warnings.push({ kind: "packages", message });
   }
   const includesRequirements = lines.some((line) => /^(-r|--requirement)/.test(line));
   return {

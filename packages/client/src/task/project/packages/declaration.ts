@@ -105,7 +105,7 @@ export function parseTomlOrWarn(
 ): Table | undefined {
   const table = text === undefined ? undefined : parseToml(text);
   if (typeof table !== "string") return table;
-  warnings.push({ kind: "package-file-invalid", message: `Setup does not use ${name}: ${table}.` });
+  warnings.push({ kind: "packages", message: `Setup does not use ${name}: ${table}.` });
   return undefined;
 }
 

@@ -9,7 +9,7 @@ import { ACTIVATE, INSTALLER } from "../../command/installer.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
 import { allowlistForPackages, isGit, loginWarnings, packageUrlsIn, sshHostsOf } from "./addresses.ts";
 import { chooseRecipe } from "./choice.ts";
-import { jaxWarnings } from "./jax.ts";
+import { cpuOnlyFindings } from "./cpu-only.ts";
 import { planLocalPackages } from "./local-packages.ts";
 import { parseLocalRequirement } from "./local-paths.ts";
 import { isBuiltWithTorch } from "./pip-recipe.ts";
@@ -48,8 +48,6 @@ export interface Installation {
   readonly setup?: string | undefined;
   /** The options of the installer in `setup`. */
   readonly options?: readonly string[];
-  /** The normalized names of the packages that `setup` lists. */
-  readonly packages?: readonly string[];
   /** The hosts that `setup` needs. */
   readonly network: readonly string[];
   /** The files and folders that `setup` reads. They must be uploaded even if git-ignored, as lock files often are, or outside the project. */
@@ -102,7 +100,7 @@ export async function planInstallation(
     ...optionFor("--tool", [...tools, ...(needsGit ? ["git"] : [])]),
     ...optionFor("--https", sshHostsOf(addresses)),
   ];
-  if (options.length === 0) return { network: [], warnings: [...warnings, ...unlisted.warnings] };
+  if (options.length === 0) return { network: [], warnings };
   const names = [
     ...new Set([
       ...recipe.names,
@@ -121,7 +119,6 @@ export async function planInstallation(
   return {
     setup: [`# Installs ${title}`, [INSTALLER, ...new Set(options)].join(" "), ACTIVATE, ""].join("\n"),
     options: [...new Set(options)],
-    packages: [...recipe.requirements.map(({ name }) => name), ...extra],
     network: allowlistForPackages(hosts && [...hosts, ...sets], addresses, recipe.isLocked === true),
     paths: [...new Set([...recipe.paths, ...local.paths])].filter((path) => path !== ""),
     cuda: gpus > 0 && cuda !== "cpu" ? cuda : undefined,
@@ -129,9 +126,8 @@ export async function planInstallation(
       ...warnings,
       ...recipe.warnings,
       ...local.warnings,
-      ...unlisted.warnings,
       ...(torch ? torchWarnings(torch.pin, { cuda, gpus, isCertain: torch.isCertain }) : []),
-      ...(gpus > 0 ? jaxWarnings(recipe, wishes.imports) : []),
+      ...(gpus > 0 ? cpuOnlyFindings(recipe, wishes.imports) : []),
       ...loginWarnings(addresses),
     ],
   };

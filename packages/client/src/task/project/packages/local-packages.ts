@@ -223,12 +223,12 @@ export async function planLocalPackages(
         .filter(({ path }, at) => isOutside(path) && present.findIndex((one) => one.path === path) === at)
         .filter(({ file }) => file !== "--with")
         .map(({ file, name, path }) => ({
-          kind: "package-uploaded",
+          kind: "project-note",
           message: `${file} takes ${name ?? "packages"} from ${path}, so that is uploaded too.`,
         })),
       ...missing.map(({ file, name, named }) =>
         taskWarning(
-          "package-skipped",
+          "packages",
           msg`${name ? `${name} at ${named}` : named} will not be installed: ${file} names it, but no package was found there.${onCommandLine(" Give its folder with `--with PATH`.")}`,
         ),
       ),

@@ -123,11 +123,11 @@ function oldPinWarnings(python: PythonRequest | undefined): TaskWarning[] {
   const [oldest] = python?.old ?? [];
   if (!python?.isRare || oldest === undefined) return [];
   const message = `${oldest.file} asks for ${oldest.name}${oldest.versions}, which is too old for the image's Python. Setup then installs Python ${python.best}, without the image's torch and other packages.`;
-  return [{ kind: "python-replaced", message }];
+  return [{ kind: "packages", message }];
 }
 
 function compilerWarnings([first]: readonly Requirement[]): TaskWarning[] {
   if (first === undefined) return [];
   const message = `${first.file} asks for ${first.name}, which compiles on paid time unless the image has it, and needs nvcc for that. The address of a wheel avoids both.`;
-  return [{ kind: "needs-compiler", message }];
+  return [{ kind: "packages", message }];
 }

@@ -117,7 +117,7 @@ export class RequirementReader {
     if (skipped.length > 0) {
       const named = skipped.length > 3 ? [...skipped.slice(0, 3), `${skipped.length - 3} more`] : skipped;
       const message = `These lines of ${path} name nothing that pip can install, and are skipped: ${named.join(", ")}.`;
-      this.list.warnings.push({ kind: "package-skipped", message });
+      this.list.warnings.push({ kind: "packages", message });
     }
     return true;
   }
@@ -162,7 +162,7 @@ export class RequirementReader {
       list.requirements.push(...requirementsIn(name, file));
       const message = `${file} names files of another machine (@ file:///), so setup takes those packages from the index, in any version.`;
       if (!list.warnings.some((one) => one.message === message))
-        list.warnings.push({ kind: "package-unpinned", message });
+        list.warnings.push({ kind: "packages", message });
       return;
     }
     list.references.push({ name: normalizePackageName(name), named, path, file, isHandled: true });

@@ -73,13 +73,12 @@ export function torchWarnings(
   { cuda, gpus, isCertain }: { cuda: string | undefined; gpus: number; isCertain: boolean },
 ): TaskWarning[] {
   const asked = `${file} asks for ${name}${versionBounds(versions).length > 0 ? versions : ""}`;
-  if (gpus > 0 && cuda === "cpu")
-    return [{ kind: "torch-without-cuda", message: `${asked} without CUDA, which cannot use the GPUs.` }];
   const download = `setup downloads ${isCertain ? "it in place of the image's torch" : "another"}, on paid time.`;
-  const isOld = gpus > 0 && cuda !== undefined && compareVersions(cuda, MIN_CUDA_FOR_HOPPER) < 0;
+  const isOld =
+    gpus > 0 && cuda !== undefined && cuda !== "cpu" && compareVersions(cuda, MIN_CUDA_FOR_HOPPER) < 0;
   const message = [
     isCertain ? `${asked}, so ${download}` : `${asked}. If the image's torch does not fit, ${download}`,
     ...(isOld ? [`With CUDA ${cuda}, it does not run on H100 or newer GPUs.`] : []),
   ].join(" ");
-  return [{ kind: "torch-replaced", message }];
+  return [{ kind: "packages", message }];
 }

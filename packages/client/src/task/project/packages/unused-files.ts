@@ -1,7 +1,7 @@
 import type { SourceFile, SourceFolder } from "@dekuper/protocol";
 import { folderAndAncestors, folderOf, joinPaths } from "../../../base/paths.ts";
-import { readReferencedScripts } from "../../command/missing-network.ts";
 import { isShellSource } from "../../command/script-search.ts";
+import { readReferencedScripts } from "../../command/sources.ts";
 import { isSetupScript } from "./declaration.ts";
 import { isRequirementsFile } from "./requirement-files.ts";
 import { decodePackageFile, resolveInProject } from "./text.ts";

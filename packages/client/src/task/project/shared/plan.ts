@@ -13,9 +13,7 @@ import type { TaskWarning } from "../../../model/task-problems.ts";
 import { usesSlurm } from "../../command/slurm-detection.ts";
 import { commandOf } from "../../command/task-command.ts";
 import { isSecret } from "../../env/is-secret.ts";
-import { clusterFileWarnings } from "../../slurm/warnings.ts";
-import { resolveInPod } from "../named-paths.ts";
-import { readUsage, SETTINGS_EXTENSION } from "../usage.ts";
+import { readUsage } from "../usage.ts";
 import type { LabFolders, SharedLink, WorkstationPaths } from "./lab-folders.ts";
 import { type Mention, mentionsOutside, mentionsWithin, type TaskText } from "./mentions.ts";
 
@@ -57,14 +55,10 @@ export async function planSharedFolders(from: {
   const asked = withEachFolderFirst(mentions, folders).slice(0, MAX_SHARED_PATHS);
   const workstations = asked.length === 0 ? [] : await lab.find([...new Set(asked.map(({ path }) => path))]);
   const { paths, problems } = choosePaths(asked, workstations);
-  // An image of the user's own may have any path, and a batch script has a warning of its own.
+  // An image of the user's own may have any path.
   const isKnownPod = file.image === undefined || !/[/:]/.test(file.image);
-  const isBatch = usesSlurm(commandOf(file)?.text ?? "");
-  const searched = texts.filter(
-    ({ path, isDirect }) => !isBatch || isDirect || SETTINGS_EXTENSION.test(path),
-  );
   const mounts = Object.values(file.volumes ?? {});
-  const nowhere = (isKnownPod ? mentionsOutside([...folders, ...mounts], searched) : []).filter(
+  const nowhere = (isKnownPod ? mentionsOutside([...folders, ...mounts], texts) : []).filter(
     ({ path }) => !existsHere?.(path),
   );
   const messages = [
@@ -157,17 +151,4 @@ export function choosePaths(
     left = left.filter((one) => readableAt(one) === needed || isSilent(one));
   }
   return { paths: [...paths].sort(), problems };
-}
-
-/** Takes back what was said about paths outside the project before the lab's folders were known. */
-export function withoutSharedPaths(
-  warnings: readonly TaskWarning[],
-  folders: readonly string[] = [],
-): TaskWarning[] {
-  return warnings.flatMap((warning) => {
-    const { outsidePaths: paths = [] } = warning;
-    const others = paths.filter((path) => !sharedFolderOf(resolveInPod(path), folders));
-    // Only a batch script's warning lists several.
-    return others.length === paths.length ? warning : clusterFileWarnings(others);
-  });
 }

@@ -14,7 +14,6 @@ import { packageIndexHostsOf } from "../../../../src/task/needed-hosts.ts";
 import { inferTask } from "../../../../src/task/project/infer-task.ts";
 import { type SetupAdditions, withSetupAdditions } from "../../../../src/task/project/packages/additions.ts";
 import { findPackageRemedy } from "../../../../src/task/project/packages/remedies.ts";
-import { unsentPackageWarnings } from "../../../../src/task/project/packages/unsent-packages.ts";
 import { CONDA, INDEX, install, POETRY, PROJECT, required } from "../../../package-projects.ts";
 
 delete process.env.VIRTUAL_ENV;
@@ -201,16 +200,6 @@ describe("a package beside the project", () => {
     const { file, warnings } = await infer({ with: ["../labkit"] });
     assert.match(`${file.setup}`, /--moved '?\/home\/colleague\/kit=.dekuper-packages\/1\/labkit/);
     assert.deepEqual(warnings, []);
-  });
-
-  it("is named if a task file does not upload it, and --with does", async () => {
-    const { root, add } = aLab({ "requirements.txt": "-e ../labkit" });
-    const warningsWith = async (additions: SetupAdditions) => {
-      const file = await add({ setup: "dekuper-install -r requirements.txt", inputs: ["."] }, additions);
-      return unsentPackageWarnings(`${file.setup}`, await readInputs(file, root));
-    };
-    assert.match((await warningsWith({}))[0]?.message ?? "", /`--with \.\.\/labkit`/);
-    assert.deepEqual(await warningsWith({ with: ["../labkit"] }), []);
   });
 });
 

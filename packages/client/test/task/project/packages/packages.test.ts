@@ -321,6 +321,15 @@ it("warns if GPUs are rented for a JAX without CUDA", async () => {
   assert.equal((await required("jax", { gpus: 0 })).said, "");
 });
 
+it("a build without CUDA is no mistake if another framework may use the GPUs", async () => {
+  const saidOf = async (code: string, list: string): Promise<string> =>
+    (await install({ "train.py": code, "requirements.txt": list })).said;
+  assert.doesNotMatch(await saidOf("import jax, torch", "jax[cuda12]\ntorch==2.4.0+cpu"), /without CUDA/);
+  assert.doesNotMatch(await saidOf("import jax, torch", "jax\ntorch"), /without CUDA/);
+  assert.doesNotMatch(await saidOf("import tensorflow", "jax\ntensorflow"), /without CUDA/);
+  assert.match(await saidOf("import flax, torch", "flax\ntorch"), /jax without CUDA/);
+});
+
 it("repeats a kept machine's installers always, and other lines after an edit of what they name", () => {
   const repeats = (setup: string, path: string) => {
     const run = (digest: string) =>

@@ -57,7 +57,8 @@ it("the plan and the installer read each requirement alike", { skip: unless("pyt
     const planned = {
       reads: paths.map(uploadedPathOf).find((path) => !path.endsWith(".txt")),
       fetches: reader.list.requirements.at(-2)?.name,
-      isSkipped: warnings.some(({ kind }) => kind === "package-skipped") || undefined,
+      isSkipped:
+        warnings.some(({ message }) => /are skipped|will not be installed/.test(message)) || undefined,
     };
     assert.deepEqual(JSON.parse(JSON.stringify({ line, ...planned })), { line, ...expected });
     for (const path of paths) cpSync(join(root, path), join(pod, uploadedPathOf(path)), { recursive: true });

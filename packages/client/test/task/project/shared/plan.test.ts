@@ -10,9 +10,7 @@ import { projectFiles } from "../../../../src/node/project-files.ts";
 import { loadTask } from "../../../../src/node/task-file.ts";
 import type { LabFolders } from "../../../../src/task/project/shared/lab-folders.ts";
 import { mentionsWithin } from "../../../../src/task/project/shared/mentions.ts";
-import { withoutSharedPaths } from "../../../../src/task/project/shared/plan.ts";
 import { isSameSpec } from "../../../../src/task/same-work.ts";
-import { clusterFileWarnings } from "../../../../src/task/slurm/warnings.ts";
 import { aNetwork } from "../../../builders.ts";
 
 type Texts = Readonly<Record<string, string>>;
@@ -143,12 +141,6 @@ describe("a task in a lab", () => {
     const folder = scratchFolder({ "note.txt": "" });
     const under = (lab?: LabFolders) => loadIn(folder, fileOf({ command: "ls /mnt/data/coco" }), lab);
     assert.ok(isSameSpec(await under(labOf(LAB)), await under()));
-  });
-
-  it("loses only the shared paths from a batch script's warning", () => {
-    const warnings = clusterFileWarnings(["/mnt/data/coco", "/scratch/x"]);
-    assert.match(withoutSharedPaths(warnings, ["/mnt/data"])[0]?.message ?? "", /files: \/scratch\/x\. /);
-    assert.deepEqual(withoutSharedPaths(warnings, ["/mnt/data", "/scratch"]), []);
   });
 });
 
