@@ -94,7 +94,7 @@ describe("gated Hugging Face inputs", () => {
     const only = ["--only", network.provider(0).operator.address];
     await user.run(
       "run",
-      user.task("sweep", "test -s gated/model.bin", { inputs }),
+      user.task("sweep", "echo $lr; test -s gated/model.bin", { inputs }),
       "--sweep",
       "lr=1,2",
       ...only,

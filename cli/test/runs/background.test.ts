@@ -118,7 +118,7 @@ describe("runs that wait", () => {
   it("for the only provider", async (t) => {
     await t.test("are listed, cost nothing, and can be stopped by sweep and by names", async () => {
       await occupy("first", untilFile("go"));
-      await submit("grid", "true", "--wait", "--sweep", "lr=1,2");
+      await submit("grid", "echo $lr", "--wait", "--sweep", "lr=1,2");
       for (const name of ["second", "third", "fourth"]) await submit(name, "touch /output/done", "--wait");
       assert.match((await market.run(["list"])).stdout, /^second +0x\w+ +waiting .* 0\.00 dUSD/m);
       assert.equal((await market.run(["stop", "grid"])).stdout.match(/^grid-\d is stopped\.$/gm)?.length, 2);

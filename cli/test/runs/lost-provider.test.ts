@@ -72,7 +72,7 @@ describe("dekuper run, when a provider is lost", () => {
   });
 
   it("prices a sweep at the dearest provider that its trials may need", async () => {
-    const { seen } = await askHere(["run", await market.task("three", "true"), "--sweep", "lr=1,2,3"], {
+    const { seen } = await askHere(["run", await market.task("three", "echo $lr"), "--sweep", "lr=1,2,3"], {
       stateDir: market.stateDir,
       answers: [[/Run 3 trials like this one\? \[y\/N\] $/, "n\r"]],
     });

@@ -44,7 +44,7 @@ export interface Rerun {
   /** The task file, if there is one. */
   readonly file: string | undefined;
   readonly isPython: boolean;
-  readonly record: Pick<RunRecord, "origin" | "task" | "run">;
+  readonly record: Pick<RunRecord, "origin" | "task" | "run" | "resumes" | "end">;
 }
 
 /** Advice as the command reports it. The JSON keys are documented in docs/reference/json.md. */

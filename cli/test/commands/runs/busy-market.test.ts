@@ -18,7 +18,7 @@ describe("a busy market", () => {
   };
 
   it("writes no task file for a GPU that no provider has", async () => {
-    const script = await market.write("train.sh", "");
+    const script = await market.write("train.sh", "echo $lr");
     const taskFiles = async () => (await readdir(market.stateDir)).filter((name) => name.endsWith(".yaml"));
     const before = await taskFiles();
     for (const more of [[], ["--sweep", "lr=1,2"]]) {
@@ -48,7 +48,7 @@ describe("a busy market", () => {
   });
 
   it("refuses a metric without a direction before it orders a trial", async () => {
-    const file = await market.task("unranked", "true");
+    const file = await market.task("unranked", "echo $lr");
     const refused = await market.run(["run", file, "--sweep", "lr=1,2", "--metric", "fitness", "--yes"]);
     assert.match(refused.stderr, /--metric fitness:max/);
     assert.doesNotMatch((await market.run(["list"])).stdout, /unranked/);
@@ -87,7 +87,10 @@ describe("a busy market", () => {
   });
 
   it("launches a failed trial again when the sweep is repeated, and keeps its earlier result", async () => {
-    const file = await market.task("crash", `echo '{"step": 1, "loss": 1}' > /output/metrics.jsonl; exit 3`);
+    const file = await market.task(
+      "crash",
+      `echo '{"step": 1, "loss": '$lr} > /output/metrics.jsonl; exit 3`,
+    );
     const sweep = () => market.run(["run", file, "--sweep", "lr=1", "--to", join(market.stateDir, "crash")]);
     assert.match((await sweep()).stdout, /failed with exit code 3/);
     const { code, stdout, stderr } = await sweep();
@@ -101,7 +104,7 @@ describe("a busy market", () => {
   });
 
   it("offers the flag that cures a failed sweep", async () => {
-    const file = await market.task("unset", "echo 'go.sh: line 2: SEED: unbound variable'; exit 1");
+    const file = await market.task("unset", "echo 'go.sh: line 2: SEED: unbound variable'; exit $lr");
     const { stdout } = await market.run([
       "run",
       file,

@@ -67,8 +67,12 @@ test("a launch is stopped if the code or its settings read a variable that only 
 test("secrets, and the variables of this machine and of libraries, stop nothing", async () => {
   const names = ["HF_TOKEN", "API_KEY", "RANK", "CI", "HF_HOME", "OMP_NUM_THREADS", "WANDB_MODE", "USER"];
   const code = names.map((name) => `os.getenv("${name}")`).join("\n");
-  const shell = Object.fromEntries(names.map((name) => [name, "1"]));
-  assert.equal(await warningsFor("python train.py", { "study/train.py": code }, shell), "");
+  const forLibrary = 'os.environ["MUJOCO_GL"] = os.getenv("MUJOCO_GL", "egl")';
+  const shell = Object.fromEntries([...names, "MUJOCO_GL"].map((name) => [name, "1"]));
+  assert.equal(
+    await warningsFor("python train.py", { "study/train.py": `${code}\n${forLibrary}` }, shell),
+    "",
+  );
 });
 
 test("a script of the same name in another folder does not count", async () => {

@@ -65,7 +65,7 @@ export function excludedPathRemedy(failure: Failure): Remedy | undefined {
   const named = record.task?.leftOut?.find(
     (path) => !UNLIKELY_INPUT.test(path) && names.some((name) => `${name}/`.startsWith(`${path}/`)),
   );
-  const remedy = named && uploadRemedy(join(root, named), failure);
+  const remedy = named === undefined ? undefined : uploadRemedy(join(root, named), failure);
   return remedy?.setting ? { ...remedy, cause: `Likely, but not certain: ${remedy.cause}` } : undefined;
 }
 

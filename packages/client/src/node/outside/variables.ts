@@ -14,7 +14,7 @@ import type { Machine } from "./machine.ts";
 /** Variables that describe a machine, a session or a process's place in a job. The pod has its own. */
 const MACHINE_VARIABLE =
   /^(_|CI|OS|TZ|E?UID|(OLD)?PWD|USER(NAME)?|LOGNAME|HOST(NAME)?|SHELL|SHLVL|(COLOR)?TERM|DISPLAY|EDITOR|PAGER|LANG|COLUMNS|LINES|(NO|FORCE)_COLOR|TE?MP(DIR)?|VIRTUAL_ENV|(LOCAL_)?(RANK|WORLD_SIZE)|(LC|LD|DYLD|XDG|SSH|SSL|TERM|CONDA|SLURM|NVIDIA|CI|GITHUB|RUNNER)_.*|PATH|HOME|.*_(HOME|CACHE(_DIR)?|PROXY|proxy|CA_BUNDLE|VERSION))$/;
-const READ_IN_PYTHON = /\b(?:environ(?:\.get|\.setdefault)?|getenv)[[(]\s*["'](\w+)["']/g;
+const READ_IN_PYTHON = /\b(?:environ(?:\.get)?|getenv)[[(]\s*["'](\w+)["']/g;
 const READ_IN_SHELL = /\$\{?(\w+)/g;
 /** OmegaConf's syntax. */
 const READ_IN_SETTINGS = /\$\{(?:oc\.)?env:(\w+)/g;
@@ -49,10 +49,10 @@ function variablesReadIn(source: ProjectSource): string[] {
   return [...source.text.matchAll(pattern)].map(([, name = ""]) => name);
 }
 
-/** A default, as in `LR=${LR:-0.1}`, does not count. */
+/** A default, as in `LR=${LR:-0.1}`, does not count. Python code that writes a variable back configures a library with it. */
 function isSetByTask({ spec, setup }: Machine, { sources }: Usage, name: string): boolean {
   const inShell = new RegExp(String.raw`(?:^|[\s;&(])(?:${name}=(?!\S*\$\{?${name}\b)|for ${name} in)`, "m");
-  const inPython = new RegExp(String.raw`environ\[["']${name}["']\] *=(?!=|.*\b${name}\b)`);
+  const inPython = new RegExp(String.raw`environ\[["']${name}["']\] *=(?!=)`);
   return (
     Object.hasOwn(spec.env, name) ||
     inShell.test(setup) ||

@@ -77,36 +77,47 @@ export async function launcherFindings(
   const code = (await readCommandSources({ text, words: [] }, inputs)).map(withoutCommentLines).join("\n");
   return runsOnlyOwnPython(shell, inputs?.files ?? [], shellScripts)
     ? missingLauncherFindings({ shell, code }, spec)
-    : plainTorchrunFindings({ shell, code }, spec);
+    : torchrunFindings({ shell, code }, spec);
 }
 
 /** Signs that a script itself synchronizes training across providers. */
 const SYNCS_ACROSS_PROVIDERS = /\bDEKUPER_PROVIDERS?\b|\btorchft/;
 
-/** Without options, torchrun starts one process group at each provider. */
-function plainTorchrunFindings(
+/** Without options, torchrun starts one process group at each provider. With those for one machine, it starts one on each worker. */
+function torchrunFindings(
   { shell, code }: Code,
-  { providers, minProviders, shareBytes }: Spread,
+  { workers, providers, minProviders, shareBytes }: Spread,
 ): TaskWarning[] {
   const isJoined = SYNCS_ACROSS_PROVIDERS.test(shell + code) || importsDekuperTorch(code);
   // Workers with split inputs are meant to work apart.
-  if ((providers ?? minProviders) === undefined || isJoined || shareBytes !== undefined) return [];
-  if (!commandsIn(shell).some(isPlainTorchrun)) return [];
-  const message =
-    "command: a plain `torchrun` trains a separate model at each provider. `dekuper.torch` joins them in two lines. On a fast connection, you can instead write `torchrun --nnodes $NNODES --node-rank $NODE_RANK --master-addr $MASTER_ADDR train.py`.";
+  if (workers < 2 || isJoined || shareBytes !== undefined) return [];
+  const calls = commandsIn(shell).flatMap(torchrunOptionsOf);
+  // A script may choose between several calls, and a shell variable in place of an option could expand to `--nnodes`.
+  if (
+    calls.length === 0 ||
+    calls.some((options) => /--nnodes[= ](?!1( |$))|(?<!--[\w-]{1,32})(^| )\$/.test(options))
+  )
+    return [];
+  if ((providers ?? minProviders) !== undefined) {
+    const message =
+      "command: a plain `torchrun` trains a separate model at each provider. `dekuper.torch` joins them in two lines. On a fast connection, you can instead write `torchrun --nnodes $NNODES --node-rank $NODE_RANK --master-addr $MASTER_ADDR train.py`.";
+    return [{ kind: "separate-models", message }];
+  }
+  const alone = calls.map((options) => /--standalone|--nnodes[= ]1/.exec(options)?.[0]);
+  if (alone.includes(undefined) || READS_NODE_RANK.test(shell + code)) return [];
+  const message = `command: with \`${alone[0]}\`, each of the ${workers} workers trains a separate model. Without that option, \`torchrun\` joins them.`;
   return [{ kind: "separate-models", message }];
 }
 
-function isPlainTorchrun(command: SimpleCommand): boolean {
+/** Returns the options before the script if a command starts torchrun, and otherwise nothing. */
+function torchrunOptionsOf(command: SimpleCommand): string[] {
   const words = argumentsOf(command).map(({ text }) => text);
-  if (/^(echo|printf|which|type|command|pip3?)$/.test(words[0] ?? "")) return false;
+  if (/^(echo|printf|which|type|command|pip3?)$/.test(words[0] ?? "")) return [];
   const at = words.findIndex((word) => /(^|\/)torchrun$|^(-m)?torch\.distributed\.(run|launch)$/.test(word));
-  if (at < 0) return false;
+  if (at < 0) return [];
   const rest = words.slice(at + 1);
   const script = rest.findIndex((word) => word.endsWith(".py"));
-  const options = rest.slice(0, script < 0 ? undefined : script).join(" ");
-  // A shell variable in place of an option could expand to `--nnodes`.
-  return !/--nnodes[= ](?!1( |$))|(?<!--[\w-]{1,32})(^| )\$/.test(options);
+  return [rest.slice(0, script < 0 ? undefined : script).join(" ")];
 }
 
 function missingLauncherFindings({ shell, code }: Code, spec: Spread): TaskWarning[] {

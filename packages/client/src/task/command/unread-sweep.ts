@@ -9,15 +9,15 @@ import { MAX_SOURCE_BYTES } from "./script-search.ts";
 import { readCommandSources } from "./sources.ts";
 import type { TaskCommand } from "./task-command.ts";
 
-/** Variables that libraries read by themselves. */
+/** Variables that libraries read by themselves. The jobs of a Slurm array may differ only in their ids. */
 export const LIBRARY_VARIABLE =
-  /^(CUDA|CUBLAS|NCCL|GLOO|OMP|MKL|OPENBLAS|TORCH\w*|PYTORCH|TRITON|HF|TRANSFORMERS|TOKENIZERS|WANDB|ACCELERATE|XLA|JAX|TF|VLLM)_|^PYTHON/;
+  /^(CUDA|CUBLAS|NCCL|GLOO|OMP|MKL|OPENBLAS|TORCH\w*|PYTORCH|TRITON|HF|TRANSFORMERS|TOKENIZERS|WANDB|ACCELERATE|XLA|JAX|TF|VLLM|SLURM)_|^PYTHON/;
 /** Code and settings, and files without an extension, such as a Makefile. */
 const SEARCHED_FILE =
   /\.(py|sh|bash|sbatch|slurm|ipynb|r|jl|[cm]?[jt]s|lua|go|rs|c|cc|cpp|cu|mk|ya?ml|toml|json|jsonnet|gin|cfg|conf|ini)$|^[^.]+$/i;
 const MAX_SEARCHED_FILES = 300;
 /** Matches the text before a name that is looked up in the environment. In `env.seed(1)`, `env` is a simulator. */
-const LOOKUP = String.raw`\$[{(]?|\benv:|\bprocess\.env\.|\bprintenv +|\b(?:environ|\w*getenv|ENV|env(?:_?var)?)(?:\.\w+|::var)? *[[(=]\s*\\?["']`;
+const LOOKUP = String.raw`\benv:|\bprocess\.env\.|\bprintenv +|\b(?:environ|\w*getenv|ENV|env(?:_?var)?)(?:\.\w+|::var)? *[[(=]\s*\\?["']`;
 /** Matches code that reads variables whose names it computes, or leaves that to a library for settings. */
 const COMPUTED_LOOKUP =
   /\b(?:environ(?:\.get)?|getenv)[[(]\s*(?:f["']|["']\w*["'] *\+|[\w.]+ *[(+])|\benviron\.items\(|\bBaseSettings\b|\b(?:auto_envvar|env)_prefix\b|\bdefault_env\b|\$\{!/;
@@ -50,10 +50,14 @@ export async function unreadSweepFindings(
     const text = new TextDecoder().decode(await other.read(0, other.size));
     unread = unread.filter((name) => !isReadIn(text, name));
   }
-  return unread.map((name) => ({
-    kind: "sweep-not-read",
-    message: `sweep: the script gets ${name} only in its environment, and no uploaded file reads it there. If it takes a flag, write \`--${name.toLowerCase()} $${name}\` in the command.`,
-  }));
+  const usesHydra = sources.some((text) => /^(?:import|from) hydra\b/m.test(text));
+  return unread.map((name) => {
+    const remedy = usesHydra
+      ? `To override Hydra's setting, sweep \`++${name}\`.`
+      : `If it takes a flag, write \`--${name.toLowerCase()} $${name}\` in the command.`;
+    const message = `sweep: the script gets ${name} only in its environment, and no uploaded file reads it there. ${remedy}`;
+    return { kind: "sweep-not-read", message };
+  });
 }
 
 const isCapitalized = (name: string): boolean => name === name.toUpperCase();
@@ -62,8 +66,9 @@ function isReadIn(text: string, name: string): boolean {
   // A quoted `"LR"` counts, since it may be in a list of variable names. `"lr"` needs more: every optimizer has that key.
   const mayBeListed = isCapitalized(name) || INDIRECT_LOOKUP.test(text);
   const lookup = new RegExp(String.raw`(?:${LOOKUP}${mayBeListed ? `|["']` : ""})${name}\b`);
-  const inArithmetic = new RegExp(String.raw`\$\(\([^\n]*\b${name}\b`);
-  return lookup.test(text) || inArithmetic.test(text);
+  const expansion = new RegExp(String.raw`\$[{(]?${name}\b|\$\(\([^\n]*\b${name}\b`).exec(text);
+  const overwrite = new RegExp(String.raw`^(?:export )?${name}=[\w.,/"'+-]+$`, "m").exec(text);
+  return lookup.test(text) || (expansion !== null && expansion.index < (overwrite?.index ?? text.length));
 }
 
 /** Tells whether a variable is named after a package that the code imports, as `KERAS_BACKEND` is. */

@@ -161,3 +161,12 @@ describe("torchrun at several providers", () => {
     );
   });
 });
+
+it("torchrun's options for one machine are stopped on several workers, unless those divide the work", async () => {
+  for (const option of ["--standalone", "--nnodes=1"]) {
+    deepEqual(await kindsFor(`torchrun ${option} a.py`, "workers: 2"), ["separate-models"]);
+    deepEqual(await kindsFor(`torchrun ${option} a.py`, "gpu: 2"), []);
+    deepEqual(await kindsFor(`torchrun ${option} a.py --fold $NODE_RANK`, "workers: 2"), []);
+    deepEqual(await kindsFor(`torchrun ${option} prepare.py; torchrun a.py`, "workers: 2"), []);
+  }
+});

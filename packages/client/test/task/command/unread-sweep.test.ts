@@ -35,6 +35,17 @@ describe("a sweep", () => {
       deepEqual((await stopsOf(name, { "train.py": code, "model.py": "" })).length, 1, code);
   });
 
+  it("is stopped if its shell script overwrites the variable before it reads it", async () => {
+    const stopsIn = (script: string) => stopsOf("model", { "go.sh": `${script}\nfit $model` }, "sh go.sh");
+    deepEqual((await stopsIn("model=TimesNet")).length, 1);
+    deepEqual(await stopsIn(`model=\${model:-TimesNet}`), []);
+    deepEqual(await stopsIn('if [ -z "$model" ]; then\nmodel=TimesNet\nfi'), []);
+  });
+
+  it("of a Hydra script is told to name an override", async () => {
+    match(String(await stopsOf("seed", { "train.py": "import hydra" })), /sweep `\+\+seed`/);
+  });
+
   it("is stopped if an installed program would have to read a name in lower case", async () => {
     deepEqual((await stopsOf("lr", {}, "trl sft")).length, 1);
   });
@@ -62,6 +73,7 @@ describe("a sweep", () => {
       ["LR", { "train.py": "class Settings(BaseSettings):\n  lr: float" }],
       ["lr", { "train.py": 'for key in ["lr"]:\n  os.environ.get(key)' }],
       ["OMP_NUM_THREADS", { "train.py": "" }],
+      ["SLURM_ARRAY_TASK_ID", { "train.py": "" }],
       ["KERAS_BACKEND", { "train.py": "import keras" }],
       ["THREADS", {}, "llama-bench"],
       ["lr", {}, "python3 /opt/app/fit.py"],

@@ -135,7 +135,8 @@ describe("a task of dstack with node groups", () => {
         ["org/ray:1", ["A=1"], "3", "2", "8x H100"],
       ],
     );
-    assert.match(String(file.translated?.notes), /^resources: .*ends with its first group, head.*ports: /);
+    assert.match(String(file.translated?.notes), /^resources: .*ports: /);
+    assert.match(String(file.translated?.roles?.head?.deviations), /would end with its first group, head/);
   });
 
   it("numbers the nodes of all groups together, and fills in their addresses", () => {
