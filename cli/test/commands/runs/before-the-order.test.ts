@@ -122,7 +122,7 @@ describe("before the hire", () => {
   it("says afterwards how to get a script that is not uploaded, or a missing module", async () => {
     await market.write("lost.py", "");
     const unsent = await market.run(["run", await market.task("unsent", "sh lost.py")]);
-    assert.match(unsent.stdout, /^next: dekuper run \S+ --input lost\.py$/m);
+    assert.match(unsent.stdout, /did not find lost\.py, which you have.*--input lost\.py$/ms);
     const file = await market.task("lost", `echo "ModuleNotFoundError: No module named 'timm'"; false`);
     const { stdout } = await market.run(["run", file]);
     assert.match(stdout, /^cause +Python lacks timm\./m);

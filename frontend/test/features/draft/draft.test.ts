@@ -240,7 +240,12 @@ it("a failure offers the change that may mend it", async () => {
       "Allow huggingface",
       { network: ["huggingface"] },
     ],
-    ["UsageError: api_key not configured", "NonZeroExit", "Add WANDB_API_KEY", { env: ["WANDB_API_KEY"] }],
+    [
+      "UsageError: api_key not configured",
+      "NonZeroExit",
+      "Add WANDB_API_KEY",
+      { env: { WANDB_API_KEY: null } },
+    ],
     ["Killed", "OutOfMemory", "Use 64 GB of memory", { resources: { memory: "64Gi" } }],
   ] as const) {
     const remedy = remedyFor(log, { result: { statement: { outcome } } } as never, spec, machines);

@@ -46,7 +46,8 @@ const SELECTS_GPUS =
   /\bdevice_map\b|\bdevice_count\(|\bset_device\(|cuda:(?!0\b)|\.(?:cuda|to)\([1-9]|\.cuda\([a-z]|["']cuda["'], *[1-9a-z]|\bdevice_ids\b|\bdata_parallel\(|\b(?:subprocess\.|os\.system\(|Process\(|Pool\(|PoolExecutor\()/;
 const USES_MULTIPLE_GPUS = /\bDataParallel\(|\bProcess\(/;
 /** Signs that the code divides the work among the workers by rank. */
-const READS_NODE_RANK = /NODE_RANK|NODE_IPS|NNODES|DEKUPER_PROVIDER|\bgethostname\(/;
+const READS_NODE_RANK =
+  /NODE_RANK|NODE_IPS|NNODES|DEKUPER_PROVIDER|\bgethostname\(|\bworker-\d|\b(?:torchft|hivemind)\b/;
 
 const COMMAND_PREFIX = /^(?:exec|time|env|nice|\w+=.*)$/;
 /** Programs that do no GPU computation. */
@@ -81,7 +82,7 @@ export async function launcherFindings(
 }
 
 /** Signs that a script itself synchronizes training across providers. */
-const SYNCS_ACROSS_PROVIDERS = /\bDEKUPER_PROVIDERS?\b|\btorchft/;
+const SYNCS_ACROSS_PROVIDERS = /\bDEKUPER_PROVIDERS?\b|\b(?:torchft|hivemind)/;
 
 /** Without options, torchrun starts one process group at each provider. With those for one machine, it starts one on each worker. */
 function torchrunFindings(
@@ -89,8 +90,8 @@ function torchrunFindings(
   { workers, providers, minProviders, shareBytes }: Spread,
 ): TaskWarning[] {
   const isJoined = SYNCS_ACROSS_PROVIDERS.test(shell + code) || importsDekuperTorch(code);
-  // Workers with split inputs are meant to work apart.
-  if (workers < 2 || isJoined || shareBytes !== undefined) return [];
+  // A script that is not here may join them, and workers with split inputs are meant to work apart.
+  if (workers < 2 || !TORCH_IMPORT.test(code) || isJoined || shareBytes !== undefined) return [];
   const calls = commandsIn(shell).flatMap(torchrunOptionsOf);
   // A script may choose between several calls, and a shell variable in place of an option could expand to `--nnodes`.
   if (

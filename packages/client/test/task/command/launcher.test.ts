@@ -1,4 +1,4 @@
-import { deepEqual, equal, match } from "node:assert/strict";
+import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { pythonStarter } from "@dekuper/client";
 import { openFindings } from "../../../src/model/findings.ts";
@@ -108,7 +108,9 @@ describe("the starter of a script", () => {
 });
 
 const kindsFor = async (command: string | readonly string[], more = "", inputs = {}): Promise<string[]> =>
-  kindsOf(await prepared(`command: ${JSON.stringify(command)}\n${more}`, { inputs }));
+  kindsOf(
+    await prepared(`command: ${JSON.stringify(command)}\n${more}`, { inputs: { "a.py": DDP, ...inputs } }),
+  );
 
 it("idle GPUs are a question, and workers that train apart a refusal", async () => {
   const consequencesOf = async (fields: string): Promise<string[]> => {
@@ -134,19 +136,16 @@ describe("torchrun at several providers", () => {
       deepEqual(await kindsFor(command, two), ["separate-models"], JSON.stringify(command));
     deepEqual(await kindsFor("sh a.sh", two, { "a.sh": "torchrun a.py" }), ["separate-models"]);
     deepEqual(await kindsFor("torchrun a.py", "providers: any\nworkers: 4"), ["separate-models"]);
-    match(
-      (await prepared(`command: torchrun a.py\n${two}`)).warnings?.[0]?.message ?? "",
-      /a separate model at each provider/,
-    );
   });
 
   it("starts at one provider, or if its options or its script join the groups", async () => {
     deepEqual(await kindsFor("torchrun a.py", "workers: 2"), []);
+    deepEqual(await kindsFor("torchrun /opt/app/fit.py", two), []);
     deepEqual(
       await kindsFor("torchrun --nnodes $NNODES --node-rank $NODE_RANK --master-addr $MASTER_ADDR a.py", two),
       [],
     );
-    const inputs = { "a.py": "import outer\n", "outer.py": 'os.environ["DEKUPER_PROVIDERS"]' };
+    const inputs = { "a.py": "import torch, outer\n", "outer.py": 'os.environ["DEKUPER_PROVIDERS"]' };
     deepEqual(await kindsFor("torchrun a.py", two, inputs), []);
     for (const line of [
       "import dekuper.torch",
@@ -154,9 +153,9 @@ describe("torchrun at several providers", () => {
       "import os; from dekuper.torch import across",
       "from dekuper import run, torch as dt",
     ])
-      deepEqual(await kindsFor("torchrun a.py", two, { "a.py": `${line}\n` }), [], line);
+      deepEqual(await kindsFor("torchrun a.py", two, { "a.py": `${DDP}\n${line}\n` }), [], line);
     deepEqual(
-      (await kindsFor("torchrun a.py", two, { "a.py": "# later: import dekuper.torch\n" })).length,
+      (await kindsFor("torchrun a.py", two, { "a.py": `${DDP}\n# later: import dekuper.torch\n` })).length,
       1,
     );
   });

@@ -7,7 +7,7 @@ import type { TaskWarning } from "../../../model/task-problems.ts";
 import type { InstallRecipe } from "./recipe.ts";
 import type { Requirement } from "./versions.ts";
 
-const GPU_FRAMEWORK = /^(torch|jax|tensorflow|cupy|onnxruntime|paddle|xgboost)/;
+const GPU_FRAMEWORK = /^(?:py)?(torch|jax|tensorflow|cupy|onnxruntime|paddle|xgboost)(?:$|-(?:cpu|gpu|cuda))/;
 /** Libraries that train with JAX. Beside them, torch and TensorFlow only load the data. */
 const JAX_TRAINERS = ["flax", "optax", "haiku", "equinox"];
 
@@ -20,9 +20,10 @@ export function cpuOnlyFindings(
   imports: ReadonlySet<string>,
 ): TaskWarning[] {
   const frameworksIn = (names: readonly string[]): string[] =>
-    names.flatMap((name) => GPU_FRAMEWORK.exec(name)?.[0] ?? []);
+    names.flatMap((name) => GPU_FRAMEWORK.exec(name)?.[1] ?? []);
   const imported = frameworksIn([...imports]);
-  const used = imported.length > 0 ? imported : frameworksIn(requirements.map(({ name }) => name));
+  const listed = frameworksIn([...requirements.map(({ name }) => name), ...(torch ? ["torch"] : [])]);
+  const used = imported.length > 0 ? imported : listed;
   const usesOnly = (framework: string): boolean => used.length > 0 && used.every((one) => one === framework);
   if (torch !== undefined && cuda === "cpu" && usesOnly("torch")) {
     const message = `${torch.pin.file} asks for ${torch.pin.name} without CUDA, which cannot use the GPUs. List a CUDA build.`;

@@ -157,7 +157,7 @@ describe("a shared path that the member's machine has too", () => {
     const task = await infer(folder, ["a.py", "--data", `${HERE}/status`], { DATA: HERE });
     assert.deepEqual([task.inputFacts?.files, task.spec.sharedPaths], [1, [`${HERE}/status`]]);
     assert.doesNotMatch(said(task), /outside|--input|exists here/);
-    assert.match(said(task), new RegExp(`add \`--env DATA=${HERE}\``));
+    assert.match(said(task), /add `--env DATA`/);
   });
 
   it("is not uploaded through a symlink, even one that git ignores", { skip }, async () => {
