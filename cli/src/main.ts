@@ -41,7 +41,7 @@ export async function runAs(argv: readonly string[], own: Process, more: Partial
     const again = interrupt.signal.aborted && performance.now() - firstAt > SAME_SIGNAL_MS;
     if (again) own.exit(exitCodes.interrupted); // a second Ctrl-C exits at once
     firstAt ||= performance.now();
-    interrupt.abort(new Interrupt());
+    interrupt.abort(new Interrupt(true));
   };
   const onHangUp = () => interrupt.abort(new Interrupt());
   let holdsRuns = false;

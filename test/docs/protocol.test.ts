@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { oracleConfigSchema } from "../../oracle/src/config/schema.ts";
-import { START_TIMEOUT_SECONDS } from "../../oracle/src/leases/plan/lease.ts";
+import { KEY_TIMEOUT_SECONDS, START_TIMEOUT_SECONDS } from "../../oracle/src/leases/plan/lease.ts";
 import { PARTITION_TIMEOUT_SECONDS } from "../../oracle/src/peers/mesh/sites.ts";
 import * as protocol from "../../packages/protocol/src/index.ts";
 import { read } from "./checkout.ts";
@@ -55,7 +55,9 @@ describe("docs/reference/protocol.md", () => {
       "Highest fee that a market can have": `${constantIn("contracts/MarketFee.sol", "MAX_FEE_BPS") / 100} %`,
       "A signed price is valid for": inWords(protocol.QUOTE_SECONDS),
       "A node deletes a prepared container if its client is silent for": inWords(protocol.PREPARED_SECONDS),
-      "A node gives up a lease without the task's key after": inWords(START_TIMEOUT_SECONDS),
+      "A node gives up a lease without the task's key after": `${KEY_TIMEOUT_SECONDS} seconds`,
+      "The same, while the client is still waiting for its RPC to show the order":
+        inWords(START_TIMEOUT_SECONDS),
       "A node gives up without the run's other providers after": inWords(PARTITION_TIMEOUT_SECONDS),
       "The client stops a node whose command has not started after": inWords(
         constantIn("packages/client/src/lease/watch/standstill.ts", "START_TIMEOUT_SECONDS"),

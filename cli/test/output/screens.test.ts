@@ -27,7 +27,7 @@ describe("on a terminal of 80 columns", () => {
       task: { spec, order: { duration: 4_200, prepaid: 3_600 } },
       offers: [{ node: address(1), provider: "provider1", workers: 1, paid: 0n, ratePerHour, gpu }],
       account: { free: 10n ** 9n, leases: [] },
-      price: { ratePerHour, atMost: 2_570_000n },
+      price: { ratePerHour, atMost: 5_140_000n, margin: 2_570_000n },
     };
     for (const change of [{}, { trials: 3 }, { isWaiting: true }, { warm: { seconds: 60 } }])
       for (const verbose of [false, true]) {
@@ -44,7 +44,10 @@ describe("on a terminal of 80 columns", () => {
         assert.match(seen(), /^\S+: 2x H100 80GB, .*\(2x H100 80GB\)[^(]*\? \[y\/N\] y\n$/s);
         if (verbose) assert.match(seen(), /^provider1 .* 2x H100 80GB +2\.20 dUSD/m);
         else if (!change.warm)
-          assert.match(seen(), /^cost +2\.57 dUSD at most, .*\(1h \+ 10m to save results\)$/m);
+          assert.match(
+            seen(),
+            /^cost +5\.14 dUSD at most, .*\(1h \+ 10m to save results\)\nmargin +2\.57 dUSD /m,
+          );
       }
   });
 
@@ -60,6 +63,7 @@ describe("on a terminal of 80 columns", () => {
           order: { duration: 60, prepaid: 60 },
         },
         account: { free: 10n ** 9n, leases: [] },
+        price: { ratePerHour, atMost: 0n, margin: 0n },
         cheaperGpu: { ratePerHour: 1_000_000n, size: { vCpus: 4, memoryMiB: 3_072, storageMiB: 4_096 } },
       } as unknown as Proposal);
       return seen();

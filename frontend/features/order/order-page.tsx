@@ -82,7 +82,8 @@ function NotOrderedNotice({ run: { end, record } }: { run: RunOverview }) {
 function Progress({ run, price }: { run: RunOverview; price: string | undefined }) {
   const supervision = useSupervision();
   const watch = useRunViewStore(run);
-  const { doing, error, phase = run.phase } = useRunView(run, false);
+  const view = useRunView(run, false);
+  const { doing, error, phase = run.phase } = view;
   const step = phase === "waiting" && doing === undefined ? phase : "hiring";
   return (
     <>
@@ -93,7 +94,7 @@ function Progress({ run, price }: { run: RunOverview; price: string | undefined 
           </li>
         ))}
       </ol>
-      <p role="status">{describeOrder(run, doing)}</p>
+      <p role="status">{describeOrder(run, view)}</p>
       {error !== undefined && <ErrorNotice error={error} />}
       <div className="row spread">
         <p className="muted">

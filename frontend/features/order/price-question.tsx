@@ -50,20 +50,30 @@ function controllerFacts(controller: NonNullable<Proposal["controller"]>, token:
 export const unusedFilesOf = ({ task }: Proposal): string[] =>
   (task.warnings ?? []).flatMap(({ kind, message }) => (kind === UNUSED_FILE ? message : []));
 
+/** Names the providers that a price allows for, such as "Oslo or Porto". */
+export const formatCandidates = (offers: readonly FoundOffer[]): string =>
+  new Intl.ListFormat("en", { type: "disjunction" }).format(offers.map(({ provider }) => provider));
+
+const marginFacts = (margin: bigint, token: Token): Fact[] =>
+  margin > 0n ? [["Only for replacing a lost provider", formatCost(margin, token)]] : [];
+
 export function priceOfOrder(
   proposal: Proposal,
-  { ratePerHour, atMost }: NonNullable<Proposal["price"]>,
+  { ratePerHour, atMost, margin }: NonNullable<Proposal["price"]>,
 ): Price {
   const { task, token, offers, hires, trials, isWaiting, warm, stopped, account, controller } = proposal;
   const [runs, each] = [BigInt(trials), trials > 1 ? ` for each of ${trials} runs` : ""];
-  const provider = isWaiting ? "First available" : formatProviderNames({ leases: offers.slice(0, hires) });
+  const { candidates = offers } = proposal;
+  const isOpen = candidates.length > hires;
+  const named = isOpen ? formatCandidates(candidates) : formatProviderNames({ leases: candidates });
+  const provider = isWaiting ? "First available" : named;
   return {
     facts: [
       ["Provider", warm ? `${provider}, on the kept machine` : provider],
-      ...trustFacts(isWaiting ? [] : offers.slice(0, hires)),
-      ["An hour", `${formatCost(ratePerHour, token)}${each}`],
+      ...trustFacts(isWaiting ? [] : candidates),
+      ["An hour", `${isOpen ? "up to " : ""}${formatCost(ratePerHour, token)}${each}`],
       ["Time limit", formatSeconds(task.spec.duration)],
-      ...(controller ? controllerFacts(controller, token) : []),
+      ...(controller ? controllerFacts(controller, token) : marginFacts(margin * runs, token)),
     ],
     warnings: [
       ...unusedFilesOf(proposal),
@@ -81,10 +91,11 @@ export function priceOfOrder(
 }
 
 export function priceOfExtension(proposal: ExtensionProposal, seconds: number, token: Token): Price {
-  const { more, atMost, budget, shortfall } = proposal;
+  const { more, margin, atMost, budget, shortfall } = proposal;
   return {
     facts: [
       ["Added time", formatSeconds(seconds)],
+      ...marginFacts(margin, token),
       ["The whole run, at most", formatCost(atMost, token)],
     ],
     warnings: [
@@ -93,7 +104,7 @@ export function priceOfExtension(proposal: ExtensionProposal, seconds: number, t
         `That is above its budget of ${formatCost(budget, token)}.`,
       describeBalanceShortfall(shortfall),
     ],
-    atMost: more,
+    atMost: more + margin,
   };
 }
 

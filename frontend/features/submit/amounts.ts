@@ -1,5 +1,5 @@
-import { listPriceOf } from "@dekuper/client/internal";
-import { costOf, isGpuWanted, leaseSeconds, type TaskSpec, type Token } from "@dekuper/protocol";
+import { listPriceOf, priceAt } from "@dekuper/client/internal";
+import { isGpuWanted, leaseSeconds, type TaskSpec, type Token } from "@dekuper/protocol";
 import { formatUnits } from "viem";
 
 /** Writes a limit for the task file. It rounds up to hundredths, so that the limit still admits `amount`. */
@@ -8,9 +8,9 @@ export function formatRoundedUp(amount: bigint, { decimals }: Token): string {
   return formatUnits(((amount + step - 1n) / step) * step, decimals);
 }
 
-/** Suggests twice the price. A tighter budget would shrink the machine, and leave nothing to repeat work at a replacement. */
+/** Suggests the default budget. A tighter one would shrink the machine, and leave nothing to repeat work at a replacement. */
 export const suggestBudget = (spec: TaskSpec, ratePerHour: bigint, token: Token): string =>
-  formatRoundedUp(2n * costOf(ratePerHour, leaseSeconds(spec)), token);
+  formatRoundedUp(priceAt({ order: { duration: leaseSeconds(spec) } }, ratePerHour).atMost, token);
 
 /** Returns the hourly list price of one worker's GPUs on each of a node's machines that has them. */
 export function listRatesOf(

@@ -6,6 +6,7 @@ import { isFormEditable, lacksScript, withFields } from "../draft/edit.ts";
 import { describeUncheckedData } from "../draft/recipe.ts";
 import { describeGpus, formatMbOrGb } from "../gpus/models.ts";
 import { usePaymentToken } from "../market/market-queries.ts";
+import { formatCandidates } from "../order/price-question.tsx";
 import { suggestBudget } from "./amounts.ts";
 import { CostEstimate } from "./forecast.tsx";
 import { warningsOfPlan } from "./plan-notices.tsx";
@@ -71,13 +72,22 @@ export function OrderSummary({ onShowNotices, ...props }: Props & { onShowNotice
 }
 
 /** Says why the total is more than the hourly price times the time limit. */
-function explainPrice({ task, found, ratePerHour, controller }: Plan, token: Token): string | undefined {
-  if (task === undefined || ratePerHour === undefined) return undefined;
+function explainPrice(plan: Plan, token: Token): string | undefined {
+  const { task, found, price, candidates = [], runs, controller } = plan;
+  if (task === undefined || price === undefined) return undefined;
   if (controller)
     return `Your budget, plus a controller at ${formatCost(controller.ratePerHour, token)} an hour.`;
   const { duration } = task.spec;
   const time = `${formatSeconds(duration)}, plus up to ${formatSeconds(task.order.duration - duration)} to save the result.`;
-  return found?.hires === 0 ? `${ALL_BUSY}. ${time}` : time;
+  const margin = price.margin * BigInt(runs);
+  return [
+    found?.hires === 0 && `${ALL_BUSY}.`,
+    time,
+    candidates.length > (found?.hires ?? 0) && `The runs may go to ${formatCandidates(candidates)}.`,
+    margin > 0n && `${formatCost(margin, token)} is only for replacing a lost provider.`,
+  ]
+    .filter(Boolean)
+    .join(" ");
 }
 
 export function describeMachine({ task, found, error }: Plan): string | undefined {
@@ -93,15 +103,14 @@ export function describeMachine({ task, found, error }: Plan): string | undefine
 }
 
 function Price({ plan, draft, onChange, token }: Props & { token: Token }) {
-  const { task, found, ratePerHour, overBudget, runs, controller } = plan;
+  const { task, found, price, overBudget, runs, controller } = plan;
   if (task === undefined || found === undefined) return null;
   const isBusy = found.declined.some(({ isForNow }) => isForNow);
   const isDistrusted = found.declined.some(({ distrust }) => distrust);
-  if (ratePerHour !== undefined)
+  if (price !== undefined)
     return (
       <p className={styles.cost}>
-        At most{" "}
-        {formatCost(controller?.total ?? costOf(ratePerHour, task.order.duration) * BigInt(runs), token)}
+        At most {formatCost(controller?.total ?? price.atMost * BigInt(runs), token)}
         {runs > 1 && ` for ${runs} runs`}
       </p>
     );

@@ -10,6 +10,9 @@ import {
   findOffers,
   loginsOf,
   type PreparedTask,
+  type PricedOffers,
+  priceAt,
+  priceOffers,
   type ResumeSummary,
   totalRateOf,
   trialsOf,
@@ -36,7 +39,7 @@ const NO_OFFER_POLL_INTERVAL_MS = 5_000;
 
 type LoadedTask = PreparedTask & { readonly resumed?: ResumeSummary | undefined };
 
-type PlannedOffers = FoundOffers & Pick<Proposal, "controller">;
+type PlannedOffers = PricedOffers & Pick<Proposal, "controller">;
 
 /** What a draft would run and what it would cost. While the user is typing, it still describes the previous draft. */
 export interface Plan {
@@ -49,6 +52,9 @@ export interface Plan {
   readonly found: FoundOffers | undefined;
   /** The price of one run, in token base units per hour. If the run must wait for a machine, this is the task's rate cap. */
   readonly ratePerHour: bigint | undefined;
+  /** The price of one run as the order will have it. For a sweep, that is at the dearest of `candidates`. */
+  readonly price: Proposal["price"];
+  readonly candidates: Proposal["candidates"];
   /** The controller of a managed run. */
   readonly controller: Proposal["controller"];
   /** Set if only the budget prevents an order: the hourly price on offer, and how many seconds the budget would buy. */
@@ -111,6 +117,7 @@ export function usePlan(typed: Draft): Plan {
     queryKey: [
       "offers",
       request,
+      runs,
       account,
       hasBalance && task?.spec.workers !== 1,
       managed && loaded.dataUpdatedAt,
@@ -119,7 +126,12 @@ export function usePlan(typed: Draft): Plan {
       ? ({ signal }) =>
           managed && dekuper
             ? proposeManagedRun(dekuper, managed, task, signal)
-            : findOffers({ market, links, task, outcomes, signal })
+            : priceOffers({ market, links, outcomes, otherKeys: [] }, task, {
+                stopped: [],
+                trials: runs,
+                waits: false,
+                signal,
+              })
       : skipToken,
     staleTime: PRICE_POLL_INTERVAL_MS,
     refetchInterval: ({ state }) =>
@@ -139,6 +151,11 @@ export function usePlan(typed: Draft): Plan {
   });
   const rate = unlimited?.hires ? totalRateOf(unlimited.offers.slice(0, unlimited.hires)) : undefined;
   const mayWait = found?.declined.some(({ isForNow }) => isForNow);
+  const price = found?.hires
+    ? found.price
+    : task?.rateCap && mayWait
+      ? priceAt(task, task.rateCap)
+      : undefined;
   const isSame = (["yaml", "sweep", "duration", "managed", "isPreselected"] as const).every(
     (part) => loaded.data?.draft[part] === typed[part],
   );
@@ -149,11 +166,9 @@ export function usePlan(typed: Draft): Plan {
     task,
     found,
     controller: found?.controller,
-    ratePerHour: found?.hires
-      ? totalRateOf(found.offers.slice(0, found.hires))
-      : mayWait
-        ? task?.rateCap
-        : undefined,
+    ratePerHour: price?.ratePerHour,
+    price,
+    candidates: found?.candidates,
     overBudget:
       task && budget !== undefined && rate !== undefined
         ? { ratePerHour: rate, seconds: affordableSeconds(task.spec, budget, rate) }

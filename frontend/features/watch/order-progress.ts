@@ -2,18 +2,20 @@ import type { RunOverview } from "@dekuper/client";
 import { describeExpectedCapacity, formatProviderNames, type StartProgress } from "@dekuper/client/internal";
 import { formatBytes } from "@dekuper/protocol";
 import { isAbandonedOrder } from "./run-states.ts";
+import type { RunView } from "./run-view.ts";
 
-/** Describes the progress of a run that is not on the chain yet. Only the ordering tab knows `doing`, the current step. */
-export function describeOrder(run: RunOverview, doing?: string): string {
-  const { pending, retries, phase } = run.record ?? {};
+/** Describes the progress of a run that is not on the chain yet. Only the ordering tab has a `view` of its steps. */
+export function describeOrder(run: RunOverview, view: Pick<RunView, "doing" | "isOrderSent"> = {}): string {
+  const { retries, phase, run: ordered } = run.record ?? {};
   if (isAbandonedOrder(run)) return "This order was left unfinished. Nothing is paid.";
   if (run.supervisor?.isController) return "Its controller has not reported a machine yet.";
-  if (pending) return "Waiting for the chain. After a reload, that can take two minutes.";
+  if (ordered || view.isOrderSent)
+    return "The order is sent. Billing starts once the chain has it, and the command starts only while this site is open.";
   if (phase === "waiting" && retries?.hire) {
     const room = describeExpectedCapacity(retries.hire.error, Date.now() / 1000);
     return `Waiting for a free machine at this price. Waiting costs nothing.${room ? ` ${room}` : ""}`;
   }
-  return `${doing ?? "Looking for a machine."} This step costs nothing.`;
+  return `${view.doing ?? "Looking for a machine."} This step costs nothing.`;
 }
 
 export function describeProgress(progress: StartProgress): string | undefined {

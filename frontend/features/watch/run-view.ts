@@ -69,6 +69,8 @@ export interface RunView extends LiveState {
   readonly moments: readonly HistoryEvent[];
   /** The latest message for the user. */
   readonly notice?: string | undefined;
+  /** True from the moment at which this tab sends an order, unless that order fails. */
+  readonly isOrderSent?: boolean | undefined;
   /** The supervisor's current step in finding a provider. */
   readonly doing?: string | undefined;
   readonly end?: EndSummary | undefined;

@@ -25,6 +25,7 @@ import type { LeaseActions } from "./actions.ts";
 import type { ChainView } from "./chain-view.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import type { IdleWatch } from "./idle-watch.ts";
+import type { KeyWaits } from "./key-waits.ts";
 import type { LeaseVolumes } from "./lease-volumes.ts";
 import type { LogCapture } from "./log-capture.ts";
 import { podRanksOf } from "./places.ts";
@@ -48,6 +49,7 @@ export interface LeaseReconcilerDeps {
   readonly actions: LeaseActions;
   readonly logs: Pick<LogCapture, "follow" | "forget">;
   readonly idle: Pick<IdleWatch, "consider" | "of" | "settled">;
+  readonly keyWaits: Pick<KeyWaits, "silentFor" | "forget">;
   readonly times: Pick<AttemptTimes, "consider" | "forget">;
   readonly usage: Pick<UsageMeter, "consider" | "forget" | "settled">;
   readonly snapshots: Pick<SnapshotScheduler, "consider" | "settled">;
@@ -213,6 +215,7 @@ export class LeaseReconciler {
       chain.forget(record);
       logs.forget(record);
       this.deps.progress.forget(record);
+      this.deps.keyWaits.forget(record);
       this.deps.times.forget(record);
       this.deps.usage.forget(record);
       links?.forget(record);
@@ -237,6 +240,7 @@ export class LeaseReconciler {
         cutOffAt: links?.cutOffAt(record),
         leadCause: links?.leadCause(record),
         clearedAt: this.deps.clearedAt?.(),
+        consumerSilentFor: this.deps.keyWaits.silentFor(record),
         copiedAgo: this.deps.progress.of(record)?.idleFor,
         silence: this.deps.idle.of(record),
         isClaiming: queue.isPending({ name: "claim", args }),

@@ -8,6 +8,7 @@ import { Buckets } from "../leases/bucket/buckets.ts";
 import { ChainView } from "../leases/chain-view.ts";
 import { ExtensionSigner } from "../leases/extensions.ts";
 import { IdleWatch } from "../leases/idle-watch.ts";
+import { KeyWaits } from "../leases/key-waits.ts";
 import { LeaseVolumes } from "../leases/lease-volumes.ts";
 import { LogCapture } from "../leases/log-capture.ts";
 import { LeaseLoop } from "../leases/loop.ts";
@@ -123,8 +124,10 @@ export function runLeases(
     ask: async (lease, member, until) => nodeLinks?.links.silenceAt(lease, member, until),
     onChange: () => loop.wake(),
   });
+  const keyWaits = new KeyWaits(base.clock);
   const steps = new LeaseReconciler({
     ...shared,
+    keyWaits,
     chain: leases,
     actions,
     idle,
@@ -165,6 +168,7 @@ export function runLeases(
   const runs = new RunService({
     ...asked,
     extensions,
+    onKeyPromised: (lease) => keyWaits.renew(lease),
     drainAt: ({ envelope }) => drainDeadlineOf(base.health.drain, envelope),
     moreOf: (record) => {
       const [bucket, attempts] = [buckets.statusOf(record), times.of(record)];

@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-import atexit
 import json
 import os
-import signal
-import sys
-import threading
 from collections.abc import Mapping, Sequence
 from typing import Literal
 
+from dekuper.cancellation import stop_at_exit, stop_if_cancelled
 from dekuper.command import DekuperError, Json, answer
 from dekuper.runs import Group, LogPiece, Run, _run_of, _to_flags, _warn
 from dekuper.runs import Path as Path
@@ -168,8 +165,9 @@ def run(
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(trust_saved=trust_saved, allow=allow, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
-    submitted = _submit(file, args, env, if_running, [*flags, *_to_flags(to=to, wait=wait)], is_single=True)
-    started = _run_from_submission(submitted, stop_on_exit)
+    flags += _to_flags(to=to, wait=wait)
+    submitted = _submit(file, args, env, if_running, flags, is_single=True, detach=detach)
+    started = _run_from_submission(submitted, stop_on_exit, detach)
     if detach or submitted["phase"] not in _PHASES_BEFORE_LAUNCH:
         return started
     try:
@@ -292,22 +290,25 @@ def _submit(
     if_running: str | None,
     flags: Sequence[str],
     is_single: bool = False,
+    detach: bool = False,
 ) -> Json:
     choice = [f"--{if_running}"] if if_running else []
     variables = _encode_task_env(env, is_single)
+    if not detach:
+        stop_if_cancelled()
+        variables["DEKUPER_CALLER_ATTACHED"] = "1"
     submitted: Json = answer(["run", "--detach", *choice, *flags, "--", os.fspath(file), *args], variables)
     if "expiring" in submitted:
         _warn([submitted["expiring"]])
     return submitted
 
 
-def _run_from_submission(submitted: Json, stop_on_exit: bool) -> Run:
+def _run_from_submission(submitted: Json, stop_on_exit: bool, detach: bool = False) -> Run:
     started = _run_of(submitted)
     if stop_on_exit:
-        atexit.register(started.stop)
-        # By default, SIGTERM ends Python without running its `atexit` callbacks.
-        if threading.current_thread() is threading.main_thread() and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL:
-            signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+        stop_at_exit(started)
+    if not detach:
+        stop_if_cancelled([started])
     return started
 
 

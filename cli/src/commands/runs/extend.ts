@@ -41,8 +41,9 @@ const extendRun: Handler<{ isAgreed?: boolean }> = async (
     handle.extend(seconds, { confirm, patienceMs: FOREGROUND_RETRY_TIMEOUT_MS }),
   );
   const run = await handle.overview();
-  const { taskId, timeLimitAt, atMost } = run;
+  const { taskId, timeLimitAt } = run;
   const { more = extended?.more, shortfall = null } = proposed ?? {};
+  const { atMost } = proposed ?? { atMost: run.record?.run?.budget ?? run.atMost };
   const typed = await unambiguousRunName(session, run);
   return {
     json: {
@@ -50,8 +51,8 @@ const extendRun: Handler<{ isAgreed?: boolean }> = async (
       name: run.name,
       seconds,
       more,
-      atMost,
       ...extended,
+      atMost,
       timeLimitAt: timeLimitAt ?? null,
       shortfall,
     },
@@ -60,7 +61,7 @@ const extendRun: Handler<{ isAgreed?: boolean }> = async (
       out.paragraph(`${subject} has ${formatSeconds(seconds)} more${until}.`);
       if (more !== undefined)
         out.paragraph(
-          `That costs ${formatCost(more, token)} at most, and the whole run ${formatCost(atMost, token)}.`,
+          `That costs up to ${formatCost(more, token)}, and the whole run ${formatCost(atMost, token)} at most.`,
         );
       if (extended?.isConfirmed === false)
         out.warn("The provider has not yet confirmed the command's new time limit.");
@@ -78,7 +79,7 @@ export const extend = orGroup(extendRun, async (context, group, [, time = ""]) =
   const cost = formatCost(more, (await context.session()).token);
   if (context.out.isInteractive)
     await context.confirm(
-      `Extend ${plural(runs.length, "trial")} of ${group.name} by ${formatSeconds(seconds)}, for ${cost} at most?`,
+      `Extend ${plural(runs.length, "trial")} of ${group.name} by ${formatSeconds(seconds)}, for up to ${cost} at their current prices?`,
     );
   return forEachMember(context, group, runs, ({ id }) => extendRun(context, [id, time], { isAgreed: true }));
 });
@@ -110,7 +111,7 @@ async function extendRoles(
       out.paragraph(`${name} has ${formatSeconds(seconds)} more${until}.`);
       if (more !== null && atMost !== null)
         out.paragraph(
-          `That costs ${formatCost(more, token)} at most, and the whole group ${formatCost(atMost, token)}.`,
+          `That costs up to ${formatCost(more, token)}, and the whole group ${formatCost(atMost, token)} at most.`,
         );
       out.next(`dekuper show ${name}`);
     },

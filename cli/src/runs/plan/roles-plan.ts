@@ -6,7 +6,7 @@ import { formatCost, plural } from "../../output/format.ts";
 import { formatFields, printFields } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
 import { controllerFields } from "../../task/managed.ts";
-import { offersJson } from "./offers.ts";
+import { marginField, offersJson } from "./offers.ts";
 import {
   balanceWarning,
   printDeclined,
@@ -28,19 +28,19 @@ function titleOf({ fewest, most, first }: Role): string {
 function fieldsOf(out: Terminal, { first, most }: Role, columns: number | undefined): readonly PlanField[] {
   const { offers, token } = first;
   const rate = offers[0] && `${formatCost(offers[0].ratePerHour, token)} an hour${most > 1 ? " each" : ""}`;
-  const terms = providerAndCostFields(out, first).map(
-    ([label, text]): PlanField => (label === "cost" ? ["price", rate] : [label, text]),
-  );
+  const terms = providerAndCostFields(out, first)
+    .filter(([label]) => label !== "margin")
+    .map(([label, text]): PlanField => (label === "cost" ? ["price", rate] : [label, text]));
   return out.isVerbose ? [...taskFields(first), ...terms] : shortPlanFields(first, terms, { columns });
 }
 
 function totalFields(out: Terminal, found: Proposal): PlanField[] {
-  const { price, token, task } = found;
+  const { price, token } = found;
   if (price === undefined) return [];
   const [most, rate] = [price.atMost, price.ratePerHour].map((amount) => formatCost(amount, token));
   return [
     ["cost", `${out.bold(most ?? "")} at most, and up to ${rate} an hour`],
-    ["budget", task.budget === undefined ? undefined : `${formatCost(task.budget, token)} for all roles`],
+    marginField(found),
     ...controllerFields(found),
   ];
 }

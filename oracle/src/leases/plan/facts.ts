@@ -96,6 +96,8 @@ export interface NodeFacts {
   readonly leadCause?: LeadStopCause | undefined;
   /** When the pods of orders that were never placed last stood in the way of other pods. */
   readonly clearedAt?: ChainTimeSeconds | undefined;
+  /** Seconds for which nothing has suggested that the task's key is on its way: see `KeyWaits`. */
+  readonly consumerSilentFor?: number | undefined;
   /** Seconds since a chunk was last transferred from or to the pods. */
   readonly copiedAgo?: number | undefined;
   /** How long the run's logs have been silent. Undefined while no command is running, and until the task spec has been read. */

@@ -17,8 +17,15 @@ import {
   planStopWithMissingWorker,
 } from "./run.ts";
 
-/** How long the node waits after an order for the task's key to arrive and for the pods to start. */
+/** How long the node waits after an order for the pods to start. */
 export const START_TIMEOUT_SECONDS = 600;
+/** How long it waits for the task's key. That leaves time to end the lease on the chain within its first minute. */
+export const KEY_TIMEOUT_SECONDS = 45;
+/**
+ * A consumer sends the key only once its own RPC shows the order, which may take longer on a slow chain. It says so every
+ * five seconds, and the node keeps waiting until it has been silent for this long.
+ */
+export const CONSUMER_SILENCE_SECONDS = 20;
 /** How long the cluster may keep refusing an ordered lease's pods before the node aborts the lease. */
 export const POD_REFUSAL_TIMEOUT_SECONDS = 30;
 /** How long after a quote expires a chain reorganization may still bring back an order that has disappeared. */
@@ -110,6 +117,9 @@ function planStart(facts: LeaseFacts, now: ChainTimeSeconds): Plan {
   if (terms !== undefined && now >= terms.fundedUntil) return abortPlan("out-of-money");
   if (facts.node.leadCause !== undefined) return stopPlan(facts.node.leadCause);
   const loading = record.key === undefined ? 0 : Math.floor(loadingSeconds(maxBytesLoadedAtStart(record)));
+  const { consumerSilentFor = Number.POSITIVE_INFINITY } = facts.node;
+  const isDeserted = now >= since + KEY_TIMEOUT_SECONDS && consumerSilentFor >= CONSUMER_SILENCE_SECONDS;
+  if (record.key === undefined && isDeserted) return abortPlan("no-key");
   const { copiedAgo = Number.POSITIVE_INFINITY } = facts.node; // restoring saved files may take hours
   if (now >= Math.max(since, now - copiedAgo) + START_TIMEOUT_SECONDS + loading)
     return abortPlan(record.key === undefined ? "no-key" : "not-started");

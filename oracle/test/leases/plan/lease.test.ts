@@ -3,6 +3,8 @@ import { describe, it } from "node:test";
 import type { WorkerObservation } from "../../../src/cluster/driver.ts";
 import type { LeaseFacts, ObservedLease } from "../../../src/leases/plan/facts.ts";
 import {
+  CONSUMER_SILENCE_SECONDS,
+  KEY_TIMEOUT_SECONDS,
   POD_REFUSAL_TIMEOUT_SECONDS,
   planLease,
   REORG_WINDOW_SECONDS,
@@ -63,10 +65,23 @@ describe("a hired lease whose commands have not begun", () => {
 
   it("gets pods if there are none", () => acts({ cluster: noWorkers(60) }, "prepare"));
 
-  it("waits for the key, and is given back after 10 minutes without one", () => {
+  it("waits for the key, and is given back within its first minute without one", () => {
     const record = aRecord({ key: undefined });
-    waits({ record, cluster: workers("ready") }, "key", T0 + START_TIMEOUT_SECONDS - 1);
-    leaves({ record, cluster: workers("ready") }, "no-key", T0 + START_TIMEOUT_SECONDS);
+    waits({ record, cluster: workers("ready") }, "key", T0 + KEY_TIMEOUT_SECONDS - 1);
+    for (const cluster of [workers("ready"), workers("pending"), unreachable])
+      leaves({ record, cluster }, "no-key", T0 + KEY_TIMEOUT_SECONDS);
+    assert.ok(KEY_TIMEOUT_SECONDS <= 50);
+  });
+
+  it("waits up to 10 minutes for the key of a consumer whose RPC does not show the order yet", () => {
+    const silentFor = (consumerSilentFor: number) => ({
+      record: aRecord({ key: undefined }),
+      cluster: workers("ready"),
+      node: aNode({ consumerSilentFor }),
+    });
+    waits(silentFor(CONSUMER_SILENCE_SECONDS - 1), "key", T0 + START_TIMEOUT_SECONDS - 1);
+    leaves(silentFor(CONSUMER_SILENCE_SECONDS), "no-key", T0 + 100);
+    leaves(silentFor(0), "no-key", T0 + START_TIMEOUT_SECONDS);
   });
 
   it("is given back within a minute if the cluster refuses its pods", () => {

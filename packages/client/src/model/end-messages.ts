@@ -7,7 +7,7 @@ import {
   plainText,
   setting,
 } from "@dekuper/protocol/internal";
-import { END_RULES, type EndReport, endKindOf, getOwnEntry, kindOfReason } from "./ends.ts";
+import { END_RULES, type EndReport, endKindOf, getOwnEntry, hasMissedKey, kindOfReason } from "./ends.ts";
 import { leaseHistoryAt, type Run } from "./run.ts";
 
 /** Phrases that say who stopped a run, keyed by `EndReason.by`. None says "you", because an allowance's giver can stop its runs too. */
@@ -29,6 +29,9 @@ const NO_GPU_MESSAGES: Readonly<Partial<Record<KnownEndReason, string>>> = {
 
 const MORE_STORAGE_HINT = msg`Raise ${setting("storage", "`storage` below `resources` in the task file")}.`;
 const DISK_FULL_MESSAGE = msg`The command was stopped because its disk was full. ${MORE_STORAGE_HINT}`;
+
+const MISSED_KEY_MESSAGE =
+  "The launch was interrupted after its order, so the command did not start. The provider has ended the lease, and you pay only for its wait.";
 
 /** Describes who stopped a run and why, as far as known. Unknown values from a newer release are shown as text. */
 export function describeStop(ended: EndReason | undefined): string {
@@ -71,6 +74,7 @@ export function endMessage(status: EndReport | undefined): Message {
       END_RULES[endKindOf(status)];
     return getOwnEntry(NO_GPU_MESSAGES, ended?.reason) ?? words.replace("{exitCode}", `${exitCode}`);
   }
+  if (hasMissedKey(status)) return MISSED_KEY_MESSAGE;
   if (left !== undefined) {
     const sentence = `The node ended the run without a result: ${refusalWords(left)}.`;
     if (endKindOf({ left }) === "disk-full") return msg`${sentence} ${MORE_STORAGE_HINT}`;

@@ -125,7 +125,7 @@ export interface Run extends RunRef {
     | undefined;
   /** The digest of `spec` as it was sent. Set if the secrets in the stored `spec` are concealed. */
   readonly specDigest?: Digest | undefined;
-  /** The task's `budget`, in token base units. */
+  /** The task's `budget`, or else the maximum that the user was shown, in token base units. */
   readonly budget?: bigint | undefined;
 }
 

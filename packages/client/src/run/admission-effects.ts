@@ -144,7 +144,8 @@ export async function recordNewRun(
         isPrevious: resumes && options.previous,
         trustsSaved: options.trustSaved,
         ratePerHour: managed ? undefined : price?.ratePerHour.toString(), // a managed run is limited by its budget
-        atMost: warm && price?.atMost.toString(),
+        atMost: warm && price && (price.atMost - price.margin).toString(),
+        budget: task.budget === undefined ? price?.atMost.toString() : undefined,
         ...(stopped.length > 0 && { waitsUntil: account.now() + REPLACED_RUN_WAIT_SECONDS }),
       },
       resumes: resumes && (resumes.record?.id ?? resumes.taskId),

@@ -2,22 +2,24 @@ import { costOf, DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { readCommitments, type Shortfall, shortfallOfRunning } from "../chain/balance.ts";
 import type { ExtensionCost } from "../lease/order/extend.ts";
-import { totalRateOf } from "../lease/order/limits.ts";
+import { defaultMarginOf, totalRateOf } from "../lease/order/limits.ts";
 import { leaseKey, type NodeLeaseRef } from "../model/run.ts";
 import { addressOf } from "../transport/signer.ts";
 import type { Account } from "./account.ts";
 import { planControllerExtension } from "./managed/extension.ts";
 import type { RecordedOverview } from "./overview.ts";
-import { budgetOf, type ExtendRequest } from "./record.ts";
+import { budgetOf, type ExtendRequest, hasDefaultBudget } from "./record.ts";
 
 /** What an extension costs, and whether the budget and the balance cover it. */
 export interface ExtensionProposal extends ExtensionCost {
-  /** The run's budget. Null if it is unknown, because another machine or an earlier release ordered the run. */
+  /** The budget that the user chose. Null if it is unknown, because another machine or an earlier release ordered the run. */
   readonly budget: bigint | null | undefined;
+  /** What a default budget rises by besides `more`, so that the added time can move to another provider too. */
+  readonly margin: bigint;
   readonly shortfall?: Shortfall | undefined;
 }
 
-/** Prices an extension, and returns its request once `confirm` agrees. Without `confirm`, it must fit the run's budget. */
+/** Prices an extension, and returns its request once `confirm` agrees. Without `confirm`, it must fit a budget that the user chose. */
 export async function prepareExtendRequest(
   account: Account,
   run: RecordedOverview,
@@ -35,9 +37,13 @@ export async function prepareExtendRequest(
   const running =
     run.phase === "replacing" ? run.leases : run.leases.filter(({ state }) => state === "running");
   const more = costOf(totalRateOf(running), seconds);
-  const atMost = run.atMost + more;
-  const budget =
-    budgetOf(record) ?? ((record.terms && !record.controller) || record.origin.file ? undefined : null);
+  const before = budgetOf(record);
+  const isDefault = hasDefaultBudget(record);
+  const margin = isDefault ? defaultMarginOf(more) : 0n;
+  const needed = ((isDefault && before) || run.atMost) + more + margin;
+  const atMost = before !== undefined && before > needed ? before : needed;
+  const isKnown = (record.terms && !record.controller) || record.origin.file;
+  const budget = isDefault ? undefined : (before ?? (isKnown ? undefined : null));
   const payers = new Set([access, account.signers[0]].map(addressOf));
   const all = await Promise.all([...payers].map((payer) => readCommitments(access.market, payer)));
   const isOwn = (lease: NodeLeaseRef | { taskId: Hex; index: number }) =>
@@ -55,13 +61,13 @@ export async function prepareExtendRequest(
       details: { more, atMost, budget },
     });
   const provision = record.controller && (await planControllerExtension(account, run, seconds));
-  await confirm?.({ more: more + (provision?.more ?? 0n), atMost, budget, shortfall });
+  await confirm?.({ more: more + (provision?.more ?? 0n), margin, atMost, budget, shortfall });
   await provision?.provide(isAbove ? atMost - budget : budget === null ? more : 0n, signal);
   const request = {
     id: crypto.randomUUID(),
     kind: "extend",
     seconds,
-    budget: isAbove ? atMost.toString() : undefined,
+    budget: isAbove || isDefault ? atMost.toString() : undefined,
   } as const;
   return provision ? { ...request, upTo: run.extendedSeconds + seconds } : request;
 }

@@ -15,7 +15,7 @@ import { refuseFormerMember } from "../chain/lab-membership.ts";
 import { partition } from "../lease/order/asking.ts";
 import { type FoundOffers, findOffers } from "../lease/order/find.ts";
 import { sizeRangeAt } from "../lease/order/fit.ts";
-import { totalRateOf } from "../lease/order/limits.ts";
+import { priceAt, type RunPrice, totalRateOf } from "../lease/order/limits.ts";
 import { noProviderError } from "../lease/order/no-provider.ts";
 import { gpusOfOffers, lookUpGpus, offeredGpus } from "../lease/order/offered-gpus.ts";
 import { keptWorkerSize, rerunCostOf } from "../lease/order/rerun.ts";
@@ -63,7 +63,9 @@ export interface Proposal extends FoundOffers {
   /** For a task with roles, what each role gets. `price` then covers all replicas, and `offers` are the lead's. */
   readonly roles?: readonly RoleProposal[] | undefined;
   /** The price of one run. On a kept machine, `atMost` covers all its runs. Missing if no provider accepts the task. */
-  readonly price?: { readonly ratePerHour: bigint; readonly atMost: bigint } | undefined;
+  readonly price?: RunPrice | undefined;
+  /** @internal The offers that `price` allows for. A sweep or a waiting run may get any of them. */
+  readonly candidates?: readonly FoundOffer[] | undefined;
   /** @internal The GPUs that `price` buys for each worker. A sweep or a waiting run may get those of several providers. */
   readonly gpu?: string | undefined;
   /** The mistakes and risks that stop the launch, unless they are allowed or the user agrees to them. */
@@ -110,12 +112,40 @@ export async function proposeOrder(
   task: PreparedTask,
   how: ProposalOptions,
 ): Promise<Proposal> {
-  const { stopped, trials, waits, signal } = how;
+  const { stopped, trials } = how;
   await refuseFormerMember(access.market, addressOf(access));
-  const [asked, money] = await Promise.all([
-    findOffers({ ...access, task, signal }),
+  const [found, money] = await Promise.all([
+    priceOffers(access, task, how),
     readAvailableFunds(account, access, stopped),
   ]);
+  const hired = found.offers.slice(0, found.hires);
+  const sized = await withWorkerSize(access.key, task, commonSize(hired));
+  const proposal = { ...found, ...money, task: sized, stopped, trials };
+  const { price, candidates = [] } = found;
+  if (price === undefined) return { ...proposal, problem: noProviderError(task, found.declined) };
+  const prepaid = costOf(totalRateOf(hired), task.order.prepaid);
+  return {
+    ...proposal,
+    gpu: gpusOfOffers(candidates),
+    problem:
+      prepaid > money.account.free
+        ? insufficientFundsError(prepaid, price.atMost - price.margin, money, access.market.network)
+        : undefined,
+  };
+}
+
+export type PricedOffers = FoundOffers & Pick<Proposal, "price" | "candidates" | "isWaiting">;
+
+type OfferSource = Pick<AccountSigner, "market" | "links" | "otherKeys"> & Partial<AccountSigner>;
+
+/** Asks providers for offers, and prices one run at the dearest of them that it may get. It needs no key. */
+export async function priceOffers(
+  access: OfferSource,
+  task: PreparedTask,
+  how: ProposalOptions,
+): Promise<PricedOffers> {
+  const { stopped, trials, waits, signal } = how;
+  const asked = await findOffers({ ...access, task, signal });
   const isWanted = asked.offers.length === 0 ? waits || stopped.length > 0 : trials > 1;
   const busy = isWanted ? await busyOffers(access, task, asked, how) : { freed: [], others: [] };
   const { providers = 1 } = task.spec;
@@ -138,20 +168,8 @@ export async function proposeOrder(
   const ratePerHour = totalRateOf(
     candidates.toSorted((one, other) => Number(other.ratePerHour - one.ratePerHour)).slice(0, found.hires),
   );
-  const sized = await withWorkerSize(access.key, task, commonSize(found.offers.slice(0, found.hires)));
-  const proposal = { ...found, ...money, task: sized, stopped, trials, isWaiting };
-  if (found.offers.length === 0) return { ...proposal, problem: noProviderError(task, found.declined) };
-  const prepaid = costOf(totalRateOf(found.offers.slice(0, found.hires)), task.order.prepaid);
-  const atMost = costOf(ratePerHour, task.order.duration);
-  return {
-    ...proposal,
-    price: { ratePerHour, atMost },
-    gpu: gpusOfOffers(candidates),
-    problem:
-      prepaid > money.account.free
-        ? insufficientFundsError(prepaid, atMost, money, access.market.network)
-        : undefined,
-  };
+  if (found.offers.length === 0) return { ...found, isWaiting };
+  return { ...found, isWaiting, candidates, price: priceAt(task, ratePerHour) };
 }
 
 /** Prices one more run on a kept machine. Throws as `rerunCostOf` does. */
@@ -165,7 +183,7 @@ export async function proposeRerun(
   const launched = requireStage("launched", run.record).run;
   const lease = leaseAt(launched, 0);
   const { node, provider, workers, ratePerHour, features } = lease;
-  const [{ seconds, atMost }, money] = await Promise.all([
+  const [{ seconds }, money] = await Promise.all([
     rerunCostOf(access.market, lease, task, CONFIRM_MARGIN_SECONDS),
     readAvailableFunds(account, access, [run]),
   ]);
@@ -179,7 +197,7 @@ export async function proposeRerun(
     stopped: [],
     trials: 1,
     isWaiting: false,
-    price: { ratePerHour, atMost },
+    price: priceAt(task, ratePerHour, run.atMost + costOf(ratePerHour, seconds)),
     gpu,
     warm: { run, seconds },
   };
@@ -215,7 +233,7 @@ async function readAvailableFunds(
  * that are busy with a run that is about to be stopped.
  */
 async function busyOffers(
-  { market, links, otherKeys }: AccountSigner,
+  { market, links, otherKeys }: OfferSource,
   task: PreparedTask,
   { declined }: FoundOffers,
   { stopped, signal }: ProposalOptions,

@@ -42,7 +42,6 @@ import { redactorOf } from "./secrets.ts";
 import {
   type ConfirmCallbacks,
   emitMessage,
-  isKeyRefused,
   type StepContext,
   type SubmittedTask,
 } from "./steps/context.ts";
@@ -443,12 +442,6 @@ export class Supervisor {
       return { ...now, isPreparing: undefined, retries: { ...now.retries, [key]: retry } };
     });
     const context = this.#contextFor(record, AbortSignal.abort());
-    const { run, pending } = record;
-    if (run !== undefined && pending?.kind !== "move" && isKeyRefused(thrown, record)) {
-      const leases = run.leases.filter(({ taskId }) => taskId === pending?.lease.taskId);
-      // If this fails, the watch finds the stopped lease.
-      await unassignSites(context, run, leases, { kind: "lost", isNews: true }).catch(() => undefined);
-    }
     const isRepeated = record.retries[key]?.againAt !== undefined;
     const isSearch = step.kind === "replace" || step.kind === "move";
     if (step.kind === "drain" && step.request === undefined) {

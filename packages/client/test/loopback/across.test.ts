@@ -163,6 +163,7 @@ describe("a run at several providers", () => {
 
   // Ada may cost 1.17, Bea has earned 1 and not claimed it, and Cleo may cost 3.5.
   for (const [limit, fits] of [
+    ["# the default budget", true],
     ["budget: 5.5", false],
     ["budget: 6", true],
     ["rate: 3.5", false],

@@ -37,6 +37,20 @@ describe("a supervisor's plan", () => {
     );
   });
 
+  it("orders again for a lease that missed its key, unless nobody stayed for the run's launch", () => {
+    const status = { phase: "over", attempt: 0, workers: [], left: { reason: "no-key" } } as RunStatus;
+    const end = { kind: endKindOf(status), needsProvider: true };
+    const stepOf = (record: RunRecord, wasLive: boolean) => {
+      const sites = [{ status, end, wasLive, wasAsked: true, isStopping: false }];
+      return planRun(record, { sites, taken: new Set(), canDeliver: true }, NOW).kind;
+    };
+    const replaced = aRecord({ run: { ...run, orders: ["0x01", run.taskId] } });
+    deepEqual(
+      [stepOf(aRecord({}), false), stepOf(aRecord({}), true), stepOf(replaced, false)],
+      ["conclude", "vacate", "vacate"],
+    );
+  });
+
   it("asks a silent provider for a result that the chain has, for a limited time", () => {
     const end = { kind: "silent", words: "", at: NOW } as const;
     const facts = { taken: new Set<string>(), canDeliver: true };

@@ -1,6 +1,7 @@
 import { costOf, type Extension, MIN_SECONDS, type Order, type Quote, worth } from "@dekuper/protocol";
 import { type Address, type Hex, zeroHash } from "viem";
 import { endedLeaseFields, openLeaseFields, type RunSummary, summarizeLeases } from "../../src/chain/runs.ts";
+import type { Program } from "./program.ts";
 import { short, type World } from "./world.ts";
 
 /** An order and its only lease, which is prepaid as a whole. Times are Unix times. */
@@ -43,6 +44,8 @@ const add = (balances: Map<Address, bigint>, account: Address, amount: bigint): 
 /** A model of TaskRegistry and PaymentEscrow. */
 export class Chain {
   readonly leases = new Map<Hex, Lease>();
+  /** The process that has sent each order. */
+  readonly senders = new Map<Hex, Program>();
   /** Deposits less withdrawals, and the tokens in wallets, by account. */
   readonly deposits = new Map<Address, bigint>();
   readonly tokens = new Map<Address, bigint>();

@@ -26,6 +26,9 @@ export const GOALS = [
     "resumed checkpoint",
     "extension through a move",
     "question about a higher price",
+    "key after a slow chain",
+    "left for no-key",
+    "replacement within the default budget",
   ],
 ];
 

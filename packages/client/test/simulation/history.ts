@@ -13,7 +13,8 @@ import { type PolicyKind, Trust } from "./trust.ts";
 import { User } from "./user.ts";
 import { short, World } from "./world.ts";
 
-const RATES = [2_000_000n, 2_400_000n, 3_500_000n, 4_500_000n];
+/** The last two are too dear for the default budget of a run that has just begun at the first. */
+const RATES = [2_000_000n, 2_400_000n, 4_200_000n, 4_500_000n];
 /** Once nothing goes wrong any more, a stop has this long to end the pay, and all runs to end. In seconds. */
 const STOP_SECONDS = 300;
 const END_SECONDS = 3_600;

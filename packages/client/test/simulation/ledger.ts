@@ -27,9 +27,9 @@ export interface Entry {
   readonly leases: Lease[];
   /** The newest work that could be had when it was submitted with `resume`. */
   readonly resumes: Work | undefined;
-  /** The extensions that the user has agreed to, and the budget with them. */
+  /** The extensions that the user has agreed to, and the highest "at most" that the user was shown. */
   extensionSeconds: number;
-  budget: bigint | undefined;
+  budget: bigint;
   /** What the user has agreed to add to a kept machine for it, also when the same task was submitted before. */
   readonly warmSeconds: number;
   /** Its own start: its first order, or its submission on a kept machine. */
@@ -71,7 +71,11 @@ export class Ledger {
     const entry: Entry = {
       ...{ record, proposal, before, resumes, leases: [], deliverers: [] },
       warmSeconds: (known?.warmSeconds ?? 0) + (proposal.warm?.seconds ?? 0),
-      ...{ extensionSeconds: 0, budget: proposal.task.budget, startedAt: before && program.world.now },
+      ...{
+        extensionSeconds: 0,
+        budget: proposal.price?.atMost ?? 0n,
+        startedAt: before && program.world.now,
+      },
     };
     this.entries.set(record.id, entry);
     return entry;

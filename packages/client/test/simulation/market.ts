@@ -60,6 +60,8 @@ export function marketOf({ program, chain, nodes, onOrderSent }: Connection, acc
     await program.effect(`sending ${call.what}`, () => {
       program.note(`sends ${call.what}${fate ? `, which is mined ${fate}` : ""}`, fate && `mined ${fate}`);
       onSent?.();
+      const delayMs = fate === "never" ? MINE_TIMEOUT_MS : fate && minedMs;
+      if (delayMs) program.delayedUntil = Math.max(program.delayedUntil, world.now + delayMs / 1_000);
       if (fate === "never") return;
       clock.after(minedMs, () => {
         isReverted = call.objection() !== undefined;
@@ -120,6 +122,7 @@ export function marketOf({ program, chain, nodes, onOrderSent }: Connection, acc
     createTask: async (order, [quote]) => {
       const taskId = taskIdOf(NETWORK.deployment, account, order);
       const call = chain.order(taskId, account, order, quote as NonNullable<typeof quote>);
+      chain.senders.set(taskId, program);
       return { ...(await send(call, () => onOrderSent(taskId))), taskId };
     },
     stopLeases: (taskId) => send(chain.stop(taskId, account)),

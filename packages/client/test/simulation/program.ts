@@ -15,6 +15,8 @@ export class Program {
   isCutOff = false;
   /** Unix time until which this process alone gets no answer from its RPC. */
   outageUntil = 0;
+  /** Unix time until which it waits for a slow transaction, or for endorsements that cannot be read. */
+  delayedUntil = 0;
   /** Called after each of its effects. */
   onEffect: (() => void) | undefined;
   readonly #atEnd: (() => void)[] = [];

@@ -96,7 +96,7 @@ export class User {
         patienceMs: PATIENCE_MS,
         confirm: async ({ atMost }) => {
           entry.extensionSeconds += seconds;
-          if (entry.budget !== undefined && atMost > entry.budget) entry.budget = atMost;
+          if (atMost > entry.budget) entry.budget = atMost;
         },
       });
       program.note("has extended the run", "extended");

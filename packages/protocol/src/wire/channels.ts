@@ -281,7 +281,15 @@ export const channels = {
     answer: z.union([refusedResponseSchema, runStatusSchema]),
   },
   /** Asks for the state of a run. */
-  status: { caller: "consumer", request: leaseRefSchema, answer: runStatusSchema },
+  status: {
+    caller: "consumer",
+    request: z.object({
+      ...leaseRefSchema.shape,
+      /** True if the caller will send the task's key as soon as its RPC shows the order, so that the node keeps waiting. */
+      awaitsOrder: z.boolean().optional(),
+    }),
+    answer: runStatusSchema,
+  },
   /**
    * Lists the digests of a lease's encrypted specs, which the node retains as long as the result. Reused warm pods have
    * several.

@@ -46,8 +46,7 @@ export interface ReplaceOptions extends SuccessorOptions {
  *
  * If no other provider accepts the run, it returns to the lost one, after a pause and a few times at most.
  *
- * Throws `NO_NODE_FITS` if no provider currently accepts the run, and `WRONG_STATE` if a run without a budget has
- * reached the maximum cost of its first order.
+ * Throws `NO_NODE_FITS` if no provider currently accepts the run, and `WRONG_STATE` if its budget is used up.
  */
 export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   const { market, links, key, run, site = 0, onSearched, signal } = options;

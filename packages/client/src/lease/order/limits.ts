@@ -1,4 +1,4 @@
-import { costOf, formatAmount, leaseSeconds } from "@dekuper/protocol";
+import { costOf, formatAmount, leaseSeconds, type Order } from "@dekuper/protocol";
 import type { TokenInfo } from "../../chain/account.ts";
 import type { DeclineReason } from "../../model/offer.ts";
 import type { PreparedTask } from "../../task/task.ts";
@@ -10,6 +10,37 @@ type HasHourlyRate = { readonly ratePerHour: bigint };
 /** Returns the hourly price of several providers together, in token base units. */
 export const totalRateOf = (offers: readonly HasHourlyRate[]): bigint =>
   offers.reduce((sum, { ratePerHour }) => sum + ratePerHour, 0n);
+
+/** What a run costs, in token base units. */
+export interface RunPrice {
+  readonly ratePerHour: bigint;
+  /** The run's budget, which nothing but an extension raises. */
+  readonly atMost: bigint;
+  /** The part of `atMost` that is spent only if the run has to change providers. */
+  readonly margin: bigint;
+}
+
+/**
+ * Returns the margin that a run without a `budget` gets on top of some planned cost. It is as much again, so that a provider
+ * that is lost with all the work can be replaced at the same price, and one that has saved the work at a higher price.
+ */
+export const defaultMarginOf = (planned: bigint): bigint => planned;
+
+/** Prices a task at an hourly rate. On a kept machine, `planned` is the cost of the machine with all of its runs. */
+export function priceAt(
+  { order, budget }: Pick<PreparedTask, "budget"> & { readonly order: Pick<Order, "duration"> },
+  ratePerHour: bigint,
+  planned = costOf(ratePerHour, order.duration),
+): RunPrice {
+  const price = { ratePerHour, atMost: planned, margin: 0n };
+  return priceWithin(budget ?? planned + defaultMarginOf(costOf(ratePerHour, order.duration)), price);
+}
+
+/** Returns the same price under another budget. */
+export function priceWithin(budget: bigint, { ratePerHour, atMost, margin }: RunPrice): RunPrice {
+  const planned = atMost - margin;
+  return { ratePerHour, atMost: budget, margin: budget > planned ? budget - planned : 0n };
+}
 
 /** Describes the limit that an hourly price exceeds, if any. The price is in token base units. */
 export function describeExceededLimit(

@@ -28,7 +28,7 @@ import { isSameSpec, isSameWork, type Work } from "../../task/same-work.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { inputDigestsOf } from "../upload/changed-inputs.ts";
 import { type NegotiateOptions, negotiateOrder, type QuotedOffer } from "./agree.ts";
-import { distributeTaskKey } from "./hand-over.ts";
+import { distributeTaskKey, withKeyPromised } from "./hand-over.ts";
 import { affordableOffers, totalRateOf } from "./limits.ts";
 import { wasOrdered } from "./mining.ts";
 import type { StartOptions } from "./start-options.ts";
@@ -97,21 +97,24 @@ export async function orderLeases(
       const ratePerHour = totalRateOf(leases);
       const shortfall = commitments && shortfallOf(commitments, { ...task.order, ratePerHour });
       onProgress?.({ step: "ordering", leases, ratePerHour, ...(shortfall && { shortfall }) });
-      try {
-        const { hash } = await market.createTask(task.order, quotes);
-        onProgress?.({ step: "ordered", taskId, transaction: hash });
-      } catch (error) {
-        // An RPC can fail after broadcasting the transaction, so make sure that the order was not mined before trying other
-        // nodes.
-        const isMined = () => wasOrdered(market, leases[0], signal);
-        if (
-          !isDefiniteFailure(error) &&
-          (await retry(isMined, { everyMs: 1_000, mayPass: isDekuperError, signal }))
-        )
-          return run;
-        await options.onUnordered?.();
-        throw error;
-      }
+      const send = async (): Promise<void> => {
+        try {
+          const { hash } = await market.createTask(task.order, quotes);
+          onProgress?.({ step: "ordered", taskId, transaction: hash });
+        } catch (error) {
+          // An RPC can fail after broadcasting the transaction, so make sure that the order was not mined before trying other
+          // nodes.
+          const isMined = () => wasOrdered(market, leases[0], signal);
+          if (
+            !isDefiniteFailure(error) &&
+            (await retry(isMined, { everyMs: 1_000, mayPass: isDekuperError, signal }))
+          )
+            return;
+          await options.onUnordered?.();
+          throw error;
+        }
+      };
+      await withKeyPromised(options, leases, send);
       return run;
     },
   });

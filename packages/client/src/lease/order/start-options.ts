@@ -87,5 +87,7 @@ export interface StartOptions {
   readonly duties?: Duties | undefined;
   /** @internal Called if the order of a saved run will never be mined. */
   readonly onUnordered?: (() => Promise<void>) | undefined;
+  /** @internal Called before new leases are stopped because one of them has not got the task's key. */
+  readonly onKeyRefused?: ((leases: readonly OrderedLease[]) => Promise<void>) | undefined;
   readonly signal?: AbortSignal | undefined;
 }

@@ -19,18 +19,13 @@ import { savedProgressOf } from "../../model/steps.ts";
 import { withInputLayoutOfRun } from "../../task/same-work.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { withCompatibleTorch } from "../../task/torch-needs.ts";
-import { totalRateOf } from "./limits.ts";
+import { defaultMarginOf, totalRateOf } from "./limits.ts";
 import { firstToBeFree } from "./no-provider.ts";
 import type { StartOptions } from "./start-options.ts";
 import { isBillingStopped } from "./stop.ts";
 
 /** Minimum time limit of the new lease, in seconds. */
 const MIN_DURATION_SECONDS = 60;
-/**
- * The user does not confirm a successor's price. Without `rate` or `budget`, the hourly price may rise by at most this
- * factor.
- */
-const MAX_PRICE_FACTOR = 2n;
 /** Maximum number of declined offers in an error. */
 const MAX_SHOWN_OFFERS = 8;
 
@@ -90,8 +85,8 @@ export async function requireUnchangedTask(
 
 /**
  * Computes the time and budget left for a successor. `doneAt` is the Unix time up to which the old lease's work is
- * preserved, and `paidUntil` is when its billing will stop, if it is still running. Throws `WRONG_STATE` if a run without
- * a budget has reached the maximum cost of its first order.
+ * preserved, and `paidUntil` is when its billing will stop, if it is still running. Throws `WRONG_STATE` if the budget
+ * is used up.
  */
 export async function planSuccessor(
   options: SuccessorOptions,
@@ -110,25 +105,13 @@ export async function planSuccessor(
   const duration = Math.min(MAX_RUN_SECONDS, Math.max(Math.min(MIN_DURATION_SECONDS, old.duration), left));
   const { minProviders: _, ...same } = run.spec;
   const spread = run.leases.length > 1 ? { ...run.spec, site } : { ...same, workers: task.spec.workers };
-  const firstRate = totalRateOf(orders.slice(0, 1));
-  const extensions = orders.flatMap(({ leases }) =>
-    leases.map((lease) => costOf(lease.ratePerHour, lease.extendedSeconds ?? 0)),
-  );
-  const planned = costOf(firstRate, run.order.duration - 1) + sum(extensions);
-  if (task.budget === undefined && sum(orders.map(({ paid }) => paid)) >= planned)
-    throw new DekuperError(
-      "WRONG_STATE",
-      msg`The run has cost as much as was planned. With a ${setting("budget")}, it can continue.`,
-    );
   const rest = run.leases.toSpliced(site, 1);
   // Other sites may be lost too. The new provider needs to reach only those that are still running.
   const ended = await Promise.all(rest.map((lease) => isBillingStopped(market, lease)));
   const going = rest.filter((_, at) => !ended[at]);
-  // However long a move takes, the old lease bills no longer than it was ordered for.
-  const ownEnd =
-    paidUntil &&
-    order &&
-    Math.min(paidUntil, order.orderedAt + order.order.duration + (own?.extendedSeconds ?? 0));
+  // However long a move takes, the old lease bills only until its end. One that was just stopped ends with its first minute.
+  const { endsAt } = (own?.state === "running" && (await market.lease(old.taskId, old.index))) || {};
+  const ownEnd = endsAt === undefined ? paidUntil : Math.min(endsAt, paidUntil ?? endsAt);
   const mostCost = (order: RunSummary): bigint =>
     maxOrderCostOf({
       ...order,
@@ -136,14 +119,13 @@ export async function planSuccessor(
     });
   const overhead = (await options.overheadFor?.(duration)) ?? 0n;
   const budget = remainingLimit(
-    effectiveBudget(task.budget, run.budget),
+    effectiveBudget(task.budget, run.budget) ?? impliedBudget(run, orders),
     sum(orders.map(mostCost)) + overhead,
   );
   if (budget === 0n)
     throw new DekuperError("WRONG_STATE", msg`The run has used up its ${setting("budget")}.`, {
       details: { limit: "budget" },
     });
-  const mostRate = task.rateCap ?? (task.budget === undefined ? MAX_PRICE_FACTOR * firstRate : undefined);
   // The successor's workers must not be larger than in the first order, because download limits are based on that size.
   const before = { ...buildSize((kind) => run.spec.resources[kind]), isOld: old.fit?.oldCuda !== undefined };
   // Inherited files have other trees once they come from the user's copy.
@@ -155,7 +137,7 @@ export async function planSuccessor(
     ),
     limits: {
       budget,
-      rateCap: remainingLimit(mostRate, totalRateOf(going)),
+      rateCap: remainingLimit(task.rateCap, totalRateOf(going)),
       choice: mergeProviderChoices(task.choice, run.choice),
       sizing: run.sizing && { ...run.sizing, volumesMiB: task.sizing?.volumesMiB, before },
     },
@@ -231,8 +213,18 @@ const storageFingerprint = ({ spec }: Pick<Run, "spec">): string =>
   ]);
 
 const sum = (amounts: readonly bigint[]) => amounts.reduce((all, amount) => all + amount, 0n);
-/** An extension may have raised the run's budget above the task's. */
-const effectiveBudget = (budget: bigint | undefined, raised = 0n) =>
-  budget && (raised > budget ? raised : budget);
+/** The run's budget is the default one if the task has none, and an extension may have raised it above the task's. */
+const effectiveBudget = (ofTask: bigint | undefined, ofRun: bigint | undefined) =>
+  (ofRun ?? 0n) > (ofTask ?? 0n) ? ofRun : ofTask;
+
+/** Returns the default budget of a run that has recorded none, from its first order and its extensions. */
+function impliedBudget({ order, leases }: Run, orders: readonly RunSummary[]): bigint {
+  const extensions = orders.flatMap(({ leases }) =>
+    leases.map((lease) => costOf(lease.ratePerHour, lease.extendedSeconds ?? 0)),
+  );
+  const planned = costOf(orders[0]?.ratePerHour ?? totalRateOf(leases), order.duration) + sum(extensions);
+  return planned + defaultMarginOf(planned);
+}
+
 const remainingLimit = (limit: bigint | undefined, used: bigint) =>
   limit && (limit > used ? limit - used : 0n);

@@ -10,7 +10,7 @@ import {
   type Token,
 } from "@dekuper/protocol";
 import type { RunOverview } from "../overview.ts";
-import { budgetOf } from "../record.ts";
+import { budgetOf, hasDefaultBudget } from "../record.ts";
 
 /** How fast a run advances. Amounts are in token base units, without a controller's cost, and times are Unix times. */
 export interface Pace {
@@ -129,7 +129,8 @@ function overrunOf(
   { endsAt, secondsLeft, expectedCost }: Required<Pick<Pace, "endsAt" | "secondsLeft" | "expectedCost">>,
   statuses: readonly (RunStatus | undefined)[],
 ): Overrun | undefined {
-  const budget = record && budgetOf(record);
+  // A default budget rises with every extension.
+  const budget = record && !hasDefaultBudget(record) ? budgetOf(record) : undefined;
   const exceedsBudget = (cost: bigint): boolean => budget !== undefined && cost > budget;
   const late = endsAt - timeLimitAt;
   if (late <= 0 && !exceedsBudget(expectedCost)) return undefined;

@@ -1,6 +1,6 @@
 import type { ExtensionProposal } from "../extension.ts";
 import type { RunOverview } from "../overview.ts";
-import { budgetOf } from "../record.ts";
+import { budgetOf, hasDefaultBudget } from "../record.ts";
 
 type Confirm = (proposal: ExtensionProposal) => Promise<void>;
 
@@ -37,14 +37,18 @@ export async function confirmTogether<Result>(
 function totalOf(runs: readonly RunOverview[], proposals: readonly ExtensionProposal[]): ExtensionProposal {
   const sum = (amounts: readonly bigint[]): bigint => amounts.reduce((all, amount) => all + amount, 0n);
   const more = sum(proposals.map((one) => one.more));
+  const margin = sum(proposals.map((one) => one.margin));
   const shares = runs.map(({ record }) => {
-    const share = (record && budgetOf(record)) ?? record?.task?.budget;
+    const share = (record && budgetOf(record)) ?? record?.task?.budget ?? record?.terms?.budget;
     return share === undefined ? undefined : BigInt(share);
   });
   // No member can borrow from another, which may yet need its whole share.
   const overdrawn = proposals.map(({ atMost, budget }) => (budget && atMost > budget ? atMost - budget : 0n));
   const budget = shares.includes(undefined) ? undefined : sum(shares as bigint[]);
-  const planned = sum(runs.map(({ atMost }) => atMost)) + more;
-  const atMost = budget === undefined || sum(overdrawn) === 0n ? planned : budget + sum(overdrawn);
-  return { more, atMost, budget, shortfall: proposals.find(({ shortfall }) => shortfall)?.shortfall };
+  const { shortfall } = proposals.find(({ shortfall }) => shortfall) ?? {};
+  if (budget === undefined || runs.some(({ record }) => record && hasDefaultBudget(record))) {
+    const before = budget ?? sum(runs.map(({ atMost }) => atMost));
+    return { more, margin, atMost: before + more + margin, budget: undefined, shortfall };
+  }
+  return { more, margin, atMost: budget + sum(overdrawn), budget, shortfall };
 }

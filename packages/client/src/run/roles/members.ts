@@ -59,11 +59,8 @@ export async function leadFactsOf({ host }: Account, record: RunRecord): Promise
  * decision to its user, but a replica's end may stop the whole group.
  */
 export function asReplicaSite(site: ObservedSite, { lead, hasLeadLostLease }: LeadFacts): ObservedSite {
-  const { end, status } = site;
-  const isLost =
-    end?.kind === "silent" ||
-    (end?.kind === "abandoned" && status?.left?.reason === "no-key") ||
-    (end?.kind === "lead-ended" && hasLeadLostLease);
+  const { end } = site;
+  const isLost = end?.kind === "silent" || (end?.kind === "lead-ended" && hasLeadLostLease);
   return lead !== undefined && isLost ? { ...site, end: { kind: "lost", needsProvider: true } } : site;
 }
 

@@ -3,6 +3,7 @@
 import { costOf, DekuperError, formatCost, isDekuperError, parseAmount } from "@dekuper/protocol";
 import { msg, option, setting } from "@dekuper/protocol/internal";
 import type { TokenInfo } from "../../chain/account.ts";
+import { priceAt } from "../../lease/order/limits.ts";
 import { invalidFieldError } from "../../model/task-problems.ts";
 import { addressOf } from "../../transport/signer.ts";
 import type { Account } from "../account.ts";
@@ -72,7 +73,12 @@ async function priceGroup(
     : isShort
       ? shortBudgetError(leastBudgetOf(claims), budget, token)
       : prepaid > lead.proposal.account.free
-        ? insufficientFundsError(prepaid, price?.atMost ?? prepaid, lead.proposal, market.network)
+        ? insufficientFundsError(
+            prepaid,
+            price ? price.atMost - price.margin : prepaid,
+            lead.proposal,
+            market.network,
+          )
         : undefined;
   const roles = [...byRole.keys()].map((name) => roleProposalOf(name, priced, members));
   const isWaiting = required.some(({ proposal }) => proposal.isWaiting);
@@ -133,14 +139,15 @@ async function startingPointsOf(
 /** The replicas before this one may have filled the cheaper providers. */
 function priceOfReplica(role: Proposal, at: number): Proposal {
   const { offers, price, task, isWaiting } = role;
-  if (price === undefined || isWaiting || at >= offers.length) return role;
-  const ratePerHour = highestOf(offers.slice(0, at + 1).map((offer) => offer.ratePerHour));
-  return { ...role, price: { ratePerHour, atMost: costOf(ratePerHour, task.order.duration) } };
+  if (price === undefined) return role;
+  const rates = offers.slice(0, at + 1).map((offer) => offer.ratePerHour);
+  const ratePerHour = isWaiting || at >= offers.length ? price.ratePerHour : highestOf(rates);
+  return { ...role, price: priceAt({ order: task.order }, ratePerHour) }; // the budget is yet to be divided
 }
 
 function claimOf({ entry, task, proposal: { offers, price } }: ProposedMember): BudgetClaim {
   const least = costOf(offers[0]?.ratePerHour ?? 0n, task.order.duration);
-  const most = highestOf([least, price?.atMost ?? 0n]);
+  const most = highestOf([least, costOf(price?.ratePerHour ?? 0n, task.order.duration)]);
   return { isRequired: entry.submission.replica.isRequired, least, most };
 }
 
@@ -148,8 +155,10 @@ function withShare(member: ProposedMember, budget: bigint): ProposedMember {
   const { task, proposal } = member;
   const { price } = proposal;
   const affordable = (budget * 3_600n) / BigInt(task.order.duration);
-  const capped = price && price.atMost > budget ? { ratePerHour: affordable, atMost: budget } : price;
-  return { ...member, task: { ...task, budget }, proposal: { ...proposal, price: capped } };
+  const limited = { ...task, budget };
+  const isDear = price !== undefined && costOf(price.ratePerHour, task.order.duration) > budget;
+  const capped = price && priceAt(limited, isDear ? affordable : price.ratePerHour);
+  return { ...member, task: limited, proposal: { ...proposal, price: capped } };
 }
 
 function totalPriceOf(members: readonly ProposedMember[]): Proposal["price"] {
@@ -158,6 +167,7 @@ function totalPriceOf(members: readonly ProposedMember[]): Proposal["price"] {
   return {
     ratePerHour: sumOf(prices.map(({ ratePerHour }) => ratePerHour)),
     atMost: sumOf(prices.map(({ atMost }) => atMost)),
+    margin: sumOf(prices.map(({ margin }) => margin)),
   };
 }
 

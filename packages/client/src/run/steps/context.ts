@@ -1,4 +1,4 @@
-import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { DekuperError } from "@dekuper/protocol";
 import type { Message } from "@dekuper/protocol/internal";
 import type { ResumableTask } from "../../data/restore.ts";
 import type { Ticket } from "../../lease/order/queue-ticket.ts";
@@ -19,6 +19,9 @@ import { readOvertimeCost } from "../managed/overtime.ts";
 import { encryptNote } from "../note.ts";
 import { type PendingOrder, type RunRecord, stopRequestOf } from "../record.ts";
 import { requireBilledLead } from "../roles/members.ts";
+
+/** The search for another provider lasts for the run's remaining time, but at least this long. */
+export const MIN_SEARCH_SECONDS = 600;
 
 /** Callbacks that ask the user for confirmation while a run is being ordered. */
 export interface ConfirmCallbacks extends ConsentCallback, Pick<StartOptions, "confirmRate"> {
@@ -126,13 +129,17 @@ export function orderOptionsFor(
         await context.update((record) => (record.isPreparing ? record : { ...record, isPreparing: true }));
     },
     onUnordered: async (): Promise<void> => void (await context.update(withoutPendingOrder)),
+    // Recorded first, or the next supervisor would take the stop for the user's. A failed move stays at its old provider.
+    onKeyRefused: async (leases): Promise<void> => {
+      if (kind === "move") return;
+      const lost = leases.map((lease) => {
+        const until = context.account.now() + Math.max(MIN_SEARCH_SECONDS, lease.duration);
+        return [leaseKey(lease), { kind: "lost", until }] as const;
+      });
+      await context
+        .update((record) => ({ ...record, vacancies: { ...record.vacancies, ...Object.fromEntries(lost) } }))
+        .catch(() => undefined); // a full disk must not keep the leases billed
+    },
     onProgress: (progress) => context.emit({ kind: "progress", progress }),
   } satisfies Omit<SuccessorOptions, "run">;
 }
-
-/** Tells whether an error means that the pending order's lease was stopped because its provider did not get the task's key. */
-export const isKeyRefused = (error: unknown, { pending }: RunRecord): boolean =>
-  isDekuperError(error) &&
-  (error.code === "PEER_UNREACHABLE" || error.code === "NODE_UNTRUSTED") &&
-  pending !== undefined &&
-  error.details.taskId === pending.lease.taskId;

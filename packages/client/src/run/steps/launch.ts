@@ -4,6 +4,7 @@ import { readMinedOrders } from "../../chain/runs.ts";
 import type { ResumableTask } from "../../data/restore.ts";
 import { locateVolumes } from "../../data/volumes/project.ts";
 import { findOffers } from "../../lease/order/find.ts";
+import { offerTaskKey, withKeyPromised } from "../../lease/order/hand-over.ts";
 import { totalRateOf } from "../../lease/order/limits.ts";
 import { wasOrdered } from "../../lease/order/mining.ts";
 import { noProviderError } from "../../lease/order/no-provider.ts";
@@ -13,11 +14,12 @@ import type { StartOptions } from "../../lease/order/start-options.ts";
 import { isBillingStopped, stopRun } from "../../lease/order/stop.ts";
 import { resumeTask } from "../../lease/resume/resume-task.ts";
 import type { FoundOffer } from "../../model/offer.ts";
-import { leaseAt, leaseKey, type Run } from "../../model/run.ts";
+import { leaseAt, leaseKey, type OrderedLease, type Run } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { askStatus } from "../../transport/status.ts";
 import { withoutRefusedNodes } from "../consent/at-order.ts";
 import { namesakesOf, RunExists } from "../namesakes.ts";
+import { encryptNote } from "../note.ts";
 import { isOutsideScope } from "../projects.ts";
 import { type RecordAtStage, type RunRecord, stopRequestOf } from "../record.ts";
 import { runsReusing } from "../record-heads.ts";
@@ -60,7 +62,12 @@ export async function findLaunch(
   const { reuses } = record;
   if (reuses !== undefined) {
     const order = async (): Promise<void> =>
-      launchOnKeptMachine(context, await attach(task), await account.load(reuses), isHeir);
+      launchOnKeptMachine(
+        context,
+        withAgreedBudget(await attach(task), record),
+        await account.load(reuses),
+        isHeir,
+      );
     return { task, offers: [], order };
   }
   // A waiting or background run cannot prompt the user, so the price that was shown is its limit.
@@ -80,7 +87,8 @@ export async function findLaunch(
     if (others.length > 0) throw new RunExists(others, true);
   };
   const order: FoundLaunch["order"] = async (how) => {
-    await startRun({ ...orderOptionsFor(context, "first", await attach(task), guard), offers, ...how });
+    const limited = withAgreedBudget(await attach(task), record);
+    await startRun({ ...orderOptionsFor(context, "first", limited, guard), offers, ...how });
     await context.update((now) => ({ ...now, pending: undefined }));
   };
   return { task, offers, order };
@@ -110,6 +118,13 @@ function withAgreedRate<Task extends PreparedTask>(task: Task, { terms }: RunRec
   if (terms?.ratePerHour === undefined) return task;
   const agreed = BigInt(terms.ratePerHour);
   return task.rateCap !== undefined && task.rateCap < agreed ? task : { ...task, rateCap: agreed };
+}
+
+/** Applies the default budget. The search for offers does without it, because it would size the workers to fit a budget. */
+function withAgreedBudget<Task extends PreparedTask>(task: Task, { terms }: RunRecord): Task {
+  return task.budget !== undefined || terms?.budget === undefined
+    ? task
+    : { ...task, budget: BigInt(terms.budget) };
 }
 
 async function offersFor(context: StepContext, task: PreparedTask): Promise<readonly FoundOffer[]> {
@@ -155,16 +170,14 @@ async function launchOnKeptMachine(
 }
 
 /**
- * Finds out whether the pending order was mined. After a move it stops the old lease, or the new one if the move was
- * cancelled.
+ * Finds out whether the pending order was mined, and gives its nodes their key. After a move it stops the old lease, or the new
+ * one if the move was cancelled.
  */
 export async function settlePendingOrder(context: StepContext<RecordAtStage<"ordering">>): Promise<void> {
   const { access, record, signal } = context;
   const { market } = access;
   const { pending, run } = record;
-  const isMined = await (pending.kind === "rerun"
-    ? wasRerunAccepted(context, run)
-    : wasOrdered(market, pending.lease, signal));
+  const isMined = await (pending.kind === "rerun" ? wasRerunAccepted(context, run) : confirmOrder(context));
   if (isMined && pending.kind === "move") {
     const current = new Set(run.leases.map(leaseKey));
     const isMoved = current.has(leaseKey(pending.lease));
@@ -178,6 +191,23 @@ export async function settlePendingOrder(context: StepContext<RecordAtStage<"ord
     if (now.pending?.lease.taskId !== pending.lease.taskId) return now;
     return isMined ? { ...now, pending: undefined } : withoutPendingOrder(now);
   });
+}
+
+/** Tells whether the pending order was mined. Its nodes are billed from then on, so they get their key before anything else. */
+async function confirmOrder(context: StepContext<RecordAtStage<"ordering">>): Promise<boolean> {
+  const { account, access, record, signal } = context;
+  const { pending, run, vacancies } = record;
+  const isWanted = (lease: OrderedLease): boolean =>
+    lease.taskId === pending.lease.taskId && !vacancies[leaseKey(lease)] && !stopRequestOf(record);
+  const leases = run.leases.filter(isWanted);
+  const isMined = () => wasOrdered(access.market, pending.lease, signal);
+  if (!(await withKeyPromised({ ...access, signal }, leases, isMined))) return false;
+  const noteFor: StartOptions["noteFor"] = (own, site) => encryptNote(account, record, own, site);
+  const offers = leases.map((lease) =>
+    offerTaskKey({ ...access, run, noteFor, signal }, run.leases.indexOf(lease)),
+  );
+  await Promise.allSettled(offers); // the run's watch repeats a failed delivery, and reports it
+  return true;
 }
 
 /** Tells whether a kept machine has accepted the run. */

@@ -48,8 +48,8 @@ export class GroupBooks implements PodObserver, ChainObserver {
   }
 
   /** Notes that the user has confirmed a group's plan. */
-  open(book: Omit<Book, "pods" | "budget">, { task }: Proposal, program: Program): void {
-    const opened = { ...book, pods: book.names.map((): Pod[] => []), budget: task.budget };
+  open(book: Omit<Book, "pods" | "budget">, { price }: Proposal, program: Program): void {
+    const opened = { ...book, pods: book.names.map((): Pod[] => []), budget: price?.atMost };
     this.books.set(book.id, opened);
     this.#confirmed.set(program, opened);
   }

@@ -52,7 +52,7 @@ class RolesHistory {
     chain.observer = books;
     const ignore = (): void => undefined;
     machine.observer = { onRecord: books.onRecord.bind(books), onCopied: ignore, onDelivered: ignore };
-    const budget = random.chance(0.3) ? random.pick(TIGHT_BUDGETS) : AMPLE_BUDGET;
+    const budget = random.chance(0.3) ? random.pick([...TIGHT_BUDGETS, undefined]) : AMPLE_BUDGET;
     const roles = {
       trainer: { env: { STEPS: `${random.pick([200, 700, 700, 9_999])}` } },
       rollout: { replicas: random.pick(["1", "2", "1-2", "1-3", "0-1"]), env: { STEPS: "99999" } },

@@ -1,0 +1,95 @@
+/** The app's launches cost what it says, also if its page goes away between the order and the task's key. */
+
+import assert from "node:assert/strict";
+import { it, type TestContext } from "node:test";
+import { formatCost, MIN_SECONDS } from "@dekuper/protocol";
+import { startPublicRpc } from "../../../packages/client/test/public-rpc.ts";
+import { TestMarket } from "../../../test/kit/market.ts";
+import { until } from "../../../test/kit/until.ts";
+import { launchHeadlessShell, newProfile, signedIn } from "../browser.ts";
+import { serveDapp } from "../dapp-server.ts";
+import { clickRun, endOfRun, field, openDraft, storedText, unfold } from "../task-path.ts";
+
+const IS_LEAVING_QUESTIONED = '!dispatchEvent(new Event("beforeunload", { cancelable: true }))';
+
+it("the app's launches", { concurrency: true }, async (t) => {
+  await using market = await TestMarket.open({ mode: "light", providers: 2 });
+  await using browser = await launchHeadlessShell();
+  const { network } = market.record;
+
+  /** Opens the app for a new account. With `holdsOrder`, the page never hears that the chain has taken its order. */
+  async function visit(own: TestContext, holdsOrder = false) {
+    const isSent = Promise.withResolvers<void>();
+    const rpc = await startPublicRpc(own, network.rpcUrls[0] ?? "", {
+      cuts: (calls, moment) => {
+        const isOrder = moment === "after" && calls.some(({ method }) => method === "eth_sendRawTransaction");
+        if (!holdsOrder || !isOrder) return false;
+        isSent.resolve();
+        return new Promise<boolean>(() => undefined);
+      },
+    });
+    const proxied = { ...network, rpcUrls: [rpc.url] };
+    const app = await serveDapp(proxied);
+    own.after(() => app.stop());
+    const { address, privateKey } = await market.account();
+    const profile = await newProfile(browser, signedIn(app.url, proxied, privateKey));
+    const orders = () => market.session.market.runs(address);
+    return { url: app.url, profile, page: await profile.newPage(), rpc, orders, isSent: isSent.promise };
+  }
+
+  async function untilOrderIsSent(own: TestContext) {
+    const visitor = await visit(own, true);
+    const { page, url, rpc, isSent } = visitor;
+    await openDraft(page, url, {});
+    await clickRun(page);
+    await isSent;
+    rpc.limits.cuts = undefined;
+    return visitor;
+  }
+
+  await Promise.all([
+    t.test(
+      "warn of leaving once the order is sent, and cost a minute at most if the page closes",
+      async (own) => {
+        const { page, profile, orders } = await untilOrderIsSent(own);
+        assert.equal(await page.evaluate(IS_LEAVING_QUESTIONED), true);
+        assert.doesNotMatch(await page.locator("main").innerText(), /costs nothing/);
+        const address = page.url();
+        await page.close();
+        const ended = async () => (await orders()).find(({ state }) => state === "left");
+        const { orderedAt, leases } = await until("the end of the lease", ended, { intervalMs: 1_000 });
+        assert.ok((leases[0]?.endedAt ?? Number.POSITIVE_INFINITY) - orderedAt <= MIN_SECONDS);
+
+        const later = await profile.newPage();
+        await later.goto(address);
+        assert.equal(await endOfRun(later), "Not started");
+        await later.getByText(/^The launch was interrupted after its order/).waitFor();
+        assert.equal((await orders()).length, 1);
+      },
+    ),
+
+    t.test("start the command after a reload at that step, on the same order", async (own) => {
+      const { page, orders } = await untilOrderIsSent(own);
+      const reloadedAt = performance.now();
+      await page.reload();
+      assert.equal(await endOfRun(page), "Done");
+      own.diagnostic(`done ${Math.round(performance.now() - reloadedAt)} ms after the reload`);
+      assert.equal((await orders()).length, 1);
+      assert.equal(await page.evaluate(IS_LEAVING_QUESTIONED), false);
+    }),
+
+    t.test("order a sweep within the form's maximum, at the providers that it names", async (own) => {
+      const { page, url, orders } = await visit(own);
+      await openDraft(page, url, { script: "echo $LR" });
+      await unfold(page);
+      await field(page, "Sweep").fill("LR=1,2,3");
+      const shown = await page.getByText(/^At most .* for 3 runs$/).innerText();
+      await page.getByText(/The runs may go to provider1 or provider2\./).waitFor();
+      await clickRun(page); // a higher price would open a dialog
+      await until("all orders", async () => (await orders()).length === 3);
+      const budgets = (await storedText(page)).matchAll(/"terms":\s*\{[^}]*"budget":\s*"(\d+)"/g);
+      const total = budgets.reduce((sum, [, budget = ""]) => sum + BigInt(budget), 0n);
+      assert.equal(shown, `At most ${formatCost(total, market.session.token)} for 3 runs`);
+    }),
+  ]);
+});
