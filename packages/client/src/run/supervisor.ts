@@ -39,12 +39,7 @@ import { launchGroup, launchLockOfGroup } from "./roles/launch.ts";
 import { isLead, leadFactsOf, withStopRequest } from "./roles/members.ts";
 import { announceMembers, tendGroup } from "./roles/tend.ts";
 import { redactorOf } from "./secrets.ts";
-import {
-  type ConfirmCallbacks,
-  emitMessage,
-  type StepContext,
-  type SubmittedTask,
-} from "./steps/context.ts";
+import { type ConfirmCallbacks, emitMessage, type StepContext, type SubmittedTask } from "./steps/context.ts";
 import { closeRun, deliver, recordRunEnd } from "./steps/finish.ts";
 import { launch, settlePendingOrder } from "./steps/launch.ts";
 import { moveEndedSite, moveSite, replaceLostProvider, unassignSites } from "./steps/relocate.ts";

@@ -40,7 +40,9 @@ async function stopRecordedLeases(context: StepContext, request: StopRequest): P
   await stopLeases({ ...context, record: await catchUp(account, record) }, request);
 }
 
-async function stopLeases({ access, record, signal }: StepContext, { why, now }: StopRequest): Promise<void> {
+async function stopLeases(context: StepContext, request: StopRequest): Promise<void> {
+  const { account, access, record, signal } = context;
+  const { why } = request;
   const { market } = access;
   const { pending } = record;
   const run = runOf(record);
@@ -50,18 +52,21 @@ async function stopLeases({ access, record, signal }: StepContext, { why, now }:
     ...(pending ? [pending.lease] : []),
   ];
   const leases = [...new Map(current.map((lease) => [leaseKey(lease), lease])).values()];
-  const stopAll = async (some: typeof leases): Promise<void> => {
+  const stopAll = async (some: typeof leases, now = request.now): Promise<void> => {
     const isOver = await Promise.all(some.map((lease) => isBillingStopped(market, lease)));
     const running = some.filter((_, at) => !isOver[at]);
     if (running.length > 0)
       await stopRun({ ...access, run: { leases: running, spec: run?.spec }, now, why, signal });
   };
   const isNew = (lease: (typeof leases)[number]) => lease.taskId === pending?.lease.taskId;
+  // A lease that is still waiting for its key has nothing to save, so a silent node gets no time beyond its first minute.
+  const isKeyless =
+    (pending?.kind === "first" || pending?.kind === "replace") && account.now() < pending.lease.orderBefore;
   await Promise.all([
     stopAll(leases.filter((lease) => !isNew(lease))),
     pending &&
       wasOrdered(market, pending.lease, signal).then((isMined) =>
-        isMined ? stopAll(leases.filter(isNew)) : undefined,
+        isMined ? stopAll(leases.filter(isNew), request.now || isKeyless) : undefined,
       ),
   ]);
 }
