@@ -58,6 +58,21 @@ dekuper.run("bound.yaml", stop_on_exit=True)`;
     assert.notEqual((await market.listed("bound")).state, "running");
   });
 
+  it("stop the attached runs of a cancelled CI job, and no others", { skip: unless("python") }, async () => {
+    for (const name of ["attached", "detached"]) await market.write(`${name}.yaml`, task("sleep 600"));
+    const job = market.user.with({ env: { CI: "true" } }).python(`import dekuper
+dekuper.run("detached.yaml", detach=True)
+run = dekuper.run("attached.yaml")
+print("launched", flush=True)
+run.wait()`);
+    await job.until(/^launched$/m);
+    job.child.kill("SIGTERM");
+    assert.equal(await job.ended, 143);
+    assert.notEqual((await market.listed("attached")).state, "running");
+    assert.equal((await market.listed("detached")).state, "running");
+    await market.run(["stop", "detached", "--now"]);
+  });
+
   it("stop a run from Python, and get errors with their codes", { skip: unless("python") }, async () => {
     await market.write("long.yaml", task("echo begun; sleep 600"));
     const code = `import dekuper

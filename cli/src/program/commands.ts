@@ -44,7 +44,7 @@ const runOptions = [
   resultFolderOption,
   ["-d, --detach", "leave the run to a background supervisor, once it has a provider or waits for one"],
   quietOption,
-  ["--stop-on-exit", "stop the run on Ctrl-C or SIGTERM, as when CI cancels its job"],
+  ["--stop-on-exit", "stop the run on Ctrl-C or SIGTERM; the default if CI is set"],
   ...resumeOptions,
   ["--replace", "stop a running run of this name first; its output is saved"],
   ["--new", "start another run even if one with this name is still running"],

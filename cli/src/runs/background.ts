@@ -15,7 +15,13 @@ import {
 } from "@dekuper/client/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { bytesToHex, type Hex } from "viem";
-import { Interrupt, STANDBY_ENV_VAR, SUPERVISOR_LOG_ENV_VAR } from "../base/interrupt.ts";
+import {
+  CALLER_ATTACHED_ENV_VAR,
+  Interrupt,
+  isCancelledJob,
+  STANDBY_ENV_VAR,
+  SUPERVISOR_LOG_ENV_VAR,
+} from "../base/interrupt.ts";
 import { CLI_ENTRY_PATH } from "../base/launcher.ts";
 import { type DetachedProcess, isAlive, startDetached } from "../base/processes.ts";
 import type { CommandContext } from "../context/context.ts";
@@ -159,9 +165,20 @@ async function stopRunsAfterInterrupt(context: CommandContext, runs: readonly Ru
   context.progress.clear();
 }
 
+/** Returns the runs that are this command's own: those that it has launched, or that no other process supervises. */
+async function ownRunsOf(context: CommandContext, runs: readonly RunHandle[]): Promise<RunHandle[]> {
+  const { account } = await context.dekuper();
+  await Promise.all(runs.map((run) => run.release()));
+  const isOwn = async ({ id, admission }: RunHandle): Promise<boolean> =>
+    admission.isNew || (await account.host.locks.supervisorOf(await account.load(id))) === undefined;
+  const verdicts = await Promise.all(runs.map(isOwn));
+  return runs.filter((_, at) => verdicts[at]);
+}
+
 /**
  * Runs `work`, which supervises runs in the foreground. On Ctrl-C, SIGTERM or a closed terminal, hands the runs to a
- * background supervisor, or stops them if `stopsOnExit` is set. `work` may add to `runs` as it submits them. `name`
+ * background supervisor. It stops them instead with `stopsOnExit`, or if a CI job is cancelled and has not asked to `detach`
+ * them. `work` may add to `runs` as it submits them. `name`
  * returns the name to use in suggested commands.
  */
 export async function superviseInForeground<Result>(
@@ -170,20 +187,24 @@ export async function superviseInForeground<Result>(
     runs,
     name,
     stopsOnExit,
+    detaches,
   }: {
     readonly runs: readonly RunHandle[];
     name(): Promise<string>;
     readonly stopsOnExit?: boolean | undefined;
+    readonly detaches?: boolean | undefined;
   },
   work: (onFollowing: () => void) => Promise<Result>,
 ): Promise<Result> {
   const { out, progress, signal, env } = context;
   const isInterrupted = () => signal.reason instanceof Interrupt && env[SUPERVISOR_LOG_ENV_VAR] === undefined;
+  const isAttached = !detaches || env[CALLER_ATTACHED_ENV_VAR] !== undefined;
+  const isCancelled = () => isAttached && isCancelledJob(signal.reason, env);
   let started: Promise<DetachedProcess | undefined> | undefined;
   // Start the background supervisor on the first Ctrl-C, because a second one exits this process immediately.
   const handOver = (): void => {
     const isManaged = runs.every(({ admission }) => admission.proposal?.controller);
-    if (isInterrupted() && !stopsOnExit && !isManaged)
+    if (isInterrupted() && !stopsOnExit && !isCancelled() && !isManaged)
       started = startSupervisor(context, runs).catch(() => undefined);
   };
   context.holdRuns?.();
@@ -196,15 +217,16 @@ export async function superviseInForeground<Result>(
     if (!isInterrupted() || open.length === 0) throw error;
     progress.clear();
     out.note("");
-    if (stopsOnExit) await stopRunsAfterInterrupt(context, open);
+    const stopped = stopsOnExit ? open : isCancelled() ? await ownRunsOf(context, open) : [];
+    if (stopped.length > 0) await stopRunsAfterInterrupt(context, stopped);
     else
       await detach(context, open, await started).catch((failure: DekuperError) => {
         out.warn(`The run continues, but nobody supervises it. ${failure.message} ${failure.hint}`);
         throw failure;
       });
     const typed = await name();
-    if (stopsOnExit) {
-      out.tell(`${typed} is stopped.`);
+    if (stopped.length > 0) {
+      out.tell(`${typed} is stopped${stopsOnExit ? "" : ", because its CI job was cancelled"}.`);
       if (runs.length === 1 && records[0]?.run) out.note(`its files: ${out.typed(`dekuper fetch ${typed}`)}`);
     } else {
       const isManaged = records.every(({ controller }) => controller && !controller.goneAt);

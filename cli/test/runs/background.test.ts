@@ -59,6 +59,30 @@ describe("a command that is ended", () => {
     assert.notEqual((await market.listed("job")).state, "running");
   });
 
+  /** Cancels a CI job once these runs have begun. */
+  async function cancelJob(signal: NodeJS.Signals, begun: readonly string[], ...args: string[]) {
+    const command = market.user.with({ env: { CI: "true" } }).start("run", ...args);
+    await until(() => begun.every((name) => existsSync(place(`${name}.begun`))));
+    if (begun.length === 0) await command.until(/^note: Following run/m);
+    command.child.kill(signal);
+    assert.equal(await command.ended, 130);
+  }
+
+  it("in a cancelled CI job has stopped all its trials when it exits", async () => {
+    const file = await market.task("checks", `touch ${place("check")}$N.begun; sleep 600`);
+    await cancelJob("SIGINT", ["check1", "check2"], file, "--sweep", "N=1,2");
+    for (const name of ["checks-1", "checks-2"])
+      assert.partialDeepStrictEqual(await market.listed(name), { phase: "ended", isActive: false });
+  });
+
+  it("in a cancelled CI job leaves a detached run that it only follows", async () => {
+    const file = await market.task("nightly", "sleep 600");
+    await market.user.with({ env: { CI: "true" } }).run("run", file, "--detach");
+    await cancelJob("SIGTERM", [], file);
+    assert.equal((await market.listed("nightly")).phase, "running");
+    await market.run(["stop", "nightly", "--now"]);
+  });
+
   it("leaves a stop that the chain could not take to a supervisor", async (t) => {
     await using follower = market.start(["run", await market.task("deaf", "echo beg''un; sleep 600")]);
     await follower.until(/^begun$/m);

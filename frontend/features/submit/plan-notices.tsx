@@ -90,11 +90,6 @@ export function PlanNotices(props: Props) {
         {!isLab && <RemedyButtons {...props} remedies={[goTo("managed")]} />}
       </BackupForecast>
       <Strangers plan={plan} />
-      {plan.ratePerHour !== undefined && plan.task?.budget === undefined && (
-        <p className="muted">
-          If a provider is lost, its replacement is a new order. A budget caps the total.
-        </p>
-      )}
     </>
   );
 }

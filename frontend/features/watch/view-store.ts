@@ -56,6 +56,7 @@ const RECIPE_NOTICES: Readonly<Record<string, string>> = {
   "began-again": "The training has begun again, although it had saved its progress.",
   "provider-disk-full": "The provider's disk is full, so it takes no copy of what the run saves.",
 };
+const ORDERING_PHASES = ["hiring", "moving", "replacing"];
 const now = (): number => Math.floor(Date.now() / 1000);
 
 /** The state that all run view stores in a browser tab share. */
@@ -82,6 +83,8 @@ export class RunViewStore {
   readonly #read = new Set<number>();
   #files: ReadonlyMap<string, Uint8Array> = new Map();
   #isFollowing = false;
+  /** Makes the browser ask before it leaves, while a provider is billed and still needs the task's key from this tab. */
+  readonly #warnOnLeaving = (leaving: Event): void => leaving.preventDefault();
 
   constructor(tab: TabContext, run: RunOverview) {
     this.#tab = tab;
@@ -183,11 +186,13 @@ export class RunViewStore {
   /** Makes this tab the run's supervisor, or an observer while the run has another supervisor. */
   async #supervise(): Promise<void> {
     const { dekuper, signal, newsListeners } = this.#tab;
-    const [{ name }, isLive] = [this.run, this.#isLive()];
+    const [{ name, record }, isLive] = [this.run, this.#isLive()];
     const handle = await dekuper.attach(this.run, { by: "app", signal });
+    if (record?.pending && !record.controller) addEventListener("beforeunload", this.#warnOnLeaving);
     try {
       await this.#watch(handle.events());
     } finally {
+      removeEventListener("beforeunload", this.#warnOnLeaving);
       await handle.release();
       this.#update({ phase: undefined });
     }
@@ -231,11 +236,15 @@ export class RunViewStore {
       case "status":
         return this.#remember(event.status);
       case "phase":
-        this.#update({ doing: undefined });
+        if (!ORDERING_PHASES.includes(event.phase)) removeEventListener("beforeunload", this.#warnOnLeaving);
+        this.#update({ doing: undefined, ...(event.phase === "waiting" && { isOrderSent: false }) });
         return this.#tab.onChange();
-      case "progress":
-        if (event.progress.step === "ordered") this.#tab.onChange();
-        return this.#update({ doing: describeProgress(event.progress) });
+      case "progress": {
+        const isOrderSent = ["ordering", "ordered", "started"].includes(event.progress.step);
+        if (event.progress.step === "ordering") addEventListener("beforeunload", this.#warnOnLeaving);
+        if (isOrderSent) this.#tab.onChange();
+        return this.#update({ doing: describeProgress(event.progress), isOrderSent });
+      }
       case "activity":
         return this.#update({ doing: this.view.phase === "waiting" ? undefined : event.detail });
       case "message":

@@ -68,7 +68,7 @@ it("the form, from a first visit to a first run", async (t) => {
     await field(page, "Budget").fill("0.1");
     await page.getByText(/^Even one minute needs a budget of 0\.4\d dUSD/).waitFor();
     await button(page, "Raise the budget to 2.94").click();
-    await page.getByText("At most 1.47 dUSD").waitFor();
+    await page.getByText("At most 2.94 dUSD").waitFor();
     // A tight budget buys fewer vCPUs.
     await field(page, "Budget").fill("1.47");
     await page
@@ -77,7 +77,7 @@ it("the form, from a first visit to a first run", async (t) => {
     await looksRight(page, "resized");
     await field(page, "Budget").fill("0.5");
     await button(page, "Stop after 3m").click();
-    await page.getByText(/^At most 0\.4\d dUSD/).waitFor();
+    await page.getByText("At most 0.50 dUSD").waitFor();
   });
 
   await t.test(

@@ -144,7 +144,7 @@ export {
 export { describeConflict } from "./data/volumes/conflicts.ts";
 export { listVolumes, removeVolumes, type Volume } from "./data/volumes/list.ts";
 export { type FoundOffers, findOffers } from "./lease/order/find.ts";
-export { affordableSeconds, totalRateOf } from "./lease/order/limits.ts";
+export { affordableSeconds, priceAt, totalRateOf } from "./lease/order/limits.ts";
 export { gpuLabelOf, gpusOfOffers, lookUpGpus } from "./lease/order/offered-gpus.ts";
 export { loadPickedTask, loginsOf } from "./lease/order/picked-task.ts";
 export { describePassedOver } from "./lease/order/ranking.ts";
@@ -243,6 +243,7 @@ export { OUTCOME_LOG_FORMAT } from "./run/outcome-log.ts";
 export { offlineOverviewOf } from "./run/overview.ts";
 export { newRecord } from "./run/phase.ts";
 export { otherProjectOf, preferProject } from "./run/projects.ts";
+export { type PricedOffers, priceOffers } from "./run/proposal.ts";
 export { diagnose } from "./run/read/advice.ts";
 export { describeGoodput, type Goodput, goodputOf } from "./run/read/goodput.ts";
 export { type LastError, lastErrorIn } from "./run/read/last-error.ts";

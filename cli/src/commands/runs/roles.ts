@@ -108,7 +108,9 @@ export async function showRoles(context: CommandContext, group: RunGroup): Promi
   const { members, isActive, cost, outdated } = group;
   const { run: lead } = members[0] as RunGroup["members"][number];
   const { end, record, timeLimitAt, phase } = lead;
-  const shares = members.map(({ run }) => run.record?.run?.budget ?? run.record?.task?.budget);
+  const shares = members.map(
+    ({ run: { record } }) => record?.run?.budget ?? record?.task?.budget ?? record?.terms?.budget,
+  );
   const budget = shares.reduce<bigint | null>(
     (sum, share) => (sum === null || share === undefined ? null : sum + BigInt(share)),
     0n,

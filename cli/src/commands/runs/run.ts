@@ -71,7 +71,7 @@ const submit: Handler<RunFlags> = async (context, args, flags) => {
   const onSubmitted = (run: RunHandle): void => void runs.splice(0, runs.length, run, ...run.replicas);
   return superviseInForeground(
     context,
-    { runs, name, stopsOnExit: flags.stopOnExit },
+    { runs, name, stopsOnExit: flags.stopOnExit, detaches: flags.detach },
     async (onFollowing) => {
       const started = await launchWithManagedOffer(context, flags.detach, options, (chosen) =>
         session.dekuper.run(wanted.path, { ...chosen, onSubmitted }),

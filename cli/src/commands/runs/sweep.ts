@@ -87,7 +87,7 @@ export async function sweep(
   const sweepName = trial?.sweep ?? name;
   return superviseInForeground(
     context,
-    { runs, name: async () => sweepName, stopsOnExit: flags.stopOnExit },
+    { runs, name: async () => sweepName, stopsOnExit: flags.stopOnExit, detaches: flags.detach },
     async (onFollowing) => {
       await save();
       if (proposal?.controller) await first.start();

@@ -4,12 +4,13 @@ import {
   type FoundOffer,
   type FoundOffers,
   formatProviderNames,
+  priceAt,
   type Shortfall,
   sanitizeForDisplay,
   shortfallOf,
   totalRateOf,
 } from "@dekuper/client/internal";
-import { costOf } from "@dekuper/protocol";
+import { costOf, formatCost } from "@dekuper/protocol";
 import { estimateModelSyncs } from "./link-fields.ts";
 
 /** Returns the offers that the run would order, with their total workers and hourly price, or undefined if there are none. */
@@ -30,13 +31,17 @@ export function estimateCostAtRate(
   { ratePerHour }: Pick<FoundOffer, "ratePerHour">,
   { task, account }: Proposal,
 ) {
-  const { duration, prepaid } = task.order;
   return {
-    ratePerHour,
-    atMost: costOf(ratePerHour, duration),
-    prepaid: costOf(ratePerHour, prepaid),
+    ...priceAt(task, ratePerHour),
+    prepaid: costOf(ratePerHour, task.order.prepaid),
     lastsSeconds: Number((account.free * 3600n) / ratePerHour),
   };
+}
+
+/** Returns the plan's line about the part of the maximum cost that is normally not spent. */
+export function marginField({ price, token }: Proposal): readonly [string, string | undefined] {
+  const margin = price?.margin ? formatCost(price.margin, token) : undefined;
+  return ["margin", margin && `${margin} of that is spent only if a provider has to be replaced`];
 }
 
 /** Returns the shortfall if the balance would run out before the run, or all trials of a sweep, reach the time limit. */
@@ -51,14 +56,13 @@ export function offersJson(found: Proposal): Record<string, unknown> {
   const { task, offers, declined, account } = found;
   const hired = chosenOffersOf(found);
   const { name, image, resources, workers, minWorkers = workers, duration } = task.spec;
-  const cost = hired && {
-    ...estimateCostAtRate((found.roles && found.price) || hired, found),
-    ...((found.warm ?? found.roles) && { atMost: found.price?.atMost }),
-  };
-  const { ratePerHour = null, atMost = null, prepaid = null, lastsSeconds = null } = cost ?? {};
+  const cost = hired && estimateCostAtRate((found.roles && found.price) || hired, found);
+  const { ratePerHour = null, prepaid = null, lastsSeconds = null } = cost ?? {};
+  const { atMost = null, margin = null } = (hired && found.price) ?? {};
   return {
     ratePerHour,
     atMost,
+    margin,
     prepaid,
     currency: { symbol: found.token.symbol, decimals: found.token.decimals },
     provider: hired?.chosen[0]?.provider ?? null,

@@ -35,7 +35,7 @@ import type { Terminal } from "../../output/terminal.ts";
 import { controllerFields } from "../../task/managed.ts";
 import { accessFields } from "./access-fields.ts";
 import { bandwidthFields } from "./link-fields.ts";
-import { balanceShortfallOf, chosenOffersOf, estimateCostAtRate } from "./offers.ts";
+import { balanceShortfallOf, chosenOffersOf, estimateCostAtRate, marginField } from "./offers.ts";
 import { projectStorageFields, unreachableProviderWarning } from "./project-fields.ts";
 import { afterFields, describeResumableWork, resumeFields } from "./resume-messages.ts";
 import {
@@ -201,12 +201,12 @@ export function taskFields(found: Proposal): PlanField[] {
 
 /** Returns the short plan's lines about the chosen providers and the cost. */
 export function providerAndCostFields(out: Terminal, found: Proposal): PlanField[] {
-  const { offers, hires, token, warm, task } = found;
+  const { offers, hires, token, warm, task, price } = found;
   const hired = chosenOffersOf(found);
-  if (hired === undefined) return [];
+  if (hired === undefined || price === undefined) return [];
   const { chosen, providers, workers } = hired;
-  const { ratePerHour, atMost } =
-    (warm || found.isWaiting ? found.price : undefined) ?? estimateCostAtRate(hired, found);
+  const { atMost } = price;
+  const { ratePerHour } = found.isWaiting ? price : hired;
   const size = task.spec.minWorkers === undefined ? "" : ` with ${plural(workers, "worker")}`;
   const start = describeStartTime(found, { hasImage: chosen.every(({ hasImage }) => hasImage) });
   const others = offers.length > hires ? ` (${plural(offers.length - hires, "other offer")})` : "";
@@ -223,6 +223,7 @@ export function providerAndCostFields(out: Terminal, found: Proposal): PlanField
       "cost",
       `${out.bold(formatCost(atMost, token))} at most${warm ? " with its earlier runs" : ""}, ${formatCost(ratePerHour, token)} an hour${warm ? "" : ` (${describeBilledTime(found)})`}`,
     ],
+    marginField(found),
     copyField(chosen, found),
   ];
 }
@@ -300,7 +301,7 @@ export function printOffers(out: Terminal, found: Proposal): void {
   if (offers.length > MAX_SHOWN_OFFERS) out.line(out.dim(`and ${offers.length - MAX_SHOWN_OFFERS} more`));
   out.line();
   const { lastsSeconds, ...own } = estimateCostAtRate(hired, found);
-  const { atMost } = (found.warm || found.isWaiting ? found.price : undefined) ?? own;
+  const { atMost } = found.price ?? own;
   const free = formatMoney(account.free, token);
   const saving = formatSeconds(handOverSeconds(found.task.spec));
   printFields(out, [
@@ -323,6 +324,7 @@ export function printOffers(out: Terminal, found: Proposal): void {
       "cost",
       `${out.bold(formatCost(atMost, token))} at most, with ${found.warm ? "the machine's earlier runs and " : ""}${saving} to save the result; you pay by the second`,
     ],
+    marginField(found),
     copyField(hired.chosen, found),
     ["orders", found.hires > 1 ? `the first ${found.hires} providers, in one transaction` : undefined],
     ["balance", balanceShortfallOf(found) ? free : `${free}, enough for ${formatSeconds(lastsSeconds)}`],

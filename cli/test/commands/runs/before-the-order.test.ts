@@ -76,7 +76,7 @@ describe("before the hire", () => {
   it("prices a whole sweep in a dry run", async () => {
     const file = await market.task("dry", "echo $lr", lasting("110m"));
     const { stdout } = await market.run(["run", file, "--sweep", "lr=1,2,3", "--dry-run"]);
-    assert.match(stdout, /All 3 trials cost 0\.30 dUSD at most.*--sweep lr=1,2,3$/ms);
+    assert.match(stdout, /All 3 trials cost 0\.60 dUSD at most.*--sweep lr=1,2,3$/ms);
   });
 
   it("refuses a sweep over a value that nothing reads, even with --yes", async () => {

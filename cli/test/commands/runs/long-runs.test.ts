@@ -32,7 +32,7 @@ describe("dekuper extend", () => {
     await begin(market, "capped", { budget: 0.2 });
     assert.match(
       (await market.run(["extend", "capped", "2h"])).stdout,
-      /capped has 2h more.*costs 0\.10 dUSD at most/s,
+      /capped has 2h more.*costs up to 0\.10 dUSD, and the whole run 0\.20 dUSD at most/s,
     );
     const refused = await market.run(["extend", "capped", "4h"]);
     assert.equal(refused.code, 2);
@@ -47,6 +47,15 @@ describe("dekuper extend", () => {
       (await market.run(["stop", "capped"])).stdout,
       /dekuper run \S+ --resume --duration 7h --budget 0\.36$/m,
     );
+  });
+
+  it("raises the default budget by the added time and its margin, without a question", async () => {
+    await begin(market, "plain");
+    const added = async () =>
+      (await market.run(["extend", "plain", "4h", "--json"])).json<Record<string, string>>();
+    const [first, second] = [await added(), await added()];
+    assert.deepEqual([second.more, Number(second.atMost) - Number(first.atMost)], ["200000", 400_000]);
+    await market.run(["stop", "plain", "--now"]);
   });
 
   it("of one run, until it is stopped", async (t) => {

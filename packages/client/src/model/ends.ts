@@ -180,11 +180,11 @@ const KIND_BY_REASON: Readonly<Record<KnownEndReason, EndKind>> = {
   "no-gpu-old-driver": "no-gpu",
 };
 
-/** The values of `Refusal.reason` that the task or its consumer causes. With any other reason, the provider counts as lost. */
+/** The values of `Refusal.reason` that the task, its consumer or their connection causes. With any other reason, the provider counts as lost. */
 const KIND_BY_REFUSAL: Readonly<Partial<Record<RefusalReason, EndKind>>> = {
   "data-unusable": "abandoned",
   "lease-over": "abandoned",
-  "no-key": "abandoned",
+  "no-key": "never-started",
   "order-vanished": "abandoned",
   "spec-differs": "abandoned",
   "spec-invalid": "abandoned",
@@ -199,6 +199,9 @@ export interface EndReport {
   readonly left?: Refusal | undefined;
   readonly ended?: EndReason | undefined;
 }
+
+/** Tells whether a node has ended its lease because the task's key did not arrive. */
+export const hasMissedKey = (report: EndReport | undefined): boolean => report?.left?.reason === "no-key";
 
 /** Looks up an untrusted key in a table, ignoring inherited properties such as `constructor`. */
 export function getOwnEntry<Entry>(table: Readonly<Record<string, Entry>>, key = ""): Entry | undefined {

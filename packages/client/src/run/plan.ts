@@ -10,7 +10,7 @@ import { KEPT_SECONDS } from "@dekuper/protocol";
 import { backoff } from "../base/polling.ts";
 import { searchBackoff } from "../lease/order/capacity-watch.ts";
 import { type ObservedSite, planSites, type SiteChange } from "../lease/watch/plan-sites.ts";
-import { isTakenBack, TAKEN_BACK_WAIT_SECONDS } from "../model/ends.ts";
+import { hasMissedKey, isTakenBack, TAKEN_BACK_WAIT_SECONDS } from "../model/ends.ts";
 import { leaseAt, leaseKey } from "../model/run.ts";
 import type { StoredError } from "../model/stored-error.ts";
 import { hasRemoteController } from "./managed/control.ts";
@@ -18,6 +18,7 @@ import {
   type ExtendRequest,
   isOpenRequest,
   type MoveRequest,
+  ordersIn,
   type RetryState,
   type RunRecord,
   type RunRequest,
@@ -27,7 +28,7 @@ import {
   stopRequestOf,
   unassignedSitesOf,
 } from "./record.ts";
-import { asReplicaSite, type LeadFacts } from "./roles/members.ts";
+import { asReplicaSite, isLead, isReplica, type LeadFacts } from "./roles/members.ts";
 import { isAwaitingRun } from "./waiting.ts";
 
 /** An action for the supervisor to take. Each step is safe to repeat, and saves its effect in the record. */
@@ -104,6 +105,16 @@ export function planRun(record: RunRecord, facts: PlanFacts, now: number): Step 
   return planWatchedRun(record, sites, mayOrder, now);
 }
 
+/**
+ * Tells whether whoever launched the run went away before any node had its key, and stayed away until the leases ended. Such a
+ * launch is not paid for again by itself, unless a group or a controller counts on it.
+ */
+function isDesertedLaunch(record: RunRecord, sites: readonly ObservedSite[]): boolean {
+  const isOwnAffair = record.controller === undefined && (!isReplica(record) || isLead(record));
+  const isUnseen = ({ status, wasLive }: ObservedSite): boolean => hasMissedKey(status) && !wasLive;
+  return isOwnAffair && ordersIn(record).length === 1 && sites.every(isUnseen);
+}
+
 /** Decides the next step for one request to stop, extend or move the run. */
 export function planRequest(record: RunRecord, request: RunRequest, now: number): Step {
   const answer = (refusal?: StoredError): Step => ({ kind: "answer", request, refusal });
@@ -162,6 +173,7 @@ function planWatchedRun(
     const retry = record.retries[retryKeyOf(record, change)];
     const isLate = now > (vacancies[change.site]?.until ?? now) + extension;
     if (record.run === undefined || stopRequestOf(record) || isGivenUp(retry) || isLate) return "never";
+    if (vacancies[change.site] === undefined && isDesertedLaunch(record, sites)) return "never";
     // A site is vacated at once, so that its phase shows that it waits.
     const isHeld = !mayOrder && (change.kind === "drain" || vacancies[change.site] !== undefined);
     return isHeld || (retry?.againAt ?? 0) > now ? "later" : "now";

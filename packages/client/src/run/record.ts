@@ -126,8 +126,10 @@ export interface AgreedTerms {
   readonly waitsUntil?: number | undefined;
   /** The hourly price shown to the user. A waiting run never pays more, and any other run asks before it does. */
   readonly ratePerHour?: Amount | undefined;
-  /** The maximum cost shown to the user for a kept machine, covering all its runs. */
+  /** The cost shown to the user for a kept machine, covering all its runs, without the margin for a replacement. */
   readonly atMost?: Amount | undefined;
+  /** The maximum cost shown to the user, which is the budget of a task that has none. */
+  readonly budget?: Amount | undefined;
   /** True if the user chose to pay for this run in addition to others of the same name. */
   readonly isAdded?: boolean | undefined;
   /** True to resume from the snapshot that the run in `resumes` saved before a restart. */
@@ -429,6 +431,10 @@ export function budgetOf({ run, wishes }: RunRecord): bigint | undefined {
   );
   return run?.budget && raised.map(BigInt).reduce((most, one) => (one > most ? one : most), run.budget);
 }
+
+/** Tells whether the run's budget is the maximum that its plan showed, and not a limit that the user chose. */
+export const hasDefaultBudget = ({ terms, task }: RunRecord): boolean =>
+  terms?.budget !== undefined && task?.budget === undefined;
 
 /** Updates one request, unless it is already settled. */
 export function withRequest(record: RunRecord, id: string, change: Partial<RunRequest>): RunRecord {

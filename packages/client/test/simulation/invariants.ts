@@ -1,4 +1,4 @@
-import { type BundleInfo, costOf, type Digest, isDekuperError, type Outcome } from "@dekuper/protocol";
+import { type BundleInfo, type Digest, isDekuperError, type Outcome } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { Condition } from "../../src/model/conditions.ts";
 import type { StoredError } from "../../src/model/stored-error.ts";
@@ -94,9 +94,9 @@ export class Invariants implements ChainObserver, PodObserver, MachineObserver {
     }
     const [first] = leasesOf(entry);
     const { price, task } = entry.proposal;
-    const doubled = task.budget === undefined ? 2n * (first?.ratePerHour ?? 0n) : undefined;
-    const mostRate =
-      first === undefined ? (entry.raisedRate ?? price?.ratePerHour) : (task.rateCap ?? doubled);
+    const mostRate = first === undefined ? (entry.raisedRate ?? price?.ratePerHour) : task.rateCap;
+    if (task.budget === undefined && entry.record.pending?.kind === "replace")
+      world.reached.add("replacement within the default budget");
     entry.leases.push(lease);
     entry.startedAt ??= world.now;
     if (lease.ratePerHour > (mostRate ?? lease.ratePerHour))
@@ -104,9 +104,8 @@ export class Invariants implements ChainObserver, PodObserver, MachineObserver {
         "nothing is paid beyond the limits shown",
         `The rate ${lease.ratePerHour} is above ${mostRate}.`,
       );
-    const atMost = entry.raisedRate ? costOf(entry.raisedRate, task.order.duration) : (price?.atMost ?? 0n);
-    if (first === undefined && costOfLease(lease) > atMost)
-      world.fail("nothing is paid beyond the limits shown", `The order may cost more than ${atMost}.`);
+    if (costOfLease(lease) > entry.budget)
+      world.fail("nothing is paid beyond the limits shown", `The order may cost more than ${entry.budget}.`);
   }
 
   onExtended(lease: Lease): void {
@@ -218,7 +217,7 @@ export class Invariants implements ChainObserver, PodObserver, MachineObserver {
       const cost = family
         .flatMap(({ leases }) => leases)
         .reduce((sum, lease) => sum + costOfLease(lease), 0n);
-      if (family.every(({ budget }) => budget !== undefined && cost > budget))
+      if (family.every(({ budget }) => cost > budget))
         world.fail("nothing is paid beyond the limits shown", `${name} has cost ${cost}, above its budget.`);
       if (last === undefined || !this.hasResult(entry)) continue;
       const bytes = this.#machine.folders.get(record.folder ?? "")?.files.get("result");

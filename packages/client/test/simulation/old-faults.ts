@@ -9,6 +9,12 @@ export const OLD_FAULTS: Readonly<Record<string, Patch & { readonly breaks: Inva
     to: "lease.duration",
     breaks: "an extension holds",
   },
+  "a replacement may exceed the maximum that was shown": {
+    file: "client/src/lease/order/successor.ts",
+    from: "effectiveBudget(task.budget, run.budget) ?? impliedBudget(run, orders)",
+    to: "task.budget && effectiveBudget(task.budget, run.budget)",
+    breaks: "nothing is paid beyond the limits shown",
+  },
   "resume takes only the newest run, although it saved nothing": {
     file: "client/src/run/saved-work.ts",
     from: "runs.slice(0, MAX_SEARCHED_RUNS)",

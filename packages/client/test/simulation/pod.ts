@@ -17,8 +17,8 @@ import type { Chain, Lease } from "./chain.ts";
 import { TaskKey } from "./stand-ins.ts";
 import { short, type World } from "./world.ts";
 
-/** How long a hired node waits for the key or for its pods, in seconds. */
-const START_SECONDS = 600;
+/** How long a hired node waits for its pods, for the key, and for the key after its consumer has promised it. In seconds. */
+const [START_SECONDS, KEY_SECONDS, PROMISE_SECONDS] = [600, 45, 20];
 
 /** A command that is stopped before this step has written no file. */
 export const FILE_STEP = 10;
@@ -99,6 +99,8 @@ export class Pod {
   members: readonly Member[] = [];
   /** Answers at a port of its command. */
   listener: ((request: string) => Promise<string>) | undefined;
+  /** When its consumer last said that the key is coming, Unix time. */
+  keyPromisedAt = 0;
   #at = 0;
 
   constructor(site: Site, taskId: Hex, consumer: Address) {
@@ -125,6 +127,9 @@ export class Pod {
     const { key, spec } = openTask(parts, handOver);
     const saved = checkpoint && parts.readBundle<Saved>(key, checkpoint);
     const number = (this.round?.number ?? 0) + 1;
+    const { world } = this.site;
+    if (number === 1 && world.now > (this.lease?.orderedAt ?? world.now) + KEY_SECONDS + PROMISE_SECONDS)
+      world.reached.add("key after a slow chain");
     const extendedBefore = number === 1 ? 0 : (this.lease?.extendedSeconds ?? 0);
     const sealedSpec = handOver.spec;
     this.round = {
@@ -160,6 +165,7 @@ export class Pod {
     this.keepsUntil = undefined;
     if (this.isOver) return;
     this.left = { reason };
+    this.site.world.reached.add(`left for ${reason}`);
     this.#note(`ends without a result: ${reason}`);
   }
 
@@ -184,6 +190,8 @@ export class Pod {
       this.#note(`starts round ${round.number} at step ${round.step}, for ${round.spec.duration} s`);
       site.observer.onStarted(this);
     } else if (now >= lease.orderedAt + START_SECONDS) this.leave(round ? "not-started" : "no-key");
+    else if (!round && now >= Math.max(lease.orderedAt + KEY_SECONDS, this.keyPromisedAt + PROMISE_SECONDS))
+      this.leave("no-key");
   }
 
   status(): RunStatus {

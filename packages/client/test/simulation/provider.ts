@@ -14,6 +14,7 @@ import type { MarketNode } from "../../src/chain/nodes.ts";
 import { address } from "../builders.ts";
 import { Parts } from "./bundles.ts";
 import type { Chain } from "./chain.ts";
+import { IdleLeases } from "./idle-leases.ts";
 import { NETWORK } from "./market.ts";
 import { openTask, Pod, type PodObserver, type Site } from "./pod.ts";
 import type { World } from "./world.ts";
@@ -43,6 +44,7 @@ export class Provider implements Site {
   /** True while it answers a request to stop, and keeps working and billing. */
   ignoresStops = false;
   readonly #ratePerHour: bigint;
+  readonly #idleLeases = new IdleLeases(this);
   readonly #followers = new Map<() => void, Hex>();
 
   constructor(around: Pick<Site, "world" | "chain" | "observer">, number: number, ratePerHour: bigint) {
@@ -71,6 +73,7 @@ export class Provider implements Site {
   advance(): void {
     if (this.state !== "up") this.silentAt = this.world.now;
     if (this.state !== "lost") for (const pod of this.pods.values()) pod.advance(this.state === "up");
+    this.#idleLeases.check();
     if (this.state !== "up") return;
     for (const [end, taskId] of this.#followers) {
       if (this.pods.get(taskId)?.isOver === false) continue;
@@ -113,7 +116,9 @@ export class Provider implements Site {
   }
 
   status(request: RequestOf<"status">, consumer: Address): RunStatus {
-    return this.#find(request, consumer).status();
+    const pod = this.#find(request, consumer);
+    if (request.awaitsOrder) pod.keyPromisedAt = this.world.now;
+    return pod.status();
   }
 
   spec(request: RequestOf<"spec">, consumer: Address): AnswerOf<"spec"> {

@@ -20,6 +20,8 @@ import type { World } from "./world.ts";
 /** `anyone`: the market has an endorser, but each run admits strangers. `none`: there is no policy. */
 export type PolicyKind = "endorsed" | "anyone" | "none";
 
+/** A process that needs endorsements reads them again within this time. */
+const RETRY_SECONDS = 15;
 const ENDORSER = address(99);
 const STRANGER_RATE = 1_800_000n;
 /** What a user needs to watch and leave a node that already has a lease, and to rescue its files. */
@@ -99,7 +101,12 @@ export class Trust {
     const source = new TrustSource({
       network: this.kind === "none" ? {} : { endorsers: [{ address: ENDORSER }] },
       userTrust: () => machine.trust,
-      endorsements: (_, nodes) => readChain(program, this.#chain, () => this.#read(nodes)),
+      endorsements: (_, nodes) =>
+        readChain(program, this.#chain, () => {
+          if (this.#unreadableAt !== undefined)
+            program.delayedUntil = Math.max(program.delayedUntil, this.#world.now + RETRY_SECONDS);
+          return this.#read(nodes);
+        }),
       clock: this.#world.clock,
     });
     const allowed = machine === this.away ? [...LEAVING, "extend"] : LEAVING;

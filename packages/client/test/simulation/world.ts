@@ -7,6 +7,7 @@ const START_MS = 1_800_000_000_000;
 export type Invariant =
   | "nothing is paid twice"
   | "nothing is paid beyond the limits shown"
+  | "no lease idles"
   | "a stop ends the pay"
   | "a stop needs only the chain"
   | "an extension holds"

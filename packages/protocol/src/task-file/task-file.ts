@@ -366,7 +366,9 @@ const fieldsSchema = z.strictObject({
     .describe(
       "A webhook that the supervisor calls when the run ends, fails or is short of money. No provider sees it, except that of a managed run's controller.",
     ),
-  budget: moneyAmountSchema.meta({ examples: ["40 USDC"] }).describe("Maximum price of the whole run."),
+  budget: moneyAmountSchema
+    .meta({ examples: ["40 USDC"] })
+    .describe("Maximum price of the whole run. Default: twice the price of its time limit."),
   prepaid: durationSchema(MAX_RUN_SECONDS, "1h")
     .optional()
     .describe("Time that is always paid in advance. Default: 1h, or the whole run if that is shorter."),

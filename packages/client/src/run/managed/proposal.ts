@@ -22,7 +22,7 @@ import type { Address } from "viem";
 import { type Commitments, unfundedCostOf } from "../../chain/balance.ts";
 import { type FoundOffers, findOffers } from "../../lease/order/find.ts";
 import { smallestSpec } from "../../lease/order/fit.ts";
-import { totalRateOf } from "../../lease/order/limits.ts";
+import { priceWithin, type RunPrice, totalRateOf } from "../../lease/order/limits.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import { trustedNodesOf } from "../../model/trust.ts";
@@ -165,6 +165,7 @@ interface BaseProposal extends PricedTask {
   readonly token: Parameters<typeof formatAmount>[1];
   readonly account: Commitments;
   readonly trials: number;
+  readonly price?: RunPrice | undefined;
   readonly isWaiting?: boolean;
   readonly problem?: DekuperError | undefined;
 }
@@ -324,7 +325,8 @@ function withBudget<Proposal extends BaseProposal>(run: Proposal, spare: bigint)
     return { ...member, task: { ...task, budget } };
   });
   const budget = members.reduce((sum, { task }) => sum + task.budget, 0n);
-  return { ...run, task: { ...run.task, budget }, ...(run.members && { members }) };
+  const price = run.price && priceWithin(budget, run.price);
+  return { ...run, task: { ...run.task, budget }, price, ...(run.members && { members }) };
 }
 
 /** Returns the offers at which a controller leaves room for its run, or else those without which the run has enough providers. */

@@ -6,7 +6,7 @@ import { moveRun } from "../../lease/move/move.ts";
 import { replaceRun } from "../../lease/move/replace.ts";
 import { recordedInputs } from "../../lease/order/order.ts";
 import { formatPathList } from "../../lease/resume/resume-task.ts";
-import { type EndKind, isTakenBack, TAKEN_BACK_WAIT_SECONDS } from "../../model/ends.ts";
+import { type EndKind, hasMissedKey, isTakenBack, TAKEN_BACK_WAIT_SECONDS } from "../../model/ends.ts";
 import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import { leaseAt, leaseKey, type OrderedLease, type Run } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
@@ -15,12 +15,9 @@ import { fetchControllerCopies } from "../managed/held.ts";
 import { budgetOf, type MoveRequest, type RunRecord, requireStage, withRequest } from "../record.ts";
 import { copiesOf } from "../saved-work.ts";
 import { restoreTask } from "../stored-task.ts";
-import { emitMessage, orderOptionsFor, type StepContext } from "./context.ts";
+import { emitMessage, MIN_SEARCH_SECONDS, orderOptionsFor, type StepContext } from "./context.ts";
 import { inheritFiles, requirePredecessor } from "./inherit.ts";
 import { withSavedWork } from "./launch.ts";
-
-/** The search for another provider lasts for the run's remaining time, but at least this long. */
-const MIN_SEARCH_SECONDS = 600;
 
 /**
  * Records that these leases need replacing. The search period starts now if the loss was just observed (`isNews`), and
@@ -74,9 +71,16 @@ async function prepareRelocation(
 async function requireNoNewerRun({ account, record }: StepContext): Promise<void> {
   const isNewer = ({ name, createdAt, terms, reuses }: RunRecord) =>
     name === record.name && createdAt > record.createdAt && terms && !terms.isAdded && reuses === undefined;
-  for (const other of (await account.records()).filter(isNewer)) {
+  const known = new Set((await account.records()).map(({ id }) => id));
+  const hasTakenOver = async (other: RunRecord): Promise<boolean> => {
+    // The user may have replaced the key since this process started, so only the record can tell.
+    if (!known.has(other.id))
+      return other.origin.project === record.origin.project && (other.run !== undefined || !other.isClosed);
     const { isActive, tasks } = await account.overview(other);
-    if (isActive || tasks.length > 0)
+    return isActive || tasks.length > 0;
+  };
+  for (const other of (await account.host.store.all(false)).filter(isNewer)) {
+    if (await hasTakenOver(other))
       throw new DekuperError(
         "RUN_EXISTS",
         `Its provider is gone, and a newer run called ${record.name} has taken its place.`,
@@ -115,11 +119,12 @@ export async function replaceLostProvider(
       : hasFiles || task.bucket
         ? ""
         : " from the beginning";
+    const loss = hasMissedKey(watch?.sites[site]?.status) ? "did not get the task's key in time" : "is lost";
     emitMessage(
       context,
       wasTakenBack
         ? `The run continues${from} when a provider is free.`
-        : `${run.leases[site]?.provider} is lost. The run continues${from} at another provider.`,
+        : `${run.leases[site]?.provider} ${loss}. The run continues${from} at another provider.`,
     );
     if (edited.length > 0)
       emitMessage(context, `Left out, because they were changed on this machine: ${formatPathList(edited)}.`);
