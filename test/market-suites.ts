@@ -128,8 +128,9 @@ export const marketSuites: readonly Suite[] = [
   eachFile(
     { group: "releases", files: ["test/releases/*.slow.test.ts"], needs: [...realPods, "releases"] },
     {
-      // It installs its one release itself.
+      // These install their one release themselves.
       allowances: { needs: [...isolatedLightPods, "git-history"] },
+      upgrade: { tier: "ci", needs: [...isolatedLightPods, "git-history"] },
     },
   ),
   eachFile(

@@ -198,6 +198,11 @@ const units: readonly Suite[] = [
   }),
   isolated({ name: "set-up and test run", files: ["test/setup/*.test.ts"] }),
   isolated({ name: "what releases offer", files: ["test/releases/!(*.slow).test.ts"], needs: ["contracts"] }),
+  inOneProcess({
+    name: "data of releases",
+    files: ["test/releases/stored/*.test.ts"],
+    needs: ["contracts", "go", "light-torch"],
+  }),
   isolated({ name: "pool of rollout servers", files: ["test/pool/*.test.ts"], needs: ["python"] }),
   inOneProcess({ name: "protocol", files: ["packages/protocol/test/**/*.test.ts"] }),
   inOneProcess({

@@ -60,7 +60,7 @@ function fitTogether(
     (costOf?.(suite)?.memoryMiB ?? 0) * 2 ** 20 ||
     (startsClusters(suite) ? BYTES_PER_CLUSTER : BYTES_PER_JOB);
   const withClusters = suites.filter(startsClusters);
-  const clusterSlots = sum(withClusters.map((suite) => (suite.isHeavy ? 2 : slotOf(suite))));
+  const clusterSlots = sum(withClusters.map(slotOf));
   return (
     Math.round(sum(suites.map(slotOf))) <= jobs &&
     sum(suites.map(bytesOf)) <= memoryBytes &&

@@ -49,8 +49,6 @@ export interface Suite {
   readonly env?: NodeJS.ProcessEnv;
   /** True if its temporary folder is in memory: it syncs at every commit, which takes seconds while a cluster starts. */
   readonly isInMemory?: boolean;
-  /** True if it keeps two cores busy by itself, and so counts as two suites with clusters. */
-  readonly isHeavy?: boolean;
 }
 
 export const startsClusters = ({ needs = [], prepares }: Pick<Suite, "needs" | "prepares">): boolean =>

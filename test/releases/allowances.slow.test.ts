@@ -1,43 +1,22 @@
 /** Allowances and managed runs of release 0.3.0, in a market that has the registry. */
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
-import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { startLightCluster, stopLightCluster } from "../../devnet/light/src/cluster.ts";
-import type { ClusterSettings } from "../../devnet/light/src/settings.ts";
-import { TestMarket } from "../kit/market.ts";
+import type { TestMarket } from "../kit/market.ts";
 import { until } from "../kit/until.ts";
 import { aTraining, managedBy, type Shown } from "../managed/training.ts";
 import { whyMissing } from "./history.ts";
+import { openReleasedMarket } from "./released-market.ts";
 import { releases } from "./releases.ts";
 import { checkout, type Version, versionOf } from "./version.ts";
 
 const release = releases.find(({ version }) => version === "0.3.0") ?? assert.fail();
-
-/** Restarts a light cluster with a release's installation as its `dekuper` image. */
-async function useControllerOf({ folder, command }: Version, clusterDir: string): Promise<void> {
-  mkdirSync(join(folder, "bin"), { recursive: true });
-  if (!existsSync(join(folder, "bin/dekuper"))) symlinkSync(command, join(folder, "bin/dekuper"));
-  const settings: ClusterSettings = JSON.parse(readFileSync(join(clusterDir, "light.json"), "utf8"));
-  const images = settings.images.map((image) => (image.name === "dekuper" ? { ...image, folder } : image));
-  await stopLightCluster(clusterDir);
-  await startLightCluster(clusterDir, { ...settings, images });
-}
 
 describe("allowances of release 0.3.0 and the checkout", { skip: await whyMissing(release) }, () => {
   let released: Version;
   let network: TestMarket;
   before(async () => {
     released = await versionOf(release);
-    network = await TestMarket.open({
-      mode: "light",
-      images: ["busybox", "dekuper"],
-      adaptCluster: async (cluster) => {
-        if (cluster.provider === "provider1") return { ...cluster, command: released.command };
-        if (cluster.light && cluster.clusterDir) await useControllerOf(released, cluster.clusterDir);
-        return cluster;
-      },
-    });
+    ({ network } = await openReleasedMarket(released, { images: ["busybox", "dekuper"] }));
   });
   after(() => network?.[Symbol.asyncDispose]());
 

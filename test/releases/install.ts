@@ -83,14 +83,21 @@ export interface PodPrograms {
   readonly linksProgram: string;
 }
 
-/** Builds the Go programs of the sources in `folder` by their own recipe, or finds them in the cache. */
+/** The sources in `folder` build their Go programs by their own recipe. */
+const builderIn = (folder: string): Promise<typeof import("@dekuper/kubernetes")> =>
+  import(pathToFileURL(join(folder, pathIn(folder, "packages/kubernetes/src/index.ts"))).href);
+
+/** Returns the folder with `agent` and `internet` of the sources in `folder`. It builds them unless the cache has them. */
+export async function buildPrograms(folder: string): Promise<string> {
+  return (await builderIn(folder)).buildAgent(defaultCacheDir(), printProgress());
+}
+
+/** Like `buildPrograms`, with the agent's image for Kubernetes. */
 export async function buildPodPrograms(folder: string): Promise<PodPrograms> {
-  const entry = pathToFileURL(join(folder, pathIn(folder, "packages/kubernetes/src/index.ts"))).href;
-  const { buildAgent, ensureImage }: typeof import("@dekuper/kubernetes") = await import(entry);
-  const [cacheDir, onProgress] = [defaultCacheDir(), printProgress()];
+  const { ensureImage } = await builderIn(folder);
   return {
-    linksProgram: join(await buildAgent(cacheDir, onProgress), "internet"),
-    agentImage: await ensureImage("agent", { cacheDir, onProgress }),
+    linksProgram: join(await buildPrograms(folder), "internet"),
+    agentImage: await ensureImage("agent", { cacheDir: defaultCacheDir(), onProgress: printProgress() }),
   };
 }
 

@@ -25,3 +25,7 @@ export const releases: readonly Release[] = [
 ];
 
 export const newestRelease: Release = releases.at(-1) ?? firstRelease;
+
+/** Tells whether a release is the one with this version, or a later one. */
+export const isAtLeast = ({ version }: Pick<Release, "version">, oldest: string): boolean =>
+  version.localeCompare(oldest, "en", { numeric: true }) >= 0;

@@ -15,6 +15,6 @@ const versionIn = (folder: string): Version => ({ folder, command: join(folder, 
 export const checkout: Version = versionIn(root);
 
 /** Installs the release unless the cache has it. */
-export async function versionOf(release: Release): Promise<Version> {
-  return versionIn(await installRelease(release));
+export async function versionOf(release: Release, options?: { readonly isLab: boolean }): Promise<Version> {
+  return versionIn(await installRelease(release, options));
 }

@@ -164,23 +164,6 @@ it("a cgroup's memory limit counts instead of the machine's memory", (t) => {
   assert.deepEqual(parallelismFor(), { jobs: 1, clusters: 1 });
 });
 
-it("heavy suites run on the smallest machine, and side by side on a large one", async () => {
-  const chosen = [..."abc"].map((name) => suiteOf(name, { needs: ["light"], isHeavy: true }));
-  for (const [clusters, expected] of [
-    [1, 1],
-    [4, 2],
-  ] as const) {
-    let [running, most] = [0, 0];
-    const run = async (): Promise<void> => {
-      most = Math.max(most, ++running);
-      await setImmediate();
-      running--;
-    };
-    await schedule(chosen, { jobs: 9, clusters }, run, never);
-    assert.equal(most, expected);
-  }
-});
-
 describe("a pass is not remembered", () => {
   for (const [when, preparation, test] of [
     ["while the suite ran", "true", "echo two > $0"],
@@ -202,18 +185,6 @@ describe("a pass is not remembered", () => {
         assert.equal(await passes.find(digest ?? assert.fail()), undefined);
     });
   }
-});
-
-it("on two cores, a heavy suite never runs beside another one with a cluster", async () => {
-  const chosen = [..."abcd"].map((name) => suiteOf(name, { needs: ["light"], isHeavy: "ac".includes(name) }));
-  const [running, groups] = [new Set<string>(), [] as string[]];
-  const run = async ({ name }: Suite): Promise<void> => {
-    groups.push([...running.add(name)].join(""));
-    await setImmediate();
-    running.delete(name);
-  };
-  await schedule(chosen, { jobs: 3, clusters: 2 }, run, never);
-  assert.deepEqual(groups, ["a", "b", "bd", "c"]);
 });
 
 it("an interrupted suite neither fails nor passes, and the next run resumes with it", async () => {

@@ -7,7 +7,7 @@ import type { Network } from "@dekuper/protocol";
 import { freePort } from "../../../devnet/market/src/ports.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { jsonHere, runHere } from "../../../test/kit/in-process.ts";
-import { DEKUPER, User } from "../../../test/kit/user.ts";
+import { User } from "../../../test/kit/user.ts";
 import { installRelease } from "../../../test/releases/install.ts";
 import { firstLabRelease } from "../../../test/releases/releases.ts";
 import { gethProcess } from "../../src/chain/geth.ts";
@@ -44,21 +44,14 @@ it("a lab of release 0.5.0", async (t) => {
   const before = published();
   /** Ada's key and files as they were after her join, on another machine. */
   const joined = readFileSync(fileOf(ada));
-  const laptop = (command = DEKUPER): User => {
+  const laptop = (): User => {
     const stateDir = scratchFolder({ "networks/ours.json": joined });
-    const user = new User({
+    return new User({
       stateDir,
       env: { ...ada.env, DEKUPER_STATE: stateDir, DEKUPER_NETWORK: "ours" },
     });
-    user.command = command;
-    return user;
   };
-  const [old, current] = [laptop(released), laptop()];
-
-  await t.test("serves a newer member before it is upgraded", async () => {
-    assert.equal(await balanceOf(current), "7000000");
-    assert.deepEqual(readFileSync(fileOf(current)), joined);
-  });
+  const current = laptop();
 
   await t.test("is upgraded in place, and gets an image that it lacked", async () => {
     const { renewed } = await jsonHere(founder, ...creating("127.0.0.1", firstPort, "busybox"));
@@ -68,7 +61,7 @@ it("a lab of release 0.5.0", async (t) => {
       [["busybox"], before.deployment, before.images.agent],
     );
     assert.equal(lab?.certificate, before.lab?.certificate);
-    assert.deepEqual(await Promise.all([old, current].map(balanceOf)), ["7000000", "7000000"]);
+    assert.equal(await balanceOf(current), "7000000");
     assert.partialDeepStrictEqual(read(fileOf(current)), { name: "ours", images, lab });
   });
 
@@ -86,22 +79,16 @@ it("a lab of release 0.5.0", async (t) => {
   await t.test("moves only with --move, and still serves those who know its old port", async () => {
     assert.match((await runHere(creating("127.0.0.1", port), founder)).stderr, /--move/);
     await jsonHere(founder, ...creating("127.0.0.1", port), "--move");
-    assert.deepEqual(await Promise.all([old, current].map(balanceOf)), ["7000000", "7000000"]);
+    assert.equal(await balanceOf(current), "7000000");
     assert.deepEqual(read(fileOf(current)).rpcUrls, [`https://127.0.0.1:${port}/rpc`]);
   });
 
-  await t.test(
-    "replaces its certificate, which a member who was off takes, and release 0.5.0 by file",
-    async () => {
-      const { revoked } = await jsonHere(founder, ...creating("127.0.0.1", port), "--new-certificate");
-      assert.ok(Number(revoked) > 0);
-      assert.notEqual(published().lab?.certificate, before.lab?.certificate);
-      assert.deepEqual(await Promise.all([laptop(), current].map(balanceOf)), ["7000000", "7000000"]);
-      assert.match((await failure(old, "account")).message, /certificate/);
-      await old.json("market", "join", join(folder, "network.json"), "--name", "ours");
-      assert.equal(await balanceOf(old), "7000000");
-    },
-  );
+  await t.test("replaces its certificate, which a member who was off takes", async () => {
+    const { revoked } = await jsonHere(founder, ...creating("127.0.0.1", port), "--new-certificate");
+    assert.ok(Number(revoked) > 0);
+    assert.notEqual(published().lab?.certificate, before.lab?.certificate);
+    assert.deepEqual(await Promise.all([laptop(), current].map(balanceOf)), ["7000000", "7000000"]);
+  });
 
   await t.test("is found by its new address when the old one is gone, and by no older file", async () => {
     current.write({ "older.json": readFileSync(join(folder, "network.json")) });

@@ -1,0 +1,178 @@
+/** One consumer's work in a market of the release. Its data is copied while some runs have ended and others are active. */
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
+import { readKeyFile } from "@dekuper/client/internal";
+import { type Hex, hexToBytes } from "viem";
+import { mineEverySecond, rpc } from "../../../devnet/market/src/chain.ts";
+import { startDaemon } from "../../../devnet/market/src/provider.ts";
+import type { LocalProvider } from "../../../devnet/market/src/state.ts";
+import { isOver } from "../../../packages/client/src/chain/runs.ts";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
+import { killDaemon } from "../../kit/faults.ts";
+import type { TestMarket } from "../../kit/market.ts";
+import { killSupervisors } from "../../kit/supervisors.ts";
+import { smallTask } from "../../kit/tasks.ts";
+import { until } from "../../kit/until.ts";
+import type { User } from "../../kit/user.ts";
+import { managedBy } from "../../managed/training.ts";
+import { startOwnChain } from "../chain.ts";
+import { TOKEN } from "../fixture.ts";
+import { openReleasedMarket } from "../released-market.ts";
+import type { Recording } from "./recording.ts";
+
+/** Writes each kind of entry into the output and the checkpoint. */
+const SAVING = `set -e
+for folder in /output "$CHECKPOINT_DIR"; do
+  mkdir -p "$folder/model" "$folder/empty"
+  cat words.txt data/bytes > "$folder/model/weights"
+  seq 1 500 > "$folder/model/größe.txt"
+  printf '#!/bin/sh\\n' > "$folder/run.sh"; chmod 750 "$folder/run.sh"
+  : > "$folder/nothing"
+  ln -sfn model "$folder/latest"
+done
+echo '{"step": 1, "loss": 0.5}' > /output/metrics.jsonl
+echo "step 1 saved"`;
+const WAITING = `${SAVING}\nsleep 1500`;
+
+/** The inputs of every task. */
+const FILES = { "words.txt": "from home\n", "data/bytes": Buffer.from([...Array(256).keys()]) };
+const FIELDS = { inputs: ["words.txt", "data"], env: ["TOKEN"] };
+
+export async function freezeMarket(recording: Recording): Promise<void> {
+  const images = recording.has("0.3.0") ? (["busybox", "dekuper"] as const) : undefined;
+  // A local market's own chain has no method that dumps it.
+  await using chain = await startOwnChain();
+  const options = { rpcUrl: chain.rpcUrl, ...(images && { images }) };
+  await using network = (await openReleasedMarket(recording.version, options)).network;
+  await mineEverySecond(chain.rpcUrl);
+  const user = (await network.consumer()).user.with({ env: { TOKEN } });
+  user.command = recording.version.command;
+  user.write(FILES);
+
+  await writeSettings(recording, network, user);
+  await finishRuns(recording, network, user);
+  await startRuns(recording, network, user);
+  await copyState(recording, network, user);
+  await endRuns(recording, network, user);
+}
+
+const only = ({ operator }: LocalProvider): string[] => ["--only", operator.address];
+const configOf = ({ nodeDir }: LocalProvider): string[] => ["--config", join(nodeDir, "node.yaml")];
+
+/** Keys, trust, allowances, and the files of a new node. */
+async function writeSettings(recording: Recording, network: TestMarket, user: User): Promise<void> {
+  const { nodeDir, kubeconfig, operator, owner } = network.provider(0);
+  const { agentImage } = JSON.parse(readFileSync(join(nodeDir, "node.yaml"), "utf8"));
+  await recording.ask(user, "account key --export spending.key");
+  await recording.ask(
+    user,
+    "node init --dir node --name frozen --region Berlin --gpu-rate 2.5 --cpu-rate 0.05 --address 127.0.0.1",
+    ...["--owner", owner.address, "--kubeconfig", kubeconfig, "--agent-image", agentImage],
+  );
+  await recording.copy(user.path("node"), "newNode");
+  rmSync(user.path("node"), { recursive: true });
+  if (recording.has("0.3.0")) {
+    await recording.ask(user, "allowance give ci 5 --export ci.key");
+    await recording.ask(user, "plan --save saved.yaml", user.task("plain", "true", FIELDS));
+  }
+  if (recording.has("0.6.0")) {
+    const inputs = [join(scratchFolder({ outside: "" }), "outside")];
+    await recording.ask(user, "approve", user.task("outside", "true", { inputs }));
+  }
+  if (recording.has("0.5.0")) {
+    await recording.ask(user, "trust add", operator.address);
+    await recording.ask(user, "endorsement add --note frozen", operator.address);
+  }
+}
+
+/** A run with a result, two that share a volume, and a sweep. */
+async function finishRuns(recording: Recording, network: TestMarket, user: User): Promise<void> {
+  await recording.ask(user, "run --to done", user.task("done", SAVING, FIELDS));
+  await recording.ask(user, "run --sweep LR=1,2", user.task("grid", "echo $LR > /output/lr", FIELDS));
+  if (!recording.has("0.2.0")) return;
+  const fields = { volumes: { data: "/data" }, resources: { storage: "128Mi" } };
+  for (const name of ["first", "second"]) {
+    const file = user.task(name, `echo ${name} > /data/${name}; cp -r /data /output/`, fields);
+    await recording.ask(user, `run --to ${name}`, file, ...only(network.provider(0)));
+  }
+}
+
+/** A run that has moved, and a managed one. Both wait with a checkpoint. */
+async function startRuns(recording: Recording, network: TestMarket, user: User): Promise<void> {
+  const untilSaved = async (name: string): Promise<void> => {
+    const fetching = ["fetch", name, "--checkpoint", "--to", `${name}-checkpoint`];
+    await until(
+      `a checkpoint of ${name}`,
+      async () => (await user.start(...fetching).ended) === 0 && user.has(`${name}-checkpoint/output/latest`),
+      { intervalMs: 2_000 },
+    );
+  };
+  await recording.ask(user, "run --detach --to active", user.task("active", WAITING, FIELDS));
+  await untilSaved("active");
+  if (recording.has("0.2.0")) await recording.ask(user, "move active");
+  if (!recording.has("0.3.0")) return;
+
+  const managed = managedBy(network.provider(1));
+  const resume = recording.has("0.5.0") ? ["--resume"] : [];
+  if (resume.length > 0) {
+    const failing = user.task("managed", `${SAVING}; exit 3`, { ...FIELDS, budget: 1 });
+    await user.start("run", failing, "--yes", "--to", "failed", ...managed).output(3);
+  }
+  const file = user.task("managed", WAITING, { ...FIELDS, budget: 1 });
+  await recording.ask(user, "run --detach --to managed", file, ...managed, ...resume);
+  await untilSaved("managed");
+  if (!recording.has("0.6.0")) return;
+
+  const roles = { trainer: { command: WAITING }, server: { command: "sleep 1500" } };
+  const { command: _, ...common } = smallTask("duo", "", { ...FIELDS, budget: 2 });
+  user.write({ "duo.yaml": JSON.stringify({ ...common, roles }) });
+  await recording.ask(user, "run --detach --to duo duo.yaml", ...managed);
+  await user.untilLogged("duo", /step 1 saved/);
+}
+
+/** Stops the supervisors and the daemons, copies what they have stored, and starts the daemons again. */
+async function copyState(recording: Recording, network: TestMarket, user: User): Promise<void> {
+  const { providers } = network.record;
+  await recording.ask(user, "logs active");
+  if (recording.has("0.2.0")) await recording.ask(user, "volume list");
+  await Promise.all(providers.map((provider) => killDaemon(network, provider, "SIGTERM")));
+  await killSupervisors(user.stateDir, network.record.network);
+  await recording.copy(user.stateDir, "state");
+  await recording.copy(user.project, "project");
+  for (const provider of providers) {
+    for (const name of ["state", "keystore.json", "password"])
+      await recording.copy(join(provider.nodeDir, name), "nodes", provider.name, name);
+  }
+  const config = configOf(network.provider(0));
+  if (recording.has("0.2.0")) await recording.ask(user, "node earnings", ...config);
+  if (recording.has("0.3.0"))
+    await recording.ask(user, "node backup", recording.pathOf("nodeBackup"), ...config);
+  const { command } = recording.version;
+  await Promise.all(providers.map((provider) => startDaemon(network.state, provider, { command })));
+}
+
+/** Ends all runs, so that nobody who reads the chain has a reason to call a provider. */
+async function endRuns(recording: Recording, network: TestMarket, user: User): Promise<void> {
+  const consumer = readKeyFile(user.read("spending.key")).account.address;
+  await recording.ask(user, "stop active");
+  if (recording.has("0.3.0")) await recording.ask(user, "stop managed");
+  if (recording.has("0.6.0")) await recording.ask(user, "stop duo");
+  await until(
+    "the end of all runs",
+    async () => {
+      const runs = await network.session.market.runs(consumer);
+      return runs.every(({ leases }) => leases.every(isOver));
+    },
+    { intervalMs: 1_000 },
+  );
+  await recording.ask(user, "list");
+  if (recording.has("0.3.0")) await recording.ask(user, "allowance list --all");
+  if (recording.has("0.4.0")) await recording.ask(user, "verify done");
+  if (recording.has("0.5.0"))
+    for (const line of ["trust show", "endorsement list"]) await recording.ask(user, line);
+  if (recording.has("0.6.0")) await recording.ask(user, "approve --list");
+  await recording.ask(user, "account show");
+  const dump = (await rpc(network.record.network.rpcUrls[0] ?? "", "anvil_dumpState", [])) as Hex;
+  writeFileSync(recording.pathOf("chain"), gunzipSync(hexToBytes(dump)));
+}

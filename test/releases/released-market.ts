@@ -1,0 +1,64 @@
+/** A light market whose daemons, agents and controllers are those of a release. The chain and the clusters are the checkout's. */
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { startLightCluster, stopLightCluster } from "../../devnet/light/src/cluster.ts";
+import type { ClusterSettings } from "../../devnet/light/src/settings.ts";
+import { startDaemon } from "../../devnet/market/src/provider.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { killDaemon } from "../kit/faults.ts";
+import { type MarketOptions, TestMarket } from "../kit/market.ts";
+import { buildPrograms } from "./install.ts";
+import { checkout, type Version } from "./version.ts";
+
+export interface ReleasedMarket {
+  readonly network: TestMarket;
+  /** Upgrades the providers as their owners would: stops each daemon, replaces the programs, and starts the checkout's. */
+  upgrade(): Promise<void>;
+}
+
+/** Disposing of its `network` removes everything. */
+export async function openReleasedMarket(
+  release: Version,
+  options: MarketOptions = {},
+): Promise<ReleasedMarket> {
+  const released = await buildPrograms(release.folder);
+  // The clusters start each pod from this folder, so replacing its symlinks leaves running pods their agent.
+  const programs = scratchFolder();
+  const network = await TestMarket.open({
+    ...options,
+    mode: "light",
+    adaptCluster: async (cluster) => {
+      const { clusterDir = "" } = cluster;
+      const settings: ClusterSettings = JSON.parse(readFileSync(join(clusterDir, "light.json"), "utf8"));
+      for (const folder of [settings.programs, released]) linkPrograms(folder, programs);
+      const images = settings.images.map((image) =>
+        image.name === "dekuper" ? { ...image, folder: imageFolderOf(release) } : image,
+      );
+      await stopLightCluster(clusterDir);
+      await startLightCluster(clusterDir, { ...settings, programs, images });
+      return { ...cluster, command: release.command, linksProgram: join(programs, "internet") };
+    },
+  });
+  const upgrade = async (): Promise<void> => {
+    const { providers } = network.record;
+    const current = await buildPrograms(checkout.folder);
+    await Promise.all(providers.map((provider) => killDaemon(network, provider, "SIGTERM")));
+    linkPrograms(current, programs);
+    await Promise.all(providers.map((provider) => startDaemon(network.state, provider)));
+  };
+  return { network, upgrade };
+}
+
+function linkPrograms(from: string, to: string): void {
+  for (const name of readdirSync(from)) {
+    rmSync(join(to, name), { force: true });
+    symlinkSync(join(from, name), join(to, name));
+  }
+}
+
+/** Lets a release's installation stand for the `dekuper` image. */
+function imageFolderOf({ folder, command }: Version): string {
+  mkdirSync(join(folder, "bin"), { recursive: true });
+  if (!existsSync(join(folder, "bin/dekuper"))) symlinkSync(command, join(folder, "bin/dekuper"));
+  return folder;
+}

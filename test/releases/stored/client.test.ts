@@ -1,0 +1,168 @@
+/** What the command of each release has stored: its state folder, its results, and its orders on the chain. */
+import assert from "node:assert/strict";
+import { globSync, readFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { after, before, describe, it, mock } from "node:test";
+import { readKeyFile } from "@dekuper/client/internal";
+import { connect, type NodeDekuper, readTaskFile } from "@dekuper/client/node";
+import { specDigest } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import { findNetwork } from "../../../cli/src/context/network-file.ts";
+import type { Run } from "../../../packages/client/src/model/run.ts";
+import { readInputsCopy } from "../../../packages/client/src/node/inputs-copy.ts";
+import { readOutputCopy } from "../../../packages/client/src/node/output-copy.ts";
+import type { RunRecord } from "../../../packages/client/src/run/record.ts";
+import { revealRecord } from "../../../packages/client/src/run/secrets.ts";
+import { jsonHere } from "../../kit/in-process.ts";
+import { startOwnChain } from "../chain.ts";
+import { type Fixture, frozenReleases, openFixture, TOKEN } from "../fixture.ts";
+import { assertKeepsKeys } from "../json-keys.ts";
+import { isAtLeast } from "../releases.ts";
+import { contentOf, decrypt, keyOf } from "./files.ts";
+import { connectOnlyTo, relocate } from "./relocate.ts";
+
+interface Listed {
+  readonly name: string;
+  readonly taskId: Hex;
+  readonly order: { readonly specDigest: Hex };
+}
+
+/** Returns the values of some keys of an object, or of each object in a list. */
+const pick = (value: unknown, ...keys: string[]): unknown =>
+  Array.isArray(value)
+    ? value.map((item) => pick(item, ...keys))
+    : Object.fromEntries(Object.entries(value as object).filter(([key]) => keys.includes(key)));
+
+for (const release of frozenReleases)
+  describe(`a consumer's data of release ${release.version}`, () => {
+    const since = (version: string) => (isAtLeast(release, version) ? it : () => undefined);
+    const cleanUp = new AsyncDisposableStack();
+    let fixture: Fixture;
+    let dekuper: NodeDekuper;
+    let records: RunRecord[];
+    let active: RunRecord;
+
+    before(async () => {
+      fixture = openFixture(release);
+      const { rpcUrl } = cleanUp.use(await startOwnChain(fixture.path("chain")));
+      relocate(fixture, rpcUrl);
+      cleanUp.use(connectOnlyTo(rpcUrl));
+      // Local copies and endorsements expire.
+      mock.timers.enable({ apis: ["Date"], now: fixture.frozenAt });
+      cleanUp.defer(() => mock.timers.reset());
+      const stateFolder = fixture.path("state");
+      const { network } = await findNetwork(undefined, { DEKUPER_STATE: stateFolder });
+      dekuper = cleanUp.use(await connect({ network, key: keyOf(fixture), stateFolder }));
+      records = await dekuper.account.host.store.all(true);
+      active = records.find(({ name }) => name === "active") ?? assert.fail();
+    });
+    after(() => cleanUp.disposeAsync());
+
+    /** Returns the release's answer to a command line, and the checkout's. */
+    async function answersTo<Value>(line: string, words = line.split(" ")): Promise<[Value, Value]> {
+      return [fixture.answer(line), await jsonHere({ stateDir: fixture.path("state") }, ...words)];
+    }
+
+    it("has a record of each run, with the spec that was ordered", () => {
+      // A record stores no secret in the clear.
+      const digestOf = ({ spec }: Run): Hex =>
+        specDigest({ ...spec, env: { ...spec.env, ...("TOKEN" in spec.env && { TOKEN }) } });
+      assert.deepEqual(
+        records.map(({ name, run }) => `${name} ${run?.taskId} ${run && digestOf(run)}`).sort(),
+        fixture
+          .answer<Listed[]>("list")
+          .map((run) => `${run.name} ${run.taskId} ${run.order.specDigest}`)
+          .sort(),
+      );
+    });
+
+    since("0.3.0")("decrypts the secrets of an active run", async () => {
+      assert.notEqual(active.run?.spec.env.TOKEN, TOKEN);
+      assert.equal((await revealRecord(active, keyOf(fixture))).run?.spec.env.TOKEN, TOKEN);
+    });
+
+    it("knows where an active run is, and where its result goes", () => {
+      const { folder } = fixture.answer<{ folder: string }>("run --detach --to active");
+      const { node } = fixture.answer<{ node: Hex }>(
+        isAtLeast(release, "0.2.0") ? "move active" : "run --detach --to active",
+      );
+      assert.deepEqual(
+        [active.folder, active.run?.leases.map((lease) => lease.node), active.isClosed ?? false],
+        [folder, [node], false],
+      );
+    });
+
+    it("has the copy of an active run's checkpoint", async () => {
+      const copies = dekuper.account.host.files.checkpoints(active)(0);
+      const { digest } = (await copies.newest()) ?? assert.fail();
+      const folder = await decrypt(keyOf(fixture), digest, (name) => copies.read(name));
+      assert.deepEqual(
+        contentOf(join(folder, "output")),
+        contentOf(fixture.path("project", "active-checkpoint/output")),
+      );
+    });
+
+    since("0.2.0")("has the copy of an active run's inputs", async () => {
+      const [folder = ""] = globSync(
+        fixture.path("state", "runs/*/inputs", active.task?.inputs ?? active.id),
+      );
+      const { files } = (await readInputsCopy(folder)) ?? assert.fail();
+      assert.deepEqual(files.map(({ path }) => path).sort(), ["data/bytes", "words.txt"]);
+      for (const file of files)
+        assert.deepEqual(
+          Buffer.from(await file.read(0, file.size)),
+          readFileSync(fixture.path("project", file.path)),
+        );
+    });
+
+    it("recognizes each file of a result folder as the run's own", async () => {
+      const { files, edited } = (await readOutputCopy(fixture.path("project", "done"))) ?? assert.fail();
+      const delivered = fixture.answer<{ files: object[] }>("run --to done").files;
+      const sorted = files.toSorted((one, other) => one.path.localeCompare(other.path));
+      assert.deepEqual([pick(sorted, "path", "size"), edited], [delivered, []]);
+    });
+
+    it("reads the task files", async () => {
+      const paths = globSync(fixture.path("project", "*.yaml"));
+      assert.notEqual(paths.length, 0);
+      for (const path of paths)
+        assert.equal((await readTaskFile(path)).name, basename(path, ".yaml").replace("saved", "plain"));
+    });
+
+    it("lists the same runs, leases, payments and balance", async () => {
+      const [released, current] = await answersTo<object[]>("list");
+      const keys = ["name", "taskId", "state", "paid", "leases", "order", "orderedAt", "allowance"];
+      assert.equal(current.length, released.length);
+      assert.partialDeepStrictEqual(current, pick(released, ...keys));
+      assertKeepsKeys("list", released, current);
+      const [before, now] = await answersTo("account show");
+      assert.deepEqual(pick(now, "address", "free", "tokens"), pick(before, "address", "free", "tokens"));
+    });
+
+    since("0.3.0")("lists the same allowances, and opens their key files", async () => {
+      const [released, current] = await answersTo<{ name: string; address: Hex }[]>("allowance list --all");
+      assert.partialDeepStrictEqual(current, released);
+      const { account } = readKeyFile(readFileSync(fixture.path("project", "ci.key"), "utf8"));
+      assert.equal(account.address, released.find(({ name }) => name === "ci")?.address);
+    });
+
+    since("0.4.0")("verifies a result by its receipt", async () => {
+      const [released, current] = await answersTo("verify done", ["verify", fixture.path("project", "done")]);
+      assert.partialDeepStrictEqual(current, { isVerified: true });
+      assert.partialDeepStrictEqual(current, pick(released, "verified", "results"));
+      assertKeepsKeys("verify", released, current);
+    });
+
+    since("0.5.0")("has the same trust policy and endorsements", async () => {
+      const [released, current] = await answersTo("trust show");
+      assert.partialDeepStrictEqual(current, pick(released, "exists", "endorsers", "nodes"));
+      const [endorsed, found] = await answersTo("endorsement list");
+      assert.partialDeepStrictEqual(found, endorsed);
+    });
+
+    since("0.6.0")("has the same approvals", async () => {
+      const [released, current] = await answersTo<object[]>("approve --list");
+      assert.notEqual(released.length, 0);
+      assert.partialDeepStrictEqual(current, pick(released, "approved"));
+    });
+  });
