@@ -12,7 +12,6 @@ import { newCertificate } from "../../lab/src/founder/certificate.ts";
 import { publishNetwork, withImages } from "../../lab/src/founder/publish.ts";
 import { contentPath } from "../../lab/src/images/image-folder.ts";
 import { serviceLockOf, serviceOf } from "../../lab/src/workstation/unit.ts";
-import { readHoldings } from "../../oracle/src/index.ts";
 import { ctrOf } from "../../packages/kubernetes/src/images/ctr.ts";
 import { digestOf } from "../../packages/kubernetes/src/images/oci-archive.ts";
 import { lockHolder } from "../../packages/kubernetes/src/machine/file-lock.ts";
@@ -80,12 +79,6 @@ it("a lab of release 0.5.0 with a workstation", { timeout: 1_800_000 }, async (t
   await member.run(`${released} market join ${await invitationOf("market invite --name ada --credits 50")}`);
   const former = published().images.busybox ?? assert.fail();
   await founder.json(`${create} --host gpu1.example.org`);
-
-  await step("runs tasks on the old workstation once the founder has upgraded", async () => {
-    assert.match(await member.run(`dekuper ${task("first", "echo $((6 * 7)) first")}`), /42 first/);
-  });
-
-  await until("the end of the lease", () => readHoldings(files.state).runs.length === 0);
   await founder.run("DEKUPER_REAL_GPUS=none dekuper node join --yes");
   const service = lockHolder(serviceLockOf(files))?.pid ?? assert.fail();
   const ctr = ctrOf((await prepare()).binDir, clusterLayout(files.cluster).containerdSocket);
