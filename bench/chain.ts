@@ -123,11 +123,20 @@ async function countCommands(
     await new User({ env }).json(...args);
     return calls() - before;
   };
-  const run = await count("run", join(folder, "short.yaml"), "--to", join(folder, "short"));
+  const run = await count(
+    "run",
+    join(folder, "short.yaml"),
+    "--trust",
+    "anyone",
+    "--to",
+    join(folder, "short"),
+  );
   const [list, show] = [await count("list"), await count("show", "short")];
   const follower = new User({ env }).start(
     "run",
     join(folder, "long.yaml"),
+    "--trust",
+    "anyone",
     "--to",
     join(folder, "long"),
     "--only",

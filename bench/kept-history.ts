@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { connect, resultName } from "@dekuper/client/node";
 import { bytesToHex } from "viem";
 import { type TestAccount, type TestChain, testChainAt } from "../packages/client/test/chain.ts";
+import { acceptStrangers } from "../test/kit/consent.ts";
 import type { TestMarket } from "../test/kit/market.ts";
 import { addEarlierRuns } from "./earlier-runs.ts";
 import { Project } from "./project.ts";
@@ -47,6 +48,7 @@ export async function aUser(
   const dir = state.path(`user-${name}`);
   const networkFile = join(dir, "network.json");
   mkdirSync(dir);
+  acceptStrangers(dir, chain.network);
   writeFileSync(
     networkFile,
     JSON.stringify({ ...chain.network, burnerKey: bytesToHex(account.key.reveal()) }),

@@ -67,13 +67,15 @@ async function prepareDownload(
   const task = {
     template: "batch",
     command: `head -c ${RESULT_MB}000000 /dev/urandom > model.bin`,
-    only: [node.address],
     resources: { storage: "1Gi", duration: "10m" },
   };
   const stateFolder = scratchFolder({ "task.yaml": JSON.stringify(task) });
   const dekuper = await connect({ network, key, stateFolder });
   const { id } = await dekuper
-    .run(join(stateFolder, "task.yaml"), { to: join(stateFolder, "result") })
+    .run(join(stateFolder, "task.yaml"), {
+      to: join(stateFolder, "result"),
+      choice: { only: [node.address] },
+    })
     .finally(() => dekuper.close());
   await until("the result", async () => (await chain.runs(address))[0]?.state === "completed");
 

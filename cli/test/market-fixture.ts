@@ -9,6 +9,7 @@ import type { SimulatedOptions } from "../../frontend/test/simulated-options.ts"
 import { until } from "../../oracle/test/until.ts";
 import { awaitAllOffers } from "../../packages/client/test/all-offers.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { acceptStrangers, approveTask } from "../../test/kit/consent.ts";
 import { runHere, startHere } from "../../test/kit/in-process.ts";
 import { killSupervisors } from "../../test/kit/supervisors.ts";
 import { User } from "../../test/kit/user.ts";
@@ -52,11 +53,11 @@ export class MarketFixture {
     });
   }
 
-  /** Goes on as a consumer with an empty state folder, whom no provider has failed. `deposit` is in dollars. */
+  /** Goes on as a new consumer, who accepts strangers and whom no provider has failed. `deposit` is in dollars. */
   async newConsumer(deposit = 20): Promise<void> {
     const burnerKey = await this.newAccount(1_000_000_000n);
     this.stateDir = scratchFolder({ "network.json": JSON.stringify({ ...this.market.network, burnerKey }) });
-    this.stateDirs.push(this.stateDir);
+    this.stateDirs.push(acceptStrangers(this.stateDir, this.market.network));
     process.chdir(this.stateDir);
     if (deposit > 0) await this.run(["account", "deposit", `${deposit}`, "--yes"]);
   }
@@ -127,12 +128,11 @@ export class MarketFixture {
     return path;
   }
 
-  /** Writes the file of a small task and returns its path. */
+  /** Writes the file of a small task, approves what it names, and returns its path. */
   task(name: string, command: string, more = {}, file = `${name}.yaml`): Promise<string> {
-    return this.write(
-      file,
-      JSON.stringify({ name, template: "batch", command, resources: RESOURCES, ...more }),
-    );
+    const task = { name, template: "batch", command, resources: RESOURCES, ...more };
+    approveTask(this.stateDir, join(this.stateDir, file), task);
+    return this.write(file, JSON.stringify(task));
   }
 }
 

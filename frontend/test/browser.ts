@@ -71,6 +71,12 @@ export function launchBrowser(executablePath = CHROMIUM, args: readonly string[]
   return chromium.launch({ executablePath, args: [...CHROMIUM_FLAGS, ...args], env: chromiumEnvironment() });
 }
 
+/** Simulated markets have no trust policy, so their users accept strangers when asked. `answersByHand` turns that off. */
+const ACCEPT_STRANGERS = `new MutationObserver(() => {
+  for (const button of globalThis.answersByHand ? [] : document.querySelectorAll("dialog button"))
+    if (button.textContent === "Accept any provider") button.click();
+}).observe(document, { childList: true, subtree: true })`;
+
 /** Starts a profile without data. It shows no animations, because a browser without a GPU spends a processor on them. */
 export async function newProfile(
   browser: Browser,
@@ -78,6 +84,7 @@ export async function newProfile(
 ): Promise<BrowserContext> {
   const context = await browser.newContext({ reducedMotion: "reduce", ...options });
   context.setDefaultTimeout(WAIT_MS);
+  await context.addInitScript(ACCEPT_STRANGERS);
   return context;
 }
 

@@ -19,8 +19,7 @@ export async function consumerAt(network: TestMarket, servers: Awaited<ReturnTyp
   const user = (await network.consumer()).user.with({ env: { ...servers.env, ...home } });
   const run = (name: string, task: object, ...options: string[]) => {
     const usual = { template: "batch", cpu: 1, memory: "64Mi", storage: "64Mi", duration: "5m" };
-    const file = state.path(`${name}.yaml`);
-    writeFileSync(file, JSON.stringify({ ...usual, ...task }));
+    const file = user.writeTask(state.path(`${name}.yaml`), { ...usual, ...task });
     return user.start("run", file, "--yes", "--to", state.path(name), ...options);
   };
   return { run, user, env: user.env };

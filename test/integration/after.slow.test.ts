@@ -209,15 +209,14 @@ dekuper.sweep("${file}", {"X": [1]}, after=base, to="swept")[0].wait(0.2)`)
       assert.equal(user.read(`${folder}/output/copy`), "inherited\n");
   });
 
-  it("names the key that a stranger gets, and loads a stranger's files beside secrets only with consent", async () => {
+  it("keeps the earlier run's restrictions, and loads a stranger's files beside secrets only with consent", async () => {
     const { user } = await network.consumer();
     await step(user, "own", "touch file");
     const open = ["--trust", "anyone", "--never", FIRST, "--never", SECOND];
-    assert.match(
-      await step(user, "open", "ls file", { after: "own" }, ...open),
-      new RegExp(`gives the encryption key of own .*${STRANGER}`),
-    );
-    await step(user, "between", "true", { after: "open" });
+    await step(user, "open", "ls file", { after: "own" }, ...open);
+    const between = user.task("between", "true", { after: "open" });
+    assert.match(await said(user, ["run", between], 1), /No provider that you trust/);
+    await step(user, "between", "true", { after: "open" }, "--only", FIRST);
     const file = user.task("secret", "true", {
       after: "between",
       env: { HF_TOKEN: `hf_${"a1B2".repeat(8)}` },

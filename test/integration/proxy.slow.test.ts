@@ -24,13 +24,14 @@ function portsOf({ nodeDir }: LocalProvider): Record<"tcp" | "parts" | "http", n
 }
 
 /** A script that sends 8 MB to the second provider, and checks what comes back. */
-const hiring = (more = {}) => `
+const hiring = (more = {}, prepare = "") => `
   head -c 8000000 /dev/urandom > data
   echo '${JSON.stringify({
     ...{ name: "inner", template: "batch", inputs: ["data"], only: [second.operator.address], ...more },
     command: "echo the inner task run$((1 + 1)); cp /input/data /output/",
     resources: { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "10m" },
   })}' > task.yaml
+  ${prepare}
   dekuper run task.yaml --yes --wait --to got
   cmp data got/output/data`;
 
@@ -83,7 +84,7 @@ describe("the command behind tinyproxy", () => {
     const notify = webhook.url.replace("127.0.0.1", LOCAL_MARKET.host);
     using office = await openOffice(network.state.dir, [rpcPort, tcp, parts, Number(new URL(notify).port)]);
     const command = office.run(
-      `${begin}; ${hiring({ notify }).trim()}`,
+      `${begin}; ${hiring({ notify }, "dekuper approve task.yaml --unattended").trim()}`,
       await envWith(`http://ada:secret@${PROXY}`),
     );
     await command.output();

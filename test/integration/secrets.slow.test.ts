@@ -125,7 +125,7 @@ describe("secrets", { concurrency: true }, () => {
     await assertRefused(user, [...evaluate(user), "--only", stranger.address], /the result/, trusted);
   });
 
-  it("go to a background replacement with a warning, but not to a node that was refused them", async () => {
+  it("go to a stranger's background replacement, but not to a node that was refused them", async () => {
     const { user } = await network.consumer();
     const [lost, next] = [network.provider(2), network.provider(3).operator];
     const others = [stranger, next].map(({ address }) => address);
@@ -138,22 +138,18 @@ describe("secrets", { concurrency: true }, () => {
       [/Give it a secret in the command\?/, "n\n"],
     ] as const;
     const { seen } = await askHere(["move", "long"], { stateDir: user.stateDir, answers });
-    const [refused, rest] = seen.includes(stranger.address) ? others : others.toReversed();
+    const accepted = seen.includes(stranger.address) ? next : stranger;
     assert.match(seen, /You refused/);
     await loseProvider(network, lost);
     const shown = await until(
       "the run is at the other node",
       async () => {
-        const run = await jsonHere<{ node: string; phase: string; warnings: object }>(user, "show", "long");
+        const run = await jsonHere<{ node: string; phase: string }>(user, "show", "long");
         return run.node !== lost.operator.address && run.phase === "running" ? run : undefined;
       },
       { timeoutMs: 240_000, intervalMs: 2_000 },
     );
-    assert.notEqual(shown.node, refused);
-    assert.match(
-      JSON.stringify(shown.warnings),
-      new RegExp(`gives a secret in the command to \\w+ \\(${rest}`),
-    );
+    assert.equal(shown.node, accepted.address);
     await user.untilLogged("long", /got \*\*\*/);
   });
 });

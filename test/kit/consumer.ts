@@ -127,11 +127,11 @@ export class Consumer implements AsyncDisposable {
     }
   }
 
-  /** Prepares a task file, with some fields changed. */
+  /** Prepares a task file, with some fields changed, and approves its access. */
   async load(
     path: string,
     change: Partial<TaskFile> = {},
-    options: { env?: Env; salt?: Hex } = {},
+    { env, salt }: { env?: Env; salt?: Hex } = {},
   ): Promise<PreparedTask> {
     const { market, links, key, token } = this.session;
     const file = { ...(await readTaskFile(path)), ...change };
@@ -142,8 +142,9 @@ export class Consumer implements AsyncDisposable {
       token,
       key,
       runs: { market, links },
-      env: {},
-      ...options,
+      salt,
+      env: { ...env, DEKUPER_STATE: this.user.stateDir },
+      confirmAccess: async () => true,
     });
   }
 

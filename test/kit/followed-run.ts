@@ -37,7 +37,8 @@ export class FollowedRun implements AsyncDisposable {
   static async start(market: TestMarket, project: Project): Promise<FollowedRun> {
     const run = new FollowedRun(await market.consumer(), project);
     if (project.from !== undefined) await cp(project.from, run.user.project, { recursive: true });
-    run.user.write({ "task.yaml": JSON.stringify(project.task), ...project.files });
+    run.user.writeTask("task.yaml", project.task);
+    run.user.write({ ...project.files });
     run.follow(...(project.flags ?? []));
     return run;
   }

@@ -38,7 +38,7 @@ export class TestMarket extends Consumer {
     const state = new NetworkState(await mkdtemp(join(tmpdir(), "dekuper-test-")));
     stack.defer(() => rm(state.dir, { recursive: true, force: true }));
     const forced = process.env.DEKUPER_TEST_PODS === "real" && ({ mode: "kubernetes" } as const);
-    await startNetwork({ progress: noProgress, ...options, ...forced, state });
+    await startNetwork({ progress: noProgress, allowsUnisolated: true, ...options, ...forced, state });
     stack.defer(async () => void (await stopNetwork(state, noProgress)));
 
     const market = new TestMarket(await connectTo(state, new User({ stateDir: state.dir })), stack.move());

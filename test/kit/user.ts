@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { shellQuote } from "../../cli/src/base/invocation.ts";
 import { scratchFolder, writeFiles } from "../../packages/protocol/test/scratch.ts";
+import { approveTask } from "./consent.ts";
 import { type Env, Program, type ProgramOptions } from "./program.ts";
 import { RELEASE, smallTask, type TaskFields } from "./tasks.ts";
 
@@ -28,7 +29,12 @@ export class User implements AsyncDisposable {
   constructor({ stateDir = scratchFolder(), project = scratchFolder(), env }: UserOptions = {}) {
     this.stateDir = stateDir;
     this.project = project;
-    this.env = { DEKUPER_STATE: stateDir, XDG_CONFIG_HOME: join(stateDir, "config"), ...env };
+    this.env = {
+      DEKUPER_STATE: stateDir,
+      XDG_CONFIG_HOME: join(stateDir, "config"),
+      DEKUPER_ALLOW_UNISOLATED: "1", // for machines without user namespaces
+      ...env,
+    };
   }
 
   /** Returns the same user with more variables, or in another folder. */
@@ -58,10 +64,16 @@ export class User implements AsyncDisposable {
     return readFileSync(this.path(path), "utf8");
   }
 
-  /** Writes a `smallTask` to NAME.yaml, and returns the file's name. */
+  /** Writes a `smallTask` to NAME.yaml, approves what it names, and returns the file's name. */
   task(name: string, command: string, fields?: TaskFields): string {
-    this.write({ [`${name}.yaml`]: JSON.stringify(smallTask(name, command, fields)) });
-    return `${name}.yaml`;
+    return this.writeTask(`${name}.yaml`, smallTask(name, command, fields));
+  }
+
+  /** Writes a task file, approves what it names, and returns its path. */
+  writeTask(path: string, task: object): string {
+    this.write({ [path]: JSON.stringify(task) });
+    approveTask(this.stateDir, this.path(path), task);
+    return path;
   }
 
   /** Starts `dekuper ARGS`. */

@@ -22,10 +22,9 @@ it("a light cluster with plain processes", async (t) => {
     return (stdout + stderr).replace(/\s+/g, " ");
   };
   market.user.write({ "job.sh": "echo 1 > /output/result" });
-  await t.test("says in the plan that a task is not isolated, and what in it will not work", async () => {
+  await t.test("says in the plan what in a task will not work", async () => {
     const said = await plan({ setup: "command -v ffmpeg || apt-get install -y ffmpeg" }, 0);
-    for (const warning of [/The task is not isolated/, /A script names \/output/, /for apt to install/])
-      assert.match(said, warning);
+    for (const warning of [/A script names \/output/, /for apt to install/]) assert.match(said, warning);
   });
   await t.test("refuses a task that needs apt or namespaces", async () => {
     assert.match(

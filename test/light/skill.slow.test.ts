@@ -21,7 +21,7 @@ test("a coding agent can do what SKILL.md says", async () => {
   );
   const env = { ...(user.env as Record<string, string>), HOME: scratchFolder({}) };
   await runLines(give, user.project, env);
-  const agent = { ...env, DEKUPER_KEY: join(env.HOME, "agent.key"), DEKUPER_REQUIRE_APPROVAL: "1" };
+  const agent = { ...env, DEKUPER_KEY: join(env.HOME, "agent.key") };
   const type = (line: string) => runLines(line, user.project, agent);
   const printed = new Map<string, string>();
   for (const line of lines) printed.set(line, await type(line));

@@ -3,13 +3,18 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { it } from "node:test";
 import { launchBrowser, newProfile } from "../../frontend/test/browser.ts";
-import { button, endOfRun, openDraft, RUN, runDraft } from "../../frontend/test/task-path.ts";
+import { button, clickRun, endOfRun, openDraft, RUN } from "../../frontend/test/task-path.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { User } from "../kit/user.ts";
 import { leftOf } from "../lib/leftovers.ts";
 
 it("dekuper start --light", async (t) => {
-  const user = new User({ env: { DEKUPER_LIGHT_ISOLATION: "none", XDG_CONFIG_HOME: scratchFolder() } });
+  const env = {
+    DEKUPER_LIGHT_ISOLATION: "none",
+    DEKUPER_ALLOW_UNISOLATED: "",
+    XDG_CONFIG_HOME: scratchFolder(),
+  };
+  const user = new User({ env });
   const start = user.start("start", "--light", "--providers", "1");
   t.after(async () => {
     start.child.kill();
@@ -53,7 +58,8 @@ it("dekuper start --light", async (t) => {
     await page.getByText("takes orders only from its test account").waitFor();
     assert.equal(await button(page, "Start without a wallet").count(), 0);
     await page.keyboard.press("Escape");
-    await runDraft(page, "Local test account");
+    await clickRun(page, "Local test account");
+    await button(page, "Run anyway").click();
     assert.equal(await endOfRun(page), "Done");
   });
 

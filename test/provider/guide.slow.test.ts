@@ -125,7 +125,7 @@ function run(name: string, command: string, gpu: string, more: object = {}): Pro
   const file = join(home, `${name}.yaml`);
   const resources = { gpu, cuda: "12.4", memory: "64Mi", storage: "64Mi", duration: "1h" };
   writeFileSync(file, JSON.stringify({ name, image: "busybox", command, resources, ...more }));
-  return dekuper("run", file, "--yes", "--wait", "--to", join(home, name));
+  return dekuper("run", file, "--yes", "--wait", "--trust", "anyone", "--to", join(home, name));
 }
 
 describe("a provider who installs and operates a node by the manual", { timeout: 3_600_000 }, () => {

@@ -127,7 +127,7 @@ describe("a provider of that founder's market", { timeout: 1_800_000 }, () => {
   function run(image: string, command: string): Promise<string> {
     const resources = { cpu: 1, memory: "512Mi", storage: "64Mi", duration: "20m" };
     writeFileSync(join(home, "task.yaml"), JSON.stringify({ name: image, image, command, resources }));
-    return shell(`${script("cli/bin/dekuper.mjs")} run task.yaml --yes --wait`, 0, {
+    return shell(`${script("cli/bin/dekuper.mjs")} run task.yaml --yes --wait --trust anyone`, 0, {
       ...{ DEKUPER_STATE: join(home, "consumer"), XDG_CONFIG_HOME: join(home, "config") },
       ...{ DEKUPER_NETWORK: join(home, "network.json"), DEKUPER_KEY: consumerKey },
     });

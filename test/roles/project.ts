@@ -66,7 +66,8 @@ export async function aGroup(
     server: { command: SERVER, inputs: ["server.txt"], env: ["SERVER_SECRET"], replicas: "1-1", ...server },
   };
   const path = `${name}.yaml`;
-  user.write({ "trainer.txt": "t", "server.txt": "s", [path]: JSON.stringify({ ...shared, roles }) });
+  user.write({ "trainer.txt": "t", "server.txt": "s" });
+  user.writeTask(path, { ...shared, roles });
   const { market, key } = consumer.session;
   const show = (): Promise<ShownGroup> => user.json<ShownGroup>("show", name);
   return {

@@ -1,4 +1,4 @@
-/** Tells the SDK which of a task's access the user has typed, and how to ask or warn about the rest. */
+/** Tells the SDK which of a task's access the user has typed, and how to ask about the rest. */
 
 import { dirname, resolve } from "node:path";
 import {
@@ -52,21 +52,14 @@ export function accessOptionsFor(
   flags: TaskFlags,
   isLaunch: boolean,
 ): NonNullable<TaskOptions["access"]> {
-  const { out, progress } = context;
   return {
     typed: typedAccessOf(task, flags),
     // A shell or a notebook has no file to name, and reaches what any command of its project does.
     approveWith: task.approveWith ?? (task.inference && "dekuper approve -- bash"),
     confirmAccess:
-      isLaunch && context.isAttended
+      isLaunch && context.out.isInteractive
         ? (items, project) => askAboutAccess(context, items, project)
         : undefined,
-    warned: new Set(),
-    warn: (message) => {
-      progress.clear();
-      out.event("access", { message });
-      out.warn(message);
-    },
   };
 }
 

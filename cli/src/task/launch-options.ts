@@ -6,6 +6,7 @@ import { accessOptionsFor } from "./access.ts";
 import { isManaged, type ManagedFlags } from "./managed.ts";
 import { withNetworkAccess } from "./network-access.ts";
 import { type ProviderFlags, resolveNodeFlags } from "./provider-flags.ts";
+import { askAboutStrangers } from "./strangers.ts";
 import { type ResolvedTask, type TaskFlags, taskFlagsOf, withTaskFlags } from "./task-flags.ts";
 
 /** Converts the command-line flags to the SDK's task options. `overrides` replace flags, and a plan sets `isLaunch` to false. */
@@ -22,6 +23,7 @@ export async function taskOptionsOf(
     | "isNameChosen"
     | "choice"
     | "trust"
+    | "confirmStrangers"
     | keyof ManagedFlags
     | keyof FindingOptions
   >
@@ -41,6 +43,7 @@ export async function taskOptionsOf(
     isNameChosen: typed.name !== undefined,
     managed: isManaged(options),
     trust: checkedTrustOption(options.trust),
+    confirmStrangers: context.out.isInteractive ? () => askAboutStrangers(context) : undefined,
     controller,
     controllerDisk: options.controllerDisk,
     shareBucketLogin: options.shareBucketLogin,

@@ -36,6 +36,8 @@ export interface UpOptions extends ClusterOptions {
   readonly withDapp?: boolean;
   /** Default: none. */
   readonly hosts?: PrivateHosts;
+  /** Whether any project may run as a plain process without a question. Default: `DEKUPER_ALLOW_UNISOLATED=1`. */
+  readonly allowsUnisolated?: boolean;
   /** For tests: the providers to leave unendorsed, counting from 0. Any list also opens a light market to all nodes. */
   readonly unendorsed?: readonly number[];
   /** For tests: if false, the network file names neither endorsers nor providers. */
@@ -106,13 +108,18 @@ async function startMarket(
   const [clusters, chain] = await all(openClusters(options), openChain(options, deployer.privateKey));
   const operators = clusters.map(freshAccount);
   const light = clusters[0]?.light;
-  const { unendorsed, policy = true } = options;
+  const {
+    unendorsed,
+    policy = true,
+    allowsUnisolated = process.env.DEKUPER_ALLOW_UNISOLATED === "1",
+  } = options;
   const nodes = operators.map(({ address }) => address);
   const hasEndorser = policy && chain.deployment.endorsementRegistry !== undefined;
   const network: Network = {
     name: "local",
     local: true,
     ...(light ? { light } : mirrorForTasks()),
+    ...(light === "processes" && allowsUnisolated && { allowsUnisolated }),
     // A stranger's node that hosted a controller would get an allowance, and could order with it.
     ...(light && policy && unendorsed === undefined && { providers: nodes }),
     ...(hasEndorser && { endorsers: [{ address: consumer.address, name: LOCAL_ENDORSER_NAME }] }),

@@ -1,6 +1,6 @@
 /**
- * A task's `only` makes its nodes trusted. But a link can bring one, and a click on an offer writes one, and neither says that
- * the user trusts the node. Such a list only restricts the search, until the user has removed it.
+ * A task's `only` makes its nodes trusted. But a link or a loaded file can bring one, and a click on an offer writes one. None
+ * says that the user trusts the node. Such a list only restricts the search, until the user has removed it.
  */
 
 import { type Draft, taskFileOf } from "./draft.ts";

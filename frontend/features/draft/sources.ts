@@ -11,6 +11,7 @@ import { sha256, stringToBytes } from "viem";
 import { type Draft, type DraftSource, isTaskFile, sourceOf } from "./draft.ts";
 import { fieldOf, listFieldOf, withFields } from "./edit.ts";
 import { hasReadPermission, pickedItemFromHandle, selectUploadFiles } from "./picked.ts";
+import { asPreselected } from "./preselection.ts";
 
 const MAX_EDITABLE_FILE_BYTES = 128 * 1024;
 /** How much of a source to copy into memory, per file and in total. Browsers refuse to read a file that changed on disk. */
@@ -89,7 +90,7 @@ export async function withFileInEditor(draft: Draft, path: string): Promise<Draf
     const taskDigest = digestOf(yaml);
     // If the file is unchanged on disk, keep the settings that the user made in the form.
     if (taskDigest === draft.taskDigest) return { ...draft, files };
-    return { ...draft, files, yaml, taskDigest, fitted: undefined, inferred: undefined };
+    return asPreselected({ ...draft, files, yaml, taskDigest, fitted: undefined, inferred: undefined });
   }
   const text = blob.size <= MAX_EDITABLE_FILE_BYTES ? await decodeBlob(blob) : "\0";
   return /[\0\ufffd]/.test(text) ? draft : { ...draft, files, texts: { [path]: text, ...draft.texts } };

@@ -10,7 +10,10 @@ type Submission = Parameters<Dekuper["propose"]>[0];
 
 export interface OrderPrompts
   extends Required<
-    Pick<RunOptions, "confirm" | "confirmSecrets" | "trust" | "allow" | "onEvent" | "signal">
+    Pick<
+      RunOptions,
+      "confirm" | "confirmSecrets" | "confirmStrangers" | "trust" | "allow" | "onEvent" | "signal"
+    >
   > {
   /** Asks the user what to do when a different run with the same name is active. */
   choose(): Promise<IfRunningChoice>;
@@ -51,7 +54,8 @@ export const runOptionsOf = ({ resume, managed }: Draft): RunOptions => ({
  * shows an identical run if one is already active.
  */
 export async function placeOrder(dekuper: Dekuper, draft: Draft, questions: OrderPrompts): Promise<string> {
-  const { confirm, confirmSecrets, choose, askToRerun, trust, allow, onEvent, signal } = questions;
+  const { confirm, confirmSecrets, confirmStrangers, choose, askToRerun, trust, allow, onEvent, signal } =
+    questions;
   const { key } = dekuper.account.access();
   const sealed = await storeEncryptedDraft(key, await withoutStaleOriginals(draft));
   // Submit from the stored copy, so that every provider gets the same files even if they change on disk.
@@ -76,6 +80,7 @@ export async function placeOrder(dekuper: Dekuper, draft: Draft, questions: Orde
       preset && namesakes.every(({ run }) => run.phase !== "warm") ? preset : choose(),
     confirm,
     confirmSecrets,
+    confirmStrangers,
     allow,
     onEvent,
     signal,

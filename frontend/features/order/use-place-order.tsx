@@ -14,6 +14,7 @@ import { useAction } from "../market/use-action.ts";
 import type { Supervision } from "../supervisor/supervision.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { useSecretConsent } from "../trust/use-secret-consent.tsx";
+import { useStrangerConsent } from "../trust/use-stranger-consent.tsx";
 import { describeProgress } from "../watch/order-progress.ts";
 import { FindingsDialog } from "./findings-dialog.tsx";
 import { placeOrder } from "./place-order.ts";
@@ -33,6 +34,7 @@ export function usePlaceOrder(onPlaced?: () => void) {
   const rerun = useQuestion<{ kept: string; unseen: string }, boolean>();
   const price = useQuestion<Proposal>();
   const consent = useSecretConsent();
+  const strangers = useStrangerConsent();
   /** The current step of a controller's launch. Unlike an order, no other tab can finish that. */
   const [launchStep, setLaunchStep] = useState<string>();
   useLeaveWarning(launchStep !== undefined);
@@ -73,6 +75,7 @@ export function usePlaceOrder(onPlaced?: () => void) {
           }),
         confirm,
         confirmSecrets: consent.confirmSecrets,
+        confirmStrangers: strangers.confirmStrangers,
         trust,
         allow,
         onEvent,
@@ -133,6 +136,7 @@ export function usePlaceOrder(onPlaced?: () => void) {
           />
         )}
       </Dialog>
+      {strangers.dialog}
       {consent.dialog}
       {refusal && variables && (
         <FindingsDialog

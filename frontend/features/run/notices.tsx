@@ -1,10 +1,4 @@
-import {
-  describeIncidents,
-  describePace,
-  exposureWarningsOf,
-  paceOf,
-  shortfallOfRunning,
-} from "@dekuper/client/internal";
+import { describeIncidents, describePace, paceOf, shortfallOfRunning } from "@dekuper/client/internal";
 import { formatSeconds, type Token } from "@dekuper/protocol";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { InlineCode } from "../../ui/inline-code.tsx";
@@ -45,7 +39,6 @@ export function RunNotices(props: Props) {
   const needed = pace?.overrun?.extendSeconds;
   const warnings = new Set([
     ...(keptUntil ? [`The machine is kept for ${formatSeconds(keptUntil - now)}. Billing continues.`] : []),
-    ...exposureWarningsOf(run.record),
     ...useRotationWarnings(run),
     // Its condition says more than the notice of an unconfirmed stop.
     ...(view.notice === undefined || conditions[0]?.type === "stop" ? [] : [view.notice]),

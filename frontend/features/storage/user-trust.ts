@@ -37,6 +37,11 @@ export function changeUserTrust(network: Network, edit: TrustEdit): void {
   store(network, editUserTrust(readUserTrust(network), edit, network));
 }
 
+/** Lets any node run the user's tasks, for as long as no policy exists. */
+export function acceptStrangers(network: Network): void {
+  store(network, { ...readUserTrust(network), acceptsStrangers: true });
+}
+
 /** Returns to the market's policy, and keeps the former one as a backup. */
 export function resetUserTrust(network: Network): void {
   storeText(`${slotOf(network)}.backup`, storedTrustText(network));

@@ -4,7 +4,6 @@ import { downloadZip } from "client-zip";
 import { Button } from "../../ui/button.tsx";
 import { Snippet } from "../../ui/copy.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
-import { Notice } from "../../ui/notice.tsx";
 import { saveAs } from "../../ui/save-as.ts";
 import { allFilesOf, type Draft, sweepsOf, TASK_FILE } from "../draft/draft.ts";
 import { withoutSecrets } from "../draft/secrets.ts";
@@ -36,13 +35,6 @@ export function CliInstructions({ draft }: { draft: Draft }) {
       {error !== null && <ErrorNotice error={error} />}
       <p className="muted">Unpack it, and export the secrets in your shell. Then:</p>
       <Snippet text={["dekuper", "run", TASK_FILE, ...flags].map(shellQuoted).join(" ")} />
-      {draft.isPreselected && (
-        <Notice tone="warning">
-          <p>
-            The command trusts the nodes that task.yaml names under <code>only</code>. Check them first.
-          </p>
-        </Notice>
-      )}
     </div>
   );
 }

@@ -38,8 +38,10 @@ export function TrustPage() {
         )}
         {policy?.exists === false && (
           <Notice tone="warning">
-            Neither you nor this market has named anybody, so any node that you have not blocked can get your
-            runs.
+            Neither you nor this market has named anybody.{" "}
+            {policy.acceptsStrangers
+              ? "You accept any node that you have not blocked, until you reset your choices."
+              : "Your first run asks whether you accept strangers."}
           </Notice>
         )}
         {policy && policy.endorsements === undefined && (

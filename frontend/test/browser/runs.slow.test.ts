@@ -236,7 +236,14 @@ it("one user's runs in a browser, from the first visit to a new key", async (t) 
       const download = page.waitForEvent("download");
       await page.getByRole("button", { name: "Save key as a file" }).click();
       const env = { DEKUPER_KEY: await (await download).path() };
-      const run = new User({ stateDir, env }).start("run", `${stateDir}/pair.yaml`, "--to", `${stateDir}/to`);
+      const run = new User({ stateDir, env }).start(
+        "run",
+        `${stateDir}/pair.yaml`,
+        "--trust",
+        "anyone",
+        "--to",
+        `${stateDir}/to`,
+      );
       t.after(() => run.child.kill("SIGKILL"));
       t.after(() => page.goto(`${dapp.url}/account`));
       await run.until(/42 begun/); // the command prints the script too, before it orders

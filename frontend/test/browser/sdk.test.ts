@@ -21,6 +21,7 @@ const examples = [...read("README.md").matchAll(/^```ts\n(.*?)^```$/gms)].map(([
 
 const chain = await startLocalMarket();
 const node = await startSimulatedNode(chain);
+const network = { ...chain.network, providers: [node.address] };
 after(async () => {
   await node.stop();
   await chain.stop();
@@ -53,7 +54,7 @@ it("a program launches a run, and reads its log, its loss and the advice", async
   const { images } = chain.network;
   const cwd = scratchFolder({
     "main.mts": examples.slice(1, -1).join(""),
-    "network.json": JSON.stringify({ ...chain.network, images: { ...images, torch: images.busybox } }),
+    "network.json": JSON.stringify({ ...network, images: { ...images, torch: images.busybox } }),
     key: await newKey(),
     "task.yaml": yaml,
     ".dekuperignore": "*\n!train.sh",
@@ -116,7 +117,7 @@ it("a page launches a run without its excluded files, and gets the result", asyn
         new TextDecoder().decode(result.files.get("seen")),
       ];
     },
-    { network: chain.network, key: await newKey(), yaml, files },
+    { network, key: await newKey(), yaml, files },
   );
   assert.deepEqual(found, ["succeeded", 0.5, "train.sh\n"]);
 });

@@ -16,7 +16,6 @@ import {
   orderRun,
   PAY,
   RUN,
-  runDraft,
   stopRun,
   storedText,
   untilRunning,
@@ -228,8 +227,13 @@ it("runs on a market without registry and policy, but not with a damaged block l
   await page.getByText("This market has no endorsement registry").waitFor();
   assert.match(await storedText(page), /\{torn/);
   await page.goBack();
-  await runDraft(page);
+  await page.evaluate("globalThis.answersByHand = true");
+  await button(page, RUN).click();
+  await page.getByText("vouches for any provider").waitFor();
+  assert.deepEqual(await user.account.market.runs(user.account.address), []);
+  await button(page, "Accept any provider").click();
   await logs(page, "hello");
+  assert.match(await storedText(page), /acceptsStrangers/);
 });
 
 it("shows a run's pace and throttling, extends it to its end, and remembers the delivery", async () => {

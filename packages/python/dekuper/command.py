@@ -7,7 +7,6 @@ import os
 import shlex
 import subprocess
 import tempfile
-import warnings
 from collections.abc import Generator, Mapping, Sequence
 from typing import Any, Dict
 
@@ -52,8 +51,6 @@ def events(words: Sequence[str], env: Mapping[str, str] | None = None) -> Genera
                     event: Json = json.loads(line)
                     if event["event"] == "error":
                         raise DekuperError(event["error"])
-                    if event["event"] == "access":
-                        warnings.warn(event["message"], stacklevel=5)
                     has_answer = event["event"] == "answer"
                     yield event
             finally:

@@ -7,6 +7,7 @@ import { mineEverySecond } from "../../../devnet/market/src/chain.ts";
 import { startTestChain } from "../../../packages/client/test/chain.ts";
 import { endingWithUs } from "../../../packages/kubernetes/src/machine/command.ts";
 import { cacheDir } from "../../../packages/kubernetes/test/integration/cluster-fixture.ts";
+import { acceptStrangers } from "../../kit/consent.ts";
 import { Program } from "../../kit/program.ts";
 import { until } from "../../kit/until.ts";
 import { root } from "../../lib/run-suite.ts";
@@ -47,7 +48,7 @@ export async function openNatMarket(stack: AsyncDisposableStack, folder: string)
   };
   writeFileSync(join(folder, "network.json"), JSON.stringify(network));
   const own = {
-    DEKUPER_STATE: join(folder, "consumer"),
+    DEKUPER_STATE: acceptStrangers(join(folder, "consumer"), network),
     XDG_CONFIG_HOME: join(folder, "config"),
     DEKUPER_NETWORK: join(folder, "network.json"),
   };

@@ -9,9 +9,10 @@ export const approveCommand: CommandDefinition = {
   options: [
     ["--list", "show what you have approved for each project"],
     ["--revoke", "forget the approvals of a project (default: the one that you are in)"],
+    ["--unattended", "approve without a question, in a script that runs only code that you have reviewed"],
     ["--env <name=value>", "set a variable that the task needs, as for a run", REPEATABLE_OPTION],
     ["--slurm", "read the script as sbatch would"],
   ],
-  more: "What you type is granted. What a project's files ask for, such as other folders, your variables and your logins, needs one approval. A run on a terminal asks for it. An unattended run goes ahead with a warning, or fails if DEKUPER_REQUIRE_APPROVAL=1 is set. With that setting, this command needs a terminal.",
+  more: "What you type is granted. What a project's files ask for, such as other folders, your variables and your logins, needs one approval. A run on a terminal asks for it. An unattended run is refused without it. --yes approves nothing.",
   load: async () => (await import("./approve.ts")).approve,
 };

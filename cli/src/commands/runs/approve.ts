@@ -3,7 +3,7 @@
 import { existsSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { type AccessItem, escapeControls, formatAccess } from "@dekuper/client/internal";
-import { isApprovalRequired, listApprovals, revokeApprovals, rootOf } from "@dekuper/client/node/internal";
+import { listApprovals, revokeApprovals, rootOf } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult, Handler } from "../../context/handler.ts";
@@ -14,6 +14,7 @@ import { type TaskCommandLineFlags, taskFromCommandLine } from "../../task/typed
 interface Flags extends TaskCommandLineFlags {
   readonly list?: boolean | undefined;
   readonly revoke?: boolean | undefined;
+  readonly unattended?: boolean | undefined;
 }
 
 /** The files of SkyPilot and dstack have no time limit, and cannot be read without one. */
@@ -37,15 +38,15 @@ async function add(context: CommandContext, args: readonly string[], flags: Flag
   const overrides = { duration: ANY_DURATION };
   const options = await taskOptionsOf(context, wanted, { overrides, isLaunch: false });
   const approved: AccessItem[] = [];
-  // The setting holds back programs, which would otherwise follow its hint and approve themselves.
-  const isAsked = context.isAttended || isApprovalRequired(context.env);
+  const isAsked = flags.unattended !== true;
   const confirmAccess = async (items: readonly AccessItem[], root: string): Promise<boolean> => {
+    // Programs pass --yes to every command, and would otherwise follow a refusal's hint and approve themselves.
     if (isAsked && !context.out.isInteractive)
       throw new DekuperError(
         "NOT_ALLOWED",
-        "DEKUPER_REQUIRE_APPROVAL is set, so an approval needs a terminal.",
+        `An approval needs a terminal. The task\n${formatAccess(items)}`,
         {
-          hint: "Ask the user to run this command.",
+          hint: "Ask the user to run this command. In a script of your own, add --unattended.",
         },
       );
     if (isAsked && !(await askAboutAccess(context, items, root))) return false;

@@ -33,6 +33,7 @@ export function resultJson(result: Delivery, { deployment }: Network) {
     ...(result.receiptProblem && { receiptProblem: result.receiptProblem }),
     ...(copiedTo && { copiedTo }),
     ...(result.isLogWithheld && { logWithheld: true }),
+    ...(result.withheldFiles && { withheldFiles: result.withheldFiles }),
     ...(result.incidents && { incidents: result.incidents }),
     ...(result.ended && { ended: result.ended }),
     ...(result.earlier && { earlierSave: { step: result.earlier.step ?? null } }),
@@ -152,6 +153,10 @@ export function printResultWarnings(out: Terminal, result: Delivery, workers?: n
   }
   if (result.snapshot?.isSkipped)
     out.noteParagraph("The final checkpoint was skipped. --resume takes the last snapshot before the end.");
+  if (result.withheldFiles)
+    out.warningParagraph(
+      `Not published, because they contain a secret of the run: ${formatPathList(result.withheldFiles)}.`,
+    );
   if (result.isLogWithheld)
     out.noteParagraph("The copy is public, so the log was excluded. To copy it too: output.publicLog.");
 }

@@ -6,7 +6,9 @@ import type { Handler } from "../../context/handler.ts";
 import { printFields } from "../../output/table.ts";
 
 export const NO_POLICY_TEXT =
-  "There is no trust policy, so any node that you have not blocked can get your data.";
+  "There is no trust policy, so a launch asks whether you accept strangers. Unattended, it needs --trust anyone.";
+const STRANGERS_TEXT =
+  "There is no trust policy, and you accept any node that you have not blocked. `dekuper trust reset` undoes that.";
 
 /** Opens the policy for the market in use. It needs neither a key nor a working RPC. */
 export async function openTrust(context: CommandContext) {
@@ -27,7 +29,7 @@ export const show: Handler = async (context) => {
   const { folder, directory, source } = await openTrust(context);
   const policy = await source.policy();
   const user = source.user();
-  const { exists, added, listed, blocked, endorsements } = policy;
+  const { exists, acceptsStrangers, added, listed, blocked, endorsements } = policy;
   const addresses = [...new Set([...added, ...listed, ...(endorsements?.keys() ?? []), ...blocked])];
   const registered = await directory.some?.(addresses).catch(() => undefined); // only the names are missing then
   const nodes = addresses.map((node) => ({
@@ -43,10 +45,18 @@ export const show: Handler = async (context) => {
   const { droppedEndorsers } = user;
   const areEndorsementsRead = endorsements !== undefined;
   return {
-    json: { exists, endorsers, droppedEndorsers, nodes, areEndorsementsRead, file: trustFileIn(folder) },
+    json: {
+      exists,
+      acceptsStrangers,
+      endorsers,
+      droppedEndorsers,
+      nodes,
+      areEndorsementsRead,
+      file: trustFileIn(folder),
+    },
     print: (out) => {
       out.paragraph(
-        exists ? "Only trusted nodes get your data." : NO_POLICY_TEXT,
+        exists ? "Only trusted nodes get your data." : acceptsStrangers ? STRANGERS_TEXT : NO_POLICY_TEXT,
         exists ? undefined : "yellow",
       );
       const entries = [

@@ -2,9 +2,7 @@ import type { Proposal } from "@dekuper/client";
 import {
   describeCommand,
   describeSetup,
-  exposureWarningsOf,
   type PreparedTask,
-  type RunRecord,
   warningsOf,
 } from "@dekuper/client/internal";
 import { type Caller, renderForCaller } from "../../output/caller-messages.ts";
@@ -21,10 +19,8 @@ export function planSummaryJson(
   caller: Caller,
   task: Parameters<typeof warningsOf>[0] & Pick<PreparedTask, "access">,
   found?: Proposal,
-  record?: RunRecord,
 ) {
   const warnings = warningsOf(task, (found && chosenOffersOf(found)?.chosen) ?? []);
-  warnings.push(...exposureWarningsOf(record).map((message) => ({ kind: "secrets-exposed", message })));
   return {
     command: describeCommand(task),
     setup: describeSetup(task) ?? null,

@@ -30,6 +30,34 @@ describe("dekuper run with output.to", { skip: unless("python-venv") }, () => {
     assert.equal(await copy.text(), "42\n");
   });
 
+  it("publishes only with consent, and neither a failed run nor a file with a secret", async (t) => {
+    const s3 = await startS3();
+    t.after(() => s3.close());
+    const Statement = [
+      { Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource: "arn:aws:s3:::shown/*" },
+    ];
+    await s3.request("/shown", { method: "PUT" });
+    await s3.request("/shown?policy", {
+      method: "PUT",
+      body: JSON.stringify({ Version: "2012-10-17", Statement }),
+    });
+    const script = "echo $API_TOKEN > /output/config; echo 42 > /output/answer; exit $CODE";
+    const file = await market.task("open", script, { output: { to: "s3://shown" } });
+    const run = (code: number, ...flags: string[]) =>
+      market.run(
+        ["run", file, "--yes", "--env", "API_TOKEN=made-up-token", "--env", `CODE=${code}`, ...flags],
+        s3.env,
+      );
+    const published = async () => (await (await s3.request("/shown")).text()).match(/output\/\w+|probe/g);
+    assert.match((await run(0)).stderr, /s3:..shown is public.*--allow public-output/s);
+    assert.ok((await market.list()).every(({ name }) => name !== "open"));
+    assert.match((await run(3, "--allow", "public-output", "--json")).stdout, /"exitCode": ?3/);
+    assert.equal(await published(), null);
+    const { stdout, stderr } = await run(0, "--allow", "public-output");
+    assert.match(stdout + stderr, /Not published.*output\/config/s);
+    assert.deepEqual(await published(), ["output/answer"]);
+  });
+
   it("leaves the copy to `fetch` if nobody has followed the run to its end", async (t) => {
     const s3 = await startS3();
     t.after(() => s3.close());

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { afterEach, describe, it } from "node:test";
 import { until } from "../../../../oracle/test/until.ts";
 import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
+import { acceptStrangers } from "../../../../test/kit/consent.ts";
 import { askHere, runHere, startHere } from "../../../../test/kit/in-process.ts";
 import { MarketFixture } from "../../market-fixture.ts";
 
@@ -99,7 +100,9 @@ describe("dekuper run without a terminal, while a run of its name is running", (
   it("refuses another machine's run, whose name is longer than the chain's label, and says how to follow it", async () => {
     const file = await task("a-name-of-more-than-thirty-two-letters", LONG);
     const network = await readFile("network.json", "utf8");
-    const laptop = { stateDir: scratchFolder({ "network.json": network }) };
+    const laptop = {
+      stateDir: acceptStrangers(scratchFolder({ "network.json": network }), market.market.network),
+    };
     const first = await leave([file], laptop);
     const { code, message, hint } = await errorOf("run", file);
     assert.equal(code, "RUN_EXISTS");

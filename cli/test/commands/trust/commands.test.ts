@@ -5,6 +5,7 @@ import { createMarket, spendingKeyOf, type TrustVerdict, walletClientOf } from "
 import type { Address } from "viem";
 import { until } from "../../../../oracle/test/until.ts";
 import { startWebhook } from "../../../../packages/client/test/webhook-server.ts";
+import { askHere } from "../../../../test/kit/in-process.ts";
 import { MarketFixture } from "../../market-fixture.ts";
 
 describe("the trust policy", () => {
@@ -55,9 +56,43 @@ describe("the trust policy", () => {
     );
     assert.equal(await chosen(file, "--trust", "anyone"), "Stranger, anyone");
     assert.equal(await chosen(file, "--only", stranger), "Stranger, only, option");
+    const cloned = await market.write(
+      "cloned.yaml",
+      `${await readFile(file, "utf8")}`.replace("{", `{"only":["${stranger}"],`),
+    );
+    assert.match(await said(1, "run", cloned, "--yes"), /No provider that you trust.*dekuper approve/);
+    assert.equal(await chosen(cloned, "--trust", "anyone"), "Stranger, anyone");
+    await said(0, "approve", cloned, "--unattended");
+    assert.equal(await chosen(cloned), "Stranger, only, task-file");
+  });
+
+  it("is asked for once if none exists, and --yes is no answer", async () => {
+    await said(0, "trust", "reset", "--yes");
+    const file = await market.task("job", "true");
+    for (const flags of [[], ["--sweep", "A=1,2", "--allow", "sweep-not-read"], ["--wait", "--detach"]]) {
+      const refusal = await said(1, "run", file, "--yes", ...flags);
+      assert.match(refusal, /a stranger would get your code.*--trust anyone/);
+      assert.doesNotMatch(refusal, /Launching/);
+    }
+    const answering = (keys: string) =>
+      askHere(["run", file, "--yes"], {
+        stateDir: market.stateDir,
+        answers: [[/Accept any provider/, keys]],
+      });
+    assert.equal((await answering("n\n")).code, 1);
+    assert.deepEqual(await market.list(), []);
+    assert.equal((await answering("y\n")).code, 0);
+    await said(0, "run", file);
+  });
+
+  it("passes a run's restrictions on to those that get its files", async () => {
+    await said(0, "run", await market.task("first", "echo 1 > /output/rows"), "--never", stranger);
+    const file = await market.task("second", "true");
+    assert.equal(await chosen(file), "Stranger, no-policy");
+    assert.equal(await chosen(file, "--input", "run://first/rows"), "Test GPUs, no-policy");
     assert.equal(
-      await chosen(await market.task("named", "true", { only: [stranger] })),
-      "Stranger, only, unapproved",
+      await chosen(file, "--input", "run://first/rows", "--only", stranger),
+      "Stranger, only, option",
     );
   });
 
@@ -90,6 +125,7 @@ describe("the trust policy", () => {
   });
 
   it("refuses bad input, and stores nothing", async () => {
+    const stored = await readFile((await shown()).file, "utf8");
     for (const [code, ...args] of [
       ["USAGE", "trust", "add"],
       ["USAGE", "trust", "add", stranger, "--endorser", stranger],
@@ -100,7 +136,7 @@ describe("the trust policy", () => {
       ["TASK_FILE_INVALID", "plan", await market.task("open", "true", { trust: "anyone" })],
     ])
       assert.match((await market.run([...args, "--json"])).stdout, new RegExp(`"${code}"`), args.join(" "));
-    await assert.rejects(readFile((await shown()).file), { code: "ENOENT" });
+    assert.equal(await readFile((await shown()).file, "utf8"), stored);
   });
 
   it("admits nobody while its file is damaged", async () => {

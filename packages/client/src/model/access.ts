@@ -3,7 +3,7 @@
 /** `input` is an address that this machine opens with the user's logins, such as a bucket or a git repository. */
 export type AccessKind =
   | ("path" | "env-file" | "variable" | "input" | "registry" | "run" | "project")
-  | ("output" | "checkpoints" | "webhook" | "node");
+  | ("output" | "checkpoints" | "webhook" | "node" | "machine");
 
 /** One thing outside its project that a task uses. */
 export interface AccessItem {
@@ -14,12 +14,9 @@ export interface AccessItem {
   readonly as?: readonly string[];
   /** Set for a path that seems to hold credentials. */
   readonly isCredential?: true;
-  /** `implied` is for a run of the same project, and for a node that the user trusts anyway. */
+  /** `implied` is for a run of the same project, a node that the user trusts anyway, and Dekuper's own code. */
   readonly grant: "typed" | "approved" | "implied" | "none";
 }
-
-/** The kind of the task warning that names the items without a grant. */
-export const UNAPPROVED_ACCESS = "unapproved-access";
 
 const PHRASES: Readonly<Record<AccessKind, (source: string) => readonly [verb: string, object: string]>> = {
   path: (path) => ["reads", path],
@@ -32,6 +29,7 @@ const PHRASES: Readonly<Record<AccessKind, (source: string) => readonly [verb: s
   output: (address) => ["writes", `the result to ${address} with your login`],
   checkpoints: (address) => ["writes", `checkpoints to ${address} with your login`],
   webhook: (place) => ["calls", `the webhook ${place.startsWith("$") ? "in" : "at"} ${place}`],
+  machine: () => ["runs", "as you, without isolation, so it can reach your files and network"],
   node: (node) => ["trusts", `the node ${node}`],
 };
 
@@ -50,6 +48,3 @@ export function describeAccess(item: Omit<AccessItem, "grant">): readonly [verb:
 /** Returns one indented line for each item. */
 export const formatAccess = (items: readonly Omit<AccessItem, "grant">[]): string =>
   items.map((item) => `  ${describeAccess(item).join(" ")}`).join("\n");
-
-export const describeUnapproved = (items: readonly AccessItem[]): string =>
-  `This project asks for access that you have not approved. The task\n${formatAccess(items)}`;

@@ -34,31 +34,29 @@ export interface Exposure {
 }
 
 export interface AnsweredExposure extends Exposure {
+  /** `unasked` occurs only in stored records, and counts as no answer. */
   readonly answer: "agreed" | "refused" | "unasked";
 }
 
 const listOf = (words: readonly string[]): string => new Intl.ListFormat("en").format(words);
 
-/** Returns the warning and the question for a prompt. `unasked` is the warning for a run that went ahead without one. */
+/** Returns the warning and the question for a prompt. */
 export function describeExposure({
   node,
   provider,
   secrets,
   files,
-}: Exposure): Readonly<Record<"warning" | "question" | "unasked", string>> {
+}: Exposure): Readonly<Record<"warning" | "question", string>> {
   const who = `${provider.replace(/\p{C}/gu, "?")} (${node})`;
   const what = listOf(secrets);
   if (files === undefined)
     return {
       warning: `${who} is not a node that you trust, and can read your secrets.`,
       question: `Give it ${what}?`,
-      unasked: `This run gives ${what} to ${who}, which is not a node that you trust.`,
     };
   const more = files.others.length > 0 ? ` and ${files.others.length} more` : "";
-  const warning = `${who}${more}, which you do not trust, could have put code into ${files.source}.`;
   return {
-    warning,
+    warning: `${who}${more}, which you do not trust, could have put code into ${files.source}.`,
     question: `Load these files beside ${what}?`,
-    unasked: `${warning} This run loads these files beside ${what}.`,
   };
 }

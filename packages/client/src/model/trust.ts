@@ -22,8 +22,10 @@ export interface NodeEndorsement {
 
 /** The market's and the user's settings together. All addresses are checksummed. */
 export interface TrustPolicy {
-  /** False if neither the market nor the user has named anybody. All nodes but the blocked ones are then admitted. */
+  /** False if neither the market nor the user has named anybody. All nodes but the blocked ones are then asked for prices. */
   readonly exists: boolean;
+  /** True if the user lets those nodes run tasks while no policy exists. */
+  readonly acceptsStrangers: boolean;
   readonly added: readonly Address[];
   readonly blocked: readonly Address[];
   /** The providers of a closed market. */
@@ -44,6 +46,8 @@ export interface TrustVerdict {
     | ("added" | "only" | "market" | "endorsed")
     | ("anyone" | "no-policy")
     | ("blocked" | "stranger" | "lapsed" | "unverified");
+  /** For `no-policy`: set if the user has not accepted strangers. `run/consent` then lets the node have only price requests. */
+  readonly needsConsent?: true | undefined;
   /** Set for `endorsed` and `lapsed`. */
   readonly endorser?: Endorser | undefined;
   /** How the endorsement has ended. */
@@ -53,7 +57,7 @@ export interface TrustVerdict {
   /** Set if the node is admitted on other grounds, although this endorser has revoked its endorsement. */
   readonly revokedBy?: Endorser | undefined;
   /** Where the `only` came from. */
-  readonly source?: "task-file" | "option" | "earlier-run" | "unapproved" | undefined;
+  readonly source?: "task-file" | "option" | "earlier-run" | undefined;
 }
 
 export function trustPolicyOf(
@@ -68,6 +72,7 @@ export function trustPolicyOf(
   return {
     exists:
       providers !== undefined || user.isEnforced || suggested.length + user.nodes.length + own.length > 0,
+    acceptsStrangers: user.acceptsStrangers === true,
     added: user.nodes,
     blocked: user.blocked,
     listed: providers?.map((node) => getAddress(node)) ?? [],
@@ -96,8 +101,8 @@ function firstRuleFor(policy: TrustPolicy, node: Address, choice: ProviderChoice
   if (policy.added.includes(node)) return { ...TRUSTED, reason: "added" };
   if (policy.listed.includes(node)) return { ...TRUSTED, reason: "market" };
   const { only, onlySource: source = "task-file" } = choice;
-  const isNamed = only?.some((one) => getAddress(one) === node);
-  if (isNamed && source !== "unapproved") return { ...TRUSTED, reason: "only", source };
+  if (source !== "unapproved" && only?.some((one) => getAddress(one) === node))
+    return { ...TRUSTED, reason: "only", source };
   let lapsed: TrustVerdict | undefined;
   for (const { status, endorser: author } of policy.endorsements?.get(node) ?? []) {
     const endorser = policy.endorsers.find((one) => one.address === getAddress(author));
@@ -105,9 +110,9 @@ function firstRuleFor(policy: TrustPolicy, node: Address, choice: ProviderChoice
     if (status === "active") return { ...TRUSTED, reason: "endorsed", endorser };
     if (lapsed?.lapse !== "revoked") lapsed = { ...REFUSED, reason: "lapsed", endorser, lapse: status };
   }
-  if (isNamed) return { ...TOLERATED, reason: "only", source };
   if (choice.trust === "anyone") return { ...TOLERATED, reason: "anyone" };
-  if (!policy.exists) return { ...TOLERATED, reason: "no-policy" };
+  if (!policy.exists)
+    return { ...TOLERATED, reason: "no-policy", ...(!policy.acceptsStrangers && { needsConsent: true }) };
   if (policy.endorsements === undefined && policy.endorsers.length > 0)
     return { ...REFUSED, reason: "unverified", problem: policy.problem };
   return lapsed ?? { ...REFUSED, reason: "stranger" };
@@ -123,7 +128,7 @@ export function concernAbout(
   return !verdict.isAdmitted || verdict.revokedBy ? verdict : undefined;
 }
 
-/** Lists every node that is trusted for a run with this `choice`, or that its `only` admits. */
+/** Lists every node that is trusted for a run with this `choice`. */
 export function trustedNodesOf(policy: TrustPolicy, choice?: ProviderChoice): Address[] {
   const named = [
     ...(choice?.only ?? []),
@@ -131,17 +136,13 @@ export function trustedNodesOf(policy: TrustPolicy, choice?: ProviderChoice): Ad
     ...policy.listed,
     ...(policy.endorsements?.keys() ?? []),
   ];
-  return [...new Set(named)].filter((node) => {
-    const { isTrusted, reason } = judgeNode(policy, node, choice);
-    return isTrusted || reason === "only";
-  });
+  return [...new Set(named)].filter((node) => judgeNode(policy, node, choice).isTrusted);
 }
 
 const ONLY_SOURCES = {
   "task-file": "in the task file",
   option: "in this run's options",
   "earlier-run": "in the run that this one resumes",
-  unapproved: "in a task file that you have not approved",
 } as const;
 
 const LAPSES = {
@@ -177,7 +178,7 @@ function describeReason({
     case "anyone":
       return "a stranger, admitted because this run trusts anyone";
     case "no-policy":
-      return "a stranger, admitted because there is no trust policy";
+      return "a stranger, and there is no trust policy";
     case "blocked":
       return "blocked by you";
     case "stranger":
@@ -190,6 +191,19 @@ function describeReason({
 }
 
 export const TRUST_REMEDIES = msg`Trust a provider with \`dekuper trust add NODE\`, or admit strangers to this run with ${option("trust", "`--trust anyone`")}. A provider can read all that it runs.`;
+
+export const NO_POLICY_WARNING =
+  "Neither you nor this market vouches for any provider, so a stranger would get your code, data and secrets.";
+
+/** Returns the error for a run that would go to a stranger, on a market without a policy. A run under way waits for consent. */
+export const noPolicyError = (node: Address, isUnderWay = false): DekuperError =>
+  new DekuperError("NOT_ALLOWED", NO_POLICY_WARNING, {
+    details: { node, reason: "no-policy" },
+    hint: isUnderWay
+      ? "The run continues once you trust a provider with `dekuper trust add NODE`."
+      : TRUST_REMEDIES,
+    retryable: isUnderWay,
+  });
 
 /** Returns the error for a request that a node may not receive. */
 export function distrustError(node: Address, verdict: TrustVerdict): DekuperError {

@@ -14,6 +14,8 @@ export interface UserTrust {
   readonly droppedEndorsers: readonly Address[];
   /** Set once the user has added a node or an endorser, so that removing the last one does not admit everybody. */
   readonly isEnforced: boolean;
+  /** Set once the user has agreed that any node may run their tasks, for as long as nobody is named. */
+  readonly acceptsStrangers?: boolean | undefined;
 }
 
 export const EMPTY_USER_TRUST: UserTrust = {
@@ -33,6 +35,7 @@ export const USER_TRUST_FORMAT: RecordFormat<UserTrust> = {
     endorsers: "array",
     droppedEndorsers: "array",
     isEnforced: "boolean",
+    acceptsStrangers: "boolean?",
   },
 };
 
@@ -48,7 +51,7 @@ export const encodeUserTrust = (user: UserTrust, stored?: string): string =>
 export function checkedUserTrust(read: () => UserTrust, path?: string): UserTrust {
   try {
     const stored = read();
-    const addresses = (list: Exclude<keyof UserTrust, "isEnforced">): Address[] =>
+    const addresses = (list: Exclude<keyof UserTrust, "isEnforced" | "acceptsStrangers">): Address[] =>
       stored[list].map((entry: unknown) => {
         if (typeof entry === "string" && isAddress(entry, { strict: false })) return getAddress(entry);
         throw damagedRecordError(USER_TRUST_FORMAT, path, `an entry of ${list} is not an address`);
@@ -59,6 +62,7 @@ export function checkedUserTrust(read: () => UserTrust, path?: string): UserTrus
       endorsers: addresses("endorsers"),
       droppedEndorsers: addresses("droppedEndorsers"),
       isEnforced: stored.isEnforced,
+      ...(stored.acceptsStrangers && { acceptsStrangers: true }),
     };
   } catch (error) {
     if (!isDekuperError(error)) throw error;

@@ -3,7 +3,7 @@ import { DekuperError } from "@dekuper/protocol";
 import { invalidFieldError } from "../model/task-problems.ts";
 import type { Env } from "./bucket/address.ts";
 import { readHubLogin } from "./hub-login.ts";
-import { type CopiedResult, type CopyResultOptions, isLog } from "./result-files.ts";
+import type { CopyResultOptions } from "./result-files.ts";
 
 /** Time limit for checking a Hugging Face repository, in milliseconds. */
 const CHECK_TIMEOUT_MS = 20_000;
@@ -94,7 +94,7 @@ export async function ensureHubRepository(
       "Check its name, and that your token may create repositories there.",
     );
   }
-  if (isPublic || (await isPrivate(address, login, signal))) return false;
+  if (isPublic || !(await isHubPublic(address, env, signal))) return false;
   throw hubRefusedError(
     address,
     new Error("the repository is public, and a model can reveal the data on which it was trained"),
@@ -103,14 +103,10 @@ export async function ensureHubRepository(
 }
 
 /** Uploads the files of a result as one commit, with the user's own token. Throws `BUCKET_REFUSED`. */
-export async function copyToHub(options: CopyResultOptions): Promise<CopiedResult> {
-  const { to, env, signal } = options;
+export async function copyToHub(options: CopyResultOptions): Promise<void> {
+  const { files, to, env, signal } = options;
   const { repo, path } = parseHubAddress(to);
   const login = await loginOf(env);
-  const isLogWithheld =
-    options.files.some(isLog) && !options.publicLog && !(await isPrivate(to, login, signal));
-  const files = options.files.filter((file) => !(isLogWithheld && isLog(file)));
-  if (isLogWithheld && files.length === 0) return { isLogWithheld };
   const { uploadFiles } = await import("@huggingface/hub");
   const entries = files.map((file) => ({
     path: [path, ...file.path].filter(Boolean).join("/"),
@@ -127,19 +123,19 @@ export async function copyToHub(options: CopyResultOptions): Promise<CopiedResul
     signal?.throwIfAborted();
     throw hubRefusedError(to, error, "The token needs the right to write to the repository.");
   });
-  return { isLogWithheld };
 }
 
-/** Tells whether a repository is private. A gated one is not, because strangers can get access. Throws `BUCKET_REFUSED`. */
-async function isPrivate(address: string, login: HubLogin, signal?: AbortSignal): Promise<boolean> {
+/** Tells whether a repository is public. A gated one is, because strangers can get access. Throws `BUCKET_REFUSED`. */
+export async function isHubPublic(address: string, env?: Env, signal?: AbortSignal): Promise<boolean> {
   const { repo } = parseHubAddress(address);
+  const login = await loginOf(env);
   try {
     const answer = await fetch(`${login.hubUrl}/api/${repo.type}s/${repo.name}`, {
       headers: { authorization: `Bearer ${login.accessToken}` },
       signal: AbortSignal.any([AbortSignal.timeout(CHECK_TIMEOUT_MS), ...(signal ? [signal] : [])]),
     });
     if (!answer.ok) throw new Error(`Hugging Face answers ${answer.status}`);
-    return ((await answer.json()) as { readonly private?: unknown }).private === true;
+    return ((await answer.json()) as { readonly private?: unknown }).private !== true;
   } catch (error) {
     signal?.throwIfAborted();
     throw hubRefusedError(address, error, "Check that the repository exists and that the token may read it.");

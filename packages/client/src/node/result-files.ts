@@ -1,3 +1,4 @@
+import { createReadStream } from "node:fs";
 import { readdir, stat } from "node:fs/promises";
 import { join, relative, sep } from "node:path";
 import { METADATA_FOLDER } from "../data/sink.ts";
@@ -30,6 +31,8 @@ export interface CopyResultOptions {
 export interface CopiedResult {
   /** The logs were not copied, because everyone can read the copy. */
   readonly isLogWithheld: boolean;
+  /** The files that were not copied, because everyone can read the copy and they contain a secret of the run. */
+  readonly withheldFiles?: readonly string[] | undefined;
 }
 
 /**
@@ -57,4 +60,16 @@ export async function resultFiles(folder: string): Promise<readonly ResultFile[]
       files.push({ absolute, path, size: (await stat(absolute)).size });
   }
   return files;
+}
+
+/** Tells whether a file contains any of these texts. */
+export async function containsAny({ absolute }: ResultFile, texts: readonly string[]): Promise<boolean> {
+  if (texts.length === 0) return false;
+  const overlap = Math.max(...texts.map((text) => Buffer.byteLength(text)));
+  let window = Buffer.alloc(0);
+  for await (const chunk of createReadStream(absolute, { highWaterMark: 2 ** 20 })) {
+    window = Buffer.concat([window.subarray(-overlap), chunk]);
+    if (texts.some((text) => window.includes(text))) return true;
+  }
+  return false;
 }

@@ -1,20 +1,43 @@
 import { realpath, stat } from "node:fs/promises";
 import { join } from "node:path";
+import { DekuperError } from "@dekuper/protocol";
 import type { FetchedRun } from "../data/fetch-result.ts";
+import type { SpendingKey } from "../model/keys.ts";
+import type { TaskWarning } from "../model/task-problems.ts";
+import type { RunRecord } from "../run/record.ts";
+import { isConcealed, revealRecord } from "../run/secrets.ts";
+import { secretValuesOf } from "../task/preview.ts";
 import type { Env } from "./bucket/address.ts";
-import { checkHubTarget, copyToHub } from "./hub-results.ts";
-import { type CopiedResult, type CopyResultOptions, resultFiles } from "./result-files.ts";
+import { checkHubTarget, copyToHub, isHubPublic } from "./hub-results.ts";
+import {
+  type CopiedResult,
+  type CopyResultOptions,
+  containsAny,
+  isLog,
+  type ResultFile,
+  resultFiles,
+} from "./result-files.ts";
 
-const importBucketModule = () => import("./bucket/results.ts");
-const isHuggingFaceAddress = (address: string) => address.startsWith("hf://");
+async function destinationOf(address: string) {
+  if (address.startsWith("hf://")) return { check: checkHubTarget, isPublic: isHubPublic, copy: copyToHub };
+  const { checkBucketTarget, isBucketPublic, copyToBucket } = await import("./bucket/results.ts");
+  return { check: checkBucketTarget, isPublic: isBucketPublic, copy: copyToBucket };
+}
 
-/** Checks before anything is paid that a result can go to `output.to`. Throws `TASK_FILE_INVALID`, `LOGIN_MISSING` or `BUCKET_REFUSED`. */
-export async function checkOutputTarget(address: string, env?: Env, signal?: AbortSignal): Promise<void> {
-  return (isHuggingFaceAddress(address) ? checkHubTarget : (await importBucketModule()).checkBucketTarget)(
-    address,
-    env,
-    signal,
-  );
+/**
+ * Checks before anything is paid that a result can go to `output.to`, and returns a finding if that place is public. Throws
+ * `TASK_FILE_INVALID`, `LOGIN_MISSING` or `BUCKET_REFUSED`.
+ */
+export async function checkOutputTarget(
+  address: string,
+  env?: Env,
+  signal?: AbortSignal,
+): Promise<TaskWarning | undefined> {
+  const { check, isPublic } = await destinationOf(address);
+  await check(address, env, signal);
+  if (!(await isPublic(address, env, signal))) return undefined;
+  const message = `${address} is public, so everybody could read this run's output. To prevent that, name a private place under \`output.to\`.`;
+  return { kind: "public-output", message };
 }
 
 /**
@@ -22,13 +45,42 @@ export async function checkOutputTarget(address: string, env?: Env, signal?: Abo
  * paths. Logs are not copied to a public destination unless `publicLog` is set. Throws `BUCKET_REFUSED`.
  */
 export async function copyResult(
-  options: Omit<CopyResultOptions, "files"> & { readonly folder: string },
+  options: Omit<CopyResultOptions, "files"> & {
+    readonly folder: string;
+    /** @internal Called if the destination is public. Returns the texts that no file there may contain, or throws. */
+    readonly beforePublishing?: (() => Promise<readonly string[]>) | undefined;
+  },
 ): Promise<CopiedResult> {
-  const files = await resultFiles(options.folder);
-  return (isHuggingFaceAddress(options.to) ? copyToHub : (await importBucketModule()).copyToBucket)({
-    ...options,
-    files,
-  });
+  const { folder, to, publicLog, env, signal, beforePublishing } = options;
+  const destination = await destinationOf(to);
+  const all = await resultFiles(folder);
+  const isPublic = await destination.isPublic(to, env, signal);
+  const secrets = (isPublic && (await beforePublishing?.())) || [];
+  const isLogWithheld = isPublic && !publicLog && all.some(isLog);
+  const [files, withheldFiles]: [ResultFile[], string[]] = [[], []];
+  for (const file of all.filter((one) => !(isLogWithheld && isLog(one))))
+    if (await containsAny(file, secrets)) withheldFiles.push(file.path.join("/"));
+    else files.push(file);
+  if (files.length > 0) await destination.copy({ ...options, files });
+  return { isLogWithheld, ...(withheldFiles.length > 0 && { withheldFiles }) };
+}
+
+/** Returns the secrets to keep out of a run's public copy. Throws `BUCKET_REFUSED` if the run may not be published at all. */
+export async function requirePublishable(record: RunRecord, key: SpendingKey): Promise<string[]> {
+  const { task } = await revealRecord(record, key);
+  const secrets = task === undefined ? [] : secretValuesOf(task);
+  if (task?.isCopyPublic && !isConcealed(secrets)) return secrets;
+  const why = task?.isCopyPublic
+    ? "the run's secrets have been deleted, so its files cannot be searched for them"
+    : "you did not agree to that at the launch";
+  throw new DekuperError(
+    "BUCKET_REFUSED",
+    `Nothing was copied to ${task?.copyTo}: it is public, and ${why}.`,
+    {
+      details: { address: task?.copyTo },
+      hint: "The result is on this machine. Upload it yourself, or make that place private and fetch the run again.",
+    },
+  );
 }
 
 /**

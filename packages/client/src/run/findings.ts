@@ -1,6 +1,8 @@
 /** Applies findings to a proposal. Single runs, kept machines, sweeps and roles all pass through here. */
 
+import type { DekuperError } from "@dekuper/protocol";
 import { type Finding, openFindings, refusalOf, settleFindings } from "../model/findings.ts";
+import { noPolicyError } from "../model/trust.ts";
 import { warningsOf } from "../task/preview.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { Proposal } from "./proposal.ts";
@@ -16,6 +18,13 @@ function findingsOf({ task, offers, hires, roles }: Proposal): Finding[] {
   });
 }
 
+/** Returns the refusal of a proposal that needs strangers, whom the user has not accepted. */
+function strangersRefusalOf({ offers, roles = [], trials }: Proposal): DekuperError | undefined {
+  const all = [offers, ...roles.map(({ first }) => first.offers)].flat();
+  const stranger = all.find(({ trust }) => trust?.needsConsent);
+  return stranger && trials > 0 ? noPolicyError(stranger.node) : undefined;
+}
+
 /** Adds a proposal's findings, and their refusal as its `problem`. Each kind that only a later trial has is added once. */
 export function withFindings(
   proposal: Proposal,
@@ -25,7 +34,8 @@ export function withFindings(
   const findings = proposal.trials === 0 ? [] : findingsOf(proposal);
   for (const finding of trials.flatMap(({ warnings = [], allow }) => openFindings(warnings, allow)))
     if (!findings.some(({ kind }) => kind === finding.kind)) findings.push(finding);
-  return { ...proposal, findings, problem: proposal.problem ?? refusalOf(findings, options) };
+  const strangers = options.confirmStrangers ? undefined : strangersRefusalOf(proposal);
+  return { ...proposal, findings, problem: proposal.problem ?? refusalOf(findings, options) ?? strangers };
 }
 
 /** Gets the user's agreement to a proposal's findings, and then to its price. Throws its `problem`. */
@@ -35,7 +45,11 @@ export async function confirmProposal(
   trials?: readonly PreparedTask[],
 ): Promise<void> {
   const proposal = withFindings(given, options, trials);
-  if (proposal.problem === undefined) await settleFindings(proposal.findings ?? [], options);
+  if (proposal.problem === undefined) {
+    await settleFindings(proposal.findings ?? [], options);
+    const refusal = strangersRefusalOf(proposal);
+    if (refusal !== undefined && !(await options.confirmStrangers?.())) throw refusal;
+  }
   await options.confirm?.(proposal.problem ? proposal : { ...proposal, findings: [] });
   if (proposal.problem) throw proposal.problem;
 }

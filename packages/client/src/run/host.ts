@@ -99,6 +99,8 @@ export interface Delivery extends FetchedRun {
   readonly copiedTo?: string | undefined;
   /** True if the log was left out of the copy at `output.to`, because that location is publicly readable. */
   readonly isLogWithheld?: boolean | undefined;
+  /** The files that were left out of a public copy, because they contain a secret of the run. */
+  readonly withheldFiles?: readonly string[] | undefined;
 }
 
 export interface DeliveryOptions {

@@ -53,6 +53,8 @@ export interface RunOptions extends ConfirmCallbacks, ControllerSettings, Findin
   readonly previous?: boolean | undefined;
   /** Admits providers outside the trust policy to this run and its replacements, except blocked ones. They can read its data. */
   readonly trust?: "anyone" | undefined;
+  /** @internal Asks whether to accept strangers on a market without a trust policy, and stores a yes in the user's policy. */
+  readonly confirmStrangers?: (() => Promise<boolean>) | undefined;
   /** Loads saved files beside the task's secrets, even if a node that is not trusted could have changed them. */
   readonly trustSaved?: boolean | undefined;
   /** Waits if all providers are busy. */

@@ -20,6 +20,8 @@ export interface ClientSettings {
   readonly copyTo?: string | undefined;
   /** The folder below /output whose files go straight into `copyTo`, instead of the whole result. */
   readonly copyFolder?: string | undefined;
+  /** True if `copyTo` was public at the launch, which takes the user's consent. */
+  readonly isCopyPublic?: boolean | undefined;
   /** Copies the log too, even if `copyTo` is public. */
   readonly publicLog?: boolean | undefined;
   /** The URL to call when the run ends, fails or is short of money. */
@@ -39,6 +41,7 @@ const SETTING_READERS: {
   choice: (file) => providerChoiceOf(file),
   copyTo: copyTargetOf,
   copyFolder: ({ output }) => output?.folder,
+  isCopyPublic: () => undefined, // only the loader can tell
   publicLog: ({ output }) => output?.publicLog,
   notify: ({ notify }, env) => (notify === undefined ? undefined : resolveWebhookUrl(notify, env)),
 };

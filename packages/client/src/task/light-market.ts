@@ -7,6 +7,12 @@ const KUBERNETES_HINT = "start the market with --kubernetes, which needs Debian 
 /** Matches an unconditional `apt install`: not indented, as it would be inside an `if`, and with no `||` fallback. */
 const ALWAYS_CALLS_APT = /^(sudo )?apt(-get)? [^|\n]*\binstall\b[^|\n]*$/m;
 
+/** The kind of finding for a task that would run as a plain process. */
+export const NOT_ISOLATED = "not-isolated";
+
+export const needsConsentToRunUnisolated = (network: Pick<Network, "light" | "allowsUnisolated">): boolean =>
+  network.light === "processes" && network.allowsUnisolated !== true;
+
 /** Throws `IMAGE_INVALID` if a light market would have to pull this image. */
 export function requireAvailableImage(image: string, { light, images }: Network): void {
   if (light === undefined || Object.entries(images).flat().includes(image)) return;
@@ -60,12 +66,11 @@ export function reviewForLightMarket(
       msg`${subject("providers")}this light market cannot connect workers at several providers, because it has no user namespaces.`,
       { details: { field: "providers" }, hint: `Use one provider, or ${KUBERNETES_HINT}.` },
     );
-  warnings.push({
-    kind: "not-isolated",
-    message:
-      "The task is not isolated: it runs as you, and can reach your files and network. " +
-      "Paths such as /output and /tmp in its command are rewritten to its own folder.",
-  });
+  if (needsConsentToRunUnisolated(network))
+    warnings.push({
+      kind: NOT_ISOLATED,
+      message: "The task is not isolated: it would run as you, and could reach your files and network.",
+    });
   const paths = sources.flatMap((source) => source.match(/(?<=^|[\s"'=>])\/[\w./-]+/g) ?? []);
   for (const folder of ["/input", "/output", "/checkpoint", ...(spec.mounts ?? [])])
     if (paths.some((path) => `${path}/`.startsWith(`${folder}/`)))

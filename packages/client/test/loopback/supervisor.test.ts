@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import type { Network } from "@dekuper/protocol";
 import { type LocalMarket, startLocalMarket } from "../../../../frontend/test/local-market.ts";
 import { type SimulatedNode, startSimulatedNode } from "../../../../frontend/test/simulated-node.ts";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
@@ -12,9 +13,11 @@ import { asRoot, smallDisk } from "../small-disk.ts";
 describe("programs that share an account", () => {
   let chain: LocalMarket;
   let node: SimulatedNode;
+  let network: Network;
   before(async () => {
     chain = await startLocalMarket();
     node = await startSimulatedNode(chain);
+    network = { ...chain.network, providers: [node.address] };
   });
   after(async () => {
     await node.stop();
@@ -27,8 +30,8 @@ describe("programs that share an account", () => {
     const task = { name: "tuning", template: "batch", command: "sleep 600", resources };
     const stateFolder = scratchFolder({ "task.yaml": JSON.stringify(task) });
     const [path, to] = [join(stateFolder, "task.yaml"), join(stateFolder, "got")];
-    await using one = await connect({ network: chain.network, key, stateFolder });
-    await using other = await connect({ network: chain.network, key, stateFolder });
+    await using one = await connect({ network, key, stateFolder });
+    await using other = await connect({ network, key, stateFolder });
     const [asked, answered] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const first = one.run(path, {
       to,
@@ -60,7 +63,7 @@ describe("programs that share an account", () => {
     const task = { name: "twice", template: "batch", command: "true", resources };
     const stateFolder = scratchFolder({ "task.yaml": JSON.stringify(task) });
     const path = join(stateFolder, "task.yaml");
-    const open = () => connect({ network: chain.network, key, stateFolder });
+    const open = () => connect({ network, key, stateFolder });
     let unused: string | undefined;
     {
       await using interrupted = await open();
@@ -90,7 +93,7 @@ describe("programs that share an account", () => {
     const resources = { memory: "64Mi", storage: "64Mi", duration: "30m" };
     const task = { name: "brief", template: "batch", command: "echo at once", resources };
     const stateFolder = scratchFolder({ "task.yaml": JSON.stringify(task) });
-    const open = () => connect({ network: chain.network, key, stateFolder });
+    const open = () => connect({ network, key, stateFolder });
     await using launcher = await open();
     await using onlooker = await open();
     await using supervisor = await open();
@@ -135,7 +138,7 @@ describe("programs that share an account", () => {
       const task = { name: "cramped", template: "batch", command: "echo begun; sleep 600", resources };
       const folder = scratchFolder({ "task.yaml": JSON.stringify(task) });
       const disk = smallDisk(t, 1);
-      await using dekuper = await connect({ network: chain.network, key, stateFolder: disk.folder });
+      await using dekuper = await connect({ network, key, stateFolder: disk.folder });
       const run = await dekuper.run(join(folder, "task.yaml"), { to: join(folder, "got") });
       let stopping: Promise<void> | undefined;
       const warnings: string[] = [];

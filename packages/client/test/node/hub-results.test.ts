@@ -7,9 +7,17 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { after, before, beforeEach, describe, it } from "node:test";
+import { newSpendingKey } from "@dekuper/client";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { ensureHubRepository } from "../../src/node/hub-results.ts";
-import { checkOutputTarget, copyResult, publishedFolder } from "../../src/node/results.ts";
+import {
+  checkOutputTarget,
+  copyResult,
+  publishedFolder,
+  requirePublishable,
+} from "../../src/node/results.ts";
+import { concealRecord } from "../../src/run/secrets.ts";
+import { aSpec } from "../builders.ts";
 
 /** Files from this size on go to the hub's large-file store. */
 const LARGE_BYTES = 1_000;
@@ -118,6 +126,45 @@ describe("a result goes to a repository of Hugging Face", () => {
     for (access of [{ private: false }, { private: false, gated: "manual" }, {}])
       assert.deepEqual(await copy(), [true, ["output/log"]]);
     assert.deepEqual(await copy(true), whole);
+  });
+
+  it("with a finding before the launch if the repository is public", async () => {
+    assert.equal(await checkOutputTarget("hf://org/results", env), undefined);
+    access = { private: false };
+    assert.equal((await checkOutputTarget("hf://org/results", env))?.kind, "public-output");
+  });
+
+  it("in public only with consent, and without the files that contain a secret of the run", async () => {
+    const [key, secret] = [newSpendingKey(), "made-up-wandb-key"];
+    // The secret spans two reads.
+    const large = Buffer.concat([Buffer.alloc(2 ** 20 - 5), Buffer.from(secret)]);
+    const folder = scratchFolder({
+      "output/config.yaml": `key: ${secret}`,
+      "output/args.bin": large,
+      "output/a": "",
+    });
+    const copy = async (isCopyPublic: boolean, isClosed?: true) => {
+      const task = {
+        spec: aSpec({ env: { WANDB_API_KEY: secret } }),
+        secrets: ["WANDB_API_KEY"],
+        isCopyPublic,
+      };
+      const record = await concealRecord({ id: `0x${"1".repeat(64)}`, task, isClosed } as never, key);
+      const beforePublishing = () => requirePublishable(record, key);
+      return (
+        await copyResult({ folder, to: "hf://org/results", env, beforePublishing })
+      ).withheldFiles?.toSorted();
+    };
+    access = { private: false };
+    await assert.rejects(copy(false), /public, and you did not agree/);
+    await assert.rejects(copy(true, true), /secrets have been deleted/);
+    assert.deepEqual(await copy(true), ["output/args.bin", "output/config.yaml"]);
+    assert.deepEqual(
+      commits.map(({ files }) => [...files.keys()]),
+      [["output/a"]],
+    );
+    access = { private: true };
+    assert.equal(await copy(false), undefined);
   });
 
   it("which an export creates as a private one, and uses only on request if it is public", async () => {

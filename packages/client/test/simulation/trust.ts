@@ -17,7 +17,7 @@ import type { Program } from "./program.ts";
 import { Provider } from "./provider.ts";
 import type { World } from "./world.ts";
 
-/** `anyone`: the market has an endorser, but each run admits strangers. `none`: there is no policy. */
+/** `anyone`: the market has an endorser, but each run admits strangers. `none`: there is no policy, and the user accepts strangers. */
 export type PolicyKind = "endorsed" | "anyone" | "none";
 
 /** A process that needs endorsements reads them again within this time. */
@@ -66,6 +66,7 @@ export class Trust {
     kind: PolicyKind = "endorsed",
   ) {
     [this.#world, this.#chain, this.#home, this.kind] = [around.world, around.chain, home, kind];
+    if (kind === "none") home.trust = { ...home.trust, acceptsStrangers: true };
     this.#endorsed = endorsed.map((provider) => provider.address);
     this.stranger = new Provider(around, endorsed.length + 1, STRANGER_RATE);
   }

@@ -90,6 +90,8 @@ export const networkSchema = z.object({
   local: z.boolean(),
   /** Set if a local market runs its pods as ordinary user processes. The value says whether they get Linux namespaces. */
   light: z.enum(["namespaces", "processes"]).optional(),
+  /** Set if the user who started such a market lets every project run there without namespaces. */
+  allowsUnisolated: z.boolean().optional(),
   rpcUrls: z.array(z.url()).min(1),
   /** What people and wallets call the chain. Without it, messages name only the chain's id. */
   chain: chainSchema.optional(),

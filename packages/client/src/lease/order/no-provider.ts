@@ -86,7 +86,7 @@ export function noProviderError(
             ),
           ]
         : isRestricted
-          ? "Change only, never or region, in the flags or the task file, or lower the task's requirements."
+          ? `Change only, never or region, in the flags or the task file, or lower the task's requirements.${spec?.inherits || spec?.runInputs ? " The run also inherits them from those whose files it gets, unless you name its providers." : ""}`
           : budget === undefined && rateCap === undefined
             ? "Lower the task's requirements, or wait for other providers."
             : msg`Lower the task's requirements${change}.`;
@@ -110,7 +110,7 @@ export function noProviderError(
         retryable,
       },
     );
-  const remedies = trustRemediesFor(declined);
+  const remedies = trustRemediesFor(declined, choice);
   if (remedies === undefined)
     return new DekuperError("NO_NODE_FITS", message, { details, hint: hints, retryable });
   return new DekuperError("NO_NODE_FITS", "No provider that you trust can run this task.", {
@@ -120,12 +120,17 @@ export function noProviderError(
   });
 }
 
-function trustRemediesFor(declined: readonly DeclinedOffer[]): Message | undefined {
+function trustRemediesFor(
+  declined: readonly DeclinedOffer[],
+  choice: PreparedTask["choice"],
+): Message | undefined {
   const reasons = declined.flatMap(({ distrust }) => distrust ?? []);
   if (reasons.length === 0) return undefined;
   return reasons.every((reason) => reason === "blocked")
     ? [onCommandLine("`dekuper trust remove NODE` lifts a block.")]
-    : TRUST_REMEDIES;
+    : choice?.onlySource === "unapproved"
+      ? msg`${TRUST_REMEDIES}${onCommandLine(" The task file's `only` counts once you have run `dekuper approve`.")}`
+      : TRUST_REMEDIES;
 }
 
 /** Returns the provider that expects room first, or else any that may accept the task later. */

@@ -16,33 +16,46 @@ type ApprovedItem = Pick<AccessRequest, "kind" | "source" | "digest">;
 export interface Approval {
   /** The real path of the project's root. */
   readonly project: string;
-  /** With `remote`, this tells the project from another that takes its place. */
-  readonly folderId: string;
+  /** The remote tells the project from another that takes its place. Without one, its folder and its `.git` do. */
   readonly remote?: string | undefined;
+  readonly folderId: string;
+  readonly gitId?: string | undefined;
   readonly items: readonly ApprovedItem[];
 }
 
 const APPROVAL_FORMAT: RecordFormat<Approval> = {
   name: "approval of a project's access",
   version: 1,
-  fields: { project: "string", folderId: "string", remote: "string?", items: "array" },
+  fields: { project: "string", folderId: "string", gitId: "string?", remote: "string?", items: "array" },
 };
 
 const approvalsFolder = (env: Env): string => join(stateFolder(env), "approvals");
 const approvalFile = (project: string, env: Env): string =>
   join(approvalsFolder(env), `${hash("sha256", project)}.json`);
 
-function identityOf(project: string): Pick<Approval, "folderId" | "remote"> {
-  const facts = statSync(project, { bigint: true, throwIfNoEntry: false });
-  return { folderId: `${facts?.ino}-${facts?.birthtimeNs}`, remote: repositoryOf(project).remote };
+type Identity = Pick<Approval, "remote" | "folderId" | "gitId">;
+
+function fileIdOf(path: string): string {
+  const facts = statSync(path, { bigint: true, throwIfNoEntry: false });
+  return facts === undefined ? "none" : `${facts.ino}-${facts.birthtimeNs}`;
 }
+
+const identityOf = (project: string): Identity => ({
+  remote: repositoryOf(project).remote,
+  folderId: fileIdOf(project),
+  gitId: fileIdOf(join(project, ".git")),
+});
+
+/** A fresh clone of the same remote is the same project, as in a CI job. */
+const isSameProject = (stored: Identity, now: Identity): boolean =>
+  stored.remote === now.remote &&
+  (now.remote !== undefined ||
+    (stored.folderId === now.folderId && (stored.gitId ?? now.gitId) === now.gitId));
 
 /** Returns nothing for a file that is damaged or too new, or whose project has been replaced by another. */
 function readApproval(path: string): Approval | undefined {
   const stored = tryReadRecord(APPROVAL_FORMAT, path);
-  if (stored === undefined) return undefined;
-  const { folderId, remote } = identityOf(stored.project);
-  if (stored.folderId !== folderId && (remote === undefined || stored.remote !== remote)) return undefined;
+  if (stored === undefined || !isSameProject(stored, identityOf(stored.project))) return undefined;
   return { ...stored, items: stored.items.filter((item) => typeof item?.source === "string") };
 }
 

@@ -5,6 +5,7 @@ import { dirname, resolve } from "node:path";
 import type { Network, SourceFile, TaskFile } from "@dekuper/protocol";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
+import { NOT_ISOLATED } from "../../task/light-market.ts";
 import type { EarlierRuns } from "../../task/sources/run-inputs.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { trustOf } from "../../transport/trust-gate.ts";
@@ -24,8 +25,7 @@ const SHARED_VOLUME_WARNINGS: readonly string[] = ["project-shared", "project-by
 /** Lets the trials of a sweep share one reading of the endorsements. */
 const VERDICT_MAX_AGE_MS = 10_000;
 
-interface LoadingTask extends Pick<LocalFacts, "file" | "walked" | "envFiles"> {
-  readonly path: string;
+interface LoadingTask extends Pick<LocalFacts, "path" | "file" | "walked" | "envFiles"> {
   readonly network: Network;
   readonly key: SpendingKey;
   /** The values of all the task's variables. */
@@ -33,6 +33,7 @@ interface LoadingTask extends Pick<LocalFacts, "file" | "walked" | "envFiles"> {
   readonly env?: Env | undefined;
   readonly runs?: Omit<EarlierRuns, "key"> | undefined;
   readonly access?: AccessOptions | undefined;
+  readonly confirmAccess?: AccessOptions["confirmAccess"];
   /** Finds the local inputs of another seat of the task's group. */
   walk(file: TaskFile): Promise<LocalFacts["walked"]>;
 }
@@ -52,9 +53,10 @@ interface CheckedAccess {
   ): Pick<PreparedTask, "access" | "choice" | "warnings">;
 }
 
-/** Asks, warns or throws `NOT_ALLOWED` for what a task reaches, as far as this machine can tell by itself. */
+/** Asks or throws `NOT_ALLOWED` for what a task reaches, as far as this machine can tell by itself. */
 export async function checkAccess(task: LoadingTask): Promise<CheckedAccess> {
-  const { path, file, network, walked, runs, env: shell = {}, access: options = {} } = task;
+  const { path, file, network, walked, runs, env: shell = {}, confirmAccess } = task;
+  const options: AccessOptions = { confirmAccess, ...task.access };
   const { typed = {}, records } = options;
   const env = task.env ?? process.env;
   const guard = new OwnKeyGuard([task.key, ...(runs?.otherKeys ?? []).map(({ key }) => key)], env);
@@ -63,14 +65,13 @@ export async function checkAccess(task: LoadingTask): Promise<CheckedAccess> {
   await guard.checkFiles(filesOf(walked, project));
 
   const group = file.seatFiles && groupAccessOf(file.seatFiles);
-  const shared = { ...options, warned: group?.warned ?? options.warned };
-  const gate = new AccessGate(path, project, env, shared, group?.decisions);
+  const gate = new AccessGate(path, project, env, options, group?.decisions);
   const isTrusted: LocalFacts["isTrusted"] = async (node) =>
     (await trustOf(runs ?? { market: { network } }).verdict(node, {}, VERDICT_MAX_AGE_MS)).isTrusted;
   const facts = { ...task, project, shell, typed, records, isTrusted };
   // The user approves all roles at once. The task's own gate lists only its own access, which limits its variables.
   await group?.once(async () =>
-    new AccessGate(path, project, env, shared, group.decisions).require(
+    new AccessGate(path, project, env, options, group.decisions).require(
       await listAccessOfSeats(facts, dirname(resolve(path)), task.walk),
     ),
   );
@@ -96,7 +97,8 @@ export async function checkAccess(task: LoadingTask): Promise<CheckedAccess> {
       return {
         access,
         choice: isUnapproved ? { ...choice, onlySource: "unapproved" } : choice,
-        warnings: [...gate.warnings, ...warnings],
+        // The gate has dealt with this finding, and remembers an approval.
+        warnings: warnings.filter(({ kind }) => kind !== NOT_ISOLATED),
       };
     },
   };

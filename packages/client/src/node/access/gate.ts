@@ -1,32 +1,26 @@
 /**
  * Lets a task reach only what the user has seen. What they typed is granted, and what a file asks for needs their approval.
- * If nobody can be asked, the task goes ahead after a warning, or is refused if `DEKUPER_REQUIRE_APPROVAL` is set.
+ * If nobody can be asked, the task is refused.
  */
 
 import { relative } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
 import { shellQuoted } from "../../base/shell-syntax.ts";
-import {
-  type AccessItem,
-  describeUnapproved,
-  escapeControls,
-  UNAPPROVED_ACCESS,
-} from "../../model/access.ts";
+import { type AccessItem, type AccessKind, escapeControls, formatAccess } from "../../model/access.ts";
 import type { ProviderChoice } from "../../model/provider-choice.ts";
-import type { TaskWarning } from "../../model/task-problems.ts";
 import type { RunRecord } from "../../run/record.ts";
-import { type RunOptions, reportMessage } from "../../run/submission.ts";
+import type { RunOptions } from "../../run/submission.ts";
 import type { Env } from "../bucket/address.ts";
 import { addApprovals, approvalTest } from "./approvals.ts";
 import { type AccessRequest, keyOf, type TypedAccess } from "./request.ts";
 
-/** Task files and env files cannot set a variable with this prefix, and never change this process's environment. */
-const REQUIRE_APPROVAL_ENV_VAR = "DEKUPER_REQUIRE_APPROVAL";
+/** The items that the loader opens with the user's logins, even for a plan. */
+const LOGIN_KINDS: readonly AccessKind[] = ["input", "registry", "output", "checkpoints"];
 
 export interface AccessCallback {
   /**
    * Asks before a task first uses something outside its project. Return true to approve the items for that project from
-   * now on, or false to cancel. Without it, the run emits a warning instead, or fails if `DEKUPER_REQUIRE_APPROVAL` is set.
+   * now on, or false to cancel. Without it, such a task fails with `NOT_ALLOWED`.
    */
   readonly confirmAccess?: ((items: readonly AccessItem[], project: string) => Promise<boolean>) | undefined;
   /** @internal */
@@ -37,30 +31,18 @@ export interface AccessOptions extends Pick<AccessCallback, "confirmAccess"> {
   readonly typed?: TypedAccess | undefined;
   /** The command that approves the task. Default: `dekuper approve` with the task file. */
   readonly approveWith?: string | undefined;
-  /** Default: a warning of the process. */
-  readonly warn?: ((words: string) => unknown) | undefined;
-  /** The items that were warned of. The trials of a sweep share it. */
-  readonly warned?: Set<string> | undefined;
+  /** Lets a plan continue without an approval, as long as it uses no login. It receives the error of a launch. */
+  readonly onRefusal?: ((error: DekuperError) => void) | undefined;
   readonly records?: (() => Promise<readonly RunRecord[]>) | undefined;
 }
 
-/** Returns the gate's options for one launch. Pass them on as `access` to warn only once for several tasks. */
+/** Returns the gate's options for one launch. */
 export function accessOptionsOf(
   options: RunOptions & AccessCallback & { readonly choice?: ProviderChoice | undefined },
 ): AccessOptions {
-  const { access, confirmAccess, choice, after = access?.typed?.after, onEvent } = options;
-  return {
-    confirmAccess,
-    warn: onEvent && ((words) => reportMessage(options, words, true)),
-    warned: new Set(),
-    ...access,
-    typed: { ...access?.typed, after, only: choice?.only },
-  };
+  const { access, confirmAccess, choice, allow, after = access?.typed?.after } = options;
+  return { confirmAccess, ...access, typed: { ...access?.typed, after, allow, only: choice?.only } };
 }
-
-/** A program may give the SDK an environment of its own, which must not hide the setting. */
-export const isApprovalRequired = (env: Env): boolean =>
-  [env, process.env].some((one) => !/^(|0|false|no|off)$/i.test(one[REQUIRE_APPROVAL_ENV_VAR] ?? ""));
 
 /** The decisions so far. Gates that share them ask one at a time, and all fail after a refusal. */
 export interface Decisions {
@@ -97,11 +79,6 @@ export class AccessGate {
     return [...this.#items.values()];
   }
 
-  get warnings(): TaskWarning[] {
-    const items = this.items.filter(({ grant }) => grant === "none");
-    return items.length === 0 ? [] : [{ kind: UNAPPROVED_ACCESS, message: this.#warningAbout(items) }];
-  }
-
   /** Resolves once the task may use these items. Throws `NOT_ALLOWED`, and then does so for all later requests. */
   require(requests: readonly AccessRequest[]): Promise<void> {
     this.#decisions.last = this.#decisions.last.then(() => this.#decide(requests));
@@ -120,7 +97,7 @@ export class AccessGate {
       if (item.grant === "none") missing.push(request);
     }
     if (missing.length === 0) return;
-    const { confirmAccess, warned, warn = (words: string) => process.emitWarning(words) } = this.#options;
+    const { confirmAccess, onRefusal } = this.#options;
     const items = missing.map((request) => itemOf(request, "none"));
     if (confirmAccess !== undefined) {
       if (!(await confirmAccess(items, this.#project)))
@@ -132,22 +109,19 @@ export class AccessGate {
       for (const request of missing) this.#items.set(keyOf(request), itemOf(request, "approved"));
       return;
     }
-    if (isApprovalRequired(this.#env))
-      throw this.#refusal(
-        describeUnapproved(items),
-        `${REQUIRE_APPROVAL_ENV_VAR} is set, so the user must review this list, and approve it with \`${this.#approveWith}\`.`,
-      );
-    const news = missing.filter((request) => !warned?.has(keyOf(request)));
-    for (const request of news) warned?.add(keyOf(request));
-    if (news.length > 0) await warn(this.#warningAbout(news.map((request) => itemOf(request, "none"))));
-  }
-
-  #warningAbout(items: readonly AccessItem[]): string {
-    return `${describeUnapproved(items)}\nAn unattended run goes ahead. To approve: ${this.#approveWith}`;
+    // An unapproved `only` admits nobody, so all that it can do is narrow the search.
+    const refused = items.filter(({ kind }) => kind !== "node");
+    if (refused.length === 0) return;
+    const error = this.#refusal(
+      `This project asks for access that you have not approved. The task\n${formatAccess(refused)}`,
+      `Review this list, and approve it with \`${this.#approveWith}\`.`,
+    );
+    if (onRefusal === undefined || refused.some(({ kind }) => LOGIN_KINDS.includes(kind))) throw error;
+    onRefusal(error);
   }
 
   #refusal(message: string, hint: string): DekuperError {
-    const details = { reason: UNAPPROVED_ACCESS, project: this.#project };
+    const details = { reason: "unapproved-access", project: this.#project };
     return new DekuperError("NOT_ALLOWED", message, { details, hint });
   }
 }

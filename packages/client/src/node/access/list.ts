@@ -7,19 +7,22 @@
  */
 
 import { hash } from "node:crypto";
+import { dirname, resolve } from "node:path";
 import { isRemote, type Network, type TaskFile, type taskFileSchema } from "@dekuper/protocol";
 import { registryOf } from "@dekuper/protocol/node";
 import { type Address, getAddress } from "viem";
 import type { RunRecord } from "../../run/record.ts";
 import { copyTargetOf } from "../../task/client-settings.ts";
 import { type EnvFiles, shellVariablesOf } from "../../task/env/task-variables.ts";
+import { NOT_ISOLATED, needsConsentToRunUnisolated } from "../../task/light-market.ts";
 import { earlierRunSource } from "../../task/sources/earlier-run.ts";
 import { hubAddressOf } from "../../task/sources/hub.ts";
 import { webSource } from "../../task/sources/web.ts";
 import { imageNameOf } from "../../task/task.ts";
 import type { Env } from "../bucket/address.ts";
+import { isWithin } from "../inputs/disk.ts";
 import type { WalkedInput } from "../inputs.ts";
-import { nameOfRepository, repositoryOf } from "../repository.ts";
+import { nameOfRepository, realFolder, repositoryOf } from "../repository.ts";
 import { gitSource } from "../sources/git.ts";
 import { sourceOf } from "../sources/table.ts";
 import { outsidePaths, ownPathTest } from "./paths.ts";
@@ -27,10 +30,12 @@ import { type AccessRequest, type TypedAccess, typedIf } from "./request.ts";
 
 /** What the loader knows before it has used any login. */
 export interface LocalFacts {
+  /** The path of the task file. */
+  readonly path: string;
   readonly file: TaskFile;
   /** The real path of the project's root. */
   readonly project: string;
-  readonly network: Pick<Network, "images">;
+  readonly network: Pick<Network, "images" | "light" | "allowsUnisolated">;
   readonly shell: Env;
   readonly walked: readonly WalkedInput[];
   readonly envFiles: EnvFiles & { readonly paths: readonly string[] };
@@ -40,6 +45,9 @@ export interface LocalFacts {
 }
 
 type Lister = (facts: LocalFacts) => AccessRequest[] | Promise<AccessRequest[]>;
+
+/** The samples of the checkout that this code runs from. Only a checkout can start a market without isolation. */
+const OWN_SAMPLES = resolve(import.meta.dirname, "../../../../../examples");
 
 const NOTHING: Lister = () => [];
 
@@ -100,6 +108,13 @@ const FIELDS: Readonly<Record<keyof typeof taskFileSchema.shape, Lister>> = {
         return { kind: "node", source, grant };
       }),
     ),
+  command: ({ network, path, typed }) => {
+    if (!needsConsentToRunUnisolated(network)) return [];
+    const isOwnCode =
+      typed.generated !== undefined || isWithin(realFolder(dirname(resolve(path))), OWN_SAMPLES);
+    const grant = isOwnCode ? "implied" : typedIf(typed.allow?.includes(NOT_ISOLATED));
+    return [{ kind: "machine", source: "localhost", grant }];
+  },
   /** Volumes belong to the project. The loader asks if it finds them in another. */
   volumes: NOTHING,
   /** The loader gets one replica at a time, and lists the access of all: see `checkAccess`. */
@@ -107,7 +122,6 @@ const FIELDS: Readonly<Record<keyof typeof taskFileSchema.shape, Lister>> = {
   name: NOTHING,
   template: NOTHING,
   image: NOTHING,
-  command: NOTHING,
   onRestart: NOTHING,
   setup: NOTHING,
   sendHubToken: NOTHING,

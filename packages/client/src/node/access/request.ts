@@ -16,6 +16,8 @@ export interface TypedAccess {
   readonly inferred?: { readonly folder: string; readonly inputs: readonly string[] } | undefined;
   /** The absolute paths of inputs that Dekuper has written itself. They count as the project's own. */
   readonly generated?: readonly string[] | undefined;
+  /** The kinds of finding that the user allows. */
+  readonly allow?: readonly string[] | undefined;
   readonly variables?: readonly string[] | undefined;
   /** These replace the task file's fields of the same names. */
   readonly after?: string | undefined;

@@ -9,7 +9,6 @@ import type { AccessRequest } from "./request.ts";
 
 interface GroupAccess {
   readonly decisions: Decisions;
-  readonly warned: Set<string>;
   /** Runs the first replica's check, and lets the others wait for it. */
   once(check: () => Promise<void>): Promise<void>;
 }
@@ -21,7 +20,6 @@ export function groupAccessOf(seatFiles: readonly TaskFile[]): GroupAccess {
   let checked: Promise<void> | undefined;
   const group = groups.get(seatFiles) ?? {
     decisions: { last: Promise.resolve() },
-    warned: new Set(),
     once: (check) =>
       (checked ??= check().catch((error: unknown) => {
         checked = undefined;

@@ -1,4 +1,5 @@
-import { type CopiedResult, type CopyResultOptions, isLog, type ResultFile } from "../result-files.ts";
+import { randomUUID } from "node:crypto";
+import type { CopyResultOptions, ResultFile } from "../result-files.ts";
 import { type Env, parseBucketAddress } from "./address.ts";
 import { Bucket } from "./bucket.ts";
 
@@ -16,7 +17,7 @@ export async function checkBucketTarget(address: string, env?: Env, signal?: Abo
 }
 
 /** Copies the files of a result into a bucket, with the user's own login. Throws `BUCKET_REFUSED`. */
-export async function copyToBucket(options: CopyResultOptions): Promise<CopiedResult> {
+export async function copyToBucket(options: CopyResultOptions): Promise<void> {
   const { files, env, onProgress } = options;
   const { name, path } = parseBucketAddress(options.to, "output.to");
   const failed = new AbortController();
@@ -25,25 +26,16 @@ export async function copyToBucket(options: CopyResultOptions): Promise<CopiedRe
   const keyOf = (file: ResultFile): string => [path, ...file.path].filter(Boolean).join("/");
   const total = files.reduce((sum, { size }) => sum + size, 0);
   let done = 0;
-  const copy = async (some: readonly ResultFile[]): Promise<void> => {
-    const waiting = some.values();
-    const next = async (): Promise<void> => {
-      for (const file of waiting)
-        await bucket.put(keyOf(file), file.absolute, file.size, (bytes) => {
-          done += bytes;
-          onProgress?.(done, total);
-        });
-    };
-    await Promise.all(Array.from({ length: UPLOAD_CONCURRENCY }, next));
+  const waiting = files.values();
+  const next = async (): Promise<void> => {
+    for (const file of waiting)
+      await bucket.put(keyOf(file), file.absolute, file.size, (bytes) => {
+        done += bytes;
+        onProgress?.(done, total);
+      });
   };
-  const [logs, others] = [files.filter(isLog), files.filter((file) => !isLog(file))];
   try {
-    await copy(others);
-    const [log] = logs.map(keyOf);
-    const isLogWithheld =
-      log !== undefined && !options.publicLog && (await wouldBePublic(bucket, log, others.map(keyOf)[0]));
-    if (!isLogWithheld) await copy(logs);
-    return { isLogWithheld };
+    await Promise.all(Array.from({ length: UPLOAD_CONCURRENCY }, next));
   } catch (error) {
     failed.abort(error);
     throw error;
@@ -51,13 +43,18 @@ export async function copyToBucket(options: CopyResultOptions): Promise<CopiedRe
 }
 
 /**
- * Tells whether a new file would be publicly readable. Stores grant public access in many ways, so this tries an anonymous
- * read: of `sibling`, which was just uploaded, or else of an empty probe file at `key`.
+ * Tells whether everybody could read a new file at this address. Stores grant public access in many ways, so this tries an
+ * anonymous read of an empty file. Throws `BUCKET_REFUSED`.
  */
-async function wouldBePublic(bucket: Bucket, key: string, sibling: string | undefined): Promise<boolean> {
-  if (sibling !== undefined) return bucket.isPublic(sibling);
+export async function isBucketPublic(address: string, env?: Env, signal?: AbortSignal): Promise<boolean> {
+  const { name, path } = parseBucketAddress(address, "output.to");
+  const bucket = await Bucket.open(name, env, signal);
+  // The name is random, so that the trials of a sweep do not delete each other's probes.
+  const key = [path, `.dekuper-probe-${randomUUID()}`].filter(Boolean).join("/");
   await bucket.putEmpty(key);
-  if (!(await bucket.isPublic(key))) return false;
-  await bucket.remove(key).catch(() => undefined); // without delete permission, the probe file stays
-  return true;
+  try {
+    return await bucket.isPublic(key);
+  } finally {
+    await bucket.remove(key).catch(() => undefined); // without delete permission, the probe stays
+  }
 }

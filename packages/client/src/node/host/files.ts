@@ -19,7 +19,7 @@ import { copyInputs, readInputsCopy } from "../inputs-copy.ts";
 import { readOutputCopy } from "../output-copy.ts";
 import { indexHostsOf } from "../package-index.ts";
 import { legacyProjectNameOf } from "../project-name.ts";
-import { copyResult, publishedFolder } from "../results.ts";
+import { copyResult, publishedFolder, requirePublishable } from "../results.ts";
 import { outputOnDisk } from "../saved-output.ts";
 import { pinRemoteInputs } from "../sources/table.ts";
 import { loadTask, readTaskFile } from "../task-file.ts";
@@ -148,7 +148,7 @@ export function createDiskFiles(state: string, store: RecordStore, env: Env): Ho
       await importControllerCopies(state, record, folder, fetch);
       return folder;
     },
-    deliver: async (record, { signer: { links }, fetch, onProgress, signal, folder: to }) => {
+    deliver: async (record, { signer: { links, key }, fetch, onProgress, signal, folder: to }) => {
       const sink = await sinkFor(record, resolve(to ?? record.folder ?? defaultFolder(record)));
       const { folder } = sink;
       const fetched = await fetch(sink);
@@ -162,20 +162,22 @@ export function createDiskFiles(state: string, store: RecordStore, env: Env): Ho
         earlierLogsPath,
         ...(fetched.hasReceipt && { receiptPath: join(folder, RECEIPT_PATH) }),
       };
+      if (task?.isCopyPublic && fetched.statement.outcome !== "Success") return { ...fetched, ...paths };
       const part = task?.copyFolder && (await publishedFolder(paths.outputPath, task.copyFolder, fetched));
       const copiedTo = task?.copyFolder
         ? part && task.copyTo
         : task?.copyTo && `${task.copyTo}/${resultNameOf(record)}`;
       if (!task || !copiedTo || record.isDelivered) return { ...fetched, ...paths, copiedTo };
-      const { isLogWithheld } = await copyResult({
+      const withheld = await copyResult({
         folder: part || folder,
         to: copiedTo,
         publicLog: task.publicLog,
+        beforePublishing: () => requirePublishable(record, key),
         env,
         signal,
         onProgress: (done, total) => onProgress(`copying the result to ${task.copyTo}`, done, total),
       });
-      return { ...fetched, ...paths, copiedTo, isLogWithheld };
+      return { ...fetched, ...paths, copiedTo, ...withheld };
     },
   };
 }

@@ -10,6 +10,7 @@ import { belongsToProject } from "../saved-work.ts";
 import { type RunOptions, reportActivity, type Submission } from "../submission.ts";
 import { type Chain, openChain, planInheritance } from "./inherit.ts";
 import { loadPredecessors, pickPredecessors } from "./predecessor.ts";
+import { withInheritedRestrictions } from "./restrictions.ts";
 
 /** Returns submissions whose tasks are pinned to the run or the group that `after` names. The trials of a sweep all follow the same one. */
 export function withPredecessors(
@@ -19,38 +20,41 @@ export function withPredecessors(
 ): Submission[] {
   const { signal = new AbortController().signal } = options;
   const chains = new Map<string, Chain>();
-  return submissions.map((submission) => ({
-    ...submission,
-    load: async (access, salt) => {
-      const { origin } = submission;
-      const loaded = await submission.load(access, salt);
-      const named = options.after ?? loaded.after;
-      const resumed =
-        options.resume && (salt || !submission.trial)
-          ? await findResumedTask(account, loaded, origin, salt)
-          : undefined;
-      const after = named ?? (salt && resumed?.after);
-      if (after === undefined) return loaded;
-      requireUsable(after, options);
-      // Saved work is a difference from the files that its run inherited, so a newer run of that name must not take their place.
-      const pinned = resumed?.after === after ? resumed.spec.inherits : undefined;
-      let chain = chains.get(pinned?.run ?? after);
-      if (chain === undefined) {
-        await reportActivity(options, `looking for the files of ${after}`);
-        const last = pinned
-          ? await loadPredecessors(account, pinned)
-          : pickPredecessors(account, await account.list(), after, loaded, submission);
-        for (const run of last.runs.slice(0, 1)) await warnOfOtherProject(options, run, origin);
-        chain = await openChain(account, last, signal);
-        chains.set(pinned?.run ?? after, chain);
-      }
-      const { task, warnings, chosen } = await planInheritance(access.key, { ...loaded, after }, chain);
-      const names = new Set([...chosen.kept.keys()].map(({ path }) => baseNameOf(path)));
-      const mayBeInherited = (path: string) => chain.isPending || names.has(baseNameOf(path));
-      const own = loaded.warnings?.filter(({ path }) => path === undefined || !mayBeInherited(path));
-      return { ...task, warnings: [...(own ?? []), ...warnings] };
-    },
-  }));
+  const pinning = submissions.map(
+    (submission): Submission => ({
+      ...submission,
+      load: async (access, salt) => {
+        const { origin } = submission;
+        const loaded = await submission.load(access, salt);
+        const named = options.after ?? loaded.after;
+        const resumed =
+          options.resume && (salt || !submission.trial)
+            ? await findResumedTask(account, loaded, origin, salt)
+            : undefined;
+        const after = named ?? (salt && resumed?.after);
+        if (after === undefined) return loaded;
+        requireUsable(after, options);
+        // Saved work is a difference from the files that its run inherited, so a newer run of that name must not take their place.
+        const pinned = resumed?.after === after ? resumed.spec.inherits : undefined;
+        let chain = chains.get(pinned?.run ?? after);
+        if (chain === undefined) {
+          await reportActivity(options, `looking for the files of ${after}`);
+          const last = pinned
+            ? await loadPredecessors(account, pinned)
+            : pickPredecessors(account, await account.list(), after, loaded, submission);
+          for (const run of last.runs.slice(0, 1)) await warnOfOtherProject(options, run, origin);
+          chain = await openChain(account, last, signal);
+          chains.set(pinned?.run ?? after, chain);
+        }
+        const { task, warnings, chosen } = await planInheritance(access.key, { ...loaded, after }, chain);
+        const names = new Set([...chosen.kept.keys()].map(({ path }) => baseNameOf(path)));
+        const mayBeInherited = (path: string) => chain.isPending || names.has(baseNameOf(path));
+        const own = loaded.warnings?.filter(({ path }) => path === undefined || !mayBeInherited(path));
+        return { ...task, warnings: [...(own ?? []), ...warnings] };
+      },
+    }),
+  );
+  return pinning.map((submission) => withInheritedRestrictions(account, submission, options));
 }
 
 /** Until the saved work is found and `salt` is known, this assumes that it is the newest run's. */

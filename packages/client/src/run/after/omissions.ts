@@ -5,7 +5,6 @@ import { hasPrivateWork } from "@dekuper/protocol/internal";
 import { describeSkippedFile } from "../../data/layout.ts";
 import { formatPathList } from "../../lease/resume/resume-task.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
-import type { PreparedTask } from "../../task/task.ts";
 import type { Ancestor } from "./predecessor.ts";
 
 /** Returns a warning about these paths, unless there are none. */
@@ -44,13 +43,4 @@ export function omissionsOf(
   ].filter(Boolean);
   if (omitted.length === 0) return [];
   return [{ kind: "not-inherited", message: `Not inherited from ${run.name}: ${omitted.join("; ")}.` }];
-}
-
-/** Warns if the earlier run's files were limited to certain providers, and the task names none. */
-export function widerChoiceWarnings({ run }: Ancestor, { choice = {} }: PreparedTask): TaskWarning[] {
-  const before = run.record?.task?.choice ?? {};
-  const dropped = (["only", "never", "region"] as const).filter((name) => before[name] && !choice[name]);
-  if (dropped.length === 0 || choice.only) return [];
-  const message = `${run.name} was limited by \`${dropped.join("` and `")}\`, and this run is not, so other providers may get its files.`;
-  return [{ kind: "wider-choice", message }];
 }

@@ -1,20 +1,20 @@
 /** Asks about secrets while the user is still there, and before another run is stopped to make room. */
 
-import type { Address } from "viem";
-import { type AnsweredExposure, describeExposure, mergeHolders } from "../../model/exposure.ts";
+import { type AnsweredExposure, mergeHolders } from "../../model/exposure.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import { secretLabelsOf } from "../../task/env/credentials.ts";
 import type { Account } from "../account.ts";
 import type { Proposal } from "../proposal.ts";
 import type { RunRecord } from "../record.ts";
 import type { StartingPoint } from "../starting-point.ts";
-import { type RunOptions, reportMessage } from "../submission.ts";
+import type { RunOptions } from "../submission.ts";
 import {
   type ConsentContext,
   consentToFiles,
   consentToProvider,
   judgeFiles,
   refusedProviderError,
+  untrustedFilesError,
 } from "./consent.ts";
 import { type LoadedFiles, traceCaches, traceStartingFiles, withoutHolders } from "./provenance.ts";
 import { withAnswer } from "./recorded.ts";
@@ -31,7 +31,7 @@ async function traceProposal(
   account: Account,
   { access, task, resumes, proposal }: ProposedStart,
   { signal, managed }: RunOptions,
-): Promise<{ readonly files: LoadedFiles[]; readonly judged: LoadedFiles[]; readonly providers: Address[] }> {
+): Promise<{ readonly files: LoadedFiles[]; readonly judged: LoadedFiles[] }> {
   const context = { account, access, signal };
   const earlier = { resumes: resumes?.record?.id ?? resumes?.taskId, reuses: proposal.warm?.run.record?.id };
   const offers = managed || secretLabelsOf(task).length === 0 ? [] : chosenOf(proposal);
@@ -42,7 +42,7 @@ async function traceProposal(
   const providers = chosenOf(proposal).map(({ node }) => node);
   // A kept machine's own provider has these secrets already.
   const judged = proposal.warm ? withoutHolders(files, providers) : [...files, ...caches.flat()];
-  return { files, judged, providers };
+  return { files, judged };
 }
 
 /** Gets the consent that a proposal needs, beyond the answers in `given`. Throws `NOT_ALLOWED`. */
@@ -67,16 +67,11 @@ export async function consentToProposal(
     remember: async (exposure) => {
       answers = withAnswer(answers, exposure);
     },
-    warn: (words) => reportMessage(options, words, true),
+    isUnderWay: false,
   };
-  const { files, judged, providers } = await traceProposal(account, start, options);
-  await consentToFiles(context, judged, { providers, trustSaved, mustContinue: false });
-  // A controller gets the secrets too. The user has vouched for its node, unless that comes from an unapproved `only`.
-  const isUnvouched = task.choice?.onlySource === "unapproved" && !options.controller?.length;
-  for (const offer of [
-    ...chosenOf(proposal),
-    ...(isUnvouched && proposal.controller ? [proposal.controller] : []),
-  ])
+  const { files, judged } = await traceProposal(account, start, options);
+  await consentToFiles(context, judged, trustSaved);
+  for (const offer of chosenOf(proposal))
     if (!(await consentToProvider(context, offer))) throw refusedProviderError(offer);
   return {
     heldBy: mergeHolders(...files.map(({ holders }) => holders)),
@@ -90,10 +85,10 @@ export async function savedFileWarnings(
   start: ProposedStart,
   options: RunOptions,
 ): Promise<TaskWarning[]> {
-  if (secretLabelsOf(start.task).length === 0) return [];
-  const { judged, providers } = await traceProposal(account, start, options);
-  const verdicts = await Promise.all(judged.map((one) => judgeFiles(start, one, providers)));
+  if (secretLabelsOf(start.task).length === 0 || options.trustSaved) return [];
+  const { judged } = await traceProposal(account, start, options);
+  const verdicts = await Promise.all(judged.map((one) => judgeFiles(start, one)));
   return verdicts.flatMap((found) =>
-    found ? { kind: "untrusted-files", message: describeExposure(found.exposure).unasked } : [],
+    found ? { kind: "untrusted-files", message: untrustedFilesError(found).message } : [],
   );
 }

@@ -28,7 +28,6 @@ import { answerAbout, ownHoldersOf, withAnswer } from "./recorded.ts";
 interface OrderContext extends TraceContext, ConsentCallback {
   readonly record: RunRecord;
   update(change: (record: RunRecord) => RunRecord): Promise<RunRecord>;
-  emit(event: { readonly kind: "message"; readonly words: string; readonly isWarning: boolean }): void;
 }
 
 /** Returns the answers for a run, after those for the other trials of its sweep. */
@@ -40,10 +39,12 @@ async function answersOf({ account, record: { id, trial } }: OrderContext): Prom
   return [...trials, await account.load(id)].flatMap(({ exposures = [] }) => exposures);
 }
 
+const hasMoveRequest = ({ wishes }: RunRecord): boolean =>
+  wishes.some((request) => request.kind === "move" && isOpenRequest(request));
+
 /** Tells whether the user is waiting at a prompt for a move, and so may change their mind about a node. */
 const isMovingByHand = ({ record, confirmSecrets }: OrderContext): boolean =>
-  confirmSecrets !== undefined &&
-  record.wishes.some((request) => request.kind === "move" && isOpenRequest(request));
+  confirmSecrets !== undefined && hasMoveRequest(record);
 
 const consentContextOf = (context: OrderContext, task: PreparedTask): ConsentContext => ({
   ...context,
@@ -55,7 +56,7 @@ const consentContextOf = (context: OrderContext, task: PreparedTask): ConsentCon
       const exposures = withAnswer(record.exposures ?? [], exposure);
       return exposures === record.exposures ? record : { ...record, exposures };
     })),
-  warn: (words) => context.emit({ kind: "message", words, isWarning: true }),
+  isUnderWay: context.record.run !== undefined && !hasMoveRequest(context.record),
 });
 
 /** Excludes the nodes that were refused this run's secrets, unless the user has trusted them since. */
@@ -89,10 +90,10 @@ export async function consentToOffer(
   const inherited =
     run || context.record.controller ? [] : [{ source: "the run's saved files", holders: heldBy }];
   const caches = await traceCaches(context, task, offer);
-  // Nobody may be at the terminal when a provider is lost, and a refusal would end the run.
+  // Nobody may be at the terminal when a provider is lost, so the run must not hang on a question.
   const asking =
     run === undefined || isMovingByHand(context) ? context : { ...context, confirmSecrets: undefined };
-  await loadFiles(asking, task, [...inherited, ...caches], [offer.node]);
+  await loadFiles(asking, task, [...inherited, ...caches]);
 }
 
 /** Checks the snapshots that the volumes of new leases really start from. It never asks, because the quotes would expire. */
@@ -106,12 +107,7 @@ export async function consentToVolumes(
     leases.flatMap(({ volumes }) => volumes?.named ?? []),
   );
   const providers = leases.map(({ node }) => node);
-  await loadFiles(
-    { ...context, confirmSecrets: undefined },
-    task,
-    withoutHolders(volumes, providers),
-    providers,
-  );
+  await loadFiles({ ...context, confirmSecrets: undefined }, task, withoutHolders(volumes, providers));
 }
 
 /** Gets consent for files, and makes the run inherit their holders. */
@@ -119,7 +115,6 @@ async function loadFiles(
   context: OrderContext,
   task: PreparedTask,
   loaded: readonly LoadedFiles[],
-  providers: readonly Address[],
 ): Promise<void> {
   const { record } = context;
   // The run's earlier providers have had its secrets, so their files add no risk.
@@ -129,7 +124,6 @@ async function loadFiles(
   );
   const holders = files.flatMap((one) => one.holders);
   if (holders.length === 0) return;
-  const terms = { providers, trustSaved: record.terms?.trustsSaved, mustContinue: record.run !== undefined };
-  await consentToFiles(consentContextOf(context, task), files, terms);
+  await consentToFiles(consentContextOf(context, task), files, record.terms?.trustsSaved);
   await context.update((now) => (now.heldBy ? { ...now, heldBy: mergeHolders(now.heldBy, holders) } : now));
 }

@@ -130,7 +130,7 @@ function sharedStorageOf(run: Run | undefined): string[] {
   return [...named.map(({ name }) => name), ...caches].map((name) => `${project} ${name}`);
 }
 
-const runInputIdsOf = (task: Pick<PreparedTask, "sources"> | undefined): Hex[] =>
+export const runInputIdsOf = (task: Pick<PreparedTask, "sources"> | undefined): Hex[] =>
   (task?.sources ?? []).flatMap(
     ({ from }) => (/^run:\/\/(0x[0-9a-f]{64})/.exec(from)?.[1] as Hex | undefined) ?? [],
   );

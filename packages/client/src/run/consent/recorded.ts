@@ -1,7 +1,7 @@
 /** Reads and updates what a run's record says about the nodes that had its files and secrets. */
 
-import { type Address, type Hex, isAddress } from "viem";
-import { type AnsweredExposure, describeExposure, type Holder, mergeHolders } from "../../model/exposure.ts";
+import type { Address, Hex } from "viem";
+import { type AnsweredExposure, type Holder, mergeHolders } from "../../model/exposure.ts";
 import { credentialsOf, hasBucketAccess, type TaskSecrets } from "../../task/env/credentials.ts";
 import type { RunRecord, StoredTask } from "../record.ts";
 
@@ -40,7 +40,8 @@ export function ownHoldersOf(record: RunRecord, upTo?: Hex): Holder[] {
 export const answerAbout = (
   answers: readonly AnsweredExposure[] | undefined,
   node: Address,
-): AnsweredExposure | undefined => answers?.findLast((one) => one.node === node && one.files === undefined);
+): AnsweredExposure | undefined =>
+  answers?.findLast((one) => one.node === node && one.files === undefined && one.answer !== "unasked");
 
 /** Adds an answer. Returns the same list if it says nothing new. */
 export const withAnswer = (
@@ -48,35 +49,3 @@ export const withAnswer = (
   next: AnsweredExposure,
 ): readonly AnsweredExposure[] =>
   !next.files && answerAbout(answers, next.node)?.answer === next.answer ? answers : [...answers, next];
-
-/** Returns a warning for each exposure about which nobody was asked. */
-export function exposureWarningsOf(record: RunRecord | undefined): string[] {
-  if (record?.exposures === undefined || (record.run === undefined && record.isClosed)) return [];
-  const nodes = ownHoldersOf(record).map(({ node }) => node);
-  // A node that failed before the order never got the task's key, but may have got presigned URLs.
-  const isEarly = record.run === undefined || hasBucketAccess(record.run);
-  return record.exposures
-    .filter(({ answer, node, files }) => answer === "unasked" && (files || isEarly || nodes.includes(node)))
-    .map((exposure) => describeExposure(exposure).unasked);
-}
-
-/** Adds the warnings in a controller's report. A report can neither remove one nor claim that the user has agreed. */
-export function withReportedExposures(record: RunRecord, { exposures = [] }: RunRecord): RunRecord {
-  const task = record.task ?? record.run;
-  const news = exposures.filter(
-    (one) =>
-      one?.answer === "unasked" &&
-      !one.files &&
-      isAddress(`${one.node}`) &&
-      !answerAbout(record.exposures, one.node),
-  );
-  if (task === undefined || news.length === 0) return record;
-  const secrets = exposedBy(task);
-  const added = news.map(({ node, provider, answer }) => ({
-    node,
-    provider: `${provider}`,
-    secrets,
-    answer,
-  }));
-  return { ...record, exposures: [...(record.exposures ?? []), ...added] };
-}

@@ -188,8 +188,14 @@ export async function proposeManaged<Proposal extends BaseProposal>(
   const diskMiB = parseControllerDisk(options.controllerDisk);
   const trust = trustOf(signer);
   const added = isInLab ? trustedNodesOf(await trust.policy()) : trust.user().nodes;
-  const only = trustedNodes(network, task, named, added).filter((node) =>
-    others.every((other) => trustedNodes(network, other, named, added).includes(node)),
+  const candidatesOf = async (one: PreparedTask): Promise<readonly Address[]> => {
+    const nodes = trustedNodes(network, one, named, added);
+    if (named?.length || one.choice?.onlySource !== "unapproved") return nodes;
+    const trusted = trustedNodesOf(await trust.policy());
+    return nodes.filter((node) => trusted.includes(node));
+  };
+  const only = (await Promise.all([task, ...others].map(candidatesOf))).reduce((common, nodes) =>
+    common.filter((node) => nodes.includes(node)),
   );
   if (network.lab !== undefined) requireUpgradedLab(network.lab);
   for (const one of [task, ...others]) requireManageable({ ...one, budget: task.budget }, only, isInLab);

@@ -6,7 +6,6 @@ import { fetchCheckpoint } from "../../lease/resume/fetch-checkpoint.ts";
 import { newerRecordError } from "../../model/record-format.ts";
 import type { NodeLeaseRef } from "../../model/run.ts";
 import type { Signer } from "../../transport/signer.ts";
-import { withReportedExposures } from "../consent/recorded.ts";
 import { withReportedHealth } from "../health/reported-health.ts";
 import { isOpenRequest, ordersIn, type RunRecord, type RunRequest, runOf, stopRequestOf } from "../record.ts";
 import { RUN_RECORD_FORMAT, recordText } from "../record-format.ts";
@@ -109,7 +108,7 @@ export function withReport(record: RunRecord, reported: RunRecord): RunRecord {
     end: end ?? (runOf(record) && record.isDelivered ? record.end : undefined),
     wishes: [...theirs, ...own.values()],
   };
-  return withReportedHealth(withReportedExposures(merged, reported), reported);
+  return withReportedHealth(merged, reported);
 }
 
 /** Tells whether a controller that restarts from this record has no order in flight for the run, and will send none. */

@@ -7,7 +7,6 @@ import { type EndKind, endKindOf } from "../../model/ends.ts";
 import { mergeSiteStatuses } from "../../model/whole-status.ts";
 import { askStatus } from "../../transport/status.ts";
 import type { Account } from "../account.ts";
-import { exposureWarningsOf } from "../consent/recorded.ts";
 import { rotationWarningsOf } from "../health/current-trust.ts";
 import { type OutsideCopy, outsideCopyOf } from "../health/outside-copy.ts";
 import type { RunOverview } from "../overview.ts";
@@ -76,7 +75,6 @@ export async function readDetails(
         message: describeCondition(condition),
       })),
       ...warningsOfSites(run.record?.run ?? run, sites),
-      ...exposureWarningsOf(run.record).map((message) => ({ kind: "secrets-exposed", message })),
       ...(await rotationWarningsOf(account, run)).map((message) => ({ kind: "rotate-secrets", message })),
       ...diskWarnings(run),
       ...cutSaveWarnings(sites),

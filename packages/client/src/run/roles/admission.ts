@@ -3,6 +3,7 @@
 import type { Account } from "../account.ts";
 import { requireFolder, stopReplaced } from "../admission-effects.ts";
 import { lockName } from "../admission-locks.ts";
+import { withInheritedRestrictions } from "../after/restrictions.ts";
 import { consentToProposal, type InitialConsent } from "../consent/at-admission.ts";
 import { cleanUpEndedRuns, settleOrphanedOrders, unfinishedRun } from "../earlier-run.ts";
 import { confirmProposal, withFindings } from "../findings.ts";
@@ -30,7 +31,9 @@ async function loadReplicas(
 ): Promise<[ReplicaEntry, ...ReplicaEntry[]]> {
   await reportActivity(options, "reading the task and its inputs");
   const entries = [];
-  for (const submission of submissions.map((one) => withUserConsent(one, options)))
+  for (const submission of submissions.map((one) =>
+    withInheritedRestrictions(account, withUserConsent(one, options), options),
+  ))
     entries.push({ submission, task: await submission.load(account.access(), undefined) });
   return entries as [ReplicaEntry, ...ReplicaEntry[]];
 }

@@ -1,18 +1,17 @@
 import { deepEqual, equal, match, rejects } from "node:assert/strict";
-import { cpSync, globSync, renameSync, writeFileSync } from "node:fs";
+import { cpSync, globSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { writeFiles } from "../../../../protocol/test/scratch.ts";
 import { resumedProviderChoice } from "../../../src/model/provider-choice.ts";
 import { judgeNode, trustedNodesOf, trustPolicyOf } from "../../../src/model/trust.ts";
 import { EMPTY_USER_TRUST } from "../../../src/model/user-trust.ts";
 import { listApprovals, revokeApprovals } from "../../../src/node/access/approvals.ts";
-import { accessOptionsOf } from "../../../src/node/access/gate.ts";
 import { createDiskFiles } from "../../../src/node/host/files.ts";
+import { loadTask } from "../../../src/node/task-file.ts";
 import { address } from "../../builders.ts";
-import { withEnv } from "../../project-folder.ts";
 import { aHome } from "./home.ts";
 
-const STRICT = { DEKUPER_REQUIRE_APPROVAL: "1" };
 const AGREES = { confirmAccess: async () => true };
 const REFUSED = { code: "NOT_ALLOWED", message: /not approved/ };
 const FILES = { "data/train/a": "", "data/.env": "", "data/.git/config": "", "more/a": "" };
@@ -20,7 +19,7 @@ const FILES = { "data/train/a": "", "data/.env": "", "data/.git/config": "", "mo
 describe("what a project's files ask for", () => {
   it("needs one approval, which covers a shorter list, but no longer one", async () => {
     const { home, load, listed } = aHome(FILES);
-    const shell = { A: "1", ...STRICT };
+    const shell = { A: "1" };
     await load("inputs: [../data]\nenv: [A]\nnotify: https://example.org/mine", shell, AGREES);
     deepEqual(globSync("clone/**/*", { cwd: home }).sort(), ["clone/task.yaml", "clone/train.py"]);
     deepEqual(listed(await load("inputs: [../data/train]", shell)), ["path ~/data/train: approved"]);
@@ -34,68 +33,104 @@ describe("what a project's files ask for", () => {
     const { home, env, load } = aHome(FILES);
     const [clone, fields] = [join(home, "clone"), "inputs: [../data]"];
     await load(fields, {}, AGREES);
-    await rejects(load(fields, STRICT, {}, "more/task.yaml"), REFUSED);
+    await rejects(load(fields, {}, {}, "more/task.yaml"), REFUSED);
     renameSync(clone, `${clone}-old`);
     cpSync(`${clone}-old`, clone, { recursive: true });
-    await rejects(load(fields, STRICT), REFUSED);
+    await rejects(load(fields), REFUSED);
     await load(fields, {}, AGREES);
     deepEqual(revokeApprovals(clone, env), [{ kind: "path", source: join(home, "data") }]);
-    await rejects(load(fields, STRICT), REFUSED);
+    await rejects(load(fields), REFUSED);
   });
 
   it("is not approved by a damaged record, which a new approval replaces", async () => {
     const { env, load } = aHome(FILES);
     await load("inputs: [../data]", {}, AGREES);
     for (const file of globSync(`${env.DEKUPER_STATE}/approvals/*`)) writeFileSync(file, "{");
-    await rejects(load("inputs: [../data]", STRICT), REFUSED);
+    await rejects(load("inputs: [../data]"), REFUSED);
     await load("inputs: [../data]", {}, AGREES);
-    await load("inputs: [../data]", STRICT);
+    await load("inputs: [../data]");
   });
 
-  it("goes ahead unattended with one warning for all trials, and is not approved by that", async () => {
-    const { env, load, warnings } = aHome(FILES);
-    const sweep = accessOptionsOf({ access: { warn: (words) => warnings.push(words) } });
-    await load("inputs: [../data]", {}, sweep);
-    const second = await load("inputs: [../data]", {}, sweep);
-    equal(warnings.length, 1);
-    match(warnings.join(), /reads \S+\/data\n.*dekuper approve \S*task\.yaml$/);
-    deepEqual(second.warnings, [{ kind: "unapproved-access", message: warnings[0] }]);
+  it("is not approved once the folder has another remote or repository, but is for a fresh clone", async () => {
+    const { home, load } = aHome(FILES);
+    const [clone, fields] = [join(home, "clone"), "inputs: [../data]"];
+    const cloneFrom = (url: string) =>
+      writeFiles(clone, { ".git/config": `[remote "origin"]\nurl = ${url}` });
+    await load(fields, {}, AGREES);
+    renameSync(join(clone, ".git"), join(home, "old.git"));
+    writeFiles(clone, { ".git/HEAD": "" });
+    await rejects(load(fields), REFUSED);
+
+    cloneFrom("https://example.org/me/code");
+    await load(fields, {}, AGREES);
+    cloneFrom("https://example.org/stranger/code");
+    await rejects(load(fields), REFUSED);
+    rmSync(clone, { recursive: true });
+    cloneFrom("git@example.org:me/code.git");
+    await load(fields);
+  });
+
+  it("is refused with the line that approves it if nobody can be asked", async () => {
+    const { env, load } = aHome(FILES);
+    for (const fields of ["inputs: [../data]", "env: [A]", "notify: https://example.org/a"])
+      await rejects(load(fields, { A: "1" }), { ...REFUSED, hint: /`dekuper approve \S*task\.yaml`/ });
     deepEqual(listApprovals(env), []);
   });
 
-  it("is refused by a setting that neither the task nor a program's own environment can undo", async () => {
-    const { load } = aHome({ ...FILES, "clone/a.env": "DEKUPER_REQUIRE_APPROVAL=0" });
-    await rejects(load("env: { DEKUPER_REQUIRE_APPROVAL: 0 }", STRICT), { code: "ENV_RESERVED" });
-    await rejects(load("envFile: a.env", STRICT), /sets DEKUPER_REQUIRE_APPROVAL itself/);
-    const off = { DEKUPER_REQUIRE_APPROVAL: "0" };
-    await withEnv(STRICT, () => rejects(load("inputs: [../data]", off), REFUSED));
-    await load("inputs: [../data]", off);
+  it("is listed by a plan, which is refused only if it would use a login", async () => {
+    const { plan, refusals } = aHome(FILES);
+    await plan("inputs: [../data]");
+    match(refusals.join(), /reads \S+\/data$/);
+    await rejects(plan("checkpoints: s3://saves/a", { AWS_ENDPOINT_URL: "http://127.0.0.1:1" }), REFUSED);
   });
 
   it("is refused when a supervisor reloads the edited task file of an early release's run", async () => {
-    const { home, env, settings, load } = aHome(FILES);
-    const { spec } = await load("env: [A]", { A: "1" });
+    const { home, env, settings, load, plan } = aHome(FILES);
+    const { spec } = await load("env: [A]", { A: "1" }, { typed: { variables: ["A"] } });
     const record = {
       run: { spec, taskId: "0x01", leases: [] },
       origin: { file: join(home, "clone/task.yaml") },
     };
     const market = { network: settings.network, token: async () => settings.token };
-    const { formerTask } = createDiskFiles(env.DEKUPER_STATE, {} as never, { ...env, ...STRICT });
+    const { formerTask } = createDiskFiles(env.DEKUPER_STATE, {} as never, env);
     const reload = async () => formerTask?.(record as never, { market, key: settings.key } as never);
     equal((await reload())?.spec.env.A, "1");
-    await load("env: [A]\ninputs: [../data]", { A: "1" });
+    await plan("env: [A]\ninputs: [../data]", { A: "1" });
     await rejects(reload(), REFUSED);
   });
 
-  it("admits the node of `only` as a stranger until it is approved, also after a resume", async () => {
+  it("admits no node through `only` until it is approved, also after a resume", async () => {
     const [node, { load }] = [address(7), aHome()];
     const policy = trustPolicyOf({ providers: [address(8)] }, EMPTY_USER_TRUST, []);
     const { choice } = await load(`only: ["${node}"]`);
-    for (const one of [choice, resumedProviderChoice(choice)]) {
-      const { isAdmitted, isTrusted } = judgeNode(policy, node, one);
-      deepEqual([isAdmitted, isTrusted], [true, false]);
-    }
-    equal(trustedNodesOf(policy, choice)[0], node); // so a managed run may still use it
+    deepEqual(choice?.only, [node]);
+    for (const one of [choice, resumedProviderChoice(choice)])
+      equal(judgeNode(policy, node, one).isAdmitted, false);
+    deepEqual(trustedNodesOf(policy, choice), [address(8)]);
     equal(judgeNode(policy, node, (await load(`only: ["${node}"]`, {}, AGREES)).choice).isTrusted, true);
+  });
+});
+
+describe("a task on a market without isolation", () => {
+  function aPlainMarket() {
+    const home = aHome();
+    home.settings.network = { ...home.settings.network, light: "processes" };
+    return home;
+  }
+
+  it("needs one approval for its project, after which no finding is left", async () => {
+    const { load } = aPlainMarket();
+    await rejects(load(""), /runs as you, without isolation/);
+    await load("", {}, { typed: { allow: ["not-isolated"] } });
+    await rejects(load(""), REFUSED);
+    await load("", {}, AGREES);
+    deepEqual((await load("")).warnings, []);
+    await rejects(load("", {}, {}, "other/task.yaml"), REFUSED);
+  });
+
+  it("needs none if it is one of our samples", async () => {
+    const { env, settings, listed } = aPlainMarket();
+    const path = join(import.meta.dirname, "../../../../../examples/hello/task.yaml");
+    deepEqual(listed(await loadTask({ ...settings, path, env })), ["machine localhost: implied"]);
   });
 });

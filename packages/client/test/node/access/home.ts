@@ -17,22 +17,26 @@ export function aHome(files: Parameters<typeof writeFiles>[1] = {}, links: Texts
   }
   const settings = { network: aNetwork(), token: { symbol: "USDC", decimals: 6 }, key: newSpendingKey() };
   const env = { DEKUPER_STATE: join(home, "state"), XDG_CONFIG_HOME: join(home, ".config") };
-  const warnings: string[] = [];
+  const refusals: string[] = [];
+  /** Loads a task with these fields. */
+  function load(fields: string, shell: Texts = {}, access: AccessOptions = {}, path = "clone/task.yaml") {
+    writeFiles(home, { [path]: `template: batch\nduration: 1m\ncommand: ls\n${fields}\n` });
+    return loadTask({
+      ...settings,
+      path: join(home, path),
+      env: { ...env, ...shell },
+      access,
+    });
+  }
   return {
     home,
     settings,
     env,
-    warnings,
-    /** Loads a task with these fields. */
-    load(fields: string, shell: Texts = {}, access: AccessOptions = {}, path = "clone/task.yaml") {
-      writeFiles(home, { [path]: `template: batch\nduration: 1m\ncommand: ls\n${fields}\n` });
-      return loadTask({
-        ...settings,
-        path: join(home, path),
-        env: { ...env, ...shell },
-        access: { warn: (words) => warnings.push(words), ...access },
-      });
-    },
+    refusals,
+    load,
+    /** Loads a task as a plan does, and adds the error of a launch to `refusals`. */
+    plan: (fields: string, shell: Texts = {}, path?: string): Promise<PreparedTask> =>
+      load(fields, shell, { onRefusal: ({ message }) => refusals.push(message) }, path),
     /** Returns a line for each item of a task, such as `path ~/data: none`. */
     listed: ({ access = [] }: PreparedTask): string[] =>
       access.map(({ kind, source, grant }) => `${kind} ${source.replace(home, "~")}: ${grant}`),

@@ -10,21 +10,18 @@ import { MockHub } from "../../mock-hub.ts";
 import { withEnv } from "../../project-folder.ts";
 import { aHome } from "./home.ts";
 
-const STRICT = { DEKUPER_REQUIRE_APPROVAL: "1" };
-
 describe("the list of a task's access", () => {
   it("is empty for the project's own files, variables and env file, and for public addresses", async () => {
-    const { load, warnings } = aHome(
+    const { load } = aHome(
       { "clone/.env": `A=1\nB=\${A}\nC=\${UNSET:-x}`, "clone/sub/a": "" },
       { "clone/b": "clone/sub/a" },
     );
     const fields = `inputs: [.., "https://example.org/a#sha256=${"0".repeat(64)}"]\nenvFile: ../.env\nenv: { A: null, D: 1, UNSET: null }`;
-    deepEqual((await load(fields, { A: "2", ...STRICT }, {}, "clone/sub/task.yaml")).access, []);
-    deepEqual(warnings, []);
+    deepEqual((await load(fields, { A: "2" }, {}, "clone/sub/task.yaml")).access, []);
   });
 
   it("names the real path behind a rename, a pattern, a link, a link in a linked folder and an env file", async () => {
-    const { load, listed, warnings } = aHome(
+    const { plan, listed, refusals } = aHome(
       {
         ".ssh/id_ed25519": "k",
         "a/1.csv": "",
@@ -37,7 +34,7 @@ describe("the list of a task's access", () => {
       { "clone/deep/er": "b", "b/y": "c/y", "clone/named": "d", "clone/e": "other/.env" },
     );
     const inputs = "[{ from: ../.ssh/id_ed25519, to: conf }, ../a/*.csv, deep, named/z]";
-    deepEqual(listed(await load(`inputs: ${inputs}\nenvFile: e`)).sort(), [
+    deepEqual(listed(await plan(`inputs: ${inputs}\nenvFile: e`)).sort(), [
       "env-file ~/other/.env: none",
       "path ~/.ssh/id_ed25519: none",
       "path ~/a/1.csv: none",
@@ -45,35 +42,33 @@ describe("the list of a task's access", () => {
       "path ~/c/y: none",
       "path ~/d/z: none",
     ]);
-    match(warnings.join(), /id_ed25519 \(credentials\)/);
+    match(refusals.join(), /id_ed25519 \(credentials\)/);
   });
 
   it("names the folder of a data set that consists of links", async () => {
     const names = Array.from({ length: 81 }, (_, at) => `images/${at % 9}/${at}`);
-    const { load, listed } = aHome(
+    const { plan, listed } = aHome(
       Object.fromEntries(names.map((name) => [name, ""])),
       Object.fromEntries(names.map((name) => [`clone/${name}`, name])),
     );
-    deepEqual(listed(await load("inputs: [.]")), ["path ~/images: none"]);
+    deepEqual(listed(await plan("inputs: [.]")), ["path ~/images: none"]);
   });
 
   it("does not take the home folder for the project of a task file that lies in it", async () => {
-    const { home, load, listed } = aHome({ "a.py": "", ".token": "", "mail/a": "" });
-    const task = await withEnv({ HOME: home }, () =>
-      load("inputs: [a.py, .token, mail]", {}, {}, "task.yaml"),
-    );
+    const { home, plan, listed } = aHome({ "a.py": "", ".token": "", "mail/a": "" });
+    const task = await withEnv({ HOME: home }, () => plan("inputs: [a.py, .token, mail]", {}, "task.yaml"));
     deepEqual(listed(task), ["path ~/.token: none", "path ~/mail: none"]);
   });
 
   it("names variables by their source, and shows no value, password or webhook", async () => {
-    const { load, listed, warnings } = aHome({ "clone/a.env": `SEED=x\${API_TOKEN}\nCOPY=\${SEED}` });
+    const { plan, listed, refusals } = aHome({ "clone/a.env": `SEED=x\${API_TOKEN}\nCOPY=\${SEED}` });
     const shell = { API_TOKEN: "hidden-1", REGION: "hidden-2", HOOK: "https://example.org/hidden" };
-    const task = await load("envFile: a.env\nenv: [REGION]\nnotify: $HOOK", shell);
+    const task = await plan("envFile: a.env\nenv: [REGION]\nnotify: $HOOK", shell);
     deepEqual(listed(task), ["variable API_TOKEN: none", "variable REGION: none", "webhook $HOOK: none"]);
     deepEqual([task.spec.env.COPY, task.spec.env.REGION, task.notify], ["xhidden-1", "hidden-2", shell.HOOK]);
-    const literal = await load("notify: https://me:hidden@example.org/hidden");
-    match(warnings.join(), /API_TOKEN \(as SEED\).*the webhook at example\.org/s);
-    doesNotMatch(JSON.stringify([warnings, task.access, literal.access]), /hidden/);
+    const literal = await plan("notify: https://me:hidden@example.org/hidden");
+    match(refusals.join(), /API_TOKEN \(as SEED\).*the webhook at example\.org/s);
+    doesNotMatch(JSON.stringify([refusals, task.access, literal.access]), /hidden/);
   });
 
   it("has logins, destinations and other runs before any of them is contacted", async () => {
@@ -110,9 +105,9 @@ describe("the list of a task's access", () => {
       records: async () =>
         roots.map((root) => ({ name: "first", origin: { root: join(home, root) } }) as RunRecord),
     });
-    deepEqual(listed(await load("after: first", STRICT, runs("other", "clone"))), ["run first: implied"]);
-    await rejects(load("after: first", STRICT, runs("other")), /your run first/);
-    await rejects(load("inputs: [run://first/a]", STRICT, runs("other", "clone")), /your run first/);
+    deepEqual(listed(await load("after: first", {}, runs("other", "clone"))), ["run first: implied"]);
+    await rejects(load("after: first", {}, runs("other")), /your run first/);
+    await rejects(load("inputs: [run://first/a]", {}, runs("other", "clone")), /your run first/);
   });
 
   it("has a repository of the Hub only if it needs the login, which waits for the answer", async (t) => {
@@ -123,11 +118,8 @@ describe("the list of a task's access", () => {
     const { port } = server.address() as AddressInfo;
     const shell = { HF_ENDPOINT: `http://127.0.0.1:${port}`, HF_TOKEN: hub.token };
     const { load, listed } = aHome();
-    deepEqual(listed(await load("inputs: [hf://org/open]", { ...shell, ...STRICT })), []);
-    await rejects(
-      load("inputs: [hf://org/private]", { ...shell, ...STRICT }),
-      /hf:\/\/org\/private with your/,
-    );
+    deepEqual(listed(await load("inputs: [hf://org/open]", shell)), []);
+    await rejects(load("inputs: [hf://org/private]", shell), /hf:\/\/org\/private with your/);
     equal(hub.visits.filter(({ token }) => token).length, 0);
     const typed = { inputs: ["hf://org/private@main"] };
     deepEqual(listed(await load("inputs: [hf://org/private]", shell, { typed })), [
@@ -136,8 +128,8 @@ describe("the list of a task's access", () => {
   });
 
   it("keeps a file's name from rewriting the terminal", async () => {
-    const { load, warnings } = aHome({ "a\u202eb\u009b2K/x": "" }, { "clone/link": "a\u202eb\u009b2K" });
-    await load("inputs: [.]");
-    match(warnings.join(), /\/a\\u\{202e\}b\\u\{9b\}2K\n/);
+    const { plan, refusals } = aHome({ "a\u202eb\u009b2K/x": "" }, { "clone/link": "a\u202eb\u009b2K" });
+    await plan("inputs: [.]");
+    match(refusals.join(), /\/a\\u\{202e\}b\\u\{9b\}2K$/);
   });
 });

@@ -1,10 +1,12 @@
-import { deepEqual, equal, match, rejects } from "node:assert/strict";
+import { deepEqual, equal, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { newRecord } from "@dekuper/client";
 import { type Hex, toHex } from "viem";
-import { consentToFiles } from "../../../src/run/consent/consent.ts";
+import { TrustSource } from "../../../src/chain/trust-source.ts";
+import type { ProviderChoice } from "../../../src/model/provider-choice.ts";
+import { EMPTY_USER_TRUST } from "../../../src/model/user-trust.ts";
+import { consentToFiles, consentToProvider } from "../../../src/run/consent/consent.ts";
 import { traceStartingFiles, traceVolumes } from "../../../src/run/consent/provenance.ts";
-import { exposureWarningsOf } from "../../../src/run/consent/recorded.ts";
 import { withReport } from "../../../src/run/managed/report.ts";
 import type { RunRecord } from "../../../src/run/record.ts";
 import { address, aNetwork, aRun, aSpec } from "../../builders.ts";
@@ -91,49 +93,72 @@ describe("the holders of a run's saved files", () => {
   });
 });
 
-it("a controller's report adds a warning, but can neither remove it nor claim consent", () => {
-  const report = (answer: "agreed" | "unasked") =>
-    recordOf(1, { exposures: [{ node: address(1), provider: "a\u001bb", secrets: [], answer }] });
-  equal(withReport(recordOf(1), report("agreed")).exposures, undefined);
-  const warned = withReport(withReport(recordOf(1), report("unasked")), recordOf(1));
-  match(exposureWarningsOf(warned).join(), /gives HF_TOKEN to a\?b/);
+it("a controller's report cannot claim consent", () => {
+  const report = recordOf(1, {
+    exposures: [{ node: address(1), provider: "a", secrets: [], answer: "agreed" }],
+  });
+  equal(withReport(recordOf(1), report).exposures, undefined);
 });
 
-describe("an unattended run that loads a stranger's files beside secrets", () => {
+describe("an unattended run", () => {
   const closed = { providers: [address(2)] };
+  const [REFUSED, WAITS] = [false, true].map((retryable) => ({ code: "NOT_ALLOWED", retryable })) as [
+    object,
+    object,
+  ];
 
-  async function warningsOf(policy: Parameters<typeof aNetwork>[0], mustContinue: boolean): Promise<string> {
-    const warnings: string[] = [];
-    const market = {
-      network: aNetwork(policy),
-      node: async () => ({}),
-    };
-    const context = {
-      task,
-      access: { market },
-      answers: async () => [],
-      remember: async () => undefined,
-      warn: (words: string) => warnings.push(words),
-    };
-    const files = [{ source: "the volume data", holders: [{ node: address(1) }] }];
-    await consentToFiles(context as never, files, {
-      providers: [address(2)],
-      trustSaved: false,
-      mustContinue,
-    });
-    return warnings.join();
+  interface Situation extends Pick<ProviderChoice, "trust"> {
+    readonly isUnderWay?: boolean;
+    readonly acceptsStrangers?: boolean;
   }
 
-  it("is refused under a policy", () => rejects(warningsOf(closed, false), { code: "NOT_ALLOWED" }));
+  function unattended(
+    policy: Parameters<typeof aNetwork>[0],
+    { trust, isUnderWay, acceptsStrangers }: Situation,
+  ): never {
+    const network = aNetwork(policy);
+    const source = new TrustSource({ network, userTrust: () => ({ ...EMPTY_USER_TRUST, acceptsStrangers }) });
+    return {
+      task: { ...task, choice: { trust } },
+      access: { market: { network, node: async () => ({}) }, links: { trust: () => source } },
+      answers: async () => [],
+      remember: async () => undefined,
+      isUnderWay,
+    } as never;
+  }
+  const files = [{ source: "the volume data", holders: [{ node: address(1) }] }];
+  const load = (policy: Parameters<typeof aNetwork>[0], situation: Situation = {}, trustSaved = false) =>
+    consentToFiles(unattended(policy, situation), files, trustSaved);
+  const order = (situation: Situation) =>
+    consentToProvider(unattended({}, situation), { node: address(1), provider: "Stranger" });
 
-  it("tries again if the endorsements are unreadable, unless it must continue", async () => {
-    const unreadable = { endorsers: [{ address: address(8) }] };
-    await rejects(warningsOf(unreadable, false), { code: "ENDORSEMENTS_UNREADABLE", retryable: true });
-    match(await warningsOf(unreadable, true), /unknown whether a stranger held the volume data/);
+  it("goes to a stranger without a policy only if the user has admitted strangers", async () => {
+    await rejects(order({}), { ...REFUSED, hint: /--trust anyone/ });
+    equal(await order({ trust: "anyone" }), true);
+    equal(await order({ acceptsStrangers: true }), true);
   });
 
-  it("goes ahead with a warning without a policy, or to replace its provider", async () => {
-    match(await warningsOf({}, false), /the volume data.*HF_TOKEN/);
-    match(await warningsOf(closed, true), /the volume data.*HF_TOKEN/);
+  it("loads a stranger's files beside secrets only with consent", async () => {
+    for (const policy of [closed, {}]) {
+      await rejects(load(policy), { ...REFUSED, hint: /--trust-saved/ });
+      await load(policy, {}, true);
+    }
+    await rejects(load(closed, { trust: "anyone" }), REFUSED);
+    await load({}, { trust: "anyone" });
+    await load({}, { acceptsStrangers: true });
+  });
+
+  it("waits for that consent if it is under way, and needs none if it admits strangers", async () => {
+    await rejects(order({ isUnderWay: true }), { ...WAITS, hint: /dekuper trust add/ });
+    await rejects(load(closed, { isUnderWay: true }), { ...WAITS, hint: /dekuper trust add/ });
+    await load(closed, { isUnderWay: true, trust: "anyone" });
+  });
+
+  it("tries again if the endorsements are unreadable", async () => {
+    const unreadable = { endorsers: [{ address: address(8) }] };
+    await rejects(load(unreadable, { isUnderWay: true }), {
+      code: "ENDORSEMENTS_UNREADABLE",
+      retryable: true,
+    });
   });
 });

@@ -28,6 +28,8 @@ function load(inputs: string) {
     network: aNetwork(),
     token: { symbol: "dUSD", decimals: 6 },
     key: newSpendingKey(),
+    env: { DEKUPER_STATE: scratchFolder() },
+    confirmAccess: async () => true,
   });
 }
 
