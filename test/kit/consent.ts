@@ -22,7 +22,9 @@ export function acceptStrangers(stateDir: string, network: Network): string {
 function requestsOf(file: TaskFile): AccessRequest[] {
   const { env = {}, inputs = [], only = [], notify, login, image = "" } = file;
   const named = {
-    variable: Array.isArray(env) ? env.filter((entry) => !entry.includes("=")) : Object.keys(env).filter((name) => env[name] === null),
+    variable: Array.isArray(env)
+      ? env.filter((entry) => !entry.includes("="))
+      : Object.keys(env).filter((name) => env[name] === null),
     path: inputs.flatMap(({ from }) => (isAbsolute(from) ? realFolder(from) : [])),
     node: only.flatMap((node) => (isAddress(node, { strict: false }) ? getAddress(node) : [])),
     registry: login ? registryOf(image) : [],

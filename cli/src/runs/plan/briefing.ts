@@ -1,10 +1,5 @@
 import type { Proposal } from "@dekuper/client";
-import {
-  describeCommand,
-  describeSetup,
-  type PreparedTask,
-  warningsOf,
-} from "@dekuper/client/internal";
+import { describeCommand, describeSetup, type PreparedTask, warningsOf } from "@dekuper/client/internal";
 import { type Caller, renderForCaller } from "../../output/caller-messages.ts";
 import { formatFields } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";

@@ -17,22 +17,24 @@ describe("a task with secrets", () => {
     });
   const give = (keys: string): Answer => [/Give it AWS_SECRET_ACCESS_KEY\?/, keys];
 
-  it("goes to a stranger only after a question or with a warning", async (t) => {
+  it("goes to a stranger only if the user has admitted strangers, and a terminal still asks", async (t) => {
     const { address } = market.node;
 
-    await t.test("an unattended run warns, and `show` still does afterwards", async () => {
+    await t.test("an unattended run needs no more than that", async () => {
       const file = await market.task("unattended", "true");
-      const { code, stderr, stdout } = await market.run(
-        ["run", file, "--env", "WANDB_API_KEY", "--yes", "--json"],
-        env,
-      );
+      const { code, stderr } = await market.run(["run", file, "--env", "WANDB_API_KEY"], env);
       assert.equal(code, 0, stderr);
-      for (const text of [stderr, stdout, (await market.run(["show", "unattended"])).stdout])
-        assert.equal(text.split(`gives WANDB_API_KEY to Test GPUs (${address})`).length, 2, text);
     });
 
     await t.test("a terminal asks once for a sweep, even after that run", async () => {
-      const { code, seen } = await ask("swept", [give("y\n")], "--sweep", "API_KEY_NAME=1,2");
+      const { code, seen } = await ask(
+        "swept",
+        [give("y\n")],
+        "--sweep",
+        "API_KEY_NAME=1,2",
+        "--allow",
+        "sweep-not-read",
+      );
       assert.equal(code, 0, seen);
       assert.ok(seen.includes(`dekuper trust add ${address}`), seen);
     });
