@@ -95,7 +95,7 @@ describe("dekuper", () => {
       await market.newConsumer(); // the task uploads the whole folder
       const names = Array.from({ length: 20 }, (_, at) => `name-${at}`);
       for (const name of names) await market.write(`${name}.log`, "");
-      await market.write(".dekuperignore", "*.log");
+      await market.write(".dekuperignore", "*.log\napprovals");
       const setup = "# Installs requirements.txt and the project\ntrue\ntrue";
       const command = `echo ${names.join(" --flag ").repeat(5)}`;
       const file = await market.task("full", command, {

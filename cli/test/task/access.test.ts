@@ -33,7 +33,15 @@ function aUser(...args: Parameters<typeof aHome>) {
       });
       const wanted = await findTask(line.split(" "), { ...options, shell: all });
       const { file, access } = await taskOptionsOf(context, wanted);
-      const task = await loadTask({ ...settings, network, path: wanted.path, file, env: all, access });
+      const planning = { ...access, onRefusal: () => undefined };
+      const task = await loadTask({
+        ...settings,
+        network,
+        path: wanted.path,
+        file,
+        env: all,
+        access: planning,
+      });
       await saveTask(wanted, () => undefined);
       return { listed: listed(task).sort(), screen: seen() };
     } finally {
@@ -96,12 +104,9 @@ describe("a command line's access", () => {
     assert.deepEqual(second.listed, ["path ~/loose/data: approved", "variable MY_TOKEN: approved"]);
   });
 
-  it("is asked about once on a terminal, where --yes only warns", async () => {
+  it("is asked about once on a terminal, where --yes is no answer", async () => {
     const { run } = aUser({ "clone/a.yaml": "template: batch\nduration: 1m\ncommand: ls\nenv: [MINE]" });
-    const unasked = await run("a.yaml", { yes: true }, { answer: "y" });
-    assert.deepEqual(unasked.listed, ["variable MINE: none"]);
-    assert.match(unasked.screen, /^warning: .*\n {2}reads your variable MINE\n/);
-    await assert.rejects(run("a.yaml", {}, { answer: "n" }), { code: "NOT_ALLOWED" });
+    await assert.rejects(run("a.yaml", { yes: true }, { answer: "n" }), { code: "NOT_ALLOWED" });
     assert.match((await run("a.yaml", {}, { answer: "y" })).screen, /reads your variable MINE\n.*\[y\/N\]/);
     assert.deepEqual(await run("a.yaml", {}, { answer: "n" }), {
       listed: ["variable MINE: approved"],

@@ -163,7 +163,6 @@ export {
   describeAccess,
   escapeControls,
   formatAccess,
-  UNAPPROVED_ACCESS,
 } from "./model/access.ts";
 export {
   type Condition,
@@ -205,6 +204,7 @@ export {
   describeVerdict,
   distrustError,
   judgeNode,
+  NO_POLICY_WARNING,
   type NodeEndorsement,
   type TrustPolicy,
   type TrustVerdict,
@@ -223,7 +223,6 @@ export { mergeSiteStatuses } from "./model/whole-status.ts";
 export type { AccountSigner } from "./run/account.ts";
 export { findRunThatWrote } from "./run/after/earlier-files.ts";
 export type { BackupStorage } from "./run/backup/storage.ts";
-export { exposureWarningsOf } from "./run/consent/recorded.ts";
 export type { ExtensionProposal } from "./run/extension.ts";
 export { findPreviousWork, hasFailedToResume } from "./run/failed-resume.ts";
 export { findRunByNameOrId } from "./run/find-run.ts";

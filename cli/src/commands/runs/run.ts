@@ -80,7 +80,7 @@ const submit: Handler<RunFlags> = async (context, args, flags) => {
       if (task !== undefined) await save();
       const record = await started.record();
       const known = task ?? record.run;
-      const told = known && planSummaryJson(context.out.caller, known, proposal, record);
+      const told = known && planSummaryJson(context.out.caller, known, proposal);
       const hasRoles = record.trial?.replica !== undefined;
       if (flags.detach) return (hasRoles ? detachRoles : detachAndReport)(context, started, told);
       onFollowing();

@@ -1,6 +1,7 @@
 import {
   describeIncidents,
   describeTrial,
+  formatPathList,
   type Incident,
   rankTrials,
   type TrialValues,
@@ -31,6 +32,7 @@ export interface TrialResult {
   readonly incidents?: readonly Incident[];
   /** True if the log was kept out of a public copy of the result. */
   readonly isLogWithheld?: boolean;
+  readonly withheldFiles?: readonly string[];
 }
 
 /**
@@ -77,6 +79,11 @@ export function reportSweep(
       for (const [text, same] of Map.groupBy(notices, (notice) => notice.text))
         out.warningParagraph(
           `${same.length === trials.length ? "All trials" : same.map(({ name }) => name).join(", ")}: ${text}`,
+        );
+      const withheld = new Set(trials.flatMap(({ withheldFiles = [] }) => withheldFiles));
+      if (withheld.size > 0)
+        out.warningParagraph(
+          `Not published, because they contain a secret of the run: ${formatPathList([...withheld])}.`,
         );
       if (trials.some(({ isLogWithheld }) => isLogWithheld))
         out.noteParagraph(

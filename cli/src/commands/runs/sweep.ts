@@ -75,7 +75,7 @@ export async function sweep(
   const first = runs.find(({ admission }) => admission.isNew) ?? (runs[0] as RunHandle);
   const { task, proposal, sweep: plan } = first.admission;
   const told = {
-    ...(task && planSummaryJson(context.out.caller, task, proposal, await first.record())),
+    ...(task && planSummaryJson(context.out.caller, task, proposal)),
     sweep: plan,
   };
   // With nothing to launch, there was no plan to confirm.
@@ -220,7 +220,7 @@ async function followTrial(
     }
     const { end, delivery } = await run.result();
     if (delivery === undefined) return { ...known, endKind: end.kind, problem: end.words };
-    const { isLogWithheld, outputPath, incidents } = delivery;
+    const { isLogWithheld, withheldFiles, outputPath, incidents } = delivery;
     const measured = {
       ...known,
       folder: delivery.folder,
@@ -228,6 +228,7 @@ async function followTrial(
       endKind: end.kind,
       ...(incidents && { incidents }),
       ...(isLogWithheld && { isLogWithheld }),
+      ...(withheldFiles && { withheldFiles }),
     };
     if (end.kind !== "succeeded") return { ...measured, problem: end.words };
     return resultExitCode(delivery) === 0

@@ -15,7 +15,6 @@ import {
   type FoundOffer,
   type InputSummary,
   type ProviderTrackRecord,
-  UNAPPROVED_ACCESS,
   warningsOf,
 } from "@dekuper/client/internal";
 import { handOverSeconds } from "@dekuper/protocol";
@@ -97,13 +96,7 @@ export function balanceWarning(found: Proposal): string | undefined {
 }
 
 /** The kinds of task warning that tell of no danger. */
-const NOTE_KINDS: readonly string[] = [
-  "raised-price",
-  "project-note",
-  "wider-choice",
-  "hub-endpoint-skipped",
-  "slow-files",
-];
+const NOTE_KINDS: readonly string[] = ["raised-price", "project-note", "hub-endpoint-skipped", "slow-files"];
 
 /** Advises a GPU if that costs less. The price holds only if the amounts that would change are defaults. */
 function cheaperGpuNote(caller: Caller, { cheaperGpu, task, token }: Proposal): string | undefined {
@@ -133,8 +126,7 @@ export function proposalMessages(
     ({ kind }) => !findingRuleOf(kind),
   );
   const ofTask = [...unlistedFindingsOf(found), ...others].filter(
-    // The warning about access was printed while the task was loaded, before any login was used.
-    ({ kind }) => kind !== UNAPPROVED_ACCESS && (kind !== "raised-price" || cheaperGpu === undefined),
+    ({ kind }) => kind !== "raised-price" || cheaperGpu === undefined,
   );
   const select = (isNote: boolean): Message[] =>
     ofTask

@@ -5,6 +5,7 @@ import { describe, it } from "node:test";
 import type { Hex } from "@dekuper/protocol";
 import { parseEther } from "viem";
 import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
+import { acceptStrangers } from "../../../../test/kit/consent.ts";
 import { askHere, runHere, startHere } from "../../../../test/kit/in-process.ts";
 import { MarketFixture } from "../../market-fixture.ts";
 
@@ -25,7 +26,7 @@ describe("dekuper allowance", () => {
   /** A machine with an empty state folder. Without a key, it makes one. */
   function machine(key?: string) {
     const { burnerKey: _, ...network } = market.market.network;
-    const stateDir = scratchFolder({ "network.json": JSON.stringify(network) });
+    const stateDir = acceptStrangers(scratchFolder({ "network.json": JSON.stringify(network) }), network);
     const options = { stateDir, env: key === undefined ? {} : { DEKUPER_KEY: key } };
     const run = (...args: string[]) => runHere(args, options);
     const json = async <Value = Record<string, string>>(...args: string[]): Promise<Value> => {

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { mkdir, readFile } from "node:fs/promises";
 import { describe, it } from "node:test";
 import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
+import { acceptStrangers } from "../../../../test/kit/consent.ts";
 import { askHere, startHere } from "../../../../test/kit/in-process.ts";
 import { MarketFixture } from "../../market-fixture.ts";
 
@@ -152,7 +153,9 @@ describe("a run that waits for the only provider", () => {
 
   it("orders nothing if another machine has started the name while --wait waited", async () => {
     const network = await readFile("network.json", "utf8");
-    const laptop = { stateDir: scratchFolder({ "network.json": network }) };
+    const laptop = {
+      stateDir: acceptStrangers(scratchFolder({ "network.json": network }), market.market.network),
+    };
     await using blocker = market.start(["run", await market.task("blocker", "echo begun; sleep 600")]);
     await blocker.until(/^begun$/m);
     const file = await market.task("late", "echo begun; sleep 600", { rate: "0.06" });

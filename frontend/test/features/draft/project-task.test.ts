@@ -20,6 +20,13 @@ const choose = async (draft: Draft, start: string): Promise<Draft> =>
 const inFolder = (files: Record<string, string>, name = "project") =>
   picked(Object.fromEntries(Object.entries(files).map(([path, text]) => [`${name}/${path}`, text])));
 
+it("the `only` of a loaded task file narrows the search, and makes no node trusted", async () => {
+  const node = `0x${"1".repeat(40)}`;
+  const yaml = `template: batch\nduration: 1m\ncommand: ls\nonly: ["${node}"]`;
+  const draft = await withFiles(EXAMPLES.Script, inFolder({ "task.yaml": yaml }));
+  assert.deepEqual((await inApp(draft)).choice, { among: [node] });
+});
+
 describe("a folder and a script give the task and the warnings of `dekuper run SCRIPT`", () => {
   const pyproject = '[project]\nname = "pkg"\nversion = "1"\ndependencies = ["einops"]\n';
   for (const [title, script, gpus, files] of [

@@ -231,14 +231,20 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
       readonly sweep?: readonly string[] | undefined;
     } = {},
   ): Promise<Proposal> {
+    const refusals: DekuperError[] = [];
+    const access = { ...options.access, onRefusal: (error: DekuperError) => void refusals.push(error) };
+    const proposal = await this.#plan(path, { ...options, access });
+    return { ...proposal, problem: refusals[0] ?? proposal.problem };
+  }
+
+  async #plan(path: string, options: NonNullable<Parameters<NodeDekuper["plan"]>[1]>): Promise<Proposal> {
     const replicas = options.sweep === undefined ? await this.#replicasOf(path, options) : undefined;
     if (replicas !== undefined) return this.proposeRoles(replicas, options);
     if (options.sweep === undefined)
       return this.propose(this.#submissionOf(path, options), options, options.trials);
     const { keep: _, ...file } = options.file ?? (await readTaskFile(path));
     const folder = options.to ?? (await sweepFoldersOf(file.name))[0];
-    const shared = { ...options, file, access: accessOptionsOf(options) }; // one warning for all trials
-    return this.proposeSweep(this.#trialsOf(path, options.sweep, shared, folder), options);
+    return this.proposeSweep(this.#trialsOf(path, options.sweep, { ...options, file }, folder), options);
   }
 
   /**
@@ -264,7 +270,6 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
       readonly maxParallel?: number | undefined;
     } = {},
   ): Promise<RunHandle[]> {
-    options = { ...options, access: accessOptionsOf(options) }; // one warning for all trials
     const { keep, ...file } = options.file ?? (await readTaskFile(path));
     if (keep !== undefined)
       await reportMessage(options, "`keep` is for a single run: no trial keeps its machine.", true);
@@ -340,9 +345,8 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
       });
     const id = bytesToHex(crypto.getRandomValues(new Uint8Array(32)));
     const folder = options.to ?? `${file.name}-${id.slice(2, 10)}`;
-    const shared = { ...options, access: accessOptionsOf(options) }; // one warning for all replicas
     return replicasOf(file, id).map(({ file: own, ...replica }) => ({
-      ...this.#submissionOf(path, { ...shared, file: own, to: join(folder, replica.name) }),
+      ...this.#submissionOf(path, { ...options, file: own, to: join(folder, replica.name) }),
       trial: { sweep: file.name, number: replica.seat + 1, values: { role: replica.role } },
       replica: { ...replica, budget: file.budget },
       results: { isChosen: options.to !== undefined, setAside },

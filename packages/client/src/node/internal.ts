@@ -1,7 +1,6 @@
 /** `@dekuper/client/node/internal`: what Dekuper's own packages need. Any release may change it. */
 
 export { listApprovals, revokeApprovals } from "./access/approvals.ts";
-export { isApprovalRequired } from "./access/gate.ts";
 export type { TypedAccess } from "./access/request.ts";
 export { approveSavedAccess } from "./access/saved.ts";
 export { createNodeConnections } from "./connections.ts";

@@ -108,6 +108,8 @@ export async function loadTask(from: {
    * its next run.
    */
   readonly memoFolder?: string | undefined;
+  /** Asks before the task first uses something outside its project. Without it, such a task fails with `NOT_ALLOWED`. */
+  readonly confirmAccess?: AccessOptions["confirmAccess"];
   /** @internal */
   readonly projects?: KnownProjects | undefined;
   /** @internal */
@@ -147,6 +149,7 @@ export async function loadTask(from: {
       { remoteInputs, remoteBytes, runInputs, signInputs, hubLogin, warnings = [] },
       project,
       bucketHost,
+      publicOutput,
     ] = await Promise.all([
       resolveTaskImage(file, network, from.env),
       local.finish(),
@@ -159,7 +162,7 @@ export async function loadTask(from: {
       }),
       isShared ? chooseProject({ folder, volumes, known: from.projects, existing }) : undefined,
       file.checkpoints && checkCheckpointBucket(file.checkpoints, from.env, signal),
-      copyTo && checkOutputTarget(copyTo, from.env, signal),
+      copyTo ? checkOutputTarget(copyTo, from.env, signal) : undefined,
     ]);
     await access.finish(inputs, project);
     const layout = await readLayout({ file, folder, inputs, env: from.env, network, sharedFolders });
@@ -189,6 +192,8 @@ export async function loadTask(from: {
       ...(task.warnings ?? []),
       ...(layout?.warnings ?? []),
       ...warnings,
+      // `export --publish` has a flag of its own for this.
+      ...(publicOutput && from.access?.typed?.output !== copyTo ? [publicOutput] : []),
       ...(await expiringLoginWarnings(task, from.env)),
       ...(inputs.warnings ?? []),
       ...(project?.warnings ?? []),
@@ -201,6 +206,7 @@ export async function loadTask(from: {
       inputFacts: summariseInputs(inputs),
       ...("resultFolders" in inputs && { resultFolders: inputs.resultFolders }),
       signInputs,
+      ...(publicOutput && { isCopyPublic: true }),
       ...(file.checkpoints && { bucket: checkpointBucket(file.checkpoints, from.env) }),
     };
   } catch (error) {

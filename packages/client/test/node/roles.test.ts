@@ -19,9 +19,14 @@ const TOP = "name: rl\ntemplate: batch\nduration: 1m\ncommand: ls\n";
 
 /** Loads all replicas of a task with these fields side by side. */
 async function loadAll(
-  { home, settings, env, warnings }: ReturnType<typeof aHome>,
+  { home, settings, env }: ReturnType<typeof aHome>,
   fields: string,
-  { shell = {}, access = {} as AccessOptions, id = GROUP, network = settings.network } = {},
+  {
+    shell = {},
+    access = { confirmAccess: async () => true } as AccessOptions,
+    id = GROUP,
+    network = settings.network,
+  } = {},
 ): Promise<[PreparedTask, PreparedTask, ...PreparedTask[]]> {
   writeFiles(home, { "clone/task.yaml": `${TOP}${fields}\n` });
   const path = join(home, "clone/task.yaml");
@@ -32,7 +37,7 @@ async function loadAll(
       path,
       file,
       env: { ...env, ...shell },
-      access: { warn: (words) => warnings.push(words), ...access },
+      access,
     }),
   );
   await Promise.allSettled(loads);
@@ -201,13 +206,10 @@ test("one question approves all roles, and a refusal ends them all", async () =>
   assert.deepEqual([a, b].map(home.listed), [["variable MINE: approved"], ["path ~/data: approved"]]);
 });
 
-test("an unattended launch warns once of all roles' access", async () => {
-  const home = aHome({ "data/a": "" });
-  await loadAll(home, "roles:\n  a: { env: [MINE] }\n  b: { replicas: 3, inputs: [../data] }", {
-    shell: { MINE: "x" },
-  });
-  assert.equal(home.warnings.length, 1);
-  assert.match(home.warnings.join(), /^(?=.*MINE)(?=.*data)/s);
+test("an unattended launch is refused with the access of all roles", async () => {
+  const fields = "roles:\n  a: { env: [MINE] }\n  b: { replicas: 3, inputs: [../data] }";
+  const loading = loadAll(aHome({ "data/a": "" }), fields, { shell: { MINE: "x" }, access: {} });
+  await assert.rejects(loading, /not approved(?=.*MINE)(?=.*data)/s);
 });
 
 test("a seat's name needs no network", async () => {

@@ -220,7 +220,7 @@ const fieldsSchema = z.strictObject({
       "Number of providers that share the workers evenly. For a range, as many as are free, each with the same share. For any, as few as have room for all workers. Default: 1.",
     ),
   only: nodeAddressesSchema.describe(
-    "Addresses of the only nodes that may run the task. They count as trusted. Default: all that your trust policy admits.",
+    "Addresses of the only nodes that may run the task. They count as trusted once you approve the file. Default: all that your trust policy admits.",
   ),
   never: nodeAddressesSchema.describe("Addresses of nodes that must not run the task."),
   region: z

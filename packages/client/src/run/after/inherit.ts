@@ -20,7 +20,7 @@ import type { Account } from "../account.ts";
 import { type RunOverview, sanitizeName } from "../overview.ts";
 import { hasSecrets } from "../secrets.ts";
 import { Claims, mergeLayers, podPathOf, type Relocations } from "./merge.ts";
-import { omissionsOf, warningAbout, widerChoiceWarnings } from "./omissions.ts";
+import { omissionsOf, warningAbout } from "./omissions.ts";
 import { layOutPeers } from "./peers.ts";
 import {
   type Ancestor,
@@ -118,7 +118,6 @@ export async function planInheritance<Task extends PreparedTask>(
     const named =
       isLast && last.isGroup ? { ...ancestor, run: { ...run, name: run.sweep ?? run.name } } : ancestor;
     warnings.push(...omissionsOf(named, result?.indexes ?? [], task.spec));
-    if (isLast) warnings.push(...widerChoiceWarnings(named, task));
     const lost = result?.lost.filter((file) => kept.delete(file));
     if (isPending || lost?.length === 0) continue;
     const count = lost?.length ?? "all";

@@ -18,13 +18,14 @@ describe("a task's secrets", () => {
   const load = async (task: string, env: Record<string, string> = {}) => {
     await write("task.yaml", `command: ls\nresources: { duration: 1m }\n${task}`);
     const token = { symbol: "USDC", decimals: 6 };
-    const own = { DOCKER_CONFIG: folder, ...env };
+    const own = { DOCKER_CONFIG: folder, DEKUPER_STATE: join(folder, "state"), ...env };
     return loadTask({
       path: join(folder, "task.yaml"),
       network: aNetwork(),
       token,
       key: newSpendingKey(),
       env: own,
+      confirmAccess: async () => true,
     });
   };
 
