@@ -43,6 +43,7 @@ describe("a task with roles", { concurrency: 3 }, () => {
     assert.match(await run.output(), /^outcome +The command succeeded/m);
     assert.equal(user.read("got/trainer/output/model"), "trained\n");
     assert.ok(user.has("got/server-0/receipt.json"));
+    await user.run("fetch", "apart"); // succeeds with the lead, although the server was stopped
     const paid = await until("the end of billing", async () => {
       const all = await orders();
       return all.every(({ state }) => state !== "running") ? all : undefined;

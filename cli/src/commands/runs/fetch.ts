@@ -106,13 +106,19 @@ const fetchRun: Handler<{
 };
 
 /** `dekuper fetch [RUN]`: downloads a run's result, or one of its checkpoints or snapshots. A sweep gets a folder for each trial. */
-export const fetch = orGroup(fetchRun, (context, group, _, { to, ...flags }) => {
+export const fetch = orGroup(fetchRun, async (context, group, _, { to, ...flags }) => {
   const isSave = flags.checkpoint || flags.previous || flags.earlier || flags.newer;
   const isMeant = (run: RunOverview): boolean => run.leases.length > 0 && (isSave || !isRunning(run));
   const runs = requireMembers(group, isMeant, isSave ? "has started" : "has a result yet");
-  return forEachMember(context, group, runs, (run) =>
-    fetchRun(context, [run.id], { ...flags, ...(to !== undefined && { to: join(to, memberNameOf(run)) }) }),
-  );
+  // A task with roles has its lead's outcome, and a sweep has succeeded once all its trials have.
+  const deciding = group.members.map(({ run }) => run).slice(0, group.lead ? 1 : undefined);
+  const answer = await forEachMember(context, group, runs, async (run) => {
+    const folder = to !== undefined && { to: join(to, memberNameOf(run)) };
+    const fetched = await fetchRun(context, [run.id], { ...flags, ...folder });
+    return isSave || deciding.includes(run) ? fetched : { ...fetched, exitCode: 0 };
+  });
+  const isUnfinished = !isSave && deciding.some((run) => !runs.includes(run));
+  return { ...answer, exitCode: answer.exitCode || Number(isUnfinished) };
 });
 
 /** Error codes that mean the node is unreachable or no longer knows the run. */

@@ -18,7 +18,7 @@ import { confirmTogether } from "./extension.ts";
  */
 export class GroupHandle extends RunHandle {
   override readonly replicas: readonly RunHandle[];
-  #following: Promise<unknown> | undefined;
+  #following: Promise<PromiseSettledResult<RunResult>[]> | undefined;
 
   constructor(
     account: Account,
@@ -66,6 +66,12 @@ export class GroupHandle extends RunHandle {
       if ((await this.record()).end !== undefined) await this.#following;
     });
     const runs = await Promise.all([this, ...this.replicas].map((member) => member.overview()));
+    // A group has not succeeded while a replica's result is still at its provider.
+    for (const [at, replica] of ((await this.#following) ?? []).entries()) {
+      const { end, record } = runs[at + 1] ?? {};
+      const isOwed = end?.outcome !== undefined && !record?.isDelivered;
+      if (replica.status === "rejected" && isOwed && !result.end.isFailure) throw replica.reason;
+    }
     return { ...result, group: groupOf(result.run.sweep ?? result.run.name, runs) };
   }
 

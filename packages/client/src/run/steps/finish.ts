@@ -152,6 +152,10 @@ const continuesElsewhere = (record: RunRecord, status: EndReport): boolean =>
 export const describeSparedFiles = (paths: readonly string[]): string =>
   `Your edits were in the way of the run's files, and have moved to ${formatPathList(paths)}.`;
 
+/** A run that has failed is reported as such, even without its checkpoint. A replica's work is done when its lead ends. */
+const needsCheckpoint = (fetched: FetchedRun): boolean =>
+  ["succeeded", "lead-ended"].includes(endKindOf(reportOf(fetched)));
+
 const reportOf = ({ statement, ended }: FetchedRun): EndReport => ({ result: { statement }, ended });
 
 /**
@@ -189,7 +193,7 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
       hasCheckpoints = true;
     } catch (error) {
       if (signal.aborted || !isDekuperError(error)) throw error;
-      if (fetched.statement.outcome === "Success" && isPassingDeliveryError(error)) throw error;
+      if (needsCheckpoint(fetched) && isPassingDeliveryError(error)) throw error;
       checkpointError = error;
     }
     return fetched;
@@ -200,7 +204,7 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
   if (delivery === undefined) return undefined;
   const left =
     checkpointError && checkpointLeftError(checkpointError, { ...run, folder: delivery.folder, sites });
-  const isDelivered = left === undefined || delivery.statement.outcome !== "Success";
+  const isDelivered = left === undefined || !needsCheckpoint(delivery);
   await context.update((now) => {
     if (continuesElsewhere(now, reportOf(delivery))) return { ...now, folder: delivery.folder };
     const { incidents, files, privateFiles, keepsUntil } = delivery;
