@@ -41,7 +41,7 @@ export function goTo(control: string): Remedy {
   return label ? { label, control } : { label: `Edit ${TASK_FILE}`, control: TASK_FILE };
 }
 
-export const allowHosts = (hosts: readonly string[]): Remedy => ({
+const allowHosts = (hosts: readonly string[]): Remedy => ({
   label: `Allow ${hosts.includes("*") ? "all hosts" : hosts.join(", ")}`,
   change: (draft) => withListItems(draft, "network", hosts),
 });

@@ -64,7 +64,7 @@ export async function packageNameAt(files: ProjectFiles, path: string): Promise<
 }
 
 /** Returns the paths from which a pyproject.toml takes packages, in the notations of uv, Poetry and pip. */
-export async function pathSourcesOf(
+async function pathSourcesOf(
   files: ProjectFiles,
   { folder, pyproject }: PythonProject,
 ): Promise<LocalReference[]> {
