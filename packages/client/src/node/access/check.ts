@@ -19,9 +19,6 @@ import { addressRequest, type LocalFacts, listAccess } from "./list.ts";
 import { OwnKeyGuard } from "./own-key.ts";
 import { groupAccessOf, listAccessOfSeats } from "./roles.ts";
 
-/** The warnings with which `chooseProject` says that a task's volumes may be those of another repository. */
-const SHARED_VOLUME_WARNINGS: readonly string[] = ["project-shared", "project-by-folder"];
-
 /** Lets the trials of a sweep share one reading of the endorsements. */
 const VERDICT_MAX_AGE_MS = 10_000;
 
@@ -85,7 +82,7 @@ export async function checkAccess(task: LoadingTask): Promise<CheckedAccess> {
       gate.require([addressRequest(address, typed) ?? { kind: "input", source: address }]),
     async finish({ files, commits }, chosen) {
       if (commits.length > 0 || walked.length === 0) await guard.checkFiles(files);
-      if (chosen?.warnings.some(({ kind }) => SHARED_VOLUME_WARNINGS.includes(kind)))
+      if (chosen?.warnings.some(({ kind }) => kind === "project-shared"))
         await gate.require([{ kind: "project", source: chosen.name }]);
     },
     fieldsOf({ choice }, warnings) {
