@@ -10,6 +10,7 @@ require (
 	github.com/pkg/sftp v1.13.9
 	golang.org/x/crypto v0.43.0
 	golang.org/x/sys v0.37.0
+	mvdan.cc/sh/v3 v3.12.0
 )
 
 require (

@@ -2,7 +2,6 @@
 name: hello
 template: batch
 command: |
-  set -e
   echo "hello from $(hostname)"
   echo 42 > /output/answer.txt
 resources:

@@ -38,6 +38,17 @@ The result has everything in \`${taskPaths.output}\`, and the new and changed fi
 - So are the paths in [\`output.exclude\`](long-runs.md#excluded-paths).
 - If a worker's files exceed \`output.maxSize\`, \`${taskPaths.output}\` has priority, and then small files. The result lists what did not fit.
 
+### An incomplete result
+
+A command that exits with 0 has succeeded only if all its work is in the result. Otherwise the run is \`incomplete\`: you get the files that there are, the exit code is 1 with \`RESULT_INCOMPLETE\`, and neither \`after\` nor \`output.folder\` acts on it. That happens if:
+
+- a file did not fit or could not be read, or a folder had too many files, unless it is in \`/tmp\` or excluded;
+- a symlink in \`/output\` points elsewhere, except to an input, a checkpoint, a log or an environment's interpreter;
+- a provider has delivered nothing;
+- the kernel has killed a process for lack of memory;
+- a line of one of your shell scripts could not run, and nothing tests its exit code, unless it is a Slurm script;
+- a background process was still writing files ten minutes after the command. One that is idle or only logs is killed without a wait.
+
 ### The result folder's limit
 
 On your machine, a result folder may grow to eight times \`output.maxSize\` plus 1 GiB for each worker. With \`maxSize: 10Gi\` and two workers, that is 162 GiB. Everything in it counts, including \`earlier-N/\`,
@@ -45,20 +56,20 @@ unfinished downloads and your own files. At the limit, downloads fail with \`DIS
 
 ## The home and temporary folders
 
-What the command writes to \`~\` or \`/tmp\` comes back under \`private/\`:
+What the command writes to \`~\` or \`/tmp\` comes back under \`private/\`, and so does what it writes to a folder of its own or to \`.cache\` in the working folder:
 
 \`\`\`text
 train-4a3329cc/private/home/.cache/nanochat/checkpoints/model_000003.pt
 train-4a3329cc/private/tmp/eval/scores.json
+train-4a3329cc/private/other/results/model.pt
 \`\`\`
 
-These files may hold credentials, so only you can open that folder, and \`output.to\` and \`run://\` inputs leave it out. A \`checkpoints\` bucket stores them encrypted.
+These files may hold credentials, so only you can open that folder, and \`output.to\` and \`run://\` inputs leave it out. A \`checkpoints\` bucket stores them encrypted. Those in \`other/\` are copied only at the end, and a restart does not get them.
 
 They use what is left of \`output.maxSize\`. Beyond 100,000 files, the top-level folder with the most files is skipped. So are files that \`setup\` wrote, installed packages,
 virtual environments, well-known download caches, folders with a \`CACHEDIR.TAG\`, and sockets. Empty files directly in \`~\` or \`/tmp\` and symlinks that point elsewhere return only to a restart.
 
-**Put large scratch files in \`/var/tmp\`,** because saving takes paid time. The log and the result name the files that the command writes to a folder that is not saved, however small.
-Hidden files, lock files and the system's folders, such as \`/usr\` and \`/var/tmp\`, count from 1 MiB, and caches from 64 MiB.
+**Put large scratch files in \`/var/tmp\`,** because saving takes paid time. The system's folders, such as \`/usr\` and \`/var/tmp\`, never come back. The result names new files there from 1 MiB on, and caches from 64 MiB.
 
 ## What a new pod finds
 

@@ -65,7 +65,7 @@ it("a lab whose founder's machine is a workstation", { timeout: 3_600_000 }, asy
   await t.test("keeps tasks out of its network, and still has managed runs", async () => {
     const targets = [`${gpu1.address}:4002`, `${gpu2.address}:4002`];
     for (const target of targets) await member.run(`: < /dev/tcp/${target.replace(":", "/")}`);
-    const script = `proxy=$(echo \${HTTPS_PROXY#*//} | tr :/ '  '); for target in ${targets.join(" ")}; do
+    const script = `set +e; proxy=$(echo \${HTTPS_PROXY#*//} | tr :/ '  '); for target in ${targets.join(" ")}; do
       (printf 'GET / HTTP/1.0\\r\\n\\r\\n'; sleep 2) | timeout 5 nc $(echo $target | tr : ' ')
       (printf 'CONNECT %s HTTP/1.1\\r\\nHost: %s\\r\\n\\r\\n' $target $target; sleep 2) | timeout 5 nc $proxy; done; true`;
     const said = await member.run(task("outside", script, { network: ["*"] }));

@@ -25,7 +25,7 @@ export function countingProject(name: string, more: { duration: string; gpu?: st
   const task = {
     name,
     template: "batch",
-    command: "cat copy; sh train.sh",
+    command: "cat copy || true; sh train.sh",
     inputs: ["train.sh", "rate"],
     resources,
   };

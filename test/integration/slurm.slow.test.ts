@@ -152,9 +152,13 @@ mkdir $PROJECT/results; echo 0.93 | xargs echo >$PROJECT/results/lost.txt`,
 describe("the outcome", { timeout: 600_000 }, () => {
   it("names every worker's killed processes and skipped lines after a success, and so does a later show", async () => {
     const { user } = await network.consumer();
-    const file = user.task("quiet", "if [ $NODE_RANK = 0 ]; then absent; else setsid sleep 900 & fi; true", {
-      workers: 2,
-    });
+    const file = user.task(
+      "quiet",
+      "if [ $NODE_RANK = 0 ]; then absent || true; else setsid sleep 900 & fi; true",
+      {
+        workers: 2,
+      },
+    );
     const wanted = [
       { kind: "not-run", count: 1, rank: 0, reason: "not-found", program: "absent" },
       { kind: "left-running", count: 1, rank: 1, command: "sleep" },
@@ -187,12 +191,12 @@ with tempfile.TemporaryFile(dir="/dev/shm") as file:
     const { user } = await network.consumer();
     const run = user.start(
       "run",
-      user.task("greedy", "dd if=/dev/zero of=/dev/null bs=500M count=1; true"),
+      user.task("greedy", "dd if=/dev/zero of=/dev/null bs=500M count=1 || true"),
       "--yes",
       "--wait",
       "--json",
     );
-    await run.ended;
+    assert.notEqual(await run.ended, 0);
     assert.equal(JSON.parse(run.stdout()).incidents?.[0]?.kind, "memory-kill", run.stdout());
   });
 });

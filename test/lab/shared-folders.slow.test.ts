@@ -24,7 +24,7 @@ for folder in datasets datasets/disk2 team remote; do
   for name in open roots owners groups; do echo "$folder/$name" > $folder/$name; chmod 600 $folder/$name; done
   chmod 666 $folder/open; chown 1000:1000 $folder/owners; chgrp 4242 $folder/groups; chmod 660 $folder/groups
 done`;
-const PROBE = `for folder in datasets datasets/disk2 team remote; do
+const PROBE = `set +e; for folder in datasets datasets/disk2 team remote; do
   for name in open roots owners groups; do file=$(printf /%s mnt $folder $name)
     cat $file 2>/dev/null | sed 's/^/READ:/'; (echo x >> $file) 2>/dev/null && echo WROTE:$file
   done; touch $(printf /%s mnt $folder new) 2>/dev/null && echo WROTE:$folder

@@ -107,7 +107,7 @@ it("a lab of release 0.5.0 with a workstation", { timeout: 1_800_000 }, async (t
   const serving = `exec node ${join(import.meta.dirname, "lab-servers.ts")} ${folder}/images ${digest}`;
   const servers = [founder.start(`${serving} ~/tls.pem`), server.start(serving)] as const;
   await Promise.all(servers.map((program) => program.until(/listening/)));
-  const ask = (host: string) => `wget -qO- -T 20 http://${host} | sed "s/^/${host} is /"`;
+  const ask = (host: string) => `wget -qO- -T 20 http://${host} | sed "s/^/${host} is /" || true`;
   const asking = ["gpu1.example.org:5001", "gpu2.example.org:5001", "gpu1.example.org:5002"]
     .map(ask)
     .join("; ");

@@ -30,7 +30,7 @@ describe("a commit", { concurrency: true }, () => {
   });
 
   it("fails with the cause if the files exceed the output's limit", async () => {
-    const script = "yes | head -c 3000000 >model; dekuper-commit; echo code $?; rm model";
+    const script = "yes | head -c 3000000 >model; dekuper-commit || echo code $?; rm model";
     await using run = await start("large", script, { output: { maxSize: "1Mi" } });
     await run.line(/cannot be kept: .* 3 MiB to save, more than `output.maxSize` allows/, 0);
     await run.line(/^code 1$/, 0);

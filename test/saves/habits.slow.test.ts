@@ -4,7 +4,7 @@ import { after, describe, it } from "node:test";
 import { evictWorker } from "../kit/faults.ts";
 import { FollowedRun } from "../kit/followed-run.ts";
 import { TestMarket } from "../kit/market.ts";
-import { smallTask } from "../kit/tasks.ts";
+import { GO, smallTask } from "../kit/tasks.ts";
 
 const market = await TestMarket.open({ mode: "light", providers: 2 });
 after(() => market[Symbol.asyncDispose]());
@@ -65,5 +65,67 @@ sleep 600 & wait`,
     const resumed = user.start("run", task, "--resume", "--yes", "--wait");
     await resumed.until(/The command needs packed, which it had deleted/);
     assert.notEqual(await resumed.ended, 0);
+  });
+});
+
+describe("a run's verdict", { concurrency: true }, () => {
+  it("is a failure if a step fails before a pipe, but not before `head`", async () => {
+    const { user } = await market.consumer();
+    const task = user.task("piped", "yes | head -1; sh -c 'exit 3' | tee log; echo done");
+    assert.equal(await user.start("run", task, "--yes", "--wait").ended, 3);
+  });
+
+  it("is a success only with the models that were saved elsewhere", async () => {
+    const { user } = await market.consumer();
+    // The second folder is /results, also where pods are plain processes.
+    const script = `for to in .cache/run "$DEKUPER_OUTPUT_DIR/../results"; do
+      mkdir -p "$to"; echo weights >"$to/model.pt"; done`;
+    await user.run(
+      "run",
+      user.task("elsewhere", script, { inputs: ["elsewhere.yaml"] }),
+      "--wait",
+      "--to",
+      "got",
+    );
+    for (const folder of ["input/.cache/run", "results"])
+      assert.equal(user.read(`got/private/other/${folder}/model.pt`), "weights\n");
+  });
+
+  it("is incomplete if a line of a script could not run, and nothing follows it", async () => {
+    const { user } = await market.consumer();
+    user.write({ "job.sh": "pyhton train.py\necho done" });
+    const run = user.start("run", user.task("typo", "sh job.sh", { inputs: ["job.sh"] }), "--yes", "--wait");
+    await run.until(/The result is incomplete: line 1 of job\.sh could not run/);
+    assert.equal(await run.ended, 1);
+    assert.equal((await user.json<{ end: { kind: string } }>("show", "typo")).end.kind, "incomplete");
+    const next = user.start("run", user.task("next", "true"), "--after", "typo", "--yes");
+    await next.until(/did not succeed/);
+    assert.notEqual(await next.ended, 0);
+  });
+
+  it("waits at a stop for a save that outlasts `grace`", async () => {
+    const { user } = await market.consumer();
+    const save = `cd $CHECKPOINT_DIR; until [ -e ${GO} ]; do head -c 300000 /dev/zero >>new; sleep 0.5; done; mv new last.pt; echo saved; exit`;
+    const script = `trap '${save}' TERM; echo training; while :; do sleep 0.2; done`;
+    const run = user.start("run", user.task("slow", script, { grace: "5s" }), "--yes", "--wait");
+    await run.until(/^training$/m);
+    const stop = user.start("stop", "slow");
+    await run.until(/waiting for the command's save/);
+    await user.release("slow");
+    await run.until(/^saved$/m);
+    assert.equal(await stop.ended, 0);
+    await run.ended;
+  });
+
+  it("is reported by `stop` if a stalled save had to be killed", async () => {
+    const { user } = await market.consumer();
+    const save = "exec 3>$CHECKPOINT_DIR/last.pt; head -c 2000000 /dev/zero >&3; sleep 600";
+    const script = `trap '${save}' TERM; echo training; while :; do sleep 0.2; done`;
+    const run = user.start("run", user.task("stalled", script, { grace: "2s" }), "--yes", "--wait");
+    await run.until(/^training$/m);
+    const stop = user.start("stop", "stalled");
+    await stop.until(/A save was cut short/);
+    assert.equal(await stop.ended, 1);
+    await run.ended;
   });
 });

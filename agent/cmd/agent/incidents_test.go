@@ -72,3 +72,18 @@ func TestAFailureNamesItsStageButAStopIsNoFailure(t *testing.T) {
 	p.stop()
 	equal(t, "a stop", p.incidents(), "null")
 }
+
+func TestAStrictSetupAndCommandFailBeforeAPipeButNotAfterHead(t *testing.T) {
+	p := startPod(t)
+	start := func(attempt int, setup, script string) {
+		p.start(attempt, "", fields{
+			"command":  []string{p.root.Agent(), "-root", string(p.root), "setup", "sh", "-c", script},
+			"env":      fields{"DEKUPER_SETUP": setup},
+			"isStrict": true,
+		})
+	}
+	start(1, "sh -c 'exit 3' | cat", "true")
+	equal(t, "a failed setup", *p.end().ExitCode, 3)
+	start(2, "(trap '' PIPE; yes) | head -1 && export CODE=4", `sh -c "exit $CODE" | tee log; true`)
+	equal(t, "a failed command", *p.end().ExitCode, 4)
+}

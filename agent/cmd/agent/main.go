@@ -20,6 +20,7 @@ import (
 	"dekuper.io/agent/internal/serve"
 	"dekuper.io/agent/internal/sessions/sshd"
 	"dekuper.io/agent/internal/slurm"
+	"dekuper.io/agent/internal/strict"
 	"dekuper.io/agent/internal/unconfined"
 	"dekuper.io/agent/internal/userland"
 	"dekuper.io/agent/internal/userland/stats"
@@ -83,6 +84,11 @@ func run(root paths.Root, peers string, words []string) (exitCode int, err error
 	case command == "environment": // `setup` calls it when the script ends.
 		_, err := os.Stdout.WriteString(userland.Environment())
 		return 0, err
+	case command == strict.ReaderLeftCommand: // A strict script calls it when a stage of a pipeline has failed.
+		if strict.HasReaderLeft() {
+			return 0, nil
+		}
+		return 1, nil
 	case command == "serve":
 		warmUp()
 		return 0, serve.Serve(root, peers)

@@ -96,17 +96,32 @@ func TestPrivateFilesOnlyUseSpaceLeftByOutput(t *testing.T) {
 	equal(t, "named", fmt.Sprint(index.Skipped), "[{"+p.root.Temporary()+"/scratch no-room}]")
 }
 
-func TestUnsavedFilesAreReportedInLogAndResult(t *testing.T) {
+func TestFilesFromOtherFoldersComeBackButCachesAndSystemFilesAreOnlyNamed(t *testing.T) {
 	p := startPod(t)
 	p.openKey()
 	write := func(paths string) string {
 		return "for file in " + paths + "; do mkdir -p $(dirname $file); yes | head -c 2097152 >$file; done"
 	}
-	p.startAfterSetup(1, write("opt/tool"), write("data/run/a data/run/b input/.cache/model ~/.cache/pip/wheel")+"; mkdir results; echo x >results/small")
-	if log := p.log(); !strings.Contains(log, `wrote "/data/run" (4.0 MiB), which does not come back`) {
+	command := write("var/tmp/scratch ~/.cache/pip/wheel input/.cache/pip/wheel opt/env/pyvenv.cfg") +
+		"; mkdir -p results data/run input/.cache/run; echo x | tee data/run/a data/run/b results/small >input/.cache/run/model"
+	p.startAfterSetup(1, write("opt/tool"), command)
+	if log := p.log(); log != `dekuper: The command wrote "/var/tmp/scratch" (2.0 MiB), which does not come back. To keep it, save to /output.`+"\n" {
 		t.Errorf("the log is %q", log)
 	}
-	equal(t, "named", fmt.Sprint(p.outputIndex().Skipped), "[{/data/run left-behind} {/input/.cache/model left-behind} {/results/small left-behind}]")
+	index := p.outputIndex()
+	equal(t, "files", index.Shadowed.paths(), "other/data/run/a other/data/run/b other/input/.cache/run/model other/results/small")
+	equal(t, "named", fmt.Sprint(index.Skipped), "[{/var/tmp/scratch left-behind}]")
+}
+
+func TestAFileFromAnotherFolderThatDoesNotFitIsNamedUnlessItIsExcluded(t *testing.T) {
+	p := startPod(t)
+	p.openKey()
+	p.start(1, fmt.Sprintf("mkdir results data; yes | head -c %d | tee results/model >data/rows; echo x >results/note", snapshotBytes+1),
+		fields{"exclude": []string{"/data"}})
+	p.end()
+	index := p.outputIndex()
+	equal(t, "files", index.Shadowed.paths(), "other/results/note")
+	equal(t, "named", fmt.Sprint(index.Skipped), "[{/results/model no-room}]")
 }
 
 func TestStandInForAnEnvironmentIsNotSaved(t *testing.T) {

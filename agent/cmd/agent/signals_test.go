@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"os"
 	"os/exec"
 	"strings"
@@ -83,7 +84,9 @@ func (p *pod) writeTrainer() {
 func (p *pod) startTrainer(script string, more fields) {
 	p.t.Helper()
 	p.writeTrainer()
-	p.start(1, "cd input; "+script, more)
+	order := fields{"isStrict": true}
+	maps.Copy(order, more)
+	p.start(1, "cd input; "+script, order)
 }
 
 func savedOn(signal string) string { return "saving on " + signal + "\nsaved\n" }

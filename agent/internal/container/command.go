@@ -2,12 +2,15 @@ package container
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
 
+	"dekuper.io/agent/internal/strict"
 	"dekuper.io/agent/internal/unsaved"
 	"dekuper.io/agent/internal/userland"
 )
@@ -93,6 +96,9 @@ func (f *first) start(order Order, standard [3]*os.File) (process int, ended <-c
 	if isUnconfined() {
 		order = relocated(order, f.root)
 	}
+	if order.IsStrict {
+		order = withStrictScripts(order, strict.Shell{Agent: f.root.Agent(), Temporary: f.root.Temporary()})
+	}
 	words := append([]string{"-root", string(f.root), "limit", strconv.Itoa(order.Processes)}, order.Command...)
 	command := exec.Command("/proc/self/exe", words...)
 	if command.Stdout = standard[1]; standard[0] != nil {
@@ -128,6 +134,17 @@ func (f *first) start(order Order, standard [3]*os.File) (process int, ended <-c
 	status := make(chan syscall.WaitStatus, 1)
 	f.running[process] = status
 	return process, status, nil
+}
+
+func withStrictScripts(order Order, shell strict.Shell) Order {
+	start := 0
+	if setup := order.Env[userland.SetupScript]; setup != "" {
+		order.Env = maps.Clone(order.Env)
+		order.Env[userland.SetupScript] = shell.Script(setup)
+		start = slices.Index(order.Command, "setup") + 1 // The command follows `agent setup`.
+	}
+	order.Command = slices.Concat(order.Command[:start], shell.Command(order.Command[start:]))
+	return order
 }
 
 // killEverything kills all other processes of the container with one system call, so that a fork bomb cannot

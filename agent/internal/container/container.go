@@ -38,10 +38,14 @@ type Order struct {
 	// starts, and again after it was told to end.
 	IsTask bool
 	Env    map[string]string // Added to the container's own.
+	// IsStrict makes the shell scripts of Command and of the setup fail when one of their steps does.
+	IsStrict bool
 	// Processes is the maximum number of processes and threads of the command's user. 0: no limit.
 	Processes int
 	// GraceSeconds is the time from SIGTERM to SIGKILL.
 	GraceSeconds int
+	// SaveSeconds replaces GraceSeconds while a save is being written.
+	SaveSeconds int
 	// Signal comes before the usual signals that end the task's own command.
 	Signal Signal `json:",omitzero"`
 	// Redirect sends its connections to the run's other workers through the helper.
@@ -65,6 +69,8 @@ type Container struct {
 	output *Output       // Of the task's own commands.
 	// Private has the container's home and temporary folders, once it is ready.
 	Private []*sealed.Area
+	// RootDir is the path through which the helper reaches its root.
+	RootDir string
 	folders []*os.File // Keeps them open.
 }
 

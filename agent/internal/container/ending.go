@@ -21,7 +21,8 @@ const (
 	maxPatience        = time.Minute
 	overdueQuietPeriod = 5 * time.Second
 	// drainDelay lets a filter such as `tee` pass on its last input, and a worker notice that its parent has exited.
-	drainDelay = time.Second
+	drainDelay         = time.Second
+	saveNoticeInterval = time.Minute
 	// warnTimeout is generous, because without the answer an exit with code 0 would count as a success.
 	warnTimeout = 5 * time.Minute
 )
@@ -38,10 +39,14 @@ type Signal struct {
 
 // ending ends one command. It sends the signals that signal_plan.go decides on, and waits for their effect.
 type ending struct {
-	group  int
-	grace  time.Duration
-	chosen Signal
-	log    io.Writer
+	group int
+	// The command has grace to exit, and saveLimit while it writes a save, unless isUrgent is set.
+	grace, saveLimit time.Duration
+	isUrgent         atomic.Bool
+	chosen           Signal
+	log              io.Writer
+	// hasCutSave is true if the command was killed while it was writing.
+	hasCutSave atomic.Bool
 	// hasLostPeer is true if the command ends because another worker has failed.
 	hasLostPeer atomic.Bool
 
@@ -56,6 +61,9 @@ type ending struct {
 	// startedAt is when the grace period began, and signalledAt when the usual signals were sent.
 	startedAt, signalledAt time.Time
 	saving                 stallDetector
+	save                   SaveWatch
+	// announcedAt is when the log last said that the command is saving.
+	announcedAt time.Time
 	// blocked is nil unless a peer is lost. Otherwise a long call may still return within the grace period.
 	blocked *blockedWatch
 }
@@ -67,7 +75,9 @@ type waitingDelivery struct {
 
 func newEnding(group int, order Order, log io.Writer) *ending {
 	e := &ending{group: group, grace: time.Duration(order.GraceSeconds) * time.Second, chosen: order.Signal, log: log}
-	e.saving.readCounters = func() writeCounters { return sumWriteCounters(descendants()) }
+	e.saveLimit = max(e.grace, time.Duration(order.SaveSeconds)*time.Second)
+	e.saving.readCounters = countAllWrites
+	e.save = SaveWatch{read: countAllWrites, pause: min(2*e.grace, saveStallTimeout)}
 	if !order.IsTask {
 		e.log = io.Discard
 	}
@@ -78,12 +88,13 @@ func newEnding(group int, order Order, log io.Writer) *ending {
 }
 
 // end signals the command, and waits for its process group to exit. It stops waiting when the grace period is
-// over, or when the processes have stopped writing (see stallDetector).
+// over and no save is under way (see SaveWatch), or when the processes have stopped writing (see stallDetector).
 func (e *ending) end() {
 	e.lock.Lock()
 	defer e.lock.Unlock()
 	defer e.announceKill()
 	e.startedAt = time.Now()
+	e.save.IsSaving(e.startedAt)
 	if e.chosen.Name == "SIGTERM" {
 		e.terminate([]int{e.group})
 		return
@@ -105,7 +116,7 @@ func (e *ending) end() {
 		}
 		for i, next := range plan {
 			own := workersOf(next.to, all)
-			if len(own) == 0 || e.grace <= torchrunKillDelay {
+			if len(own) == 0 || e.saveLimit <= torchrunKillDelay {
 				continue
 			}
 			if next.signal == syscall.SIGINT {
@@ -129,6 +140,9 @@ func (e *ending) end() {
 func (e *ending) announceKill() {
 	switch {
 	case !groupExists(e.group):
+	case time.Since(e.startedAt) >= e.grace && time.Since(e.save.savedAt) < saveQuietPeriod:
+		e.hasCutSave.Store(true)
+		fmt.Fprintf(e.log, "dekuper: killing the command while it is still writing, after %.0fs\n", time.Since(e.startedAt).Seconds())
 	case time.Since(e.startedAt) >= e.grace:
 		fmt.Fprintf(e.log, "dekuper: killing the command: its grace of %.0fs is over\n", e.grace.Seconds())
 	case e.saving.hasStalled():
@@ -145,7 +159,7 @@ func (e *ending) awaitReceivers() {
 		limit -= e.grace / 4
 	}
 	e.waitWhile(func() bool {
-		return anyIsRunning(e.receivers) && !e.isOverdue(e.chosenSentAt) && time.Since(e.startedAt) < limit
+		return anyIsRunning(e.receivers) && !e.isOverdue(e.chosenSentAt) && (time.Since(e.startedAt) < limit || e.isSaving())
 	})
 }
 
@@ -179,7 +193,7 @@ func (e *ending) terminate(groups []int) {
 // terminateWorkers ends torchrun's workers before torchrun, which would cut short a grace period longer than
 // torchrunKillDelay.
 func (e *ending) terminateWorkers() {
-	if e.grace <= torchrunKillDelay {
+	if e.saveLimit <= torchrunKillDelay {
 		return
 	}
 	all, groups := e.observeCommand()
@@ -303,8 +317,11 @@ func (e *ending) history() (hasSentChosen, hasInterrupted bool) {
 }
 
 // exitCodeOf reports death by the agent's SIGINT like death by its SIGTERM, which daemons and clients know as the
-// effect of a stop.
+// effect of a stop. A killed save counts even if the shell above it had exited before.
 func (e *ending) exitCodeOf(status syscall.WaitStatus) int {
+	if e.hasCutSave.Load() {
+		return exitKilled
+	}
 	exitCode := exitCodeOf(status)
 	if _, hasInterrupted := e.history(); hasInterrupted && exitCode == 128+int(syscall.SIGINT) {
 		return exitTerminated
@@ -313,10 +330,25 @@ func (e *ending) exitCodeOf(status syscall.WaitStatus) int {
 }
 
 func (e *ending) waitWhile(condition func() bool) {
-	for !e.saving.hasStalled() && condition() && time.Since(e.startedAt) < e.grace {
+	for !e.saving.hasStalled() && condition() && (e.isSaving() || time.Since(e.startedAt) < e.grace) {
+		e.announceSave()
 		e.deliverDue()
 		e.terminateBlocked()
 		time.Sleep(groupCheck)
+	}
+}
+
+// isSaving reports whether the command is writing a save for which it still has time.
+func (e *ending) isSaving() bool {
+	return e.save.IsSaving(time.Now()) && !e.isUrgent.Load() && time.Since(e.startedAt) < e.saveLimit
+}
+
+// announceSave explains a long wait. It also shows progress to a client, which ends the billing of a silent provider.
+func (e *ending) announceSave() {
+	isLong := time.Since(e.startedAt) > min(e.grace, saveNoticeInterval)
+	if isLong && time.Since(e.announcedAt) > saveNoticeInterval && e.isSaving() {
+		e.announcedAt = time.Now()
+		fmt.Fprintf(e.log, "dekuper: waiting for the command's save: %d MiB written\n", e.save.writtenMiB())
 	}
 }
 

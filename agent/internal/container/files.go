@@ -7,23 +7,26 @@ import (
 	"syscall"
 )
 
-// sendFiles sends copies of two open files to the other side of a unix socket.
-func sendFiles(conn *net.UnixConn, first, second *os.File) error {
-	var numbers [2]int
-	for at, file := range []*os.File{first, second} {
+// maxSentFiles is how many files one message can have.
+const maxSentFiles = 3
+
+// sendFiles sends copies of open files to the other side of a unix socket.
+func sendFiles(conn *net.UnixConn, files ...*os.File) error {
+	numbers := make([]int, len(files))
+	for at, file := range files {
 		open, err := file.SyscallConn()
 		if err != nil {
 			return err
 		}
 		open.Control(func(number uintptr) { numbers[at] = int(number) })
 	}
-	_, _, err := conn.WriteMsgUnix([]byte{0}, syscall.UnixRights(numbers[:]...), nil)
+	_, _, err := conn.WriteMsgUnix([]byte{0}, syscall.UnixRights(numbers...), nil)
 	return err
 }
 
 // receiveFiles waits for files. It fails once the other side has ended.
 func receiveFiles(conn *net.UnixConn) ([]*os.File, error) {
-	rights := make([]byte, syscall.CmsgSpace(2*4))
+	rights := make([]byte, syscall.CmsgSpace(maxSentFiles*4))
 	_, length, _, _, err := conn.ReadMsgUnix(make([]byte, 1), rights)
 	if err != nil {
 		return nil, err

@@ -74,8 +74,8 @@ func listProcesses() (all []process) {
 // writeCounters holds how many bytes were written to disk, and how many in total, including to sockets and
 // pipes.
 type writeCounters struct {
-	diskBytes, totalBytes int64
-	isKnown               bool
+	DiskBytes, TotalBytes int64
+	IsKnown               bool
 }
 
 // stallDetector notices when the container's processes have stopped writing.
@@ -93,14 +93,16 @@ func (d *stallDetector) hasStalled() bool {
 		d.checkedAt = time.Now()
 		current := d.readCounters()
 		last := d.lastCounters
-		wroteToDisk := current.diskBytes != last.diskBytes
-		uploaded := max(current.totalBytes-last.totalBytes, last.totalBytes-current.totalBytes) >= minProgressBytes
-		if d.progressedAt.IsZero() || !current.isKnown || wroteToDisk || uploaded {
+		wroteToDisk := current.DiskBytes != last.DiskBytes
+		uploaded := max(current.TotalBytes-last.TotalBytes, last.TotalBytes-current.TotalBytes) >= minProgressBytes
+		if d.progressedAt.IsZero() || !current.IsKnown || wroteToDisk || uploaded {
 			d.progressedAt, d.lastCounters = d.checkedAt, current
 		}
 	}
 	return time.Since(d.progressedAt) > saveStallTimeout
 }
+
+func countAllWrites() writeCounters { return sumWriteCounters(descendants()) }
 
 // sumWriteCounters adds up /proc/PID/io over the given processes. The kernel adds the counters of an exited
 // process to those of its parent.
@@ -115,9 +117,9 @@ func sumWriteCounters(all []process) (sum writeCounters) {
 			count, _ := strconv.ParseInt(value, 10, 64)
 			switch name {
 			case "write_bytes":
-				sum.diskBytes, sum.isKnown = sum.diskBytes+count, true
+				sum.DiskBytes, sum.IsKnown = sum.DiskBytes+count, true
 			case "wchar":
-				sum.totalBytes += count
+				sum.TotalBytes += count
 			}
 		}
 	}

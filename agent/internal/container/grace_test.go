@@ -83,7 +83,7 @@ func TestWhatAnotherProcessWritesIsCounted(t *testing.T) {
 	defer command.Wait()
 	defer in.Close()
 	_, _ = bufio.NewReader(out).ReadString('\n')
-	if got := sumWriteCounters([]process{{pid: command.Process.Pid}}); !got.isKnown || got.totalBytes < 2_000_000 {
+	if got := sumWriteCounters([]process{{pid: command.Process.Pid}}); !got.IsKnown || got.TotalBytes < 2_000_000 {
 		t.Errorf("got %+v", got)
 	}
 }

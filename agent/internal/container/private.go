@@ -31,12 +31,12 @@ func privateLayoutOf(root paths.Root) privateLayout {
 	return layout
 }
 
-// send passes the home and temporary folders to the helper container as file descriptors. The helper has its
+// send passes the home, temporary and root folders to the helper container as file descriptors. The helper has its
 // own file system, and reaches the folders through these descriptors even after the task's container has
 // died.
-func (l privateLayout) send(conn *net.UnixConn) error {
-	var files [2]*os.File
-	for i, folder := range []string{l.Home, l.Temporary} {
+func (l privateLayout) send(conn *net.UnixConn, root paths.Root) error {
+	var files [3]*os.File
+	for i, folder := range []string{l.Home, l.Temporary, string(root)} {
 		file, err := os.Open(folder)
 		if err != nil {
 			file, err = os.Open(os.DevNull)
@@ -47,7 +47,7 @@ func (l privateLayout) send(conn *net.UnixConn) error {
 		defer file.Close()
 		files[i] = file
 	}
-	return sendFiles(conn, files[0], files[1])
+	return sendFiles(conn, files[:]...)
 }
 
 // receivePrivate receives the descriptors of the task's home and temporary folders, and fills in c.Private.
@@ -59,6 +59,7 @@ func (c *Container) receivePrivate() (err error) {
 	if err != nil {
 		return err
 	}
+	c.RootDir = fmt.Sprintf("/proc/self/fd/%d", c.folders[2].Fd())
 	for i, area := range []*sealed.Area{{Name: "home", Place: layout.Home}, {Name: "tmp", Place: layout.Temporary}} {
 		area.Dir = fmt.Sprintf("/proc/self/fd/%d", c.folders[i].Fd())
 		area.Excluded = append(layout.Saved, layout.Home)

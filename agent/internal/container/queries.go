@@ -27,6 +27,8 @@ const (
 	queryPause            = "pause"
 	queryWarn             = "warn"
 	queryInterrupted      = "interrupted"
+	queryHurry            = "hurry"
+	queryWriteCounters    = "written"
 )
 
 // Queries that may walk through millions of files get a longer timeout than the others.
@@ -54,6 +56,9 @@ func (c *Container) ClearCaches() error {
 
 // Kill ends all processes of the container at once, without a grace period.
 func (c *Container) Kill() error { return c.query(queryKillAll, 2*killPatience, &struct{}{}) }
+
+// Hurry gives the task's command no more than its grace period, even if it is still saving.
+func (c *Container) Hurry() { _ = c.query(queryHurry, queryTimeout, &struct{}{}) }
 
 // query sends a query to the task's container and decodes the reply. It returns ErrGone if the container is
 // not ready.
@@ -108,6 +113,12 @@ func (f *first) answer(c command) {
 		if signals := f.taskEnding.Load(); signals != nil {
 			_, answer = signals.history()
 		}
+	case queryHurry:
+		if signals := f.taskEnding.Load(); signals != nil {
+			signals.isUrgent.Store(true)
+		}
+	case queryWriteCounters:
+		answer = countAllWrites()
 	case queryKillAll:
 		killEverything()
 	case queryClearCaches:

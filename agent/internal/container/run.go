@@ -88,6 +88,9 @@ func Run(root paths.Root) (int, error) {
 				if commands != nil {
 					commands = nil // No other command may start now.
 					f.isEvicted.Store(true)
+					if signals := f.taskEnding.Load(); signals != nil {
+						signals.isUrgent.Store(true)
+					}
 					close(f.ends)
 					go func() {
 						f.commands.Wait()
@@ -128,7 +131,7 @@ func (f *first) follow(socket string, commands chan<- command) error {
 	err = sendFiles(conn.(*net.UnixConn), memory, output)
 	closeAll(memory, output)
 	if err == nil {
-		err = privateLayoutOf(f.root).send(conn.(*net.UnixConn))
+		err = privateLayoutOf(f.root).send(conn.(*net.UnixConn), f.root)
 	}
 	if err != nil {
 		return err

@@ -53,6 +53,9 @@ type Incident struct {
 	Host    string `json:"host,omitempty"`
 	Port    int    `json:"port,omitempty"`
 	Stage   string `json:"stage,omitempty"`
+
+	IsUnhandled bool `json:"isUnhandled,omitempty"`
+	IsWriting   bool `json:"isWriting,omitempty"`
 }
 
 // List holds incidents of one kind.

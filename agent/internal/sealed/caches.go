@@ -5,6 +5,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
 // cacheMarkers are the file names that identify their folder as a cache or an installed environment.
@@ -35,6 +36,17 @@ func IsCache(top, name string) bool {
 	}
 	return slices.Contains(packageFolders, path.Base(name)) ||
 		slices.ContainsFunc(unmarkedCaches, matches) || slices.ContainsFunc(cacheMarkers, contains)
+}
+
+// IsCacheAnywhere is IsCache for an absolute path outside the home folder. It also knows a Hugging Face download
+// that `cache_dir` has put there.
+func IsCacheAnywhere(folder string) bool {
+	top, name := filepath.Split(folder)
+	if above, below, found := strings.Cut(folder, "/.cache/"); found && IsCache(above, ".cache/"+below) {
+		return true
+	}
+	blobs, _ := os.Lstat(filepath.Join(folder, "blobs"))
+	return IsCache(top, name) || blobs != nil && strings.Contains(name, "s--")
 }
 
 // IsToolFolder reports whether name is a folder that tools generate, such as .git or .venv. Snapshots of the

@@ -11,6 +11,8 @@ import (
 // nothing.
 type exclusions struct {
 	inDir, inWork []excludeRule
+	// inRoot applies to Strays.
+	inRoot []excludeRule
 }
 
 type excludeRule struct {
@@ -32,6 +34,7 @@ func (f *Folder) Exclude(patterns []string) {
 		case folder.area == nil:
 			excluded.inDir = parseExcludeRules(patterns, "/output")
 			excluded.inWork = parseExcludeRules(patterns, "/input", "/workspace")
+			excluded.inRoot = parseExcludeRules(patterns, "")
 		case folder.area.Name == "home":
 			excluded.inWork = parseExcludeRules(patterns, folder.area.Place, "~")
 		default:

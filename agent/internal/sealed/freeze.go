@@ -127,10 +127,14 @@ func (s *search) summarize() *FreezeResult {
 			folder.IsEmpty = folder.IsEmpty && part.isEmpty()
 		}
 		if f.work != "" && s.options.Ended {
-			// Only the final snapshot includes symlink targets and the list of unsaved paths, so its
+			// Only the final snapshot includes symlink targets and stray files, so its
 			// fingerprint must differ from that of the previous snapshot.
-			if links := len(listed.Links); links+len(s.options.LeftBehind) > 0 {
-				fmt.Fprintln(hash, links, s.options.LeftBehind)
+			if strays := s.options.Strays; len(strays.Groups) > 0 {
+				fmt.Fprintln(hash, strays.FoundAt)
+				folder.IsEmpty = false
+			}
+			if links := len(listed.Links); links > 0 {
+				fmt.Fprintln(hash, links)
 				folder.IsEmpty = false
 			}
 		}

@@ -144,7 +144,7 @@ func (l *listing) index(names []string) *tree {
 // complete finishes an index once Skipped names everything that the snapshot lacks.
 func (t *tree) complete() {
 	// Omitted data may have been moved or unpacked from deleted inputs, and a restart must not lose both.
-	isData := func(entry treeSkip) bool { return entry.Reason != special && entry.Reason != linkToInput }
+	isData := func(entry treeSkip) bool { return !entry.hasNoData() }
 	if slices.ContainsFunc(t.Skipped, isData) {
 		t.PodOnly.Deleted = nil
 	}

@@ -31,6 +31,7 @@ const (
 	noRoom       = "no-room"
 	tooManyFiles = "too-many-files"
 	leftBehind   = "left-behind"
+	otherWorker  = "other-worker"
 )
 
 // madeByTools are folders that tools create and can create again.
@@ -261,12 +262,19 @@ func (l *listing) close() {
 }
 
 func (t *tree) skip(name, reason string) {
-	if len(t.Skipped) == maxSkipped {
-		t.Unnamed++
+	entry := treeSkip{strings.ToValidUTF8(name, "\ufffd"), reason}
+	if len(t.Skipped) < maxSkipped {
+		t.Skipped = append(t.Skipped, entry)
 		return
 	}
-	t.Skipped = append(t.Skipped, treeSkip{strings.ToValidUTF8(name, "\ufffd"), reason})
+	t.Unnamed++
+	// Clients judge a result by the named entries, so a thousand sockets must not hide a model.
+	if at := slices.IndexFunc(t.Skipped, treeSkip.hasNoData); at >= 0 && !entry.hasNoData() && reason != linkOutside {
+		t.Skipped[at] = entry
+	}
 }
+
+func (s treeSkip) hasNoData() bool { return s.Reason == special || s.Reason == linkToInput }
 
 // unlock makes an unreadable entry readable. It reports whether it has changed the mode.
 func unlock(root *os.Root, name string, info fs.FileInfo) bool {

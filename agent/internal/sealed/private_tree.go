@@ -2,7 +2,6 @@ package sealed
 
 import (
 	"path"
-	"slices"
 	"strings"
 )
 
@@ -26,11 +25,9 @@ func splitPrivatePrefix(loc location) (prefix, name string) {
 	return strings.TrimSuffix(loc.path, name), name
 }
 
-// isPrivate reports whether a snapshot's entry comes from the home or temporary folder.
+// isPrivate reports whether a snapshot's entry comes from outside the output and the working folder.
 func (f *Folder) isPrivate(loc location) bool {
-	return loc.isWork && slices.ContainsFunc(f.private, func(private *Folder) bool {
-		return strings.HasPrefix(loc.path, private.area.prefix())
-	})
+	return loc.isWork && len(f.private) > 0 && strings.HasPrefix(loc.path, privatePrefix)
 }
 
 // extractEntries filters snapshot indexes down to the entries of this home or temporary folder, and strips
@@ -85,7 +82,7 @@ func (a *Area) addTo(output, listed *listing) {
 		output.deleted = append(output.deleted, location{a.prefix() + entry.path, true})
 	}
 	for _, entry := range listed.Skipped {
-		// Report noRoom instead, because tooLarge would fail the whole run over a scratch file.
+		// These files only get the room that the output leaves.
 		if entry.Reason == tooLarge {
 			entry.Reason = noRoom
 		}

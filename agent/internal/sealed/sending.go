@@ -42,8 +42,8 @@ type Wish struct {
 	IsCut   bool
 	// Watcher finds the files of a volume whose rewrite has begun by the time they are listed. It may be nil.
 	Watcher *activity.Watcher
-	// LeftBehind has the paths in the pod that no snapshot includes, for the tree to name.
-	LeftBehind []string
+	// Strays are added to an output once the command has ended.
+	Strays Strays
 }
 
 // Report tells in what a snapshot differs from its folder.
@@ -87,14 +87,11 @@ func (c *Capturer) Snapshot(ctx context.Context, key *Key, out io.Writer, wish W
 		wish.Ended = found.hasEnded
 	}
 	isResult := c.folder.work != "" && wish.Ended
-	if len(found.sources) == 0 || isEmpty && (!isResult || len(wish.LeftBehind) == 0) {
+	if len(found.sources) == 0 || isEmpty && (!isResult || len(wish.Strays.Groups) == 0) {
 		return Report{}, c.sendNothing(out)
 	}
 	if isResult {
 		found.addLinkTargets(wish.MaxBytes)
-		for _, place := range wish.LeftBehind {
-			found.skip(place, leftBehind)
-		}
 	}
 	var report Report
 	isPartial := func(file *treeFile) bool {
@@ -134,6 +131,11 @@ func (c *Capturer) Snapshot(ctx context.Context, key *Key, out io.Writer, wish W
 		}
 		if file.copyAt != nil {
 			file.Path, file.Work = file.copyAt.path, file.copyAt.isWork
+		}
+	}
+	if isResult {
+		if err := c.sendStrays(ctx, s, found.listing, wish); err != nil {
+			return Report{}, err
 		}
 	}
 	omitted, err := c.sendScratch(ctx, s, scratch, found.listing, wish)

@@ -67,14 +67,17 @@ func (s *server) start(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *server) stop(w http.ResponseWriter, r *http.Request) error {
-	var order struct{ Reason string }
+	var order struct {
+		Reason   string
+		IsUrgent bool
+	}
 	if err := readJSON(r, &order); err != nil {
 		return err
 	}
 	if reasons := []string{task.Stopped, task.TimeLimit, task.Peer}; !slices.Contains(reasons, order.Reason) {
 		return refuse(http.StatusBadRequest, "`reason` is %q; it must be one of %q.", order.Reason, reasons)
 	}
-	go s.Stop(order.Reason)
+	go s.Stop(order.Reason, order.IsUrgent)
 	return nil
 }
 

@@ -81,7 +81,7 @@ func (s *server) estimateActivity(name string) (sealed.Wish, task.State, activit
 		WithLeftovers: !state.IsQuickTry(time.Now()),
 		HasPeers:      len(state.Workers) > 1,
 		Partial:       estimate.Partial,
-		LeftBehind:    s.saves.unsavedPaths,
+		Strays:        s.saves.strays,
 		Task: sealed.Task{
 			Pause:       s.main.Pause,
 			MappedFiles: s.main.MappedFiles,

@@ -26,8 +26,8 @@ type saves struct {
 	attempt       int
 	isInSetup     bool
 	isTerminating bool
-	// unsavedPaths lists what the command wrote outside the saved folders, as found by reportUnsaved.
-	unsavedPaths []string
+	// strays has what the command wrote outside the saved folders, as found by reportUnsaved.
+	strays sealed.Strays
 	// pendingCommits holds one channel per program that is blocked in a commit, oldest first.
 	pendingCommits []chan error
 	// frozenCommitCount is how many of pendingCommits were requested before the files were last captured.
@@ -103,7 +103,7 @@ func (s *server) beginAttempt(order task.Order) error {
 	s.saves.watchers, s.saves.isTerminating = watchers, false
 	s.saves.attempt = order.Attempt
 	s.saves.isInSetup = isInSetup
-	s.saves.unsavedPaths = nil
+	s.saves.strays = sealed.Strays{}
 	return nil
 }
 

@@ -1,10 +1,12 @@
 package serve
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
 
+	"dekuper.io/agent/internal/sealed"
 	"dekuper.io/agent/internal/task"
 	"dekuper.io/agent/internal/unsaved"
 )
@@ -16,6 +18,8 @@ const (
 	initialSearchInterval = 15 * time.Second
 	maxSearchInterval     = time.Minute
 	searchIntervalFactor  = 1000
+
+	maxUnsavedWarnings = 20
 )
 
 // watchUnsaved periodically warns about files that no snapshot includes, so that the user finds out while the
@@ -39,29 +43,57 @@ func (s *server) watchUnsaved(attempt int) {
 	}
 }
 
-// reportUnsaved logs one warning for each path with unsaved files, and remembers the paths so that the final
-// snapshot can list them.
+// reportUnsaved looks for unsaved files, and warns about those that are at risk. After the command's end, it remembers
+// them for the final snapshot.
 func (s *server) reportUnsaved(hasEnded bool) {
 	since := s.folders["output"].CommandStartedAt()
 	if since == nil {
 		return
 	}
-	findings, err := s.main.FindUnsaved(unsaved.Search{Since: *since, HasEnded: hasEnded})
+	search := unsaved.Search{Since: *since, HasEnded: hasEnded, InVolumes: s.hasUnsavedVolume()}
+	findings, err := s.main.FindUnsaved(search)
 	if err != nil {
 		return
 	}
-	var paths []string
-	for _, finding := range findings {
-		path := strings.TrimPrefix(finding.Path, strings.TrimSuffix(string(s.root), "/"))
-		paths = append(paths, path)
-		s.warnOnce(
-			fmt.Sprint(since, path),
-			"The command wrote %q (%s), which does not come back. To keep it, save to /output.",
-			path,
-			finding.Size(),
-		)
+	inPod := func(path string) string {
+		return cmp.Or(strings.TrimPrefix(path, strings.TrimSuffix(string(s.root), "/")), "/")
 	}
-	s.saves.Lock()
-	defer s.saves.Unlock()
-	s.saves.unsavedPaths = paths
+	strays := sealed.Strays{Dir: s.main.RootDir, FoundAt: time.Now()}
+	for at, finding := range findings {
+		group := sealed.StrayGroup{Path: inPod(finding.Path), Omitted: finding.Omitted}
+		for _, file := range finding.Files {
+			group.Files = append(group.Files, inPod(file))
+		}
+		strays.Groups = append(strays.Groups, group)
+		if at < maxUnsavedWarnings && (group.Omitted != "" || !hasEnded) {
+			s.warnOnce(fmt.Sprint(since, group.Path), "The command wrote %q (%s), %s", group.Path, finding.Size(), fateOf(group))
+		}
+	}
+	if hasEnded {
+		s.saves.Lock()
+		defer s.saves.Unlock()
+		s.saves.strays = strays
+	}
+}
+
+func fateOf(group sealed.StrayGroup) string {
+	switch group.Omitted {
+	case "":
+		return "which a restart would lose. To keep it, save to /output."
+	case sealed.StrayIsInVolume:
+		return "but a volume keeps only what the first worker writes."
+	}
+	return "which does not come back. To keep it, save to /output."
+}
+
+// hasUnsavedVolume reports whether this worker has only a copy of a volume that another worker saves.
+func (s *server) hasUnsavedVolume() bool {
+	s.lock.Lock()
+	defer s.lock.Unlock()
+	for name, volume := range s.volumes {
+		if !isCache(name) && !volume.isSavedByNode {
+			return true
+		}
+	}
+	return false
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -86,6 +87,7 @@ type Attempts struct {
 
 	hasSaved, isCommitting atomic.Bool
 	isInSetup              atomic.Bool
+	killsBefore            atomic.Int64 // The container's memory kills when the command began.
 	outputBeganAt          atomic.Int64 // The log's size when the command began.
 	commandBeganAt         atomic.Int64 // Unix nanoseconds.
 
@@ -181,6 +183,7 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 	}
 	if state.Phase == Running {
 		a.end(Peer)
+		a.container.Hurry()
 		<-a.over
 	}
 	if err := writeHosts(a.root, order); err != nil {
@@ -192,7 +195,6 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 	for _, name := range order.Secrets {
 		a.mask.Add(order.Env[name])
 	}
-	killsBefore := a.container.MemoryKills()
 	a.BeginCommand()
 	order.IsTask = true
 	if err := a.OnStart(order); err != nil {
@@ -233,11 +235,13 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		var leftovers incidents.List
 		// A command that a signal has killed had no chance to dismiss its helpers, and the signal is the news.
 		if told == "" && (exitCode <= exitSignals || exitCode > exitLastSignal) {
-			leftovers = a.awaitLeftovers(exitCode)
+			leftovers = a.awaitLeftovers(exitCode, order)
 		}
+		killsBefore := int(a.killsBefore.Load())
 		kills := a.container.MemoryKills() - killsBefore
 		a.mask.Flush()
 		notRun := a.linesNotRun()
+		notRun.MarkUnhandled(a.root.Input(), strings.Join(order.Command, "\n"))
 		missed, awaitsInputs := a.missedInputs(order, exitCode, told)
 		notRun = append(notRun, missed...)
 		causes := a.failureIncidents(exitCode, told)
@@ -323,10 +327,14 @@ func (a *Attempts) Extend(extendedSeconds, mostSeconds int) {
 }
 
 // Stop ends the newest attempt. If one is about to start, it ends that one.
-func (a *Attempts) Stop(reason string) {
+// With isUrgent, a save gets no more than the grace period, even if the command was told to end before.
+func (a *Attempts) Stop(reason string, isUrgent bool) {
 	a.Turn.Lock()
 	defer a.Turn.Unlock()
 	a.end(reason)
+	if isUrgent {
+		a.container.Hurry()
+	}
 }
 
 // Evict ends the running command, because the kubelet ends the pod.
@@ -356,5 +364,8 @@ func (a *Attempts) endSaying(reason, line string) {
 		default:
 			command.End()
 		}
+	}
+	if reason == DiskFull {
+		a.container.Hurry()
 	}
 }

@@ -26,25 +26,38 @@ const (
 	fileClockLag = 20 * time.Millisecond
 )
 
-// BeginCommand discards the shell errors and refused hosts so far. Those of a setup that succeeded come from build
-// tools that probe for programs and mirrors.
+// BeginCommand discards the incidents so far. Those of a setup that succeeded come from build tools that probe for
+// programs and mirrors, or try again.
 func (a *Attempts) BeginCommand() {
 	a.container.SettleOutput()
 	a.ShellErrors.Take()
+	a.killsBefore.Store(int64(a.container.MemoryKills()))
 	a.outputBeganAt.Store(a.log.size())
 	a.refusals.Take(time.Now())
 	a.commandBeganAt.Store(time.Now().Add(-fileClockLag).UnixNano())
 }
 
-// awaitLeftovers returns the processes that do not exit by themselves soon after the command.
-func (a *Attempts) awaitLeftovers(exitCode int) incidents.List {
-	deadline := time.Now().Add(helpersExitWithin)
+// awaitLeftovers returns the processes that do not exit by themselves soon after the command. After a success, it
+// waits for as long as they write files, such as a copy of the model, but no longer than for a save.
+func (a *Attempts) awaitLeftovers(exitCode int, order Order) incidents.List {
+	endedAt, patience, limit := time.Now(), helpersExitWithin, time.Duration(order.SaveSeconds)*time.Second
 	if exitCode != 0 {
-		deadline = time.Now().Add(helpersExitAfterFailure)
+		patience, limit = helpersExitAfterFailure, 0
 	}
 	defer a.container.SettleOutput()
-	for ; ; time.Sleep(leftoverPollInterval) {
-		if found := a.leftovers(); len(found) == 0 || time.Now().After(deadline) {
+	for saves := a.container.WatchSaves(); ; time.Sleep(leftoverPollInterval) {
+		found := a.leftovers()
+		if len(found) == 0 {
+			return nil
+		}
+		a.lock.Lock()
+		isTold := a.told != ""
+		a.lock.Unlock()
+		isWriting, waited := limit > 0 && saves.IsSaving(time.Now()), time.Since(endedAt)
+		if waited > patience && (!isWriting || isTold || waited > limit) {
+			for at := range found {
+				found[at].IsWriting = isWriting
+			}
 			return found
 		}
 	}

@@ -1,5 +1,5 @@
 // Package unsaved finds files that a command has written outside the folders that snapshots include, so that
-// the user can be warned before they are lost.
+// the result can have them, or at least name them.
 package unsaved
 
 import (
@@ -30,7 +30,8 @@ const (
 	quickTimeLimit = 2 * time.Second
 
 	minReportedCacheBytes = 64 << 20
-	maxFindings           = 20
+	// maxOmitted limits the findings that are only named.
+	maxOmitted = 20
 	// readOnlyMount is the flag ST_RDONLY of statfs(2).
 	readOnlyMount = 1
 )
@@ -49,6 +50,8 @@ type Search struct {
 	// Private lists the home and temporary folders, which snapshots include except for their caches.
 	Private  []string
 	HasEnded bool
+	// InVolumes includes the named volumes, of which this worker has only a copy.
+	InVolumes bool
 }
 
 // Finding is an unsaved file, or the deepest folder that contains a group of them, with their total size.
@@ -56,6 +59,9 @@ type Finding struct {
 	Path string
 	// Bytes is the total size of the unsaved files at Path.
 	Bytes int64
+	// Files has their paths, once the command has ended, unless Omitted says why a result does not get them.
+	Files   []string
+	Omitted string
 
 	minBytes int64
 }
@@ -81,6 +87,9 @@ type finder struct {
 	findingsByGroup map[string]*Finding
 	// isQuick skips the folders in which only large files are reported.
 	isQuick bool
+	// omitted is Finding.Omitted for the folder that is being searched.
+	omitted   string
+	fileCount int
 }
 
 // Find returns the unsaved files, largest first. It must run in the task's container.
@@ -89,7 +98,7 @@ type finder struct {
 // wrote less than MinReportedBytes, the search skips the system's folders and the caches, which are most of an image.
 func Find(root paths.Root, search Search, written int64) []Finding {
 	f := finder{Search: search, root: root, deadline: time.Now().Add(TimeLimit), findingsByGroup: map[string]*Finding{}}
-	f.skipped = append(root.Mounts(), root.Output(), root.Checkpoint())
+	f.skipped = append(root.Mounts(), root.Input(), root.Output(), root.Checkpoint())
 	for _, name := range []string{"proc", "sys", "dekuper", "etc/hosts"} {
 		f.skipped = append(f.skipped, filepath.Join(string(root), name))
 	}
@@ -111,6 +120,12 @@ func Find(root paths.Root, search Search, written int64) []Finding {
 		f.skipped = append(f.skipped, f.startDir)
 	}
 	f.walk(string(root), string(root), 1)
+	if search.InVolumes {
+		for _, mount := range root.Mounts() {
+			f.walkOmitted(mount, 1, sealed.StrayIsInVolume)
+		}
+	}
+	f.walkSaved(root.Input(), root.Input()) // Last, because a dataset may use up the time.
 	var findings []Finding
 	for _, group := range slices.Sorted(maps.Keys(f.findingsByGroup)) {
 		if finding := f.findingsByGroup[group]; finding.Bytes >= finding.minBytes {
@@ -118,7 +133,14 @@ func Find(root paths.Root, search Search, written int64) []Finding {
 		}
 	}
 	slices.SortStableFunc(findings, func(one, other Finding) int { return cmp.Compare(other.Bytes, one.Bytes) })
-	return findings[:min(len(findings), maxFindings)]
+	named := 0
+	return slices.DeleteFunc(findings, func(finding Finding) bool {
+		if finding.Omitted != sealed.StrayIsNoResult {
+			return false
+		}
+		named++
+		return named > maxOmitted
+	})
 }
 
 // walk adds up the new files below folder in the Finding whose key is group. That Finding is reported only if
@@ -136,11 +158,13 @@ func (f *finder) walk(folder, group string, minBytes int64) {
 			f.addIfNew(path, entry, path, minBytes)
 		case !entry.IsDir():
 			f.addIfNew(path, entry, group, minBytes)
-		case path == f.root.Input() || slices.Contains(f.Private, path):
+		case slices.Contains(f.Private, path):
 			f.walkSaved(path, path)
-		case minBytes < minReportedCacheBytes && sealed.IsCache(folder, entry.Name()):
-			f.walk(path, path, minReportedCacheBytes)
-		case minBytes == 1 && (isHidden || f.isSystemFolder(path)):
+		case minBytes < minReportedCacheBytes && sealed.IsCacheAnywhere(path):
+			f.walkOmitted(path, minReportedCacheBytes, sealed.StrayIsNoResult)
+		case minBytes == 1 && (f.isSystemFolder(path) || entry.Name() == ".git"):
+			f.walkOmitted(path, MinReportedBytes, sealed.StrayIsNoResult)
+		case minBytes == 1 && isHidden && entry.Name() != ".cache":
 			f.walk(path, path, MinReportedBytes)
 		case folder == string(f.root):
 			f.walk(path, path, minBytes)
@@ -148,6 +172,14 @@ func (f *finder) walk(folder, group string, minBytes int64) {
 			f.walk(path, group, minBytes)
 		}
 	}
+}
+
+// walkOmitted is walk for a folder whose files a result only names.
+func (f *finder) walkOmitted(folder string, minBytes int64, reason string) {
+	before := f.omitted
+	f.omitted = cmp.Or(before, reason)
+	f.walk(folder, folder, minBytes)
+	f.omitted = before
 }
 
 func (f *finder) isSystemFolder(path string) bool {
@@ -158,11 +190,11 @@ func (f *finder) isSystemFolder(path string) bool {
 // walkSaved looks for subfolders that snapshots exclude, such as caches, inside a folder that is otherwise
 // saved. top is the working, home or temporary folder in which the walk began.
 func (f *finder) walkSaved(top, folder string) {
-	if f.isQuick {
+	isWork := top == f.root.Input()
+	if f.isQuick && !isWork {
 		return
 	}
 	for path, entry := range f.searchableEntries(folder) {
-		isWork := top == f.root.Input()
 		switch {
 		case !entry.IsDir():
 		case slices.Contains(f.Private, path):
@@ -170,9 +202,11 @@ func (f *finder) walkSaved(top, folder string) {
 		case isWork && !sealed.IsToolFolder(entry.Name()):
 			f.walkSaved(top, path)
 		case sealed.IsCache(top, path[len(top)+1:]):
-			f.walk(path, path, minReportedCacheBytes)
+			f.walkOmitted(path, minReportedCacheBytes, sealed.StrayIsNoResult)
+		case isWork && entry.Name() == ".cache": // Scripts save there too.
+			f.walk(path, path, 1)
 		case isWork:
-			f.walk(path, path, MinReportedBytes)
+			f.walkOmitted(path, MinReportedBytes, sealed.StrayIsNoResult)
 		default:
 			f.walkSaved(top, path)
 		}
@@ -224,10 +258,18 @@ func (f *finder) addIfNew(path string, entry os.DirEntry, group string, minBytes
 	}
 	finding := f.findingsByGroup[group]
 	if finding == nil {
-		finding = &Finding{Path: path, minBytes: minBytes}
+		finding = &Finding{Path: path, Omitted: f.omitted, minBytes: minBytes}
 		f.findingsByGroup[group] = finding
 	}
 	finding.Bytes += info.Size()
+	if finding.Omitted == "" && f.HasEnded {
+		finding.Files = append(finding.Files, path)
+		// Part of a folder would be mistaken for all of it.
+		if f.fileCount++; f.fileCount > sealed.MaxStrayFiles {
+			f.fileCount -= len(finding.Files)
+			finding.Files, finding.Omitted = nil, sealed.StrayIsCrowded
+		}
+	}
 	for !isWithin(path, finding.Path) {
 		finding.Path = filepath.Dir(finding.Path)
 	}

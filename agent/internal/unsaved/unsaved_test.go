@@ -32,21 +32,38 @@ func findAmong(t *testing.T, start, files string) (reports []string) {
 }
 
 func TestSmallFilesAreReportedWhereverResultsMayLie(t *testing.T) {
-	const files = "/experiments/7/a /experiments/7/b /metrics.txt /usr/src/app/out/file /var/results/file"
+	const files = "/experiments/7/a /experiments/7/b /input/a/.cache/model /metrics.txt /usr/src/app/out/file /var/results/file"
 	for _, got := range findAmong(t, "/usr/src/app", files) {
-		if got != "/experiments/7 2 B, /metrics.txt 1 B, /usr/src/app/out/file 1 B, /var/results/file 1 B" {
+		if got != "/experiments/7 2 B, /input/a/.cache/model 1 B, /metrics.txt 1 B, /usr/src/app/out/file 1 B, /var/results/file 1 B" {
 			t.Errorf("found %s", got)
 		}
 	}
 }
 
 func TestSmallFilesOfProgramsAndSavedFilesAreNotReported(t *testing.T) {
-	const files = `/input/model /input/.cache/file /output/model /tmp/file /var/tmp/file /var/log/dpkg.log /etc/ld.so.cache
+	const files = `/input/model /input/.cache/pip/file /input/.cache/models--a--b/blobs/file /input/.git/index /output/model /tmp/file /var/tmp/file /var/log/dpkg.log /etc/ld.so.cache
 		/usr/lib/file /dev/shm/file /run/file /.history /app/.hidden/file /app/__pycache__/a.pyc /app/data.lock /app/server.pid
 		/opt/conda/conda-meta/history /opt/conda/bin/tool /opt/lib/site-packages/a.py /cache/CACHEDIR.TAG /cache/file`
 	for _, got := range findAmong(t, "/input", files) {
 		if got != "" {
 			t.Errorf("found %s", got)
 		}
+	}
+}
+
+func TestWritesToAVolumeAreNamedOnlyAtAWorkerWhoseCopyIsNotSaved(t *testing.T) {
+	root := t.TempDir()
+	t.Setenv("DEKUPER_VOLUMES", "/data")
+	if err := errors.Join(os.Mkdir(root+"/data", 0o755), os.WriteFile(root+"/data/rank1.pt", []byte("x"), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(root)
+	search := Search{Since: time.Now().Add(-time.Hour), HasEnded: true}
+	if found := Find(paths.Root(root), search, 4); len(found) != 0 {
+		t.Errorf("the first worker found %v", found)
+	}
+	search.InVolumes = true
+	if found := Find(paths.Root(root), search, 4); len(found) != 1 || found[0].Omitted != "other-worker" || found[0].Files != nil {
+		t.Errorf("another worker found %v", found)
 	}
 }

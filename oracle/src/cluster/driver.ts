@@ -302,8 +302,11 @@ export interface ClusterDriver {
   run(key: LeaseRef, order: StartAttemptRequest, parts: ChunkStorage, signal: AbortSignal): Promise<void>;
   /** Gives the pods and the running commands more time. Safe to repeat. Needs the feature `extend`. */
   extend?(key: LeaseRef, order: TimeLimitExtension, signal: AbortSignal): Promise<void>;
-  /** Sends SIGTERM to all processes of the commands, and SIGKILL after the task's grace period. Does not wait for their end. */
-  stopMain(key: LeaseRef, signal: AbortSignal): Promise<void>;
+  /**
+   * Sends SIGTERM to all processes of the commands, and SIGKILL after the task's grace period. A save that is being written
+   * gets longer, unless any call has `isUrgent`. Does not wait for their end.
+   */
+  stopMain(key: LeaseRef, signal: AbortSignal, isUrgent?: boolean): Promise<void>;
   /**
    * Copies one worker's folder into the chunk store `parts`, up to `maxBytes` of unencrypted data. Files that did not fit
    * are listed in the tree. `have` lists chunks that the store may already contain, such as those of the last snapshot, so

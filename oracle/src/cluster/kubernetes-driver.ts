@@ -238,9 +238,9 @@ class KubernetesDriver implements ClusterDriver {
     });
   }
 
-  stopMain(key: LeaseRef, signal: AbortSignal): Promise<void> {
+  stopMain(key: LeaseRef, signal: AbortSignal, isUrgent = false): Promise<void> {
     return withDriverErrors("stop the commands", () =>
-      this.tellAll(key, "/stop", { reason: "stopped" }, signal),
+      this.tellAll(key, "/stop", { reason: "stopped", isUrgent }, signal),
     );
   }
 

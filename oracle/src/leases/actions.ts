@@ -23,7 +23,7 @@ import { podRanksOf } from "./places.ts";
 import { isEvictionNear } from "./plan/last-copy.ts";
 import { isRestart, POD_REFUSAL_TIMEOUT_SECONDS } from "./plan/lease.ts";
 import type { LeaseAction } from "./plan/plan.ts";
-import { leaseEndMarginSeconds, runExtensionSeconds } from "./plan/run.ts";
+import { isStopUrgent, leaseEndMarginSeconds, runExtensionSeconds } from "./plan/run.ts";
 import type { StallTimeout } from "./progress/silence.ts";
 import { storeAndSignResult } from "./seal.ts";
 
@@ -65,7 +65,7 @@ export class LeaseActions {
       case "extend":
         return this.extend(context, signal);
       case "stop":
-        return this.stop(action.cause, record, signal);
+        return this.stop(action.cause, context, signal);
       case "pause":
         journal.recordPause(record, { sentAt: this.now() });
         await snapshots.interrupt(record, { sparesCommit: true }); // the commands are about to save something newer
@@ -277,11 +277,12 @@ export class LeaseActions {
     return standing.kind === "ready";
   }
 
-  private async stop(cause: StopCause, record: LeaseRecord, signal: AbortSignal): Promise<void> {
+  private async stop(cause: StopCause, { record, terms }: LeaseContext, signal: AbortSignal): Promise<void> {
     const { journal, driver } = this.deps;
     journal.recordStop(record, cause);
-    await driver.stopMain(record, signal);
-    journal.recordStopSent(record, this.now());
+    const now = this.now();
+    await driver.stopMain(record, signal, isStopUrgent(cause, terms, now));
+    journal.recordStopSent(record, now);
   }
 
   private now(): number {

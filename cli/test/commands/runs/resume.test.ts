@@ -170,5 +170,7 @@ describe("a result with files that did not fit", () => {
     const fetched = await market.run(["fetch", "large", "--json"]);
     const { outcome, problem } = fetched.json<{ outcome: string; problem: { code: string } }>();
     assert.deepEqual([fetched.code, outcome, problem.code], [1, "Success", "RESULT_INCOMPLETE"]);
+    const next = await market.run(["run", await market.task("next", "true"), "--after", "large"]);
+    assert.match(next.stderr.replace(/\s+/g, " "), /did not succeed, .* did not fit into output\.maxSize/);
   });
 });

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { cacheBytesOf, DekuperError, graceOf, type LeaseRef, ranksOfSite } from "@dekuper/protocol";
+import { saveLimitOf } from "@dekuper/protocol/internal";
 import type { ChunkStorage, StartAttemptRequest } from "../driver.ts";
 import { hostPrefixOf } from "../objects/names.ts";
 import { diskFullGraceMiB } from "../objects/resources.ts";
@@ -99,7 +100,9 @@ export async function startAttempt(
         workers: addresses,
         hostPrefix,
         runSeconds,
+        isStrict: spec.isStrict,
         graceSeconds: graceOf(spec),
+        saveSeconds: saveLimitOf(spec),
         signal: spec.signal,
         processes,
         storageBytes: spec.resources.storageMiB * 2 ** 20,
@@ -136,7 +139,7 @@ async function waitForStartReports(
 /** Ends the command of an earlier attempt, and waits until it has ended. */
 async function endCommand(link: AgentConnection, graceSeconds: number, signal: AbortSignal): Promise<void> {
   if (link.state?.phase !== "running") return;
-  await link.ask({ method: "POST", path: "/stop", body: { reason: "peer" } }, signal);
+  await link.ask({ method: "POST", path: "/stop", body: { reason: "peer", isUrgent: true } }, signal);
   const end = performance.now() + (graceSeconds + KILL_TIMEOUT_SECONDS) * 1000;
   while (link.state?.phase === "running") {
     if (performance.now() > end)

@@ -4,7 +4,8 @@
  * folders.
  */
 
-import { graceOf, type TaskSpec } from "@dekuper/protocol";
+import type { TaskSpec } from "@dekuper/protocol";
+import { saveLimitOf } from "@dekuper/protocol/internal";
 import { groupVariables } from "./group-variables.ts";
 import { hubKernelVariables, huggingFaceVariables } from "./hub-variables.ts";
 import { proxyVariables } from "./proxy-variables.ts";
@@ -81,8 +82,8 @@ export const defaultVariables: readonly EnvVariableDefinition[] = [
   ),
   defineVariable(
     "TORCH_ELASTIC_SHUTDOWN_TIMEOUT",
-    (spec) => String(graceOf(spec)),
-    "torchrun gives its processes the task's `grace`.",
+    (spec) => String(saveLimitOf(spec)),
+    "torchrun lets its processes finish a save after a stop.",
   ),
   defineVariable(
     "TORCH_DISABLE_NATIVE_JIT",

@@ -82,7 +82,22 @@ export function planRun(facts: LeaseFacts, now: ChainTimeSeconds): Plan {
     const isExtended = runExtensionSeconds(facts.terms, record) > (lease.extendedSeconds ?? 0);
     return plan.kind === "wait" && isExtended ? actionPlan("extend") : plan;
   }
-  return now < (record.stopSentAt ?? 0) + STOP_RESEND_SECONDS ? waitPlan("workers") : stopPlan(cause);
+  return planRepeatedStop(facts, cause, now);
+}
+
+/** Tells whether a save must fit into the grace period, because nobody pays for more or the machines are needed. */
+export const isStopUrgent = (
+  cause: StopCause,
+  terms: ActiveLease | undefined,
+  now: ChainTimeSeconds,
+): boolean =>
+  cause === "preempted" || cause === "disk-full" || now >= (terms?.endsAt ?? Number.POSITIVE_INFINITY);
+
+/** Tells running commands to stop if they have not heard it lately, or if their stop has become urgent since. */
+function planRepeatedStop({ record, terms }: LeaseFacts, cause: StopCause, now: ChainTimeSeconds): Plan {
+  const { stopSentAt = 0 } = record;
+  const isOutdated = isStopUrgent(cause, terms, now) && !isStopUrgent(cause, terms, stopSentAt);
+  return now < stopSentAt + STOP_RESEND_SECONDS && !isOutdated ? waitPlan("workers") : stopPlan(cause);
 }
 
 /** Returns how many seconds the lease has been extended by since the current run began. */
@@ -110,14 +125,14 @@ export function currentStopCause(
  * snapshot of the missing worker.
  */
 export function planStopWithMissingWorker(
-  { record, cluster, node }: LeaseFacts,
+  facts: LeaseFacts,
   { stage, workers }: ObservedLease,
   cause: StopCause,
   now: ChainTimeSeconds,
 ): Plan {
+  const { record, cluster, node } = facts;
   if (record.stopCause === undefined) return stopPlan(cause);
-  if (workers.some(({ state }) => state === "running"))
-    return now < (record.stopSentAt ?? 0) + STOP_RESEND_SECONDS ? waitPlan("workers") : stopPlan(cause);
+  if (workers.some(({ state }) => state === "running")) return planRepeatedStop(facts, cause, now);
   if (node.diskFull) return waitPlan("disk-full");
   // After the daemon starts, the pod agents are unreachable for a few seconds.
   const patience =

@@ -25,18 +25,12 @@ import { type Lookahead, ReadAhead } from "../base/prefetch.ts";
 import { PARALLEL_TRANSFERS, TransferWindow } from "../base/transfer-window.ts";
 import type { Incident } from "../model/incidents.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
+import type { SkippedEntry } from "../model/skipped-files.ts";
 import type { DecryptChunk } from "../transport/chunk-connections.ts";
 import { saltOf } from "./checkpoint.ts";
 import { chunkSizesOf } from "./chunk-sizes.ts";
 import { hasPodDetails, INDEX_COPY_PATH } from "./index-copy.ts";
-import {
-  type ChunkedFile,
-  type Layout,
-  layoutOf,
-  type SkippedEntry,
-  type WorkerData,
-  workerFolder,
-} from "./layout.ts";
+import { type ChunkedFile, type Layout, layoutOf, type WorkerData, workerFolder } from "./layout.ts";
 import { isLocalDiskFull, OUTPUT_PREFIX, PRIVATE_PREFIX, type ResultSink, SHADOWED_PREFIX } from "./sink.ts";
 
 /** The bundle of files that one site of a run has written. */
@@ -67,13 +61,15 @@ export interface DownloadSummary {
   readonly files: readonly { readonly path: string; readonly size: number }[];
   /** The entries that were left out of the result, each with its reason. */
   readonly skipped: readonly SkippedEntry[];
+  /** Those of `skipped` that make the result incomplete, unlike a socket or a temporary file. Omitted if there are none. */
+  readonly lost?: readonly SkippedEntry[] | undefined;
   /** The number of skipped entries that are not listed by name. */
   readonly unnamed: number;
   /** Files that may be incomplete, because a command had them open for writing during the copy. Omitted if there are none. */
   readonly unfinished?: readonly string[] | undefined;
   /** Killed processes and lines that could not run, in the last attempt. Omitted if the providers report none. */
   readonly incidents?: readonly Incident[] | undefined;
-  /** What the commands wrote into their home and temporary folders, if anything. `largest` is a path below `private/`. */
+  /** What the commands wrote elsewhere, such as into their home folders, if anything. `largest` is a path below `private/`. */
   readonly privateFiles?:
     | { readonly count: number; readonly bytes: number; readonly largest: string }
     | undefined;
@@ -144,7 +140,7 @@ export async function download(from: {
   for (const tree of indexes.keys()) if (!trees.has(tree)) indexes.delete(tree);
   data.sort((one, other) => one.rank - other.rank);
   const layout = layoutOf(data);
-  const { files, shadowed, shadowedLinks, links, folders, skipped, unnamed } = layout;
+  const { files, shadowed, shadowedLinks, links, folders, skipped, lost, unnamed } = layout;
   const mostBytes = spec === undefined ? Number.POSITIVE_INFINITY : spec.output.maxBytes * spec.workers;
   requireWithinOutputLimit(distinctBytes(files), mostBytes);
   from.onListed?.({ taskKey, bundles: sealed, trees, layout });
@@ -176,6 +172,7 @@ export async function download(from: {
     ...(unfinished.length > 0 && { unfinished }),
     files: output.map((file) => ({ path: file.path.slice(OUTPUT_PREFIX.length), size: file.size })),
     skipped,
+    ...(lost.length > 0 && { lost }),
     unnamed,
   };
 }

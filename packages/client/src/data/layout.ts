@@ -9,6 +9,7 @@ import {
 } from "@dekuper/protocol";
 import { PRIVATE_TREE_PREFIX } from "@dekuper/protocol/internal";
 import { parentsOf } from "../base/paths.ts";
+import { lossTestFor, type SkippedEntry } from "../model/skipped-files.ts";
 import { isMarkerFile } from "./index-copy.ts";
 import type { EntryOrigin } from "./output-copy.ts";
 import { logPath, OUTPUT_PREFIX, PRIVATE_PREFIX, type ResultFile, SHADOWED_PREFIX } from "./sink.ts";
@@ -27,12 +28,6 @@ export interface ChunkedFile extends ResultFile {
   readonly pieces: readonly ChunkRange[];
 }
 
-/** An entry that was left out of a result. */
-export interface SkippedEntry {
-  readonly path: string;
-  readonly reason: string;
-}
-
 /** The output of all workers, with each entry's path in the result. */
 export interface Layout {
   readonly files: ChunkedFile[];
@@ -42,6 +37,8 @@ export interface Layout {
   readonly links: { readonly path: string; readonly target: string; readonly origin: EntryOrigin }[];
   readonly folders: { readonly path: string; readonly mode: number; readonly origin: EntryOrigin }[];
   readonly skipped: SkippedEntry[];
+  /** Those of `skipped` that make the result incomplete. */
+  readonly lost: SkippedEntry[];
   /** The number of skipped entries that are not listed by name. */
   unnamed: number;
 }
@@ -65,6 +62,7 @@ export function layoutOf(workers: readonly WorkerData[]): Layout {
     links: [],
     folders: [],
     skipped: [],
+    lost: [],
     unnamed: 0,
   };
   const [places, hidden] = [new UsedPaths(), new UsedPaths()];
@@ -72,9 +70,13 @@ export function layoutOf(workers: readonly WorkerData[]): Layout {
     if (log !== undefined) layout.files.push(fileFromRanges(logPath(rank), log.map(wholeChunk)));
     if (index === undefined) continue;
     const own = workerFolder(rank);
+    const skip = (entry: SkippedEntry, isLoss: boolean): void => {
+      layout.skipped.push(entry);
+      if (isLoss) layout.lost.push(entry);
+    };
     const place = (path: string, add: (placed: string) => void, isFolder = false) => {
       if (places.take(own + path, isFolder)) add(OUTPUT_PREFIX + own + path);
-      else layout.skipped.push({ path: own + path, reason: "name" });
+      else skip({ path: own + path, reason: "name" }, !isFolder);
     };
     const originOf = (work: true | undefined): EntryOrigin => ({ rank, ...(work && { work }) });
     const placedFile = (
@@ -107,7 +109,7 @@ export function layoutOf(workers: readonly WorkerData[]): Layout {
       const isPrivate = whole.startsWith(PRIVATE_TREE_PREFIX);
       const path = isPrivate ? whole.slice(PRIVATE_TREE_PREFIX.length) : whole;
       const placed = (isPrivate ? PRIVATE_PREFIX : SHADOWED_PREFIX) + own + path;
-      if ((!isPrivate || /^(home|tmp)\//.test(path)) && hidden.take(placed, false)) add(placed, path);
+      if ((!isPrivate || /^(home|tmp|other)\//.test(path)) && hidden.take(placed, false)) add(placed, path);
     };
     for (const [path, file] of shadowed)
       if (!isMarkerFile(file)) hide(path, (placed) => layout.shadowed.push(placedFile(placed, file)));
@@ -121,12 +123,12 @@ export function layoutOf(workers: readonly WorkerData[]): Layout {
     for (const { path, target, work } of index.links)
       if (staysInside(path, target))
         place(path, (placed) => layout.links.push({ path: placed, target, origin: originOf(work) }));
-      else layout.skipped.push({ path: own + path, reason: "link-outside" });
-    for (const { path, reason } of index.skipped)
-      layout.skipped.push({
-        path: (path.startsWith("/") ? own.replace("/", ":") : own) + printable(path),
-        reason,
-      });
+      else skip({ path: own + path, reason: "link-outside" }, !work);
+    const isLoss = lossTestFor(index);
+    for (const { path, reason } of index.skipped) {
+      const shown = (path.startsWith("/") ? own.replace("/", ":") : own) + printable(path);
+      skip({ path: shown, reason }, isLoss({ path, reason }));
+    }
     layout.unnamed += index.unnamed;
   }
   return layout;
@@ -163,22 +165,3 @@ class UsedPaths {
     return true;
   }
 }
-
-const SKIP_REASON_MESSAGES: Readonly<Record<string, string>> = {
-  unfinished: "its save was not finished, so a restart takes the one before",
-  "too-large": "it did not fit into output.maxSize",
-  name: "its name is taken or cannot be used",
-  special: "it is no file, folder or link",
-  unreadable: "it could not be read",
-  "link-outside": "the link leads outside",
-  "link-to-input": "the link leads to a large input, which you have already",
-  "left-behind": "the command wrote it into a place that does not come back",
-  "no-room": "it did not fit into output.maxSize beside the output",
-  "too-many-files": "it has too many files for the home or temporary folder",
-};
-
-/** Explains why an entry was left out of a result or checkpoint, as a sentence fragment. */
-export const describeSkippedFile = ({ reason }: Pick<SkippedEntry, "reason">): string =>
-  Object.hasOwn(SKIP_REASON_MESSAGES, reason)
-    ? (SKIP_REASON_MESSAGES[reason] as string)
-    : reason.replaceAll("-", " ");

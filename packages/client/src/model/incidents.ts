@@ -15,6 +15,12 @@ interface RunShape {
 
 const MAX_LISTED = 8;
 
+/** Tells whether an incident proves that a command has not done all its work, whatever its exit code. */
+export const isUnfinishedWork = (incident: Incident): boolean =>
+  incident.kind === "memory-kill" ||
+  (incident.kind === "not-run" && incident.isUnhandled === true) ||
+  (incident.kind === "left-running" && incident.isWriting === true);
+
 /** Describes a run's incidents in a few sentences. Those that several workers share appear once. */
 export function describeIncidents(
   incidents: readonly Incident[],
@@ -45,8 +51,9 @@ export function describeIncidents(
     const names = [...Map.groupBy(left, ({ command }) => (command ? `\`${command}\`` : "others")).keys()];
     const were = totalOf(left) === 1 ? "was" : "were";
     const fate = isKept ? "will be killed by the next run" : `${were} killed`;
+    const doing = left.some(({ isWriting }) => isWriting) ? "writing" : "running";
     sentences.push(
-      `${processesIn(left)} ${were} still running${where(left)} when the command ended, and ${fate}: ${formatList(names)}. ` +
+      `${processesIn(left)} ${were} still ${doing}${where(left)} when the command ended, and ${fate}: ${formatList(names)}. ` +
         "To let background work finish, make the script `wait` for it.",
     );
   }

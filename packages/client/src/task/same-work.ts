@@ -53,6 +53,8 @@ function hasEqualSpec(left: Work, right: Work): boolean {
     after: _after,
     shareBytes: _share,
     inputFiles: _files,
+    // A run that was launched without it does the same work.
+    isStrict: _strict,
     // These follow from what the lab shares today.
     sharedFolders: _folders,
     sharedPaths: _paths,

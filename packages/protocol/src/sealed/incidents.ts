@@ -13,7 +13,13 @@ const times = count(2 ** 32);
 
 const incidentSchema = z.discriminatedUnion("kind", [
   /** Processes that outlived the command. `command` has the program and its script, but no other arguments. */
-  z.object({ kind: z.literal("left-running"), count: times, command: name }),
+  z.object({
+    kind: z.literal("left-running"),
+    count: times,
+    command: name,
+    /** True if they were still writing files when the run could wait no longer. */
+    isWriting: z.boolean().optional(),
+  }),
   /** Processes that the kernel killed for lack of memory. */
   z.object({ kind: z.literal("memory-kill"), count: times }),
   /** /dev/shm had no room shortly before the command failed. */
@@ -28,6 +34,8 @@ const incidentSchema = z.discriminatedUnion("kind", [
     path: name,
     script: name,
     line: times.optional(),
+    /** True if the agent has read the line in one of the user's scripts, and nothing there expects it to fail. */
+    isUnhandled: z.boolean().optional(),
   }),
   /** Connections that the gateway refused shortly before the command failed. The latest comes last. */
   z.object({

@@ -130,6 +130,8 @@ const specFieldsSchema = passthroughObject({
   salt: hex32,
   name: z.string().min(1).max(63),
   command: z.array(z.string().max(65_536)).min(1).max(256),
+  /** If set, the shell scripts in `command` and `setup` fail when one of their steps does, even before `|` or `&&`. */
+  isStrict: z.literal(true).optional(),
   /** Takes the place of `command` if the workers start with saved files. */
   restartCommand: z.array(z.string().max(65_536)).min(1).max(256).optional(),
   /** If set, a restarted worker does not receive the other workers' checkpoint shards. */
@@ -259,6 +261,10 @@ export function fewestOf({
 /** Returns the time from SIGTERM to SIGKILL, in seconds. */
 export const graceOf = ({ grace, longGrace }: Pick<TaskSpec, "grace" | "longGrace">): number =>
   longGrace ?? grace;
+
+/** Returns the time from SIGTERM to SIGKILL for a command that is still writing its save, in seconds. */
+export const saveLimitOf = ({ longGrace = 0 }: Pick<TaskSpec, "longGrace">): number =>
+  HAND_OVER_SECONDS + longGrace;
 
 /**
  * Returns the extra lease time for a long grace period, in seconds. It counts twice: once to save a checkpoint, and once

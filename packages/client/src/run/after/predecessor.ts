@@ -3,9 +3,11 @@
 import { DekuperError, isDekuperError, type TaskSpec } from "@dekuper/protocol";
 import { msg, setting } from "@dekuper/protocol/internal";
 import { concat, type Hex, sha256 } from "viem";
+import { fetchGaps } from "../../data/fetch-gaps.ts";
 import { signedResults } from "../../data/fetch-result.ts";
 import { fetchSpec } from "../../data/fetch-spec.ts";
 import { inheritedIdsOf } from "../../model/inheritance.ts";
+import { judgeEnd } from "../../model/verdict.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { Account } from "../account.ts";
 import { findRunByNameOrId } from "../find-run.ts";
@@ -13,7 +15,7 @@ import { isGroup, pickRunOrGroup, type RunGroup } from "../groups/group.ts";
 import { hasName } from "../namesakes.ts";
 import { overviewOf, type RunOverview } from "../overview.ts";
 import { preferProject } from "../projects.ts";
-import type { Origin, RunRecord } from "../record.ts";
+import type { Origin, RunEnd, RunRecord } from "../record.ts";
 import { belongsToProject } from "../saved-work.ts";
 import { revealSharedSecrets } from "../secrets.ts";
 import { type Submission, shortIdOf } from "../submission.ts";
@@ -127,19 +129,26 @@ export async function hasSucceeded(
   run: RunOverview,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const { end, supervisor, isActive, record, leases } = run;
-  if (end?.kind === "succeeded") return true;
+  const { supervisor, isActive, record, leases } = run;
+  let end: RunEnd | undefined = run.end;
+  if (end?.kind === "succeeded" && record?.isDelivered) return true;
   if (supervisor !== undefined && end?.outcome === undefined) return false;
-  if (end?.outcome === undefined && leases.length > 0) {
-    // Nobody here has seen the end, and a kept machine's lease outlasts it.
-    const { market, links } = account.access(run.consumer);
-    const results = await signedResults(market, links, record?.run ?? run, signal).catch((error: unknown) => {
-      if (isDekuperError(error) && (isActive || run.state !== "completed")) return [];
-      throw error;
-    });
-    const outcomes = results.map(({ result }) => result.statement.outcome);
-    if (outcomes.length > 0 && outcomes.every((outcome) => outcome === "Success")) return true;
+  if ((end?.outcome === undefined || end.kind === "succeeded") && leases.length > 0) {
+    // Nobody here has seen the result, and a kept machine's lease outlasts it.
+    const access = { ...account.access(run.consumer), run: record?.run ?? run };
+    const results = await signedResults(access.market, access.links, access.run, signal).catch(
+      (error: unknown) => {
+        const mayLack = end?.outcome === undefined && (isActive || run.state !== "completed");
+        if (isDekuperError(error) && mayLack) return [];
+        throw error;
+      },
+    );
+    if (results.length > 0 && results.every(({ result }) => result.statement.outcome === "Success")) {
+      const gaps = await fetchGaps(access, results, signal);
+      end = judgeEnd<RunEnd>({ kind: "succeeded", words: "", at: account.now() }, gaps);
+    }
   }
+  if (end?.kind === "succeeded") return true;
   if (isActive && end === undefined) return false;
   const first = run.sweep ? `Repeat or resume the sweep ${run.sweep} first` : "Run or resume it first";
   const remedy = msg`${first}. To use what it has written anyway, add run://${shortIdOf(run)}/PATH with ${setting("inputs")}.`;

@@ -1,0 +1,73 @@
+/** Explains why entries are not in a result, and decides which of them are a loss. */
+
+import type { TreeIndex } from "@dekuper/protocol";
+import { parentsOf } from "../base/paths.ts";
+
+/** An entry that was left out of a result. */
+export interface SkippedEntry {
+  readonly path: string;
+  readonly reason: string;
+}
+
+const SKIP_REASON_MESSAGES: Readonly<Record<string, string>> = {
+  unfinished: "its save was not finished, so a restart takes the one before",
+  "too-large": "it did not fit into output.maxSize",
+  name: "its name is taken or cannot be used",
+  special: "it is no file, folder or link",
+  unreadable: "it could not be read",
+  "link-outside": "the link leads outside",
+  "link-to-input": "the link leads to a large input, which you have already",
+  "left-behind": "caches and the system's folders do not come back",
+  "no-room": "it did not fit into output.maxSize beside the output",
+  "too-many-files": "it has too many files for a folder outside the output",
+  "other-worker": "a volume keeps only what the first worker writes",
+};
+
+/** Explains why an entry was left out of a result or checkpoint, as a sentence fragment. */
+export const describeSkippedFile = ({ reason }: Pick<SkippedEntry, "reason">): string =>
+  Object.hasOwn(SKIP_REASON_MESSAGES, reason)
+    ? (SKIP_REASON_MESSAGES[reason] as string)
+    : reason.replaceAll("-", " ");
+
+/**
+ * Returns a test for whether a skipped entry of one worker's output is work that the user does not get. Entries from outside
+ * /output and the working folder have absolute paths. A reason that only a newer agent knows counts as a loss.
+ */
+export function lossTestFor(index: TreeIndex): (entry: SkippedEntry) => boolean {
+  let listed: Set<string> | undefined;
+  const isListed = (path: string): boolean => {
+    const { files = [], links = [], folders = [] } = index.shadowed ?? {};
+    listed ??= new Set([index.files, index.links, files, links, folders].flat().map((entry) => entry.path));
+    return listed.has(path);
+  };
+  const links = new Map(
+    index.podOnly?.links?.flatMap((link) => (link.work ? [] : [[link.path, link.target]])),
+  );
+  return ({ path, reason }) => {
+    if (/^\/tmp(\/|$)/.test(path)) return false;
+    switch (reason) {
+      case "special":
+      case "link-to-input":
+      case "left-behind":
+      case "other-worker": // Often the same download as the first worker's.
+        return false;
+      case "name": // The working folder's entry gives way to that of /output.
+        return !isListed(path);
+      case "no-room": // With a relative path, it is an input that the command has renamed.
+        return path.startsWith("/");
+      case "too-many-files": // That many files in a cache are a downloaded dataset.
+        return !path.split("/").includes(".cache");
+      case "link-outside": {
+        // Only a symlink in /output stands for a result. Tools also link their logs, and an environment its interpreter.
+        const target = links.get(path);
+        const isInEnvironment = parentsOf(path).some((folder) => isListed(`${folder}/pyvenv.cfg`));
+        return !(target === undefined || isInEnvironment || HARMLESS_TARGET.test(target));
+      }
+      default:
+        return true;
+    }
+  };
+}
+
+/** The user has the inputs, and gets the working folder's changes and the checkpoint separately. */
+const HARMLESS_TARGET = /^(\/|(\.\.\/)+)(input|workspace|checkpoint)(\/|$)|\.log$/;
