@@ -121,10 +121,10 @@ describe("a run's verdict", { concurrency: true }, () => {
     const { user } = await market.consumer();
     const save = "exec 3>$CHECKPOINT_DIR/last.pt; head -c 2000000 /dev/zero >&3; sleep 600";
     const script = `trap '${save}' TERM; echo training; while :; do sleep 0.2; done`;
-    const run = user.start("run", user.task("stalled", script, { grace: "2s" }), "--yes", "--wait");
+    const run = user.start("run", user.task("stalled", script, { grace: "5s" }), "--yes", "--wait");
     await run.until(/^training$/m);
     const stop = user.start("stop", "stalled");
-    await stop.until(/A save was cut short/);
+    await stop.until(/killed during its save/);
     assert.equal(await stop.ended, 1);
     await run.ended;
   });

@@ -42,8 +42,24 @@ func TestAnUrgentStopOrTheLimitEndsASave(t *testing.T) {
 			}
 			equal(t, "exit code", *p.end().ExitCode, 137)
 			equal(t, p.log(), strings.Contains(p.log(), "killing the command while it is still writing"), true)
+			equal(t, "incidents", p.incidents(), `[{"kind":"save-killed","count":1}]`)
 		})
 	}
+}
+
+func TestAStalledSaveIsKilledAndNamedWhateverRunsBesideIt(t *testing.T) {
+	p := startPod(t)
+	p.openKey()
+	p.start(1, `trap 'head -c 2000000 /dev/zero >checkpoint/model; sleep 600' TERM; echo ! >output/ready; while :; do sleep 0.1; done`,
+		fields{"graceSeconds": 3, "saveSeconds": 600})
+	session := p.agent("rsh", p.address, "while :; do echo busy; echo ! >output/busy; sleep 0.1; done")
+	must(t, session.Start())
+	defer session.Wait()
+	defer session.Process.Kill()
+	p.waitForFile("ready")
+	p.waitForFile("busy")
+	p.stop()
+	equal(t, "incidents", p.incidents(), `[{"kind":"save-killed","count":1}]`)
 }
 
 func TestAScriptThatOnlyLogsOnGetsNoMoreThanItsGrace(t *testing.T) {
@@ -53,6 +69,7 @@ func TestAScriptThatOnlyLogsOnGetsNoMoreThanItsGrace(t *testing.T) {
 	p.stop()
 	equal(t, "exit code", *p.end().ExitCode, 137)
 	equal(t, "notice", strings.Contains(p.log(), saveNotice), false)
+	equal(t, "incidents", p.incidents(), "null")
 }
 
 func TestABackgroundProcessIsAwaitedWhileItWrites(t *testing.T) {

@@ -45,7 +45,7 @@ type ending struct {
 	isUrgent         atomic.Bool
 	chosen           Signal
 	log              io.Writer
-	// hasCutSave is true if the command was killed while it was writing.
+	// hasCutSave is true if the command was killed while it was writing a save, or had stalled in one.
 	hasCutSave atomic.Bool
 	// hasLostPeer is true if the command ends because another worker has failed.
 	hasLostPeer atomic.Bool
@@ -77,7 +77,7 @@ func newEnding(group int, order Order, log io.Writer) *ending {
 	e := &ending{group: group, grace: time.Duration(order.GraceSeconds) * time.Second, chosen: order.Signal, log: log}
 	e.saveLimit = max(e.grace, time.Duration(order.SaveSeconds)*time.Second)
 	e.saving.readCounters = countAllWrites
-	e.save = SaveWatch{read: countAllWrites, pause: min(2*e.grace, saveStallTimeout)}
+	e.save = SaveWatch{read: func() writeCounters { return countWritesOf(group) }, pause: min(2*e.grace, saveStallTimeout)}
 	if !order.IsTask {
 		e.log = io.Discard
 	}
@@ -138,10 +138,13 @@ func (e *ending) end() {
 
 // announceKill tells the log why the processes that are left will be killed.
 func (e *ending) announceKill() {
+	if !groupExists(e.group) {
+		return
+	}
+	isWriting := e.save.isWriting(time.Now())
+	e.hasCutSave.Store(isWriting || e.save.hasFallenSilent())
 	switch {
-	case !groupExists(e.group):
-	case time.Since(e.startedAt) >= e.grace && time.Since(e.save.savedAt) < saveQuietPeriod:
-		e.hasCutSave.Store(true)
+	case isWriting:
 		fmt.Fprintf(e.log, "dekuper: killing the command while it is still writing, after %.0fs\n", time.Since(e.startedAt).Seconds())
 	case time.Since(e.startedAt) >= e.grace:
 		fmt.Fprintf(e.log, "dekuper: killing the command: its grace of %.0fs is over\n", e.grace.Seconds())
@@ -404,4 +407,10 @@ func (c *Container) Warn() (isHandled bool) {
 func (c *Container) WasInterrupted() (wasInterrupted bool) {
 	_ = c.query(queryInterrupted, queryTimeout, &wasInterrupted)
 	return wasInterrupted
+}
+
+// WasKilledSaving reports whether the task's last command was killed before it had finished with a save.
+func (c *Container) WasKilledSaving() (wasKilled bool) {
+	_ = c.query(queryKilledSaving, queryTimeout, &wasKilled)
+	return wasKilled
 }

@@ -104,6 +104,18 @@ func (d *stallDetector) hasStalled() bool {
 
 func countAllWrites() writeCounters { return sumWriteCounters(descendants()) }
 
+// countWritesOf covers one command's session and its descendants, but not a user's shell or the agent's own probes.
+func countWritesOf(leader int) writeCounters {
+	var own []process
+	isOwn := map[int]bool{}
+	for _, proc := range descendants() { // Parents come first in the list.
+		if isOwn[proc.pid] = proc.sessionID == leader || isOwn[proc.parentPID]; isOwn[proc.pid] {
+			own = append(own, proc)
+		}
+	}
+	return sumWriteCounters(own)
+}
+
 // sumWriteCounters adds up /proc/PID/io over the given processes. The kernel adds the counters of an exited
 // process to those of its parent.
 func sumWriteCounters(all []process) (sum writeCounters) {

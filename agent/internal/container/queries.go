@@ -27,6 +27,7 @@ const (
 	queryPause            = "pause"
 	queryWarn             = "warn"
 	queryInterrupted      = "interrupted"
+	queryKilledSaving     = "cut"
 	queryHurry            = "hurry"
 	queryWriteCounters    = "written"
 )
@@ -113,6 +114,9 @@ func (f *first) answer(c command) {
 		if signals := f.taskEnding.Load(); signals != nil {
 			_, answer = signals.history()
 		}
+	case queryKilledSaving:
+		signals := f.taskEnding.Load()
+		answer = signals != nil && signals.hasCutSave.Load()
 	case queryHurry:
 		if signals := f.taskEnding.Load(); signals != nil {
 			signals.isUrgent.Store(true)

@@ -37,9 +37,14 @@ func (w *SaveWatch) IsSaving(now time.Time) bool {
 	if now.Sub(w.checkedAt) >= saveCheck {
 		w.sample(now)
 	}
-	// Whatever prints well after its last large write has gone back to work.
-	isSilent := w.activeAt.Sub(w.savedAt) < saveQuietPeriod/2
-	return now.Sub(w.savedAt) < saveQuietPeriod || isSilent && now.Sub(w.savedAt) < w.pause
+	return w.isWriting(now) || w.hasFallenSilent() && now.Sub(w.savedAt) < w.pause
+}
+
+func (w *SaveWatch) isWriting(now time.Time) bool { return now.Sub(w.savedAt) < saveQuietPeriod }
+
+// hasFallenSilent reports whether a save was the last thing written. Whatever prints well after it has gone back to work.
+func (w *SaveWatch) hasFallenSilent() bool {
+	return !w.savedAt.IsZero() && w.activeAt.Sub(w.savedAt) < saveQuietPeriod/2
 }
 
 func (w *SaveWatch) sample(now time.Time) {

@@ -16,6 +16,7 @@ const (
 	LeftRunning      = "left-running"
 	MemoryKill       = "memory-kill"
 	NotRun           = "not-run"
+	SaveKilled       = "save-killed"
 	SharedMemoryFull = "shm-full"
 )
 

@@ -11,6 +11,9 @@ import (
 // probes answer a question with their exit code, so theirs is no failure before `&&`.
 var probes = strings.Fields("[ test cmp command diff grep egrep fgrep hash pgrep type which")
 
+// runTrapsFirst is for bash, which otherwise decides to exit before it runs the trap of a signal that has just arrived.
+const runTrapsFirst = `[ -z "${BASH_VERSION-}" ] || { set -E; trap : ERR; }; `
+
 // routineTraps run while the script goes on as usual.
 var routineTraps = regexp.MustCompile(`^(SIG)?(ERR|DEBUG|RETURN|CHLD|ALRM|PIPE|WINCH)$`)
 
@@ -34,9 +37,10 @@ func call(function string) string { return "{ " + function + "; } 2>/dev/null" }
 
 // rewriter copies a script, and inserts text at ascending offsets.
 type rewriter struct {
-	source string
-	copied uint
-	out    strings.Builder
+	source  string
+	copied  uint
+	out     strings.Builder
+	hasTrap bool
 }
 
 func (r *rewriter) insert(offset uint, text string) {
@@ -83,6 +87,7 @@ func (r *rewriter) trap(words []*syntax.Word) {
 	action, isLiteral := literalOf(words[1])
 	isRoutine := func(word *syntax.Word) bool { return routineTraps.MatchString(word.Lit()) }
 	if !(isLiteral && (action == "" || action[0] == '-')) && !slices.ContainsFunc(words[2:], isRoutine) {
+		r.hasTrap = true
 		r.insert(words[1].Pos().Offset(), quote(call("_dk_set $? +e")+" && :; "))
 	}
 }

@@ -85,7 +85,11 @@ func (s Shell) Script(script string) string {
 	if r.out.Len() == 0 {
 		return "set -e; " + script
 	}
-	return s.functions() + "set -e; " + r.out.String() + script[r.copied:]
+	prelude := s.functions()
+	if r.hasTrap && !strings.Contains(script, " ERR") {
+		prelude += runTrapsFirst
+	}
+	return prelude + "set -e; " + r.out.String() + script[r.copied:]
 }
 
 // rewriteCall handles a script with one simple command, which has steps only if it is `bash -c SCRIPT`.

@@ -63,7 +63,7 @@ func TestAScriptFailsWhenOneOfItsStepsDoesInEveryShell(t *testing.T) {
 		"trap 'false; echo $?' EXIT; true":                                                {0, "1"},
 		"trap 'echo $?' EXIT; sh train.sh":                                                {3, "step 3"},
 		`trap "" TERM; trap - INT; kill $$; echo on`:                                      {0, "on"},
-		"save() { false; echo saved; exit; }; trap save TERM; sh -c 'kill $PPID $$'":      {0, "saved"},
+		"save() { false; echo saved; exit 0; }; trap save TERM; sh -c 'kill $PPID $$'":    {0, "saved"},
 		"trap stop=1 TERM; while [ ! $stop ]; do sh -c 'kill $PPID $$'; done; echo saved": {0, "saved"},
 		"for n in 1 2; do sh train.sh && echo a && break; done; echo on":                  {0, "step step on"},
 		"sh train.sh && ok=1; echo $ok on":                                                {0, "step on"},

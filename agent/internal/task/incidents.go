@@ -105,7 +105,14 @@ func (a *Attempts) failure(exitCode int, told string) incidents.List {
 
 // failureIncidents returns what may explain why an attempt has failed.
 func (a *Attempts) failureIncidents(exitCode int, told string) incidents.List {
-	return slices.Concat(a.refusedHosts(exitCode), a.fullSharedMemory(exitCode), a.failure(exitCode, told))
+	return slices.Concat(a.refusedHosts(exitCode), a.fullSharedMemory(exitCode), a.failure(exitCode, told), a.killedSave(told))
+}
+
+func (a *Attempts) killedSave(told string) incidents.List {
+	if told == "" || !a.container.WasKilledSaving() {
+		return nil
+	}
+	return incidents.List{{Kind: incidents.SaveKilled, Count: 1}}
 }
 
 func (a *Attempts) fullSharedMemory(exitCode int) incidents.List {

@@ -37,6 +37,10 @@ export function describeIncidents(
   if (kills.length > 0)
     sentences.push(`The task ran out of memory${where(kills)}, and the kernel killed ${processesIn(kills)}.`);
 
+  const cut = incidents.filter((one) => one.kind === "save-killed");
+  if (cut.length > 0)
+    sentences.push(`The command was killed during its save${where(cut)}, which may be incomplete.`);
+
   const filled = incidents.filter((one) => one.kind === "shm-full");
   if (filled.length > 0) sentences.push(`The task ran out of shared memory (/dev/shm)${where(filled)}.`);
 

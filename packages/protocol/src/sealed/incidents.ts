@@ -22,6 +22,8 @@ const incidentSchema = z.discriminatedUnion("kind", [
   }),
   /** Processes that the kernel killed for lack of memory. */
   z.object({ kind: z.literal("memory-kill"), count: times }),
+  /** The command was told to end and began to save, but had to be killed before it went on or exited. */
+  z.object({ kind: z.literal("save-killed"), count: times }),
   /** /dev/shm had no room shortly before the command failed. */
   z.object({ kind: z.literal("shm-full"), count: times }),
   /** A line of a shell script that did not do its work. */
