@@ -154,7 +154,10 @@ describe("a provider of that founder's market", { timeout: 1_800_000 }, () => {
 
   it("pulls the agent in the namespace of a lease, whose task does not find the login", async () => {
     await shell(`${CTR} remove --sync ${made().agent}`);
-    const said = await run("busybox", "env; cat /proc/mounts; ls /var/run/secrets; echo $((6 * 7)) done");
+    const said = await run(
+      "busybox",
+      "env; cat /proc/mounts; ls /var/run/secrets || true; echo $((6 * 7)) done",
+    );
     assert.match(said, /42 done/);
     assert.doesNotMatch(said, /a secret|agent-login|kubernetes\.io~secret/);
     assert.ok((await shell(`${CTR} list --quiet`)).includes(made().agent));

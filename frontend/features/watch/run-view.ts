@@ -22,6 +22,9 @@ export interface CachedResult {
   readonly logs: readonly Uint8Array[];
   /** The files that the node omitted from the result, each with the reason. */
   readonly skipped: readonly SkippedEntry[];
+  /** The entries and the providers without which the result is incomplete. */
+  readonly lost?: DownloadSummary["lost"];
+  readonly missing?: readonly string[] | undefined;
   /** Number of further entries that the node omitted without listing them. */
   readonly unnamed: number;
   /** The files of the pods' home and temporary folders. They may hold credentials, so the browser does not cache them. */

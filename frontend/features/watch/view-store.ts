@@ -9,6 +9,7 @@ import {
   describeMove,
   endKindOf,
   finalCheckpointOf,
+  judgeEnd,
   listingSink,
   MAX_FOLLOWED_LOGS,
   mainMetricName,
@@ -33,6 +34,7 @@ import { idOf, needsSupervisor } from "./run-states.ts";
 import {
   type CachedResult,
   EMPTY_RUN_VIEW,
+  endOf,
   endStatementStore,
   failedRank,
   historyStore,
@@ -145,7 +147,7 @@ export class RunViewStore {
     void this.#readUsage(false);
     if (result) {
       const ended = result.status.ended ?? legacyEndReasonOf(this.#id);
-      this.#update({ end: await this.reader.end({ ...result.status, ended }) });
+      this.#update({ end: judgeEnd(await this.reader.end({ ...result.status, ended }), result) });
       this.#show(result, (rank) => this.view.log.newest(rank) === "");
     } else if (run.leases.length > 0 && !this.run.isSuperseded && this.run.end?.error === undefined) {
       // A supervisor emits no events for a run that had already ended, so replay them.
@@ -334,6 +336,11 @@ export class RunViewStore {
       return void this.#update({ isDeleted: true });
     });
     if (delivered === undefined) return;
+    const end = status.result && judgeEnd(this.view.end ?? endOf(status), delivered);
+    if (end?.kind === "incomplete") {
+      this.#update({ end });
+      await persistEntry(this.#id, { end });
+    }
     const { skipped, unnamed, privateFiles, receiptProblem, incidents = [] } = delivered;
     this.#files = sink.files;
     this.#update({ files: sink.listing(), leftOut: { skipped, unnamed, privateFiles } });
@@ -347,6 +354,8 @@ export class RunViewStore {
       files: new Map(sink.files),
       logs: status.workers.map((_, rank) => sink.logBytes(rank)),
       skipped,
+      lost: delivered.lost,
+      missing: delivered.missing,
       unnamed,
       privateFiles,
       incidents,

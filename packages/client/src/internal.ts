@@ -107,8 +107,6 @@ export type { DownloadSummary } from "./data/download.ts";
 export { type FetchedRun, fetchRun } from "./data/fetch-result.ts";
 export { fetchSpec } from "./data/fetch-spec.ts";
 export { deletionTimeOf, finalCheckpointOf } from "./data/final-checkpoint.ts";
-export type { SkippedEntry } from "./data/layout.ts";
-export { describeSkippedFile } from "./data/layout.ts";
 export { extractReceipt, type FileSelection, WHOLE_OUTPUT } from "./data/receipt/compare.ts";
 export { decodeReceipt, encodeReceipt } from "./data/receipt/in-toto.ts";
 export { type Receipt, signedEntries } from "./data/receipt/receipt.ts";
@@ -196,6 +194,7 @@ export {
   totalWorkersOf,
 } from "./model/run.ts";
 export { sizedSpec } from "./model/sizing.ts";
+export { describeSkippedFile, type SkippedEntry } from "./model/skipped-files.ts";
 export { isEarlierSaveSuperseded } from "./model/steps.ts";
 export { errorOf } from "./model/stored-error.ts";
 export { decodeRun } from "./model/stored-run.ts";
@@ -219,6 +218,7 @@ export {
   type TrustEdit,
   type UserTrust,
 } from "./model/user-trust.ts";
+export { incompleteResultError, isSuccess, judgeEnd, resultExitCode } from "./model/verdict.ts";
 export { mergeSiteStatuses } from "./model/whole-status.ts";
 export type { AccountSigner } from "./run/account.ts";
 export { findRunThatWrote } from "./run/after/earlier-files.ts";

@@ -89,8 +89,6 @@ export type { CheckpointStore, Checkpoints, StoredCheckpoint as HeldCheckpoint }
 export type { DownloadSummary as Delivered } from "./data/download.ts";
 export type { SignedResult } from "./data/fetch-result.ts";
 export { fetchSpec } from "./data/fetch-spec.ts";
-export type { SkippedEntry as Skipped } from "./data/layout.ts";
-export { describeSkippedFile as skipWords } from "./data/layout.ts";
 export type { EntryOrigin as Origin, OutputCopy } from "./data/output-copy.ts";
 export type { RestoreData as Restore, ResumableTask as Restoring } from "./data/restore.ts";
 export {
@@ -151,6 +149,8 @@ export {
   totalWorkersOf as workersOf,
 } from "./model/run.ts";
 export { sizedSpec } from "./model/sizing.ts";
+export type { SkippedEntry as Skipped } from "./model/skipped-files.ts";
+export { describeSkippedFile as skipWords } from "./model/skipped-files.ts";
 export { isEarlierSaveSuperseded as isEarlierPassed } from "./model/steps.ts";
 export { decodeRun, encodeRun, type ListableRuns, readableRuns } from "./model/stored-run.ts";
 export type { TaskWarning } from "./model/task-problems.ts";

@@ -134,7 +134,13 @@ export {
   unsharedPathOf,
 } from "./task/shared-folders.ts";
 export { balanceShares } from "./task/shares.ts";
-export { INHERITED_FOLDER, isInherited, MAX_INHERITED_TREES, MAX_LONG_GRACE_SECONDS } from "./task/spec.ts";
+export {
+  INHERITED_FOLDER,
+  isInherited,
+  MAX_INHERITED_TREES,
+  MAX_LONG_GRACE_SECONDS,
+  saveLimitOf,
+} from "./task/spec.ts";
 export { LARGE_FILE_BYTES, lastWriteOf, stateFilesOf } from "./task/state-files.ts";
 export { formatStopSignal, parseStopSignal } from "./task/stop-signal.ts";
 export { slugify } from "./task-file/name.ts";

@@ -65,7 +65,7 @@ export async function explainEnd(context: CommandContext, run: RunOverview, end:
     shell: context.env,
     advice: await reader.advice(kind, { isLocalOnly: true }),
     error: lastError,
-    incidents: kind === "failed" || kind === "succeeded" ? (record.end?.incidents ?? []) : [],
+    incidents: ["failed", "succeeded", "incomplete"].includes(kind) ? (record.end?.incidents ?? []) : [],
   });
   const resumeRemedy =
     remedy || record.trial ? undefined : await remedyForFailedResume(context, run, rerun.again);

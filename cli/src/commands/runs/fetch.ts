@@ -9,7 +9,9 @@ import {
   fetchEarlier,
   fetchFilesAfterSnapshot,
   formatPathList,
+  incompleteResultError,
   type ResultSink,
+  resultExitCode,
 } from "@dekuper/client/internal";
 import { folderSink, resultName } from "@dekuper/client/node/internal";
 import { DekuperError, type Digest, isDekuperError } from "@dekuper/protocol";
@@ -24,15 +26,7 @@ import { displayPath, findLaunchedRun, runNameOrId, shortRunId } from "../../run
 import { memberNameOf } from "../../runs/member-table.ts";
 import { Reporter } from "../../runs/reporter.ts";
 import { forEachMember, isRunning, requireMembers } from "./each-member.ts";
-import {
-  incompleteResultError,
-  printFiles,
-  printResult,
-  printSkipped,
-  resultExitCode,
-  resultJson,
-  skippedJson,
-} from "./result.ts";
+import { printFiles, printResult, printSkipped, resultJson, skippedJson } from "./result.ts";
 import { tunedModelOf } from "./tune/result.ts";
 import { followUpResultOf } from "./tuned/result.ts";
 

@@ -5,6 +5,7 @@ import {
   describeWait,
   endMessage,
   formatProviderNames,
+  resultExitCode,
   rotationWarningsOf,
   totalWorkersOf,
 } from "@dekuper/client/internal";
@@ -27,7 +28,6 @@ import {
   printFiles,
   printGaps,
   printResultWarnings,
-  resultExitCode,
   resultFields,
   resultJson,
 } from "./result.ts";

@@ -8,8 +8,10 @@ import {
   endMessage,
   type FetchedRun,
   formatPathList,
+  incompleteResultError,
+  isSuccess,
 } from "@dekuper/client/internal";
-import { DekuperError, type Network, resultTypedData } from "@dekuper/protocol";
+import { type Network, resultTypedData } from "@dekuper/protocol";
 import { renderForCaller } from "../../output/caller-messages.ts";
 import { formatBytes, plural } from "../../output/format.ts";
 import { type Field, printFields } from "../../output/table.ts";
@@ -22,7 +24,7 @@ const MAX_LISTED_FILES = 20;
 
 export function resultJson(result: Delivery, { deployment }: Network) {
   const { statement, signature, results, outputPath, logPath, copiedTo, files, skipped } = result;
-  const problem = incompleteResultError(result);
+  const problem = problemOf(result);
   return {
     outcome: statement.outcome,
     exitCode: statement.exitCode,
@@ -87,7 +89,10 @@ export function printResult(out: Terminal, result: Delivery, id: string): void {
 }
 
 /** `words` describes how the run ended, for when the local record knows more than the provider. */
-export function describeOutcome(out: Terminal, { statement, ended }: Delivery, words?: string): string {
+export function describeOutcome(out: Terminal, result: Delivery, words?: string): string {
+  const { statement, ended } = result;
+  if (statement.outcome === "Success" && !isSuccess(result))
+    return out.paint("red", "The command exited with 0, but its result is incomplete.");
   const facts = { result: { statement }, ended };
   const text = renderForCaller(out.caller, (endKindOf(facts) !== "disk-full" && words) || endMessage(facts));
   return out.paint(statement.outcome === "Success" ? "green" : "red", text);
@@ -126,9 +131,7 @@ export function resultFields(out: Terminal, result: Delivery, id: string): Field
 
 /** Prints what the short ending must not hide of `resultFields` and `printFiles`: all that the folder lacks. */
 export function printGaps(out: Terminal, result: Delivery, id: string): void {
-  const { missing, receiptPath, receiptProblem, earlier, isEarlierPassed } = result;
-  if (missing.length > 0)
-    out.warningParagraph(`The result of ${plural(missing.length, "provider")} is missing.`);
+  const { receiptPath, receiptProblem, earlier, isEarlierPassed } = result;
   if (receiptProblem)
     out.warningParagraph(
       `${receiptPath ? "The receipt is incomplete" : "There is no receipt"}: ${receiptProblem}`,
@@ -177,7 +180,8 @@ export function describeEarlierSave(
 }
 
 /** Lists the files of an output, and those that were left out. */
-export function printFiles(out: Terminal, { files, skipped, privateFiles }: DownloadSummary): void {
+export function printFiles(out: Terminal, result: DownloadSummary): void {
+  const { files, privateFiles } = result;
   const width = Math.max(0, ...files.slice(0, MAX_LISTED_FILES).map(({ path }) => displayWidth(path)));
   if (files.length > 0) out.line();
   for (const { path, size } of files.slice(0, MAX_LISTED_FILES))
@@ -188,41 +192,21 @@ export function printFiles(out: Terminal, { files, skipped, privateFiles }: Down
     const more = count > 1 ? ` and ${plural(count - 1, "more file")}` : "";
     out.line();
     out.paragraph(
-      `From the pod's home and temporary folders, next to the output: private/${largest}${more} (${formatBytes(bytes)}).`,
+      `From the pod's other folders, next to the output: private/${largest}${more} (${formatBytes(bytes)}).`,
     );
   }
-  printLeftOut(out, { skipped });
+  printLeftOut(out, result);
 }
 
-function printLeftOut(out: Terminal, { skipped }: Pick<DownloadSummary, "skipped">): void {
-  printSkipped(out, { skipped });
-  const problem = incompleteResultError({ skipped });
+function printLeftOut(out: Terminal, result: DownloadSummary): void {
+  printSkipped(out, result);
+  const problem = problemOf(result);
   if (problem === undefined) return;
   out.line();
   out.paragraph(`${out.paint(["red", "bold"], "error:")} ${problem.message}`);
   out.paragraph(`${out.paint("cyan", "hint:")}  ${problem.hint}`);
 }
 
-/** Returns the error for files that did not fit into `output.maxSize`, if there are any. */
-export function incompleteResultError({
-  skipped,
-}: Pick<DownloadSummary, "skipped">): DekuperError | undefined {
-  const paths = skipped.flatMap(({ path, reason }) => (reason === "too-large" ? path : []));
-  if (paths.length === 0) return undefined;
-  return new DekuperError(
-    "RESULT_INCOMPLETE",
-    `The result is incomplete: ${formatPathList(paths)} did not fit into output.maxSize.`,
-    { details: { field: "output.maxSize", files: paths.length } },
-  );
-}
-
-/** The exit code of `run`: that of the task's command, or 1 if it succeeded but files were left out. */
-export function resultExitCode(result: Pick<FetchedRun, "statement" | "skipped">): number {
-  return exitCodeOf(result.statement) || (incompleteResultError(result) === undefined ? 0 : 1);
-}
-
-/** Returns the exit code for a `dekuper` command that followed the task to its end. */
-export function exitCodeOf({ outcome, exitCode }: FetchedRun["statement"]): number {
-  if (outcome === "Success") return 0;
-  return exitCode > 0 ? exitCode : 1;
-}
+/** A command that has failed needs no second error, unless files are missing too. */
+const problemOf = (result: DownloadSummary & Partial<Pick<Delivery, "statement">>) =>
+  incompleteResultError(result.statement?.outcome === "Success" ? result : { lost: result.lost });

@@ -1,5 +1,6 @@
 import type { RunGroup, RunHandle, RunOverview } from "@dekuper/client";
 import {
+  describeIncidents,
   preferProject,
   type RunRecord,
   rotationWarningsOf,
@@ -27,6 +28,8 @@ import { groupNameOrId } from "../../runs/member-table.ts";
 import { type Explanation, explainEnd } from "./explain-end.ts";
 
 const STATUS_TIMEOUT_MS = 2_000;
+const SAVE_CHECK_TIMEOUT_MS = 8_000;
+const SIGKILL_EXIT_CODE = 128 + 9;
 
 interface Flags {
   readonly now?: boolean;
@@ -67,11 +70,19 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
   context.progress.clear();
   const rotations = await Promise.all(after.map((run) => rotationWarningsOf(session.dekuper.account, run)));
   for (const warning of new Set(rotations.flat())) context.out.warn(warning);
+  const stopped = after.filter((_, at) => !isOver(runs[at] as RunOverview));
+  // After `--now`, the commands are still ending.
+  const codes = now ? [] : await Promise.all(stopped.map((run) => reportLostSave(context, run)));
+  const exitCode = Math.max(0, ...codes);
   const isOne =
     !all && texts.length <= 1 && first !== undefined && first.sweep !== texts[0]?.replace(/.*\//, "");
   if (isOne || (texts.length === 0 && !all))
-    return reportStoppedRun(context, after[0] as RunOverview, listed, isOver(first as RunOverview));
+    return {
+      ...(await reportStoppedRun(context, after[0] as RunOverview, listed, isOver(first as RunOverview))),
+      exitCode,
+    };
   return {
+    exitCode,
     json: { stopped: after.map(stoppedRunJson) },
     print: (out) => {
       if (runs.length === 0) out.line(describeNothingToStop(listed));
@@ -85,6 +96,17 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
     },
   };
 };
+
+/** Warns if a run has ended in the middle of a save. Returns 1 if it had to be killed there, and otherwise 0. */
+async function reportLostSave(context: CommandContext, run: RunOverview): Promise<number> {
+  const reader = (await context.dekuper()).read(run, AbortSignal.timeout(SAVE_CHECK_TIMEOUT_MS));
+  const { status, warnings } = await reader.details();
+  const wasKilled = status?.result?.statement.exitCode === SIGKILL_EXIT_CODE;
+  const killed = wasKilled ? (await reader.incidents()).filter(({ kind }) => kind === "save-killed") : [];
+  const cut = warnings.flatMap(({ kind, message }) => (kind === "save-cut-short" ? message : []));
+  for (const text of [...describeIncidents(killed), ...cut]) context.out.warn(`${runNameOrId(run)}: ${text}`);
+  return killed.length > 0 ? 1 : 0;
+}
 
 /** A run whose controller is gone may look ended here, while the machine that started it searches for a provider. */
 const mayCostMore = ({ isActive, controller, record }: RunOverview): boolean =>

@@ -24,7 +24,6 @@ import { Reporter, WARNING_NOTICES } from "../../runs/reporter.ts";
 import { taskOptionsOf } from "../../task/launch-options.ts";
 import type { ResumeFlags } from "../../task/resume-flag.ts";
 import type { ResolvedTask } from "../../task/task-flags.ts";
-import { resultExitCode } from "./result.ts";
 import { reportSweep, type TrialResult } from "./sweep-answer.ts";
 import { describeEarlierTrials, describeSweep } from "./sweep-messages.ts";
 import { explainFailedTrial } from "./sweep-remedy.ts";
@@ -230,13 +229,7 @@ async function followTrial(
       ...(isLogWithheld && { isLogWithheld }),
       ...(withheldFiles && { withheldFiles }),
     };
-    if (end.kind !== "succeeded") return { ...measured, problem: end.words };
-    return resultExitCode(delivery) === 0
-      ? measured
-      : {
-          ...measured,
-          problem: "Files of its output were left out. Raise `output.maxSize`, and add --rerun.",
-        };
+    return end.kind === "succeeded" ? measured : { ...measured, problem: end.words };
   } catch (error) {
     if (signal.aborted || !isDekuperError(error)) throw error;
     return { ...known, problem: error.message };

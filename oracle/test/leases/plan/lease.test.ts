@@ -170,6 +170,14 @@ describe("running commands", () => {
     acts({ ...running, chain: hired({ fundedUntil: T0 + 900, endsAt: T0 + 900 }) }, stop, T0 + 900);
   });
 
+  it("are told to hurry their save once nobody pays for it", () => {
+    const record = aRun({ stopCause: "consumer", stopSentAt: T0 + 900 });
+    const chain = hired({ fundedUntil: T0 + 905, endsAt: T0 + 905 });
+    waits({ ...running, record, chain }, "workers", T0 + 904);
+    acts({ ...running, record, chain }, { kind: "stop", cause: "consumer" }, T0 + 905);
+    waits({ ...running, record: { ...record, stopSentAt: T0 + 905 }, chain }, "workers", T0 + 906);
+  });
+
   it("end in time to hand over before the lease does", () =>
     acts(
       { ...running, chain: hired({ fundedUntil: T0 + DURATION, paidUntil: T0 + DURATION - 900 }) },

@@ -29,6 +29,8 @@ const PREEMPTED_MESSAGE = "The run was preempted: the provider's owner needs the
 
 const RULES = {
   succeeded: { isFailure: false, label: "done", next: "nothing", words: "The command succeeded." },
+  /** The command exited with 0, but its result shows that files or work are missing: see verdict.ts. */
+  incomplete: { isFailure: true, label: "incomplete", next: "resume" },
   failed: {
     isFailure: true,
     label: "failed",

@@ -1,9 +1,9 @@
 import { realpath, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
-import type { FetchedRun } from "../data/fetch-result.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import type { TaskWarning } from "../model/task-problems.ts";
+import { isSuccess } from "../model/verdict.ts";
 import type { RunRecord } from "../run/record.ts";
 import { isConcealed, revealRecord } from "../run/secrets.ts";
 import { secretValuesOf } from "../task/preview.ts";
@@ -90,9 +90,9 @@ export async function requirePublishable(record: RunRecord, key: SpendingKey): P
 export async function publishedFolder(
   outputPath: string,
   name: string,
-  { statement }: { readonly statement: Pick<FetchedRun["statement"], "outcome"> },
+  result: Parameters<typeof isSuccess>[0],
 ): Promise<string | undefined> {
-  if (statement.outcome !== "Success") return undefined;
+  if (!isSuccess(result)) return undefined;
   try {
     const path = join(await realpath(outputPath), name);
     return (await realpath(path)) === path && (await stat(path)).isDirectory() ? path : undefined;

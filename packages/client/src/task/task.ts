@@ -267,6 +267,8 @@ export async function prepareTask(
     name: file.name,
     image,
     command: command.words,
+    // SkyPilot and dstack go by a script's last command.
+    ...(file.translated === undefined && { isStrict: true }),
     ...(restartCommand && { restartCommand }),
     ...(file.shards === "own" && { ownShards: true }),
     ...(file.finalCheckpoint === "skip" && { skipsFinalCheckpoint: true }),

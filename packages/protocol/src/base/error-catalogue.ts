@@ -189,7 +189,7 @@ export const catalogue = {
     "The error's `details` have its status or its result. With `check=False`, `wait` and `fetch` return them instead.",
   ),
   RESULT_INCOMPLETE: errorEntry(
-    "Files of the result were left out",
+    "The command exited with 0, but files or work are missing from its result",
     msg`Raise ${inTaskFile("`output.maxSize` in the task file")}, or remove it: by default, all that fits into ${setting("storage")} comes back.`,
   ),
   BLOB_CORRUPT: errorEntry(

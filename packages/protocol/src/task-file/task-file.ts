@@ -240,7 +240,7 @@ const fieldsSchema = z.strictObject({
   grace: durationSchema(MAX_LONG_GRACE_SECONDS, "30s")
     .optional()
     .describe(
-      "Time that the command has to save and end after its signal, 6h at most. It is killed earlier if it writes nothing for 2m. Above 2m, the copy of the save gets as long again. Default: 30s, or the time in `signal` up to 2m.",
+      "Time that the command has to save and end after its signal, 6h at most. A save that is still being written gets up to 10m, and one that writes nothing for 2m is killed. Above 2m, the copy of the save gets as long again. Default: 30s, or the time in `signal` up to 2m.",
     ),
   signal: refineWithParser(z.string("expected a signal such as USR1@5m"), parseStopSignal, "USR1@5m", "INT")
     .optional()

@@ -2,8 +2,8 @@
 
 import type { TaskSpec, TreeIndex } from "@dekuper/protocol";
 import { hasPrivateWork } from "@dekuper/protocol/internal";
-import { describeSkippedFile } from "../../data/layout.ts";
 import { formatPathList } from "../../lease/resume/resume-task.ts";
+import { describeSkippedFile } from "../../model/skipped-files.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import type { Ancestor } from "./predecessor.ts";
 

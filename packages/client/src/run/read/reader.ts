@@ -24,6 +24,7 @@ import { describeEnd } from "../../model/end-messages.ts";
 import { type EndKind, type EndReport, endKindOf } from "../../model/ends.ts";
 import type { Incident } from "../../model/incidents.ts";
 import { type KnownRun, leaseAt, type NodeLeaseRef, totalWorkersOf } from "../../model/run.ts";
+import { incompleteResultError, judgeEnd } from "../../model/verdict.ts";
 import { mergeSiteStatuses } from "../../model/whole-status.ts";
 import type { LogPiece } from "../../transport/connections.ts";
 import { askStatus } from "../../transport/status.ts";
@@ -151,7 +152,7 @@ export class RunReader {
       spec = await fetchSpec({ ...this.access, lease: leases[0], order, signal: this.#signal });
     if (spec === undefined) return undefined;
     const mayHaveHung = kind === "time-limit" || kind === "idle";
-    const incidents = kind === "failed" || mayHaveHung ? await this.#incidents(options) : [];
+    const incidents = kind === "failed" || mayHaveHung ? await this.incidents(options) : [];
     const needsLog = kind === "failed" || incidents.some((one) => one.kind !== "failure");
     const log = needsLog ? await this.#failureLog(incidents, options) : "";
     const failure = { kind, spec, record, incidents, log, extendedSeconds: this.run.extendedSeconds };
@@ -162,7 +163,7 @@ export class RunReader {
 
   /** Returns the error with which a failed command ended. */
   async lastError(options: SourceOptions = {}): Promise<LastError | undefined> {
-    const incidents = await this.#incidents(options);
+    const incidents = await this.incidents(options);
     return lastErrorIn(await this.#failureLog(incidents, options), incidents);
   }
 
@@ -192,7 +193,7 @@ export class RunReader {
     status: RunStatus | undefined,
     sink: ResultSink,
     onProgress?: (done: number, total: number) => void,
-  ): Promise<(DownloadSummary & Pick<FetchedRun, "receiptProblem">) | undefined> {
+  ): Promise<(DownloadSummary & Partial<Pick<FetchedRun, "receiptProblem" | "missing">>) | undefined> {
     const options = {
       ...this.access,
       run: await this.current(),
@@ -201,7 +202,15 @@ export class RunReader {
       signal: this.#signal,
       isPreview: true,
     };
-    return status?.result ? fetchRun(options) : fetchLastOutput(options);
+    if (!status?.result) return fetchLastOutput(options);
+    const fetched = await fetchRun(options);
+    const record = incompleteResultError(fetched) && (await this.#record());
+    if (record?.end !== undefined)
+      await this.#account.update(record.id, (now) => ({
+        ...now,
+        end: now.end && judgeEnd(now.end, fetched),
+      }));
+    return fetched;
   }
 
   /** Downloads the providers' newest checkpoint. */
@@ -251,8 +260,8 @@ export class RunReader {
     return outputInMemory(sink.files);
   }
 
-  /** Reads what the pods have observed from the record, or before the result is downloaded, from the providers. */
-  async #incidents({ isLocalOnly }: SourceOptions): Promise<readonly Incident[]> {
+  /** @internal Reads what the pods have observed from the record, or before the result is downloaded, from the providers. */
+  async incidents({ isLocalOnly }: SourceOptions = {}): Promise<readonly Incident[]> {
     const recorded = this.run.record?.end?.incidents;
     if (recorded !== undefined || isLocalOnly || this.run.isSuperseded) return recorded ?? [];
     try {

@@ -20,6 +20,7 @@ import {
 import { type KnownRun, leaseKey } from "../../model/run.ts";
 import { briefRestartOf, savedProgressOf } from "../../model/steps.ts";
 import { storedError } from "../../model/stored-error.ts";
+import { judgeEnd } from "../../model/verdict.ts";
 import type { Delivery } from "../host.ts";
 import { isPassingDeliveryError } from "../plan.ts";
 import {
@@ -216,7 +217,7 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
     };
     return {
       ...now,
-      end: { ...end, ...(incidents && { incidents }) },
+      end: { ...judgeEnd(end, delivery), ...(incidents && { incidents }) },
       saved,
       folder: delivery.folder,
       ...(isDelivered && { isDelivered }),
