@@ -46,7 +46,12 @@ export async function adoptTask(
   const { inputs } = task;
   if (inputs !== undefined)
     await copyInputsOrReport(account, record, () => account.host.files.saveInputs(id, inputs.folder));
-  const stored = storedTaskOf({ ...task, spec: { ...task.spec, salt: run.spec.salt } }, id);
+  // No finding was settled for this task, so only the launch's answer or `allow` lets it publish.
+  const mayPublish =
+    task.allow?.includes("public-output") ||
+    (record.task?.isCopyPublic && record.task.copyTo === task.copyTo);
+  const isCopyPublic = mayPublish ? task.isCopyPublic : undefined;
+  const stored = storedTaskOf({ ...task, isCopyPublic, spec: { ...task.spec, salt: run.spec.salt } }, id);
   const values = Object.fromEntries(blankSecretsOf(run).map((name) => [name, task.spec.env[name] ?? ""]));
   return account.update(id, (now) => ({
     ...now,

@@ -9,6 +9,7 @@ import { consentToFiles, consentToProvider } from "../../../src/run/consent/cons
 import { traceStartingFiles, traceVolumes } from "../../../src/run/consent/provenance.ts";
 import { withReport } from "../../../src/run/managed/report.ts";
 import type { RunRecord } from "../../../src/run/record.ts";
+import { adoptTask } from "../../../src/run/stored-task.ts";
 import { address, aNetwork, aRun, aSpec } from "../../builders.ts";
 
 const id = (number: number): Hex => toHex(number, { size: 32 });
@@ -98,6 +99,19 @@ it("a controller's report cannot claim consent", () => {
     exposures: [{ node: address(1), provider: "a", secrets: [], answer: "agreed" }],
   });
   equal(withReport(recordOf(1), report).exposures, undefined);
+});
+
+it("a run that takes over a task publishes only what the user has agreed to", async () => {
+  const open = { ...task, copyTo: "hf://me/open", isCopyPublic: true };
+  const publishes = async (before: object | undefined, allow?: string[]) => {
+    const record = recordOf(1, { task: before as never });
+    const account = { update: async (_: Hex, change: (now: RunRecord) => RunRecord) => change(record) };
+    return (await adoptTask(account as never, record, { ...open, allow } as never)).task?.isCopyPublic;
+  };
+  equal(await publishes(undefined), undefined);
+  equal(await publishes({ ...open, copyTo: "hf://me/other" }), undefined);
+  equal(await publishes(open), true);
+  equal(await publishes(undefined, ["public-output"]), true);
 });
 
 describe("an unattended run", () => {
