@@ -1,7 +1,9 @@
 import { mkdirSync } from "node:fs";
+import { join } from "node:path";
 import { createMarket, walletClientOf } from "@dekuper/client/internal";
 import { mirrorForTasks } from "@dekuper/kubernetes";
 import { DekuperError, type Deployment, type Network } from "@dekuper/protocol";
+import { repositoryRoot } from "@dekuper/provision/checkout";
 import { deployMarket } from "@dekuper/provision/deploy";
 import { createPublicClient, type Hex, http } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
@@ -119,7 +121,7 @@ async function startMarket(
     name: "local",
     local: true,
     ...(light ? { light } : mirrorForTasks()),
-    ...(light === "processes" && allowsUnisolated && { allowsUnisolated }),
+    ...(light === "processes" && { allowsUnisolated, samplesFolder: join(repositoryRoot, "examples") }),
     // A stranger's node that hosted a controller would get an allowance, and could order with it.
     ...(light && policy && unendorsed === undefined && { providers: nodes }),
     ...(hasEndorser && { endorsers: [{ address: consumer.address, name: LOCAL_ENDORSER_NAME }] }),

@@ -92,6 +92,8 @@ export const networkSchema = z.object({
   light: z.enum(["namespaces", "processes"]).optional(),
   /** Set if the user who started such a market lets every project run there without namespaces. */
   allowsUnisolated: z.boolean().optional(),
+  /** The real path of the samples in the checkout that runs such a market. That checkout already runs as the user. */
+  samplesFolder: z.string().optional(),
   rpcUrls: z.array(z.url()).min(1),
   /** What people and wallets call the chain. Without it, messages name only the chain's id. */
   chain: chainSchema.optional(),

@@ -35,7 +35,7 @@ export interface LocalFacts {
   readonly file: TaskFile;
   /** The real path of the project's root. */
   readonly project: string;
-  readonly network: Pick<Network, "images" | "light" | "allowsUnisolated">;
+  readonly network: Pick<Network, "images" | "light" | "allowsUnisolated" | "samplesFolder">;
   readonly shell: Env;
   readonly walked: readonly WalkedInput[];
   readonly envFiles: EnvFiles & { readonly paths: readonly string[] };
@@ -45,9 +45,6 @@ export interface LocalFacts {
 }
 
 type Lister = (facts: LocalFacts) => AccessRequest[] | Promise<AccessRequest[]>;
-
-/** The samples of the checkout that this code runs from. Only a checkout can start a market without isolation. */
-const OWN_SAMPLES = resolve(import.meta.dirname, "../../../../../examples");
 
 const NOTHING: Lister = () => [];
 
@@ -110,8 +107,10 @@ const FIELDS: Readonly<Record<keyof typeof taskFileSchema.shape, Lister>> = {
     ),
   command: ({ network, path, typed }) => {
     if (!needsConsentToRunUnisolated(network)) return [];
-    const isOwnCode =
-      typed.generated !== undefined || isWithin(realFolder(dirname(resolve(path))), OWN_SAMPLES);
+    const { samplesFolder } = network;
+    const isSample =
+      samplesFolder !== undefined && isWithin(realFolder(dirname(resolve(path))), samplesFolder);
+    const isOwnCode = isSample || typed.generated !== undefined;
     const grant = isOwnCode ? "implied" : typedIf(typed.allow?.includes(NOT_ISOLATED));
     return [{ kind: "machine", source: "localhost", grant }];
   },

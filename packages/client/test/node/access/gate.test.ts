@@ -8,7 +8,6 @@ import { judgeNode, trustedNodesOf, trustPolicyOf } from "../../../src/model/tru
 import { EMPTY_USER_TRUST } from "../../../src/model/user-trust.ts";
 import { listApprovals, revokeApprovals } from "../../../src/node/access/approvals.ts";
 import { createDiskFiles } from "../../../src/node/host/files.ts";
-import { loadTask } from "../../../src/node/task-file.ts";
 import { address } from "../../builders.ts";
 import { aHome } from "./home.ts";
 
@@ -129,8 +128,11 @@ describe("a task on a market without isolation", () => {
   });
 
   it("needs none if it is one of our samples", async () => {
-    const { env, settings, listed } = aPlainMarket();
-    const path = join(import.meta.dirname, "../../../../../examples/hello/task.yaml");
-    deepEqual(listed(await loadTask({ ...settings, path, env })), ["machine localhost: implied"]);
+    const { home, settings, load, listed } = aPlainMarket();
+    settings.network = { ...settings.network, samplesFolder: join(home, "clone/examples") };
+    deepEqual(listed(await load("", {}, {}, "clone/examples/hello/task.yaml")), [
+      "machine localhost: implied",
+    ]);
+    await rejects(load(""), REFUSED);
   });
 });
