@@ -121,7 +121,8 @@ export class Consumer implements AsyncDisposable {
     const without = others.map(({ operator }) => operator.address);
     for (const deadline = Date.now() + ORDER_MS; ; await sleep(1_000)) {
       const { offers, declined } = await findOffers({ market, links, task, without });
-      if (offers.length > 0) return startRun({ market, links, key, store, task, offers });
+      const allow = task.warnings?.map(({ kind }) => kind); // these steps show what a pod does with such a task
+      if (offers.length > 0) return startRun({ market, links, key, store, task, offers, allow });
       if (!declined.some(({ isForNow }) => isForNow) || Date.now() > deadline)
         throw new Error(`no provider takes it: ${JSON.stringify(declined)}`);
     }

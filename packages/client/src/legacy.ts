@@ -13,6 +13,7 @@ import * as offers from "./lease/order/find.ts";
 import * as order from "./lease/order/order.ts";
 import * as pickedTask from "./lease/order/picked-task.ts";
 import * as reuse from "./lease/order/rerun.ts";
+import { startCheckedRun } from "./lease/order/start-checked.ts";
 import type * as startOptions from "./lease/order/start-options.ts";
 import * as stop from "./lease/order/stop.ts";
 import * as lastOutput from "./lease/resume/fetch-last-output.ts";
@@ -217,7 +218,7 @@ export const findOffers = offers.findOffers;
 /** @deprecated Use `Proposal`. */
 export type FoundOffers = offers.FoundOffers;
 /** @deprecated Use `NodeDekuper.run` or `BrowserDekuper.run`. */
-export const startRun = order.startRun;
+export const startRun = startCheckedRun;
 /** @deprecated Use `NodeDekuper.run` or `BrowserDekuper.run`, which attach to an active run of the same task. */
 export const findRun = order.findRun;
 /** @deprecated Use `RunOptions`. */

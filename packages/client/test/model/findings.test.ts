@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { FINDING_RULES } from "@dekuper/protocol/internal";
+import { startRun } from "../../src/index.ts";
 import { openFindings, settleFindings } from "../../src/model/findings.ts";
 
 const refusal = { kind: "sweep-not-read", message: "Nothing reads lr." };
@@ -18,6 +19,10 @@ describe("findings", () => {
       message: "Nothing reads lr.",
       hint: /`--allow sweep-not-read`/,
     });
+  });
+
+  it("stop the single step `startRun` before it uses the market", async () => {
+    await assert.rejects(startRun({ task: { warnings: [refusal] } } as never), { code: "LAUNCH_REFUSED" });
   });
 
   for (const [kind, { consequence }] of Object.entries(FINDING_RULES))
