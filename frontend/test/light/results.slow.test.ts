@@ -4,12 +4,14 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { it } from "node:test";
 import type { Page } from "playwright-core";
+import { bytesToHex } from "viem";
 import { TestMarket } from "../../../test/kit/market.ts";
+import { HOLD } from "../../../test/kit/tasks.ts";
 import { launchHeadlessShell, looksRight, newProfile, signedIn } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
 import { button, download, endOfRun, orderRun, untilRunning } from "../task-path.ts";
 
-const SCRIPT = 'sleep 10; echo report > /output/report; echo final weights > "$CHECKPOINT_DIR/model"';
+const SCRIPT = `${HOLD}; echo report > /output/report; echo final weights > "$CHECKPOINT_DIR/model"`;
 
 it("the app shows a run as done when its provider answers again after the end", async (t) => {
   await using stack = new AsyncDisposableStack();
@@ -17,7 +19,8 @@ it("the app shows a run as done when its provider answers again after the end", 
   const { network } = market.record;
   const { url } = stack.adopt(await serveDapp(network), (app) => app.stop());
   const browser = stack.use(await launchHeadlessShell());
-  const profile = await newProfile(browser, signedIn(url, network, (await market.account()).privateKey));
+  const { user, session } = await market.consumer();
+  const profile = await newProfile(browser, signedIn(url, network, bytesToHex(session.key.reveal())));
   // The page reaches the chain over HTTP, and providers over WebSockets.
   let isCut = false;
   const sockets: { close(): Promise<void> }[] = [];
@@ -32,6 +35,7 @@ it("the app shows a run as done when its provider answers again after the end", 
     await untilRunning(page);
     isCut = true;
     await Promise.all(sockets.splice(0).map((socket) => socket.close()));
+    await user.release(name);
     assert.equal(await endOfRun(page), "No result");
   };
 
@@ -57,6 +61,7 @@ it("the app shows a run as done when its provider answers again after the end", 
   });
 
   await t.test("and the provider keeps the final checkpoint until that is downloaded too", async () => {
+    await button(page, /^Download the final checkpoint/).waitFor();
     await looksRight(page, "final-checkpoint");
     await download(page, /^Download the result/);
     await page.reload();
