@@ -240,7 +240,7 @@ export const EXPORTS: Readonly<Record<string, string>> = {
   "@dekuper/protocol": "readMetrics findCurves",
 };
 
-export type { OracleConfig } from "@dekuper/node";
+export type { OracleConfig } from "../../oracle/src/index.ts";
 export type { Outcome, RunPhase, WorkerState } from "@dekuper/protocol";
 
 /** The SDK's types, with the members that the docs use. */
