@@ -240,8 +240,8 @@ export const EXPORTS: Readonly<Record<string, string>> = {
   "@dekuper/protocol": "readMetrics findCurves",
 };
 
-export type { OracleConfig } from "../../oracle/src/index.ts";
 export type { Outcome, RunPhase, WorkerState } from "@dekuper/protocol";
+export type { OracleConfig } from "../../oracle/src/index.ts";
 
 /** The SDK's types, with the members that the docs use. */
 export type DocumentedTypes = [

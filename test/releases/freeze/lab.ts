@@ -24,7 +24,11 @@ export async function freezeLab(recording: Recording): Promise<void> {
   await recording.ask(member, "market join --name ours", `${invitation}`);
   await recording.ask(founder, "market invite --name bob --credits 3");
   await recording.ask(founder, "market members");
-  await recording.ask(founder, "market backup plain.tar");
+  await recording.ask(
+    founder,
+    "market backup plain.tar",
+    ...(recording.has("0.7.0") ? ["--no-encrypt"] : []),
+  );
   if (recording.has("0.6.0")) {
     founder.write({ password: BACKUP_PASSWORD });
     const env = { DEKUPER_PASSWORD_FILE: founder.path("password") };

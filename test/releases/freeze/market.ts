@@ -77,8 +77,9 @@ async function writeSettings(recording: Recording, network: TestMarket, user: Us
     await recording.ask(user, "plan --save saved.yaml", user.task("plain", "true", FIELDS));
   }
   if (recording.has("0.6.0")) {
+    const unattended = recording.has("0.7.0") ? ["--unattended"] : [];
     const inputs = [join(scratchFolder({ outside: "" }), "outside")];
-    await recording.ask(user, "approve", user.task("outside", "true", { inputs }));
+    await recording.ask(user, "approve", user.task("outside", "true", { inputs }), ...unattended);
   }
   if (recording.has("0.5.0")) {
     await recording.ask(user, "trust add", operator.address);
@@ -126,7 +127,7 @@ async function startRuns(recording: Recording, network: TestMarket, user: User):
 
   const roles = { trainer: { command: WAITING }, server: { command: "sleep 1500" } };
   const { command: _, ...common } = smallTask("duo", "", { ...FIELDS, budget: 2 });
-  user.write({ "duo.yaml": JSON.stringify({ ...common, roles }) });
+  user.writeTask("duo.yaml", { ...common, roles });
   await recording.ask(user, "run --detach --to duo duo.yaml", ...managed);
   await user.untilLogged("duo", /step 1 saved/);
 }
