@@ -151,6 +151,20 @@ async function disturb(
   return wasKilled ? new User({ stateDir }) : code === 0 ? undefined : user;
 }
 
+/** A read changes nothing on the chain, so without `--full` the reads take turns at the faults. */
+function faultsAt(index: number, isWrite: boolean): (readonly [Fault, Moment])[] {
+  const all = (["before", "after"] as const).flatMap((moment) =>
+    (["kill", "blip", "outage"] as const).map((fault) => [fault, moment] as const),
+  );
+  if (isWrite) return [...all, ["kill with a slow block", "after"]];
+  return sized(all.slice(index % all.length).slice(0, 1), all);
+}
+
+async function resumeMining(): Promise<void> {
+  await chain.control.mine({ blocks: 1 });
+  await chain.control.setAutomine(true);
+}
+
 /** Mines the waiting transactions once a command has asked for its nonce more often than sending one takes. */
 function mineWhenAwaited(): void {
   let polls = 0;
@@ -159,8 +173,7 @@ function mineWhenAwaited(): void {
     if (at === "after" && calls.some(({ method }) => method === "eth_getTransactionCount")) polls++;
     if (at === "before" || (polls < 6 && !isBroadcast)) return false;
     rpc.limits.cuts = undefined;
-    await chain.control.mine({ blocks: 1 });
-    await chain.control.setAutomine(true);
+    await resumeMining();
     return false;
   };
 }
@@ -189,26 +202,19 @@ describe("a payment that is interrupted and repeated", async () => {
       let broadcasts = 0;
       for (const [index, methods] of requests.entries()) {
         const writes = isBroadcast(methods);
-        const hasSent = broadcasts > 0 || writes;
         // Reads are batched by timing, so a broadcast is found by its own count.
         const count = writes ? broadcasts++ : index;
-        // A read changes nothing, so losing its answer is like losing the request.
-        const moments: Moment[] = writes ? ["before", "after"] : sized(["after"], ["before", "after"]);
-        const faults: Fault[] = hasSent ? ["blip", "outage", "kill"] : sized(["kill"], ["outage", "kill"]);
-        for (const moment of moments)
-          for (const fault of [
-            ...faults,
-            ...(writes && moment === "after" ? (["kill with a slow block"] as const) : []),
-          ]) {
-            const staged = await stage(prepare);
-            const step = nth(count, writes ? isBroadcast : () => true);
-            const machine = await disturb(t, staged, { step, moment, fault });
-            if (fault === "kill with a slow block") mineWhenAwaited();
-            const repeated = machine && (await runHere(staged.args, machine));
-            const label = `${fault} ${moment} request ${index} (${methods.join(", ")})`;
-            assert.equal(repeated?.code ?? 0, 0, `${label}: ${repeated?.stderr}`);
-            assert.deepEqual(await staged.effects(), expected, label);
-          }
+        for (const [fault, moment] of faultsAt(index, writes)) {
+          const staged = await stage(prepare);
+          const step = nth(count, writes ? isBroadcast : () => true);
+          const machine = await disturb(t, staged, { step, moment, fault });
+          if (fault === "kill with a slow block") mineWhenAwaited();
+          const repeated = machine && (await runHere(staged.args, machine));
+          await resumeMining();
+          const label = `${fault} ${moment} request ${index} (${methods.join(", ")})`;
+          assert.equal(repeated?.code ?? 0, 0, `${label}: ${repeated?.stderr}`);
+          assert.deepEqual(await staged.effects(), expected, label);
+        }
       }
       t.diagnostic(`${requests.length} requests, ${broadcasts} of them transactions`);
     });
