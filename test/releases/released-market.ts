@@ -1,6 +1,6 @@
 /** A light market whose daemons, agents and controllers are those of a release. The chain and the clusters are the checkout's. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { startLightCluster, stopLightCluster } from "../../devnet/light/src/cluster.ts";
 import type { ClusterSettings } from "../../devnet/light/src/settings.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
@@ -24,36 +24,43 @@ export async function openReleasedMarket(
   const released = await buildPrograms(release.folder);
   // The clusters start each pod from this folder, so replacing its symlinks leaves running pods their agent.
   const programs = scratchFolder();
+  // The daemon's chunk store and mesh relay. The gateway stays the checkout's, because older ones know no light cluster.
+  const daemonPrograms = scratchFolder();
+  const use = (folder: string): void => {
+    link(join(folder, "agent"), programs);
+    link(join(folder, "internet"), daemonPrograms);
+  };
   const network = await TestMarket.open({
     ...options,
     mode: "light",
     adaptCluster: async (cluster) => {
       const { clusterDir = "" } = cluster;
       const settings: ClusterSettings = JSON.parse(readFileSync(join(clusterDir, "light.json"), "utf8"));
-      for (const folder of [settings.programs, released]) linkPrograms(folder, programs);
+      for (const name of readdirSync(settings.programs)) link(join(settings.programs, name), programs);
+      use(released);
       const images = settings.images.map((image) =>
         image.name === "dekuper" ? { ...image, folder: imageFolderOf(release) } : image,
       );
       await stopLightCluster(clusterDir);
       await startLightCluster(clusterDir, { ...settings, programs, images });
-      return { ...cluster, command: release.command, linksProgram: join(programs, "internet") };
+      return { ...cluster, command: release.command, linksProgram: join(daemonPrograms, "internet") };
     },
   });
   const upgrade = async (): Promise<void> => {
     const { providers } = network.record;
     const current = await buildPrograms(checkout.folder);
     await Promise.all(providers.map((provider) => killDaemon(network, provider, "SIGTERM")));
-    linkPrograms(current, programs);
+    use(current);
     await Promise.all(providers.map((provider) => startDaemon(network.state, provider)));
   };
   return { network, upgrade };
 }
 
-function linkPrograms(from: string, to: string): void {
-  for (const name of readdirSync(from)) {
-    rmSync(join(to, name), { force: true });
-    symlinkSync(join(from, name), join(to, name));
-  }
+/** Puts a symlink to a program into a folder, in place of any other. */
+function link(program: string, folder: string): void {
+  const path = join(folder, basename(program));
+  rmSync(path, { force: true });
+  symlinkSync(program, path);
 }
 
 /** Lets a release's installation stand for the `dekuper` image. */
