@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import manifest from "../../package.json" with { type: "json" };
 import { root } from "../lib/run-suite.ts";
+import { releases } from "./releases.ts";
 
 /** Each file that names the checkout's version, with the pattern that finds it there. */
 const PLACES: readonly (readonly [path: string, pattern: RegExp])[] = [
@@ -19,5 +20,9 @@ describe("the checkout's version", () => {
   it("is the same in all packages, in the command and in the Helm chart", () => {
     for (const [path, pattern] of PLACES)
       assert.equal(pattern.exec(readFileSync(join(root, path), "utf8"))?.[1], manifest.version, path);
+  });
+
+  it("is not that of a release", () => {
+    assert.ok(releases.every(({ version }) => version !== manifest.version));
   });
 });
