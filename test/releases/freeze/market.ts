@@ -45,6 +45,7 @@ export async function freezeMarket(recording: Recording): Promise<void> {
   await using chain = await startOwnChain();
   const options = { rpcUrl: chain.rpcUrl, ...(images && { images }) };
   await using network = (await openReleasedMarket(recording.version, options)).network;
+  network.use(chain); // so that Ctrl-C ends it too
   await mineEverySecond(chain.rpcUrl);
   const user = (await network.consumer()).user.with({ env: { TOKEN } });
   user.command = recording.version.command;
