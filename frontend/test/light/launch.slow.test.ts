@@ -53,6 +53,7 @@ it("the app's launches", { concurrency: true }, async (t) => {
       async (own) => {
         const { page, profile, orders } = await untilOrderIsSent(own);
         assert.equal(await page.evaluate(IS_LEAVING_QUESTIONED), true);
+        await page.getByText(/^The order is sent\./).waitFor();
         assert.doesNotMatch(await page.locator("main").innerText(), /costs nothing/);
         const address = page.url();
         await page.close();
@@ -62,7 +63,7 @@ it("the app's launches", { concurrency: true }, async (t) => {
 
         const later = await profile.newPage();
         await later.goto(address);
-        assert.equal(await endOfRun(later), "Not started");
+        await later.getByRole("heading", { name: "Not started" }).waitFor();
         await later.getByText(/^The launch was interrupted after its order/).waitFor();
         assert.equal((await orders()).length, 1);
       },
@@ -83,8 +84,8 @@ it("the app's launches", { concurrency: true }, async (t) => {
       await openDraft(page, url, { script: "echo $LR" });
       await unfold(page);
       await field(page, "Sweep").fill("LR=1,2,3");
+      await page.getByText(/The runs may go to provider\d or provider\d\. .* only for replacing/).waitFor();
       const shown = await page.getByText(/^At most .* for 3 runs$/).innerText();
-      await page.getByText(/The runs may go to provider1 or provider2\./).waitFor();
       await clickRun(page); // a higher price would open a dialog
       await until("all orders", async () => (await orders()).length === 3);
       const budgets = (await storedText(page)).matchAll(/"terms":\s*\{[^}]*"budget":\s*"(\d+)"/g);
