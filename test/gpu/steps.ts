@@ -81,6 +81,7 @@ export async function testOnGpus(test: GpuTest): Promise<boolean> {
     await step("market", async () => {
       await startNetwork({
         ...{ state, progress, signal, providers: 1, mode: modeOf(test) },
+        allowsUnisolated: true, // the market runs only this checkout's tasks
         hosts: await privateHostsOf(["huggingface.co", ...((await indexHostsOf(process.env)) ?? [])]),
         ...(image === undefined ? { images: ["busybox", "torch"] } : { imageNames: { torch: image } }),
         // The self-test comes later, because a market that fails to start deletes its logs.
