@@ -296,7 +296,8 @@ it("a run moves with the user's copy of its inherited files once their provider 
   await user.release("mover");
   assert.equal((await untilEnded(user, "mover")).end?.kind, "succeeded");
   user.write({ "source/output/big": "edited" });
-  assert.match(await said(user, ["plan", file]), /Not inherited from source: big\./);
+  const plan = ["plan", file, "--only", SECOND]; // or else it inherits the lost provider as its only one
+  assert.match(await said(user, plan), /Not inherited from source: big\./);
   rmSync(user.path("source"), { recursive: true });
-  assert.match(await said(user, ["plan", file], 1), /files of source .* are not available/);
+  assert.match(await said(user, plan, 1), /files of source .* are not available/);
 });

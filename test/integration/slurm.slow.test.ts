@@ -131,7 +131,7 @@ for path in paths["model"], os.environ["SCRATCH"] + "/metrics.txt":
 set -e
 source env/bin/activate
 srun --gres-flags=allow-task-sharing env/bin/python train.py
-mkdir $PROJECT/results; echo 0.93 | xargs echo >$PROJECT/results/lost.txt`,
+mkdir $PROJECT/results; echo 0.93 | xargs echo >$PROJECT/results/score.txt`,
     });
     const said = await user
       .shell(`PYTHONPATH=$PWD/lib dekuper run job.sbatch --yes ${SMALL.join(" ")} 2>&1`)
@@ -140,12 +140,15 @@ mkdir $PROJECT/results; echo 0.93 | xargs echo >$PROJECT/results/lost.txt`,
       [user.read("got/output/model.txt"), user.read("got/output/scratch/metrics.txt")],
       ["kit sample", "kit sample"],
     );
-    const result = (...path: string[]) => readdirSync(join(user.project, "got", ...path));
-    assert.deepEqual(result("output").sort(), ["model.txt", "scratch"]);
-    assert.ok(!result().includes("private"));
+    assert.deepEqual(readdirSync(user.path("got/output")).sort(), ["model.txt", "scratch"]);
+    assert.equal(
+      await user.shell("find got/private ! -type d").output(),
+      "got/private/other/results/score.txt\n",
+    );
+    assert.equal(user.read("got/private/other/results/score.txt"), "0.93\n");
     assert.match(said, /reads \$PROJECT/);
     assert.doesNotMatch(said, /cannot see|bin\/activate/);
-    assert.deepEqual(user.read("got/log").match(/wrote .*\)/g), ['wrote "/results/lost.txt" (5 B)']);
+    assert.doesNotMatch(user.read("got/log"), /does not come back/);
   });
 });
 
