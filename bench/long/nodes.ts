@@ -3,10 +3,13 @@ import { createMarket } from "@dekuper/client";
 import { createNodeLinks } from "@dekuper/client/node";
 import { heartbeatIntervalMs, heartbeatTopics, type Network } from "@dekuper/protocol";
 import { type Address, toHex } from "viem";
-import { mineEverySecond, rpc } from "../../devnet/market/src/chain.ts";
+import { DEV_DEPLOYER, mineEverySecond, rpc, startChain } from "../../devnet/market/src/chain.ts";
+import { stopProcess } from "../../devnet/market/src/processes.ts";
 import { DEFAULT_PEER_LIMITS } from "../../oracle/src/peers/options.ts";
 import { NEWS_MINUTES, Signers } from "../../oracle/test/peers/signers.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { until } from "../../test/kit/until.ts";
+import { cleanedUp } from "../clean-up.ts";
 import { DaemonMeter } from "../daemon-meter.ts";
 import { openLocalMarket } from "../local-market.ts";
 import { type RegisteredNode, registerNodes } from "../registered-nodes.ts";
@@ -37,7 +40,16 @@ export async function measureNodes(): Promise<Report> {
 }
 
 export async function listenTo({ live, neighbours }: typeof SIZE) {
-  await using market = await openLocalMarket({ providers: 1, policy: false });
+  // Registering needs anvil's own methods, which a local market's chain does not serve.
+  await using stack = await cleanedUp(async () => new AsyncDisposableStack());
+  const { rpcUrl } = await startChain({
+    logFile: "/dev/null",
+    statesFolder: scratchFolder(),
+    onStarted: (chain) => stack.defer(() => stopProcess(chain)),
+  });
+  const deployerKey = DEV_DEPLOYER.privateKey;
+  await using market = await openLocalMarket({ providers: 1, policy: false, rpcUrl, deployerKey });
+  await mineEverySecond(rpcUrl);
   const { network } = market.record;
   const daemon = new DaemonMeter(market.state);
   const { node, multiaddrs } = await daemon.status();

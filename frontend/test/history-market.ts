@@ -3,6 +3,7 @@ import { join } from "node:path";
 import type { SpendingKey } from "@dekuper/client";
 import { bytesToHex, getAddress } from "viem";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { approveTask } from "../../test/kit/consent.ts";
 import { User } from "../../test/kit/user.ts";
 import { launchBrowser, newProfile } from "./browser.ts";
 import { serveDapp } from "./dapp-server.ts";
@@ -41,10 +42,12 @@ export async function openHistoryMarket(stack: AsyncDisposableStack) {
     { resources, ...task }: { resources?: object; [field: string]: unknown },
   ) {
     const small = { memory: "64Mi", storage: "64Mi", duration: "30m", ...resources };
+    const file = { template: "batch", ...task, resources: small };
     const folder = scratchFolder({
       "network.json": JSON.stringify(market.network),
-      "task.yaml": JSON.stringify({ template: "batch", ...task, resources: small }),
+      "task.yaml": JSON.stringify(file),
     });
+    approveTask(folder, join(folder, "task.yaml"), file);
     const env = {
       DEKUPER_KEY: bytesToHex(key.reveal()),
       DOOR_PASSWORD: "open sesame",

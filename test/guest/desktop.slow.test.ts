@@ -17,7 +17,7 @@ await enterNewNetwork(async () => {
 const GREEDY_CHILD = {
   name: "spared",
   template: "batch",
-  command: '(a=x; while :; do a=$a$a; done); echo "parent alive after $((6 * 7)), as user $(id -u)"',
+  command: '(a=x; while :; do a=$a$a; done) || echo "parent alive after $((6 * 7)), as user $(id -u)"',
   resources: { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "10m" },
 };
 
@@ -43,8 +43,8 @@ it("a desktop", { timeout: 3_600_000 }, async (t) => {
 
   await t.test("bills a task whose parent survives a child that exceeds the memory limit", async () => {
     assert.match(
-      await guest.run("root", "dekuper run ~owner/task.yaml --yes"),
-      /parent alive after 42, as user 0/,
+      await guest.run("root", "dekuper run ~owner/task.yaml --yes", 1),
+      /parent alive after 42, as user 0.*result is incomplete/,
     );
     const [{ paid }] = JSON.parse(await guest.read("dekuper list --json"));
     assert.ok(BigInt(paid) > 0n);
@@ -82,9 +82,9 @@ it("a desktop", { timeout: 3_600_000 }, async (t) => {
       const [setState] = /export DEKUPER_STATE=\S+/.exec(started) ?? assert.fail(started);
       const said = await guest.run(
         "owner",
-        `${setState}; dekuper run task.yaml --yes --to result && stat -c %U result`,
+        `${setState}; dekuper run task.yaml --yes --to result || stat -c %U result`,
       );
-      assert.match(said, /parent alive after 42, as user 1000.* owner /);
+      assert.match(said, /parent alive after 42, as user 1000.*result is incomplete.* owner /);
       assert.match(await guest.run("owner", `${setState}; dekuper down`), /sudo dekuper down/);
       await guest.run("owner", "sudo dekuper down");
       assert.equal(await guest.read("find ~owner -name network.json"), "");

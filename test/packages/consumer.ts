@@ -21,12 +21,13 @@ export type Dekuper = (...args: string[]) => Program;
 
 const taskFile = (...task: Parameters<typeof smallTask>) => JSON.stringify(smallTask(...task));
 
-/** Starts a chain and a provider, as the user's local market. Returns the function that stops them. */
+/** Starts a chain and a trusted provider, as the user's local market. Returns the function that stops them. */
 export async function startMarketOf(user: BareUser): Promise<() => Promise<void>> {
   const market = await startLocalMarket();
   const provider = await startSimulatedNode(market, { name: "Test GPUs" });
   const burnerKey = await market.newAccount(100_000_000n);
-  user.write({ ".local/state/dekuper/network.json": JSON.stringify({ ...market.network, burnerKey }) });
+  const network = { ...market.network, burnerKey, providers: [provider.address] };
+  user.write({ ".local/state/dekuper/network.json": JSON.stringify(network) });
   return async () => {
     await provider.stop();
     await market.stop();

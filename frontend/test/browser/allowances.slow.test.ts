@@ -6,6 +6,7 @@ import { readKeyFile, writeKeyFile } from "@dekuper/client";
 import { isKeyInUse } from "@dekuper/client/internal";
 import { connect } from "@dekuper/client/node";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
+import { acceptStrangers } from "../../../test/kit/consent.ts";
 import { until } from "../../../test/kit/until.ts";
 import { launchBrowser, looksRight, newProfile } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
@@ -22,7 +23,7 @@ it("the Balance page sums by allowance and run, gives and closes allowances, and
   const { key: own } = await market.account({ balance: 500 });
   const resources = { memory: "64Mi", storage: "64Mi", duration: "1m" };
   const task = JSON.stringify({ name: "train", template: "batch", command: "true", resources });
-  const stateFolder = scratchFolder({ "task.yaml": task });
+  const stateFolder = acceptStrangers(scratchFolder({ "task.yaml": task }), network);
   const parent = cleanup.use(await connect({ network, key: own, stateFolder }));
   const long = "a-name.of_exactly-32-characters0";
   for (const name of ["ci", long]) {

@@ -107,7 +107,7 @@ it("the provider's console", async (t) => {
 
   await t.test("refuses a mistyped price", async () => {
     await button(page, "Change prices").click();
-    await field(page, "H100").fill("3,25");
+    await field(page, "H100").fill("3,250");
     await button(page, "Sign and apply").click();
     await shows("Enter a price such as 2.50.");
   });

@@ -62,7 +62,7 @@ it("a default run on the sample outlasts its first backup without a warning, and
     await page.evaluate(WATCH_ALARMS);
     await page.getByRole("link", { name: "Start a run" }).click();
     await button(page, "Use the sample").click();
-    await page.getByText(/^Roughly [\d.]+ to [\d.]+ dUSD, for \d+m to/).waitFor();
+    await page.getByText(/^Roughly [\d.]+ dUSD to [\d.]+ dUSD, for \d+m to/).waitFor();
     await page.getByText(/your browser backs up the run's checkpoint, of up to about \d+ MB/).waitFor();
     await page.getByRole("button", { name: /all-MiniLM-L6-v2/, pressed: true }).waitFor();
     await looksRight(page, "sample-plan");
