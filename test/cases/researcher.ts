@@ -90,6 +90,7 @@ export const testResearcher: typeof testByCommand = (network, servers) => {
     const { user } = await aConsumer();
     const cwd = user.project;
     cpSync(join(import.meta.dirname, "other-tools"), cwd, { recursive: true });
+    execFileSync("git", ["init", "-q"], { cwd }); // otherwise the project would be only `tasks`
     const run = (file: string, ...flags: string[]) =>
       user.run("run", file, "--duration", "10m", "--to", `${file}.out`, ...flags);
     const sky = await run("tasks/sky.yaml", "--env", "SEED=7");

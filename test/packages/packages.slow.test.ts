@@ -122,7 +122,9 @@ export const wrong: number = createMarket;\n`;
     };
     const files = { "run.ts": program, key: writeKeyFile(key), "task.yaml": JSON.stringify(task) };
     for (const [name, text] of Object.entries(files)) await writeFile(join(app, name), text);
-    await writeFile(join(app, "network.json"), JSON.stringify(market.network));
+    // Like the file of `npm start`, it vouches for the market's provider.
+    const network = { ...market.network, providers: [provider.address] };
+    await writeFile(join(app, "network.json"), JSON.stringify(network));
     const deposit = await dekuper(["account", "deposit", "20", "--key", "key", "--yes"]);
     assert.equal(deposit.code, 0, deposit.stderr);
     const { stdout } = await run(process.execPath, ["run.ts"], { cwd: app, env: inherited });

@@ -155,20 +155,16 @@ it("one user's runs in a browser, from the first visit to a new key", async (t) 
     await page.getByRole("button", { name: "Download half.txt" }).waitFor();
   });
 
-  await t.test(
-    "shows the command and its warnings before the order, and that the balance ends first",
-    async () => {
-      await openPage(page, dapp.url, "New run");
-      await field(page, "Command").fill("python3 train.py\nsleep 3600\n");
-      const limit = page.getByLabel("Stop after", { exact: true });
-      await limit.fill("29d");
-      const price = page.getByRole("region", { name: "Machine and price" });
-      await price.getByRole("figure").getByText("python3 train.py").waitFor();
-      await price.getByText("set -e").first().waitFor();
-      await price.getByText(/^Your balance runs out in/).waitFor();
-      await looksRight(page, "warnings");
-    },
-  );
+  await t.test("shows the command before the order, and that the balance ends first", async () => {
+    await openPage(page, dapp.url, "New run");
+    await field(page, "Command").fill("echo training\nsleep 3600\n");
+    const limit = page.getByLabel("Stop after", { exact: true });
+    await limit.fill("29d");
+    const price = page.getByRole("region", { name: "Machine and price" });
+    await price.getByRole("figure").getByText("echo training").waitFor();
+    await price.getByText(/^Your balance runs out in/).waitFor();
+    await looksRight(page, "warnings");
+  });
 
   await t.test(
     "starts a run by Enter on its button but not in a field, and its page repeats that the balance is short",

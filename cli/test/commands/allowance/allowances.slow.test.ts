@@ -148,7 +148,7 @@ describe("dekuper allowance", () => {
     for (const [args, error] of [
       [["bo", "1", "--export", file], /never overwritten/],
       [["bo"], /no open allowance called bo/],
-      [["bo", "1,5"], /UNIT_INVALID/],
+      [["bo", "1,500"], /UNIT_INVALID/],
       [["Bo", "1"], /cannot be the name/],
       [["bo", "18"], /Your balance is 17/],
     ] as const)
