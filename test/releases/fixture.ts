@@ -3,11 +3,11 @@
  * `freeze/main.ts` writes it, and `tar --zstd -xf` opens it. Its keys and passwords belong to markets that are gone.
  */
 import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { type Release, releases } from "./releases.ts";
+import type { Release } from "./releases.ts";
 
 /** The entries of a fixture. */
 export const ENTRIES = {
@@ -43,10 +43,6 @@ const MAX_BYTES = 2 ** 28;
 
 export const fixtureFile = ({ version }: Release): string =>
   join(import.meta.dirname, "fixtures", `${version}.tar.zst`);
-
-export const frozenReleases: readonly Release[] = releases.filter((release) =>
-  existsSync(fixtureFile(release)),
-);
 
 /** Returns the archive of a folder, before compression. The pax format preserves the exact times of files. */
 export const archiveOf = (folder: string): Buffer =>

@@ -15,9 +15,9 @@ import type { RunRecord } from "../../../packages/client/src/run/record.ts";
 import { revealRecord } from "../../../packages/client/src/run/secrets.ts";
 import { jsonHere } from "../../kit/in-process.ts";
 import { startOwnChain } from "../chain.ts";
-import { type Fixture, frozenReleases, openFixture, TOKEN } from "../fixture.ts";
+import { type Fixture, openFixture, TOKEN } from "../fixture.ts";
 import { assertKeepsKeys } from "../json-keys.ts";
-import { isAtLeast } from "../releases.ts";
+import { isAtLeast, releases } from "../releases.ts";
 import { contentOf, decrypt, keyOf } from "./files.ts";
 import { connectOnlyTo, relocate } from "./relocate.ts";
 
@@ -33,7 +33,7 @@ const pick = (value: unknown, ...keys: string[]): unknown =>
     ? value.map((item) => pick(item, ...keys))
     : Object.fromEntries(Object.entries(value as object).filter(([key]) => keys.includes(key)));
 
-for (const release of frozenReleases)
+for (const release of releases)
   describe(`a consumer's data of release ${release.version}`, () => {
     const since = (version: string) => (isAtLeast(release, version) ? it : () => undefined);
     const cleanUp = new AsyncDisposableStack();

@@ -38,8 +38,8 @@ import {
 import { decodeReport, REPORT_FILE } from "../../../packages/client/src/run/managed/report.ts";
 import { recordText } from "../../../packages/client/src/run/record-format.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import { type Fixture, frozenReleases, openFixture } from "../fixture.ts";
-import { isAtLeast } from "../releases.ts";
+import { type Fixture, openFixture } from "../fixture.ts";
+import { isAtLeast, releases } from "../releases.ts";
 import { contentOf, decrypt, keyOf } from "./files.ts";
 
 /** The tables whose rows the chunk store's pins have replaced. */
@@ -66,7 +66,7 @@ interface Listed {
   readonly leases: readonly (LeaseRef & { readonly node: Address })[];
 }
 
-for (const release of frozenReleases)
+for (const release of releases)
   describe(`the providers' data of release ${release.version}`, () => {
     const since = (version: string) => (isAtLeast(release, version) ? it : () => undefined);
     const life = new Lifetime();

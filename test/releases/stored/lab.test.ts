@@ -7,10 +7,10 @@ import { unpack } from "../../../lab/src/founder/archive.ts";
 import { openLab } from "../../../lab/src/founder/lab-folder.ts";
 import { readRoster } from "../../../lab/src/membership/roster.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import { BACKUP_PASSWORD, type Fixture, frozenReleases, openFixture } from "../fixture.ts";
-import { firstLabRelease, isAtLeast } from "../releases.ts";
+import { BACKUP_PASSWORD, type Fixture, openFixture } from "../fixture.ts";
+import { firstLabRelease, isAtLeast, releases } from "../releases.ts";
 
-for (const release of frozenReleases.filter((one) => isAtLeast(one, firstLabRelease.version)))
+for (const release of releases.filter((one) => isAtLeast(one, firstLabRelease.version)))
   describe(`a lab of release ${release.version}`, () => {
     let fixture: Fixture;
     before(() => {

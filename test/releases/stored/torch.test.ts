@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { frozenReleases, openFixture } from "../fixture.ts";
-import { isAtLeast } from "../releases.ts";
+import { openFixture } from "../fixture.ts";
+import { isAtLeast, releases } from "../releases.ts";
 import { type Trained, train } from "../training.ts";
 import { checkout } from "../version.ts";
 
@@ -9,7 +9,7 @@ import { checkout } from "../version.ts";
 const TOLERANCE = 1e-4;
 
 it("dekuper.torch resumes from the checkpoint of each release, and trains the same model as that release", async () => {
-  const withTorch = frozenReleases.filter((release) => isAtLeast(release, "0.2.0"));
+  const withTorch = releases.filter((release) => isAtLeast(release, "0.2.0"));
   const fixtures = withTorch.map(openFixture);
   const trained = await train(
     checkout,
