@@ -1,4 +1,4 @@
-/** `@dekuper/client`: the public names, for browsers and Node. Each is promised for ever, and has an example in the README. */
+/** `@dekuper/client`: the public names, for browsers and Node. Each has an example in the README. */
 
 export { DekuperError, isDekuperError } from "@dekuper/protocol";
 export type { Allowances } from "./account/allowances.ts";

@@ -110,7 +110,7 @@ export async function describeRetention(
   const until = run.record && (await copies.announceRetention(run.record).catch(() => undefined));
   return until === undefined
     ? undefined
-    : `checkpoint until ${formatDay(until)}: \`dekuper fetch ${shortRunId(run)} --checkpoint\``;
+    : `checkpoint${until === null ? "" : ` until ${formatDay(until)}`}: \`dekuper fetch ${shortRunId(run)} --checkpoint\``;
 }
 
 function describeExpiry(copies: readonly LocalCopy[], reason: string): string | undefined {

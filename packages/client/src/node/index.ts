@@ -1,4 +1,4 @@
-/** `@dekuper/client/node`: the public names that need Node. Each is promised for ever, and has an example in the README. */
+/** `@dekuper/client/node`: the public names that need Node. Each has an example in the README. */
 
 export { type ConnectOptions, connect, type NodeDekuper, type TaskOptions } from "./connect.ts";
 // biome-ignore lint/performance/noReExportAll: legacy.ts lists each name

@@ -41,6 +41,10 @@ interface ClassifiedCopy extends Omit<LocalCopy, "bytes"> {
   readonly mustTell: boolean;
 }
 
+/** A success that has saved nothing else has its model only in the checkpoint, which therefore never expires. */
+const isOnlyProduct = ({ end, saved }: RunRecord): boolean =>
+  end?.kind === "succeeded" && saved?.hasCheckpoint === true && !saved.hasFiles;
+
 /** Manages the copies of runs in a market's state folder. Every method works on a full disk. */
 export class LocalCopies {
   readonly #account: Account;
@@ -82,14 +86,15 @@ export class LocalCopies {
   }
 
   /**
-   * @internal Returns the Unix time until which the checkpoint of a run that has succeeded is kept, or undefined if it has none
+   * @internal Returns the Unix time until which the checkpoint of a run that has succeeded is kept, null if it stays, or undefined if it has none
    * here. The caller must tell the user, because the checkpoint can then expire.
    */
-  async announceRetention(record: RunRecord): Promise<number | undefined> {
+  async announceRetention(record: RunRecord): Promise<number | null | undefined> {
     const { end, isDelivered, saved } = record;
     if (end?.kind !== "succeeded" || !isDelivered || !saved?.hasCheckpoint) return undefined;
     const stored = (await storedCopies(this.#folder, [record])).find((one) => one.record === record);
     if (!stored?.hasCheckpoint) return undefined;
+    if (isOnlyProduct(record)) return null;
     const now = this.#account.now();
     const { keptUntil, mustTell } = expiryOf({ ...stored, endedAt: end.at, isDone: true }, now);
     if (mustTell) recordExpiryWarning(stored, now);
@@ -149,7 +154,7 @@ export class LocalCopies {
       );
       return {
         ...kept,
-        ...expiry,
+        ...(hasCheckpoint && isOnlyProduct(record) ? {} : expiry),
         id,
         name,
         state: isDone ? "done" : "unfinished",

@@ -69,11 +69,18 @@ describe("this machine's copies", () => {
 
   it("need no further word once a success's result has named its date", async (t) => {
     const { add, expire, copies, began } = await machine(t);
-    const saved = { hasCheckpoint: true, hasFiles: false };
+    const saved = { hasCheckpoint: true, hasFiles: true };
     equal(await copies.announceRetention(await add(1, "succeeded", { saved })), began + 7 * DAY);
     equal(await copies.announceRetention(await add(2, "stopped", { saved })), undefined);
     deepEqual(await expire(0), ["", "21"]);
     deepEqual(await expire(7), ["", "2"]);
+  });
+
+  it("stay for good if the checkpoint is all that a success has saved", async (t) => {
+    const { add, expire, copies } = await machine(t);
+    const saved = { hasCheckpoint: true, hasFiles: false };
+    equal(await copies.announceRetention(await add(1, "succeeded", { saved })), null);
+    for (const day of [0, 400, 500]) deepEqual(await expire(day), ["", "1"]);
   });
 
   it("hold no unfinished work once a later run has completed it", async (t) => {
