@@ -95,7 +95,10 @@ it("a success names its checkpoint's last day among its results, and warns of no
   );
   await user.release("saver");
   await run.ended;
-  assert.match(run.stdout(), /^saved +checkpoint( until \d{4}-\d\d-\d\d)?: .*dekuper fetch \w+ --checkpoint/m);
+  assert.match(
+    run.stdout(),
+    /^saved +checkpoint( until \d{4}-\d\d-\d\d)?: .*dekuper fetch \w+ --checkpoint/m,
+  );
   const next = user.start("run", user.task("other", "true"), "--yes", "--wait");
   await next.ended;
   assert.doesNotMatch(

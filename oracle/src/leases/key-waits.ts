@@ -5,7 +5,7 @@ import { leaseName } from "../base/lease-name.ts";
 /**
  * Tracks when there was last a reason to expect an ordered lease's key: when this process first saw the order, or when the
  * consumer said that it is still waiting for its own RPC to show it. A restart of the daemon thus gives the consumer time to
- * reconnect.
+ * reconnect. Once the key is here, each request for the status counts, because that consumer would replace a missing provider.
  */
 export class KeyWaits {
   readonly #clock: Pick<Clock, "now">;

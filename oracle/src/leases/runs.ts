@@ -47,7 +47,7 @@ export interface RunServiceDeps {
   readonly linksOf: (lease: LeaseRef) => readonly SiteLink[];
   /** Reads the chain at once, and more often for some seconds, because a consumer is waiting. */
   readonly hurry: () => void;
-  /** Called when a consumer says that it is going to send the task's key. */
+  /** Called when a consumer says that it is going to send the task's key, or is still there after sending it. */
   readonly onKeyPromised?: (lease: LeaseRef) => void;
   readonly extensions: Pick<ExtensionSigner, "sign">;
   /** Returns the Unix time at which a lease's commands will be stopped, if the node is being drained. */
@@ -108,7 +108,7 @@ export class RunService
 
   async status({ awaitsOrder, ...lease }: RequestOf<"status">, caller: Caller): Promise<RunStatus> {
     const record = this.find(lease, caller);
-    if (awaitsOrder) this.deps.onKeyPromised?.(lease);
+    if (awaitsOrder || record.key !== undefined) this.deps.onKeyPromised?.(lease);
     this.noteAsked(lease);
     const { steps, startedAt, attempt, envelope, run, checkpoint, previousCheckpoint, output, result, left } =
       record;

@@ -57,7 +57,10 @@ export interface LeaseReconcilerDeps {
   readonly volumes: Pick<LeaseVolumes, "consider" | "settled">;
   /** The mesh that connects workers to other providers. Undefined if this node does not offer such connections. */
   readonly links:
-    | Pick<MeshService, "consider" | "isReady" | "cutOffAt" | "leadCause" | "forget" | "settled">
+    | Pick<
+        MeshService,
+        "consider" | "isReady" | "isStranded" | "cutOffAt" | "leadCause" | "forget" | "settled"
+      >
     | undefined;
   /** See `WaitingPods.clearedAt`. */
   readonly clearedAt?: () => number | undefined;
@@ -237,6 +240,7 @@ export class LeaseReconciler {
         diskFull: health.isDiskFullFor(record),
         keepFinishedPods,
         isLinked: links?.isReady(record, cluster.find(record)) ?? true,
+        isStranded: links?.isStranded(record),
         cutOffAt: links?.cutOffAt(record),
         leadCause: links?.leadCause(record),
         clearedAt: this.deps.clearedAt?.(),

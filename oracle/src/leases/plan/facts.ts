@@ -90,13 +90,15 @@ export interface NodeFacts {
   readonly keepFinishedPods: boolean;
   /** True if the lease's workers can reach those of the run's other providers, or if there are no others. */
   readonly isLinked: boolean;
+  /** True if too many of the run's other leases have ended on the chain. */
+  readonly isStranded?: boolean | undefined;
   /** When a network partition left the workers with too few of the run's other providers to continue. */
   readonly cutOffAt?: ChainTimeSeconds | undefined;
   /** Set if the lease is a replica whose group's lead has ended, or has been missing for too long. */
   readonly leadCause?: LeadStopCause | undefined;
   /** When the pods of orders that were never placed last stood in the way of other pods. */
   readonly clearedAt?: ChainTimeSeconds | undefined;
-  /** Seconds for which nothing has suggested that the task's key is on its way: see `KeyWaits`. */
+  /** Seconds for which nothing has suggested that the consumer is still launching the run: see `KeyWaits`. */
   readonly consumerSilentFor?: number | undefined;
   /** Seconds since a chunk was last transferred from or to the pods. */
   readonly copiedAgo?: number | undefined;

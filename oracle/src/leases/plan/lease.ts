@@ -119,7 +119,8 @@ function planStart(facts: LeaseFacts, now: ChainTimeSeconds): Plan {
   const loading = record.key === undefined ? 0 : Math.floor(loadingSeconds(maxBytesLoadedAtStart(record)));
   const { consumerSilentFor = Number.POSITIVE_INFINITY } = facts.node;
   const isDeserted = now >= since + KEY_TIMEOUT_SECONDS && consumerSilentFor >= CONSUMER_SILENCE_SECONDS;
-  if (record.key === undefined && isDeserted) return abortPlan("no-key");
+  const lacksKey = record.key === undefined || (facts.node.isStranded && !isRestart(record)); // here, or at a peer
+  if (lacksKey && isDeserted) return abortPlan("no-key");
   const { copiedAgo = Number.POSITIVE_INFINITY } = facts.node; // restoring saved files may take hours
   if (now >= Math.max(since, now - copiedAgo) + START_TIMEOUT_SECONDS + loading)
     return abortPlan(record.key === undefined ? "no-key" : "not-started");

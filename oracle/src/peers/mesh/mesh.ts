@@ -142,6 +142,15 @@ export class MeshService {
     return this.entries.get(leaseName(lease))?.cutOffAt;
   }
 
+  /** Tells whether so many of the run's other leases have ended that only a replacement could let this one start. */
+  isStranded(record: LeaseRecord): boolean {
+    const entry = this.entries.get(leaseName(record));
+    if (entry === undefined || entry.group) return false;
+    const { providers = 1, minProviders = providers } = record.envelope;
+    const left = this.statesOf(entry, record).filter((state) => state !== "gone");
+    return left.length < Math.min(providers, minProviders);
+  }
+
   /** Returns why a replica must stop because of its group's lead, if it must. */
   leadCause(lease: LeaseRef): LeadStopCause | undefined {
     return this.entries.get(leaseName(lease))?.group?.leadCause();

@@ -73,6 +73,17 @@ describe("a hired lease whose commands have not begun", () => {
     assert.ok(KEY_TIMEOUT_SECONDS <= 50);
   });
 
+  it("ends with a keyless provider of the same run, unless the consumer is there to replace that", () => {
+    const stranded = (consumerSilentFor: number, isStranded = true) => ({
+      cluster: workers("ready"),
+      node: aNode({ isLinked: false, isStranded, consumerSilentFor }),
+    });
+    const at = T0 + KEY_TIMEOUT_SECONDS;
+    leaves(stranded(KEY_TIMEOUT_SECONDS), "no-key", at);
+    waits(stranded(5), "links", at);
+    waits(stranded(KEY_TIMEOUT_SECONDS, false), "links", at);
+  });
+
   it("waits up to 10 minutes for the key of a consumer whose RPC does not show the order yet", () => {
     const silentFor = (consumerSilentFor: number) => ({
       record: aRecord({ key: undefined }),

@@ -200,6 +200,17 @@ describe("the workers of a run with several providers", () => {
     assert.equal(other.links.cutOffAt(other.record()), undefined);
   });
 
+  for (const minProviders of [1, 2])
+    it(`are stranded by the end of the other lease only if they need it (${minProviders} of 2)`, async (t) => {
+      const { other, chain, clock } = twoNodes(t, { minProviders });
+      await other.round();
+      assert.equal(other.links.isStranded(other.record()), false);
+      chain.set(nodes[0], { ...paid, endsAt: NOW });
+      clock.now += 30;
+      await other.round();
+      assert.equal(other.links.isStranded(other.record()), minProviders === 2);
+    });
+
   it("are connected with the member that replaces a lost one", async (t) => {
     const { one, clock } = twoNodes(t);
     await one.round();
