@@ -9,10 +9,9 @@ import os
 import signal
 import sys
 
+import dekuper.torch
 import torch
 from torch.utils.data import DataLoader, TensorDataset
-
-import dekuper.torch
 
 
 def train(checkpoint_dir: str) -> None:

@@ -13,7 +13,6 @@ const MAX_NAMED_TRIALS = 12;
 export function describeSweep(proposal: Proposal, caller?: Caller): string[] {
   const { task, token, trials, price, gpu, sweep } = proposal;
   const cheapest = chosenOffersOf(proposal)?.ratePerHour;
-  const isUnread = task.warnings?.some(({ kind }) => kind === "sweep-not-read");
   const naming = (subject: string): string => withGpus(subject, { gpu, workers: task.spec.workers });
   const isWhole = trials === (sweep?.trials.length ?? trials);
   const subject =
@@ -21,7 +20,6 @@ export function describeSweep(proposal: Proposal, caller?: Caller): string[] {
       ? `The ${naming(isWhole ? "trial" : "trial to launch")} costs`
       : `${isWhole ? "All" : "The"} ${trials} ${naming(isWhole ? "trials" : "trials to launch")} cost`;
   return [
-    ...(isUnread ? ["Quote a variable for your own shell, as in: train.py -- --lr '$lr'"] : []),
     ...(sweep && caller ? describeEarlierTrials(sweep, caller) : []),
     ...(price && trials > 0
       ? [`${subject} ${formatCost(price.atMost * BigInt(trials), token)} at most.`]

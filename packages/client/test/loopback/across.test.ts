@@ -283,14 +283,14 @@ describe("a run at several providers", () => {
     deepEqual([[...sink.files.keys()], missing], [["answer"], [bea.operator.address]]);
   });
 
-  it("hires no replacement for a run without a budget that has cost all that was planned", async () => {
+  it("hires no replacement that costs more than the margin of a run without a budget", async () => {
     const run = await start("prepaid: 2h\n");
     await chain.pass(run.order.duration);
     await ada.operator.complete(run.taskId);
     const task = await prepare("prepaid: 2h\n", run.spec.salt);
     await rejects(
       replaceRun({ market, links, key, store: memoryRuns(), run, task }),
-      /as much as was planned/,
+      /Bea: may cost 2\.333334 dUSD in total, the budget is 1\.166667 dUSD/,
     );
   });
 });

@@ -35,8 +35,8 @@ export const OLD_FAULTS: Readonly<Record<string, Patch & { readonly breaks: Inva
   },
   "the cheapest node gets the run": {
     file: "client/src/model/trust.ts",
-    from: "if (!policy.exists) return",
-    to: "return",
+    from: "if (!policy.exists)",
+    to: "",
     breaks: "a node outside the policy is not even asked for a price",
   },
   "only the search chooses who gets the key": {

@@ -54,7 +54,7 @@ export async function unreadSweepFindings(
   return unread.map((name) => {
     const remedy = usesHydra
       ? `To override Hydra's setting, sweep \`++${name}\`.`
-      : `If it takes a flag, write \`--${name.toLowerCase()} $${name}\` in the command.`;
+      : `If it takes a flag, write \`--${name.toLowerCase()} $${name}\` in the command. On a command line, quote it as '$${name}'.`;
     const message = `sweep: the script gets ${name} only in its environment, and no uploaded file reads it there. ${remedy}`;
     return { kind: "sweep-not-read", message };
   });
