@@ -21,10 +21,10 @@ describe("a provider of release 0.1.0", () => {
     assert.match((await market.run(["show", "quiet"])).stdout, why);
   });
 
-  it("warns before the hire that the provider does not mask secrets, and shows none itself", async () => {
+  it("refuses a provider that does not mask secrets, and shows none itself", async () => {
     const file = await market.task("secret", "login hf_abcdefgh", { env: ["HF_TOKEN"] });
     const { stdout } = await market.run(["plan", file], { HF_TOKEN: "hf_abcdefgh" });
-    assert.match(stdout, /^warning: The release at Old GPUs does not mask secrets: .*HF_TOKEN/m);
+    assert.match(stdout, /^error: The release at Old GPUs does not mask secrets: .*HF_TOKEN/m);
     assert.doesNotMatch(stdout, /hf_abcdefgh/);
   });
 

@@ -16,6 +16,9 @@ export async function openLabOnAnvil(t: TestContext) {
   const chain = await startTestChain("Credits");
   t.after(chain.stop);
   const forward = async (call: { id: number; method: string }): Promise<unknown> => {
+    // A server that has ended cannot ask what became of its transaction.
+    if (call.method === "eth_getTransactionByHash" && opened.fault)
+      return { jsonrpc: "2.0", id: call.id, result: null };
     const lost = call.method === "eth_sendRawTransaction" ? await opened.fault?.() : undefined;
     const init = {
       method: "POST",

@@ -26,7 +26,7 @@ describe("the console's price form", () => {
   });
 
   it("refuses text that is not a price", () => {
-    for (const text of ["-1", "2,50", "1e3", "cheap", "0.0000001"])
+    for (const text of ["-1", "2,500", "1e3", "cheap", "0.0000001"])
       assert.equal(parsePriceDraft({ ...draft, gpus: { H100: text } }, token), undefined, text);
     assert.equal(parsePriceDraft({ ...draft, vCpuHour: "" }, token), undefined);
   });
