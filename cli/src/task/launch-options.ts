@@ -1,8 +1,8 @@
 import { checkedTrustOption, type FindingOptions } from "@dekuper/client/internal";
 import type { TaskOptions } from "@dekuper/client/node";
 import type { CommandContext } from "../context/context.ts";
-import { findingOptionsOf } from "../runs/findings.ts";
 import { accessOptionsFor } from "./access.ts";
+import { findingOptionsOf } from "./findings.ts";
 import { isManaged, type ManagedFlags } from "./managed.ts";
 import { withNetworkAccess } from "./network-access.ts";
 import { type ProviderFlags, resolveNodeFlags } from "./provider-flags.ts";

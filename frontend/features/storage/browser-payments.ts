@@ -1,6 +1,6 @@
 import { PAYMENT_FORMAT, type PaymentStore } from "@dekuper/client/internal";
 import type { Network } from "@dekuper/protocol";
-import { requestLock } from "../supervisor/browser-locks.ts";
+import { requestLock } from "./browser-locks.ts";
 import { deleteStoredRecord, readStoredRecord, storeRecord } from "./kept-record.ts";
 import { storageKeysStartingWith } from "./kept-text.ts";
 

@@ -7,9 +7,9 @@
 import type { BackupStorage } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
+import { requestLock } from "../storage/browser-locks.ts";
 import { awaitCommit, prefixRange } from "../storage/browser-store.ts";
 import { openDatabase } from "../storage/open-database.ts";
-import { requestLock } from "./browser-locks.ts";
 
 /** `entries` has the keys `RUN/SLOT/NAME`. `slots` has the Unix time of the last write, in milliseconds, for each `RUN/SLOT/`. */
 const SCHEMA = { name: "dekuper-backups", version: 1, stores: ["entries", "slots"], migrations: {} };

@@ -14,13 +14,13 @@ import {
 } from "@dekuper/client/internal";
 import { type Address, type Hex, sha256, stringToBytes } from "viem";
 import { browserConnections } from "../peers/browser-connections.ts";
+import { browserLocks } from "../storage/browser-locks.ts";
 import { browserChainLogStore } from "../storage/browser-logs.ts";
 import { browserRunRecordStore } from "../storage/browser-records.ts";
 import { idOf } from "../watch/run-states.ts";
 import { RunViewStore } from "../watch/view-store.ts";
 import type { Backups } from "./backups.ts";
 import { browserFiles } from "./browser-files.ts";
-import { browserLocks } from "./browser-locks.ts";
 import { listPendingStops, type PendingStop, savePendingStop, sendStop } from "./stops.ts";
 
 export interface SupervisionOptions {

@@ -300,9 +300,9 @@ export {
 } from "./task/env/inline-secrets.ts";
 export { hasSecretName, isSecret, tokensIn } from "./task/env/is-secret.ts";
 export { isKeyPath, LAB_BACKUP_MANIFEST } from "./task/inputs/key-files.ts";
-export { layOutPicked, pickedProject } from "./task/inputs/picked.ts";
 export type { PickedEntry, PickedSelection } from "./task/inputs/picked-folder.ts";
 export { createExclusionMatcher, folderOfFiles, selectFiles } from "./task/inputs/picked-folder.ts";
+export { layOutPicked, pickedProject } from "./task/picked-inputs.ts";
 export { describeCommand, describeSetup, sanitizeForDisplay, warningsOf } from "./task/preview.ts";
 export { quotedArgument, splitAtArguments } from "./task/project/command-text.ts";
 export type { TaskRequest } from "./task/project/infer-task.ts";

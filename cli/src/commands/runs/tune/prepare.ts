@@ -19,7 +19,7 @@ import { plainText, slugify } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../../../context/context.ts";
 import { type Field, formatFields } from "../../../output/table.ts";
 import type { Terminal } from "../../../output/terminal.ts";
-import { findingOptionsOf } from "../../../runs/findings.ts";
+import { findingOptionsOf } from "../../../task/findings.ts";
 import { gpuListingsOf } from "../gpus.ts";
 import { checkDataAt } from "./data-on-disk.ts";
 import type { TuneFlags } from "./flags.ts";

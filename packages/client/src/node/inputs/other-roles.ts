@@ -6,8 +6,8 @@ import { isRemote, type TaskFile } from "@dekuper/protocol";
 import { below, folderOf } from "../../base/paths.ts";
 import type { InputEntry } from "../../task/inputs/layout.ts";
 import type { WalkResult } from "../../task/inputs/walk.ts";
-import type { ForeignInput } from "../../task/inputs/withhold.ts";
 import { roleOf } from "../../task/roles.ts";
+import type { ForeignInput } from "../../task/withheld-inputs.ts";
 import { isWithin } from "./disk.ts";
 import { resolveInputPaths } from "./named.ts";
 

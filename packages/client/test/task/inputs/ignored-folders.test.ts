@@ -9,8 +9,8 @@ import { folderSink } from "../../../src/node/folder-sink.ts";
 import { resultFiles } from "../../../src/node/result-files.ts";
 import { requireDistinctPaths } from "../../../src/task/checks.ts";
 import { MAX_EMPTY_FOLDERS } from "../../../src/task/inputs/empty-folders.ts";
-import { layOutPicked } from "../../../src/task/inputs/picked.ts";
 import { choosePicked } from "../../../src/task/inputs/picked-folder.ts";
+import { layOutPicked } from "../../../src/task/picked-inputs.ts";
 import { newHome, Project, pathsOf } from "../../project-folder.ts";
 
 const foldersOf = ({ folders = [] }: SourceFolder): string[] => folders.map(({ path }) => path).sort();

@@ -15,7 +15,7 @@ import { sendTask } from "../../../src/lease/upload/inputs.ts";
 import { pinBucketInput } from "../../../src/node/bucket/inputs.ts";
 import { readInputs, summariseInputs } from "../../../src/node/inputs.ts";
 import { copyInputs, readInputsCopy } from "../../../src/node/inputs-copy.ts";
-import { layOutPicked } from "../../../src/task/inputs/picked.ts";
+import { layOutPicked } from "../../../src/task/picked-inputs.ts";
 import { hubSource } from "../../../src/task/sources/hub.ts";
 import { pinInputs } from "../../../src/task/sources/pin.ts";
 import type { InputSource } from "../../../src/task/sources/source.ts";

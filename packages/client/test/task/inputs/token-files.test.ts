@@ -4,7 +4,7 @@ import { parseTaskFile } from "@dekuper/protocol";
 import { openFindings } from "../../../src/model/findings.ts";
 import { credentialsOf } from "../../../src/task/env/credentials.ts";
 import { tokensInFile } from "../../../src/task/env/is-secret.ts";
-import { layOutPicked } from "../../../src/task/inputs/picked.ts";
+import { layOutPicked } from "../../../src/task/picked-inputs.ts";
 import { secretValuesOf } from "../../../src/task/preview.ts";
 import { aHome } from "../../node/access/home.ts";
 import { newHome, Project, pathsOf } from "../../project-folder.ts";

@@ -5,12 +5,12 @@
 
 import type { TaskFile } from "@dekuper/protocol";
 import { msg, setting } from "@dekuper/protocol/internal";
-import { baseNameOf, below } from "../../base/paths.ts";
-import { type TaskWarning, taskWarning } from "../../model/task-problems.ts";
-import { findCommandSources } from "../command/sources.ts";
-import type { InputEntry, LocalInput } from "./layout.ts";
-import { type FileEntry, findTokenFiles } from "./token-files.ts";
-import { fileNamesInCommand } from "./uses.ts";
+import { baseNameOf, below } from "../base/paths.ts";
+import { type TaskWarning, taskWarning } from "../model/task-problems.ts";
+import { findCommandSources } from "./command/sources.ts";
+import type { InputEntry, LocalInput } from "./inputs/layout.ts";
+import { type FileEntry, findTokenFiles } from "./inputs/token-files.ts";
+import { fileNamesInCommand } from "./inputs/uses.ts";
 
 /** A file or folder that only another role names in its inputs. `path` is where this role would find it. */
 export interface ForeignInput {

@@ -1,17 +1,17 @@
 import { DekuperError, isRemote, type TaskFile } from "@dekuper/protocol";
 import { msg, subject } from "@dekuper/protocol/internal";
 import ignore, { type Ignore } from "ignore";
-import { baseNameOf, below, joinPaths, normalizePath, parentsOf } from "../../base/paths.ts";
-import { blobFile } from "../../data/sources.ts";
-import type { TaskFileInput } from "../sources/source.ts";
-import { withEmptyFolders } from "./empty-folders.ts";
-import { isKeyPath } from "./key-files.ts";
-import { type InputLayout, type LocalInput, layOutInputs } from "./layout.ts";
-import type { PickedFile } from "./picked-folder.ts";
-import { type ProjectFiles, projectFromFileList, type ResolvedPath } from "./project-files.ts";
-import { assignFilesToRanks } from "./split.ts";
-import { detectPathUsage, fileNamesInCommand } from "./uses.ts";
-import { withholdPrivateFiles } from "./withhold.ts";
+import { baseNameOf, below, joinPaths, normalizePath, parentsOf } from "../base/paths.ts";
+import { blobFile } from "../data/sources.ts";
+import { withEmptyFolders } from "./inputs/empty-folders.ts";
+import { isKeyPath } from "./inputs/key-files.ts";
+import { type InputLayout, type LocalInput, layOutInputs } from "./inputs/layout.ts";
+import type { PickedFile } from "./inputs/picked-folder.ts";
+import { type ProjectFiles, projectFromFileList, type ResolvedPath } from "./inputs/project-files.ts";
+import { assignFilesToRanks } from "./inputs/split.ts";
+import { detectPathUsage, fileNamesInCommand } from "./inputs/uses.ts";
+import type { TaskFileInput } from "./sources/source.ts";
+import { withholdPrivateFiles } from "./withheld-inputs.ts";
 
 /** Wraps files picked in a browser as the `ProjectFiles` that `inferTask` takes. */
 export function pickedProject(files: readonly PickedFile[]): ProjectFiles {
