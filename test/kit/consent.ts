@@ -47,7 +47,10 @@ function requestsOf(file: TaskFile): AccessRequest[] {
 export function approveTask(stateDir: string, path: string, fields: object): void {
   const { roles = {}, ...shared } = fields as { readonly roles?: Readonly<Record<string, object>> };
   for (const own of [{}, ...Object.values(roles)]) {
-    const { replicas: _, ...task }: Record<string, unknown> = { command: "true", ...shared, ...own };
+    // A role's resources may be partial, and name no access anyway.
+    const resources = { duration: "1m" };
+    const merged = { command: "true", ...shared, ...own, resources };
+    const { replicas: _, ...task }: Record<string, unknown> = merged;
     let file: TaskFile;
     try {
       file = parseTaskFile(JSON.stringify(task), "task.yaml", "task");
