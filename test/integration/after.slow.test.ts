@@ -287,7 +287,7 @@ it("a run moves with the user's copy of its inherited files once their provider 
     FIRST,
   );
   const look = "echo saw $(tail -n 1 big; cat both /output/both; ls raw mark 2>/dev/null) end; touch mark";
-  const file = user.task("mover", `${look}; ${HOLD}`, { inputs: ["."], after: "source" });
+  const file = user.task("mover", `${look}; ${HOLD}`, { inputs: ["."], after: "source", budget: 1 });
   await user.run("run", file, "--detach", "--wait", "--only", SECOND, "--only", STRANGER);
   await user.untilLogged("mover", /saw 400000 work out end/);
   await loseProvider(network, network.provider(0));

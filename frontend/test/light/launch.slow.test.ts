@@ -79,6 +79,19 @@ it("the app's launches", { concurrency: true }, async (t) => {
       assert.equal(await page.evaluate(IS_LEAVING_QUESTIONED), false);
     }),
 
+    t.test("stop at a finding until the user overrules it", async (own) => {
+      const { page, url, orders } = await visit(own);
+      await openDraft(page, url, { script: "echo constant" });
+      await unfold(page);
+      await field(page, "Sweep").fill("lr=1,2");
+      await page.getByText(/^At most .* for 2 runs$/).waitFor();
+      await clickRun(page);
+      const dialog = page.getByRole("dialog", { name: "Check this before you pay" });
+      await dialog.getByText(/gets lr only in its environment/).waitFor();
+      assert.deepEqual(await orders(), []);
+      await dialog.getByRole("button", { name: "Run anyway" }).click();
+      await until("both orders", async () => (await orders()).length === 2);
+    }),
     t.test("order a sweep within the form's maximum, at the providers that it names", async (own) => {
       const { page, url, orders } = await visit(own);
       await openDraft(page, url, { script: "echo $LR" });
