@@ -1,10 +1,18 @@
-/** Imports go one way: protocol <- client <- frontend, protocol <- oracle, client and oracle <- cli <- its plug-ins. */
-const [protocol, client, kubernetes, machine, provision] = "protocol client kubernetes machine provision"
-  .split(" ")
-  .map((name) => `packages/${name}`);
+/** Imports go one way: protocol <- project <- client <- tune <- frontend and cli <- its plug-ins, and protocol <- oracle <- cli. */
+const [protocol, project, client, tune, kubernetes, machine, provision] =
+  "protocol project client tune kubernetes machine provision".split(" ").map((name) => `packages/${name}`);
 const host = `${protocol}/src/node/host`;
 const PLUGINS = ["lab/src/plugin.ts", "devnet/market/src/plugin.ts"];
-const FOR_PLUGINS = [protocol, client, kubernetes, machine, provision, "oracle", "cli/src/plugin-api.ts"];
+const FOR_PLUGINS = [
+  protocol,
+  project,
+  client,
+  kubernetes,
+  machine,
+  provision,
+  "oracle",
+  "cli/src/plugin-api.ts",
+];
 
 const only = (from, allowed) => ({
   name: `${from}-imports-only-${allowed.join("-") || "nothing"}`,
@@ -48,8 +56,13 @@ module.exports = {
       to: { circular: true },
     },
     { name: "no-unresolvable", severity: "error", from: {}, to: { couldNotResolve: true } },
-    ...layers(`${client}/src`, "base model chain transport data task lease account run node".split(" ")),
-    ...layers(`${client}/src/task`, "env sources inputs command project dataset recipes".split(" ")),
+    ...layers(
+      `${client}/src`,
+      "base model chain transport data task lease account run node entries".split(" "),
+    ),
+    ...layers(`${client}/src/task`, ["env", "sources", "inputs"]),
+    ...layers(`${project}/src`, "base command slurm inference node entries".split(" ")),
+    ...layers(`${tune}/src`, ["dataset", "recipes", "entries"]),
     ...layers(`${client}/src/lease`, "upload order resume watch move".split(" ")),
     ...layers(
       "oracle/src",
@@ -68,18 +81,31 @@ module.exports = {
       ),
     ),
     only(protocol, []),
-    only(client, [protocol]),
+    only(project, [protocol]),
+    only(client, [protocol, project]),
+    only(tune, [protocol, project, client]),
     only("oracle", [protocol]),
     only(kubernetes, [host]),
     only(machine, ["cli/bin/launcher"]),
     only(provision, [protocol, kubernetes, "oracle"]),
-    only("frontend", [protocol, client]),
-    only("cli", [protocol, client, "oracle", ...PLUGINS]),
+    only("frontend", [protocol, project, client, tune]),
+    only("cli", [protocol, project, client, tune, "oracle", ...PLUGINS]),
     only("lab", FOR_PLUGINS),
     only("devnet/market", [...FOR_PLUGINS, "devnet/light"]),
     only("devnet/light", [host, kubernetes, machine, "oracle/src/cluster/objects"]),
     ...layers("cli/src", "base output standby context task runs commands program".split(" ")),
     ...layers("cli/src/commands", "account allowance app endorsement trust market node runs".split(" ")),
+    {
+      name: "a-package-is-used-through-its-entries",
+      severity: "error",
+      comment:
+        "docs/internals/architecture.md: import `@dekuper/client/internal/SUBJECT`, and no file behind it",
+      from: { path: "^(packages/[^/]+|cli|frontend|lab|devnet)/", pathNot: "/test/" },
+      to: {
+        path: "^packages/(project|client|tune)/src/",
+        pathNot: ["^$1/", "/src/(node/)?(index\\.ts$|entries/)"],
+      },
+    },
     {
       name: "one-file-loads-the-plug-ins",
       severity: "error",
@@ -120,15 +146,15 @@ module.exports = {
     {
       name: "the-browser-has-no-node",
       severity: "error",
-      comment: "protocol and client run in the browser, except for their src/node",
-      from: { path: "^packages/(protocol|client)/src", pathNot: "^packages/[^/]+/src/node/" },
+      comment: "these packages run in the browser, except for their src/node",
+      from: { path: "^packages/(protocol|project|client|tune)/src", pathNot: "^packages/[^/]+/src/node/" },
       to: { dependencyTypes: ["core"] },
     },
     {
       name: "the-browser-imports-no-node-part",
       severity: "error",
       from: {
-        path: "^(packages/protocol/src|packages/client/src|frontend)/",
+        path: "^(packages/(protocol|project|client|tune)/src|frontend)/",
         pathNot: "^(packages/[^/]+/src/node|frontend/test)/",
       },
       to: { path: "^packages/[^/]+/src/node/" },

@@ -1,7 +1,8 @@
 import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { connect, resultName } from "@dekuper/client/node";
+import { connect } from "@dekuper/client/node";
 import { bytesToHex } from "viem";
+import { resultName } from "../packages/client/src/node/host/files.ts";
 import { type TestAccount, type TestChain, testChainAt } from "../packages/client/test/chain.ts";
 import { acceptStrangers } from "../test/kit/consent.ts";
 import type { TestMarket } from "../test/kit/market.ts";

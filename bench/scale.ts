@@ -1,13 +1,16 @@
 import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import { createMarket, findOffers, prepareTask, publicClientOf, spendingKeyOf } from "@dekuper/client";
+import { createMarket, findOffers } from "@dekuper/client";
 import { createNodeLinks } from "@dekuper/client/node";
 import { type Network, nodeRegistryAbi } from "@dekuper/protocol";
-import { signalProcess } from "@dekuper/protocol/node/internal";
+import { signalProcess } from "@dekuper/protocol/host";
 import type { DetachedProcess } from "../cli/src/base/processes.ts";
 import { DEV_DEPLOYER, mineEverySecond, rpc, startChain } from "../devnet/market/src/chain.ts";
 import { stopProcess } from "../devnet/market/src/processes.ts";
 import { startDaemon } from "../devnet/market/src/provider.ts";
+import { publicClientOf } from "../packages/client/src/chain/network-client.ts";
+import { spendingKeyOf } from "../packages/client/src/model/keys.ts";
+import { prepareTask } from "../packages/client/src/task/task.ts";
 import type { TestMarket } from "../test/kit/market.ts";
 import { DaemonMeter } from "./daemon-meter.ts";
 import { HeartbeatCrowd } from "./heartbeats.ts";

@@ -77,7 +77,8 @@ const sourceUrls = {
   setup({ onLoad }) {
     onLoad({ filter: /\.(ts|mjs)$/ }, ({ path }) => {
       const file = inRepository(path);
-      if (/node_modules\/|^(cli\/src|packages\/(client|protocol))\//.test(file)) return undefined;
+      if (/node_modules\/|^(cli\/src|packages\/(protocol|project|client|tune))\//.test(file))
+        return undefined;
       const text = readFileSync(path, "utf8");
       if (!text.includes("import.meta")) return undefined;
       const contents = text.replace(/\bimport\.meta\.(\w+)/g, (_, key) => importMetaOf(file, key));

@@ -2,8 +2,9 @@
 import { existsSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join, relative } from "node:path";
-import { chainError, createMarket, type MarketFacts, type SpendingKey } from "@dekuper/client";
+import { createMarket } from "@dekuper/client";
 import {
+  chainNameAndId,
   DekuperError,
   type Deployment,
   LOCAL_CHAIN_IDS,
@@ -12,7 +13,6 @@ import {
   rpcTransport,
   rpcWordsOf,
 } from "@dekuper/protocol";
-import { chainNameAndId } from "@dekuper/protocol/internal";
 import { BaseError, createPublicClient, encodeAbiParameters } from "viem";
 import { shellQuote } from "../cli/src/base/invocation.ts";
 import { printMarket } from "../cli/src/commands/market/join.ts";
@@ -21,6 +21,9 @@ import { readNetworkFile } from "../cli/src/context/network-file.ts";
 import { exitCodeOf, printError, toDekuperError } from "../cli/src/output/errors.ts";
 import { printFields } from "../cli/src/output/table.ts";
 import { Terminal } from "../cli/src/output/terminal.ts";
+import { chainError } from "../packages/client/src/chain/errors.ts";
+import type { MarketFacts } from "../packages/client/src/chain/inspect.ts";
+import type { SpendingKey } from "../packages/client/src/model/keys.ts";
 import { namesOf } from "./founding/chain.ts";
 import { creationOf } from "./founding/creation-gas.ts";
 import { DEFAULT_CUDA, DEFAULT_IMAGES } from "./founding/default-images.ts";

@@ -20,7 +20,9 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 /** The folders of the packages, and what goes in beside the compiled sources. */
 const packages = {
   "packages/protocol": ["task.schema.json"],
+  "packages/project": [],
   "packages/client": ["README.md"],
+  "packages/tune": [],
   oracle: [],
   cli: ["bin"],
 } as const;

@@ -2,8 +2,7 @@
 import { cp, readFile, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { parseNetwork } from "@dekuper/client";
-import { tryParseJson } from "@dekuper/protocol";
-import { decodeText } from "@dekuper/protocol/internal";
+import { decodeText, tryParseJson } from "@dekuper/protocol";
 import { SECURITY_HEADERS } from "../frontend/features/shell/security.ts";
 import { buildDapp, dappFolder } from "../packages/provision/src/app.ts";
 import { noProgress } from "../packages/provision/src/progress.ts";

@@ -17,6 +17,8 @@ const WORKSPACES: Readonly<Record<string, string>> = {
   cli: "dekuper",
   oracle: "@dekuper/node",
   "packages/client": "@dekuper/client",
+  "packages/project": "@dekuper/project",
+  "packages/tune": "@dekuper/tune",
   "packages/protocol": "@dekuper/protocol",
 };
 /** Files that no running program reads. */

@@ -192,6 +192,8 @@ const units: readonly Suite[] = [
     files: ["packages/client/test/{,!(loopback|simulation)/**/}*.test.ts"],
     needs: ["contracts"],
   }),
+  inOneProcess({ name: "projects", files: ["packages/project/test/**/*.test.ts"], needs: ["contracts"] }),
+  inOneProcess({ name: "tune", files: ["packages/tune/test/**/*.test.ts"] }),
   inOneProcess({
     name: "simulation of the supervisor",
     files: ["packages/client/test/simulation/*.test.ts"],

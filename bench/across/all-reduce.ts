@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Run, stopRun } from "@dekuper/client";
+import { stopRun } from "@dekuper/client";
 import { HEARTBEAT_INTERVAL_MS, PREPAID_SECONDS } from "@dekuper/protocol";
+import type { Run } from "../../packages/client/src/model/run.ts";
 import { passTime } from "../../test/kit/faults.ts";
 import type { TestMarket } from "../../test/kit/market.ts";
 

@@ -1,8 +1,8 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { Run } from "@dekuper/client";
 import { stopProcess } from "../../devnet/market/src/processes.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
+import type { Run } from "../../packages/client/src/model/run.ts";
 import type { TestResult } from "../../test/kit/consumer.ts";
 import { processOf } from "../../test/kit/faults.ts";
 import type { TestMarket } from "../../test/kit/market.ts";

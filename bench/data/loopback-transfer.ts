@@ -6,8 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { newSpendingKey } from "@dekuper/client";
-import { folderSink, openPartLine, readInputs } from "@dekuper/client/node";
+import { folderSink } from "@dekuper/client/node";
 import {
   type AnswerOf,
   type Digest,
@@ -23,7 +22,9 @@ import { bytesToHex, zeroHash } from "viem";
 import { freePort } from "../../devnet/market/src/ports.ts";
 import { download } from "../../packages/client/src/data/download.ts";
 import { uploadChunks } from "../../packages/client/src/lease/upload/chunks.ts";
-import { taskKeyOf } from "../../packages/client/src/model/keys.ts";
+import { newSpendingKey, taskKeyOf } from "../../packages/client/src/model/keys.ts";
+import { openChunkConnection } from "../../packages/client/src/node/chunk-connection.ts";
+import { readInputs } from "../../packages/client/src/node/inputs.ts";
 
 const MIB = 2 ** 20;
 const signal = new AbortController().signal;
@@ -46,7 +47,7 @@ export async function measureTransfer(mebibytes: number): Promise<Transfer> {
     await mkdir(join(dir, "from"));
     await pipeline(randomFile(mebibytes), createWriteStream(join(dir, "from", "data")));
     const [access] = (await once(node, "message")) as [AnswerOf<"parts">];
-    const line = await openPartLine("127.0.0.1", access);
+    const line = await openChunkConnection("127.0.0.1", access);
     const salt = bytesToHex(crypto.getRandomValues(new Uint8Array(32)));
     const taskKey = taskKeyOf(key, salt);
 

@@ -1,4 +1,5 @@
-import { placeOf, stopRun } from "@dekuper/client";
+import { stopRun } from "@dekuper/client";
+import { locateWorker } from "../../packages/client/src/model/run.ts";
 import type { TestMarket } from "../../test/kit/market.ts";
 import { quantile } from "../report.ts";
 
@@ -13,7 +14,7 @@ export async function measureEcho(network: TestMarket): Promise<number> {
   const run = await network.start({ script: "echo begun; sleep 600" });
   await network.untilLogged(run, "begun");
   const terminal = { columns: 500, rows: 24, type: "xterm" };
-  const { node, ...worker } = placeOf(run, 0, 1);
+  const { node, ...worker } = locateWorker(run, 0, 1);
   const shell = await links.shell(node, { ...worker, command: [], terminal });
   let onEcho: () => void = () => undefined;
   const reading = (async () => {

@@ -1,8 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { publicClientOf, type Run } from "@dekuper/client";
 import { isDekuperError, PREPAID_SECONDS, taskRegistryAbi } from "@dekuper/protocol";
 import { stopProcess } from "../../devnet/market/src/processes.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
+import { publicClientOf } from "../../packages/client/src/chain/network-client.ts";
+import type { Run } from "../../packages/client/src/model/run.ts";
 import type { Consumer } from "../../test/kit/consumer.ts";
 import { passTime, processOf } from "../../test/kit/faults.ts";
 import type { TestMarket } from "../../test/kit/market.ts";

@@ -1,4 +1,5 @@
-import { type Run, stopRun } from "@dekuper/client";
+import { stopRun } from "@dekuper/client";
+import type { Run } from "../../packages/client/src/model/run.ts";
 import { killWorker } from "../../test/kit/faults.ts";
 import type { TestMarket } from "../../test/kit/market.ts";
 import { jobOf, type Kubectl, openBareNamespace } from "../bare-jobs.ts";

@@ -10,8 +10,8 @@ import { appendFile, mkdir, mkdtempDisposable, readFile, stat, writeFile } from 
 import { homedir, tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
 import { promisify } from "node:util";
-import { parseRecipeReport } from "@dekuper/client/internal";
 import { parseTaskFile } from "@dekuper/protocol";
+import { parseRecipeReport } from "../../packages/tune/src/recipes/report.ts";
 import { recipePython } from "../../test/recipes/python.ts";
 import { cleanedUp } from "../clean-up.ts";
 import { markdownTable, type Report, say } from "../report.ts";

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { stripVTControlCharacters } from "node:util";
-import { writeKeyFile } from "@dekuper/client";
+import { writeKeyFile } from "../../packages/client/src/account/key-file.ts";
 import { releasedKeyOf } from "../../packages/client/test/released-key.ts";
 import { askHere } from "../../test/kit/in-process.ts";
 import { until } from "../../test/kit/until.ts";

@@ -1,6 +1,8 @@
 import { globSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
-import { newSpendingKey, type PickedFile, type PreparedTask } from "@dekuper/client";
+import type { PickedFile } from "@dekuper/client";
+import { newSpendingKey } from "../../packages/client/src/model/keys.ts";
+import type { PreparedTask } from "../../packages/client/src/task/task.ts";
 import { aNetwork } from "../../packages/client/test/builders.ts";
 import { withPickedFiles } from "../features/draft/add-files.ts";
 import type { Draft } from "../features/draft/draft.ts";

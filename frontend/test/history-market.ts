@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import type { SpendingKey } from "@dekuper/client";
 import { bytesToHex, getAddress } from "viem";
+import type { SpendingKey } from "../../packages/client/src/model/keys.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { approveTask } from "../../test/kit/consent.ts";
 import { User } from "../../test/kit/user.ts";

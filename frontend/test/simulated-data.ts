@@ -1,4 +1,4 @@
-import { readInputs } from "@dekuper/client/node";
+import type { ResultShare } from "@dekuper/protocol";
 import {
   type Digest,
   openBundle,
@@ -8,10 +8,10 @@ import {
   sealTree,
   type TaskKey,
 } from "@dekuper/protocol";
-import type { ResultShare } from "@dekuper/protocol/internal";
 import { storeResultBundle } from "../../oracle/src/leases/result/delivery.ts";
 import type { BlobStore } from "../../oracle/src/storage/chunks/blob-store.ts";
 import { openTree } from "../../oracle/test/trees.ts";
+import { readInputs } from "../../packages/client/src/node/inputs.ts";
 import { addManifest } from "../../packages/client/test/manifest-builder.ts";
 import type { SimulatedWorker, WorkerFiles } from "./simulated-run.ts";
 

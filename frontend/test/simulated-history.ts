@@ -5,9 +5,10 @@ import {
   type LeaseRef,
   nodeTooOld,
   type RunStatus,
+  type Usage,
   type WorkerStats,
+  withStats,
 } from "@dekuper/protocol";
-import { type Usage, withStats } from "@dekuper/protocol/internal";
 import type { Caller, RequestHandlers } from "../../oracle/src/peers/peer.ts";
 
 /** What a simulated node remembers of a lease besides its status. */

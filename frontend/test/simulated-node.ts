@@ -2,7 +2,6 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import type { Market } from "@dekuper/client";
 import {
   DekuperError,
   type Digest,
@@ -30,6 +29,7 @@ import { createPeerNode } from "../../oracle/src/peers/peer-node.ts";
 import { readablePinPrefix } from "../../oracle/src/storage/chunks/pins.ts";
 import { createLogStore } from "../../oracle/src/storage/logs/log-store.ts";
 import { openStore } from "../../oracle/test/stores.ts";
+import type { Market } from "../../packages/client/src/chain/market.ts";
 import type { TestChain } from "../../packages/client/test/chain.ts";
 import { registerNode } from "../../packages/client/test/operator.ts";
 import { filesOf, type Sealed, type StartData, sealFolders } from "./simulated-data.ts";

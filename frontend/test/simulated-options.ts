@@ -1,5 +1,4 @@
-import type { AnswerOf, Envelope } from "@dekuper/protocol";
-import type { NodeHealth } from "@dekuper/protocol/internal";
+import type { AnswerOf, Envelope, NodeHealth } from "@dekuper/protocol";
 import { anOffer } from "../../packages/client/test/operator.ts";
 
 export interface SimulatedOptions {

@@ -2,10 +2,10 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { Duplex } from "node:stream";
-import type { Market } from "@dekuper/client";
 import { DekuperError, type Measured, sessionFrame, sessionStreams } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { SessionHandlers } from "../../oracle/src/peers/peer.ts";
+import type { Market } from "../../packages/client/src/chain/market.ts";
 
 const { stdin: STDIN, stdout: STDOUT, stderr: STDERR, end: END, got: GOT } = sessionStreams;
 const HEAD_BYTES = 5;

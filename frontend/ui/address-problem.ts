@@ -1,4 +1,4 @@
-import { hasWrongChecksum } from "@dekuper/protocol/internal";
+import { hasWrongChecksum } from "@dekuper/protocol";
 import { isAddress } from "viem";
 
 /** Says what is wrong with the text of an address field. Undefined if it is an address, or empty. */

@@ -1,6 +1,5 @@
-import { chainError } from "@dekuper/client/internal";
-import { DekuperError, type ErrorCode, isDekuperError } from "@dekuper/protocol";
-import { type Message, plainText } from "@dekuper/protocol/internal";
+import { chainError } from "@dekuper/client/internal/market";
+import { DekuperError, type ErrorCode, isDekuperError, type Message, plainText } from "@dekuper/protocol";
 import { BaseError, UserRejectedRequestError } from "viem";
 
 /** Tells whether the user declined in the wallet, which is not an error. */

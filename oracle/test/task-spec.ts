@@ -1,5 +1,4 @@
-import type { Machine, Resources, TaskSpec } from "@dekuper/protocol";
-import type { TaskGroup } from "@dekuper/protocol/internal";
+import type { Machine, Resources, TaskGroup, TaskSpec } from "@dekuper/protocol";
 import { spec } from "../../packages/protocol/test/builders.ts";
 
 /** A valid spec for a small pod without GPUs; a test names what matters to it. */

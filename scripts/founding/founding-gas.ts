@@ -1,5 +1,13 @@
-import { DekuperError, rpcFaultOf, rpcWordsOf } from "@dekuper/protocol";
-import { chainName, coinSpentOn, lacksCoin, type NamedChain, readFees } from "@dekuper/protocol/internal";
+import {
+  chainName,
+  coinSpentOn,
+  DekuperError,
+  lacksCoin,
+  type NamedChain,
+  readFees,
+  rpcFaultOf,
+  rpcWordsOf,
+} from "@dekuper/protocol";
 import type { Address, Hex, PublicClient } from "viem";
 import { type Creation, estimateInParts } from "./creation-gas.ts";
 

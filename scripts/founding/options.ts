@@ -1,6 +1,6 @@
 import { join, resolve } from "node:path";
+import type { Endorser } from "@dekuper/protocol";
 import { DekuperError, isImageByDigest, type Network, networkSchema } from "@dekuper/protocol";
-import type { Endorser } from "@dekuper/protocol/internal";
 import { Command } from "commander";
 import type { Address } from "viem";
 import { readAddress } from "../../cli/src/base/arguments.ts";

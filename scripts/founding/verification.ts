@@ -1,10 +1,10 @@
 import { existsSync } from "node:fs";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { MarketFacts } from "@dekuper/client";
 import type { Deployment } from "@dekuper/protocol";
 import hre from "hardhat";
 import { type Address, encodeAbiParameters, type Hex, parseAbiParameters } from "viem";
+import type { MarketFacts } from "../../packages/client/src/chain/inspect.ts";
 
 /** What a block explorer asks for, to verify one contract. */
 export interface Verification {

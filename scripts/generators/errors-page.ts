@@ -4,7 +4,7 @@ import { type GeneratedFile, pageHeader, pathOf } from "./generated-file.ts";
 
 /** The sources in which errors arise. */
 const SOURCES = [
-  "{packages/{protocol,client,provision},cli,devnet/market,lab,oracle}/src/**/*.ts",
+  "{packages/{protocol,project,client,tune,provision},cli,devnet/market,lab,oracle}/src/**/*.ts",
   "frontend/{app,features,ui}/**/*.{ts,tsx}",
   "{scripts,cli/bin/launcher}/*.mjs",
   "packages/python/dekuper/*.py",

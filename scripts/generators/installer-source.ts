@@ -4,7 +4,7 @@ import { basename } from "node:path";
 import { deflateSync, inflateSync } from "node:zlib";
 import { type GeneratedFile, pathOf } from "./generated-file.ts";
 
-const PATH = "packages/client/src/task/command/installer-source.ts";
+const PATH = "packages/project/src/command/installer-source.ts";
 
 /**
  * Empties a Python file's docstrings and comment lines, because the installer counts against the size limit of a

@@ -4,7 +4,7 @@ import { type GeneratedFile, pathOf } from "./generated-file.ts";
 
 /** The recipes' scripts as a module, which reaches the bundled command and the browser alike. */
 export const recipeSources: GeneratedFile = {
-  path: "packages/client/src/task/recipes/sources.ts",
+  path: "packages/tune/src/recipes/sources.ts",
   render: async () => {
     const paths = globSync("packages/python/recipes/*.{py,txt}", { cwd: pathOf(".") }).sort();
     const files = paths.map((path) => [basename(path), readFileSync(pathOf(path), "utf8")]);

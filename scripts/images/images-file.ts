@@ -1,7 +1,6 @@
 /** `images.json`: what `npm run images` has made, for `npm run deploy`. */
 import { readFileSync } from "node:fs";
-import { DekuperError, isImageByDigest, tryParseJson } from "@dekuper/protocol";
-import { decodeText } from "@dekuper/protocol/internal";
+import { DekuperError, decodeText, isImageByDigest, tryParseJson } from "@dekuper/protocol";
 
 export interface ImagesFile {
   /** The image of the daemon and the command, by digest. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
-import type { Run } from "@dekuper/client";
+import type { Run } from "../../packages/client/src/model/run.ts";
 import { followGuide, readmeExamples, runLines } from "../end-to-end/guides.ts";
 import { killWorker } from "../kit/faults.ts";
 import { sized } from "../kit/sizes.ts";

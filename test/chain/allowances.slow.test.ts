@@ -1,12 +1,11 @@
 /** Gives and closes allowances on geth, whose estimates and rules for keys with code differ from anvil's. */
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
-import { newSpendingKey } from "@dekuper/client";
-import { sendAllCoin } from "@dekuper/client/internal";
-import { MIN_SECONDS } from "@dekuper/protocol";
-import { ADVISED_ORDERS } from "@dekuper/protocol/internal";
+import { ADVISED_ORDERS, MIN_SECONDS } from "@dekuper/protocol";
 import { parseGwei } from "viem";
 import { RULES, type Rules } from "../../devnet/market/src/geth.ts";
+import { sendAllCoin } from "../../packages/client/src/account/move-balance.ts";
+import { newSpendingKey } from "../../packages/client/src/model/keys.ts";
 import {
   asIssuer,
   DOLLAR,

@@ -1,10 +1,11 @@
 /** Holds the advised and reserved coin against what geth charges. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { createMarket, newSpendingKey, walletClientOf } from "@dekuper/client";
-import { gasLimitOf, type Network } from "@dekuper/protocol";
-import { coinToSend, gasOf, readGasPrices } from "@dekuper/protocol/internal";
+import { createMarket } from "@dekuper/client";
+import { coinToSend, gasLimitOf, gasOf, type Network, readGasPrices } from "@dekuper/protocol";
 import { RULES } from "../../devnet/market/src/geth.ts";
+import { walletClientOf } from "../../packages/client/src/chain/network-client.ts";
+import { newSpendingKey } from "../../packages/client/src/model/keys.ts";
 import { deployMarket, mint, testChainAt } from "../../packages/client/test/chain.ts";
 import { startChain } from "./public-chain.ts";
 import { hire, readReceipts } from "./receipts.ts";

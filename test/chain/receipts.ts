@@ -1,6 +1,7 @@
-import { createMarket, newSpendingKey } from "@dekuper/client";
+import { createMarket } from "@dekuper/client";
 import { type Network, type Order, taskIdOf } from "@dekuper/protocol";
 import { bytesToHex, type Hex, parseEther } from "viem";
+import { newSpendingKey } from "../../packages/client/src/model/keys.ts";
 import { mint, type TestAccount, testChainAt } from "../../packages/client/test/chain.ts";
 import { type Operator, registerNode } from "../../packages/client/test/operator.ts";
 

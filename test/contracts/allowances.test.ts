@@ -1,4 +1,4 @@
-import { allowanceTypedData } from "@dekuper/protocol/internal";
+import { allowanceTypedData } from "@dekuper/protocol";
 import { expect } from "chai";
 import type { HDNodeWallet } from "ethers";
 import type { Address } from "viem";

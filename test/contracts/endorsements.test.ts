@@ -1,8 +1,8 @@
-import { MAX_NOTE_BYTES } from "@dekuper/client/internal";
 import { registryPublicKey } from "@dekuper/protocol";
 import { expect } from "chai";
 import type { HDNodeWallet } from "ethers";
 import type { Hex } from "viem";
+import { MAX_NOTE_BYTES } from "../../packages/client/src/chain/endorsements.ts";
 import released from "../../packages/client/test/fixtures/contracts-0.1.0.json" with { type: "json" };
 import type { EndorsementRegistry, NodeRegistry } from "../../types/ethers-contracts/index.ts";
 import {

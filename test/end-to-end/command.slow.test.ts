@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { signalProcess } from "@dekuper/protocol/node/internal";
+import { signalProcess } from "@dekuper/protocol/host";
 import { CoreV1Api, KubeConfig } from "@kubernetes/client-node";
 import { isAlive } from "../../cli/src/base/processes.ts";
 import { rpc } from "../../devnet/market/src/chain.ts";

@@ -5,10 +5,13 @@ import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
 import { inferTask } from "@dekuper/client";
-import { type SetupAdditions, withSetupAdditions } from "@dekuper/client/internal";
 import { projectFiles } from "@dekuper/client/node";
 import { mirrorForTasks } from "@dekuper/kubernetes";
-import { withInstaller } from "../../packages/client/src/task/command/installer.ts";
+import { withInstaller } from "../../packages/project/src/command/installer.ts";
+import {
+  type SetupAdditions,
+  withSetupAdditions,
+} from "../../packages/project/src/inference/packages/additions.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { runInImage, unpackImage } from "./packages/image-root.ts";
 

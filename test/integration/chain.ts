@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { placeOf } from "@dekuper/client";
 import { lowestRateOf } from "@dekuper/protocol";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
+import { locateWorker } from "../../packages/client/src/model/run.ts";
 import { freeze, passTime } from "../kit/faults.ts";
 import type { TestMarket } from "../kit/market.ts";
 import { until } from "../kit/until.ts";
@@ -15,7 +15,7 @@ export function testChainOutage(network: TestMarket): void {
       script: "echo begun; until [ -e /tmp/.dekuper-go ]; do sleep 0.1; done; echo survived > /output/x",
     });
     await network.untilLogged(run, "begun");
-    const { node, taskId, index } = placeOf(run, 0, 1);
+    const { node, taskId, index } = locateWorker(run, 0, 1);
     {
       using _ = freeze(network, "chain");
       const readiness = async () => (await fetch(`${network.providerOf(run).statusUrl}/readyz`)).text();

@@ -2,9 +2,10 @@
 
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { type RunDetails, walletClientOf } from "@dekuper/client";
-import { signalProcess } from "@dekuper/protocol/node/internal";
+import type { RunDetails } from "@dekuper/client";
+import { signalProcess } from "@dekuper/protocol/host";
 import { fundAccounts } from "../../devnet/market/src/funding.ts";
+import { walletClientOf } from "../../packages/client/src/chain/network-client.ts";
 import { startWebhook } from "../../packages/client/test/webhook-server.ts";
 import { loseProvider, processOf } from "../kit/faults.ts";
 import { askHere, jsonHere, outputHere, runHere } from "../kit/in-process.ts";

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
-import { memorySink, placeOf, type Run, workersOf } from "@dekuper/client";
+import { memorySink } from "@dekuper/client";
 import type { Digest } from "@dekuper/protocol";
 import { download } from "../../packages/client/src/data/download.ts";
+import { locateWorker, type Run, totalWorkersOf } from "../../packages/client/src/model/run.ts";
 import type { Consumer } from "../kit/consumer.ts";
 import { until } from "../kit/until.ts";
 
@@ -13,7 +14,7 @@ export async function untilCopied(
   path: string,
   text: string,
 ): Promise<void> {
-  const { node, taskId, index } = placeOf(run, 0, workersOf(run));
+  const { node, taskId, index } = locateWorker(run, 0, totalWorkersOf(run));
   const read = (name: Digest) => links.get(node, name);
   let seen: Digest | undefined;
   await until(`a copy of ${path}`, async () => {

@@ -3,9 +3,10 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { type Run, stopRun, watchRun } from "@dekuper/client";
+import { stopRun, watchRun } from "@dekuper/client";
 import { folderSink } from "@dekuper/client/node";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
+import type { Run } from "../../packages/client/src/model/run.ts";
 import { loseProvider } from "../kit/faults.ts";
 import type { TestMarket } from "../kit/market.ts";
 import type { TrainingWatch } from "../kit/training-watch.ts";

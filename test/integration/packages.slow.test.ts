@@ -5,7 +5,7 @@ import { readdirSync } from "node:fs";
 import { before, describe, it } from "node:test";
 import { inferTask } from "@dekuper/client";
 import { projectFiles } from "@dekuper/client/node";
-import { withInstaller } from "../../packages/client/src/task/command/installer.ts";
+import { withInstaller } from "../../packages/project/src/command/installer.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { sized } from "../kit/sizes.ts";
 import { runInImage, unpackImage } from "./packages/image-root.ts";

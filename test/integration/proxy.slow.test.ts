@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import { hiringTask } from "@dekuper/client";
 import { LOCAL_MARKET } from "@dekuper/protocol";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
+import { cliTaskSettings } from "../../packages/client/src/task/hiring-task.ts";
 import { startWebhook } from "../../packages/client/test/webhook-server.ts";
 import { TestMarket } from "../kit/market.ts";
 import { root } from "../lib/run-suite.ts";
@@ -39,7 +39,7 @@ describe("a task with the image `dekuper`", { concurrency: true }, () => {
   it("hires another provider through its gateway, follows it, and fetches its result", async () => {
     const consumer = await network.consumer();
     const { privateKey } = await network.account();
-    const { prelude, ...more } = hiringTask(market, "/tmp/state");
+    const { prelude, ...more } = cliTaskSettings(market, "/tmp/state");
     const script = `set -e; cd /tmp; ${prelude}; export DEKUPER_KEY=$SPENDING_KEY; ${hiring()}; echo same > /output/answer`;
     const run = await consumer.start({
       script,
@@ -72,7 +72,7 @@ describe("a task with the image `dekuper`", { concurrency: true }, () => {
 
 describe("the command behind tinyproxy", () => {
   const { tcp, parts } = portsOf(second);
-  const begin = `${hiringTask(market, "state").prelude}
+  const begin = `${cliTaskSettings(market, "state").prelude}
     dekuper() { ${process.execPath} ${join(root, "cli/bin/dekuper.mjs")} "$@"; }`;
   const envWith = async (proxy: string) => ({
     ...{ https_proxy: proxy, http_proxy: proxy, no_proxy: "", NO_PROXY: "" },

@@ -4,9 +4,10 @@ import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { it } from "node:test";
-import { findSavedWork, prepareTask, resumeTask } from "@dekuper/client";
+import { findSavedWork, resumeTask } from "@dekuper/client";
 import { parseTaskFile } from "@dekuper/protocol";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
+import { prepareTask } from "../../packages/client/src/task/task.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import type { TestMarket } from "../kit/market.ts";
 

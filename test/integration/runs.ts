@@ -3,8 +3,10 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { it } from "node:test";
-import { fetchCheckpoint, memorySink, placeOf, stopRun } from "@dekuper/client";
+import { memorySink, stopRun } from "@dekuper/client";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
+import { fetchCheckpoint } from "../../packages/client/src/lease/resume/fetch-checkpoint.ts";
+import { locateWorker } from "../../packages/client/src/model/run.ts";
 import { killWorker } from "../kit/faults.ts";
 import { outputHere } from "../kit/in-process.ts";
 import type { TestMarket } from "../kit/market.ts";
@@ -61,7 +63,7 @@ export function testRuns(network: TestMarket, provider: LocalProvider): void {
       script: `echo $ATTEMPT >> /output/attempts; echo $ATTEMPT >> epochs; ${HOLD}`,
     });
     await untilCopied(consumer, run, "output", "epochs", "1\n");
-    const { node, ...worker } = placeOf(run, 0, 1);
+    const { node, ...worker } = locateWorker(run, 0, 1);
     const shell = await consumer.session.links.shell(node, { ...worker, command: ["sleep", "600"] });
     const ended = assert.rejects(shell.pieces().next(), { message: /its pod was replaced/ });
     await killWorker(consumer, run, 0);

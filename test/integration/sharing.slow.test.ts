@@ -3,8 +3,9 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { after, describe, it } from "node:test";
-import { moveRun, type Run } from "@dekuper/client";
+import { moveRun } from "@dekuper/client";
 import { costOf, type RunStatus } from "@dekuper/protocol";
+import type { Run } from "../../packages/client/src/model/run.ts";
 import type { Consumer } from "../kit/consumer.ts";
 import { killWorker } from "../kit/faults.ts";
 import { TestMarket } from "../kit/market.ts";

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import type { Incident } from "@dekuper/client/internal";
+import type { Incident } from "../../packages/client/src/model/incidents.ts";
 import { pythonPackages } from "../../scripts/python-programs.ts";
 import { TestMarket } from "../kit/market.ts";
 import { HOLD } from "../kit/tasks.ts";

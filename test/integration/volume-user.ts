@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { Volume } from "@dekuper/client";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
+import type { Volume } from "../../packages/client/src/data/volumes/list.ts";
 import type { Consumer } from "../kit/consumer.ts";
 import { jsonHere } from "../kit/in-process.ts";
 import type { Program } from "../kit/program.ts";

@@ -1,27 +1,22 @@
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import {
-  type FetchedRun,
-  fetchRun,
-  findOffers,
-  memorySink,
-  type PreparedTask,
-  placeOf,
-  type ReplaceOptions,
-  type Run,
-  type RunEvent,
-  type RunStore,
-  replaceRun,
-  spendingKeyOf,
-  startRun,
-  watchRun,
-  workersOf,
-} from "@dekuper/client";
+import { fetchRun, findOffers, memorySink, replaceRun, startRun, watchRun } from "@dekuper/client";
 import { connect, loadTask, readTaskFile, runFolder } from "@dekuper/client/node";
 import { isDekuperError, type TaskFile } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { openSession, type Session } from "../../cli/src/context/session.ts";
 import type { LocalProvider, NetworkState, StartedNetwork } from "../../devnet/market/src/state.ts";
+import type { FetchedRun } from "../../packages/client/src/data/fetch-result.ts";
+import type { ReplaceOptions } from "../../packages/client/src/lease/move/replace.ts";
+import type { RunEvent } from "../../packages/client/src/lease/watch/watch-options.ts";
+import { spendingKeyOf } from "../../packages/client/src/model/keys.ts";
+import {
+  locateWorker,
+  type Run,
+  type RunStore,
+  totalWorkersOf,
+} from "../../packages/client/src/model/run.ts";
+import type { PreparedTask } from "../../packages/client/src/task/task.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { root } from "../lib/run-suite.ts";
 import type { Env } from "./program.ts";
@@ -177,7 +172,7 @@ export class Consumer implements AsyncDisposable {
 
   /** Runs a command beside a worker's, and waits for its end. */
   async exec(run: Run, command: readonly string[], rank = 0): Promise<void> {
-    const { node, ...worker } = placeOf(run, rank, workersOf(run));
+    const { node, ...worker } = locateWorker(run, rank, totalWorkersOf(run));
     const request = { ...worker, command: [...command] };
     const shell = await this.session.links.shell(node, request);
     for await (const piece of shell.pieces()) if ("exitCode" in piece) return shell.close();

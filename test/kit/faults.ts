@@ -4,9 +4,8 @@ import assert from "node:assert/strict";
 import { glob, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { placeOf, type Run, workersOf } from "@dekuper/client";
 import { clusterStatus } from "@dekuper/kubernetes";
-import { signalProcess } from "@dekuper/protocol/node/internal";
+import { signalProcess } from "@dekuper/protocol/host";
 import type { CoreV1Api } from "@kubernetes/client-node";
 import type { DetachedProcess } from "../../cli/src/base/processes.ts";
 import { isAlive } from "../../cli/src/base/processes.ts";
@@ -16,6 +15,7 @@ import { coreOf } from "../../devnet/market/src/core-api.ts";
 import { podOf } from "../../devnet/market/src/demo/pod.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
+import { locateWorker, type Run, totalWorkersOf } from "../../packages/client/src/model/run.ts";
 import { runCommand } from "../../packages/kubernetes/src/machine/command.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import type { Consumer } from "./consumer.ts";
@@ -96,8 +96,8 @@ export async function evictWorker(
   rank: number,
   gracePeriodSeconds = 3_600,
 ): Promise<void> {
-  const place = placeOf(run, rank, workersOf(run));
-  const { kubeconfig } = market.providerOf(run, Math.floor(rank / (workersOf(run) / run.leases.length)));
+  const place = locateWorker(run, rank, totalWorkersOf(run));
+  const { kubeconfig } = market.providerOf(run, Math.floor(rank / (totalWorkersOf(run) / run.leases.length)));
   const { namespace, podName: name } = await podOf(kubeconfig, place.taskId, place.rank);
   await coreOf(kubeconfig).deleteNamespacedPod({ namespace, name, gracePeriodSeconds });
 }

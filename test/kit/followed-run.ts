@@ -1,7 +1,8 @@
 import { cp } from "node:fs/promises";
-import type { Goodput, Run } from "@dekuper/client";
 import type { RunStatus } from "@dekuper/protocol";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
+import type { Run } from "../../packages/client/src/model/run.ts";
+import type { Goodput } from "../../packages/client/src/run/read/goodput.ts";
 import type { Consumer } from "./consumer.ts";
 import { jsonHere } from "./in-process.ts";
 import type { TestMarket } from "./market.ts";

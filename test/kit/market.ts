@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createMarket, walletClientOf } from "@dekuper/client";
+import { createMarket } from "@dekuper/client";
 import type { Address } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
 import { admitConsumers } from "../../devnet/market/src/admission.ts";
@@ -16,6 +16,7 @@ import {
   NetworkState,
 } from "../../devnet/market/src/state.ts";
 import { startNetwork, type UpOptions } from "../../devnet/market/src/up.ts";
+import { walletClientOf } from "../../packages/client/src/chain/network-client.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { noProgress } from "../../packages/provision/src/progress.ts";
 import { Consumer, connectTo } from "./consumer.ts";

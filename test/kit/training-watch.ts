@@ -1,7 +1,9 @@
 import { resolve } from "node:path";
-import { type Run, type RunEvent, watchRun } from "@dekuper/client";
-import { checkpointFolder } from "@dekuper/client/node";
+import { watchRun } from "@dekuper/client";
 import type { RunStatus, TaskFile } from "@dekuper/protocol";
+import type { RunEvent } from "../../packages/client/src/lease/watch/watch-options.ts";
+import type { Run } from "../../packages/client/src/model/run.ts";
+import { checkpointFolder } from "../../packages/client/src/node/checkpoint-folder.ts";
 import { root } from "../lib/run-suite.ts";
 import type { Consumer, ScriptTask } from "./consumer.ts";
 import { until } from "./until.ts";

@@ -3,7 +3,7 @@
  * detached daemons and pods. Those are sampled from /proc, so the result is a lower bound: it lacks what they use after the last sample.
  */
 import { allProcesses } from "@dekuper/kubernetes/processes";
-import { readOfProcess } from "@dekuper/protocol/node/internal";
+import { readOfProcess } from "@dekuper/protocol/host";
 
 const SAMPLE_MS = 1_000;
 const PAGES_PER_MIB = 256;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { stopCluster } from "@dekuper/kubernetes";
 import { allProcesses } from "@dekuper/kubernetes/processes";
-import { readOfProcess, signalProcess } from "@dekuper/protocol/node/internal";
+import { readOfProcess, signalProcess } from "@dekuper/protocol/host";
 import { readMachine } from "../../packages/kubernetes/src/machine/machine-registry.ts";
 
 /** How long killed processes may take to end, milliseconds. */

@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { writeFileAtomically } from "@dekuper/protocol/node/internal";
+import { writeFileAtomically } from "@dekuper/protocol/host";
 import { changesIn } from "./changes.ts";
 import { RECORD_FILE } from "./checkout.ts";
 import type { SuiteResult } from "./run-suite.ts";

@@ -5,7 +5,7 @@ import { rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { defaultCacheDir } from "@dekuper/kubernetes";
-import { signalProcess } from "@dekuper/protocol/node/internal";
+import { signalProcess } from "@dekuper/protocol/host";
 import { CpuMeter, timed } from "./cpu-meter.ts";
 import {
   type Counts,

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import type { RunOverview } from "@dekuper/client";
-import { readQueue } from "@dekuper/client/internal";
 import { freshAccount } from "../../devnet/market/src/state.ts";
+import { readQueue } from "../../packages/client/src/transport/read-queue.ts";
 import { Consumer, connectTo } from "../kit/consumer.ts";
 import { restartDaemon } from "../kit/faults.ts";
 import { jsonHere } from "../kit/in-process.ts";

@@ -7,7 +7,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { signalProcess } from "@dekuper/protocol/node/internal";
+import { signalProcess } from "@dekuper/protocol/host";
 import { identify } from "../../cli/src/base/processes.ts";
 import { startLocalMarket } from "../../frontend/test/local-market.ts";
 import { startSimulatedNode } from "../../frontend/test/simulated-node.ts";

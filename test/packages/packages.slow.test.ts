@@ -6,10 +6,11 @@ import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { promisify } from "node:util";
-import { spendingKeyOf, writeKeyFile } from "@dekuper/client";
 import { type LocalMarket, startLocalMarket } from "../../frontend/test/local-market.ts";
 import { type SimulatedNode, startSimulatedNode } from "../../frontend/test/simulated-node.ts";
 import manifest from "../../package.json" with { type: "json" };
+import { writeKeyFile } from "../../packages/client/src/account/key-file.ts";
+import { spendingKeyOf } from "../../packages/client/src/model/keys.ts";
 import { root } from "../lib/run-suite.ts";
 import { installNode } from "./user.ts";
 

@@ -97,7 +97,7 @@ describe("the checkout has all documented", () => {
 
   // This notices a rare key's removal. The tests of stored data and of the upgrade compare real answers.
   it("JSON keys as properties in its source", () => {
-    const paths = /^(cli|devnet\/market|packages\/(client|protocol))\/src\/.*\.ts$/;
+    const paths = /^(cli|devnet\/market|packages\/(protocol|project|client|tune))\/src\/.*\.ts$/;
     const properties = matchesIn(paths, /(?<=^ *|readonly |[{,;] )\w+(?=\??:|,| \})/gm);
     for (const keys of Object.values(documented.JSON_KEYS)) assertHas(keys, properties);
   });

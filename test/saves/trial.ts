@@ -3,7 +3,9 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { findSavedWork, type Links, moveRun, type Run, resumeTask, stopRun } from "@dekuper/client";
+import { findSavedWork, moveRun, resumeTask, stopRun } from "@dekuper/client";
+import type { Run } from "../../packages/client/src/model/run.ts";
+import type { PeerConnections } from "../../packages/client/src/transport/connections.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import type { Consumer } from "../kit/consumer.ts";
 import { killWorker } from "../kit/faults.ts";
@@ -136,9 +138,9 @@ class Script {
 }
 
 /** A move prepares its destination first. This holds back the request that then ends the commands. */
-function delayingPause(links: Links, before: () => Promise<void>): Links {
+function delayingPause(links: PeerConnections, before: () => Promise<void>): PeerConnections {
   let ready: Promise<void> | undefined;
-  const ask: Links["ask"] = async (node, kind, request, signal) => {
+  const ask: PeerConnections["ask"] = async (node, kind, request, signal) => {
     if (kind !== "pause" || ready !== undefined) return links.ask(node, kind, request, signal);
     ready = before();
     await ready;

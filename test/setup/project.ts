@@ -17,7 +17,7 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { signalProcess } from "@dekuper/protocol/node/internal";
+import { signalProcess } from "@dekuper/protocol/host";
 import { root } from "../lib/run-suite.ts";
 import { findProgram } from "../packages/user.ts";
 

@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { stripVTControlCharacters } from "node:util";
-import { readOfProcess, signalProcess } from "@dekuper/protocol/node/internal";
+import { readOfProcess, signalProcess } from "@dekuper/protocol/host";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { leftOf } from "../lib/leftovers.ts";
 import { unless } from "../lib/needs.ts";

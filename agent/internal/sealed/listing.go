@@ -38,7 +38,7 @@ const (
 var madeByTools = []string{".cache", ".git", ".ipynb_checkpoints", ".venv", "__pycache__", "node_modules", "venv"}
 
 // standInEnvironment is where a task's setup points the paths of the user's virtual environments. It must match
-// packages/client/src/task/project/stand-ins.ts.
+// packages/project/src/inference/stand-ins.ts.
 const standInEnvironment = "/tmp/.dekuper-install/stand-in"
 
 // standInShared is where it points the project's symlinks into a lab's shared folders.

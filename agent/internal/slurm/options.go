@@ -8,7 +8,7 @@ import (
 )
 
 // These are the options of srun that work here. A trailing = means that the option takes a value. The plan has
-// the same lists, in packages/client/src/task/slurm/srun.ts. The other options of Slurm 26.11 would change what
+// the same lists, in packages/project/src/slurm/srun.ts. The other options of Slurm 26.11 would change what
 // runs or how often, so srun refuses them: steps_test.go lists them.
 const (
 	honouredOptions = `chdir= cpus-per-task= error= exclude= export= gpu-bind= gpus= gpus-per-node= gpus-per-task=

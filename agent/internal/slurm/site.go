@@ -10,7 +10,7 @@ import (
 )
 
 // siteVariables name the shared folders that most clusters give each user. The plan has the same list, in
-// packages/client/src/task/slurm/site-folders.ts.
+// packages/project/src/slurm/site-folders.ts.
 var siteVariables = []string{"SCRATCH", "WORK"}
 
 // provideSiteFolders points each of those that the task has not set at a folder in /output, which is saved, and which

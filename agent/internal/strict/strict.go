@@ -28,7 +28,7 @@ var (
 	// commandOption is -c, also among other letters.
 	commandOption = regexp.MustCompile(`^-[a-z]*c[a-z]*$`)
 	// handOver ends the wrapper with which a client passes the script in $1 to another shell. It must match
-	// packages/client/src/task/command/interpreter.ts.
+	// packages/project/src/command/interpreter.ts.
 	handOver = regexp.MustCompile(`^exec .* -c "(\$\{DEKUPER_SETUP_HOOK-\})?\$1"$`)
 	// needsOwnText matches scripts that read the statuses of a pipeline, or send their functions to another shell.
 	needsOwnText = regexp.MustCompile(`(?i)pipestatus|\b(export|declare|typeset) -x?f`)

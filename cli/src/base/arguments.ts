@@ -1,6 +1,5 @@
-import type { TokenInfo } from "@dekuper/client/internal";
-import { DekuperError, isDekuperError, parseAmount } from "@dekuper/protocol";
-import { checksummed } from "@dekuper/protocol/internal";
+import type { TokenInfo } from "@dekuper/client/internal/account";
+import { checksummed, DekuperError, isDekuperError, parseAmount } from "@dekuper/protocol";
 import { type Address, isAddress } from "viem";
 
 /** Parses a positive amount of the payment token. The word `all` returns `most`, the available balance. */

@@ -1,1 +1,1 @@
-export { configFolder, runsFolder, stateFolder } from "@dekuper/client/machine";
+export { configFolder, runsFolder, stateFolder } from "@dekuper/client/node/internal/machine";

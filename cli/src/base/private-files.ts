@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
-import { writeFileAtomically } from "@dekuper/protocol/node/internal";
+import { writeFileAtomically } from "@dekuper/protocol/host";
 
 /** Writes a file atomically, readable only by this user, and creates its folder if needed. */
 export function writePrivateFile(path: string, content: string | Uint8Array): void {

@@ -4,11 +4,11 @@
  * the same handlers run in their own process, in a test, or in the standby process (see program/standby.ts).
  */
 
-import type { Market, ScanOptions, SpendingKey, TokenInfo } from "@dekuper/client/internal";
+import type { SpendingKey, TokenInfo } from "@dekuper/client/internal/account";
+import type { Market, ScanOptions } from "@dekuper/client/internal/market";
 import type { NodeDekuper } from "@dekuper/client/node";
-import { storeLabUpdates } from "@dekuper/client/node/internal";
-import { DekuperError, type Hex } from "@dekuper/protocol";
-import { currentNetwork } from "@dekuper/protocol/internal";
+import { storeLabUpdates } from "@dekuper/client/node/internal/storage";
+import { currentNetwork, DekuperError, type Hex } from "@dekuper/protocol";
 import { SUPERVISOR_LOG_ENV_VAR } from "../base/interrupt.ts";
 import { invocationOf } from "../base/invocation.ts";
 import { callerOf } from "../output/caller-messages.ts";
@@ -129,7 +129,7 @@ export class CommandContext {
 
   /** Returns a read-only market client, which needs no key. */
   async readMarket(): Promise<Market> {
-    const { createMarket } = await import("@dekuper/client/internal");
+    const { createMarket } = await import("@dekuper/client/internal/market");
     const { logStoreOf } = await import("./session.ts");
     const { network, stateDir } = await this.findNetwork();
     const market = createMarket({ network, logStore: logStoreOf(stateDir, network), scan: this.scan });

@@ -7,9 +7,8 @@
 import { existsSync, globSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { SpendingKey } from "@dekuper/client/internal";
-import { type Address, DekuperError, type Hex } from "@dekuper/protocol";
-import { decodeText } from "@dekuper/protocol/internal";
+import type { SpendingKey } from "@dekuper/client/internal/account";
+import { type Address, DekuperError, decodeText, type Hex } from "@dekuper/protocol";
 import { configFolder } from "../base/folders.ts";
 import { writePrivateFile } from "../base/private-files.ts";
 import { askPassword } from "../output/prompt.ts";
@@ -44,7 +43,9 @@ export function formerKeys(env: NodeJS.ProcessEnv): Promise<SpendingKey[]> {
     files
       .sort()
       .map(async (name) =>
-        (await import("@dekuper/client/internal")).readKeyFile(await readText(join(configFolder(env), name))),
+        (await import("@dekuper/client/internal/account")).readKeyFile(
+          await readText(join(configFolder(env), name)),
+        ),
       ),
   );
 }
@@ -60,7 +61,7 @@ export async function keyFromFlagOrEnv({
   if (named === undefined) return undefined;
   // CI services provide secrets as variables, so `DEKUPER_KEY` may hold the contents of a key file instead of a path.
   if (file === undefined && /\bkey:\s*0x/i.test(named))
-    return (await import("@dekuper/client/internal")).readKeyFile(named);
+    return (await import("@dekuper/client/internal/account")).readKeyFile(named);
   return (file === undefined ? await parseHexKey(named) : undefined) ?? readKey(named, { env, out, signal });
 }
 
@@ -70,7 +71,7 @@ export async function keyFromFlagOrEnv({
  */
 export async function openSpendingKey(sources: KeySources, found: FoundNetwork): Promise<SpendingKey> {
   const key = await findSpendingKey(sources, found);
-  if ((await import("@dekuper/client/internal")).isKeyOfEmptySignature(key))
+  if ((await import("@dekuper/client/internal/account")).isKeyOfEmptySignature(key))
     sources.out.warn(
       `Anybody can compute the key of ${key.account.address}: it was made from a contract wallet's empty signature. ` +
         "Send no money to it. Replace it in the app, or with `dekuper account key --rotate`.",
@@ -82,7 +83,7 @@ async function findSpendingKey(sources: KeySources, found: FoundNetwork): Promis
   const given = await keyFromFlagOrEnv(sources);
   if (given !== undefined) return given;
   const { newSpendingKey, readKeyFile, spendingKeyOf, writeKeyFile } = await import(
-    "@dekuper/client/internal"
+    "@dekuper/client/internal/account"
   );
   if (found.burnerKey !== undefined) return spendingKeyOf(found.burnerKey);
   const path = spendingKeyFile(sources.env);
@@ -98,7 +99,7 @@ async function parseHexKey(text: string): Promise<SpendingKey | undefined> {
   const [, digits] = /^(?:0x)?([0-9a-f]{64})$/i.exec(text.trim()) ?? [];
   return digits === undefined
     ? undefined
-    : (await import("@dekuper/client/internal")).spendingKeyOf(`0x${digits}`);
+    : (await import("@dekuper/client/internal/account")).spendingKeyOf(`0x${digits}`);
 }
 
 /**
@@ -110,7 +111,7 @@ export async function readKey(
   { env, out, signal }: Omit<KeySources, "file">,
 ): Promise<SpendingKey> {
   const text = await readText(path);
-  const { readKeyFile, spendingKeyOf } = await import("@dekuper/client/internal");
+  const { readKeyFile, spendingKeyOf } = await import("@dekuper/client/internal/account");
   const raw = await parseHexKey(text);
   if (raw !== undefined) return raw;
   const isKeystore = text.trimStart().startsWith("{");

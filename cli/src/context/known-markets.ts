@@ -1,7 +1,7 @@
 import { existsSync, globSync } from "node:fs";
 import { basename, join } from "node:path";
-import type { RecordFormat } from "@dekuper/client/internal";
-import { readRecord, writeRecord } from "@dekuper/client/node/internal";
+import type { RecordFormat } from "@dekuper/client/internal/storage";
+import { readRecord, writeRecord } from "@dekuper/client/node/internal/storage";
 
 /** The name of this machine's local market. */
 export const LOCAL_MARKET_NAME = "local";

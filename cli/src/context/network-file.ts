@@ -6,9 +6,15 @@
 
 import { readFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
-import { parseNetwork } from "@dekuper/client/internal";
-import { DekuperError, LOCAL_CHAIN_IDS, type Network, newerThanThis, ownRpcUrls } from "@dekuper/protocol";
-import { decodeText } from "@dekuper/protocol/internal";
+import { parseNetwork } from "@dekuper/client";
+import {
+  DekuperError,
+  decodeText,
+  LOCAL_CHAIN_IDS,
+  type Network,
+  newerThanThis,
+  ownRpcUrls,
+} from "@dekuper/protocol";
 import { type Hex, isHex, size } from "viem";
 import { stateFolder } from "../base/folders.ts";
 import { LOCAL_MARKET_NAME, networkFileOf, readDefaultMarket } from "./known-markets.ts";

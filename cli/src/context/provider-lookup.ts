@@ -10,10 +10,10 @@
  */
 
 import { join } from "node:path";
-import type { Market, MarketNode, RecordFormat } from "@dekuper/client/internal";
-import { readRecord, writeRecord } from "@dekuper/client/node/internal";
-import { DekuperError } from "@dekuper/protocol";
-import { checksummed } from "@dekuper/protocol/internal";
+import type { Market, MarketNode } from "@dekuper/client/internal/market";
+import type { RecordFormat } from "@dekuper/client/internal/storage";
+import { readRecord, writeRecord } from "@dekuper/client/node/internal/storage";
+import { checksummed, DekuperError } from "@dekuper/protocol";
 import { type Address, getAddress, isAddress } from "viem";
 import { runsFolder } from "../base/folders.ts";
 import type { CommandContext } from "./context.ts";

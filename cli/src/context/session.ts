@@ -1,15 +1,10 @@
 import { join } from "node:path";
-import {
-  createMarket,
-  type LogStore,
-  type Market,
-  type PeerConnections,
-  type SpendingKey,
-  type TokenInfo,
-  walletClientOf,
-} from "@dekuper/client/internal";
+import { createMarket } from "@dekuper/client";
+import type { SpendingKey, TokenInfo } from "@dekuper/client/internal/account";
+import { type LogStore, type Market, walletClientOf } from "@dekuper/client/internal/market";
+import type { PeerConnections } from "@dekuper/client/internal/peers";
 import type { NodeDekuper } from "@dekuper/client/node";
-import { logFolder, paymentFolder } from "@dekuper/client/node/internal";
+import { logFolder, paymentFolder } from "@dekuper/client/node/internal/storage";
 import type { Network } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { runsFolder } from "../base/folders.ts";

@@ -2,8 +2,14 @@
  * Adapts the SDK's messages to the way the user called Dekuper. The same setting can be a command-line flag, a task file
  * field or a Python argument, and each message names the form that this user has to change.
  */
-import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { type Message, type OptionName, plainText, type SettingName } from "@dekuper/protocol/internal";
+import {
+  DekuperError,
+  isDekuperError,
+  type Message,
+  type OptionName,
+  plainText,
+  type SettingName,
+} from "@dekuper/protocol";
 import { shellQuote } from "../base/invocation.ts";
 
 /** The Python package sets this variable to `python`. */

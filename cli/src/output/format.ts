@@ -1,13 +1,14 @@
 import {
   formatAmount,
   formatBytes,
+  formatCoin,
   formatCost,
   formatMiB,
   formatMoney,
   formatSeconds,
+  markSimulated,
   type Resources,
 } from "@dekuper/protocol";
-import { formatCoin, markSimulated } from "@dekuper/protocol/internal";
 
 export { formatAmount, formatBytes, formatCoin, formatCost, formatMiB, formatMoney, formatSeconds };
 

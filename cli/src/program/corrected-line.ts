@@ -1,5 +1,5 @@
 /** Guesses what a user meant by a command line with an unknown command or option. */
-import { secretsIn } from "@dekuper/client/internal";
+import { secretsIn } from "@dekuper/client/internal/tasks";
 import type { Command } from "commander";
 import { shellQuote } from "../base/invocation.ts";
 import { referToSecrets, type Shell, secretOfEnvFlag } from "../task/secret-references.ts";

@@ -6,13 +6,10 @@
 
 import { join } from "node:path";
 import type { RunHandle } from "@dekuper/client";
-import {
-  awaitsCollection,
-  findResultsToCollect,
-  formatPathList,
-  poll,
-  type RunRecord,
-} from "@dekuper/client/internal";
+import { awaitsCollection, findResultsToCollect } from "@dekuper/client/internal/results";
+import { formatPathList } from "@dekuper/client/internal/runs";
+import type { RunRecord } from "@dekuper/client/internal/storage";
+import { poll } from "@dekuper/client/internal/time";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { bytesToHex, type Hex } from "viem";
 import {

@@ -1,7 +1,7 @@
 /** Resolves command-line arguments that may name a sweep or a job array. Names follow the same rule as in `findRun`. */
 
 import type { RunGroup, RunOverview } from "@dekuper/client";
-import { isGroup, NameOfGroup } from "@dekuper/client/internal";
+import { isGroup, NameOfGroup } from "@dekuper/client/internal/runs";
 import type { CommandContext } from "../context/context.ts";
 import type { CommandResult, Handler } from "../context/handler.ts";
 import type { Session } from "../context/session.ts";

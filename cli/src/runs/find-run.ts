@@ -6,19 +6,19 @@
 
 import { basename, isAbsolute, relative, resolve, sep } from "node:path";
 import type { RunOverview } from "@dekuper/client";
+import { requireNotSuperseded } from "@dekuper/client/internal/progress";
 import {
   describeWait,
-  escapeControls,
   findRunByNameOrId,
   NameOfGroup,
   type Namesake,
   offlineOverviewOf,
   otherProjectOf,
-  poll,
-  type RunRecord,
-  requireNotSuperseded,
-} from "@dekuper/client/internal";
-import { originHere } from "@dekuper/client/node/internal";
+} from "@dekuper/client/internal/runs";
+import type { RunRecord } from "@dekuper/client/internal/storage";
+import { poll } from "@dekuper/client/internal/time";
+import { escapeControls } from "@dekuper/client/internal/trust";
+import { originHere } from "@dekuper/client/node/internal/storage";
 import { DekuperError, isDekuperError, TOKEN_DECIMALS } from "@dekuper/protocol";
 import type { CommandContext } from "../context/context.ts";
 import { type Session, sessionForConsumer } from "../context/session.ts";

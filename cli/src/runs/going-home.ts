@@ -1,6 +1,6 @@
 /** Tells the user of a detached run that has to wait whether this machine can be off, and offers a controller in a lab. */
 import type { Proposal, RunHandle, RunOptions } from "@dekuper/client";
-import { unmanageableSettingOf } from "@dekuper/client/internal";
+import { unmanageableSettingOf } from "@dekuper/client/internal/runs";
 import type { CommandContext } from "../context/context.ts";
 import { askYesOrNo } from "../output/prompt.ts";
 

@@ -1,4 +1,5 @@
-import type { LogEvent, RunReader } from "@dekuper/client/internal";
+import type { RunReader } from "@dekuper/client/internal/progress";
+import type { LogEvent } from "@dekuper/client/internal/runs";
 
 type ReadLogs = RunReader["logs"];
 

@@ -1,7 +1,7 @@
 /** Shows the members of a task with roles. */
 
 import type { RunGroup, RunOverview } from "@dekuper/client";
-import { formatProviderNames } from "@dekuper/client/internal";
+import { formatProviderNames } from "@dekuper/client/internal/runs";
 import type { Token } from "@dekuper/protocol";
 import { formatMoney } from "../output/format.ts";
 import { printTable } from "../output/table.ts";

@@ -5,14 +5,9 @@
  */
 
 import type { Proposal, RunOptions } from "@dekuper/client";
-import {
-  describeExposure,
-  type Exposure,
-  type IfRunningChoice,
-  type Namesake,
-} from "@dekuper/client/internal";
-import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { msg, option } from "@dekuper/protocol/internal";
+import type { IfRunningChoice, Namesake } from "@dekuper/client/internal/runs";
+import { describeExposure, type Exposure } from "@dekuper/client/internal/trust";
+import { DekuperError, isDekuperError, msg, option } from "@dekuper/protocol";
 import type { CommandContext } from "../context/context.ts";
 import type { Session } from "../context/session.ts";
 import { formatCost, formatSeconds, withGpus } from "../output/format.ts";

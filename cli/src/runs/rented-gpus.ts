@@ -1,5 +1,6 @@
 import type { RunOverview } from "@dekuper/client";
-import { fetchSpec, gpusOfOffers, lookUpGpus } from "@dekuper/client/internal";
+import { gpusOfOffers, lookUpGpus } from "@dekuper/client/internal/offers";
+import { fetchSpec } from "@dekuper/client/internal/results";
 import { workersOfSite } from "@dekuper/protocol";
 import { type Session, sessionForConsumer } from "../context/session.ts";
 

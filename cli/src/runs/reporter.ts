@@ -1,13 +1,13 @@
 import { once } from "node:events";
 import type { Phase, SupervisorEvent } from "@dekuper/client";
+import { describeShortfall } from "@dekuper/client/internal/account";
+import type { StartProgress } from "@dekuper/client/internal/offers";
 import {
   type Condition,
   describeMove,
-  describeShortfall,
   formatProviderNames,
   publicCondition,
-  type StartProgress,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/runs";
 import type { RunPhase, WorkerState } from "@dekuper/protocol";
 import type { CommandContext } from "../context/context.ts";
 import { formatBytes } from "../output/format.ts";

@@ -1,6 +1,6 @@
 /** Formats a run for `dekuper list`, `dekuper show` and `dekuper account statement`. */
 import type { RunOverview } from "@dekuper/client";
-import { describeConditionAge, endRuleOf, publicCondition } from "@dekuper/client/internal";
+import { describeConditionAge, endRuleOf, publicCondition } from "@dekuper/client/internal/runs";
 import { MIN_SECONDS, type Token } from "@dekuper/protocol";
 import { formatCost, formatTime } from "../output/format.ts";
 import type { Terminal } from "../output/terminal.ts";

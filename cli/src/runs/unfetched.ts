@@ -1,5 +1,5 @@
 /** Names the results that are still at their providers, for `dekuper list` and `dekuper status`. */
-import type { UnfetchedResult } from "@dekuper/client/internal";
+import type { UnfetchedResult } from "@dekuper/client/internal/results";
 import { formatTime, plural } from "../output/format.ts";
 import type { Terminal } from "../output/terminal.ts";
 import { shortRunId } from "./find-run.ts";

@@ -1,15 +1,11 @@
 /** Tells the SDK which of a task's access the user has typed, and how to ask about the rest. */
 
 import { dirname, resolve } from "node:path";
-import {
-  type AccessItem,
-  escapeControls,
-  formatAccess,
-  OUTSIDE_FOLDER,
-  parseLocalRequirement,
-} from "@dekuper/client/internal";
+import { type AccessItem, escapeControls, formatAccess } from "@dekuper/client/internal/trust";
 import type { TaskOptions } from "@dekuper/client/node";
-import { namedPathOf, type TypedAccess } from "@dekuper/client/node/internal";
+import type { TypedAccess } from "@dekuper/client/node/internal/access";
+import { namedPathOf } from "@dekuper/client/node/internal/tasks";
+import { OUTSIDE_FOLDER, parseLocalRequirement } from "@dekuper/project/packages";
 import { isRemote, type TaskFile } from "@dekuper/protocol";
 import type { CommandContext } from "../context/context.ts";
 import { askYesOrNo } from "../output/prompt.ts";

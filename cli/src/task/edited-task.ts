@@ -1,13 +1,8 @@
 /** Applies a script's command-line arguments to a task file that the user has edited. The file on disk is not changed. */
 import { basename, dirname, relative, resolve, sep } from "node:path";
-import {
-  gitIgnoredInputWarnings,
-  interpreterPrefixFor,
-  quotedArgument,
-  resolveCommandPaths,
-  splitAtArguments,
-} from "@dekuper/client/internal";
 import { projectFiles } from "@dekuper/client/node";
+import { interpreterPrefixFor, quotedArgument, splitAtArguments } from "@dekuper/project/command";
+import { gitIgnoredInputWarnings, resolveCommandPaths } from "@dekuper/project/paths";
 import { DekuperError, isListOfLines, type TaskFile } from "@dekuper/protocol";
 import { shellQuote } from "../base/invocation.ts";
 

@@ -7,14 +7,13 @@
 import { open, stat } from "node:fs/promises";
 import { basename, dirname, join, parse, relative, resolve } from "node:path";
 import { inferTask } from "@dekuper/client";
-import {
-  inferSlurmTask,
-  SCRIPT_EXTENSION,
-  type SetupAdditions,
-  type TaskRequest,
-} from "@dekuper/client/internal";
 import { projectFiles } from "@dekuper/client/node";
-import { approveSavedAccess, isSharedFolder, projectRootOf } from "@dekuper/client/node/internal";
+import { approveSavedAccess } from "@dekuper/client/node/internal/access";
+import { isSharedFolder, projectRootOf } from "@dekuper/client/node/internal/tasks";
+import type { TaskRequest } from "@dekuper/project";
+import { SCRIPT_EXTENSION } from "@dekuper/project/command";
+import type { SetupAdditions } from "@dekuper/project/packages";
+import { inferSlurmTask } from "@dekuper/project/slurm";
 import { DekuperError, parseGpu, parseWorkers } from "@dekuper/protocol";
 import { parseFlagValue } from "../base/arguments.ts";
 import { shellQuote } from "../base/invocation.ts";

@@ -1,4 +1,4 @@
-import type { FindingOptions } from "@dekuper/client/internal";
+import type { FindingOptions } from "@dekuper/client/internal/tasks";
 import type { CommandContext } from "../context/context.ts";
 import { renderForCaller } from "../output/caller-messages.ts";
 import { askYesOrNo } from "../output/prompt.ts";

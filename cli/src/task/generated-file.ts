@@ -7,7 +7,7 @@
 import { createHash } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { basename, dirname, isAbsolute, relative, resolve } from "node:path";
-import { readSettingsFile } from "@dekuper/client/node/internal";
+import { readSettingsFile } from "@dekuper/client/node/internal/storage";
 import { DekuperError, isRemote, parseTaskFile, type TaskFile } from "@dekuper/protocol";
 import { stringify } from "yaml";
 import type { ResolvedTask } from "./task-flags.ts";

@@ -1,4 +1,5 @@
-import { checkedTrustOption, type FindingOptions } from "@dekuper/client/internal";
+import type { FindingOptions } from "@dekuper/client/internal/tasks";
+import { checkedTrustOption } from "@dekuper/client/internal/trust";
 import type { TaskOptions } from "@dekuper/client/node";
 import type { CommandContext } from "../context/context.ts";
 import { accessOptionsFor } from "./access.ts";

@@ -7,8 +7,8 @@
 import { createHash } from "node:crypto";
 import { realpathSync } from "node:fs";
 import { join } from "node:path";
-import type { RecordFormat } from "@dekuper/client/internal";
-import { tryReadRecord, writeRecord } from "@dekuper/client/node/internal";
+import type { RecordFormat } from "@dekuper/client/internal/storage";
+import { tryReadRecord, writeRecord } from "@dekuper/client/node/internal/storage";
 import { DekuperError, type TaskFile } from "@dekuper/protocol";
 import { stateFolder } from "../base/folders.ts";
 import type { CommandContext } from "../context/context.ts";

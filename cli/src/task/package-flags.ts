@@ -2,8 +2,8 @@
 
 import { spawnSync } from "node:child_process";
 import { dirname, resolve } from "node:path";
-import { type SetupAdditions, withSetupAdditions } from "@dekuper/client/internal";
 import { projectFiles } from "@dekuper/client/node";
+import { type SetupAdditions, withSetupAdditions } from "@dekuper/project/packages";
 import { DekuperError, isRemote, type TaskFile } from "@dekuper/protocol";
 import { shellQuote } from "../base/invocation.ts";
 import { containsPath, relativePosixPath } from "./edited-task.ts";

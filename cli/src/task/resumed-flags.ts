@@ -3,17 +3,13 @@
 import { existsSync } from "node:fs";
 import { basename, isAbsolute, join, normalize, relative, resolve } from "node:path";
 import type { RunOverview } from "@dekuper/client";
-import {
-  belongsToProject,
-  describeCommand,
-  isConcealed,
-  type RunRecord,
-  splitAtArguments,
-} from "@dekuper/client/internal";
+import { belongsToProject, isConcealed } from "@dekuper/client/internal/runs";
+import type { RunRecord } from "@dekuper/client/internal/storage";
+import { describeCommand } from "@dekuper/client/internal/tasks";
 import { readTaskFile } from "@dekuper/client/node";
-import { originOf } from "@dekuper/client/node/internal";
-import { DekuperError, isDekuperError, isRemote, parseGpu } from "@dekuper/protocol";
-import { slugify } from "@dekuper/protocol/internal";
+import { originOf } from "@dekuper/client/node/internal/storage";
+import { splitAtArguments } from "@dekuper/project/command";
+import { DekuperError, isDekuperError, isRemote, parseGpu, slugify } from "@dekuper/protocol";
 import type { CommandContext } from "../context/context.ts";
 import { REPEATABLE_OPTION } from "../context/handler.ts";
 import { containsPath } from "./edited-task.ts";

@@ -1,7 +1,6 @@
 /** Carries the flags, which change a task's top level, to the roles that have fields of their own. */
 
-import { DekuperError, type TaskFile } from "@dekuper/protocol";
-import { fileOfRole, hasOwnImage, mapRoles, type Role } from "@dekuper/protocol/internal";
+import { DekuperError, fileOfRole, hasOwnImage, mapRoles, type Role, type TaskFile } from "@dekuper/protocol";
 
 /** The flags that replace a field, each with the test for a role that keeps its own. */
 const REPLACING_FLAGS = {

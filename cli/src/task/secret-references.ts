@@ -10,7 +10,7 @@ import {
   replaceValues,
   secretsIn,
   trialsOf,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/tasks";
 import { isVariableName, RESERVED_ENV, type TaskFile } from "@dekuper/protocol";
 
 export type Shell = Readonly<Record<string, string | undefined>>;

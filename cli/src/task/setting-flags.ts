@@ -2,8 +2,15 @@
 
 import { homedir } from "node:os";
 import { basename, dirname, relative, resolve, sep } from "node:path";
-import { DekuperError, isRemote, parseGpu, type TaskFile, taskFileSchema } from "@dekuper/protocol";
-import { mapRoles, slugify } from "@dekuper/protocol/internal";
+import {
+  DekuperError,
+  isRemote,
+  mapRoles,
+  parseGpu,
+  slugify,
+  type TaskFile,
+  taskFileSchema,
+} from "@dekuper/protocol";
 import { shellQuote } from "../base/invocation.ts";
 
 const RESOURCE_FLAGS = ["gpu", "cpu", "memory", "storage"] as const;

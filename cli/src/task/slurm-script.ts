@@ -1,12 +1,8 @@
 /** Decides whether a command line runs a Slurm batch script, and turns the script's job array into a sweep. */
 
-import {
-  ARRAY_INDEX_VARIABLE,
-  type JobArray,
-  SLURM_EXTENSION,
-  sweepOfArray,
-  type TaskWarning,
-} from "@dekuper/client/internal";
+import { SLURM_EXTENSION } from "@dekuper/project/command";
+import { ARRAY_INDEX_VARIABLE, type JobArray, sweepOfArray } from "@dekuper/project/slurm";
+import type { TaskWarning } from "@dekuper/protocol";
 import { DekuperError } from "@dekuper/protocol";
 import type { ResumeFlags } from "./resume-flag.ts";
 import type { TaskFlags } from "./task-flags.ts";

@@ -1,5 +1,5 @@
-import { NO_POLICY_WARNING } from "@dekuper/client/internal";
-import { readUserTrust, withTrustLock, writeUserTrust } from "@dekuper/client/node/internal";
+import { NO_POLICY_WARNING } from "@dekuper/client/internal/trust";
+import { readUserTrust, withTrustLock, writeUserTrust } from "@dekuper/client/node/internal/access";
 import type { CommandContext } from "../context/context.ts";
 import { askYesOrNo } from "../output/prompt.ts";
 

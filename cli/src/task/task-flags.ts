@@ -1,15 +1,20 @@
-import { type JobArray, type SetupAdditions, withRebuild } from "@dekuper/client/internal";
 import { readTaskFile } from "@dekuper/client/node";
-import type { TypedAccess } from "@dekuper/client/node/internal";
+import type { TypedAccess } from "@dekuper/client/node/internal/access";
+import { withRebuild } from "@dekuper/project/command";
+import type { SetupAdditions } from "@dekuper/project/packages";
+import type { JobArray } from "@dekuper/project/slurm";
 import {
   DekuperError,
   formatSeconds,
+  hasOwnImage,
   isVariableName,
   MAX_KEEP_SECONDS,
+  mapRoles,
   parseSeconds,
+  parseStopSignal,
   type TaskFile,
+  withDuration,
 } from "@dekuper/protocol";
-import { hasOwnImage, mapRoles, parseStopSignal, withDuration } from "@dekuper/protocol/internal";
 import { parseFlagValue } from "../base/arguments.ts";
 import { shellQuote } from "../base/invocation.ts";
 import type { CommandContext } from "../context/context.ts";

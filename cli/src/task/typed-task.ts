@@ -1,9 +1,9 @@
 /** Resolves the task of `dekuper plan` or `dekuper run`, and rebuilds the command line that would run it again. */
 
 import { existsSync } from "node:fs";
-import { secretsIn } from "@dekuper/client/internal";
+import { secretsIn } from "@dekuper/client/internal/tasks";
 import { readTaskFile } from "@dekuper/client/node";
-import { approveSavedAccess } from "@dekuper/client/node/internal";
+import { approveSavedAccess } from "@dekuper/client/node/internal/access";
 import { shellQuote } from "../base/invocation.ts";
 import type { CommandContext } from "../context/context.ts";
 import { callerOf } from "../output/caller-messages.ts";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import type { MarketNode } from "@dekuper/client/internal";
 import type { Network } from "@dekuper/protocol";
 import type { Address } from "viem";
+import type { MarketNode } from "../../../packages/client/src/chain/nodes.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { type ProviderLookup, resolveProvider } from "../../src/context/provider-lookup.ts";
 

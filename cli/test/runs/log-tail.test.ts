@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { RunReader } from "@dekuper/client/internal";
+import type { RunReader } from "../../../packages/client/src/run/read/reader.ts";
 import { readLogTail } from "../../src/runs/log-tail.ts";
 
 /** Returns the tails of two workers that both write `log` after a gap, and then `later` to a follower. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { RunRecord } from "@dekuper/client/internal";
+import type { RunRecord } from "../../../packages/client/src/run/record.ts";
 import { argumentsToKeep, flagsToKeep } from "../../src/task/resumed-flags.ts";
 import { formatRunCommand, type TaskCommandLineFlags } from "../../src/task/typed-task.ts";
 

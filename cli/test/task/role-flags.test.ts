@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { replicasOf } from "@dekuper/client/internal";
 import { environmentOf, parseTaskFile } from "@dekuper/protocol";
 import { zeroHash } from "viem";
+import { replicasOf } from "../../../packages/client/src/task/roles.ts";
 import type { CommandContext } from "../../src/context/context.ts";
 import { type TaskFlags, withTaskFlags } from "../../src/task/task-flags.ts";
 

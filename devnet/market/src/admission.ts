@@ -1,12 +1,11 @@
 /** A light market runs code as its user, so its daemons serve only the accounts that the user holds, and their allowances. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { keyOfSignature, signInMessage } from "@dekuper/client/internal/account";
 import { acquireLock } from "@dekuper/kubernetes";
 import type { Address } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
 import { isAlive, writePrivateFile } from "../../../cli/src/plugin-api.ts";
-import { signInMessage } from "../../../packages/client/src/account/sign-in.ts";
-import { keyOfSignature } from "../../../packages/client/src/model/keys.ts";
 import { untilReady } from "./processes.ts";
 import type { LocalProvider, NetworkState, StartedNetwork } from "./state.ts";
 

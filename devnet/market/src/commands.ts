@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { readTaskFile } from "@dekuper/client/node";
-import { metricsOnDisk } from "@dekuper/client/node/internal";
+import { metricsOnDisk } from "@dekuper/client/node/internal/results";
 import { DekuperError, parseProviders } from "@dekuper/protocol";
 import { isDappBuilt } from "@dekuper/provision/app";
 import { repositoryRoot } from "@dekuper/provision/checkout";

@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { backgroundSupervisorsIn } from "@dekuper/client/node/internal";
+import { backgroundSupervisorsIn } from "@dekuper/client/node/internal/storage";
 import type { Progress } from "@dekuper/provision/progress";
 import { runsFolder } from "../../../cli/src/plugin-api.ts";
 import { stopLocalCluster } from "./clusters.ts";

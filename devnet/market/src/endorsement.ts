@@ -1,5 +1,7 @@
 /** The local market's endorser is its own consumer, so that `dekuper endorsement` and the app change whom it trusts. */
-import { createMarket, MAX_ENDORSEMENT_SECONDS, type Market, walletClientOf } from "@dekuper/client/internal";
+import { createMarket } from "@dekuper/client";
+import { type Market, walletClientOf } from "@dekuper/client/internal/market";
+import { MAX_ENDORSEMENT_SECONDS } from "@dekuper/client/internal/trust";
 import type { Address } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
 import type { StartedNetwork } from "./state.ts";

@@ -1,4 +1,4 @@
-import { publicClientOf, walletClientOf } from "@dekuper/client/internal";
+import { publicClientOf, walletClientOf } from "@dekuper/client/internal/market";
 import { DekuperError, demoDollarAbi, type Network } from "@dekuper/protocol";
 import { type Address, type Hex, parseEther } from "viem";
 import { privateKeyToAccount } from "viem/accounts";

@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isBusy, Patience } from "@dekuper/kubernetes";
 import { DekuperError } from "@dekuper/protocol";
-import { terminate } from "@dekuper/protocol/node/internal";
+import { terminate } from "@dekuper/protocol/host";
 import { type DetachedProcess, isAlive } from "../../../cli/src/plugin-api.ts";
 
 /** Ends a process of `startDetached` with SIGTERM, and with SIGKILL after `graceMs`. Never affects other processes. */

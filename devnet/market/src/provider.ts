@@ -1,6 +1,6 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { createMarket } from "@dekuper/client/internal";
+import { createMarket } from "@dekuper/client";
 import type { OracleConfigInput } from "@dekuper/node";
 import { type Network, parseImage } from "@dekuper/protocol";
 import { encryptKeystore, LIGHT_SCRYPT, Secret, writeKeystore } from "@dekuper/protocol/node";

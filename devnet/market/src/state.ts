@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { RecordFormat } from "@dekuper/client/internal";
-import { readRecord, writeRecord } from "@dekuper/client/node/internal";
+import type { RecordFormat } from "@dekuper/client/internal/storage";
+import { readRecord, writeRecord } from "@dekuper/client/node/internal/storage";
 import { DekuperError, type Network } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";

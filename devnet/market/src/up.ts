@@ -1,6 +1,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { createMarket, walletClientOf } from "@dekuper/client/internal";
+import { createMarket } from "@dekuper/client";
+import { walletClientOf } from "@dekuper/client/internal/market";
 import { mirrorForTasks } from "@dekuper/kubernetes";
 import { DekuperError, type Deployment, type Network } from "@dekuper/protocol";
 import { repositoryRoot } from "@dekuper/provision/checkout";

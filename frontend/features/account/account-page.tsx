@@ -1,4 +1,4 @@
-import type { SpendingKey } from "@dekuper/client/internal";
+import type { SpendingKey } from "@dekuper/client/internal/account";
 import { Fragment, useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";

@@ -1,6 +1,5 @@
-import { describeAlreadyPaid, type SpendingKey } from "@dekuper/client/internal";
-import { formatCost, formatMoney, type Token } from "@dekuper/protocol";
-import { formatCoinNeeded } from "@dekuper/protocol/internal";
+import { describeAlreadyPaid, type SpendingKey } from "@dekuper/client/internal/account";
+import { formatCoinNeeded, formatCost, formatMoney, type Token } from "@dekuper/protocol";
 import { type FormEvent, useState } from "react";
 import { formatUnits } from "viem";
 import { Button } from "../../ui/button.tsx";

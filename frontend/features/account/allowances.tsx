@@ -1,4 +1,4 @@
-import { type Allowance, activeOrdersOf, isManagedName } from "@dekuper/client/internal";
+import { type Allowance, activeOrdersOf, isManagedName } from "@dekuper/client/internal/account";
 import { formatMoney, type Token } from "@dekuper/protocol";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";

@@ -1,6 +1,5 @@
-import { AS_STEP } from "@dekuper/client/internal";
-import { formatMoney, isDekuperError, type Token } from "@dekuper/protocol";
-import { coinSymbol } from "@dekuper/protocol/internal";
+import { AS_STEP } from "@dekuper/client/internal/account";
+import { coinSymbol, formatMoney, isDekuperError, type Token } from "@dekuper/protocol";
 import { skipToken, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useRouter } from "next/router";
 import type { Address } from "viem";

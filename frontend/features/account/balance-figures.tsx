@@ -1,5 +1,4 @@
-import { formatNumber, formatSeconds, type Token } from "@dekuper/protocol";
-import { roundCoinUp } from "@dekuper/protocol/internal";
+import { formatNumber, formatSeconds, roundCoinUp, type Token } from "@dekuper/protocol";
 import { useQuery } from "@tanstack/react-query";
 import { counted } from "../../ui/count.ts";
 import { Figures } from "../../ui/facts.tsx";

@@ -1,4 +1,4 @@
-import { type Allowance, activeOrdersOf } from "@dekuper/client/internal";
+import { type Allowance, activeOrdersOf } from "@dekuper/client/internal/account";
 import { formatMoney, type Token } from "@dekuper/protocol";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";

@@ -1,4 +1,5 @@
-import { AS_STEP, type Market } from "@dekuper/client/internal";
+import { AS_STEP } from "@dekuper/client/internal/account";
+import type { Market } from "@dekuper/client/internal/market";
 import { type Address, erc20Abi } from "viem";
 import { readText, storeText } from "../storage/kept-text.ts";
 

@@ -1,11 +1,6 @@
-import {
-  createMarket,
-  type Market,
-  type SignInResult,
-  type SpendingKey,
-  spendingKeyOf,
-  walletClientOf,
-} from "@dekuper/client/internal";
+import { createMarket } from "@dekuper/client";
+import { type SignInResult, type SpendingKey, spendingKeyOf } from "@dekuper/client/internal/account";
+import { type Market, walletClientOf } from "@dekuper/client/internal/market";
 import { formatMoney } from "@dekuper/protocol";
 import { type Hex, parseEther } from "viem";
 import { deriveKeyFromWallet } from "../key/wallet-key.ts";

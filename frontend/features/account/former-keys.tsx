@@ -1,12 +1,6 @@
-import {
-  createMarket,
-  type MarketWallet,
-  type MovedBalance,
-  moveBalance,
-  rotateKey,
-  type SpendingKey,
-  walletClientOf,
-} from "@dekuper/client/internal";
+import { createMarket, moveBalance, rotateKey } from "@dekuper/client";
+import type { MovedBalance, SpendingKey } from "@dekuper/client/internal/account";
+import { type MarketWallet, walletClientOf } from "@dekuper/client/internal/market";
 import { formatMoney } from "@dekuper/protocol";
 import { HexText } from "../../ui/address.tsx";
 import { Button } from "../../ui/button.tsx";

@@ -5,7 +5,7 @@ import {
   isManagedName,
   unfundedCostOf,
   writeKeyFile,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/account";
 import { formatMoney, type Token } from "@dekuper/protocol";
 import { type FormEvent, useState } from "react";
 import { stringToBytes } from "viem";

@@ -1,4 +1,4 @@
-import { describePayment, type StoredPayment } from "@dekuper/client/internal";
+import { describePayment, type StoredPayment } from "@dekuper/client/internal/account";
 import type { Token } from "@dekuper/protocol";
 import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";

@@ -1,4 +1,4 @@
-import type { SpendingKey } from "@dekuper/client/internal";
+import type { SpendingKey } from "@dekuper/client/internal/account";
 import { useState } from "react";
 import { HexText } from "../../ui/address.tsx";
 import { Button } from "../../ui/button.tsx";

@@ -1,6 +1,6 @@
-import { newSpendingKey, readKeyFile, type SpendingKey, writeKeyFile } from "@dekuper/client/internal";
-import { DekuperError } from "@dekuper/protocol";
-import { decodeBlob } from "@dekuper/protocol/internal";
+import { readKeyFile } from "@dekuper/client";
+import { newSpendingKey, type SpendingKey, writeKeyFile } from "@dekuper/client/internal/account";
+import { DekuperError, decodeBlob } from "@dekuper/protocol";
 import { type ChangeEvent, useId } from "react";
 import { stringToBytes } from "viem";
 import { Button } from "../../ui/button.tsx";

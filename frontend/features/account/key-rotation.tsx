@@ -4,7 +4,7 @@
  * moves the balance, so that the money never sits under a key that cannot be restored.
  */
 
-import type { SpendingKey } from "@dekuper/client/internal";
+import type { SpendingKey } from "@dekuper/client/internal/account";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Notice } from "../../ui/notice.tsx";

@@ -1,9 +1,5 @@
-import {
-  type MarketWallet,
-  type SignaturePurpose,
-  type SignInResult,
-  walletError,
-} from "@dekuper/client/internal";
+import type { SignaturePurpose, SignInResult } from "@dekuper/client/internal/account";
+import { type MarketWallet, walletError } from "@dekuper/client/internal/market";
 import { useState } from "react";
 import { flushSync } from "react-dom";
 import type { Hex } from "viem";

@@ -1,5 +1,4 @@
-import { isDekuperError } from "@dekuper/protocol";
-import { formatCoinNeeded, roundCoinUp } from "@dekuper/protocol/internal";
+import { formatCoinNeeded, isDekuperError, roundCoinUp } from "@dekuper/protocol";
 import { useQuery } from "@tanstack/react-query";
 import { type Address, isAddress } from "viem";
 import { Button } from "../../ui/button.tsx";

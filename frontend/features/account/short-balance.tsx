@@ -1,4 +1,4 @@
-import type { Shortfall } from "@dekuper/client/internal";
+import type { Shortfall } from "@dekuper/client/internal/account";
 import { formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";

@@ -1,4 +1,4 @@
-import { coinSymbol } from "@dekuper/protocol/internal";
+import { coinSymbol } from "@dekuper/protocol";
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";

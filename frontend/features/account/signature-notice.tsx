@@ -1,4 +1,4 @@
-import type { SignaturePurpose } from "@dekuper/client/internal";
+import type { SignaturePurpose } from "@dekuper/client/internal/account";
 import { Notice } from "../../ui/notice.tsx";
 
 /** Says why the wallet asks for another signature during a sign-in, or what follows from declining it. */

@@ -1,4 +1,4 @@
-import { isAccountUsed, type SignInResult, type SpendingKey } from "@dekuper/client/internal";
+import { isAccountUsed, type SignInResult, type SpendingKey } from "@dekuper/client/internal/account";
 import { formatMoney } from "@dekuper/protocol";
 import { useState } from "react";
 import { HexText } from "../../ui/address.tsx";

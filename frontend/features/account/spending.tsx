@@ -1,4 +1,4 @@
-import { type RunSpending, spendingCsv, spendingOf } from "@dekuper/client/internal";
+import { type RunSpending, spendingCsv, spendingOf } from "@dekuper/client/internal/account";
 import { formatMoney, type Token } from "@dekuper/protocol";
 import { stringToBytes } from "viem";
 import { Button } from "../../ui/button.tsx";

@@ -5,7 +5,7 @@ import {
   type Statement,
   statementCsv,
   withOwnTransfers,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/account";
 import { formatMoney, type Token, toJson } from "@dekuper/protocol";
 import Link from "next/link";
 import { type Hex, stringToBytes } from "viem";

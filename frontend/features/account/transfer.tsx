@@ -1,5 +1,4 @@
-import { formatMoney, type Token } from "@dekuper/protocol";
-import { coinSymbol, formatCoinNeeded } from "@dekuper/protocol/internal";
+import { coinSymbol, formatCoinNeeded, formatMoney, type Token } from "@dekuper/protocol";
 import dynamic from "next/dynamic";
 import { useState } from "react";
 import type { Address } from "viem";

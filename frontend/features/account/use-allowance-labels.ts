@@ -1,4 +1,4 @@
-import { allowanceLabelsOf } from "@dekuper/client/internal";
+import { allowanceLabelsOf } from "@dekuper/client/internal/account";
 import type { Address } from "viem";
 import { useAllowances, useRuns } from "../supervisor/run-queries.ts";
 

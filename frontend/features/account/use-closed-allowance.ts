@@ -1,4 +1,4 @@
-import { isMarkedClosed } from "@dekuper/client/internal";
+import { isMarkedClosed } from "@dekuper/client/internal/account";
 import { skipToken, useQuery } from "@tanstack/react-query";
 import { useKey } from "../key/key-provider.tsx";
 import { useMarket } from "../market/market-provider.tsx";

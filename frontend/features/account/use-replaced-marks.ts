@@ -1,4 +1,5 @@
-import { type Market, markReplaced, type SpendingKey } from "@dekuper/client/internal";
+import { markReplaced, type SpendingKey } from "@dekuper/client/internal/account";
+import type { Market } from "@dekuper/client/internal/market";
 import { useQuery } from "@tanstack/react-query";
 import { useKey } from "../key/key-provider.tsx";
 import { useMarket } from "../market/market-provider.tsx";

@@ -1,6 +1,5 @@
-import { describeAlreadyPaid, type Funds, receiverProblem } from "@dekuper/client/internal";
-import { formatMoney, type Token } from "@dekuper/protocol";
-import { formatCoin } from "@dekuper/protocol/internal";
+import { describeAlreadyPaid, type Funds, receiverProblem } from "@dekuper/client/internal/account";
+import { formatCoin, formatMoney, type Token } from "@dekuper/protocol";
 import { type FormEvent, useState } from "react";
 import { formatUnits, getAddress } from "viem";
 import { addressProblem } from "../../ui/address-problem.ts";

@@ -1,6 +1,5 @@
-import { type Funds, sendAllCoin, unfundedCostOf } from "@dekuper/client/internal";
-import { formatCost, formatMoney, type Token } from "@dekuper/protocol";
-import { formatCoin } from "@dekuper/protocol/internal";
+import { type Funds, sendAllCoin, unfundedCostOf } from "@dekuper/client/internal/account";
+import { formatCoin, formatCost, formatMoney, type Token } from "@dekuper/protocol";
 import { skipToken, useQuery } from "@tanstack/react-query";
 import type { Address } from "viem";
 import { Button } from "../../ui/button.tsx";

@@ -1,6 +1,5 @@
-import { mainMetricName } from "@dekuper/client/internal";
-import type { Token } from "@dekuper/protocol";
-import type { UsageSample } from "@dekuper/protocol/internal";
+import { mainMetricName } from "@dekuper/client/internal/progress";
+import type { Token, UsageSample } from "@dekuper/protocol";
 import { type ReactNode, useMemo, useState } from "react";
 import { formatUnits } from "viem";
 import { Button } from "../../ui/button.tsx";

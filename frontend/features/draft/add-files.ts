@@ -3,7 +3,9 @@
  * which script or task file is the entry point. The user's files replace those of the example that the draft started from.
  */
 
-import { isKeyPath, type PickedEntry, SCRIPT_EXTENSION } from "@dekuper/client/internal";
+import type { PickedEntry } from "@dekuper/client/internal/tasks";
+import { SCRIPT_EXTENSION } from "@dekuper/project/command";
+import { isKeyPath } from "@dekuper/project/secrets";
 import { type Draft, firstPathSegment, isTaskFile, sourceOf, TASK_FILE } from "./draft.ts";
 import {
   commandOf,

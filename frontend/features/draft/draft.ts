@@ -5,7 +5,8 @@
  */
 
 import type { PickedFile } from "@dekuper/client";
-import { type TaskWarning, taskOfTrial, trialsOf } from "@dekuper/client/internal";
+import { taskOfTrial, trialsOf } from "@dekuper/client/internal/tasks";
+import type { TaskWarning } from "@dekuper/protocol";
 import { parseTaskFile, type TaskFile } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 

@@ -3,7 +3,7 @@
  * survive changes made in the form. Nothing is validated here: errors surface when the draft is priced.
  */
 
-import { interactiveKindOf } from "@dekuper/client/internal";
+import { interactiveKindOf } from "@dekuper/client/internal/tasks";
 import { type GpuWish, isDekuperError, parseGpu, taskDocumentOf } from "@dekuper/protocol";
 import { isCollection, isMap, isNode, isScalar } from "yaml";
 import type { Draft } from "./draft.ts";

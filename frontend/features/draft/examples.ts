@@ -1,4 +1,4 @@
-import { NOTEBOOK_TASK, SHELL_TASK } from "@dekuper/client/internal";
+import { NOTEBOOK_TASK, SHELL_TASK } from "@dekuper/client/internal/tasks";
 import { type Draft, newDraft } from "./draft.ts";
 
 const TRAIN_SCRIPT = `import os

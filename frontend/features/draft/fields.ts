@@ -1,7 +1,6 @@
 /** Divides a task file between the form's few controls and the task.yaml tab. Fields are named by their dotted paths. */
 
-import { isDekuperError, tryParseJson } from "@dekuper/protocol";
-import { taskFileProblemsOf, withoutSubject } from "@dekuper/protocol/internal";
+import { isDekuperError, taskFileProblemsOf, tryParseJson, withoutSubject } from "@dekuper/protocol";
 import type { Draft } from "./draft.ts";
 import { fieldOf, fieldPathsOf, isJsonEqual, listFieldOf, parseEnvField } from "./edit.ts";
 import { withoutSecrets } from "./secrets.ts";

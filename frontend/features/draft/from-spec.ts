@@ -1,6 +1,6 @@
-import { withoutInstaller, withoutMaskingVariables } from "@dekuper/client/internal";
-import { formatMiB, type Network, needsLinks, type TaskSpec } from "@dekuper/protocol";
-import { formatStopSignal } from "@dekuper/protocol/internal";
+import { withoutMaskingVariables } from "@dekuper/client/internal/tasks";
+import { withoutInstaller } from "@dekuper/project/command";
+import { formatMiB, formatStopSignal, type Network, needsLinks, type TaskSpec } from "@dekuper/protocol";
 import { stringify } from "yaml";
 import { type Draft, newDraft } from "./draft.ts";
 import { formatGpuField } from "./edit.ts";

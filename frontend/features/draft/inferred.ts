@@ -3,13 +3,10 @@
  * was last inferred. A field that differs from that value was changed by the user, and is left alone.
  */
 import { inferTask } from "@dekuper/client";
-import {
-  NOTEBOOK_TASK,
-  pickedProject,
-  SCRIPT_EXTENSION,
-  type TaskRequest,
-  type TaskWarning,
-} from "@dekuper/client/internal";
+import { NOTEBOOK_TASK, pickedProject } from "@dekuper/client/internal/tasks";
+import type { TaskRequest } from "@dekuper/project";
+import { SCRIPT_EXTENSION } from "@dekuper/project/command";
+import type { TaskWarning } from "@dekuper/protocol";
 import { isDekuperError, type TaskFile } from "@dekuper/protocol";
 import { allFilesOf, type Draft, isTaskFile } from "./draft.ts";
 import {

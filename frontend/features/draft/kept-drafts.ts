@@ -3,7 +3,8 @@
  * separately, encrypted with the spending key. A tab never overwrites a draft that another tab is editing: it saves its
  * changes under a new name.
  */
-import { type RecordFormat, type SpendingKey, taskKeyOf } from "@dekuper/client/internal";
+import { type SpendingKey, taskKeyOf } from "@dekuper/client/internal/account";
+import type { RecordFormat } from "@dekuper/client/internal/storage";
 import { bytesToHex, bytesToString, type Hex, hexToBytes, sha256, stringToBytes } from "viem";
 import { browserStore } from "../storage/browser-store.ts";
 import { deleteStoredRecord, readStoredRecord, storeRecord } from "../storage/kept-record.ts";

@@ -1,13 +1,9 @@
 import type { RunOptions } from "@dekuper/client";
-import type { AccountSigner } from "@dekuper/client/internal";
-import {
-  loadPickedTask,
-  mergeProviderChoices,
-  notebookTokenOf,
-  type PreparedTask,
-} from "@dekuper/client/internal";
-import { DekuperError } from "@dekuper/protocol";
-import { checksummed } from "@dekuper/protocol/internal";
+import { loadPickedTask } from "@dekuper/client";
+import type { AccountSigner } from "@dekuper/client/internal/account";
+import { notebookTokenOf, type PreparedTask } from "@dekuper/client/internal/tasks";
+import { mergeProviderChoices } from "@dekuper/client/internal/trust";
+import { checksummed, DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { allFilesOf, type Draft, firstPathSegment, sourceOf, TASK_FILE, taskFileOf } from "./draft.ts";
 import { fieldOf, interactiveKindOfDraft, lacksScript, parseEnvField, withFields } from "./edit.ts";

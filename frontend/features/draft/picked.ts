@@ -1,7 +1,12 @@
 /** Gives picked and dropped files one shape, whether the browser supplies file system handles or plain `File` objects. */
 
 import type { PickedFile } from "@dekuper/client";
-import { folderOfFiles, type PickedEntry, type PickedSelection, selectFiles } from "@dekuper/client/internal";
+import {
+  folderOfFiles,
+  type PickedEntry,
+  type PickedSelection,
+  selectFiles,
+} from "@dekuper/client/internal/tasks";
 import type { DiskHandle } from "./draft.ts";
 
 /** A file or folder that the user has picked or dropped. */

@@ -3,7 +3,7 @@
  * draft cannot be ordered until it has. Any change of the data or of a choice withdraws the checked rows.
  */
 import type { PickedFile } from "@dekuper/client";
-import { formatPathList } from "@dekuper/client/internal";
+import { formatPathList } from "@dekuper/client/internal/runs";
 import { type Draft, type DraftUpdate, type RecipeState, TASK_FILE } from "./draft.ts";
 import { fieldOf, fieldPathsOf, isFormEditable, isJsonEqual, parseEnvField, withFields } from "./edit.ts";
 import { type PickedItem, topLevelEntriesOf } from "./picked.ts";

@@ -1,4 +1,4 @@
-import type { RecordFormat } from "@dekuper/client/internal";
+import type { RecordFormat } from "@dekuper/client/internal/storage";
 import { stringify } from "yaml";
 import { browserStore } from "../storage/browser-store.ts";
 import { readStoredRecord } from "../storage/kept-record.ts";

@@ -1,5 +1,6 @@
-import type { AccountSigner } from "@dekuper/client/internal";
-import { type RunRecord, type SpendingKey, taskKeyOf } from "@dekuper/client/internal";
+import type { AccountSigner } from "@dekuper/client/internal/account";
+import { type SpendingKey, taskKeyOf } from "@dekuper/client/internal/account";
+import type { RunRecord } from "@dekuper/client/internal/storage";
 import { bytesToString, concatBytes, type Hex, sha256, stringToBytes } from "viem";
 import { type Draft, sourceOf } from "./draft.ts";
 import { withPreselectionKnown } from "./preselection.ts";

@@ -4,14 +4,8 @@
  * Detection is heuristic, based on names and patterns.
  */
 
-import {
-  hasSecretName,
-  holdsWrittenSecret,
-  isKeyPath,
-  isSecret,
-  secretsIn,
-  tokensIn,
-} from "@dekuper/client/internal";
+import { holdsWrittenSecret, secretsIn } from "@dekuper/client/internal/tasks";
+import { hasSecretName, isKeyPath, isSecret, tokensIn } from "@dekuper/project/secrets";
 import type { TaskFile } from "@dekuper/protocol";
 import type { Draft } from "./draft.ts";
 import { fieldOf, isFormEditable, listFieldOf, parseEnvField, withFields } from "./edit.ts";

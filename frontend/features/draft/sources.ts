@@ -4,9 +4,10 @@
  * file that was edited on the page.
  */
 import type { PickedFile } from "@dekuper/client";
-import { isKeyPath, type PickedSelection, SCRIPT_EXTENSION } from "@dekuper/client/internal";
-import { MAX_TASK_FILE_BYTES, tooLargeError } from "@dekuper/protocol";
-import { decodeBlob } from "@dekuper/protocol/internal";
+import type { PickedSelection } from "@dekuper/client/internal/tasks";
+import { SCRIPT_EXTENSION } from "@dekuper/project/command";
+import { isKeyPath } from "@dekuper/project/secrets";
+import { decodeBlob, MAX_TASK_FILE_BYTES, tooLargeError } from "@dekuper/protocol";
 import { sha256, stringToBytes } from "viem";
 import { type Draft, type DraftSource, isTaskFile, sourceOf } from "./draft.ts";
 import { fieldOf, listFieldOf, withFields } from "./edit.ts";

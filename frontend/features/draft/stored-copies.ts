@@ -3,7 +3,7 @@
  * needs its copy only to be run again, so the newest are retained up to a size limit. If any run record is unreadable,
  * nothing is deleted.
  */
-import { isUnreadableRecord, recordText } from "@dekuper/client/internal";
+import { isUnreadableRecord, recordText } from "@dekuper/client/internal/storage";
 import type { Hex } from "viem";
 import { browserStore } from "../storage/browser-store.ts";
 import type { Draft } from "./draft.ts";

@@ -2,7 +2,8 @@
  * Finds added files that the command would ignore. It starts at the command, and follows each script or configuration that
  * is named on the way. Code can also compute a path, so the result is only ever a warning.
  */
-import { SCRIPT_EXTENSION, type TaskWarning } from "@dekuper/client/internal";
+import { SCRIPT_EXTENSION } from "@dekuper/project/command";
+import type { TaskWarning } from "@dekuper/protocol";
 import { allFilesOf, type Draft, firstPathSegment, sourceOf } from "./draft.ts";
 import {
   commandOf,

@@ -1,4 +1,4 @@
-import { type Bill, describeBill } from "@dekuper/client/internal";
+import { type Bill, describeBill } from "@dekuper/client/internal/explorer";
 import type { Token } from "@dekuper/protocol";
 import type { ReactNode } from "react";
 import { Card } from "../../ui/page.tsx";

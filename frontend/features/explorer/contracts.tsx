@@ -1,4 +1,4 @@
-import { formatFee } from "@dekuper/client/internal";
+import { formatFee } from "@dekuper/client/internal/explorer";
 import type { Token } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { type Fact, Facts } from "../../ui/facts.tsx";

@@ -1,11 +1,11 @@
+import type { MarketNode } from "@dekuper/client/internal/market";
 import {
   describeVerdict,
   type Endorsement,
   type EndorsementStatus,
   endorserName,
   judgeNode,
-  type MarketNode,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/trust";
 import { skipToken } from "@tanstack/react-query";
 import dynamic from "next/dynamic";
 import Link from "next/link";

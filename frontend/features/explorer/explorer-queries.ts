@@ -12,7 +12,7 @@ import {
   readTrackRecords,
   type TaskStep,
   type TrackRecord,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/explorer";
 import { isDekuperError } from "@dekuper/protocol";
 import { keepPreviousData, type UseQueryResult, useInfiniteQuery, useQuery } from "@tanstack/react-query";
 import type { Address, Hex } from "viem";

@@ -1,4 +1,4 @@
-import { type Coverage, describeMissingHistory } from "@dekuper/client/internal";
+import { type Coverage, describeMissingHistory } from "@dekuper/client/internal/explorer";
 import type { ReactNode } from "react";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";

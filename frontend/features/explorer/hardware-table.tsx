@@ -1,5 +1,4 @@
-import { formatMoney, type NodeOffer, type Token } from "@dekuper/protocol";
-import { advertisedGpuGb, markSimulated } from "@dekuper/protocol/internal";
+import { advertisedGpuGb, formatMoney, markSimulated, type NodeOffer, type Token } from "@dekuper/protocol";
 import { counted } from "../../ui/count.ts";
 import { type Column, Table } from "../../ui/table.tsx";
 import { MachinePrice } from "../gpus/machine-price.tsx";

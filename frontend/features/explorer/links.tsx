@@ -1,5 +1,5 @@
-import type { SearchMatch } from "@dekuper/client/internal";
-import { explorerUrl } from "@dekuper/protocol/internal";
+import type { SearchMatch } from "@dekuper/client/internal/explorer";
+import { explorerUrl } from "@dekuper/protocol";
 import Link from "next/link";
 import type { Hex } from "viem";
 import { HexText } from "../../ui/address.tsx";

@@ -1,4 +1,4 @@
-import { DISPLAY_SAMPLE, type MarketNode } from "@dekuper/client/internal";
+import { DISPLAY_SAMPLE, type MarketNode } from "@dekuper/client/internal/market";
 import { formatCost, formatMoney, type Token } from "@dekuper/protocol";
 import Link from "next/link";
 import { Figures } from "../../ui/facts.tsx";

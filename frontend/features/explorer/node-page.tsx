@@ -1,4 +1,4 @@
-import type { MarketNode } from "@dekuper/client/internal";
+import type { MarketNode } from "@dekuper/client/internal/market";
 import { formatMoney, formatSeconds, type Presence, type Token } from "@dekuper/protocol";
 import { useRouter } from "next/router";
 import { useState } from "react";

@@ -1,6 +1,6 @@
-import { judgeNode, type MarketNode, type TrustPolicy } from "@dekuper/client/internal";
-import { formatMoney, type Token } from "@dekuper/protocol";
-import { markSimulated } from "@dekuper/protocol/internal";
+import type { MarketNode } from "@dekuper/client/internal/market";
+import { judgeNode, type TrustPolicy } from "@dekuper/client/internal/trust";
+import { formatMoney, markSimulated, type Token } from "@dekuper/protocol";
 import { shortHex } from "../../ui/short-hex.ts";
 import { type Column, Table, usePages } from "../../ui/table.tsx";
 import { countGpus } from "../gpus/models.ts";

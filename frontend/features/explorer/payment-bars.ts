@@ -1,4 +1,4 @@
-import type { Coverage, Payment } from "@dekuper/client/internal";
+import type { Coverage, Payment } from "@dekuper/client/internal/explorer";
 
 export interface PaymentBars {
   /** The length of each bar's interval, in seconds. */

@@ -1,4 +1,4 @@
-import { type Coverage, describePeriod, type Payment } from "@dekuper/client/internal";
+import { type Coverage, describePeriod, type Payment } from "@dekuper/client/internal/explorer";
 import { formatMoney, formatSeconds, type Token } from "@dekuper/protocol";
 import { BarChart } from "../../ui/bar-chart.tsx";
 import { formatTime } from "../../ui/format-time.ts";

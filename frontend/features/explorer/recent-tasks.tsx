@@ -1,4 +1,4 @@
-import { describePeriod } from "@dekuper/client/internal";
+import { describePeriod } from "@dekuper/client/internal/explorer";
 import type { Token } from "@dekuper/protocol";
 import Link from "next/link";
 import { memo } from "react";

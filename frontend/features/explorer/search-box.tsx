@@ -1,4 +1,4 @@
-import { searchMarket } from "@dekuper/client/internal";
+import { searchMarket } from "@dekuper/client/internal/explorer";
 import { isDekuperError } from "@dekuper/protocol";
 import { useMutation } from "@tanstack/react-query";
 import Router from "next/router";

@@ -4,7 +4,7 @@ import {
   type PublicTask,
   taskCostOf,
   timelineOf,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/explorer";
 import { formatMoney, formatSeconds, type Token } from "@dekuper/protocol";
 import Link from "next/link";
 import { useRouter } from "next/router";

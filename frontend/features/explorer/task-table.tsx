@@ -3,7 +3,7 @@ import {
   type PublicTask,
   type TaskStateLabel,
   taskCostOf,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/explorer";
 import { formatMoney, type Token } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { Badge } from "../../ui/badge.tsx";

@@ -1,4 +1,4 @@
-import { describeStep, foldSteps, type PublicTask, type TaskStep } from "@dekuper/client/internal";
+import { describeStep, foldSteps, type PublicTask, type TaskStep } from "@dekuper/client/internal/explorer";
 import type { Token } from "@dekuper/protocol";
 import { useState } from "react";
 import { HexText } from "../../ui/address.tsx";

@@ -1,4 +1,4 @@
-import { describePeriod, TRACK_RECORD_CAVEAT, type TrackRecord } from "@dekuper/client/internal";
+import { describePeriod, TRACK_RECORD_CAVEAT, type TrackRecord } from "@dekuper/client/internal/explorer";
 import type { Address } from "viem";
 import { counted } from "../../ui/count.ts";
 import { Card, Section } from "../../ui/page.tsx";

@@ -1,10 +1,6 @@
-import {
-  describeSkippedFile,
-  fetchCheckpoint,
-  fetchEarlier,
-  formatPathList,
-  type SkippedEntry,
-} from "@dekuper/client/internal";
+import { fetchEarlier } from "@dekuper/client";
+import { describeSkippedFile, fetchCheckpoint, type SkippedEntry } from "@dekuper/client/internal/results";
+import { formatPathList } from "@dekuper/client/internal/runs";
 import { formatBytes } from "@dekuper/protocol";
 import { useQuery } from "@tanstack/react-query";
 import { useMemo, useState } from "react";

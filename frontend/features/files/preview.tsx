@@ -1,4 +1,4 @@
-import type { ListedFile } from "@dekuper/client/internal";
+import type { ListedFile } from "@dekuper/client/internal/results";
 import { useQuery } from "@tanstack/react-query";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Facts } from "../../ui/facts.tsx";

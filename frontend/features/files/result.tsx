@@ -1,6 +1,5 @@
-import { deletionTimeOf } from "@dekuper/client/internal";
-import { formatBytes } from "@dekuper/protocol";
-import { hasSkippedCheckpoint, MIN_PRIVATE_WORK_BYTES } from "@dekuper/protocol/internal";
+import { deletionTimeOf } from "@dekuper/client/internal/results";
+import { formatBytes, hasSkippedCheckpoint, MIN_PRIVATE_WORK_BYTES } from "@dekuper/protocol";
 import { skipToken, useQuery } from "@tanstack/react-query";
 import { Button } from "../../ui/button.tsx";
 import { Snippet } from "../../ui/copy.tsx";

@@ -1,4 +1,4 @@
-import { CHAIN_RECORD_MESSAGES, chainRecordOf } from "@dekuper/client/internal";
+import { CHAIN_RECORD_MESSAGES, chainRecordOf } from "@dekuper/client/internal/receipts";
 import Link from "next/link";
 import { Badge } from "../../ui/badge.tsx";
 import { useProviderNames } from "../market/use-provider-names.ts";

@@ -4,19 +4,17 @@
  * download never looks complete.
  */
 
+import { decodeReceipt, signedEntries } from "@dekuper/client/internal/receipts";
 import {
   type ByteSink,
-  decodeReceipt,
   finalCheckpointOf,
   logPath,
   OUTPUT_PREFIX,
   RECEIPT_PATH,
   type ResultFile,
   type ResultSink,
-  signedEntries,
-} from "@dekuper/client/internal";
-import { DekuperError } from "@dekuper/protocol";
-import { hasSkippedCheckpoint, MIN_PRIVATE_WORK_BYTES } from "@dekuper/protocol/internal";
+} from "@dekuper/client/internal/results";
+import { DekuperError, hasSkippedCheckpoint, MIN_PRIVATE_WORK_BYTES } from "@dekuper/protocol";
 import { makeZip } from "client-zip";
 import { zeroHash } from "viem";
 import type { CachedResult, RunView } from "../watch/run-view.ts";

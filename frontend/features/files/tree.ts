@@ -1,4 +1,4 @@
-import type { ListedFile } from "@dekuper/client/internal";
+import type { ListedFile } from "@dekuper/client/internal/results";
 
 /** A row of the file tree. A folder's path ends with a slash, and its row holds the count and total size of its files. */
 export interface TreeRow extends ListedFile {

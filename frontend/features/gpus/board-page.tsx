@@ -1,4 +1,5 @@
-import { type Board, type BoardGap, gpuLabelOf, type MarketNode } from "@dekuper/client/internal";
+import type { MarketNode } from "@dekuper/client/internal/market";
+import { type Board, type BoardGap, gpuLabelOf } from "@dekuper/client/internal/offers";
 import { formatSeconds } from "@dekuper/protocol";
 import type { ReactNode } from "react";
 import type { Address } from "viem";

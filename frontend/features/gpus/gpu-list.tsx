@@ -1,5 +1,4 @@
-import { formatCost, type Machine, type Token } from "@dekuper/protocol";
-import { advertisedGpuGb, markSimulated } from "@dekuper/protocol/internal";
+import { advertisedGpuGb, formatCost, type Machine, markSimulated, type Token } from "@dekuper/protocol";
 import Link from "next/link";
 import { useState } from "react";
 import { Badge } from "../../ui/badge.tsx";

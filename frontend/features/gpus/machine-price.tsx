@@ -1,4 +1,4 @@
-import { listPriceOf } from "@dekuper/client/internal";
+import { listPriceOf } from "@dekuper/client/internal/offers";
 import { formatCost, type NodeOffer, type PricedMachine, type Token } from "@dekuper/protocol";
 import { counted } from "../../ui/count.ts";
 

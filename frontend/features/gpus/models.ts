@@ -1,6 +1,7 @@
-import { listPriceOf, type MarketNode } from "@dekuper/client/internal";
+import type { MarketNode } from "@dekuper/client/internal/market";
+import { listPriceOf } from "@dekuper/client/internal/offers";
 import type { NodeOffer, Presence } from "@dekuper/protocol";
-import { advertisedGpuGb, markSimulated } from "@dekuper/protocol/internal";
+import { advertisedGpuGb, markSimulated } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { counted } from "../../ui/count.ts";
 

@@ -1,6 +1,5 @@
-import type { MarketNode } from "@dekuper/client/internal";
-import { formatMoney, type Machine, type Token } from "@dekuper/protocol";
-import { markSimulated } from "@dekuper/protocol/internal";
+import type { MarketNode } from "@dekuper/client/internal/market";
+import { formatMoney, type Machine, markSimulated, type Token } from "@dekuper/protocol";
 import Link from "next/link";
 import type { ReactNode } from "react";
 import { HexText } from "../../ui/address.tsx";

@@ -1,5 +1,5 @@
-import type { MarketNode } from "@dekuper/client/internal";
-import type { NodeHealth } from "@dekuper/protocol/internal";
+import type { MarketNode } from "@dekuper/client/internal/market";
+import type { NodeHealth } from "@dekuper/protocol";
 import { Badge } from "../../ui/badge.tsx";
 import { isReachableFromBrowser } from "../peers/dialable.ts";
 import { describeSilence, type PresenceState } from "../peers/listening.ts";

@@ -1,4 +1,4 @@
-import type { MarketNode } from "@dekuper/client/internal";
+import type { MarketNode } from "@dekuper/client/internal/market";
 import type { PresenceState } from "../peers/presence.ts";
 import styles from "./topology.module.css";
 

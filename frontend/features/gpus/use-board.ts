@@ -1,4 +1,5 @@
-import { type Board, boardOf, readMemberNames, readQueues } from "@dekuper/client/internal";
+import { readMemberNames } from "@dekuper/client/internal/market";
+import { type Board, boardOf, readQueues } from "@dekuper/client/internal/offers";
 import { skipToken, useQuery } from "@tanstack/react-query";
 import type { Address } from "viem";
 import { useMarket } from "../market/market-provider.tsx";

@@ -3,7 +3,8 @@
  * also has its own entry in a keyring. Signing out or switching keys, in any tab, therefore removes only a copy, and
  * cannot lose access to a balance.
  */
-import { type RecordFormat, spendingKeyOf } from "@dekuper/client/internal";
+import { spendingKeyOf } from "@dekuper/client/internal/account";
+import type { RecordFormat } from "@dekuper/client/internal/storage";
 import { DekuperError, type Deployment, tryParseJson } from "@dekuper/protocol";
 import { type Address, type Hex, isAddress, isHex, size } from "viem";
 import { deleteStoredRecord, readStoredRecord, storeRecord } from "../storage/kept-record.ts";

@@ -1,4 +1,4 @@
-import { type SpendingKey, spendingKeyOf } from "@dekuper/client/internal";
+import { type SpendingKey, spendingKeyOf } from "@dekuper/client/internal/account";
 import type { Deployment } from "@dekuper/protocol";
 import { createContext, type ReactNode, use, useEffect, useMemo, useState } from "react";
 import { bytesToHex } from "viem";

@@ -1,12 +1,11 @@
+import { signIn } from "@dekuper/client";
 import {
   isKeyInUse,
-  type Market,
-  type MarketWallet,
   type SignInContext,
   type SignInResult,
   type SpendingKey,
-  signIn,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/account";
+import type { Market, MarketWallet } from "@dekuper/client/internal/market";
 import { bytesToHex } from "viem";
 import { isNewestStoredKey, readLegacyAccount } from "./kept-key.ts";
 

@@ -1,4 +1,4 @@
-import { coinSymbol } from "@dekuper/protocol/internal";
+import { coinSymbol } from "@dekuper/protocol";
 import { Facts } from "../../ui/facts.tsx";
 import { Card, Section } from "../../ui/page.tsx";
 import { usePaymentToken } from "../market/market-queries.ts";

@@ -1,4 +1,5 @@
-import { createMarket, type Market, publicClientOf, walletClientOf } from "@dekuper/client/internal";
+import { createMarket } from "@dekuper/client";
+import { type Market, publicClientOf, walletClientOf } from "@dekuper/client/internal/market";
 import { createContext, type ReactNode, use, useMemo } from "react";
 import { useKey } from "../key/key-provider.tsx";
 import { useNetwork } from "../network/network-provider.tsx";

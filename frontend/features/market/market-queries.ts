@@ -3,7 +3,8 @@
  * components that ask for the same data share one cached query.
  */
 
-import { readCommitments, type ScanOptions } from "@dekuper/client/internal";
+import { readCommitments } from "@dekuper/client";
+import type { ScanOptions } from "@dekuper/client/internal/market";
 import type { Token } from "@dekuper/protocol";
 import { type SkipToken, skipToken, useQuery } from "@tanstack/react-query";
 import { useState } from "react";

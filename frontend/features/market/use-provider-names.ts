@@ -1,4 +1,4 @@
-import { formatProviderNames, type RunRef } from "@dekuper/client/internal";
+import { formatProviderNames, type RunRef } from "@dekuper/client/internal/runs";
 import { useQueries } from "@tanstack/react-query";
 import type { Address } from "viem";
 import { shortHex } from "../../ui/short-hex.ts";

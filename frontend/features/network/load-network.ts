@@ -1,4 +1,4 @@
-import { parseNetwork } from "@dekuper/client/internal";
+import { parseNetwork } from "@dekuper/client";
 import { DekuperError, LOCAL_CHAIN_IDS, type Network } from "@dekuper/protocol";
 import { type Hex, isHex, size } from "viem";
 import { localMarketAuthHeaders } from "./site-token.ts";

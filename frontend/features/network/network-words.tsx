@@ -1,5 +1,5 @@
 import type { Network } from "@dekuper/protocol";
-import { chainNameAndId, explorerUrl } from "@dekuper/protocol/internal";
+import { chainNameAndId, explorerUrl } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { shortHex } from "../../ui/short-hex.ts";
 import { useNetwork } from "./network-provider.tsx";

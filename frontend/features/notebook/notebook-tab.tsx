@@ -1,5 +1,8 @@
-import type { AccountSigner } from "@dekuper/client/internal";
-import { fetchSpec, locateWorker, notebookPortOf, notebookTokenOf, poll } from "@dekuper/client/internal";
+import type { AccountSigner } from "@dekuper/client/internal/account";
+import { fetchSpec } from "@dekuper/client/internal/results";
+import { locateWorker } from "@dekuper/client/internal/runs";
+import { notebookPortOf, notebookTokenOf } from "@dekuper/client/internal/tasks";
+import { poll } from "@dekuper/client/internal/time";
 import { isDekuperError } from "@dekuper/protocol";
 import Link from "next/link";
 import { useEffect, useEffectEvent, useRef, useState } from "react";

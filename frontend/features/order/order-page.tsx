@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import { errorOf } from "@dekuper/client/internal";
+import { errorOf } from "@dekuper/client/internal/storage";
 import { formatCost } from "@dekuper/protocol";
 import { useQuery } from "@tanstack/react-query";
 import Link from "next/link";

@@ -1,5 +1,6 @@
 import type { Dekuper, RunOptions } from "@dekuper/client";
-import { type IfRunningChoice, type PlannedTrial, trialsOf } from "@dekuper/client/internal";
+import type { IfRunningChoice, PlannedTrial } from "@dekuper/client/internal/runs";
+import { trialsOf } from "@dekuper/client/internal/tasks";
 import type { Hex } from "viem";
 import { type Draft, sweepsOf, taskFileOf } from "../draft/draft.ts";
 import { loadDraft } from "../draft/load.ts";

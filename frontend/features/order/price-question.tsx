@@ -1,11 +1,8 @@
 import type { Proposal } from "@dekuper/client";
-import {
-  describeVerdict,
-  type ExtensionProposal,
-  type FoundOffer,
-  formatProviderNames,
-  shortfallOf,
-} from "@dekuper/client/internal";
+import { shortfallOf } from "@dekuper/client";
+import type { FoundOffer } from "@dekuper/client/internal/offers";
+import { type ExtensionProposal, formatProviderNames } from "@dekuper/client/internal/runs";
+import { describeVerdict } from "@dekuper/client/internal/trust";
 import { formatBytes, formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 import { Button } from "../../ui/button.tsx";
 import { type Fact, Facts } from "../../ui/facts.tsx";

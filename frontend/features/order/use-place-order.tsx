@@ -1,5 +1,6 @@
 import type { Proposal, RunOptions, SupervisorEvent } from "@dekuper/client";
-import { describeTrial, formatPathList, type IfRunningChoice } from "@dekuper/client/internal";
+import { formatPathList, type IfRunningChoice } from "@dekuper/client/internal/runs";
+import { describeTrial } from "@dekuper/client/internal/tasks";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import Router from "next/router";
 import { useState } from "react";

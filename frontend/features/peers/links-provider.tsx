@@ -1,4 +1,5 @@
-import type { PeerConnections, SpendingKey } from "@dekuper/client/internal";
+import type { SpendingKey } from "@dekuper/client/internal/account";
+import type { PeerConnections } from "@dekuper/client/internal/peers";
 import { createContext, type ReactNode, use, useEffect, useState } from "react";
 import { useKey } from "../key/key-provider.tsx";
 import { useMarket } from "../market/market-provider.tsx";

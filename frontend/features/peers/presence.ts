@@ -1,4 +1,4 @@
-import type { PeerConnections } from "@dekuper/client/internal";
+import type { PeerConnections } from "@dekuper/client/internal/peers";
 import { useEffect, useState } from "react";
 import { usePeerConnections } from "./links-provider.tsx";
 import { CONNECTING, type PresenceState, REFRESH_INTERVAL_MS, updatePresence } from "./listening.ts";

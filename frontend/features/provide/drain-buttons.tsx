@@ -1,5 +1,6 @@
-import type { MarketNode, OwnerConsole } from "@dekuper/client/internal";
-import type { OwnerStatus } from "@dekuper/protocol/internal";
+import type { MarketNode } from "@dekuper/client/internal/market";
+import type { OwnerConsole } from "@dekuper/client/internal/peers";
+import type { OwnerStatus } from "@dekuper/protocol";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";

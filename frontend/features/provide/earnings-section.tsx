@@ -1,6 +1,6 @@
-import type { MarketNode, OwnerConsole } from "@dekuper/client/internal";
-import { formatMoney, type Token } from "@dekuper/protocol";
-import { type DailyEarning, earningsCsv, sumEarnings } from "@dekuper/protocol/internal";
+import type { MarketNode } from "@dekuper/client/internal/market";
+import type { OwnerConsole } from "@dekuper/client/internal/peers";
+import { type DailyEarning, earningsCsv, formatMoney, sumEarnings, type Token } from "@dekuper/protocol";
 import { useQueries } from "@tanstack/react-query";
 import { useState } from "react";
 import { stringToBytes } from "viem";

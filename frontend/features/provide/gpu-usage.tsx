@@ -1,4 +1,4 @@
-import type { OwnerStatus } from "@dekuper/protocol/internal";
+import type { OwnerStatus } from "@dekuper/protocol";
 import { counted } from "../../ui/count.ts";
 import { Card } from "../../ui/page.tsx";
 import styles from "./provide.module.css";

@@ -1,5 +1,5 @@
+import type { OwnerStatus } from "@dekuper/protocol";
 import { formatMoney, type RunPhase, type Token } from "@dekuper/protocol";
-import type { OwnerStatus } from "@dekuper/protocol/internal";
 import { type Column, Table, usePages } from "../../ui/table.tsx";
 import { Time } from "../../ui/time.tsx";
 import { ExplorerLink } from "../explorer/links.tsx";

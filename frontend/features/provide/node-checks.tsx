@@ -1,5 +1,5 @@
 import type { Heartbeat } from "@dekuper/protocol";
-import { claimsIn, coinSpentOn, gasOf, readGasPrices } from "@dekuper/protocol/internal";
+import { claimsIn, coinSpentOn, gasOf, readGasPrices } from "@dekuper/protocol";
 import { useQuery } from "@tanstack/react-query";
 import type { Address } from "viem";
 import { Badge } from "../../ui/badge.tsx";

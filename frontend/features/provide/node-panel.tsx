@@ -1,6 +1,7 @@
-import type { MarketNode, OwnerConsole } from "@dekuper/client/internal";
+import type { MarketNode } from "@dekuper/client/internal/market";
+import type { OwnerConsole } from "@dekuper/client/internal/peers";
+import type { OwnerStatus } from "@dekuper/protocol";
 import { formatSeconds, type Token } from "@dekuper/protocol";
-import type { OwnerStatus } from "@dekuper/protocol/internal";
 import { HexText } from "../../ui/address.tsx";
 import { Badge } from "../../ui/badge.tsx";
 import { Notice } from "../../ui/notice.tsx";

@@ -1,6 +1,6 @@
-import type { MarketNode } from "@dekuper/client/internal";
+import type { MarketNode } from "@dekuper/client/internal/market";
 import type { Token } from "@dekuper/protocol";
-import { MAX_SESSION_NODES } from "@dekuper/protocol/internal";
+import { MAX_SESSION_NODES } from "@dekuper/protocol";
 import { useReducer } from "react";
 import type { Address } from "viem";
 import { Button } from "../../ui/button.tsx";

@@ -1,4 +1,4 @@
-import type { MarketNode } from "@dekuper/client/internal";
+import type { MarketNode } from "@dekuper/client/internal/market";
 import type { Token } from "@dekuper/protocol";
 import { type ReactNode, useState } from "react";
 import type { Address } from "viem";

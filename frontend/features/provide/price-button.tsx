@@ -1,6 +1,7 @@
-import type { MarketNode, OwnerConsole } from "@dekuper/client/internal";
+import type { MarketNode } from "@dekuper/client/internal/market";
+import type { OwnerConsole } from "@dekuper/client/internal/peers";
+import type { NodePrices, OwnerStatus } from "@dekuper/protocol";
 import { formatCost, formatMoney, isGpuWanted, type Token } from "@dekuper/protocol";
-import type { NodePrices, OwnerStatus } from "@dekuper/protocol/internal";
 import { type FormEvent, useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";

@@ -1,5 +1,5 @@
+import type { NodePrices, OwnerStatus } from "@dekuper/protocol";
 import { isGpuWanted, type NodeOffer, type Token } from "@dekuper/protocol";
-import type { NodePrices, OwnerStatus } from "@dekuper/protocol/internal";
 import { formatUnits } from "viem";
 import { tryParseAmount } from "../account/amount.ts";
 

@@ -1,5 +1,4 @@
-import { formatCost } from "@dekuper/protocol";
-import { markSimulated } from "@dekuper/protocol/internal";
+import { formatCost, markSimulated } from "@dekuper/protocol";
 import { useRouter } from "next/router";
 import { useState } from "react";
 import { getAddress } from "viem";

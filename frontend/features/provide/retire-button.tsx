@@ -1,5 +1,6 @@
-import { describeRetirementLoss, type MarketNode } from "@dekuper/client/internal";
-import type { OwnerStatus } from "@dekuper/protocol/internal";
+import type { MarketNode } from "@dekuper/client/internal/market";
+import { describeRetirementLoss } from "@dekuper/client/internal/runs";
+import type { OwnerStatus } from "@dekuper/protocol";
 import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";

@@ -1,5 +1,5 @@
-import { type OwnerConsole, openOwnerConsole, type PeerConnections } from "@dekuper/client/internal";
-import type { OwnerCommand } from "@dekuper/protocol/internal";
+import { type OwnerConsole, openOwnerConsole, type PeerConnections } from "@dekuper/client/internal/peers";
+import type { OwnerCommand } from "@dekuper/protocol";
 import { skipToken, useQuery, useQueryClient } from "@tanstack/react-query";
 import type { Address } from "viem";
 import { useNow } from "../../ui/use-now.ts";

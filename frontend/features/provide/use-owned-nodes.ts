@@ -1,4 +1,4 @@
-import { type MarketNode, readNodeOwners, readNodes } from "@dekuper/client/internal";
+import { type MarketNode, readNodeOwners, readNodes } from "@dekuper/client/internal/market";
 import { skipToken } from "@tanstack/react-query";
 import type { Address } from "viem";
 import { useMarket } from "../market/market-provider.tsx";

@@ -1,8 +1,8 @@
 /** Runs the SDK's data check on picked files. Request and outcome are plain data, because they cross into a worker. */
 import type { PickedFile } from "@dekuper/client";
-import { type CheckedData, checkData, type DataSource } from "@dekuper/client/internal";
+import type { Message } from "@dekuper/protocol";
 import { type DekuperError, isDekuperError } from "@dekuper/protocol";
-import type { Message } from "@dekuper/protocol/internal";
+import { type CheckedData, checkData, type DataSource } from "@dekuper/tune/data";
 import type { ReadOptions } from "./choices.ts";
 import { RowFiles } from "./row-files.ts";
 

@@ -1,5 +1,6 @@
 /** What the user has chosen in the data panel. It is stored with the draft, so it has column names, and no cells except in a condition. */
-import type { CheckedData, DataOptions, ParameterName, Question } from "@dekuper/client/internal";
+import type { CheckedData, DataOptions, Question } from "@dekuper/tune/data";
+import type { ParameterName } from "@dekuper/tune/recipes";
 import type { Draft } from "../draft/draft.ts";
 
 type Columns = CheckedData["columns"];

@@ -1,4 +1,4 @@
-import { type CheckedData, excerpt, isTemplate } from "@dekuper/client/internal";
+import { type CheckedData, excerpt, isTemplate } from "@dekuper/tune/data";
 import { SelectField } from "../../ui/field.tsx";
 import { type ChoiceProps, GOALS, type Goal, goalOf, type Role, withGoal, withRole } from "./choices.ts";
 import { SettledField } from "./data-reading.tsx";

@@ -5,7 +5,7 @@ import {
   excerpt,
   isForeign,
   quotedList,
-} from "@dekuper/client/internal";
+} from "@dekuper/tune/data";
 import { useEffect, useState } from "react";
 import { counted } from "../../ui/count.ts";
 import { Notice } from "../../ui/notice.tsx";

@@ -1,4 +1,4 @@
-import { type CheckedData, describeBadRows, objectionTo } from "@dekuper/client/internal";
+import { type CheckedData, describeBadRows, objectionTo } from "@dekuper/tune/data";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
 import { hintForApp } from "../../ui/describe-error.ts";

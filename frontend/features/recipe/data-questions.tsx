@@ -1,4 +1,4 @@
-import { type CheckedData, excerpt, type Question } from "@dekuper/client/internal";
+import { type CheckedData, excerpt, type Question } from "@dekuper/tune/data";
 import { Button } from "../../ui/button.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { type ChoiceProps, withIgnored, withRemedy } from "./choices.ts";

@@ -1,4 +1,4 @@
-import { excerpt, type FileFormat } from "@dekuper/client/internal";
+import { excerpt, type FileFormat } from "@dekuper/tune/data";
 import { useState } from "react";
 import { SelectField, TextField } from "../../ui/field.tsx";
 import type { ChoiceProps } from "./choices.ts";

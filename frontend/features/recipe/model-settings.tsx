@@ -1,5 +1,5 @@
-import { PARAMETER_NAMES, type ParameterName, RECIPE_PARAMETERS, recipeFor } from "@dekuper/client/internal";
 import { isDekuperError } from "@dekuper/protocol";
+import { PARAMETER_NAMES, type ParameterName, RECIPE_PARAMETERS, recipeFor } from "@dekuper/tune/recipes";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";

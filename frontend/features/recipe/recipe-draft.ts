@@ -1,12 +1,13 @@
 /** Connects a draft to the SDK's recipes: what the draft asks for, and how a generated task goes back into it. */
+
+import { slugify } from "@dekuper/protocol";
 import {
   changesSince,
   PARAMETER_NAMES,
   RECIPE_PARAMETERS,
   type RecipeTask,
   renderRecipeTask,
-} from "@dekuper/client/internal";
-import { slugify } from "@dekuper/protocol/internal";
+} from "@dekuper/tune/recipes";
 import type { Draft, RecipeState } from "../draft/draft.ts";
 import { fieldOf, formatGpuField, gpuOf, isFormEditable, parseEnvField, withFields } from "../draft/edit.ts";
 import { withRecipeTask } from "../draft/recipe.ts";

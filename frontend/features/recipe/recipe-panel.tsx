@@ -1,7 +1,7 @@
 /** The "Your data" panel of New run. Nothing leaves the browser here, except the base model's name, which goes to Hugging Face. */
 import type { PickedFile } from "@dekuper/client";
-import { objectionTo } from "@dekuper/client/internal";
 import { formatBytes } from "@dekuper/protocol";
+import { objectionTo } from "@dekuper/tune/data";
 import { useMutation } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 import { ErrorNotice } from "../../ui/error-notice.tsx";

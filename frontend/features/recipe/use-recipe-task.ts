@@ -1,5 +1,5 @@
-import { planRecipe, recipeTaskOf } from "@dekuper/client/internal";
-import { HUGGING_FACE_URL } from "@dekuper/protocol/internal";
+import { HUGGING_FACE_URL } from "@dekuper/protocol";
+import { planRecipe, recipeTaskOf } from "@dekuper/tune/recipes";
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { useEffect, useEffectEvent, useRef } from "react";
 import { useSettled } from "../../ui/use-settled.ts";

@@ -1,6 +1,6 @@
 /** The SDK words its advice for the command line. A run's page offers a button in place of each command. */
 import type { RunOverview } from "@dekuper/client";
-import { remedyMessageOf } from "@dekuper/client/internal";
+import { remedyMessageOf } from "@dekuper/client/internal/runs";
 import { hintForApp } from "../../ui/describe-error.ts";
 
 type Condition = RunOverview["conditions"][number];

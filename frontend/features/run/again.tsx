@@ -1,4 +1,4 @@
-import { MIN_PRIVATE_WORK_BYTES } from "@dekuper/protocol/internal";
+import { MIN_PRIVATE_WORK_BYTES } from "@dekuper/protocol";
 import { useEffect } from "react";
 import type { Hex } from "viem";
 import { Button } from "../../ui/button.tsx";

@@ -1,5 +1,6 @@
 import type { RunOverview } from "@dekuper/client";
-import { describeConditionAge, rotationWarningsOf, withCurrentTrust } from "@dekuper/client/internal";
+import { describeConditionAge } from "@dekuper/client/internal/runs";
+import { rotationWarningsOf, withCurrentTrust } from "@dekuper/client/internal/trust";
 import { skipToken } from "@tanstack/react-query";
 import { useState } from "react";
 import { Button, LinkButton } from "../../ui/button.tsx";

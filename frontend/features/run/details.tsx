@@ -1,6 +1,6 @@
-import { interactiveKindOf } from "@dekuper/client/internal";
+import { interactiveKindOf } from "@dekuper/client/internal/tasks";
+import type { RunNote } from "@dekuper/protocol";
 import { formatBytes, formatSeconds } from "@dekuper/protocol";
-import type { RunNote } from "@dekuper/protocol/internal";
 import { HexText } from "../../ui/address.tsx";
 import { Snippet } from "../../ui/copy.tsx";
 import { counted } from "../../ui/count.ts";

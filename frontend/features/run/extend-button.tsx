@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import type { ExtensionProposal } from "@dekuper/client/internal";
+import type { ExtensionProposal } from "@dekuper/client/internal/runs";
 import { formatSeconds, parseSeconds, type Token } from "@dekuper/protocol";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";

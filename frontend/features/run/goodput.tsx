@@ -1,4 +1,4 @@
-import { describeGoodput, goodputOf } from "@dekuper/client/internal";
+import { describeGoodput, goodputOf } from "@dekuper/client/internal/progress";
 import { useNow } from "../../ui/use-now.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import styles from "./run.module.css";

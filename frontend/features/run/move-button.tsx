@@ -1,10 +1,7 @@
 import type { RunOptions, RunOverview } from "@dekuper/client";
-import {
-  credentialsOf,
-  type FoundOffer,
-  type OrderedLease,
-  type PreparedTask,
-} from "@dekuper/client/internal";
+import type { FoundOffer } from "@dekuper/client/internal/offers";
+import type { OrderedLease } from "@dekuper/client/internal/runs";
+import { credentialsOf, type PreparedTask } from "@dekuper/client/internal/tasks";
 import { costOf, DekuperError, formatCost, handOverSeconds, type Token } from "@dekuper/protocol";
 import { useRef, useState } from "react";
 import type { Address } from "viem";

@@ -1,4 +1,6 @@
-import { describeIncidents, describePace, paceOf, shortfallOfRunning } from "@dekuper/client/internal";
+import { shortfallOfRunning } from "@dekuper/client/internal/account";
+import { describePace, paceOf } from "@dekuper/client/internal/progress";
+import { describeIncidents } from "@dekuper/client/internal/runs";
 import { formatSeconds, type Token } from "@dekuper/protocol";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { InlineCode } from "../../ui/inline-code.tsx";

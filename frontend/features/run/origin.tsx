@@ -1,6 +1,6 @@
 import type { RunOverview } from "@dekuper/client";
-import { describeTrial } from "@dekuper/client/internal";
-import { LEAD_SEAT, type RunNote } from "@dekuper/protocol/internal";
+import { describeTrial } from "@dekuper/client/internal/tasks";
+import { LEAD_SEAT, type RunNote } from "@dekuper/protocol";
 import Link from "next/link";
 import { shortHex } from "../../ui/short-hex.ts";
 import { useListedRuns } from "../supervisor/run-queries.ts";

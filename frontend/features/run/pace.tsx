@@ -1,4 +1,4 @@
-import { describePace, paceOf } from "@dekuper/client/internal";
+import { describePace, paceOf } from "@dekuper/client/internal/progress";
 import type { Token } from "@dekuper/protocol";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import styles from "./run.module.css";

@@ -1,7 +1,14 @@
 import type { Advice } from "@dekuper/client";
-import { diagnose, endKindOf, type Incident } from "@dekuper/client/internal";
-import { formatMiB, isGpuWanted, type Machine, type RunStatus, type TaskSpec } from "@dekuper/protocol";
-import { advertisedGpuGb } from "@dekuper/protocol/internal";
+import { diagnose } from "@dekuper/client/internal/progress";
+import { endKindOf, type Incident } from "@dekuper/client/internal/runs";
+import {
+  advertisedGpuGb,
+  formatMiB,
+  isGpuWanted,
+  type Machine,
+  type RunStatus,
+  type TaskSpec,
+} from "@dekuper/protocol";
 import { withSetupLine } from "../draft/add-files.ts";
 import type { Draft } from "../draft/draft.ts";
 import { withFields, withGpu, withListItems } from "../draft/edit.ts";

@@ -1,6 +1,12 @@
-import { describeWorkAtRisk, shortfallOfRunning } from "@dekuper/client/internal";
-import { formatMoney, formatSeconds, type Token } from "@dekuper/protocol";
-import { describeSnapshot, USAGE_GAP_SECONDS } from "@dekuper/protocol/internal";
+import { shortfallOfRunning } from "@dekuper/client/internal/account";
+import { describeWorkAtRisk } from "@dekuper/client/internal/runs";
+import {
+  describeSnapshot,
+  formatMoney,
+  formatSeconds,
+  type Token,
+  USAGE_GAP_SECONDS,
+} from "@dekuper/protocol";
 import Link from "next/link";
 import { Fragment, useState } from "react";
 import { Button } from "../../ui/button.tsx";

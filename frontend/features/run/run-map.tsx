@@ -1,4 +1,4 @@
-import type { NodeLeaseRef } from "@dekuper/client/internal";
+import type { NodeLeaseRef } from "@dekuper/client/internal/runs";
 import type { RunStatus } from "@dekuper/protocol";
 import { useNow } from "../../ui/use-now.ts";
 import { useProviderNames } from "../market/use-provider-names.ts";

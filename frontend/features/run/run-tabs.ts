@@ -1,4 +1,4 @@
-import { interactiveKindOf } from "@dekuper/client/internal";
+import { interactiveKindOf } from "@dekuper/client/internal/tasks";
 import type { TaskSpec } from "@dekuper/protocol";
 
 const TABS = ["Overview", "Log", "Charts", "Shell", "Files", "Details"] as const;

@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import { describeChange, type Training } from "@dekuper/client/internal";
+import { describeChange, type Training } from "@dekuper/client/internal/progress";
 import { formatMoney, type Token } from "@dekuper/protocol";
 import Link from "next/link";
 import { counted } from "../../ui/count.ts";

@@ -1,6 +1,7 @@
 import type { RunOverview } from "@dekuper/client";
-import type { AccountSigner } from "@dekuper/client/internal";
-import { readCommitments, shortfallOf, totalRateOf } from "@dekuper/client/internal";
+import { readCommitments, shortfallOf } from "@dekuper/client";
+import type { AccountSigner } from "@dekuper/client/internal/account";
+import { totalRateOf } from "@dekuper/client/internal/offers";
 import { DekuperError, type TaskSpec } from "@dekuper/protocol";
 import { useMutation } from "@tanstack/react-query";
 import Router from "next/router";

@@ -1,6 +1,6 @@
 import type { RunOverview } from "@dekuper/client";
-import type { AccountSigner } from "@dekuper/client/internal";
-import { fetchSpec } from "@dekuper/client/internal";
+import type { AccountSigner } from "@dekuper/client/internal/account";
+import { fetchSpec } from "@dekuper/client/internal/results";
 import type { TaskSpec } from "@dekuper/protocol";
 import { skipToken, useQuery } from "@tanstack/react-query";
 import { counted } from "../../ui/count.ts";

@@ -1,7 +1,7 @@
 /** The warnings that follow from a running run's status. */
 
 import type { RunOverview } from "@dekuper/client";
-import { UNUSED_GPU_WARNING, warningsOfSites } from "@dekuper/client/internal";
+import { UNUSED_GPU_WARNING, warningsOfSites } from "@dekuper/client/internal/runs";
 import { costOf, formatCost, formatSeconds, type TaskSpec, type Token } from "@dekuper/protocol";
 import type { RunView } from "../watch/run-view.ts";
 import { idleSeconds } from "../watch/usage.ts";

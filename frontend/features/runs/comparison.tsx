@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import { mainMetricName } from "@dekuper/client/internal";
+import { mainMetricName } from "@dekuper/client/internal/progress";
 import { skipToken, useQueries } from "@tanstack/react-query";
 import { useEffect, useState } from "react";
 import { Button } from "../../ui/button.tsx";

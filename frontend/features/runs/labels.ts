@@ -1,6 +1,6 @@
 import type { RunOverview } from "@dekuper/client";
-import { describeTrial } from "@dekuper/client/internal";
-import type { RunNote } from "@dekuper/protocol/internal";
+import { describeTrial } from "@dekuper/client/internal/tasks";
+import type { RunNote } from "@dekuper/protocol";
 import { formatTime } from "../../ui/format-time.ts";
 
 type RunToLabel = Pick<RunOverview, "id" | "name" | "startedAt"> & {

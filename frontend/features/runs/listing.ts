@@ -3,14 +3,9 @@
  * grouped into one expandable row, which shows the result of the best trial or of the lead.
  */
 import type { RunOverview } from "@dekuper/client";
-import {
-  describeTrial,
-  type GroupMember,
-  groupOf,
-  mainMetricName,
-  rankTrials,
-  type TrialValues,
-} from "@dekuper/client/internal";
+import { mainMetricName } from "@dekuper/client/internal/progress";
+import { type GroupMember, groupOf } from "@dekuper/client/internal/runs";
+import { describeTrial, rankTrials, type TrialValues } from "@dekuper/client/internal/tasks";
 import type { RunListEntries, RunListEntry } from "../watch/entries.ts";
 import { idOf } from "../watch/run-states.ts";
 

@@ -1,5 +1,6 @@
 import type { RunOverview } from "@dekuper/client";
-import { describeTrial, mainMetricName } from "@dekuper/client/internal";
+import { mainMetricName } from "@dekuper/client/internal/progress";
+import { describeTrial } from "@dekuper/client/internal/tasks";
 import { formatMoney, formatSeconds, type Token } from "@dekuper/protocol";
 import Link from "next/link";
 import { memo, useEffect, useEffectEvent, useRef, useState } from "react";

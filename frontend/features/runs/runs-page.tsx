@@ -1,5 +1,5 @@
 import type { Dekuper, RunOverview } from "@dekuper/client";
-import { formatProviderNames } from "@dekuper/client/internal";
+import { formatProviderNames } from "@dekuper/client/internal/runs";
 import type { Token } from "@dekuper/protocol";
 import Link from "next/link";
 import { useRouter } from "next/router";

@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import { describeTrial } from "@dekuper/client/internal";
+import { describeTrial } from "@dekuper/client/internal/tasks";
 import { formatMoney, type Token } from "@dekuper/protocol";
 import Link from "next/link";
 import { useEffect, useMemo } from "react";

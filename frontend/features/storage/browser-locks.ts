@@ -1,4 +1,4 @@
-import type { Host } from "@dekuper/client/internal";
+import type { Host } from "@dekuper/client/internal/storage";
 
 type Release = () => void;
 

@@ -1,4 +1,4 @@
-import type { LogStore } from "@dekuper/client/internal";
+import type { LogStore } from "@dekuper/client/internal/market";
 import type { Deployment } from "@dekuper/protocol";
 
 /** Caches a market's chain logs in Cache Storage, which the browser may clear, and which is unavailable without https. */

@@ -1,4 +1,4 @@
-import { PAYMENT_FORMAT, type PaymentStore } from "@dekuper/client/internal";
+import { PAYMENT_FORMAT, type PaymentStore } from "@dekuper/client/internal/account";
 import type { Network } from "@dekuper/protocol";
 import { requestLock } from "./browser-locks.ts";
 import { deleteStoredRecord, readStoredRecord, storeRecord } from "./kept-record.ts";

@@ -6,7 +6,7 @@ import {
   OUTCOME_LOG_FORMAT,
   type RunRecord,
   recordText,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/storage";
 import type { Address, Hex } from "viem";
 import { browserStore, databaseProblem } from "./browser-store.ts";
 import { legacyStopRequestOf, readLegacyRecords } from "./released-records.ts";

@@ -1,4 +1,9 @@
-import { decodeRecord, encodeRecord, isUnreadableRecord, type RecordFormat } from "@dekuper/client/internal";
+import {
+  decodeRecord,
+  encodeRecord,
+  isUnreadableRecord,
+  type RecordFormat,
+} from "@dekuper/client/internal/storage";
 import { readText, storeText } from "./kept-text.ts";
 import { reportProblem, withBrowserHint } from "./storage-problems.ts";
 

@@ -2,16 +2,9 @@
  * Dekuper versions up to 0.2.0 spread each run's data over several stores. This module converts that data into run records
  * when it is read. The old data is never modified, so it serves as its own backup.
  */
-import {
-  decodeRun,
-  describeEnd,
-  endKindOf,
-  isUnreadableRecord,
-  newRecord,
-  type Run,
-  type RunRecord,
-  type TrialValues,
-} from "@dekuper/client/internal";
+import { describeEnd, endKindOf, type Run } from "@dekuper/client/internal/runs";
+import { decodeRun, isUnreadableRecord, newRecord, type RunRecord } from "@dekuper/client/internal/storage";
+import type { TrialValues } from "@dekuper/client/internal/tasks";
 import { DekuperError, type EndReason, type ResultStatement, tryParseJson } from "@dekuper/protocol";
 import { type Address, type Hex, sha256, stringToBytes } from "viem";
 import { browserStore } from "./browser-store.ts";

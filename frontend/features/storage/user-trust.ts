@@ -7,7 +7,7 @@ import {
   encodeUserTrust,
   type TrustEdit,
   type UserTrust,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/trust";
 import { DekuperError, isDekuperError, type Network } from "@dekuper/protocol";
 import { getAddress } from "viem";
 import { readText, storeText } from "./kept-text.ts";

@@ -1,5 +1,5 @@
 import type { PickedFile } from "@dekuper/client";
-import { formatPathList } from "@dekuper/client/internal";
+import { formatPathList } from "@dekuper/client/internal/runs";
 import { formatBytes } from "@dekuper/protocol";
 import type { ReactNode } from "react";
 import { Button } from "../../ui/button.tsx";

@@ -1,4 +1,4 @@
-import { listPriceOf, priceAt } from "@dekuper/client/internal";
+import { listPriceOf, priceAt } from "@dekuper/client/internal/offers";
 import { isGpuWanted, leaseSeconds, type TaskSpec, type Token } from "@dekuper/protocol";
 import { formatUnits } from "viem";
 

@@ -1,4 +1,4 @@
-import { MAX_COPY_BYTES } from "@dekuper/client/internal";
+import { MAX_COPY_BYTES } from "@dekuper/client/internal/results";
 
 const MINUTE_SECONDS = 60;
 /** How long it takes to install the packages, download the model and score it, with a warm cache and without. */

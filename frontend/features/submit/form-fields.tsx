@@ -1,4 +1,4 @@
-import { markSimulated } from "@dekuper/protocol/internal";
+import { markSimulated } from "@dekuper/protocol";
 import { useState } from "react";
 import { SelectField, TextArea, TextField } from "../../ui/field.tsx";
 import { fieldOf, gpuOf, isFormEditable, withFields, withGpu } from "../draft/edit.ts";

@@ -1,12 +1,7 @@
-import {
-  credentialsOf,
-  describeCopy,
-  describePassedOver,
-  describePeriod,
-  estimateCopy,
-  type FoundOffer,
-  sizedSpec,
-} from "@dekuper/client/internal";
+import { describePeriod } from "@dekuper/client/internal/explorer";
+import { describePassedOver, type FoundOffer, sizedSpec } from "@dekuper/client/internal/offers";
+import { describeCopy, estimateCopy } from "@dekuper/client/internal/runs";
+import { credentialsOf } from "@dekuper/client/internal/tasks";
 import { formatCost, formatSeconds } from "@dekuper/protocol";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";

@@ -1,4 +1,5 @@
-import { type TaskWarning, warningsOf } from "@dekuper/client/internal";
+import { warningsOf } from "@dekuper/client";
+import type { TaskWarning } from "@dekuper/protocol";
 import { formatCost } from "@dekuper/protocol";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";

@@ -2,9 +2,9 @@
  * Turns the SDK's warnings and errors into buttons. A message names its settings as typed mentions, so a new message gets
  * its button without a change here: one that applies the suggested values, or one that leads to the setting.
  */
-import { SCRIPT_EXTENSION, type TaskWarning } from "@dekuper/client/internal";
+import { SCRIPT_EXTENSION } from "@dekuper/project/command";
+import type { Message, SettingName, TaskWarning } from "@dekuper/protocol";
 import { isDekuperError } from "@dekuper/protocol";
-import type { Message, SettingName } from "@dekuper/protocol/internal";
 import { withoutFile } from "../draft/add-files.ts";
 import { type Draft, sourceOf, TASK_FILE } from "../draft/draft.ts";
 import { gpuOf, isFormEditable, withFields, withGpu, withListItems } from "../draft/edit.ts";

@@ -1,4 +1,4 @@
-import { shortfallOf } from "@dekuper/client/internal";
+import { shortfallOf } from "@dekuper/client";
 import { costOf, formatCost } from "@dekuper/protocol";
 import { useEffect, useState } from "react";
 import { Button } from "../../ui/button.tsx";

@@ -1,4 +1,4 @@
-import { NOTEBOOK_TASK, SHELL_TASK } from "@dekuper/client/internal";
+import { NOTEBOOK_TASK, SHELL_TASK } from "@dekuper/client/internal/tasks";
 import dynamic from "next/dynamic";
 import { useEffect, useEffectEvent, useRef, useState } from "react";
 import { Button } from "../../ui/button.tsx";

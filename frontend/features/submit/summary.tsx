@@ -1,4 +1,5 @@
-import { describeCommand, interactiveKindOf, sizedSpec } from "@dekuper/client/internal";
+import { sizedSpec } from "@dekuper/client/internal/offers";
+import { describeCommand, interactiveKindOf } from "@dekuper/client/internal/tasks";
 import { costOf, formatCost, formatSeconds, leaseSeconds, type Token } from "@dekuper/protocol";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";

@@ -4,19 +4,17 @@
  */
 
 import type { Dekuper, Proposal, RunOptions } from "@dekuper/client";
+import { findOffers } from "@dekuper/client";
 import {
   affordableSeconds,
   type FoundOffers,
-  findOffers,
-  loginsOf,
-  type PreparedTask,
   type PricedOffers,
   priceAt,
   priceOffers,
-  type ResumeSummary,
   totalRateOf,
-  trialsOf,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/offers";
+import type { ResumeSummary } from "@dekuper/client/internal/runs";
+import { loginsOf, type PreparedTask, trialsOf } from "@dekuper/client/internal/tasks";
 import { DekuperError, envelopeOf, type TaskFile, toJson } from "@dekuper/protocol";
 import { keepPreviousData, skipToken, useQuery } from "@tanstack/react-query";
 import { useMemo, useState } from "react";

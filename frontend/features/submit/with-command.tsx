@@ -1,4 +1,4 @@
-import { shellQuoted } from "@dekuper/client/internal";
+import { shellQuoted } from "@dekuper/project/shell";
 import { useMutation } from "@tanstack/react-query";
 import { downloadZip } from "client-zip";
 import { Button } from "../../ui/button.tsx";

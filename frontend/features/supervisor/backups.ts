@@ -4,7 +4,7 @@
  * and with it the backup of a tab that has closed.
  */
 
-import type { BackupStorage } from "@dekuper/client/internal";
+import type { BackupStorage } from "@dekuper/client/internal/storage";
 import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { requestLock } from "../storage/browser-locks.ts";

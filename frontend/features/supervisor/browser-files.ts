@@ -1,5 +1,7 @@
 import type { Dekuper } from "@dekuper/client";
-import { filesInMemory, type Host, layOutPicked, type RunCopies } from "@dekuper/client/internal";
+import type { RunCopies } from "@dekuper/client/internal/results";
+import { filesInMemory, type Host } from "@dekuper/client/internal/storage";
+import { layOutPicked } from "@dekuper/client/internal/tasks";
 import type { Hex } from "viem";
 import { allFilesOf, taskFileOf } from "../draft/draft.ts";
 import { loadDraft } from "../draft/load.ts";

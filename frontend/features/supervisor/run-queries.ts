@@ -1,7 +1,7 @@
 /** Polls the account's runs and allowances. */
 
 import type { RunOverview } from "@dekuper/client";
-import { findRunByNameOrId } from "@dekuper/client/internal";
+import { findRunByNameOrId } from "@dekuper/client/internal/runs";
 import { skipToken } from "@tanstack/react-query";
 import { useMemo } from "react";
 import { isHash } from "viem";

@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import type { AccountSigner } from "@dekuper/client/internal";
+import type { AccountSigner } from "@dekuper/client/internal/account";
 import { useQueryClient } from "@tanstack/react-query";
 import { createContext, type ReactNode, use, useEffect, useEffectEvent, useState } from "react";
 import { useKey } from "../key/key-provider.tsx";

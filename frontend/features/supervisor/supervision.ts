@@ -1,17 +1,10 @@
-import { Dekuper, type RunOverview, type SupervisorEvent } from "@dekuper/client";
-import type { AccountSigner } from "@dekuper/client/internal";
-import {
-  createMarket,
-  type Market,
-  newSpendingKey,
-  type PeerConnections,
-  poll,
-  RunCopies,
-  type SpendingKey,
-  systemClock,
-  taskKeyOf,
-  walletClientOf,
-} from "@dekuper/client/internal";
+import { createMarket, Dekuper, type RunOverview, type SupervisorEvent } from "@dekuper/client";
+import type { AccountSigner } from "@dekuper/client/internal/account";
+import { newSpendingKey, type SpendingKey, taskKeyOf } from "@dekuper/client/internal/account";
+import { type Market, walletClientOf } from "@dekuper/client/internal/market";
+import type { PeerConnections } from "@dekuper/client/internal/peers";
+import { RunCopies } from "@dekuper/client/internal/results";
+import { poll, systemClock } from "@dekuper/client/internal/time";
 import { type Address, type Hex, sha256, stringToBytes } from "viem";
 import { browserConnections } from "../peers/browser-connections.ts";
 import { browserLocks } from "../storage/browser-locks.ts";

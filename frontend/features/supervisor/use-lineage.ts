@@ -1,6 +1,6 @@
 import type { RunOverview } from "@dekuper/client";
-import { type Training, trainingOf } from "@dekuper/client/internal";
-import type { RunNote } from "@dekuper/protocol/internal";
+import { type Training, trainingOf } from "@dekuper/client/internal/progress";
+import type { RunNote } from "@dekuper/protocol";
 import { skipToken, useQueries, useQuery } from "@tanstack/react-query";
 import { useMemo } from "react";
 import { joinMetrics, type MetricCurves } from "../watch/figures.ts";

@@ -1,8 +1,5 @@
-import {
-  DEFAULT_ENDORSEMENT_SECONDS,
-  type MarketNode,
-  requireEndorsementTerms,
-} from "@dekuper/client/internal";
+import type { MarketNode } from "@dekuper/client/internal/market";
+import { DEFAULT_ENDORSEMENT_SECONDS, requireEndorsementTerms } from "@dekuper/client/internal/trust";
 import { parseSeconds } from "@dekuper/protocol";
 import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";

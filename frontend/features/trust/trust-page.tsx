@@ -1,4 +1,4 @@
-import { describeVerdict, judgeNode, type TrustPolicy, trustedNodesOf } from "@dekuper/client/internal";
+import { describeVerdict, judgeNode, type TrustPolicy, trustedNodesOf } from "@dekuper/client/internal/trust";
 import { isDekuperError } from "@dekuper/protocol";
 import Link from "next/link";
 import { type FormEvent, useState } from "react";

@@ -1,4 +1,4 @@
-import { NO_POLICY_WARNING } from "@dekuper/client/internal";
+import { NO_POLICY_WARNING } from "@dekuper/client/internal/trust";
 import { Button } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { Notice } from "../../ui/notice.tsx";

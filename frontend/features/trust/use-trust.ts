@@ -6,7 +6,7 @@ import {
   trustOf,
   trustPolicyOf,
   type UserTrust,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/trust";
 import { isDekuperError } from "@dekuper/protocol";
 import { skipToken, useQuery } from "@tanstack/react-query";
 import { useMemo, useSyncExternalStore } from "react";

@@ -1,4 +1,4 @@
-import { describeVerdict, judgeNode, type TrustVerdict } from "@dekuper/client/internal";
+import { describeVerdict, judgeNode, type TrustVerdict } from "@dekuper/client/internal/trust";
 import type { Address } from "viem";
 import { Badge } from "../../ui/badge.tsx";
 import { counted } from "../../ui/count.ts";

@@ -1,4 +1,4 @@
-import { exportTaskOf, type TunedRun } from "@dekuper/client/internal";
+import { exportTaskOf, type TunedRun } from "@dekuper/tune/recipes";
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { ErrorNotice } from "../../ui/error-notice.tsx";

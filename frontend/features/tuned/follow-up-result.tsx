@@ -1,4 +1,5 @@
 /** The result of a run that has predicted or exported. A provider wrote its files, so they are shown as plain text. */
+import { OUTPUT_PREFIX } from "@dekuper/client/internal/results";
 import {
   describeAgreement,
   EXPORT_VERDICTS,
@@ -6,12 +7,11 @@ import {
   exportUsageOf,
   exportWarningsOf,
   FOLLOW_UP_RESULT,
-  OUTPUT_PREFIX,
   type PredictReport,
   parseExportReport,
   parsePredictReport,
   predictWarningsOf,
-} from "@dekuper/client/internal";
+} from "@dekuper/tune/recipes";
 import { skipToken, useMutation, useQuery } from "@tanstack/react-query";
 import { Button } from "../../ui/button.tsx";
 import { CopyButton } from "../../ui/copy.tsx";

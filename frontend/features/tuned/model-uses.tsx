@@ -1,4 +1,4 @@
-import { isClassifier, RECIPE_RESULT, type RecipeReport, usageOf } from "@dekuper/client/internal";
+import { isClassifier, RECIPE_RESULT, type RecipeReport, usageOf } from "@dekuper/tune/recipes";
 import dynamic from "next/dynamic";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";

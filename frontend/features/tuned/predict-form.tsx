@@ -1,12 +1,7 @@
 import type { PickedFile } from "@dekuper/client";
-import {
-  excerpt,
-  predictTaskOf,
-  quotedList,
-  type TunedRun,
-  writePredictionRows,
-} from "@dekuper/client/internal";
 import { isDekuperError } from "@dekuper/protocol";
+import { excerpt, quotedList } from "@dekuper/tune/data";
+import { predictTaskOf, type TunedRun, writePredictionRows } from "@dekuper/tune/recipes";
 import { useMutation } from "@tanstack/react-query";
 import { useState } from "react";
 import { counted } from "../../ui/count.ts";

@@ -1,4 +1,4 @@
-import { describeDelivered, HEAD_VERDICTS, type RecipeReport } from "@dekuper/client/internal";
+import { describeDelivered, HEAD_VERDICTS, type RecipeReport } from "@dekuper/tune/recipes";
 import { LineChart } from "../charts/line-chart.tsx";
 import styles from "../recipe/recipe.module.css";
 

@@ -1,5 +1,5 @@
 /** A recipe's result. A provider wrote its files, so they are shown as plain text, and the code to copy is the app's own. */
-import { RECIPE_RESULT, type RecipeReport, type RecipeSample, VERDICTS } from "@dekuper/client/internal";
+import { RECIPE_RESULT, type RecipeReport, type RecipeSample, VERDICTS } from "@dekuper/tune/recipes";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";

@@ -7,7 +7,7 @@ import {
   TUNED_FILES,
   type TunedRun,
   tunedRunOf,
-} from "@dekuper/client/internal";
+} from "@dekuper/tune/recipes";
 import { skipToken, useQuery } from "@tanstack/react-query";
 import { type Draft, newDraft, TASK_FILE } from "../draft/draft.ts";
 import { outputSourceOf, readTexts } from "../files/transfer.ts";

@@ -1,10 +1,6 @@
 /** Reads a recipe's result. The browser caches the report and the model card, but never the samples, which quote the data. */
-import {
-  OUTPUT_PREFIX,
-  parseRecipeReport,
-  parseRecipeSamples,
-  RECIPE_RESULT,
-} from "@dekuper/client/internal";
+import { OUTPUT_PREFIX } from "@dekuper/client/internal/results";
+import { parseRecipeReport, parseRecipeSamples, RECIPE_RESULT } from "@dekuper/tune/recipes";
 import { skipToken, useQuery } from "@tanstack/react-query";
 import { outputSourceOf, readTexts } from "../files/transfer.ts";
 import { browserStore } from "../storage/browser-store.ts";

@@ -3,14 +3,14 @@
  * other, but this market's chain does not know the run, so the answers of the test market's chain are recorded too.
  */
 
-import { blobFile } from "@dekuper/client";
 import {
   decodeReceipt,
   type Receipt,
   selectFolder,
   type Verification,
   verifyFiles,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/receipts";
+import { blobFile } from "@dekuper/client/internal/results";
 import { stringToBytes } from "viem";
 import recorded from "./example.json" with { type: "json" };
 

@@ -9,7 +9,7 @@ import {
   type Verification,
   type VerifiedResult,
   verdictOf,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/receipts";
 import { formatMoney, type Token } from "@dekuper/protocol";
 import Link from "next/link";
 import type { Hex } from "viem";

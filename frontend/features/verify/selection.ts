@@ -1,17 +1,16 @@
 /** Works out which of the dropped items is the receipt, and what must be compared with it. */
 
-import { blobFile } from "@dekuper/client";
 import {
   decodeReceipt,
   type FileSelection,
   isResultArchive,
   missingReceiptError,
-  RECEIPT_PATH,
   type Receipt,
   selectArchive,
   selectFolder,
   WHOLE_OUTPUT,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/receipts";
+import { blobFile, RECEIPT_PATH } from "@dekuper/client/internal/results";
 import { DekuperError, isDekuperError, type SourceFile } from "@dekuper/protocol";
 import { type PickedItem, topLevelEntriesOf } from "../draft/picked.ts";
 

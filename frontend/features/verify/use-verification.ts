@@ -1,4 +1,4 @@
-import { type Verification, verifyFiles } from "@dekuper/client/internal";
+import { type Verification, verifyFiles } from "@dekuper/client/internal/receipts";
 import { DekuperError } from "@dekuper/protocol";
 import { useEffect, useState } from "react";
 import type { Hex } from "viem";

@@ -4,11 +4,11 @@
  */
 import {
   checkWalletRequest,
-  type RecordFormat,
   type WalletOutcome,
   type WalletRequest,
   type WalletTracker,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/account";
+import type { RecordFormat } from "@dekuper/client/internal/storage";
 import { DekuperError, type Network } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { deleteStoredRecord, readStoredRecord, storeRecord } from "../storage/kept-record.ts";

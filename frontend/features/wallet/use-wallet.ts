@@ -1,4 +1,5 @@
-import { createMarket, type Market, type MarketWallet, walletError } from "@dekuper/client/internal";
+import { createMarket } from "@dekuper/client";
+import { type Market, type MarketWallet, walletError } from "@dekuper/client/internal/market";
 import { useEffect, useRef } from "react";
 import type { Address } from "viem";
 import { type Connector, useConfig, useConnection } from "wagmi";

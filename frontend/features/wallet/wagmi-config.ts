@@ -1,4 +1,4 @@
-import { chainOf, transportOf } from "@dekuper/client/internal";
+import { chainOf, transportOf } from "@dekuper/client/internal/market";
 import { type Config, createConfig, createStorage, injected } from "wagmi";
 import type { AppNetwork } from "../network/load-network.ts";
 import { burnerConnector } from "./burner-connector.ts";

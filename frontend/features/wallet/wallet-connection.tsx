@@ -1,4 +1,4 @@
-import type { MarketWallet } from "@dekuper/client/internal";
+import type { MarketWallet } from "@dekuper/client/internal/market";
 import { type Connector, useConnectors } from "wagmi";
 import { HexText } from "../../ui/address.tsx";
 import { Button } from "../../ui/button.tsx";

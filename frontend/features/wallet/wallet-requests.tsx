@@ -1,4 +1,5 @@
-import { describeWalletOutcome, type MarketWallet } from "@dekuper/client/internal";
+import { describeWalletOutcome } from "@dekuper/client/internal/account";
+import type { MarketWallet } from "@dekuper/client/internal/market";
 import { skipToken, useQuery } from "@tanstack/react-query";
 import type { Address } from "viem";
 import { useConfig, useConnection } from "wagmi";

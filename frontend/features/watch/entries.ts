@@ -1,4 +1,4 @@
-import type { RunNote } from "@dekuper/protocol/internal";
+import type { RunNote } from "@dekuper/protocol";
 import { useSyncExternalStore } from "react";
 import type { Hex } from "viem";
 import { browserStore } from "../storage/browser-store.ts";

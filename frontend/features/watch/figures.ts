@@ -3,10 +3,9 @@ import {
   joinMetrics as joinCurves,
   mayHoldMetrics,
   outputInMemory,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/progress";
 import type { readMetrics } from "@dekuper/protocol";
-import { isCurveFile, METRICS_FILE } from "@dekuper/protocol";
-import { thinned, tidyCurves } from "@dekuper/protocol/internal";
+import { isCurveFile, METRICS_FILE, thinned, tidyCurves } from "@dekuper/protocol";
 import { type LogBuffer, MAX_CHART_POINTS } from "./log-buffer.ts";
 
 export type MetricCurves = ReturnType<typeof readMetrics>;

@@ -3,8 +3,8 @@
  * training. The chain of predecessors comes from each run's note, which holds its settings and origin.
  */
 import type { Dekuper, RunOverview } from "@dekuper/client";
-import type { TrainingRun } from "@dekuper/client/internal";
-import type { RunNote, Usage } from "@dekuper/protocol/internal";
+import type { TrainingRun } from "@dekuper/client/internal/progress";
+import type { RunNote, Usage } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { entryOf, lastPointsOf, persistEntry, updateEntryInMemory } from "./entries.ts";
 import { joinMetrics, type MetricCurves } from "./figures.ts";

@@ -1,5 +1,4 @@
-import { formatBytes } from "@dekuper/protocol";
-import { LogCurves } from "@dekuper/protocol/internal";
+import { formatBytes, LogCurves } from "@dekuper/protocol";
 
 export interface LogLine {
   readonly rank: number;

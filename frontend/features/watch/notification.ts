@@ -1,4 +1,4 @@
-import type { RunNotification } from "@dekuper/client/internal";
+import type { RunNotification } from "@dekuper/client/internal/tasks";
 
 /** Shows a system notification, if the user has granted permission. */
 export function showNotification({ name, words }: RunNotification): void {

@@ -1,5 +1,6 @@
 import type { RunOverview } from "@dekuper/client";
-import { describeExpectedCapacity, formatProviderNames, type StartProgress } from "@dekuper/client/internal";
+import type { StartProgress } from "@dekuper/client/internal/offers";
+import { describeExpectedCapacity, formatProviderNames } from "@dekuper/client/internal/runs";
 import { formatBytes } from "@dekuper/protocol";
 import { isAbandonedOrder } from "./run-states.ts";
 import type { RunView } from "./run-view.ts";

@@ -1,5 +1,6 @@
 import type { Phase, RunOverview } from "@dekuper/client";
-import { describeStop, endKindOf, endRuleOf, isPreempted, stopRequestOf } from "@dekuper/client/internal";
+import { describeStop, endKindOf, endRuleOf, isPreempted } from "@dekuper/client/internal/runs";
+import { stopRequestOf } from "@dekuper/client/internal/storage";
 import { formatSeconds } from "@dekuper/protocol";
 import type { Tone } from "../../ui/notice.tsx";
 import { type EndSummary, isInstalling, type RunView } from "./run-view.ts";

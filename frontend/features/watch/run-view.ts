@@ -1,14 +1,8 @@
 import type { EndKind, RunOverview } from "@dekuper/client";
-import {
-  type DownloadSummary,
-  describeEnd,
-  endKindOf,
-  type ListedFile,
-  type LiveState,
-  type SkippedEntry,
-} from "@dekuper/client/internal";
-import type { EndReason, ResultStatement, RunStatus, TaskSpec } from "@dekuper/protocol";
-import type { Usage } from "@dekuper/protocol/internal";
+import type { LiveState } from "@dekuper/client/internal/progress";
+import type { DownloadSummary, ListedFile, SkippedEntry } from "@dekuper/client/internal/results";
+import { describeEnd, endKindOf } from "@dekuper/client/internal/runs";
+import type { EndReason, ResultStatement, RunStatus, TaskSpec, Usage } from "@dekuper/protocol";
 import { browserStore } from "../storage/browser-store.ts";
 import type { MetricCurves } from "./figures.ts";
 import type { History, HistoryEvent } from "./history.ts";

@@ -1,12 +1,7 @@
-import type { AccountSigner } from "@dekuper/client/internal";
-import {
-  fetchLastOutput,
-  fetchRun,
-  listingSink,
-  locateWorker,
-  mergeSiteStatuses,
-  type RunRef,
-} from "@dekuper/client/internal";
+import { fetchRun } from "@dekuper/client";
+import type { AccountSigner } from "@dekuper/client/internal/account";
+import { fetchLastOutput, listingSink } from "@dekuper/client/internal/results";
+import { locateWorker, mergeSiteStatuses, type RunRef } from "@dekuper/client/internal/runs";
 import { isDekuperError, type RunStatus } from "@dekuper/protocol";
 import { browserStore } from "../storage/browser-store.ts";
 import { collectMetrics, downsampleMetrics, type MetricCurves } from "./figures.ts";

@@ -1,6 +1,6 @@
-import type { AccountSigner, NodeLeaseRef } from "@dekuper/client/internal";
-import { isDekuperError } from "@dekuper/protocol";
-import { USAGE_GAP_SECONDS, type Usage, withStats } from "@dekuper/protocol/internal";
+import type { AccountSigner } from "@dekuper/client/internal/account";
+import type { NodeLeaseRef } from "@dekuper/client/internal/runs";
+import { isDekuperError, USAGE_GAP_SECONDS, type Usage, withStats } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { browserStore } from "../storage/browser-store.ts";
 

@@ -4,20 +4,10 @@
  */
 
 import type { Dekuper, RunOverview, SupervisorEvent } from "@dekuper/client";
-import {
-  changesOf,
-  describeMove,
-  endKindOf,
-  finalCheckpointOf,
-  judgeEnd,
-  listingSink,
-  MAX_FOLLOWED_LOGS,
-  mainMetricName,
-  type RunCopies,
-  type RunReader,
-} from "@dekuper/client/internal";
-import { isDekuperError, type RunStatus } from "@dekuper/protocol";
-import { type Message, MIN_PRIVATE_WORK_BYTES } from "@dekuper/protocol/internal";
+import { changesOf, mainMetricName, type RunReader } from "@dekuper/client/internal/progress";
+import { finalCheckpointOf, listingSink, type RunCopies } from "@dekuper/client/internal/results";
+import { describeMove, endKindOf, judgeEnd, MAX_FOLLOWED_LOGS } from "@dekuper/client/internal/runs";
+import { isDekuperError, type Message, MIN_PRIVATE_WORK_BYTES, type RunStatus } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { wordForApp } from "../../ui/describe-error.ts";
 import { pause } from "../../ui/pause.ts";

@@ -1,4 +1,4 @@
-import { MAX_FOLLOWED_LOGS } from "@dekuper/client/internal";
+import { MAX_FOLLOWED_LOGS } from "@dekuper/client/internal/runs";
 import Anser from "anser";
 import { useDeferredValue, useEffect, useMemo, useRef, useState } from "react";
 import { VList, type VListHandle } from "virtua";

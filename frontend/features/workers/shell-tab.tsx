@@ -1,11 +1,7 @@
 import "@xterm/xterm/css/xterm.css";
-import {
-  interactiveKindOf,
-  locateWorker,
-  type NodeLeaseRef,
-  type PeerConnections,
-  SHELL_TASK,
-} from "@dekuper/client/internal";
+import type { PeerConnections } from "@dekuper/client/internal/peers";
+import { locateWorker, type NodeLeaseRef } from "@dekuper/client/internal/runs";
+import { interactiveKindOf, SHELL_TASK } from "@dekuper/client/internal/tasks";
 import { FitAddon } from "@xterm/addon-fit";
 import { Terminal } from "@xterm/xterm";
 import { useEffect, useRef, useState } from "react";

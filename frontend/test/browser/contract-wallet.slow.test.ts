@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { after, before, describe, it, type TestContext } from "node:test";
-import { newSpendingKey, readKeyFile, type SpendingKey } from "@dekuper/client";
+import { readKeyFile } from "@dekuper/client";
 import type { Browser } from "playwright-core";
 import { bytesToHex, concat, getAddress, type Hex, parseEther, stringToHex } from "viem";
 import { signInMessage } from "../../../packages/client/src/account/sign-in.ts";
+import { newSpendingKey, type SpendingKey } from "../../../packages/client/src/model/keys.ts";
 import { releasedKeyOf } from "../../../packages/client/test/released-key.ts";
 import { launchBrowser, looksRight, newProfile, type Page } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";

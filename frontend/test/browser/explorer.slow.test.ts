@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import type { NodeHealth } from "@dekuper/protocol/internal";
+import type { NodeHealth } from "@dekuper/protocol";
 import type { Locator } from "playwright-core";
 import { addEarlierRuns } from "../../../bench/earlier-runs.ts";
 import { anOffer, registerNode } from "../../../packages/client/test/operator.ts";

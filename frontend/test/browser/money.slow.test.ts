@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { after, before, describe, it, type TestContext } from "node:test";
-import { newSpendingKey, readKeyFile, type SpendingKey, writeKeyFile } from "@dekuper/client";
+import { readKeyFile } from "@dekuper/client";
 import type { Browser, BrowserContextOptions } from "playwright-core";
 import decodeQR from "qr/decode.js";
 import { type Address, bytesToHex, getAddress, parseEther } from "viem";
 import { privateKeyToAddress } from "viem/accounts";
+import { writeKeyFile } from "../../../packages/client/src/account/key-file.ts";
+import { newSpendingKey, type SpendingKey } from "../../../packages/client/src/model/keys.ts";
 import { mint } from "../../../packages/client/test/chain.ts";
 import { shortHex } from "../../ui/short-hex.ts";
 import { type Locator, launchBrowser, looksRight, newProfile, type Page } from "../browser.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it, type TestContext } from "node:test";
-import { newSpendingKey, type SpendingKey } from "@dekuper/client";
 import type { Browser } from "playwright-core";
 import { bytesToHex } from "viem";
+import { newSpendingKey, type SpendingKey } from "../../../packages/client/src/model/keys.ts";
 import { openAllowances } from "../../../packages/client/test/allowance-fixture.ts";
 import { startPublicRpc } from "../../../packages/client/test/public-rpc.ts";
 import { until } from "../../../test/kit/until.ts";

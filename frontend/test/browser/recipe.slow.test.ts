@@ -152,7 +152,7 @@ it(
   inPanel(async (page, panel) => {
     const example = panel.getByRole("figure", { name: "Example" });
     for (const name of ["snappy.parquet", "zstd.parquet", "shared.xlsx"]) {
-      const url = new URL(`../../../packages/client/test/task/dataset/files/${name}`, import.meta.url);
+      const url = new URL(`../../../packages/tune/test/dataset/files/${name}`, import.meta.url);
       await addData(page, name, readFileSync(url));
       await panel.getByRole("heading", { name }).waitFor();
       await example.getByText("Grüße <b>&</b>").waitFor();

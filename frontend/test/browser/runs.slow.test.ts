@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { after, before, it } from "node:test";
-import { deriveSpendingKey, walletClientOf } from "@dekuper/client";
+import { deriveSpendingKey } from "@dekuper/client";
 import type { Browser } from "playwright-core";
 import { bytesToHex, type Hex } from "viem";
+import { walletClientOf } from "../../../packages/client/src/chain/network-client.ts";
 import { startPublicRpc } from "../../../packages/client/test/public-rpc.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { User } from "../../../test/kit/user.ts";

@@ -1,5 +1,5 @@
-import { newRecord } from "@dekuper/client";
 import { createRoot } from "react-dom/client";
+import { newRecord } from "../../../packages/client/src/run/phase.ts";
 import { aNetwork, aRun } from "../../../packages/client/test/builders.ts";
 import "../../ui/globals.css";
 import { readKey, storeCurrentKey } from "../../features/key/kept-key.ts";

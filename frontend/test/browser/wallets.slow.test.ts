@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it, type TestContext } from "node:test";
-import { newSpendingKey } from "@dekuper/client";
 import type { Browser, BrowserContextOptions } from "playwright-core";
 import { bytesToHex } from "viem";
+import { newSpendingKey } from "../../../packages/client/src/model/keys.ts";
 import { launchBrowser, looksRight, newProfile, type Page, signedIn } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
 import { type LocalMarket, startLocalMarket } from "../local-market.ts";

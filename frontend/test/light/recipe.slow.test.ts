@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, it } from "node:test";
-import { MAX_COPY_BYTES } from "@dekuper/client/internal";
+import { MAX_COPY_BYTES } from "../../../packages/client/src/run/memory/copies.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { loseProvider } from "../../../test/kit/faults.ts";
 import { HOLD } from "../../../test/kit/tasks.ts";

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { errorOf } from "@dekuper/client/internal";
-import { DekuperError } from "@dekuper/protocol";
-import { type Message, msg, onCommandLine, option } from "@dekuper/protocol/internal";
+import { DekuperError, type Message, msg, onCommandLine, option } from "@dekuper/protocol";
+import { errorOf } from "../../../packages/client/src/model/stored-error.ts";
 import { describeError } from "../../ui/describe-error.ts";
 
 const STORED = { code: "WRONG_STATE", message: "No.", details: {}, retryable: false } as const;

@@ -2,7 +2,7 @@
  * A wallet from MetaMask's own packages, which validate each request, check a sign-in's origin, and sign messages. The
  * extension is not published as a package, so its windows, its transaction queue and its batches are ours.
  */
-import { walletClientOf } from "@dekuper/client";
+
 import type { Network } from "@dekuper/protocol";
 import { detectSIWE, isValidSIWEOrigin } from "@metamask/controller-utils";
 import { createWalletMiddleware } from "@metamask/eth-json-rpc-middleware";
@@ -11,6 +11,7 @@ import { JsonRpcEngineV2 } from "@metamask/json-rpc-engine/v2";
 import { type Hex, hexToBytes, keccak256, numberToHex, parseTransaction } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
 import { rpc } from "../../../devnet/market/src/chain.ts";
+import { walletClientOf } from "../../../packages/client/src/chain/network-client.ts";
 import { type Call, type TestWallet, unsupported } from "./wallet.ts";
 
 export interface MetaMaskOptions {

@@ -3,7 +3,6 @@
  * signatures and report a transaction's status, are our mock.
  */
 import { createRequire } from "node:module";
-import { newSpendingKey, walletClientOf } from "@dekuper/client";
 import { SafeAppProvider } from "@safe-global/safe-apps-provider";
 import {
   type Abi,
@@ -23,6 +22,8 @@ import {
   zeroAddress,
 } from "viem";
 import { rpc } from "../../../devnet/market/src/chain.ts";
+import { walletClientOf } from "../../../packages/client/src/chain/network-client.ts";
+import { newSpendingKey } from "../../../packages/client/src/model/keys.ts";
 import { mint, type TestChain } from "../../../packages/client/test/chain.ts";
 import type { Call, TestWallet } from "./wallet.ts";
 

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { DekuperError, type Deployment } from "@dekuper/protocol";
-import { stopChild } from "@dekuper/protocol/node/internal";
+import { stopChild } from "@dekuper/protocol/host";
 import { type Address, type Hex, toHex, zeroAddress, zeroHash } from "viem";
 import { writePrivateFile } from "../../../cli/src/plugin-api.ts";
 import { ProcessFile } from "../service/process-file.ts";

@@ -1,8 +1,8 @@
 import { X509Certificate } from "node:crypto";
 import { lookup } from "node:dns/promises";
 import { readFile } from "node:fs/promises";
+import type { Lab as LabFields } from "@dekuper/protocol";
 import { DekuperError } from "@dekuper/protocol";
-import type { Lab as LabFields } from "@dekuper/protocol/internal";
 import { type Handler, plural, printFields } from "../../../cli/src/plugin-api.ts";
 import { findLab, lockLabs } from "./lab-folder.ts";
 import { readAuthorities, readPrivateHost, readRegistry } from "./private-hosts.ts";

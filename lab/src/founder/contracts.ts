@@ -3,7 +3,7 @@ import { fork } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import type { SpendingKey } from "@dekuper/client/internal";
+import type { SpendingKey } from "@dekuper/client/internal/account";
 import { DekuperError, type Network } from "@dekuper/protocol";
 import { repositoryRoot } from "@dekuper/provision/checkout";
 import { deployContracts } from "@dekuper/provision/deploy";

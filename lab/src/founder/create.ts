@@ -1,9 +1,8 @@
 import { lookup } from "node:dns/promises";
 import { join } from "node:path";
-import { createMarket } from "@dekuper/client/internal";
+import { createMarket } from "@dekuper/client";
 import { defaultCacheDir } from "@dekuper/kubernetes";
-import { DekuperError, ownRpcUrls } from "@dekuper/protocol";
-import { chainNameAndId } from "@dekuper/protocol/internal";
+import { chainNameAndId, DekuperError, ownRpcUrls } from "@dekuper/protocol";
 import {
   type CommandContext,
   formatTime,

@@ -1,6 +1,6 @@
 /** Fills a lab's folder. Each step stores its result before the next begins, and a repetition keeps what it finds. */
 import { existsSync, rmSync } from "node:fs";
-import { newSpendingKey, type SpendingKey, writeKeyFile } from "@dekuper/client/internal";
+import { newSpendingKey, type SpendingKey, writeKeyFile } from "@dekuper/client/internal/account";
 import { mirrorForTasks } from "@dekuper/kubernetes";
 import { DekuperError, type Network } from "@dekuper/protocol";
 import { writePrivateFile } from "../../../cli/src/plugin-api.ts";

@@ -2,8 +2,10 @@
 import { existsSync, globSync, mkdirSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
-import { type RecordFormat, readKeyFile, type SpendingKey } from "@dekuper/client/internal";
-import { readRecord, writeRecord } from "@dekuper/client/node/internal";
+import { readKeyFile } from "@dekuper/client";
+import type { SpendingKey } from "@dekuper/client/internal/account";
+import type { RecordFormat } from "@dekuper/client/internal/storage";
+import { readRecord, writeRecord } from "@dekuper/client/node/internal/storage";
 import { DekuperError, type Deployment, type Network } from "@dekuper/protocol";
 import { type CommandContext, readNetworkFile, stateFolder } from "../../../cli/src/plugin-api.ts";
 import { acquireLock, lockHolder } from "../../../packages/kubernetes/src/machine/file-lock.ts";

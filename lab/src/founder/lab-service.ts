@@ -2,8 +2,7 @@
 import { createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { defaultCacheDir } from "@dekuper/kubernetes";
-import { DekuperError } from "@dekuper/protocol";
-import { pinnedFetch } from "@dekuper/protocol/internal";
+import { DekuperError, pinnedFetch } from "@dekuper/protocol";
 import type { CommandContext } from "../../../cli/src/plugin-api.ts";
 import { serverOf } from "../membership/invitations.ts";
 import { dekuperCommand, inheritedEnv, Service } from "../service/service.ts";

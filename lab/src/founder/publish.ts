@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import type { Network } from "@dekuper/protocol";
-import { type Lab as LabFields, parseLabFile, serialOf, signLabFile } from "@dekuper/protocol/internal";
+import { type Lab as LabFields, parseLabFile, serialOf, signLabFile } from "@dekuper/protocol";
 import { readNetworkFile, writePrivateFile } from "../../../cli/src/plugin-api.ts";
 import { type Lab, missingFileError, openLab, pathIn, readFounderKey, readSettings } from "./lab-folder.ts";
 

@@ -1,4 +1,4 @@
-import { LAB_NAMES_PATH } from "@dekuper/protocol/internal";
+import { LAB_NAMES_PATH } from "@dekuper/protocol";
 import { appHandler } from "../app/files.ts";
 import { registryHandler } from "../images/registry.ts";
 import { startMembership } from "../membership/service.ts";

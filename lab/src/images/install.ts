@@ -4,7 +4,7 @@ import { mkdir, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { type ClusterImage, ensureImage, type ImageName, KubernetesError } from "@dekuper/kubernetes";
-import { LAB_REGISTRY } from "@dekuper/protocol/internal";
+import { LAB_REGISTRY } from "@dekuper/protocol";
 import { bundleCommand } from "@dekuper/provision/checkout";
 import type { CacheOptions } from "../../../packages/kubernetes/src/build/make-once.ts";
 import { digestOf, readBlobs } from "../../../packages/kubernetes/src/images/oci-archive.ts";

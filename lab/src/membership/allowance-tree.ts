@@ -1,5 +1,5 @@
-import type { Market } from "@dekuper/client/internal";
-import { allowanceRegistryAbi as abi, MAX_ALLOWANCE_DEPTH, readMany } from "@dekuper/protocol/internal";
+import type { Market } from "@dekuper/client/internal/market";
+import { allowanceRegistryAbi as abi, MAX_ALLOWANCE_DEPTH, readMany } from "@dekuper/protocol";
 import type { Address } from "viem";
 
 /** Rows whose answers fit into one deployless multicall. */

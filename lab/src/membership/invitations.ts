@@ -1,8 +1,7 @@
 /** Creates and revokes invitations. None of this needs the chain or the server. */
 
 import { hash, randomBytes } from "node:crypto";
-import { DekuperError } from "@dekuper/protocol";
-import { certificateFingerprint } from "@dekuper/protocol/internal";
+import { certificateFingerprint, DekuperError } from "@dekuper/protocol";
 import {
   encodeInvitation,
   type InvitationKind,

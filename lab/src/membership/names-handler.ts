@@ -1,8 +1,12 @@
 /** The HTTP side of `/names`, which tells members, and nobody else, what their colleagues are called. */
 import { text } from "node:stream/consumers";
-import type { Market } from "@dekuper/client/internal";
-import { tryParseJson } from "@dekuper/protocol";
-import { LAB_NAMES_SKEW_SECONDS, labNamesRequestSchema, labNamesStatement } from "@dekuper/protocol/internal";
+import type { Market } from "@dekuper/client/internal/market";
+import {
+  LAB_NAMES_SKEW_SECONDS,
+  labNamesRequestSchema,
+  labNamesStatement,
+  tryParseJson,
+} from "@dekuper/protocol";
 import { type Address, recoverMessageAddress } from "viem";
 import type { Lab } from "../founder/lab-folder.ts";
 import type { RequestHandler } from "./join-handler.ts";

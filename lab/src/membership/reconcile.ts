@@ -1,6 +1,7 @@
 /** Makes the chain match one entry of the roster. Every step first reads what is missing, so all of them can be repeated. */
 
-import { MAX_ENDORSEMENT_SECONDS, type Market, readNodes } from "@dekuper/client/internal";
+import { type Market, readNodes } from "@dekuper/client/internal/market";
+import { MAX_ENDORSEMENT_SECONDS } from "@dekuper/client/internal/trust";
 import type { Address } from "viem";
 import { type Entry, editRoster, readRoster, requireEntry } from "./roster.ts";
 import type { Treasury } from "./treasury.ts";

@@ -1,8 +1,7 @@
 /** Keeps a lab's keys supplied with gas. The founder's server does this unasked, so it also serves the app, daemons and controllers. */
 
-import type { Market } from "@dekuper/client/internal";
-import { type DekuperError, paymentEscrowAbi } from "@dekuper/protocol";
-import { ADVISED_ORDERS, lacksCoin, readMany } from "@dekuper/protocol/internal";
+import type { Market } from "@dekuper/client/internal/market";
+import { ADVISED_ORDERS, type DekuperError, lacksCoin, paymentEscrowAbi, readMany } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { Lab } from "../founder/lab-folder.ts";
 import { AllowanceTree } from "./allowance-tree.ts";

@@ -5,8 +5,8 @@
  */
 
 import { join } from "node:path";
-import type { RecordFormat } from "@dekuper/client/internal";
-import { readRecord, withFileLock, writeRecord } from "@dekuper/client/node/internal";
+import type { RecordFormat } from "@dekuper/client/internal/storage";
+import { readRecord, withFileLock, writeRecord } from "@dekuper/client/node/internal/storage";
 import { DekuperError } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { InvitationKind } from "../../../cli/src/plugin-api.ts";

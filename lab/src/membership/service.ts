@@ -1,7 +1,7 @@
 /** The part of a lab's server that redeems invitations, finishes interrupted changes, endorses new nodes, refills gas and renews credits. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { chainError, readNodes } from "@dekuper/client/internal";
+import { chainError, readNodes } from "@dekuper/client/internal/market";
 import { type Address, verifyMessage, zeroAddress } from "viem";
 import { type JoinAnswer, type JoinRequest, joinStatement } from "../../../cli/src/plugin-api.ts";
 import type { Lab } from "../founder/lab-folder.ts";

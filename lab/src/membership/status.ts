@@ -1,6 +1,7 @@
 /** Combines the roster with the founder's endorsements, which decide who is in the lab. */
 
-import type { Endorsement, Market } from "@dekuper/client/internal";
+import type { Market } from "@dekuper/client/internal/market";
+import type { Endorsement } from "@dekuper/client/internal/trust";
 import type { Address } from "viem";
 import type { Lab } from "../founder/lab-folder.ts";
 import { type Entry, editRoster, findEntry, type Roster, readRoster } from "./roster.ts";

@@ -5,17 +5,10 @@
  * broadcast, and the next holder of the lock finds out what became of it before sending anything else.
  */
 
-import {
-  AS_STEP,
-  chainError,
-  createMarket,
-  findReceipt,
-  type Market,
-  senderOf,
-  sendTransfer,
-  walletClientOf,
-} from "@dekuper/client/internal";
-import { paymentFolder, withFileLock } from "@dekuper/client/node/internal";
+import { createMarket } from "@dekuper/client";
+import { AS_STEP, findReceipt, senderOf, sendTransfer } from "@dekuper/client/internal/account";
+import { chainError, type Market, walletClientOf } from "@dekuper/client/internal/market";
+import { paymentFolder, withFileLock } from "@dekuper/client/node/internal/storage";
 import { type Address, BaseError, keccak256, type LocalAccount } from "viem";
 import type { Lab } from "../founder/lab-folder.ts";
 import { recentRefills } from "./gas-policy.ts";

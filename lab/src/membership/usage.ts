@@ -1,6 +1,6 @@
 /** Reads what each member has spent, and what each node has earned. Amounts are base units. */
 
-import { costSoFarOf, type Market, type RunSummary, readNodes } from "@dekuper/client/internal";
+import { costSoFarOf, type Market, type RunSummary, readNodes } from "@dekuper/client/internal/market";
 import type { Address } from "viem";
 import type { Lab } from "../founder/lab-folder.ts";
 import { AllowanceTree } from "./allowance-tree.ts";

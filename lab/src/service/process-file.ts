@@ -1,6 +1,6 @@
 import { rmSync } from "node:fs";
 import { identify, isAlive } from "@dekuper/kubernetes/processes";
-import { terminate } from "@dekuper/protocol/node/internal";
+import { terminate } from "@dekuper/protocol/host";
 import { writePrivateFile } from "../../../cli/src/plugin-api.ts";
 import { lockHolder } from "../../../packages/kubernetes/src/machine/file-lock.ts";
 

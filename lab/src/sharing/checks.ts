@@ -2,13 +2,13 @@
 import { readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { SharedFolder } from "@dekuper/kubernetes";
-import { DekuperError } from "@dekuper/protocol";
 import {
+  DekuperError,
   MAX_NODE_FOLDERS,
   MAX_NODE_FOLDERS_LENGTH,
   sharedFolderOf,
   sharedFolderProblem,
-} from "@dekuper/protocol/internal";
+} from "@dekuper/protocol";
 import { otherWriters } from "../workstation/machine.ts";
 
 /** Where each account keeps its spending key, its runs' secrets and a lab that it has founded. */

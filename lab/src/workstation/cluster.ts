@@ -17,8 +17,7 @@ import {
   startCluster,
   stopCluster,
 } from "@dekuper/kubernetes";
-import { DekuperError, type Network } from "@dekuper/protocol";
-import { LAB_REGISTRY } from "@dekuper/protocol/internal";
+import { DekuperError, LAB_REGISTRY, type Network } from "@dekuper/protocol";
 import type { WorkstationFiles } from "../../../cli/src/plugin-api.ts";
 import { runCommand } from "../../../packages/kubernetes/src/machine/command.ts";
 import { lockHolder } from "../../../packages/kubernetes/src/machine/file-lock.ts";

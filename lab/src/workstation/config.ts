@@ -9,8 +9,7 @@ import {
   oracleConfigSchema,
   parseConfig,
 } from "@dekuper/node";
-import { DekuperError } from "@dekuper/protocol";
-import { decimalPrices } from "@dekuper/protocol/internal";
+import { DekuperError, decimalPrices } from "@dekuper/protocol";
 import { type Address, zeroAddress } from "viem";
 import { parseDocument } from "yaml";
 import {

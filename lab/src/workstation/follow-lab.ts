@@ -5,10 +5,10 @@
 import { globSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { pollLab } from "@dekuper/client/node/internal";
+import { pollLab } from "@dekuper/client/node/internal/storage";
 import { clusterLayout, type Progress } from "@dekuper/kubernetes";
 import type { Network } from "@dekuper/protocol";
-import { type LabFile, onLabFile, refreshLab } from "@dekuper/protocol/internal";
+import { type LabFile, onLabFile, refreshLab } from "@dekuper/protocol";
 import { type WorkstationFiles, writePrivateFile } from "../../../cli/src/plugin-api.ts";
 import {
   hostsDirOf,

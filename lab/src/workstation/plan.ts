@@ -5,8 +5,7 @@ import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { clusterLayout, defaultCacheDir, describeGpus } from "@dekuper/kubernetes";
 import { nodeAddressOf, type OracleConfig, readHoldings } from "@dekuper/node";
-import { DekuperError, type Network, networkSchema } from "@dekuper/protocol";
-import { refreshLab } from "@dekuper/protocol/internal";
+import { DekuperError, type Network, networkSchema, refreshLab } from "@dekuper/protocol";
 import {
   type CommandContext,
   checkInvitation,

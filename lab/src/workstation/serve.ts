@@ -9,7 +9,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { acquireLock, clusterLayout, type Progress, patienceWith, stopCluster } from "@dekuper/kubernetes";
 import { loadConfig, type NodeRuns, networkOf, readHoldings, runOracle } from "@dekuper/node";
-import { currentNetwork } from "@dekuper/protocol/internal";
+import { currentNetwork } from "@dekuper/protocol";
 import { useProxy } from "@dekuper/protocol/node";
 import { type Handler, reduceBufferGcOverhead, workstationFiles } from "../../../cli/src/plugin-api.ts";
 import {

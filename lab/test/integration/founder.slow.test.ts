@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it, type TestContext } from "node:test";
-import { createMarket } from "@dekuper/client/internal";
+import { createMarket } from "@dekuper/client";
 import { type Address, parseEther } from "viem";
 import { freePort } from "../../../devnet/market/src/ports.ts";
 import { RpcServer } from "../../../oracle/test/chain/rpc-server.ts";

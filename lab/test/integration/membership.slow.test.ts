@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createMarket, newSpendingKey, readKeyFile, walletClientOf } from "@dekuper/client/internal";
+import { createMarket, readKeyFile } from "@dekuper/client";
 import {
   nodeRegistryAbi,
   quoteTypedData,
@@ -13,6 +13,8 @@ import { keccak256 } from "viem";
 import { stateFolder } from "../../../cli/src/base/folders.ts";
 import { decodeInvitation } from "../../../cli/src/commands/market/invitation.ts";
 import { redeemInvitation, untilEndorsed } from "../../../cli/src/commands/market/redeem.ts";
+import { walletClientOf } from "../../../packages/client/src/chain/network-client.ts";
+import { newSpendingKey } from "../../../packages/client/src/model/keys.ts";
 import { sendAs } from "../../../packages/client/test/chain.ts";
 import { jsonHere, outputHere } from "../../../test/kit/in-process.ts";
 import { until } from "../../../test/kit/until.ts";

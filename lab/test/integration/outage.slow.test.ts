@@ -1,11 +1,12 @@
 /** A real daemon and the real command on a lab's chain, while that is down, and after it has returned to a backup. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { createMarket, walletClientOf } from "@dekuper/client/internal";
-import { labFetch } from "@dekuper/protocol/internal";
+import { createMarket } from "@dekuper/client";
+import { labFetch } from "@dekuper/protocol";
 import { bytesToHex } from "viem";
 import { stateFolder } from "../../../cli/src/base/folders.ts";
 import { FINALITY_DEPTH_BLOCKS } from "../../../oracle/src/chain/transactions.ts";
+import { walletClientOf } from "../../../packages/client/src/chain/network-client.ts";
 import { restartDaemon } from "../../../test/kit/faults.ts";
 import { jsonHere, outputHere } from "../../../test/kit/in-process.ts";
 import { TestMarket } from "../../../test/kit/market.ts";

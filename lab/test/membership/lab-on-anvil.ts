@@ -1,7 +1,8 @@
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
-import { parseNetwork, writeKeyFile } from "@dekuper/client/internal";
+import { parseNetwork } from "@dekuper/client";
+import { writeKeyFile } from "../../../packages/client/src/account/key-file.ts";
 import { startTestChain } from "../../../packages/client/test/chain.ts";
 import { scratchFolder, writeFiles } from "../../../packages/protocol/test/scratch.ts";
 import { serveSelfSigned } from "../../../packages/protocol/test/tls-server.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { newSpendingKey } from "@dekuper/client/internal";
 import { decodeInvitation } from "../../../cli/src/commands/market/invitation.ts";
 import { redeemInvitation } from "../../../cli/src/commands/market/redeem.ts";
+import { newSpendingKey } from "../../../packages/client/src/model/keys.ts";
 import { jsonHere, outputHere, runHere } from "../../../test/kit/in-process.ts";
 import { nextMonthOf } from "../../src/membership/renewals.ts";
 import { unixNow } from "../../src/membership/roster.ts";

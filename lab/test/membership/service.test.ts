@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { createMarket, newSpendingKey, readMemberNames, walletClientOf } from "@dekuper/client/internal";
-import { nodeRegistryAbi } from "@dekuper/protocol";
-import { labFetch } from "@dekuper/protocol/internal";
+import { createMarket } from "@dekuper/client";
+import { labFetch, nodeRegistryAbi } from "@dekuper/protocol";
 import { type Address, parseEther, slice } from "viem";
 import { decodeInvitation } from "../../../cli/src/commands/market/invitation.ts";
 import { checkInvitation, redeemInvitation, untilEndorsed } from "../../../cli/src/commands/market/redeem.ts";
+import { readMemberNames } from "../../../packages/client/src/chain/lab-names.ts";
+import { walletClientOf } from "../../../packages/client/src/chain/network-client.ts";
+import { newSpendingKey } from "../../../packages/client/src/model/keys.ts";
 import { sendAs } from "../../../packages/client/test/chain.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { askHere, jsonHere, outputHere, type RunOptions, runHere } from "../../../test/kit/in-process.ts";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { newSpendingKey } from "@dekuper/client/internal";
 import { erc20Abi } from "viem";
 import { decodeInvitation } from "../../../cli/src/commands/market/invitation.ts";
 import { redeemInvitation } from "../../../cli/src/commands/market/redeem.ts";
+import { newSpendingKey } from "../../../packages/client/src/model/keys.ts";
 import { createInvitation } from "../../src/membership/invitations.ts";
 import { readRoster, requireEntry } from "../../src/membership/roster.ts";
 import { openLabOnAnvil } from "./lab-on-anvil.ts";

@@ -1,5 +1,4 @@
-import { DekuperError, type Deployment } from "@dekuper/protocol";
-import { endorsementRegistryAbi } from "@dekuper/protocol/internal";
+import { DekuperError, type Deployment, endorsementRegistryAbi } from "@dekuper/protocol";
 import { type Address, type PublicClient, zeroAddress } from "viem";
 import { type RpcSet, readAgreed } from "./agreement.ts";
 

@@ -4,8 +4,8 @@
  * chain's time is the earliest that any RPC reports, so that a single RPC cannot end leases early.
  */
 
+import type { Lab } from "@dekuper/protocol";
 import { DekuperError, rpcFaultOf, rpcTransport, rpcWordsOf } from "@dekuper/protocol";
-import type { Lab } from "@dekuper/protocol/internal";
 import { createPublicClient, type Hex, type PublicClient } from "viem";
 import { Backoff } from "../base/backoff.ts";
 import type { Clock } from "../base/clock.ts";

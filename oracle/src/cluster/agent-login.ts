@@ -1,6 +1,5 @@
 import { readFile } from "node:fs/promises";
-import { DekuperError, type RegistryLogin, tryParseJson } from "@dekuper/protocol";
-import { decodeText } from "@dekuper/protocol/internal";
+import { DekuperError, decodeText, type RegistryLogin, tryParseJson } from "@dekuper/protocol";
 import { z } from "zod";
 import type { KubernetesApi } from "./api/kubernetes-api.ts";
 import { type AgentImage, renderAgentPullSecret, repositoryOf } from "./objects/login.ts";

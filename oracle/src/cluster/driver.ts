@@ -15,11 +15,11 @@ import type {
   LeaseRef,
   RegistryLogin,
   RequestOf,
+  TaskGroup,
   TaskSpec,
   VolumeKey,
   WorkerStats,
 } from "@dekuper/protocol";
-import type { TaskGroup } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
 import type { FreezeRequest, ThawRequest, WorkerFileState } from "./agents/moment.ts";
 import type { LeaseObservation } from "./observation.ts";

@@ -2,8 +2,7 @@
  * Compares the GPUs that a pod finds with what the node says about them. Labels are only a claim: NVIDIA's feature
  * discovery names one of a machine's models, while its device plugin hands out all of its cards.
  */
-import { type GpuKind, gpuModelOf, isGpuWanted } from "@dekuper/protocol";
-import { describeGpu, gpuLimitsSchema } from "@dekuper/protocol/internal";
+import { describeGpu, type GpuKind, gpuLimitsSchema, gpuModelOf, isGpuWanted } from "@dekuper/protocol";
 import { z } from "zod";
 
 /** A GPU or a MIG slice, as a pod's `nvidia-smi` describes it. It is empty if that cannot run in the pod's image. */

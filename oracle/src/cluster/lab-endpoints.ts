@@ -7,8 +7,13 @@
  */
 
 import { networkInterfaces } from "node:os";
-import { type DirectoryNode, type Envelope, LOCAL_MARKET, type Network } from "@dekuper/protocol";
-import { addressScopeOf } from "@dekuper/protocol/internal";
+import {
+  addressScopeOf,
+  type DirectoryNode,
+  type Envelope,
+  LOCAL_MARKET,
+  type Network,
+} from "@dekuper/protocol";
 import { isPublicAddress } from "@dekuper/protocol/node";
 import type { Address } from "viem";
 import { DEFAULT_CHUNK_STORE_PORT } from "../config/schema.ts";

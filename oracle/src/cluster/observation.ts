@@ -1,6 +1,5 @@
 /** What a driver reports about a lease. */
-import type { LeaseRef } from "@dekuper/protocol";
-import type { WorkerIncident } from "@dekuper/protocol/internal";
+import type { LeaseRef, WorkerIncident } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { GpuDevice } from "./gpu-devices.ts";
 

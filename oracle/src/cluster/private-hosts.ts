@@ -5,8 +5,8 @@
  */
 
 import { lookup } from "node:dns/promises";
+import type { Lab } from "@dekuper/protocol";
 import { closedTo, DekuperError, LOCAL_MARKET, namesOf } from "@dekuper/protocol";
-import type { Lab } from "@dekuper/protocol/internal";
 import { isPublicAddress } from "@dekuper/protocol/node";
 import { containsAddress, toBlockList } from "../base/ip-ranges.ts";
 import { parsePrivateHost } from "../config/private-hosts.ts";

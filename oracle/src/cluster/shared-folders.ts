@@ -9,7 +9,7 @@ import type { Stats } from "node:fs";
 import { lstat, opendir, readlink } from "node:fs/promises";
 import { posix } from "node:path";
 import type { Envelope, Refusal } from "@dekuper/protocol";
-import { type PathFinding, sharedFolderOf, unsharedPathOf } from "@dekuper/protocol/internal";
+import { type PathFinding, sharedFolderOf, unsharedPathOf } from "@dekuper/protocol";
 
 /** A folder that pods find at `path`. They may also read the files of the user `uid` and of the group `gid`. */
 export interface GrantedFolder {

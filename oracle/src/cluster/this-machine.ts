@@ -1,4 +1,4 @@
-import { bootId } from "@dekuper/protocol/node/internal";
+import { bootId } from "@dekuper/protocol/host";
 import type { V1Node } from "@kubernetes/client-node";
 import { reloadingKubeconfig } from "./api/kubeconfig.ts";
 import { KubernetesApi } from "./api/kubernetes-api.ts";

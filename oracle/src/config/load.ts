@@ -1,7 +1,6 @@
 import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { DekuperError, type Network, networkSchema, ownRpcUrls } from "@dekuper/protocol";
-import { decodeText } from "@dekuper/protocol/internal";
+import { DekuperError, decodeText, type Network, networkSchema, ownRpcUrls } from "@dekuper/protocol";
 import { parse as parseYaml, type ScalarTag } from "yaml";
 import { type ConfigProblem, configProblem, NO_SUCH_KEY } from "./problem.ts";
 import { type OracleConfig, oracleConfigSchema } from "./schema.ts";

@@ -1,6 +1,5 @@
 import { readFileSync } from "node:fs";
-import { DekuperError } from "@dekuper/protocol";
-import { decodeText } from "@dekuper/protocol/internal";
+import { DekuperError, decodeText } from "@dekuper/protocol";
 import { Secret } from "@dekuper/protocol/node";
 import { type Address, getAddress } from "viem";
 import type { OracleConfig } from "./schema.ts";

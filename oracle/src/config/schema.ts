@@ -1,5 +1,12 @@
-import { closedTo, destinationSchema, endpointSchema, namesOf, networkSchema } from "@dekuper/protocol";
-import { MAX_LONG_GRACE_SECONDS, typedAddress } from "@dekuper/protocol/internal";
+import {
+  closedTo,
+  destinationSchema,
+  endpointSchema,
+  MAX_LONG_GRACE_SECONDS,
+  namesOf,
+  networkSchema,
+  typedAddress,
+} from "@dekuper/protocol";
 import { Secret } from "@dekuper/protocol/node";
 import { z } from "zod";
 import { parsePrivateHost, privateCaSchema, privateHostsSchema } from "./private-hosts.ts";

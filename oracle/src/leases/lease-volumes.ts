@@ -4,8 +4,15 @@
  * a named volume is an error, whereas caches are best effort. See docs/internals/data.md.
  */
 
-import { cacheBytesOf, DekuperError, type LeaseRef, stampOf, type VolumeKey } from "@dekuper/protocol";
-import { ENVIRONMENT_CACHE, PROJECT_CACHES } from "@dekuper/protocol/internal";
+import {
+  cacheBytesOf,
+  DekuperError,
+  ENVIRONMENT_CACHE,
+  type LeaseRef,
+  PROJECT_CACHES,
+  stampOf,
+  type VolumeKey,
+} from "@dekuper/protocol";
 import type { Clock } from "../base/clock.ts";
 import { leaseName } from "../base/lease-name.ts";
 import { errorFields, type OracleLog } from "../base/log.ts";

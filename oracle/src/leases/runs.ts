@@ -4,6 +4,7 @@ import {
   DekuperError,
   destinationsOf,
   type EndReason,
+  endedBecause,
   isDekuperError,
   type LeaseRef,
   type Member,
@@ -12,7 +13,6 @@ import {
   type SiteLink,
   siteOf,
 } from "@dekuper/protocol";
-import { endedBecause } from "@dekuper/protocol/internal";
 import { leaseName } from "../base/lease-name.ts";
 import type { ActiveLease } from "../chain/leases.ts";
 import type { ChainReader } from "../chain/reader.ts";

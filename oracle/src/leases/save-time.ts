@@ -2,12 +2,13 @@
 import {
   type Digest,
   isDekuperError,
+  lastWriteOf,
   openIndex,
   openRoot,
+  stateFilesOf,
   type TaskKey,
   type TreeFile,
 } from "@dekuper/protocol";
-import { lastWriteOf, stateFilesOf } from "@dekuper/protocol/internal";
 import type { BlobStore } from "../storage/chunks/blob-store.ts";
 import { type ConsumerLease, savedPinPrefix } from "../storage/chunks/pins.ts";
 import type { StoredBundle, StoredSnapshot } from "../storage/journal/leases.ts";

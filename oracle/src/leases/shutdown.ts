@@ -6,7 +6,7 @@
  */
 
 import type { LeaseRef } from "@dekuper/protocol";
-import { endedBecause } from "@dekuper/protocol/internal";
+import { endedBecause } from "@dekuper/protocol";
 import type { Clock } from "../base/clock.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { LeaseJournal, LeaseRecord } from "../storage/journal/leases.ts";

@@ -4,8 +4,7 @@
  * failures are retried with backoff. Claims are sent separately, so that a long action never delays payment.
  */
 
-import { type LeaseRef, loadingSeconds, savingSeconds } from "@dekuper/protocol";
-import { endedBecause } from "@dekuper/protocol/internal";
+import { endedBecause, type LeaseRef, loadingSeconds, savingSeconds } from "@dekuper/protocol";
 import { zeroHash } from "viem";
 import { Backoff } from "../base/backoff.ts";
 import type { Clock } from "../base/clock.ts";

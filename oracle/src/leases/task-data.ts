@@ -5,13 +5,13 @@ import {
   decodeSpec,
   type Envelope,
   envelopeOf,
+  hasSavedWork,
   openBundle,
   openIndex,
   openRoot,
   TaskKey,
   type TaskSpec,
 } from "@dekuper/protocol";
-import { hasSavedWork } from "@dekuper/protocol/internal";
 import { hexToBytes } from "viem";
 import type { BlobStore } from "../storage/chunks/blob-store.ts";
 import { type ConsumerLease, inputPinPrefix, savedPinPrefixOfKind } from "../storage/chunks/pins.ts";

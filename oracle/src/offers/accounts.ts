@@ -1,5 +1,11 @@
-import { type Deployment, isOpenAllowance, paymentEscrowAbi, type Refusal } from "@dekuper/protocol";
-import { allowanceRegistryAbi, MAX_ALLOWANCE_DEPTH } from "@dekuper/protocol/internal";
+import {
+  allowanceRegistryAbi,
+  type Deployment,
+  isOpenAllowance,
+  MAX_ALLOWANCE_DEPTH,
+  paymentEscrowAbi,
+  type Refusal,
+} from "@dekuper/protocol";
 import { type Address, getAddress, zeroAddress } from "viem";
 import { type RpcSet, readAgreed } from "../chain/agreement.ts";
 import type { LabRoster } from "../chain/lab-roster.ts";

@@ -7,8 +7,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { tryParseJson } from "@dekuper/protocol";
-import { type NodePrices, priceListSchema } from "@dekuper/protocol/internal";
+import { type NodePrices, priceListSchema, tryParseJson } from "@dekuper/protocol";
 import { z } from "zod";
 import type { OracleConfig } from "../config/schema.ts";
 import { writeStateFile } from "../storage/state-folder/state-file.ts";

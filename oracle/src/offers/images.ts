@@ -1,5 +1,11 @@
-import { isDekuperError, type Network, parseImage, type Refusal } from "@dekuper/protocol";
-import { isLabImage, type Lab } from "@dekuper/protocol/internal";
+import {
+  isDekuperError,
+  isLabImage,
+  type Lab,
+  type Network,
+  parseImage,
+  type Refusal,
+} from "@dekuper/protocol";
 import { findImage, labRegistryFetch, type RegistryImage } from "@dekuper/protocol/node";
 import type { Clock } from "../base/clock.ts";
 import type { ClusterDriver, ClusterImages } from "../cluster/driver.ts";

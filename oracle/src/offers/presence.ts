@@ -4,6 +4,7 @@
  * peers in heartbeats instead.
  */
 
+import type { NodeHealth } from "@dekuper/protocol";
 import {
   DekuperError,
   type Deployment,
@@ -13,7 +14,6 @@ import {
   nodeRegistryAbi,
   registryPublicKey,
 } from "@dekuper/protocol";
-import type { NodeHealth } from "@dekuper/protocol/internal";
 import { type Address, type Hex, isAddressEqual, zeroAddress } from "viem";
 import type { PrivateKeyAccount } from "viem/accounts";
 import type { Clock } from "../base/clock.ts";

@@ -1,5 +1,5 @@
+import type { Lab } from "@dekuper/protocol";
 import { type AnswerOf, isDekuperError, parseImage, parseTag } from "@dekuper/protocol";
-import type { Lab } from "@dekuper/protocol/internal";
 import { labRegistryFetch, type RegistryFetch, resolveImage } from "@dekuper/protocol/node";
 import type { Clock } from "../base/clock.ts";
 import { takesImagesFrom } from "./images.ts";

@@ -4,6 +4,7 @@
  * the client stops polling or their capacity is needed. `planWaitingLeases` makes those decisions, and this module applies them.
  */
 
+import type { HubLink } from "@dekuper/protocol";
 import {
   FEATURES,
   type InputLinks,
@@ -12,7 +13,6 @@ import {
   missingFeatures,
   type Refusal,
 } from "@dekuper/protocol";
-import type { HubLink } from "@dekuper/protocol/internal";
 import { leaseName } from "../base/lease-name.ts";
 import { errorFields, type OracleLog, sanitizeText } from "../base/log.ts";
 import type { ClusterDriver, LeaseObservation } from "../cluster/driver.ts";

@@ -1,5 +1,4 @@
-import { keepGossiping, YAMUX_OPTIONS } from "@dekuper/protocol";
-import { livenessOptions, withWholeWrites } from "@dekuper/protocol/internal";
+import { keepGossiping, livenessOptions, withWholeWrites, YAMUX_OPTIONS } from "@dekuper/protocol";
 import {
   type CircuitRelayServerComponents,
   type CircuitRelayTransportComponents,

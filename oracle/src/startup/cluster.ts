@@ -1,5 +1,4 @@
-import { DekuperError } from "@dekuper/protocol";
-import { currentNetwork } from "@dekuper/protocol/internal";
+import { currentNetwork, DekuperError } from "@dekuper/protocol";
 import { closedSubnetsOf } from "../base/own-subnets.ts";
 import { retryUntilReachable } from "../base/retry.ts";
 import { reloadingKubeconfig } from "../cluster/api/kubeconfig.ts";

@@ -1,5 +1,4 @@
-import { formatBytes, namesOf } from "@dekuper/protocol";
-import { currentNetwork } from "@dekuper/protocol/internal";
+import { currentNetwork, formatBytes, namesOf } from "@dekuper/protocol";
 import { systemClock } from "../base/clock.ts";
 import { sanitizeText } from "../base/log.ts";
 import { closedSubnetsOf } from "../base/own-subnets.ts";

@@ -1,12 +1,12 @@
 import { join } from "node:path";
 import {
+  currentNetwork,
   DekuperError,
   decodeNodeOffer,
   MAX_ALIVE,
   rtcConfigurationOf,
   TOKEN_DECIMALS,
 } from "@dekuper/protocol";
-import { currentNetwork } from "@dekuper/protocol/internal";
 import { formatUnits, type Hex } from "viem";
 import { WorkerSessions } from "../leases/sessions.ts";
 import type { OwnerService } from "../monitoring/console/owner-service.ts";

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { defaultCacheDir } from "@dekuper/kubernetes";
-import { stopChild } from "@dekuper/protocol/node/internal";
+import { stopChild } from "@dekuper/protocol/host";
 import { KubeConfig } from "@kubernetes/client-node";
 import { ensureCondaPrograms, findConda } from "../../../packages/kubernetes/src/build/conda.ts";
 import { endingWithUs } from "../../../packages/kubernetes/src/machine/command.ts";

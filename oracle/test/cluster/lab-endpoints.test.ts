@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Envelope } from "@dekuper/protocol";
-import type { Lab } from "@dekuper/protocol/internal";
+import type { Envelope, Lab } from "@dekuper/protocol";
 import { labEndpointsOf, resolveLabEndpoints, wantsLabAccess } from "../../src/cluster/lab-endpoints.ts";
 import { podResourcesOf } from "../../src/cluster/objects/resources.ts";
 import { drainDeadlineOf } from "../../src/offers/availability/drain.ts";

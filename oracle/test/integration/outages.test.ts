@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { ClientRequest } from "node:http";
 import { describe, it } from "node:test";
-import { signalProcess } from "@dekuper/protocol/node/internal";
+import { signalProcess } from "@dekuper/protocol/host";
 import type { ClusterDriver } from "../../src/cluster/driver.ts";
 import { until as eventually } from "../until.ts";
 import { ApiProxy, type Fate } from "./api-proxy.ts";

@@ -1,4 +1,4 @@
-import { signalProcess } from "@dekuper/protocol/node/internal";
+import { signalProcess } from "@dekuper/protocol/host";
 import { clusterLayout } from "../../../packages/kubernetes/src/layout.ts";
 import { lockHolder } from "../../../packages/kubernetes/src/machine/file-lock.ts";
 import { withoutFilter } from "../../../packages/kubernetes/test/integration/isolation.ts";

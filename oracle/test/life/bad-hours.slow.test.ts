@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { extendRun, fetchRun, memorySink } from "@dekuper/client";
-import { envelopeOf, resultDigest } from "@dekuper/protocol";
-import { coinToSend, gasOf, readGasPrices } from "@dekuper/protocol/internal";
+import { coinToSend, envelopeOf, gasOf, readGasPrices, resultDigest } from "@dekuper/protocol";
 import { type Hex, parseEther } from "viem";
 import { RpcFault } from "../chain/rpc-server.ts";
 import { chain } from "./chain.ts";

@@ -2,17 +2,7 @@ import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { inspect } from "node:util";
-import {
-  bytesFile,
-  createLinks,
-  fetchRun,
-  type Links,
-  memorySink,
-  type PreparedTask,
-  prepareTask,
-  type RunInputs,
-  taskKeyOf,
-} from "@dekuper/client";
+import { createLinks, fetchRun, memorySink } from "@dekuper/client";
 import {
   type DekuperError,
   type EndReason,
@@ -24,7 +14,12 @@ import {
 } from "@dekuper/protocol";
 import { tcp } from "@libp2p/tcp";
 import { type Address, bytesToHex, type Hex } from "viem";
+import { bytesFile } from "../../../packages/client/src/data/sources.ts";
 import { sendTask } from "../../../packages/client/src/lease/upload/inputs.ts";
+import { taskKeyOf } from "../../../packages/client/src/model/keys.ts";
+import type { RunInputs } from "../../../packages/client/src/task/sources/run-inputs.ts";
+import { type PreparedTask, prepareTask } from "../../../packages/client/src/task/task.ts";
+import type { PeerConnections } from "../../../packages/client/src/transport/connections.ts";
 import type { TestAccount } from "../../../packages/client/test/chain.ts";
 import { growingPauses } from "../until.ts";
 import { chain } from "./chain.ts";
@@ -65,7 +60,12 @@ export async function startConsumer(t: Pick<TestContext, "after">, given?: TestA
   const account = turn.then(() => given ?? chain.account({ balance: 100 }));
   turn = account.catch(() => undefined); // a failure is that of one test
   const { market, key, address } = await account;
-  const links: Links = createLinks({ network, key, directory: market.directory, transports: [tcp()] });
+  const links: PeerConnections = createLinks({
+    network,
+    key,
+    directory: market.directory,
+    transports: [tcp()],
+  });
   t.after(() => links.stop());
 
   /** A small task, sealed. */

@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import { type PreparedTask, returnAllowance, runInputsOf, type SpendingKey } from "@dekuper/client";
 import { connect } from "@dekuper/client/node";
 import { envelopeOf, resultDigest } from "@dekuper/protocol";
+import { returnAllowance } from "../../../packages/client/src/account/allowance-return.ts";
+import type { SpendingKey } from "../../../packages/client/src/model/keys.ts";
+import { runInputsOf } from "../../../packages/client/src/task/sources/run-inputs.ts";
+import type { PreparedTask } from "../../../packages/client/src/task/task.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { assertOnePod, startConsumer } from "./consumer.ts";
 import { type RunningOracle, startOracle, until } from "./running-oracle.ts";

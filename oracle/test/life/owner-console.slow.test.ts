@@ -2,9 +2,13 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
-import { type OwnerConsole, openOwnerConsole, walletClientOf } from "@dekuper/client/internal";
-import { envelopeOf, type RequestOf } from "@dekuper/protocol";
-import { type OwnerCommand, ownerCommandTypedData, ownerSessionTypedData } from "@dekuper/protocol/internal";
+import {
+  envelopeOf,
+  type OwnerCommand,
+  ownerCommandTypedData,
+  ownerSessionTypedData,
+  type RequestOf,
+} from "@dekuper/protocol";
 import {
   type Address,
   concat,
@@ -15,6 +19,8 @@ import {
   type TypedDataDefinition,
   zeroHash,
 } from "viem";
+import { walletClientOf } from "../../../packages/client/src/chain/network-client.ts";
+import { type OwnerConsole, openOwnerConsole } from "../../../packages/client/src/transport/owner-console.ts";
 import type { TestAccount } from "../../../packages/client/test/chain.ts";
 import { readDrain } from "../../src/offers/availability/drain.ts";
 import { chain } from "./chain.ts";

@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { it } from "node:test";
-import { fetchRun, type Links, memorySink } from "@dekuper/client";
+import { fetchRun, memorySink } from "@dekuper/client";
 import { DekuperError } from "@dekuper/protocol";
 import { zeroHash } from "viem";
+import type { PeerConnections } from "../../../packages/client/src/transport/connections.ts";
 import { startRun } from "./run.ts";
 import { until } from "./running-oracle.ts";
 
@@ -30,7 +31,7 @@ it("a node shortens a result's time only after a download that is committed and 
   await links.ask(node, "kept", { taskId, index: 0, checkpoint: zeroHash });
   assert.equal(isShortened(), false, "another bundle's name confirms nothing");
 
-  const ask: Links["ask"] = (to, kind, ...rest) =>
+  const ask: PeerConnections["ask"] = (to, kind, ...rest) =>
     kind === "kept"
       ? Promise.reject(new DekuperError("PEER_UNREACHABLE", "The node is gone."))
       : links.ask(to, kind, ...rest);

@@ -1,8 +1,7 @@
 /** Which GPUs a node sells: the real capacity, offers and placement, with tests whose results are given. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { envelopeOf, type Resources } from "@dekuper/protocol";
-import { describeGpu } from "@dekuper/protocol/internal";
+import { describeGpu, envelopeOf, type Resources } from "@dekuper/protocol";
 import type { V1NodeSystemInfo } from "@kubernetes/client-node";
 import type { KubeNodeJson } from "../../src/cluster/api/kubernetes-api.ts";
 import { capacityOf } from "../../src/cluster/capacity.ts";

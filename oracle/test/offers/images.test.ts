@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import type { Lab } from "@dekuper/protocol";
 import { DekuperError } from "@dekuper/protocol";
-import type { Lab } from "@dekuper/protocol/internal";
 import type { RegistryImage } from "@dekuper/protocol/node";
 import { ImageChecker } from "../../src/offers/images.ts";
 

@@ -7,9 +7,9 @@ import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { beforeEach, describe, it, type TestContext } from "node:test";
 import { getCACertificates, setDefaultCACertificates } from "node:tls";
-import { openPartLine } from "@dekuper/client/node";
 import { type AnswerOf, DekuperError, MAX_SEALED_BYTES } from "@dekuper/protocol";
 import { type Address, getAddress } from "viem";
+import { openChunkConnection } from "../../../packages/client/src/node/chunk-connection.ts";
 import { unless } from "../../../test/lib/needs.ts";
 import { startChunkServer } from "../../src/peers/chunk-service.ts";
 import type { AccessPolicy } from "../../src/peers/peer.ts";
@@ -54,7 +54,7 @@ describe("the part server", () => {
   });
 
   const lineOf = async (consumer: Address, change: Partial<AnswerOf<"parts">> = {}) =>
-    openPartLine("127.0.0.1", { ...(await server.access(consumer)), ...change });
+    openChunkConnection("127.0.0.1", { ...(await server.access(consumer)), ...change });
   const put = async (consumer: Address, { name, bytes }: TestPart, read = async () => bytes) => {
     const line = await lineOf(consumer);
     try {
@@ -113,7 +113,7 @@ describe("the part server", () => {
     );
     await copy([content], {}, () => assert.fail("the part is here already"));
     await assert.rejects(copy([secret]), { code: "BLOB_NOT_FOUND" });
-    const line = await openPartLine("127.0.0.1", ticket);
+    const line = await openChunkConnection("127.0.0.1", ticket);
     const request = { ...lease, digest: secret.name, size: secret.bytes.length };
     await assert.rejects(line.put(request, async () => secret.bytes, signal, silent));
     line.close();

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { it } from "node:test";
-import { FramedStream, YAMUX_OPTIONS } from "@dekuper/protocol";
-import { withWholeWrites } from "@dekuper/protocol/internal";
+import { FramedStream, withWholeWrites, YAMUX_OPTIONS } from "@dekuper/protocol";
 import { noise } from "@libp2p/noise";
 import { webSockets } from "@libp2p/websockets";
 import { yamux } from "@libp2p/yamux";

@@ -1,9 +1,33 @@
-/** `@dekuper/client`: the public names, for browsers and Node. Each has an example in the README. */
+/** `@dekuper/client`: the public names, for browsers and Node. The README shows each of them. */
 
+export { inferTask } from "@dekuper/project";
 export { DekuperError, isDekuperError } from "@dekuper/protocol";
 export type { Allowances } from "./account/allowances.ts";
-// biome-ignore lint/performance/noReExportAll: legacy.ts lists each name
-export * from "./legacy.ts";
+export { readKeyFile } from "./account/key-file.ts";
+export { deriveSpendingKey } from "./account/legacy-key.ts";
+export { moveBalance } from "./account/move-balance.ts";
+export { rotateKey, signIn } from "./account/sign-in.ts";
+export { readCommitments, shortfallOf } from "./chain/balance.ts";
+export { listRuns } from "./chain/list-runs.ts";
+export { createMarket } from "./chain/market.ts";
+export { parseNetwork } from "./chain/network-client.ts";
+export { fetchRun } from "./data/fetch-result.ts";
+export { memorySink } from "./data/sink.ts";
+export { listVolumes, removeVolumes } from "./data/volumes/list.ts";
+export { locateVolumes } from "./data/volumes/project.ts";
+export { moveRun } from "./lease/move/move.ts";
+export { replaceRun } from "./lease/move/replace.ts";
+export { extendRun } from "./lease/order/extend.ts";
+export { findOffers } from "./lease/order/find.ts";
+export { findRun } from "./lease/order/order.ts";
+export { loadPickedTask } from "./lease/order/picked-task.ts";
+export { rerun, whyNotKept } from "./lease/order/rerun.ts";
+export { startRun } from "./lease/order/start-run.ts";
+export { stopRun } from "./lease/order/stop.ts";
+export { fetchEarlier } from "./lease/resume/fetch-earlier.ts";
+export { findSavedWork } from "./lease/resume/find-saved.ts";
+export { resumeTask } from "./lease/resume/resume-task.ts";
+export { watchRun } from "./lease/watch/watch.ts";
 export type { EndKind } from "./model/ends.ts";
 export type { Finding } from "./model/findings.ts";
 export { Dekuper } from "./run/dekuper.ts";
@@ -19,4 +43,6 @@ export type { Phase } from "./run/record.ts";
 export type { RunHandle, RunResult } from "./run/run-handle.ts";
 export type { RunOptions } from "./run/submission.ts";
 export { choosePicked, type PickedFile } from "./task/inputs/picked-folder.ts";
-export { inferTask } from "./task/project/infer-task.ts";
+export { warningsOf } from "./task/preview.ts";
+export { isSameWork } from "./task/same-work.ts";
+export { createLinks } from "./transport/connections.ts";

@@ -1,16 +1,15 @@
 /** Drives allowances on a real chain, where no provider answers. */
+
+import { createMarket } from "@dekuper/client";
 import { type Network, taskIdOf } from "@dekuper/protocol";
 import { bytesToHex, type Hex, parseAbi } from "viem";
 import { Allowances } from "../src/account/allowances.ts";
+import type { LogStore } from "../src/chain/log-cache.ts";
+import type { Market } from "../src/chain/market.ts";
+import { walletClientOf } from "../src/chain/network-client.ts";
 import { senderOf, sendTransfer } from "../src/chain/send.ts";
-import {
-  createMarket,
-  type Links,
-  type LogStore,
-  type Market,
-  type SpendingKey,
-  walletClientOf,
-} from "../src/index.ts";
+import type { SpendingKey } from "../src/model/keys.ts";
+import type { PeerConnections } from "../src/transport/connections.ts";
 import type { Signer } from "../src/transport/signer.ts";
 import { sendAs, type TestChain } from "./chain.ts";
 import type { Operator } from "./operator.ts";
@@ -21,7 +20,7 @@ export const word = (): Hex => bytesToHex(crypto.getRandomValues(new Uint8Array(
 const links = {
   ask: () => Promise.reject(new Error("away")),
   stop: async () => undefined,
-} as unknown as Links;
+} as unknown as PeerConnections;
 
 export interface Machine {
   readonly network: Network;

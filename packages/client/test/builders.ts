@@ -1,7 +1,7 @@
-import type { HiredLease, Run } from "@dekuper/client";
 import type { Network, TaskSpec } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { deployment, spec } from "../../protocol/test/builders.ts";
+import type { OrderedLease, Run } from "../src/model/run.ts";
 
 /** Returns a different address for each number. */
 export function address(index: number): Address {
@@ -28,9 +28,9 @@ export function aSpec(change: Partial<TaskSpec> = {}): TaskSpec {
 }
 
 /** A run of `aSpec` at one provider. */
-export function aRun(change: Partial<HiredLease> = {}): Run {
+export function aRun(change: Partial<OrderedLease> = {}): Run {
   const taskId: Hex = `0x${"12".repeat(32)}`;
-  const lease: HiredLease = {
+  const lease: OrderedLease = {
     taskId,
     index: 0,
     node: address(1),

@@ -1,4 +1,3 @@
-import { bytesFile } from "@dekuper/client";
 import {
   type Digest,
   type SourceFolder,
@@ -8,6 +7,7 @@ import {
   type TaskKey,
 } from "@dekuper/protocol";
 import { stringToBytes } from "viem";
+import { bytesFile } from "../src/data/sources.ts";
 
 /** What a worker of a test wrote: texts by path, or a whole folder. */
 export interface Written {

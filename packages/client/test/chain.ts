@@ -3,17 +3,8 @@ import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import {
-  createMarket,
-  type Market,
-  newSpendingKey,
-  publicClientOf,
-  type SpendingKey,
-  spendingKeyOf,
-  walletClientOf,
-} from "@dekuper/client";
-import { demoDollarAbi, type Network, taskRegistryAbi } from "@dekuper/protocol";
-import { endorsementRegistryAbi } from "@dekuper/protocol/internal";
+import { createMarket } from "@dekuper/client";
+import { demoDollarAbi, endorsementRegistryAbi, type Network, taskRegistryAbi } from "@dekuper/protocol";
 import {
   type Address,
   concat,
@@ -29,6 +20,9 @@ import { anvil, DEV_DEPLOYER, rpc } from "../../../devnet/market/src/chain.ts";
 import { freePort } from "../../../devnet/market/src/ports.ts";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { endorsementRegistryBytecode } from "../../provision/src/bytecode.ts";
+import type { Market } from "../src/chain/market.ts";
+import { publicClientOf, walletClientOf } from "../src/chain/network-client.ts";
+import { newSpendingKey, type SpendingKey, spendingKeyOf } from "../src/model/keys.ts";
 import { aNetwork } from "./builders.ts";
 import released from "./fixtures/contracts-0.1.0.json" with { type: "json" };
 

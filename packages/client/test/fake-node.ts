@@ -1,4 +1,3 @@
-import type { AskedKind } from "@dekuper/client";
 import {
   type AnswerOf,
   addressOfPublicKey,
@@ -27,10 +26,14 @@ import { tcp } from "@libp2p/tcp";
 import { yamux } from "@libp2p/yamux";
 import { createLibp2p } from "libp2p";
 import type { Address } from "viem";
+import type { UnaryRequestKind } from "../src/transport/connections.ts";
 
 /** The answers of a test's node. Other requests get `WRONG_STATE`. */
 export type FakeAnswers = {
-  [Kind in AskedKind]?: (request: RequestOf<Kind>, consumer: Address | undefined) => Promise<AnswerOf<Kind>>;
+  [Kind in UnaryRequestKind]?: (
+    request: RequestOf<Kind>,
+    consumer: Address | undefined,
+  ) => Promise<AnswerOf<Kind>>;
 };
 
 /** A node with the answers of a test, over real libp2p on loopback. */
@@ -142,7 +145,7 @@ export async function startFakeNode(network: Network, secret: Uint8Array) {
     }
     const streaming = streams[kind];
     if (streaming !== undefined) return streaming(stream, request as never);
-    const answer = node.answers[kind as AskedKind];
+    const answer = node.answers[kind as UnaryRequestKind];
     if (answer === undefined) throw new DekuperError("WRONG_STATE", `This node answers no ${kind}.`);
     await stream.writeFrame(encodeAnswer(kind, (await answer(request as never, consumer)) as never));
   };

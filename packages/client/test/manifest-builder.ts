@@ -1,5 +1,14 @@
-import { type Digest, openIndex, openRoot, type ReadPart, type TaskKey } from "@dekuper/protocol";
-import { contentDigest, leafOf, manifestRoot, openManifest } from "@dekuper/protocol/internal";
+import {
+  contentDigest,
+  type Digest,
+  leafOf,
+  manifestRoot,
+  openIndex,
+  openManifest,
+  openRoot,
+  type ReadPart,
+  type TaskKey,
+} from "@dekuper/protocol";
 
 /** Gives a stored tree a manifest, as the pod agent does, and returns its new root. The shared vectors test the real agent's. */
 export async function addManifest(

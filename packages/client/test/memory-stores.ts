@@ -1,13 +1,9 @@
-import {
-  type CheckpointStore,
-  decodeRun,
-  encodeRun,
-  type HeldCheckpoint,
-  type RunStore,
-} from "@dekuper/client";
 import type { Digest } from "@dekuper/protocol";
 import type { Hex } from "viem";
+import type { CheckpointStore, StoredCheckpoint } from "../src/data/checkpoint.ts";
 import { stageCheckpoint } from "../src/data/checkpoint.ts";
+import type { RunStore } from "../src/model/run.ts";
+import { decodeRun, encodeRun } from "../src/model/stored-run.ts";
 
 /** Runs as text, as every store has them. */
 export function memoryRuns(): RunStore {
@@ -22,7 +18,7 @@ export function memoryRuns(): RunStore {
 
 export function memoryCheckpoints(): CheckpointStore {
   const parts = new Map<Digest, Uint8Array>();
-  let newest: HeldCheckpoint | undefined;
+  let newest: StoredCheckpoint | undefined;
   return {
     size: async (part) => parts.get(part)?.length,
     read: async (part) => parts.get(part) ?? new Uint8Array(),

@@ -1,8 +1,9 @@
 import { join } from "node:path";
-import { newSpendingKey, type PreparedTask, prepareTask } from "@dekuper/client";
 import { loadTask } from "@dekuper/client/node";
 import { parseTaskFile } from "@dekuper/protocol";
 import { scratchFolder, writeFiles } from "../../protocol/test/scratch.ts";
+import { newSpendingKey } from "../src/model/keys.ts";
+import { type PreparedTask, prepareTask } from "../src/task/task.ts";
 import { aNetwork } from "./builders.ts";
 import { folderOf } from "./bundle-builder.ts";
 

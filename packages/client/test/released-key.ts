@@ -1,6 +1,6 @@
 import { hkdfSync } from "node:crypto";
-import { type SpendingKey, spendingKeyOf } from "@dekuper/client";
 import { type Hex, hexToBytes } from "viem";
+import { type SpendingKey, spendingKeyOf } from "../src/model/keys.ts";
 
 /** The key that releases up to 0.3.0 made from any answer of a wallet, computed without the SDK's derivation. */
 export function releasedKeyOf(signature: Hex): SpendingKey {

@@ -2,14 +2,16 @@ import {
   DekuperError,
   type Digest,
   digestOf,
+  filesRoot,
+  manifestRoot,
   openBundle,
   openRoot,
   type ResultStatement,
   resultDigest,
   resultTypedData,
   sealBundle,
+  sealBundleWithRoot,
 } from "@dekuper/protocol";
-import { filesRoot, manifestRoot, sealBundleWithRoot } from "@dekuper/protocol/internal";
 import { type Address, zeroHash } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
 import type { Market } from "../src/chain/market.ts";

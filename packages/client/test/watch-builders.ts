@@ -1,6 +1,9 @@
-import { type Market, newSpendingKey, type RunEvent, taskKeyOf, watchRun } from "@dekuper/client";
+import { watchRun } from "@dekuper/client";
 import { DekuperError, type Digest, type RunStatus } from "@dekuper/protocol";
 import { type Hex, stringToBytes } from "viem";
+import type { Market } from "../src/chain/market.ts";
+import type { RunEvent } from "../src/lease/watch/watch-options.ts";
+import { newSpendingKey, taskKeyOf } from "../src/model/keys.ts";
 import { address, aSpec } from "./builders.ts";
 import { aBundle } from "./bundle-builder.ts";
 

@@ -1,28 +1,73 @@
+/** What the daemon and the clients share. The package is internal: any release may change it. */
+
 export type { Address, Hex } from "viem";
+export { allowanceRegistryAbi } from "./abi/allowanceRegistry.ts";
 export { creditsAbi } from "./abi/credits.ts";
 export { demoDollarAbi } from "./abi/demoDollar.ts";
+export { endorsementRegistryAbi } from "./abi/endorsementRegistry.ts";
 export { nodeRegistryAbi } from "./abi/nodeRegistry.ts";
 export { paymentEscrowAbi } from "./abi/paymentEscrow.ts";
 export { taskRegistryAbi } from "./abi/taskRegistry.ts";
-export { toJson } from "./base/canonical-json.ts";
-/** @internal */
+export { addressScopeOf } from "./base/address-scope.ts";
+export { canonicalJson, parseJson, toJson, tryParseJson } from "./base/canonical-json.ts";
+export { address as addressSchema } from "./base/codecs.ts";
 export { type CsvCell, toCsv } from "./base/csv.ts";
-export { type Digest, digestOf } from "./base/digest.ts";
+export { type Digest, digestOf, saltedDigest } from "./base/digest.ts";
 export { catalogue, type ErrorCode, type ErrorEntry } from "./base/error-catalogue.ts";
 export { DekuperError, type ErrorDetails, isDekuperError } from "./base/errors.ts";
+export { inParallel } from "./base/in-parallel.ts";
 export {
+  allowKinds,
+  inTaskFile,
+  locationPrefix,
+  type Mention,
+  type Message,
+  missingSecrets,
+  msg,
+  type OptionName,
+  onCommandLine,
+  option,
+  plainText,
+  type SettingName,
+  setting,
+  subject,
+  withoutSubject,
+} from "./base/message.ts";
+export { decodeBlob, decodeText, detectEncoding } from "./base/text.ts";
+export { checksummed, hasWrongChecksum, typedAddress } from "./base/typed-address.ts";
+export {
+  AMOUNT,
   formatAmount,
   formatBytes,
+  formatMiB,
   formatSeconds,
   MAX_WORKERS,
   parseAmount,
   parseBytes,
   parseMiB,
+  parseProviders,
   parseSeconds,
+  parseVCpus,
+  parseWorkers,
+  unreadable,
 } from "./base/units.ts";
-/** @internal */
-export { isOpenAllowance } from "./chain/allowance.ts";
-/** @internal */
+export { allowanceTypedData, isOpenAllowance, MAX_ALLOWANCE_DEPTH } from "./chain/allowance.ts";
+export {
+  addFundsHint,
+  allowRegistryHint,
+  chainName,
+  chainNameAndId,
+  chainOfMarket,
+  coinSymbol,
+  explorerUrl,
+  formatCoin,
+  formatCoinNeeded,
+  lacksCoin,
+  type NamedChain,
+  roundCoinUp,
+  sendCoinWords,
+} from "./chain/chain-messages.ts";
+export type { Endorser, Lab } from "./chain/deployment.ts";
 export {
   type Deployment,
   deploymentSchema,
@@ -30,102 +75,68 @@ export {
   type Network,
   networkSchema,
 } from "./chain/deployment.ts";
+export { earningsCsv, groupEarnings, sumEarnings } from "./chain/earnings.ts";
 export type { Extension } from "./chain/extension.ts";
-export { formatCost, formatMoney, type Token } from "./chain/format-money.ts";
-/** @internal */
-export { LogRange } from "./chain/log-range.ts";
-export { costOf, type Rates, rateOf, TOKEN_DECIMALS } from "./chain/money.ts";
-export { decodeNodeOffer, type NodeOffer } from "./chain/offer.ts";
+export { type ExtensionTerms, extensionTypedData, signedExtension } from "./chain/extension.ts";
+export { formatCost, formatMoney, formatNumber, type Token } from "./chain/format-money.ts";
 export {
+  ADVISED_ORDERS,
+  ADVISED_RUNS,
+  claimsIn,
+  coinForNode,
+  coinSpentOn,
+  coinToSend,
+  type GasPrices,
+  gasLimitOf,
+  gasOf,
+  readFees,
+  readGasPrices,
+} from "./chain/gas.ts";
+export { certificateFingerprint, labFetch, pinnedFetch, WrongCertificateError } from "./chain/lab-fetch.ts";
+export { type LabFile, parseLabFile, serialOf, signLabFile, verifyLabFile } from "./chain/lab-file.ts";
+export {
+  LAB_NAMES_PATH,
+  LAB_NAMES_SKEW_SECONDS,
+  labNamesRequestSchema,
+  labNamesSchema,
+  labNamesStatement,
+} from "./chain/lab-names.ts";
+export {
+  currentNetwork,
+  followingFetch,
+  learnLabFile,
+  onLabFile,
+  refreshLab,
+  SERIAL_HEADER,
+  withLabFile,
+} from "./chain/lab-updates.ts";
+export { LogRange } from "./chain/log-range.ts";
+export { costOf, type Rates, rateOf, TOKEN_DECIMALS, worth } from "./chain/money.ts";
+export {
+  decodeNodeOffer,
+  encodeNodeOffer,
+  MAX_OFFER_BYTES,
+  MAX_RELAYS,
+  type NodeOffer,
+  nodeOfferSchema,
+} from "./chain/offer.ts";
+export {
+  CLAIM_SECONDS,
   HAND_OVER_SECONDS,
+  hideName,
   KEPT_FETCHED_SECONDS,
   KEPT_SECONDS,
   MAX_LEASES,
   MIN_SECONDS,
   type Order,
+  orderSchema,
   PREPAID_SECONDS,
+  showName,
   taskIdOf,
 } from "./chain/order.ts";
-/** @internal */
 export { ownRpcUrls } from "./chain/own-rpcs.ts";
-export { lowestRateOf, type PricedMachine, workerRateOn } from "./chain/price.ts";
+export { lowestRateOf, type PricedMachine, SMALL_CONTROLLER, workerRateOn } from "./chain/price.ts";
 export type { Quote } from "./chain/quote.ts";
-/** @internal */
-export { readNumbers } from "./chain/read-many.ts";
-export {
-  isKnownOutcome,
-  type KnownOutcome,
-  type Outcome,
-  outcomes,
-  type ResultStatement,
-  resultDigest,
-  resultSigner,
-  resultTypedData,
-} from "./chain/result.ts";
-/** @internal */
-export { rpcFaultOf, rpcWordsOf } from "./chain/rpc-faults.ts";
-/** @internal */
-export { rpcTransport } from "./chain/rpc-transport.ts";
-export type { SigningDomain } from "./chain/typed-data.ts";
-/** @internal */
-export { voucherOf } from "./released/vouchers.ts";
-export type { SourceFile, SourceFolder } from "./sealed/seal-tree.ts";
-export { findCurves } from "./task/curves/libraries.ts";
-export { destinationSets } from "./task/destinations.ts";
-export { type GpuWish, parseGpu } from "./task/gpu.ts";
-export { type ImageReference, parseImage, type RegistryLogin } from "./task/image.ts";
-export { METRICS_FILE, type MetricPoint, readMetrics } from "./task/metrics.ts";
-export type { RemoteInput } from "./task/remote-inputs.ts";
-export { type Isolation, isolationClasses, type Machine, type Resources } from "./task/resources.ts";
-export { type Envelope, envelopeOf, type RunInput, specDigest, type TaskSpec } from "./task/spec.ts";
-export { type Template, type TemplateName, templateNames, templates } from "./task/templates.ts";
-export { parseTaskFile } from "./task-file/read.ts";
-export { type TaskFile, taskFileJsonSchema, taskFileSchema } from "./task-file/task-file.ts";
-export type { AnswerOf, ChannelKind, RequestOf } from "./wire/channels.ts";
-export { FEATURES, type Feature, featureWords, missingFeatures } from "./wire/features.ts";
-export type { Heartbeat } from "./wire/heartbeat.ts";
-export type { Presence } from "./wire/heartbeat-book.ts";
-export { refusalWords } from "./wire/refusals.ts";
-export {
-  type BundleInfo,
-  type EndReason,
-  type LeaseRef,
-  type Refusal,
-  type RunPhase,
-  type RunStatus,
-  runPhases,
-  type WorkerState,
-  workerStates,
-} from "./wire/run-status.ts";
-export type { SiteLink } from "./wire/sites.ts";
-export { type SessionPiece, type TerminalSize, WorkerSession } from "./wire/worker-session.ts";
-export { busyCpus, type WorkerStats } from "./wire/worker-stats.ts";
-
-// Internal: these serve Dekuper's own packages. Released names stay, but new programs should not use them.
-
-/** @internal */
-export { canonicalJson, parseJson, tryParseJson } from "./base/canonical-json.ts";
-/** @internal */
-export { address as addressSchema } from "./base/codecs.ts";
-/** @internal */
-export { saltedDigest } from "./base/digest.ts";
-/** @internal */
-export { inParallel } from "./base/in-parallel.ts";
-/** @internal */
-export { AMOUNT, formatMiB, parseProviders, parseVCpus, parseWorkers, unreadable } from "./base/units.ts";
-/** @internal */
-export { type ExtensionTerms, extensionTypedData, signedExtension } from "./chain/extension.ts";
-/** @internal */
-export { formatNumber } from "./chain/format-money.ts";
-/** @internal */
-export { gasLimitOf } from "./chain/gas.ts";
-/** @internal */
-export { worth } from "./chain/money.ts";
-/** @internal */
-export { encodeNodeOffer, MAX_OFFER_BYTES, MAX_RELAYS, nodeOfferSchema } from "./chain/offer.ts";
-/** @internal */
-export { CLAIM_SECONDS, hideName, orderSchema, showName } from "./chain/order.ts";
-/** @internal */
 export {
   QUOTE_SECONDS,
   type QuoteTerms,
@@ -134,22 +145,60 @@ export {
   quoteTypedData,
   signedQuote,
 } from "./chain/quote.ts";
-/** @internal */
-export { resultStatementSchema } from "./chain/result.ts";
-/** @internal */
-export { readRevision } from "./chain/revision.ts";
-/** @internal */
-export { domainOf } from "./chain/typed-data.ts";
-/** @internal */
-export { listBytesOf, MANY_ENTRIES, MAX_TREE_ENTRIES, MAX_TREE_PATH_BYTES } from "./sealed/limits.ts";
-/** @internal */
-export { parseLongJson } from "./sealed/long-json.ts";
-/** @internal */
-export { newPartMemory, PartMemory, type SharedBytes } from "./sealed/part-memory.ts";
-/** @internal */
-export { byPath, MAX_PATH_BYTES, pathProblem, staysInside, utf8Length } from "./sealed/path.ts";
-/** @internal */
+export { readMany, readNumbers, readNumbersOrZeros } from "./chain/read-many.ts";
 export {
+  isKnownOutcome,
+  type KnownOutcome,
+  type Outcome,
+  outcomes,
+  type ResultStatement,
+  resultDigest,
+  resultSigner,
+  resultStatementSchema,
+  resultTypedData,
+} from "./chain/result.ts";
+export { readRevision } from "./chain/revision.ts";
+export { rpcFaultOf, rpcWordsOf } from "./chain/rpc-faults.ts";
+export { rpcTransport } from "./chain/rpc-transport.ts";
+export type { SigningDomain } from "./chain/typed-data.ts";
+export { domainOf } from "./chain/typed-data.ts";
+export { FINDING_RULES, findingRuleOf } from "./findings/kinds.ts";
+export type { FindingRule } from "./findings/rule.ts";
+export { aboutPath, invalidFieldError, type TaskWarning, taskWarning } from "./findings/task-problems.ts";
+export {
+  type DeliveryProof,
+  deliveryProofOf,
+  provenRoot,
+  sealBundleWithRoot,
+} from "./receipt/delivery-proof.ts";
+export {
+  contentDigest,
+  filesRoot,
+  leafOf,
+  type ManifestEntry,
+  manifestRoot,
+  openManifest,
+  type ResultShare,
+  symlinkContent,
+} from "./receipt/manifest.ts";
+export { IN_TOTO_STATEMENT, type ReceiptSubject, receiptSchema } from "./receipt/schema.ts";
+export { voucherOf } from "./released/vouchers.ts";
+export { incidentsSchema, type WorkerIncident } from "./sealed/incidents.ts";
+export { listBytesOf, MANY_ENTRIES, MAX_TREE_ENTRIES, MAX_TREE_PATH_BYTES } from "./sealed/limits.ts";
+export { parseLongJson } from "./sealed/long-json.ts";
+export { newPartMemory, PartMemory, type SharedBytes } from "./sealed/part-memory.ts";
+export {
+  byPath,
+  MAX_PATH_BYTES,
+  PRIVATE_TREE_PREFIX,
+  pathProblem,
+  staysInside,
+  utf8Length,
+} from "./sealed/path.ts";
+export { hasPrivateWork, hasSavedWork, MIN_PRIVATE_WORK_BYTES } from "./sealed/private-files.ts";
+export type { SourceFile, SourceFolder } from "./sealed/seal-tree.ts";
+export {
+  type FolderMetadata,
   FolderTree,
   inputChanged,
   type PartNames,
@@ -161,11 +210,11 @@ export {
   sealerOf,
   sealIndex,
   sealTree,
+  streamJsonBytes,
   type TreeOptions,
   type TreePart,
   type UnnamedPart,
 } from "./sealed/seal-tree.ts";
-/** @internal */
 export {
   MAX_PART_BYTES,
   MAX_SEALED_BYTES,
@@ -175,9 +224,9 @@ export {
   sealedSize,
   TaskKey,
 } from "./sealed/task-key.ts";
-/** @internal */
 export {
   type Bundle,
+  decodeIndex,
   encoded,
   joined,
   loadingSeconds,
@@ -192,24 +241,72 @@ export {
   type TreeIndex,
   type TreeRoot,
 } from "./sealed/tree.ts";
-/** @internal */
-export { curveNamed, isCurveFile } from "./task/curves/libraries.ts";
-/** @internal */
+export { thinned } from "./task/curves/curves.ts";
+export { curveNamed, findCurves, isCurveFile, tidyCurves } from "./task/curves/libraries.ts";
+export { LogCurves } from "./task/curves/log.ts";
+export {
+  buildSize,
+  DEFAULT_CPU_TASK_SIZE,
+  MIN_TRAINING_SIZE,
+  roundDownResource,
+  SIZE_FIELDS,
+  SIZE_KINDS,
+  sizeForGpus,
+  suggestResources,
+  type WorkerSize,
+} from "./task/default-resources.ts";
 export {
   closedTo,
   DESTINATIONS,
   destinationSchema,
+  destinationSets,
   destinationsSchema,
   LOCAL_MARKET,
   MAX_DESTINATIONS,
   namesOf,
 } from "./task/destinations.ts";
-/** @internal */
-export { type GpuKind, gpuModelOf, isGpuWanted } from "./task/gpu.ts";
-/** @internal */
-/** @internal */
-export { isImageByDigest, parseTag } from "./task/image.ts";
-/** @internal */
+export {
+  advertisedGpuGb,
+  type GpuKind,
+  type GpuWish,
+  gpuModelOf,
+  isGpuWanted,
+  omittedWords,
+  parseGpu,
+  splitGpuRequest,
+} from "./task/gpu.ts";
+export {
+  hostnameInGroup,
+  LEAD_SEAT,
+  LEAD_TIMEOUT_SECONDS,
+  MAX_MESH_WORKERS,
+  MAX_SEATS,
+  MAX_TRIALS,
+  ranksOfSeat,
+  type Seat,
+  type TaskGroup,
+  workersOfSeats,
+} from "./task/group.ts";
+export {
+  HUGGING_FACE_URL,
+  type HubFile,
+  type HubPage,
+  hubFilesSchema,
+  hubFileUrl,
+  listHubFiles,
+} from "./task/hub-listing.ts";
+export {
+  type ImageReference,
+  isImageByDigest,
+  isLabImage,
+  LAB_REGISTRY,
+  parseImage,
+  parseTag,
+  type RegistryLogin,
+} from "./task/image.ts";
+export { METRICS_FILE, type MetricPoint, readMetrics } from "./task/metrics.ts";
+export { MAX_NOTE_BYTES, type RunNote, runNoteSchema } from "./task/note.ts";
+export type { RemoteInput } from "./task/remote-inputs.ts";
 export {
   destinationsOf,
   type InputLinks,
@@ -224,49 +321,86 @@ export {
   type WantedLinks,
   wantedLinksSchema,
 } from "./task/remote-inputs.ts";
-/** @internal */
 export { rerunProblem } from "./task/rerun.ts";
-/** @internal */
 export {
+  describeGpu,
+  type Isolation,
+  isolationClasses,
+  type Machine,
   type Misfit,
   machineSchema,
+  markSimulated,
   misfitOf,
+  type Resources,
   resourcesSchema,
   roomFor,
   runsCuda,
 } from "./task/resources.ts";
-/** @internal */
 export { type Selection, selectedPath } from "./task/selection.ts";
-/** @internal */
+export {
+  MAX_NODE_FOLDERS,
+  MAX_NODE_FOLDERS_LENGTH,
+  MAX_SHARED_PATHS,
+  MAX_TASK_FOLDERS,
+  sharedFolderOf,
+  sharedFolderProblem,
+  sharedPathSchema,
+  unsharedPathOf,
+} from "./task/shared-folders.ts";
+export { balanceShares } from "./task/shares.ts";
 export {
   decodeSpec,
+  type Envelope,
   encodeSpec,
+  envelopeOf,
   envelopeSchema,
   fewestOf,
   graceOf,
   handOverSeconds,
+  INHERITED_FOLDER,
+  isInherited,
   leaseInputBytes,
   leaseSeconds,
   MAX_GRACE_SECONDS,
+  MAX_INHERITED_TREES,
   MAX_KEEP_SECONDS,
+  MAX_LONG_GRACE_SECONDS,
   MAX_RUN_SECONDS,
   MAX_SPEC_BYTES,
   RESERVED_ENV,
+  type RunInput,
+  saveLimitOf,
   savingSeconds,
+  specDigest,
+  type TaskSpec,
   taskSpecSchema,
 } from "./task/spec.ts";
-/** @internal */
-/** @internal */
-export { taskDocumentOf, withLine } from "./task-file/read.ts";
-/** @internal */
+export { LARGE_FILE_BYTES, lastWriteOf, stateFilesOf } from "./task/state-files.ts";
+export { formatStopSignal, parseStopSignal } from "./task/stop-signal.ts";
+export { type Template, type TemplateName, templateNames, templates } from "./task/templates.ts";
+export { slugify } from "./task-file/name.ts";
+export { taskFileProblemsOf } from "./task-file/problem.ts";
+export { parseTaskFile, taskDocumentOf, withLine } from "./task-file/read.ts";
+export {
+  fileOfRole,
+  hasOwnImage,
+  mapRoles,
+  type Role,
+  roleProblemsOf,
+  seatsOf,
+  withDuration,
+} from "./task-file/roles.ts";
 export {
   environmentOf,
   isListOfLines,
   isVariableName,
   MAX_TASK_FILE_BYTES,
+  type TaskFile,
+  taskFileJsonSchema,
+  taskFileSchema,
   tooLargeError,
 } from "./task-file/task-file.ts";
-/** @internal */
+export { toleratedAbsenceSeconds } from "./wire/absence.ts";
 export {
   BUCKET_SLOTS,
   type BucketGrant,
@@ -280,7 +414,6 @@ export {
   NO_COPY,
   slotsFor,
 } from "./wire/bucket.ts";
-/** @internal */
 export {
   ask,
   callGet,
@@ -294,26 +427,39 @@ export {
   encodeRequest,
   MAX_LOG_FRAME_BYTES,
 } from "./wire/channel-calls.ts";
-/** @internal */
 export { channelName, channelNames, whoMustUpgrade } from "./wire/channel-names.ts";
-/** @internal */
+export type { AnswerOf, ChannelKind, RequestOf } from "./wire/channels.ts";
 export {
   channels,
   MAX_ALIVE,
+  MAX_ASKED_CHUNKS,
   MAX_HEADER_BYTES,
   MAX_SECRETS,
   PREPARED_SECONDS,
   requestBytesOf,
 } from "./wire/channels.ts";
-/** @internal */
 export { type DirectoryNode, dialAddress, type PeerDirectory } from "./wire/directory.ts";
-/** @internal */
-export { isNewerRelease, lacksFeatures, newerThanThis, nodeTooOld } from "./wire/features.ts";
-/** @internal */
+export { endedBecause, type KnownEndReason, type KnownStopper } from "./wire/end-reasons.ts";
+export {
+  FEATURES,
+  type Feature,
+  featureWords,
+  isNewerRelease,
+  lacksFeatures,
+  missingFeatures,
+  newerThanThis,
+  nodeTooOld,
+} from "./wire/features.ts";
 export { type ByteStream, encodeFrame, FramedStream, YAMUX_OPTIONS } from "./wire/framed-stream.ts";
-/** @internal */
 export { keepGossiping } from "./wire/gossip-streams.ts";
-/** @internal */
+export {
+  describeThrottling,
+  type GpuThrottling,
+  gpuLimitsSchema,
+  MAX_THROTTLING_REPORTS,
+  throttlingOf,
+} from "./wire/gpu-throttling.ts";
+export type { Heartbeat } from "./wire/heartbeat.ts";
 export {
   decodeHeartbeat,
   encodeHeartbeat,
@@ -328,16 +474,24 @@ export {
   MAX_HEARTBEAT_SKEW_MS,
   PRESENCE_TIMEOUT_MS,
 } from "./wire/heartbeat.ts";
-/** @internal */
+export type { Presence } from "./wire/heartbeat-book.ts";
 export {
   HeartbeatBook,
   type HeartbeatVerdict,
   MIN_HEARTBEAT_GAP_MS,
   presentIn,
 } from "./wire/heartbeat-book.ts";
-/** @internal */
 export { MAX_ASKED_HEARTBEATS } from "./wire/heartbeats-channel.ts";
-/** @internal */
+export {
+  type HubFileAccess,
+  type HubLink,
+  MAX_HUB_LINKS,
+  MAX_HUB_LINKS_BYTES,
+  MAX_HUB_LISTING_BYTES,
+  MAX_HUB_UPLOAD_BYTES,
+  MAX_HUB_URL_LENGTH,
+  type WantedHubLink,
+} from "./wire/hub-links.ts";
 export {
   type Descent,
   fittedLineage,
@@ -349,28 +503,59 @@ export {
   replicaOfVolume,
   stampOf,
 } from "./wire/lineage.ts";
-/** @internal */
 export { linkSigner, linkTypedData } from "./wire/link.ts";
-/** @internal */
-export { MAX_PAUSE_SECONDS, MAX_SAVING_PARTS } from "./wire/long-runs.ts";
-/** @internal */
+export { livenessOptions } from "./wire/liveness.ts";
+export { MAX_PAUSE_SECONDS, MAX_PULLED_CHUNKS, MAX_SAVING_PARTS } from "./wire/long-runs.ts";
 export { FREE_RELAY_BYTES, rtcConfigurationOf } from "./wire/nat.ts";
-/** @internal */
+export type { NodeHealth } from "./wire/node-health.ts";
 export { addressOfPublicKey, compressedPublicKey, registryPublicKey } from "./wire/node-key.ts";
-/** @internal */
+export {
+  type DailyEarning,
+  MAX_SESSION_NODES,
+  MAX_STATUS_ROWS,
+  type NodePrices,
+  type OwnerCommand,
+  type OwnerSession,
+  type OwnerStatus,
+  priceListSchema,
+} from "./wire/owner.ts";
+export {
+  decimalPrices,
+  MULTISIG_SIGNATURE_SECONDS,
+  OWNER_SIGNATURE_SECONDS,
+  ownerCommandTypedData,
+  ownerSessionTypedData,
+} from "./wire/owner-signatures.ts";
 export { directHost, PART_SERVER_TLS, type PartServerWay, partServerTls } from "./wire/part-server.ts";
-/** @internal */
-export { isPassing } from "./wire/refusals.ts";
-/** @internal */
+export {
+  MAX_TICKETS,
+  type QueuedRun,
+  type RunningLease,
+  TICKET_SILENCE_SECONDS,
+  type TicketGroup,
+  UNKNOWN_TIME,
+} from "./wire/queue.ts";
+export { isPassing, type RefusalReason, refusalMessage, refusalWords } from "./wire/refusals.ts";
+export type { SnapshotInfo, SnapshotKind } from "./wire/run-status.ts";
 export {
   type AttemptSteps,
   type AttemptTime,
+  type BundleInfo,
+  type EndReason,
   isAbsent,
+  type LeaseRef,
   MAX_ATTEMPT_TIMES,
   MAX_WITNESSES,
   type Reached,
+  type Refusal,
+  type RunPhase,
+  type RunStatus,
+  runPhases,
+  type WorkerState,
+  workerStates,
 } from "./wire/run-status.ts";
-/** @internal */
+export type { PathFinding } from "./wire/shared-paths.ts";
+export type { SiteLink } from "./wire/sites.ts";
 export {
   doorSchema,
   endpointSchema,
@@ -385,19 +570,33 @@ export {
   siteOf,
   workersOfSite,
 } from "./wire/sites.ts";
-/** @internal */
+export {
+  describeSnapshot,
+  hasSkippedCheckpoint,
+  isFallbackBetter,
+  overdueWarning,
+  restartOutputOf,
+} from "./wire/snapshots.ts";
 export { stopLibp2p } from "./wire/stop-libp2p.ts";
-/** @internal */
+export { USAGE_GAP_SECONDS, type Usage, type UsageSample, withStats } from "./wire/usage.ts";
 export {
   CACHES,
   cacheBytesOf,
+  ENVIRONMENT_CACHE,
   type KeptSave,
   type KeptVolume,
   MAX_MERGED_KEYS,
   MAX_REUSED,
+  PROJECT_CACHES,
   type VolumeKey,
 } from "./wire/volumes.ts";
-/** @internal */
-export { type SessionStream, sessionFrame, sessionStreams } from "./wire/worker-session.ts";
-/** @internal */
-export { workerStatsSchema } from "./wire/worker-stats.ts";
+export { withWholeWrites } from "./wire/whole-writes.ts";
+export {
+  type SessionPiece,
+  type SessionStream,
+  sessionFrame,
+  sessionStreams,
+  type TerminalSize,
+  WorkerSession,
+} from "./wire/worker-session.ts";
+export { busyCpus, type WorkerStats, workerStatsSchema } from "./wire/worker-stats.ts";

@@ -1,7 +1,6 @@
 /**
  * Exports for worker threads that only transfer data. They import no schemas, because a small heap speeds up startup and
  * garbage collection.
- * @internal
  */
 export { DekuperError, type ErrorDetails, isDekuperError } from "./base/errors.ts";
 export { proxyFor, proxyWords } from "./base/proxy-choice.ts";

@@ -13,7 +13,7 @@ interface Selection {
 const GENERATED = ["**/node_modules", "frontend/out", "frontend/next-env.d.ts", "**/*.tsbuildinfo"];
 
 const CODE: Selection = {
-  include: ["frontend/**", "packages/{client,protocol,python}/**", "package-lock.json"],
+  include: ["frontend/**", "packages/{protocol,project,client,tune,python}/**", "package-lock.json"],
   exclude: [...GENERATED, "frontend/test", "packages/*/test", "**/*.md"],
 };
 

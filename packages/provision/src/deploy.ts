@@ -1,5 +1,10 @@
-import { DekuperError, type Deployment, deploymentSchema, taskRegistryAbi } from "@dekuper/protocol";
-import { endorsementRegistryAbi } from "@dekuper/protocol/internal";
+import {
+  DekuperError,
+  type Deployment,
+  deploymentSchema,
+  endorsementRegistryAbi,
+  taskRegistryAbi,
+} from "@dekuper/protocol";
 import {
   BaseError,
   createWalletClient,

@@ -2,7 +2,7 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { readKeyFile } from "@dekuper/client/internal";
+import { readKeyFile } from "@dekuper/client";
 import { type Hex, hexToBytes } from "viem";
 import { mineEverySecond, rpc } from "../../../devnet/market/src/chain.ts";
 import { startDaemon } from "../../../devnet/market/src/provider.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { after, before, describe, it, mock } from "node:test";
-import { readKeyFile } from "@dekuper/client/internal";
+import { readKeyFile } from "@dekuper/client";
 import { connect, type NodeDekuper, readTaskFile } from "@dekuper/client/node";
 import { specDigest } from "@dekuper/protocol";
 import type { Hex } from "viem";

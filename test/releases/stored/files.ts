@@ -1,9 +1,10 @@
 import { lstatSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
-import { readKeyFile, type SpendingKey } from "@dekuper/client/internal";
+import { readKeyFile } from "@dekuper/client";
 import { folderSink } from "@dekuper/client/node";
 import type { Digest, ReadPart } from "@dekuper/protocol";
 import { download } from "../../../packages/client/src/data/download.ts";
+import type { SpendingKey } from "../../../packages/client/src/model/keys.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import type { Fixture } from "../fixture.ts";
 

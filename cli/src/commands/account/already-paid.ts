@@ -1,4 +1,4 @@
-import { describeAlreadyPaid, type SentPayment } from "@dekuper/client/internal";
+import { describeAlreadyPaid, type SentPayment } from "@dekuper/client/internal/account";
 import type { Terminal } from "../../output/terminal.ts";
 
 /** Says so if a command has only completed an interrupted payment. */

@@ -1,5 +1,5 @@
-import { closedAllowanceError } from "@dekuper/client/internal";
-import { ADVISED_ORDERS } from "@dekuper/protocol/internal";
+import { closedAllowanceError } from "@dekuper/client/internal/account";
+import { ADVISED_ORDERS } from "@dekuper/protocol";
 import { readAmount } from "../../base/arguments.ts";
 import type { Handler } from "../../context/handler.ts";
 import { readKey } from "../../context/keys.ts";

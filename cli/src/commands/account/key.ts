@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { writeKeyFile } from "@dekuper/client/internal";
+import { writeKeyFile } from "@dekuper/client/internal/account";
 import { DekuperError } from "@dekuper/protocol";
 import { shellQuote } from "../../base/invocation.ts";
 import { refuseToOverwrite, writePrivateFile } from "../../base/private-files.ts";

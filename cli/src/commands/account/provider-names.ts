@@ -1,4 +1,5 @@
-import type { Market, Statement } from "@dekuper/client/internal";
+import type { Statement } from "@dekuper/client/internal/account";
+import type { Market } from "@dekuper/client/internal/market";
 import type { Address } from "viem";
 import { shortAddress } from "../../output/format.ts";
 

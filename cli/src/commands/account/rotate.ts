@@ -1,11 +1,6 @@
-import {
-  createMarket,
-  type MovedBalance,
-  moveBalance,
-  newSpendingKey,
-  walletClientOf,
-  writeKeyFile,
-} from "@dekuper/client/internal";
+import { createMarket, moveBalance } from "@dekuper/client";
+import { type MovedBalance, newSpendingKey, writeKeyFile } from "@dekuper/client/internal/account";
+import { walletClientOf } from "@dekuper/client/internal/market";
 import { DekuperError } from "@dekuper/protocol";
 import { shellQuote } from "../../base/invocation.ts";
 import { writePrivateFile } from "../../base/private-files.ts";

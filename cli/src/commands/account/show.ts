@@ -1,9 +1,5 @@
-import {
-  type AccountInfo,
-  closedAllowanceError,
-  describePayment,
-  type Market,
-} from "@dekuper/client/internal";
+import { type AccountInfo, closedAllowanceError, describePayment } from "@dekuper/client/internal/account";
+import type { Market } from "@dekuper/client/internal/market";
 import {
   ADVISED_ORDERS,
   addFundsHint,
@@ -12,7 +8,7 @@ import {
   explorerUrl,
   formatCoinNeeded,
   sendCoinWords,
-} from "@dekuper/protocol/internal";
+} from "@dekuper/protocol";
 import type { Address } from "viem";
 import { readAddress } from "../../base/arguments.ts";
 import type { Handler } from "../../context/handler.ts";

@@ -10,7 +10,7 @@ import {
   statementCsv,
   type TokenInfo,
   withOwnTransfers,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/account";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { type DateRangeFlags, readAddress, readDateRange } from "../../base/arguments.ts";

@@ -1,4 +1,5 @@
-import { type Market, requireReceiver, type SpendingKey } from "@dekuper/client/internal";
+import { requireReceiver, type SpendingKey } from "@dekuper/client/internal/account";
+import type { Market } from "@dekuper/client/internal/market";
 import { DekuperError } from "@dekuper/protocol";
 import { readAddress, readAmount } from "../../base/arguments.ts";
 import type { CommandContext } from "../../context/context.ts";

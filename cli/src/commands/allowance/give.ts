@@ -1,8 +1,7 @@
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { type Allowance, writeKeyFile } from "@dekuper/client/internal";
-import { DekuperError } from "@dekuper/protocol";
-import { ADVISED_ORDERS } from "@dekuper/protocol/internal";
+import { type Allowance, writeKeyFile } from "@dekuper/client/internal/account";
+import { ADVISED_ORDERS, DekuperError } from "@dekuper/protocol";
 import { readAmount } from "../../base/arguments.ts";
 import { shellQuote } from "../../base/invocation.ts";
 import { refuseToOverwrite, writePrivateFile } from "../../base/private-files.ts";

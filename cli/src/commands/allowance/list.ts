@@ -1,4 +1,4 @@
-import { type Allowance, activeOrdersOf } from "@dekuper/client/internal";
+import { type Allowance, activeOrdersOf } from "@dekuper/client/internal/account";
 import type { Handler } from "../../context/handler.ts";
 import { formatMoney, shortAddress } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";

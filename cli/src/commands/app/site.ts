@@ -6,7 +6,7 @@ import { hash, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { buffer } from "node:stream/consumers";
 import type { Hex, Network } from "@dekuper/protocol";
-import { currentNetwork, followingFetch, LAB_NAMES_PATH, type Lab } from "@dekuper/protocol/internal";
+import { currentNetwork, followingFetch, LAB_NAMES_PATH, type Lab } from "@dekuper/protocol";
 
 const MAX_RPC_BYTES = 2 ** 20;
 const FORWARDED_HEADERS = ["content-type", "etag", "retry-after"];

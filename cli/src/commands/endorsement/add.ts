@@ -1,9 +1,9 @@
+import type { MarketNode } from "@dekuper/client/internal/market";
 import {
   DEFAULT_ENDORSEMENT_SECONDS,
   type Endorsement,
-  type MarketNode,
   requireEndorsementTerms,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/trust";
 import { DekuperError, isDekuperError, parseSeconds } from "@dekuper/protocol";
 import { isAddressEqual } from "viem";
 import { parseFlagValue, readAddress } from "../../base/arguments.ts";

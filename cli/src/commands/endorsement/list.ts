@@ -1,4 +1,5 @@
-import { type Endorsement, type EndorsementPage, expiresSoon, type Market } from "@dekuper/client/internal";
+import type { Market } from "@dekuper/client/internal/market";
+import { type Endorsement, type EndorsementPage, expiresSoon } from "@dekuper/client/internal/trust";
 import type { Address } from "viem";
 import { readAddress } from "../../base/arguments.ts";
 import type { Handler } from "../../context/handler.ts";

@@ -1,5 +1,7 @@
 import { join, resolve, sep } from "node:path";
-import { createMarket, MAX_ENDORSEMENT_SECONDS, walletClientOf } from "@dekuper/client/internal";
+import { createMarket } from "@dekuper/client";
+import { walletClientOf } from "@dekuper/client/internal/market";
+import { MAX_ENDORSEMENT_SECONDS } from "@dekuper/client/internal/trust";
 import type { Network } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { privateKeyToAccount } from "viem/accounts";

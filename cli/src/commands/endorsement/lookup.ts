@@ -1,7 +1,8 @@
 /** Finds who vouches for nodes, for display. Only the endorsers that the user has chosen count, since a node can endorse itself. */
 
-import { type Endorsement, endorserName, type Market, trustPolicyOf } from "@dekuper/client/internal";
-import { readUserTrust } from "@dekuper/client/node/internal";
+import type { Market } from "@dekuper/client/internal/market";
+import { type Endorsement, endorserName, trustPolicyOf } from "@dekuper/client/internal/trust";
+import { readUserTrust } from "@dekuper/client/node/internal/access";
 import { isDekuperError, type Network } from "@dekuper/protocol";
 import { type Address, getAddress } from "viem";
 import { runsFolder, stateFolder } from "../../base/folders.ts";

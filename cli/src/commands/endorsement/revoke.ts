@@ -1,4 +1,4 @@
-import { requireEndorsementTerms } from "@dekuper/client/internal";
+import { requireEndorsementTerms } from "@dekuper/client/internal/trust";
 import { DekuperError } from "@dekuper/protocol";
 import type { Handler } from "../../context/handler.ts";
 import { providerLookupOf, resolveProvider } from "../../context/provider-lookup.ts";

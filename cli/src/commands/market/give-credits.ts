@@ -1,6 +1,6 @@
-import { type Market, requireReceiver, type SentPayment } from "@dekuper/client/internal";
-import { DekuperError, parseAmount } from "@dekuper/protocol";
-import { lacksCoin } from "@dekuper/protocol/internal";
+import { requireReceiver, type SentPayment } from "@dekuper/client/internal/account";
+import type { Market } from "@dekuper/client/internal/market";
+import { DekuperError, lacksCoin, parseAmount } from "@dekuper/protocol";
 import { type Address, parseEther } from "viem";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult } from "../../context/handler.ts";

@@ -9,8 +9,7 @@
 import { hash } from "node:crypto";
 import { on } from "node:events";
 import { existsSync } from "node:fs";
-import { DekuperError, newerThanThis } from "@dekuper/protocol";
-import { decodeText } from "@dekuper/protocol/internal";
+import { DekuperError, decodeText, newerThanThis } from "@dekuper/protocol";
 
 const KINDS = ["member", "node"] as const;
 export type InvitationKind = (typeof KINDS)[number];

@@ -1,8 +1,16 @@
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { createMarket, type Market, type MarketFacts } from "@dekuper/client/internal";
-import { DekuperError, LOCAL_CHAIN_IDS, type Network, ownRpcUrls } from "@dekuper/protocol";
-import { chainOfMarket, decodeText, explorerUrl } from "@dekuper/protocol/internal";
+import { createMarket } from "@dekuper/client";
+import type { Market, MarketFacts } from "@dekuper/client/internal/market";
+import {
+  chainOfMarket,
+  DekuperError,
+  decodeText,
+  explorerUrl,
+  LOCAL_CHAIN_IDS,
+  type Network,
+  ownRpcUrls,
+} from "@dekuper/protocol";
 import { stateFolder } from "../../base/folders.ts";
 import { writePrivateFile } from "../../base/private-files.ts";
 import type { CommandContext } from "../../context/context.ts";

@@ -1,7 +1,6 @@
 /** Takes a later network file of a lab that this machine has joined. Its founder's signature replaces the invitation's pin. */
 import { isDeepStrictEqual } from "node:util";
-import { isDekuperError } from "@dekuper/protocol";
-import { refreshLab, verifyLabFile } from "@dekuper/protocol/internal";
+import { isDekuperError, refreshLab, verifyLabFile } from "@dekuper/protocol";
 import { knownMarkets, networkFileOf } from "../../context/known-markets.ts";
 import { type NetworkFile, readNetworkFile } from "../../context/network-file.ts";
 

@@ -1,4 +1,4 @@
-import { decodeText } from "@dekuper/protocol/internal";
+import { decodeText } from "@dekuper/protocol";
 
 const MAX_NETWORK_FILE_BYTES = 2 ** 20;
 

@@ -3,9 +3,16 @@
  * an invitation to the first key that redeems it, so this side stores nothing but the key, and may repeat every call.
  */
 
-import { createMarket, poll } from "@dekuper/client/internal";
-import { DekuperError, type Network, tryParseJson } from "@dekuper/protocol";
-import { certificateFingerprint, pinnedFetch, WrongCertificateError } from "@dekuper/protocol/internal";
+import { createMarket } from "@dekuper/client";
+import { poll } from "@dekuper/client/internal/time";
+import {
+  certificateFingerprint,
+  DekuperError,
+  type Network,
+  pinnedFetch,
+  tryParseJson,
+  WrongCertificateError,
+} from "@dekuper/protocol";
 import type { Address, LocalAccount } from "viem";
 import { type NetworkFile, parseNetworkFile } from "../../context/network-file.ts";
 import { type Invitation, wrongKindError } from "./invitation.ts";

@@ -11,9 +11,6 @@ import {
   describeTrackRecord,
   foldSteps,
   formatFee,
-  gpuLabelOf,
-  listPriceOf,
-  type Market,
   type Paged,
   type PublicTask,
   readActivity,
@@ -26,7 +23,9 @@ import {
   type TaskStep,
   TRACK_RECORD_CAVEAT,
   taskCostOf,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/explorer";
+import type { Market } from "@dekuper/client/internal/market";
+import { gpuLabelOf, listPriceOf } from "@dekuper/client/internal/offers";
 import { DekuperError, type Token } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { CommandContext } from "../../context/context.ts";

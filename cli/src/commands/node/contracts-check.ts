@@ -1,4 +1,4 @@
-import { createMarket } from "@dekuper/client/internal";
+import { createMarket } from "@dekuper/client";
 import type { DoctorReport } from "@dekuper/node";
 import { isDekuperError, type Network } from "@dekuper/protocol";
 

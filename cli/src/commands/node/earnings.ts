@@ -1,7 +1,6 @@
-import type { TokenInfo } from "@dekuper/client/internal";
+import type { TokenInfo } from "@dekuper/client/internal/account";
 import type { Earning } from "@dekuper/node";
-import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { earningsCsv, groupEarnings, sumEarnings } from "@dekuper/protocol/internal";
+import { DekuperError, earningsCsv, groupEarnings, isDekuperError, sumEarnings } from "@dekuper/protocol";
 import { type DateRangeFlags, readDateRange } from "../../base/arguments.ts";
 import type { Handler } from "../../context/handler.ts";
 import { formatAmount, formatMoney } from "../../output/format.ts";

@@ -1,7 +1,6 @@
 import { join, relative, resolve } from "node:path";
 import type { ClusterCapacity } from "@dekuper/node";
-import { DekuperError } from "@dekuper/protocol";
-import { chainName, coinSymbol, decimalPrices } from "@dekuper/protocol/internal";
+import { chainName, coinSymbol, DekuperError, decimalPrices } from "@dekuper/protocol";
 import { readAddress } from "../../base/arguments.ts";
 import { shellQuote } from "../../base/invocation.ts";
 import { refuseToOverwrite, writePrivateFile } from "../../base/private-files.ts";

@@ -1,4 +1,4 @@
-import type { TokenInfo } from "@dekuper/client/internal";
+import type { TokenInfo } from "@dekuper/client/internal/account";
 import type { LeaseStatus } from "@dekuper/node";
 import { formatMoney, formatTime, shortAddress } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";

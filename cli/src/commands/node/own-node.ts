@@ -4,10 +4,9 @@
  */
 
 import { readFileSync } from "node:fs";
-import type { Market } from "@dekuper/client/internal";
+import type { Market } from "@dekuper/client/internal/market";
 import type { NodeStatus, OracleConfig } from "@dekuper/node";
-import { isDekuperError } from "@dekuper/protocol";
-import { decodeText } from "@dekuper/protocol/internal";
+import { decodeText, isDekuperError } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { parseDocument } from "yaml";
 import { shellQuote } from "../../base/invocation.ts";
@@ -79,7 +78,7 @@ export async function loadOwnNode(context: CommandContext, path: string): Promis
     },
     market: async () => {
       if (context.options.network !== undefined) return context.readMarket();
-      const { createMarket } = await import("@dekuper/client/internal");
+      const { createMarket } = await import("@dekuper/client/internal/market");
       const network = networkOf(config);
       const market = createMarket({ network: { ...network, rpcUrls: config.rpcUrls ?? network.rpcUrls } });
       await market.check();

@@ -1,7 +1,6 @@
 import { readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
-import { DekuperError, parseGpu } from "@dekuper/protocol";
-import { decimalPrices, decodeText } from "@dekuper/protocol/internal";
+import { DekuperError, decimalPrices, decodeText, parseGpu } from "@dekuper/protocol";
 import { parseDocument } from "yaml";
 import { shellQuote } from "../../base/invocation.ts";
 import { writePrivateFile } from "../../base/private-files.ts";

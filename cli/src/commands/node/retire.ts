@@ -1,12 +1,10 @@
-import {
-  describeRetirementLoss,
-  type Market,
-  openOwnerConsole,
-  type SpendingKey,
-} from "@dekuper/client/internal";
-import { createNodeConnections } from "@dekuper/client/node/internal";
+import type { SpendingKey } from "@dekuper/client/internal/account";
+import type { Market } from "@dekuper/client/internal/market";
+import { openOwnerConsole } from "@dekuper/client/internal/peers";
+import { describeRetirementLoss } from "@dekuper/client/internal/runs";
+import { createNodeLinks } from "@dekuper/client/node";
+import type { OwnerStatus } from "@dekuper/protocol";
 import { DekuperError } from "@dekuper/protocol";
-import type { OwnerStatus } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import { readAddress } from "../../base/arguments.ts";
 import type { Handler } from "../../context/handler.ts";
@@ -57,7 +55,7 @@ async function readStatus(
   node: Address,
   signal: AbortSignal,
 ): Promise<OwnerStatus> {
-  const links = createNodeConnections({ network, directory });
+  const links = createNodeLinks({ network, directory });
   try {
     const access = await openOwnerConsole({
       links,

@@ -1,20 +1,17 @@
-import {
-  chainError,
-  type Funds,
-  type Market,
-  type MarketNode,
-  type TokenInfo,
-} from "@dekuper/client/internal";
+import type { Funds, TokenInfo } from "@dekuper/client/internal/account";
+import { chainError, type Market, type MarketNode } from "@dekuper/client/internal/market";
 import type { NodeStatus } from "@dekuper/node";
-import { isDekuperError, isGpuWanted, type NodeOffer } from "@dekuper/protocol";
 import {
   coinForNode,
   coinToSend,
   explorerUrl,
   gasOf,
+  isDekuperError,
+  isGpuWanted,
+  type NodeOffer,
   readGasPrices,
   sendCoinWords,
-} from "@dekuper/protocol/internal";
+} from "@dekuper/protocol";
 import type { Address } from "viem";
 import { readAddress } from "../../base/arguments.ts";
 import type { CommandContext } from "../../context/context.ts";

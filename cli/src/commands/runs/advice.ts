@@ -1,6 +1,6 @@
 /** Words the remedy for a failure in the caller's terms: a flag, a task file field or a Python argument. */
 import { relative, resolve } from "node:path";
-import type { RunRecord } from "@dekuper/client/internal";
+import type { RunRecord } from "@dekuper/client/internal/storage";
 import { hasFlag } from "../../base/command-line.ts";
 import { shellQuote } from "../../base/invocation.ts";
 import { describeSetting, SETTINGS, type Setting } from "../../output/caller-messages.ts";

@@ -2,8 +2,9 @@
 
 import { existsSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { type AccessItem, escapeControls, formatAccess } from "@dekuper/client/internal";
-import { listApprovals, revokeApprovals, rootOf } from "@dekuper/client/node/internal";
+import { type AccessItem, escapeControls, formatAccess } from "@dekuper/client/internal/trust";
+import { listApprovals, revokeApprovals } from "@dekuper/client/node/internal/access";
+import { rootOf } from "@dekuper/client/node/internal/tasks";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult, Handler } from "../../context/handler.ts";

@@ -1,5 +1,6 @@
 import type { RunHandle } from "@dekuper/client";
-import { goalOf, isGroup } from "@dekuper/client/internal";
+import { isGroup } from "@dekuper/client/internal/runs";
+import { goalOf } from "@dekuper/client/internal/tasks";
 import type { Hex } from "viem";
 import { SUPERVISOR_LOG_ENV_VAR } from "../../base/interrupt.ts";
 import type { Handler } from "../../context/handler.ts";

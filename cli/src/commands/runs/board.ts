@@ -1,6 +1,6 @@
 /** The part of `dekuper gpus` that only a lab has: who uses its GPUs, and who waits for them. */
 
-import type { Board, BoardGap } from "@dekuper/client/internal";
+import type { Board, BoardGap } from "@dekuper/client/internal/offers";
 import type { Address } from "viem";
 import { formatSeconds, shortAddress } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";

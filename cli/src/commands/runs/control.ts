@@ -1,4 +1,4 @@
-import { runController } from "@dekuper/client/node/internal";
+import { runController } from "@dekuper/client/node/internal/controller";
 import type { Handler } from "../../context/handler.ts";
 
 /**

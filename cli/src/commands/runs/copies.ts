@@ -1,7 +1,7 @@
 import { homedir } from "node:os";
 import type { RunOverview } from "@dekuper/client";
-import { formatPathList } from "@dekuper/client/internal";
-import type { LocalCopy } from "@dekuper/client/node/internal";
+import { formatPathList } from "@dekuper/client/internal/runs";
+import type { LocalCopy } from "@dekuper/client/node/internal/storage";
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult, Handler } from "../../context/handler.ts";

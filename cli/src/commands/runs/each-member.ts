@@ -1,7 +1,7 @@
 /** Applies a command for one run to the members of a group, and joins the results. */
 
 import type { RunGroup, RunOverview } from "@dekuper/client";
-import { describeTrial } from "@dekuper/client/internal";
+import { describeTrial } from "@dekuper/client/internal/tasks";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult } from "../../context/handler.ts";

@@ -2,14 +2,11 @@
 import { existsSync, realpathSync } from "node:fs";
 import { relative } from "node:path";
 import type { EndKind, RunOverview } from "@dekuper/client";
-import {
-  findPackageRemedy,
-  findRunThatWrote,
-  isConcealed,
-  type LastError,
-  type RunRecord,
-} from "@dekuper/client/internal";
+import type { LastError } from "@dekuper/client/internal/progress";
+import { findRunThatWrote, isConcealed } from "@dekuper/client/internal/runs";
+import type { RunRecord } from "@dekuper/client/internal/storage";
 import { projectFiles } from "@dekuper/client/node";
+import { findPackageRemedy } from "@dekuper/project/packages";
 import { mapFlag } from "../../base/command-line.ts";
 import { shellQuote } from "../../base/invocation.ts";
 import type { CommandContext } from "../../context/context.ts";

@@ -1,5 +1,6 @@
 import type { RunGroup } from "@dekuper/client";
-import { describeShortfall, type ExtensionProposal } from "@dekuper/client/internal";
+import { describeShortfall } from "@dekuper/client/internal/account";
+import type { ExtensionProposal } from "@dekuper/client/internal/runs";
 import { costOf, DekuperError, MAX_RUN_SECONDS, parseSeconds } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult, Handler } from "../../context/handler.ts";

@@ -1,6 +1,6 @@
 /** The advice for a run whose command failed as soon as it started with saved files, where `--resume` would fail again. */
 import type { RunOverview } from "@dekuper/client";
-import { findPreviousWork, hasFailedToResume } from "@dekuper/client/internal";
+import { findPreviousWork, hasFailedToResume } from "@dekuper/client/internal/runs";
 import { isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import { shortRunId } from "../../runs/find-run.ts";

@@ -1,19 +1,22 @@
 import { join } from "node:path";
 import type { Delivery, RunHandle, RunOverview } from "@dekuper/client";
+import { fetchEarlier } from "@dekuper/client";
 import {
-  bucketOf,
-  describeEnd,
   describeSparedFiles,
   type FetchedCheckpoint,
   fetchCheckpoint,
-  fetchEarlier,
   fetchFilesAfterSnapshot,
+  type ResultSink,
+} from "@dekuper/client/internal/results";
+import {
+  bucketOf,
+  describeEnd,
   formatPathList,
   incompleteResultError,
-  type ResultSink,
   resultExitCode,
-} from "@dekuper/client/internal";
-import { folderSink, resultName } from "@dekuper/client/node/internal";
+} from "@dekuper/client/internal/runs";
+import { folderSink } from "@dekuper/client/node";
+import { resultName } from "@dekuper/client/node/internal/storage";
 import { DekuperError, type Digest, isDekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { CommandContext } from "../../context/context.ts";

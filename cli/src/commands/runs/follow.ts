@@ -6,9 +6,9 @@ import {
   endMessage,
   formatProviderNames,
   resultExitCode,
-  rotationWarningsOf,
   totalWorkersOf,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/runs";
+import { rotationWarningsOf } from "@dekuper/client/internal/trust";
 import { DekuperError, KEPT_FETCHED_SECONDS, KEPT_SECONDS } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult } from "../../context/handler.ts";

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { locateWorker, type NodeLeaseRef } from "@dekuper/client/internal";
-import { type ForwardState, forwardPort } from "@dekuper/client/node/internal";
+import { locateWorker, type NodeLeaseRef } from "@dekuper/client/internal/runs";
+import { type ForwardState, forwardPort } from "@dekuper/client/node/internal/peers";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Handler } from "../../context/handler.ts";
 import type { Session } from "../../context/session.ts";

@@ -1,14 +1,12 @@
+import { type Market, type MarketNode, readMemberNames } from "@dekuper/client/internal/market";
 import {
   type Board,
   boardOf,
   gpuLabelOf,
   listPriceOf,
-  type Market,
-  type MarketNode,
   readFreeGpus,
-  readMemberNames,
   readQueues,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/offers";
 import { type GpuWish, isGpuWanted, parseGpu, type Token } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { CommandContext } from "../../context/context.ts";
@@ -90,8 +88,8 @@ async function readUse(context: CommandContext, market: Market, nodes: readonly 
   const { signal } = context;
   if (nodes.length === 0) return { free: new Map(), now: 0 };
   if (network.lab === undefined) {
-    const { createNodeConnections } = await import("@dekuper/client/node/internal");
-    const links = createNodeConnections({ network, directory });
+    const { createNodeLinks } = await import("@dekuper/client/node/internal/peers");
+    const links = createNodeLinks({ network, directory });
     return { free: await readFreeGpus(links, nodes, signal).finally(() => links.stop()), now: 0 };
   }
   const { links, key } = await context.session();

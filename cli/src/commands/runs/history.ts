@@ -1,5 +1,6 @@
 import type { RunOverview } from "@dekuper/client";
-import { describeGoodput, type Goodput, goodputOf, type Run } from "@dekuper/client/internal";
+import { describeGoodput, type Goodput, goodputOf } from "@dekuper/client/internal/progress";
+import type { Run } from "@dekuper/client/internal/runs";
 import type { RunStatus } from "@dekuper/protocol";
 import { formatBytes, formatTime } from "../../output/format.ts";
 

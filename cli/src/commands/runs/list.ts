@@ -1,4 +1,4 @@
-import { findUnfetchedResults } from "@dekuper/client/internal";
+import { findUnfetchedResults } from "@dekuper/client/internal/results";
 import type { Handler } from "../../context/handler.ts";
 import { formatMoney, formatSeconds } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";

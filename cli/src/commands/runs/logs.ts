@@ -1,4 +1,4 @@
-import type { RunReader } from "@dekuper/client/internal";
+import type { RunReader } from "@dekuper/client/internal/progress";
 import { DekuperError } from "@dekuper/protocol";
 import type { Handler } from "../../context/handler.ts";
 import { formatBytes } from "../../output/format.ts";

@@ -4,7 +4,8 @@
  */
 
 import type { Dekuper, RunOverview } from "@dekuper/client";
-import { poll, type RunRecord } from "@dekuper/client/internal";
+import type { RunRecord } from "@dekuper/client/internal/storage";
+import { poll } from "@dekuper/client/internal/time";
 import { tryParseJson } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 

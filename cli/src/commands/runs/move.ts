@@ -1,12 +1,7 @@
 import type { RunOverview } from "@dekuper/client";
-import {
-  checkedTrustOption,
-  describeMove,
-  type FoundOffer,
-  formatProviderNames,
-  leaseAt,
-  type Run,
-} from "@dekuper/client/internal";
+import type { FoundOffer } from "@dekuper/client/internal/offers";
+import { describeMove, formatProviderNames, leaseAt, type Run } from "@dekuper/client/internal/runs";
+import { checkedTrustOption } from "@dekuper/client/internal/trust";
 import { costOf, DekuperError, HAND_OVER_SECONDS } from "@dekuper/protocol";
 import type { Handler } from "../../context/handler.ts";
 import { providerLookupOf, refersToProvider, resolveProvider } from "../../context/provider-lookup.ts";

@@ -1,7 +1,7 @@
 /** `dekuper shell --gpu H100`: rents a machine, uploads the project and opens a shell. Leaving the shell ends the run. */
 
 import { posix } from "node:path";
-import { SHELL_TASK } from "@dekuper/client/internal";
+import { SHELL_TASK } from "@dekuper/client/internal/tasks";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { shellQuote } from "../../base/invocation.ts";
 import type { CommandContext } from "../../context/context.ts";

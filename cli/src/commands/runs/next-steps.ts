@@ -1,6 +1,6 @@
 /** Decides what `next:` says after a run. It never offers a command that would fail in the same way as a cure. */
 import type { EndKind } from "@dekuper/client";
-import type { TokenInfo } from "@dekuper/client/internal";
+import type { TokenInfo } from "@dekuper/client/internal/account";
 import { costOf, leaseSeconds, MAX_RUN_SECONDS, parseSeconds, type TaskSpec } from "@dekuper/protocol";
 import { formatUnits } from "viem";
 import { durationArgument, withFlag, withScript } from "../../base/command-line.ts";

@@ -1,6 +1,10 @@
 import { inferTask, type RunOverview } from "@dekuper/client";
-import { locateWorker, NOTEBOOK_TASK, notebookTokenOf, poll } from "@dekuper/client/internal";
-import { forwardPort, originOf, projectRootOf } from "@dekuper/client/node/internal";
+import { locateWorker } from "@dekuper/client/internal/runs";
+import { NOTEBOOK_TASK, notebookTokenOf } from "@dekuper/client/internal/tasks";
+import { poll } from "@dekuper/client/internal/time";
+import { forwardPort } from "@dekuper/client/node/internal/peers";
+import { originOf } from "@dekuper/client/node/internal/storage";
+import { projectRootOf } from "@dekuper/client/node/internal/tasks";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { Handler } from "../../context/handler.ts";

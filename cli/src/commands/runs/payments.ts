@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import type { PaymentLine } from "@dekuper/client/internal";
+import type { PaymentLine } from "@dekuper/client/internal/account";
 import type { CommandContext } from "../../context/context.ts";
 
 /** The individual payments made for a run. */

@@ -1,4 +1,4 @@
-import { goalOf, maskTrialValues, trialsOf } from "@dekuper/client/internal";
+import { goalOf, maskTrialValues, trialsOf } from "@dekuper/client/internal/tasks";
 import { withOptions } from "../../base/command-line.ts";
 import type { Handler } from "../../context/handler.ts";
 import { renderErrorForCaller } from "../../output/caller-messages.ts";

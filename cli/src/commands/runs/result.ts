@@ -1,16 +1,14 @@
 import { join } from "node:path";
 import type { Delivery } from "@dekuper/client";
+import { type DownloadSummary, describeSkippedFile, type FetchedRun } from "@dekuper/client/internal/results";
 import {
-  type DownloadSummary,
   describeIncidents,
-  describeSkippedFile,
   endKindOf,
   endMessage,
-  type FetchedRun,
   formatPathList,
   incompleteResultError,
   isSuccess,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/runs";
 import { type Network, resultTypedData } from "@dekuper/protocol";
 import { renderForCaller } from "../../output/caller-messages.ts";
 import { formatBytes, plural } from "../../output/format.ts";

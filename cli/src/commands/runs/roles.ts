@@ -2,7 +2,7 @@
 
 import { dirname } from "node:path";
 import type { RunGroup, RunHandle } from "@dekuper/client";
-import { describeWait, endRuleOf, formatProviderNames } from "@dekuper/client/internal";
+import { describeWait, endRuleOf, formatProviderNames } from "@dekuper/client/internal/runs";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult } from "../../context/handler.ts";
 import { formatMoney, formatTime } from "../../output/format.ts";

@@ -1,36 +1,37 @@
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import type { RunOverview } from "@dekuper/client";
+import { readCommitments } from "@dekuper/client";
+import {
+  describeShortfall,
+  describeStatementLine,
+  type PaymentLine,
+  shortfallOfRunning,
+} from "@dekuper/client/internal/account";
+import { gpusOfOffers } from "@dekuper/client/internal/offers";
+import { describePace, type Pace, paceOf, readTraining } from "@dekuper/client/internal/progress";
 import {
   describeAwaited,
   describeCondition,
   describeEnd,
   describeIncidents,
-  describePace,
-  describeShortfall,
-  describeStatementLine,
   describeStop,
   describeWait,
   describeWorkAtRisk,
-  gpusOfOffers,
   isEarlierSaveSuperseded,
   isPreempted,
-  type Pace,
-  type PaymentLine,
-  paceOf,
-  readCommitments,
-  readTraining,
-  shortfallOfRunning,
-  withCurrentTrust,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/runs";
+import { withCurrentTrust } from "@dekuper/client/internal/trust";
 import {
+  describeSnapshot,
   type EndReason,
+  hasSkippedCheckpoint,
   type RunStatus,
   ranksOfSite,
   resultTypedData,
+  type TaskGroup,
   type WorkerState,
 } from "@dekuper/protocol";
-import { describeSnapshot, hasSkippedCheckpoint, type TaskGroup } from "@dekuper/protocol/internal";
 import type { Handler } from "../../context/handler.ts";
 import { sessionForConsumer } from "../../context/session.ts";
 import { metricsJson, printMetrics, selectMetrics } from "../../output/figures.ts";

@@ -1,7 +1,13 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { locateWorker } from "@dekuper/client/internal";
-import { busyCpus, isDekuperError, type Resources, type WorkerStats } from "@dekuper/protocol";
-import { describeThrottling, throttlingOf } from "@dekuper/protocol/internal";
+import { locateWorker } from "@dekuper/client/internal/runs";
+import {
+  busyCpus,
+  describeThrottling,
+  isDekuperError,
+  type Resources,
+  throttlingOf,
+  type WorkerStats,
+} from "@dekuper/protocol";
 import type { CommandResult, Handler } from "../../context/handler.ts";
 import type { Session } from "../../context/session.ts";
 import { formatBytes } from "../../output/format.ts";

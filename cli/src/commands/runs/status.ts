@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import { findUnfetchedResults, type UnfetchedResult } from "@dekuper/client/internal";
+import { findUnfetchedResults, type UnfetchedResult } from "@dekuper/client/internal/results";
 import { type DekuperError, isDekuperError, type Token } from "@dekuper/protocol";
 import { stateFolder } from "../../base/folders.ts";
 import { isInstalled } from "../../base/optional-packages.ts";

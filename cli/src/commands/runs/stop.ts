@@ -1,15 +1,10 @@
 import type { RunGroup, RunHandle, RunOverview } from "@dekuper/client";
-import {
-  describeIncidents,
-  preferProject,
-  type RunRecord,
-  rotationWarningsOf,
-  stopRequestOf,
-  stopRun,
-} from "@dekuper/client/internal";
-import { originHere } from "@dekuper/client/node/internal";
-import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { endedBecause, LEAD_SEAT } from "@dekuper/protocol/internal";
+import { stopRun } from "@dekuper/client";
+import { describeIncidents, preferProject } from "@dekuper/client/internal/runs";
+import { type RunRecord, stopRequestOf } from "@dekuper/client/internal/storage";
+import { rotationWarningsOf } from "@dekuper/client/internal/trust";
+import { originHere } from "@dekuper/client/node/internal/storage";
+import { DekuperError, endedBecause, isDekuperError, LEAD_SEAT } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult, Handler } from "../../context/handler.ts";
 import { type Session, sessionForConsumer } from "../../context/session.ts";

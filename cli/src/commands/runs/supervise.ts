@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { findResultsToCollect, type RunRecord } from "@dekuper/client/internal";
+import { findResultsToCollect } from "@dekuper/client/internal/results";
+import type { RunRecord } from "@dekuper/client/internal/storage";
 import type { Hex } from "viem";
 import type { CommandContext } from "../../context/context.ts";
 import type { Handler } from "../../context/handler.ts";

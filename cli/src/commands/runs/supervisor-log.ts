@@ -1,4 +1,4 @@
-import type { RunRecord } from "@dekuper/client/internal";
+import type { RunRecord } from "@dekuper/client/internal/storage";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult } from "../../context/handler.ts";

@@ -1,11 +1,5 @@
-import {
-  describeIncidents,
-  describeTrial,
-  formatPathList,
-  type Incident,
-  rankTrials,
-  type TrialValues,
-} from "@dekuper/client/internal";
+import { describeIncidents, formatPathList, type Incident } from "@dekuper/client/internal/runs";
+import { describeTrial, rankTrials, type TrialValues } from "@dekuper/client/internal/tasks";
 import type { Token } from "@dekuper/protocol";
 import { shellQuote } from "../../base/invocation.ts";
 import type { CommandResult } from "../../context/handler.ts";

@@ -1,4 +1,4 @@
-import { poll } from "@dekuper/client/internal";
+import { poll } from "@dekuper/client/internal/time";
 import { isDekuperError } from "@dekuper/protocol";
 import { createLogSanitizer } from "../../output/log-filter.ts";
 import { MergedLog } from "../../output/merged-log.ts";

@@ -1,7 +1,7 @@
 import type { Proposal } from "@dekuper/client";
-import { describeTrial, formatPathList, type PlannedTrial, type SweepPlan } from "@dekuper/client/internal";
-import { DekuperError } from "@dekuper/protocol";
-import { type Message, msg, option } from "@dekuper/protocol/internal";
+import { formatPathList, type PlannedTrial, type SweepPlan } from "@dekuper/client/internal/runs";
+import { describeTrial } from "@dekuper/client/internal/tasks";
+import { DekuperError, type Message, msg, option } from "@dekuper/protocol";
 import { type Caller, renderForCaller } from "../../output/caller-messages.ts";
 import { formatCost, withGpus } from "../../output/format.ts";
 import { chosenOffersOf } from "../../runs/plan/offers.ts";

@@ -1,6 +1,6 @@
 /** Decides what `next:` says after a sweep in which trials have failed. */
 import type { RunOverview } from "@dekuper/client";
-import { hasSavedWork } from "@dekuper/client/internal";
+import { hasSavedWork } from "@dekuper/client/internal/runs";
 import type { CommandContext } from "../../context/context.ts";
 import { type Explanation, explainEnd } from "./explain-end.ts";
 

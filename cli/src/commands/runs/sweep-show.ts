@@ -1,4 +1,4 @@
-import { describeTrial, rankTrials } from "@dekuper/client/internal";
+import { describeTrial, rankTrials } from "@dekuper/client/internal/tasks";
 import { formatMoney } from "../../output/format.ts";
 import { type GroupHandler, groupName, runsOfGroup } from "../../runs/find-group.ts";
 import { describeActiveRun, displayPath, unambiguousRunName } from "../../runs/find-run.ts";

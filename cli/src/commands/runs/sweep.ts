@@ -1,15 +1,14 @@
 import { join } from "node:path";
 import type { RunHandle } from "@dekuper/client";
+import { costOfAttempts, formatProviderNames } from "@dekuper/client/internal/runs";
 import {
-  costOfAttempts,
   describeTrial,
-  formatProviderNames,
   goalOf,
   maskTrialValues,
   type TrialValues,
   trialsOf,
-} from "@dekuper/client/internal";
-import { metricsOnDisk } from "@dekuper/client/node/internal";
+} from "@dekuper/client/internal/tasks";
+import { metricsOnDisk } from "@dekuper/client/node/internal/results";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { shellQuote } from "../../base/invocation.ts";
 import type { CommandContext } from "../../context/context.ts";

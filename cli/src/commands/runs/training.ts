@@ -1,7 +1,7 @@
 /** The part of `dekuper show` that presents a resumed run together with the runs before it. */
 
 import { existsSync } from "node:fs";
-import { describeChange, joinMetrics, type Training } from "@dekuper/client/internal";
+import { describeChange, joinMetrics, type Training } from "@dekuper/client/internal/progress";
 import type { CommandContext } from "../../context/context.ts";
 import type { Session } from "../../context/session.ts";
 import type { MetricCurves } from "../../output/figures.ts";

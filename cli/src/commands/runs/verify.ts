@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import type { TokenInfo } from "@dekuper/client/internal/account";
 import {
   type BilledLease,
   CHAIN_RECORD_MESSAGES,
@@ -11,14 +12,13 @@ import {
   encodeReceipt,
   extractReceipt,
   RECEIPT_DISCLAIMER,
-  type TokenInfo,
   type Verdict,
   type Verification,
   type VerifiedResult,
   verdictOf,
   verifyFiles,
-} from "@dekuper/client/internal";
-import { openWithReceipt } from "@dekuper/client/node/internal";
+} from "@dekuper/client/internal/receipts";
+import { openWithReceipt } from "@dekuper/client/node/internal/results";
 import { DekuperError } from "@dekuper/protocol";
 import { readAddress } from "../../base/arguments.ts";
 import type { Handler } from "../../context/handler.ts";

@@ -1,10 +1,5 @@
-import {
-  describeConflict,
-  listVolumes,
-  recordVolumeRemoval,
-  removeVolumes,
-  type Volume,
-} from "@dekuper/client/internal";
+import { listVolumes, removeVolumes } from "@dekuper/client";
+import { describeConflict, recordVolumeRemoval, type Volume } from "@dekuper/client/internal/results";
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { Handler } from "../../context/handler.ts";

@@ -1,12 +1,7 @@
 import type { RunOverview } from "@dekuper/client";
-import {
-  describeVerdict,
-  locateWorker,
-  type NodeLeaseRef,
-  poll,
-  recordedChoiceOf,
-  trustOf,
-} from "@dekuper/client/internal";
+import { locateWorker, type NodeLeaseRef } from "@dekuper/client/internal/runs";
+import { poll } from "@dekuper/client/internal/time";
+import { describeVerdict, recordedChoiceOf, trustOf } from "@dekuper/client/internal/trust";
 import { DekuperError, MAX_WORKERS, type RequestOf } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { Session } from "../../context/session.ts";

@@ -1,13 +1,13 @@
+import { publicCondition } from "@dekuper/client/internal/runs";
 import {
   describeVerdict,
   EMPTY_USER_TRUST,
   editUserTrust,
-  publicCondition,
   type TrustEdit,
   trustPolicyOf,
   type UserTrust,
-} from "@dekuper/client/internal";
-import { withTrustLock, writeUserTrust } from "@dekuper/client/node/internal";
+} from "@dekuper/client/internal/trust";
+import { withTrustLock, writeUserTrust } from "@dekuper/client/node/internal/access";
 import { DekuperError, isDekuperError, type Network } from "@dekuper/protocol";
 import { isAddress } from "viem";
 import { readAddress } from "../../base/arguments.ts";

@@ -1,5 +1,6 @@
-import { createMarket, describeVerdict, judgeNode, TrustSource } from "@dekuper/client/internal";
-import { readUserTrust, trustFileIn } from "@dekuper/client/node/internal";
+import { createMarket } from "@dekuper/client";
+import { describeVerdict, judgeNode, TrustSource } from "@dekuper/client/internal/trust";
+import { readUserTrust, trustFileIn } from "@dekuper/client/node/internal/access";
 import { runsFolder } from "../../base/folders.ts";
 import type { CommandContext } from "../../context/context.ts";
 import type { Handler } from "../../context/handler.ts";

@@ -1,4 +1,5 @@
-import { type AccessItem, describeAccess, type PreparedTask, secretLabelsOf } from "@dekuper/client/internal";
+import { type PreparedTask, secretLabelsOf } from "@dekuper/client/internal/tasks";
+import { type AccessItem, describeAccess } from "@dekuper/client/internal/trust";
 
 const GRANT_NOTES: Readonly<Record<AccessItem["grant"], string>> = {
   typed: "as you typed",

@@ -1,5 +1,6 @@
 import type { Proposal } from "@dekuper/client";
-import { describeCommand, describeSetup, type PreparedTask, warningsOf } from "@dekuper/client/internal";
+import { warningsOf } from "@dekuper/client";
+import { describeCommand, describeSetup, type PreparedTask } from "@dekuper/client/internal/tasks";
 import { type Caller, renderForCaller } from "../../output/caller-messages.ts";
 import { formatFields } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";

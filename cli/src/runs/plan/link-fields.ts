@@ -3,7 +3,8 @@
  * `dekuper.torch` can synchronize a model over the slowest connection.
  */
 
-import type { FoundOffers, PreparedTask } from "@dekuper/client/internal";
+import type { FoundOffers } from "@dekuper/client/internal/offers";
+import type { PreparedTask } from "@dekuper/client/internal/tasks";
 import { formatSeconds } from "../../output/format.ts";
 
 /** The size that the plan's examples assume: a transfer of 1 GB, or a model with a billion parameters. */

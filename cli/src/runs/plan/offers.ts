@@ -1,15 +1,9 @@
 import type { Proposal } from "@dekuper/client";
-import {
-  estimateCopy,
-  type FoundOffer,
-  type FoundOffers,
-  formatProviderNames,
-  priceAt,
-  type Shortfall,
-  sanitizeForDisplay,
-  shortfallOf,
-  totalRateOf,
-} from "@dekuper/client/internal";
+import { shortfallOf } from "@dekuper/client";
+import type { Shortfall } from "@dekuper/client/internal/account";
+import { type FoundOffer, type FoundOffers, priceAt, totalRateOf } from "@dekuper/client/internal/offers";
+import { estimateCopy, formatProviderNames } from "@dekuper/client/internal/runs";
+import { sanitizeForDisplay } from "@dekuper/client/internal/tasks";
 import { costOf, formatCost } from "@dekuper/protocol";
 import { estimateModelSyncs } from "./link-fields.ts";
 

@@ -5,20 +5,16 @@
  */
 
 import type { Proposal } from "@dekuper/client";
+import { warningsOf } from "@dekuper/client";
+import { describeShortfall } from "@dekuper/client/internal/account";
 import {
-  describeCommand,
-  describeCopy,
   describePassedOver,
-  describeSetup,
-  describeShortfall,
-  estimateCopy,
   type FoundOffer,
-  type InputSummary,
   type ProviderTrackRecord,
-  warningsOf,
-} from "@dekuper/client/internal";
-import { handOverSeconds } from "@dekuper/protocol";
-import { findingRuleOf, type Message } from "@dekuper/protocol/internal";
+} from "@dekuper/client/internal/offers";
+import { describeCopy, estimateCopy } from "@dekuper/client/internal/runs";
+import { describeCommand, describeSetup, type InputSummary } from "@dekuper/client/internal/tasks";
+import { findingRuleOf, handOverSeconds, type Message } from "@dekuper/protocol";
 import { type Caller, describeSetting, renderForCaller } from "../../output/caller-messages.ts";
 import {
   formatBytes,

@@ -1,5 +1,6 @@
-import type { FoundOffer, PreparedTask } from "@dekuper/client/internal";
-import { sharedFolderOf } from "@dekuper/protocol/internal";
+import type { FoundOffer } from "@dekuper/client/internal/offers";
+import type { PreparedTask } from "@dekuper/client/internal/tasks";
+import { sharedFolderOf } from "@dekuper/protocol";
 import { formatBytes, formatSeconds, formatTime } from "../../output/format.ts";
 
 /** Returns the plan's lines about storage: where each named volume comes from, the shared folders, and what the chosen provider caches or keeps. */

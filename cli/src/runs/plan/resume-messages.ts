@@ -1,6 +1,6 @@
 import type { Proposal } from "@dekuper/client";
-import { describeInheritance, formatPathList } from "@dekuper/client/internal";
-import { type Message, msg, option } from "@dekuper/protocol/internal";
+import { describeInheritance, formatPathList } from "@dekuper/client/internal/runs";
+import { type Message, msg, option } from "@dekuper/protocol";
 import { formatBytes, formatSeconds, plural } from "../../output/format.ts";
 import type { ResumeFlags } from "../../task/resume-flag.ts";
 import { shortRunId } from "../find-run.ts";

@@ -1,7 +1,7 @@
 /** Lays out the plan of a task with roles: a short plan for each role, and one cost for all. */
 
 import type { Proposal } from "@dekuper/client";
-import { describeCommand } from "@dekuper/client/internal";
+import { describeCommand } from "@dekuper/client/internal/tasks";
 import { formatCost, plural } from "../../output/format.ts";
 import { formatFields, printFields } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";

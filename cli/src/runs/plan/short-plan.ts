@@ -12,7 +12,7 @@ import {
   sanitizeForDisplay,
   secretLabelsOf,
   usesHubLinks,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/tasks";
 import { parseImage, privateBytesOf, type RemoteInput } from "@dekuper/protocol";
 import { formatBytes, formatResources, formatSeconds, plural } from "../../output/format.ts";
 import { MIN_WRAP_WIDTH } from "../../output/table.ts";

@@ -1,5 +1,5 @@
 import type { Proposal } from "@dekuper/client";
-import { describeVerdict } from "@dekuper/client/internal";
+import { describeVerdict } from "@dekuper/client/internal/trust";
 import { formatCost } from "../../output/format.ts";
 
 /** Returns the plan's lines about why its providers may get the data, and what a stranger would charge. */

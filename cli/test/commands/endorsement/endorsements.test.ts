@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import type { Endorsement } from "@dekuper/client/internal";
 import { encodeNodeOffer, nodeRegistryAbi, registryPublicKey } from "@dekuper/protocol";
 import { type Address, bytesToHex } from "viem";
+import type { Endorsement } from "../../../../packages/client/src/chain/endorsements.ts";
 import { sendAs, startTestChain, type TestAccount } from "../../../../packages/client/test/chain.ts";
 import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
 import { jsonHere, outputHere, type RunOptions, runHere } from "../../../../test/kit/in-process.ts";

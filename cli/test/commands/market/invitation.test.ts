@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { describe, it } from "node:test";
-import { certificateFingerprint } from "@dekuper/protocol/internal";
+import { certificateFingerprint } from "@dekuper/protocol";
 import { serveSelfSigned } from "../../../../packages/protocol/test/tls-server.ts";
 import {
   decodeInvitation,

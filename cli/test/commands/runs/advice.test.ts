@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { diagnose, findPackageRemedy, lastErrorIn } from "@dekuper/client/internal";
-import { DekuperError } from "@dekuper/protocol";
 import {
+  DekuperError,
   inTaskFile,
   msg,
   option,
@@ -11,7 +10,10 @@ import {
   refusalMessage,
   setting,
   subject,
-} from "@dekuper/protocol/internal";
+} from "@dekuper/protocol";
+import { diagnose } from "../../../../packages/client/src/run/read/advice.ts";
+import { lastErrorIn } from "../../../../packages/client/src/run/read/last-error.ts";
+import { findPackageRemedy } from "../../../../packages/project/src/inference/packages/remedies.ts";
 import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
 import { renderAdvice } from "../../../src/commands/runs/advice.ts";
 import type { Failure } from "../../../src/commands/runs/remedies/failure.ts";

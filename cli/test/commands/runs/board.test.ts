@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { boardOf } from "@dekuper/client/internal";
 import { type Address, getAddress, pad } from "viem";
+import { boardOf } from "../../../../packages/client/src/transport/board.ts";
 import { printBoard } from "../../../src/commands/runs/board.ts";
 import { onScreen, overlongLines } from "../../screen.ts";
 

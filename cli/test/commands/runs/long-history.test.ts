@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { newRecord, spendingKeyOf } from "@dekuper/client";
 import { connect } from "@dekuper/client/node";
 import { keccak256, toHex } from "viem";
+import { spendingKeyOf } from "../../../../packages/client/src/model/keys.ts";
+import { newRecord } from "../../../../packages/client/src/run/phase.ts";
 import { MarketFixture } from "../../market-fixture.ts";
 
 describe("an account with earlier runs", () => {

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { rankTrials, taskOfTrial, trialsOf } from "@dekuper/client";
-import { metricsOnDisk } from "@dekuper/client/node/internal";
 import { environmentOf, parseTaskFile, readMetrics, type Token } from "@dekuper/protocol";
+import { metricsOnDisk } from "../../../../packages/client/src/node/saved-output.ts";
+import { rankTrials } from "../../../../packages/client/src/task/ranking.ts";
+import { taskOfTrial, trialsOf } from "../../../../packages/client/src/task/trials.ts";
 import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
 import { reportSweep } from "../../../src/commands/runs/sweep-answer.ts";
 import { drawChart } from "../../../src/output/chart.ts";

@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { afterEach, before, describe, it } from "node:test";
-import { createMarket, spendingKeyOf, type TrustVerdict, walletClientOf } from "@dekuper/client/internal";
+import { createMarket } from "@dekuper/client";
 import type { Address } from "viem";
 import { until } from "../../../../oracle/test/until.ts";
+import { walletClientOf } from "../../../../packages/client/src/chain/network-client.ts";
+import { spendingKeyOf } from "../../../../packages/client/src/model/keys.ts";
+import type { TrustVerdict } from "../../../../packages/client/src/model/trust.ts";
 import { startWebhook } from "../../../../packages/client/test/webhook-server.ts";
 import { askHere } from "../../../../test/kit/in-process.ts";
 import { MarketFixture } from "../../market-fixture.ts";

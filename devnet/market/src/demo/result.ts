@@ -1,13 +1,10 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import {
-  type FetchedRun,
-  type Market,
-  type PaymentLine,
-  type Run,
-  totalWorkersOf,
-} from "@dekuper/client/internal";
+import type { PaymentLine } from "@dekuper/client/internal/account";
+import type { Market } from "@dekuper/client/internal/market";
+import type { FetchedRun } from "@dekuper/client/internal/results";
+import { type Run, totalWorkersOf } from "@dekuper/client/internal/runs";
 import { DekuperError, METRICS_FILE, type Order, resultTypedData, worth } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { tryFetchJson } from "../../../../cli/src/plugin-api.ts";

@@ -2,13 +2,13 @@ import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Delivery, RunHandle } from "@dekuper/client";
+import { spendingKeyOf } from "@dekuper/client/internal/account";
 import {
   formatProviderNames,
   type OrderedLease,
   type Run,
-  spendingKeyOf,
   totalWorkersOf,
-} from "@dekuper/client/internal";
+} from "@dekuper/client/internal/runs";
 import { connect, type NodeDekuper } from "@dekuper/client/node";
 import { DekuperError } from "@dekuper/protocol";
 import { repositoryRoot } from "@dekuper/provision/checkout";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { thinned } from "@dekuper/protocol/internal";
+import { thinned } from "@dekuper/protocol";
 import { formatMetricValue, smoothPoints } from "../../../features/charts/curve.ts";
 
 const curve = (values: readonly number[]) => values.map((value, at) => ({ step: 10 * at, value }));

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import type { PreparedTask } from "@dekuper/client";
 import { loadTask } from "@dekuper/client/node";
 import { findTask } from "../../../../cli/src/task/find-task.ts";
+import type { PreparedTask } from "../../../../packages/client/src/task/task.ts";
 import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
 import { entryPointsOf, withEntryPoint } from "../../../features/draft/add-files.ts";
 import { type Draft, taskFileOf } from "../../../features/draft/draft.ts";

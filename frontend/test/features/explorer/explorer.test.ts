@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import type { MarketNode } from "@dekuper/client/internal";
 import type { Presence } from "@dekuper/protocol";
 import { zeroAddress } from "viem";
+import type { MarketNode } from "../../../../packages/client/src/chain/nodes.ts";
 import { anOffer } from "../../../../packages/client/test/operator.ts";
 import { paymentBarsOf } from "../../../features/explorer/payment-bars.ts";
 import { gpuModelsOf } from "../../../features/gpus/models.ts";

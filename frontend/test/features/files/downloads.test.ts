@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { blobFile, memorySink } from "@dekuper/client";
-import { RunReader, selectArchive, verdictOf, verifyFiles } from "@dekuper/client/internal";
+import { memorySink } from "@dekuper/client";
+import { selectArchive } from "../../../../packages/client/src/data/receipt/selection.ts";
+import { verdictOf } from "../../../../packages/client/src/data/receipt/verdict.ts";
+import { verifyFiles } from "../../../../packages/client/src/data/receipt/verify.ts";
 import { zipEntries } from "../../../../packages/client/src/data/receipt/zip.ts";
+import { blobFile } from "../../../../packages/client/src/data/sources.ts";
+import { RunReader } from "../../../../packages/client/src/run/read/reader.ts";
 import { folderOf } from "../../../../packages/client/test/bundle-builder.ts";
 import { aSignedRun } from "../../../../packages/client/test/signed-run.ts";
 import {

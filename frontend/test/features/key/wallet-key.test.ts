@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import type { Market, MarketWallet, SpendingKey } from "@dekuper/client/internal";
 import { type Address, bytesToHex, zeroAddress } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
+import type { Market } from "../../../../packages/client/src/chain/market.ts";
+import type { MarketWallet } from "../../../../packages/client/src/chain/network-client.ts";
+import type { SpendingKey } from "../../../../packages/client/src/model/keys.ts";
 import { storeCurrentKey } from "../../../features/key/kept-key.ts";
 import { deriveKeyFromWallet } from "../../../features/key/wallet-key.ts";
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { checkData, recipeTaskOf } from "@dekuper/client/internal";
+import { checkData } from "../../../../packages/tune/src/dataset/check.ts";
+import { recipeTaskOf } from "../../../../packages/tune/src/recipes/recipe-task.ts";
 import type { Draft } from "../../../features/draft/draft.ts";
 import { fieldOf, withGpu } from "../../../features/draft/edit.ts";
 import { EXAMPLES } from "../../../features/draft/examples.ts";

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { RunStatus, Token } from "@dekuper/protocol";
-import type { Usage } from "@dekuper/protocol/internal";
+import type { RunStatus, Token, Usage } from "@dekuper/protocol";
 import { aRun } from "../../../../packages/client/test/builders.ts";
 import { statusWarningsOf } from "../../../features/run/warnings.ts";
 

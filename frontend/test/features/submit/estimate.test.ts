@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { planRecipe } from "@dekuper/client/internal";
+import { planRecipe } from "../../../../packages/tune/src/recipes/plan.ts";
 import { backupProblemOf, expectedSeconds } from "../../../features/submit/estimate.ts";
 
 const MIB = 2 ** 20;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
-import { msg, setting } from "@dekuper/protocol/internal";
+import { msg, setting } from "@dekuper/protocol";
 import { type Draft, newDraft, taskFileOf } from "../../../features/draft/draft.ts";
 import { withFields, withGpu } from "../../../features/draft/edit.ts";
 import { EXAMPLES } from "../../../features/draft/examples.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { verdictOf } from "@dekuper/client/internal";
+import { verdictOf } from "../../../../packages/client/src/data/receipt/verdict.ts";
 import { EXAMPLE_MODEL, verifyExample } from "../../../features/verify/example.ts";
 
 it("the recorded example passes without a warning, and fails once a digit has changed", async () => {

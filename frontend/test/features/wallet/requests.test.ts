@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { createMarket, type Market, sendAllCoin } from "@dekuper/client/internal";
+import { createMarket } from "@dekuper/client";
 import { taskIdOf } from "@dekuper/protocol";
 import { bytesToHex, createWalletClient, custom, stringToHex } from "viem";
+import { sendAllCoin } from "../../../../packages/client/src/account/move-balance.ts";
 import { signInMessage } from "../../../../packages/client/src/account/sign-in.ts";
 import { poll } from "../../../../packages/client/src/base/polling.ts";
+import type { Market } from "../../../../packages/client/src/chain/market.ts";
 import {
   checkWalletRequest,
   type WalletRequest,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { listingSink } from "@dekuper/client/internal";
-import type { UsageSample } from "@dekuper/protocol/internal";
+import type { UsageSample } from "@dekuper/protocol";
+import { listingSink } from "../../../../packages/client/src/run/memory/copies.ts";
 import { type FileSource, streamFile, streamZip } from "../../../features/files/transfer.ts";
 import { describeDeletion, mayBeDeleted } from "../../../features/watch/deletion.ts";
 import { collectMetrics, joinMetrics } from "../../../features/watch/figures.ts";

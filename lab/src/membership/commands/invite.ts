@@ -1,4 +1,4 @@
-import { createMarket } from "@dekuper/client/internal";
+import { createMarket } from "@dekuper/client";
 import { DekuperError, parseAmount, parseSeconds, TOKEN_DECIMALS } from "@dekuper/protocol";
 import {
   type CommandResult,

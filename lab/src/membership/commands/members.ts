@@ -1,4 +1,4 @@
-import { createMarket } from "@dekuper/client/internal";
+import { createMarket } from "@dekuper/client";
 import { formatNumber, type Token } from "@dekuper/protocol";
 import {
   type Column,

@@ -1,5 +1,4 @@
-import { FEATURES, type Feature } from "@dekuper/protocol";
-import { incidentsSchema } from "@dekuper/protocol/internal";
+import { FEATURES, type Feature, incidentsSchema } from "@dekuper/protocol";
 import { z } from "zod";
 import { gpuDeviceSchema } from "../gpu-devices.ts";
 

@@ -1,6 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { cacheBytesOf, DekuperError, graceOf, type LeaseRef, ranksOfSite } from "@dekuper/protocol";
-import { saveLimitOf } from "@dekuper/protocol/internal";
+import {
+  cacheBytesOf,
+  DekuperError,
+  graceOf,
+  type LeaseRef,
+  ranksOfSite,
+  saveLimitOf,
+} from "@dekuper/protocol";
 import type { ChunkStorage, StartAttemptRequest } from "../driver.ts";
 import { hostPrefixOf } from "../objects/names.ts";
 import { diskFullGraceMiB } from "../objects/resources.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { TaskSpec } from "@dekuper/protocol";
-import { saveLimitOf } from "@dekuper/protocol/internal";
+import { saveLimitOf } from "@dekuper/protocol";
 import { groupVariables } from "./group-variables.ts";
 import { hubKernelVariables, huggingFaceVariables } from "./hub-variables.ts";
 import { proxyVariables } from "./proxy-variables.ts";

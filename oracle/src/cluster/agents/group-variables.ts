@@ -1,4 +1,4 @@
-import { hostnameInGroup, type TaskGroup } from "@dekuper/protocol/internal";
+import { hostnameInGroup, type TaskGroup } from "@dekuper/protocol";
 import type { EnvVariableDefinition } from "./variable.ts";
 
 /** Returns the host names of all workers of a group, by mesh rank: `trainer`, `trainer-w1`, `rollout-0` and so on. */

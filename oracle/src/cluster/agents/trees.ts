@@ -1,5 +1,4 @@
-import { DekuperError, type Digest, inParallel } from "@dekuper/protocol";
-import { isInherited } from "@dekuper/protocol/internal";
+import { DekuperError, type Digest, inParallel, isInherited } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { ChunkStorage, InputTreeWithKey, WorkerVolume } from "../driver.ts";
 import { ChunkDelivery, type ReceivingPod } from "./chunk-delivery.ts";

@@ -5,8 +5,7 @@
  * the task's container is killed.
  */
 
-import { MAX_GRACE_SECONDS, parseImage } from "@dekuper/protocol";
-import { isLabImage } from "@dekuper/protocol/internal";
+import { isLabImage, MAX_GRACE_SECONDS, parseImage } from "@dekuper/protocol";
 import type {
   V1Container,
   V1EnvVar,

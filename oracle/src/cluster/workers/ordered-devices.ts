@@ -1,5 +1,4 @@
-import { type GpuKind, tryParseJson } from "@dekuper/protocol";
-import { describeGpu } from "@dekuper/protocol/internal";
+import { describeGpu, type GpuKind, tryParseJson } from "@dekuper/protocol";
 import type { AgentState } from "../agents/agent-state.ts";
 import type { PodJson } from "../api/kubernetes-api.ts";
 import { describeDevices, isDeviceOfKind } from "../gpu-devices.ts";

@@ -4,11 +4,11 @@ import {
   type AnswerOf,
   DekuperError,
   isDekuperError,
+  isFallbackBetter,
   type LeaseRef,
   type RequestOf,
   type RunStatus,
 } from "@dekuper/protocol";
-import { isFallbackBetter } from "@dekuper/protocol/internal";
 import { Backoff } from "../../base/backoff.ts";
 import type { Clock } from "../../base/clock.ts";
 import { type OracleLog, sanitizeText } from "../../base/log.ts";

@@ -7,6 +7,7 @@
 import { readFileSync, renameSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { setImmediate } from "node:timers/promises";
+import type { SnapshotInfo } from "@dekuper/protocol";
 import {
   type BucketGrant,
   type BundleInfo,
@@ -24,7 +25,6 @@ import {
   sealBundle,
   type TaskKey,
 } from "@dekuper/protocol";
-import type { SnapshotInfo } from "@dekuper/protocol/internal";
 import { type Clock, systemClock } from "../../base/clock.ts";
 import { decrypt, encryptInPieces } from "../../storage/journal/sealed.ts";
 import type { BucketTransport } from "./bucket-line.ts";

@@ -1,5 +1,5 @@
 import type { LeaseRef, RunStatus, WorkerStats } from "@dekuper/protocol";
-import { type GpuThrottling, MAX_THROTTLING_REPORTS, throttlingOf } from "@dekuper/protocol/internal";
+import { type GpuThrottling, MAX_THROTTLING_REPORTS, throttlingOf } from "@dekuper/protocol";
 import { leaseName } from "../../base/lease-name.ts";
 import type { OracleLog } from "../../base/log.ts";
 import type { ClusterDriver } from "../../cluster/driver.ts";

@@ -1,5 +1,4 @@
-import type { AttemptTime } from "@dekuper/protocol";
-import type { Usage } from "@dekuper/protocol/internal";
+import type { AttemptTime, Usage } from "@dekuper/protocol";
 
 /** A GPU with less memory in use has no CUDA context. */
 const EMPTY_GPU_MIB = 64;

@@ -1,5 +1,4 @@
-import { isDekuperError, type LeaseRef } from "@dekuper/protocol";
-import { type Usage, withStats } from "@dekuper/protocol/internal";
+import { isDekuperError, type LeaseRef, type Usage, withStats } from "@dekuper/protocol";
 import type { Clock } from "../../base/clock.ts";
 import { leaseName } from "../../base/lease-name.ts";
 import { errorFields, type OracleLog } from "../../base/log.ts";

@@ -1,20 +1,18 @@
 import {
   type Bundle,
   type Digest,
+  filesRoot,
   MAX_PART_BYTES,
+  manifestRoot,
   openRoot,
   type ReadPart,
+  type ResultShare,
   type SealedPart,
   sealBundle,
-  type TaskKey,
-} from "@dekuper/protocol";
-import {
-  filesRoot,
-  manifestRoot,
-  type ResultShare,
   sealBundleWithRoot,
+  type TaskKey,
   type WorkerIncident,
-} from "@dekuper/protocol/internal";
+} from "@dekuper/protocol";
 import type { StoredTree } from "../../storage/journal/leases.ts";
 
 /** The output and log of one worker. */

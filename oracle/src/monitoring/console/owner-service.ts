@@ -5,8 +5,10 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { type AnswerOf, DekuperError, type Deployment, type RequestOf } from "@dekuper/protocol";
 import {
+  type AnswerOf,
+  DekuperError,
+  type Deployment,
   decimalPrices,
   groupEarnings,
   MULTISIG_SIGNATURE_SECONDS,
@@ -16,7 +18,8 @@ import {
   type OwnerSession,
   ownerCommandTypedData,
   ownerSessionTypedData,
-} from "@dekuper/protocol/internal";
+  type RequestOf,
+} from "@dekuper/protocol";
 import { type Address, type Hex, hashTypedData, toHex } from "viem";
 import type { Clock } from "../../base/clock.ts";
 import type { OracleLog } from "../../base/log.ts";

@@ -1,4 +1,4 @@
-import { MAX_STATUS_ROWS, type OwnerStatus } from "@dekuper/protocol/internal";
+import { MAX_STATUS_ROWS, type OwnerStatus } from "@dekuper/protocol";
 import { sanitizeText } from "../../base/log.ts";
 import type { ClusterMachine } from "../../cluster/pools.ts";
 import type { Health, HealthWarning } from "../../offers/availability/health.ts";

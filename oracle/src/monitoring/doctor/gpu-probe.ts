@@ -1,5 +1,4 @@
-import { isDekuperError } from "@dekuper/protocol";
-import { isLabImage, throttlingOf } from "@dekuper/protocol/internal";
+import { isDekuperError, isLabImage, throttlingOf } from "@dekuper/protocol";
 import { PROBE_OPERATOR_ADDRESS } from "../../cluster/abilities.ts";
 import { reloadingKubeconfig } from "../../cluster/api/kubeconfig.ts";
 import { KubernetesApi } from "../../cluster/api/kubernetes-api.ts";

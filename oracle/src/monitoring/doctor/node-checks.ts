@@ -1,7 +1,6 @@
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
-import { formatBytes, nodeRegistryAbi } from "@dekuper/protocol";
-import { chainNameAndId, formatCoin, gasOf } from "@dekuper/protocol/internal";
+import { chainNameAndId, formatBytes, formatCoin, gasOf, nodeRegistryAbi } from "@dekuper/protocol";
 import { zeroAddress } from "viem";
 import { systemClock } from "../../base/clock.ts";
 import { checkNetwork } from "../../chain/checks.ts";

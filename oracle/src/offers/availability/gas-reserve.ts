@@ -11,7 +11,7 @@ import {
   type NamedChain,
   readGasPrices,
   sendCoinWords,
-} from "@dekuper/protocol/internal";
+} from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { ChainReader } from "../../chain/reader.ts";
 import { type GasProblem, SUGGESTED_FIXES } from "./health.ts";

@@ -1,11 +1,13 @@
 import {
+  coinSpentOn,
+  coinToSend,
   type DekuperError,
   formatSeconds,
   type LeaseRef,
+  lacksCoin,
   type Network,
   type Refusal,
 } from "@dekuper/protocol";
-import { coinSpentOn, coinToSend, lacksCoin } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import type { Clock } from "../../base/clock.ts";
 import type { OracleLog } from "../../base/log.ts";

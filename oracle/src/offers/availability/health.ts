@@ -1,5 +1,5 @@
+import type { NodeHealth } from "@dekuper/protocol";
 import { isDekuperError, type LeaseRef, refusalWords } from "@dekuper/protocol";
-import type { NodeHealth } from "@dekuper/protocol/internal";
 import type { Clock } from "../../base/clock.ts";
 import { leaseName } from "../../base/lease-name.ts";
 import type { Drain } from "./drain.ts";

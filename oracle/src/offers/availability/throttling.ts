@@ -1,4 +1,4 @@
-import { describeThrottling, type GpuThrottling } from "@dekuper/protocol/internal";
+import { describeThrottling, type GpuThrottling } from "@dekuper/protocol";
 
 export interface MachineThrottling extends GpuThrottling {
   readonly machine: string;

@@ -4,7 +4,7 @@
  * order the controller's image, so their size and number are limited.
  */
 import type { Envelope, Resources } from "@dekuper/protocol";
-import { LAB_REGISTRY, SMALL_CONTROLLER } from "@dekuper/protocol/internal";
+import { LAB_REGISTRY, SMALL_CONTROLLER } from "@dekuper/protocol";
 import { isLabController, LAB_CONTROLLERS_PER_VCPU } from "../../cluster/lab-controller.ts";
 
 export interface ControllerSlots {

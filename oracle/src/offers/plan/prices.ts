@@ -2,13 +2,14 @@ import {
   type GpuKind,
   isGpuWanted,
   type Machine,
+  omittedWords,
   type PricedMachine,
   type Rates,
   type Resources,
   roomFor,
+  splitGpuRequest,
   workerRateOn,
 } from "@dekuper/protocol";
-import { omittedWords, splitGpuRequest } from "@dekuper/protocol/internal";
 import { type ClusterMachine, machinePoolOf } from "../../cluster/pools.ts";
 import { isControllerSized } from "./controller-slots.ts";
 

@@ -15,7 +15,7 @@
  * at one node are booked for the same time, like one large run.
  */
 
-import type { TicketGroup } from "@dekuper/protocol/internal";
+import type { TicketGroup } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { gpusOf, type ResourceDemand } from "./demand.ts";
 import { type CapacityOverTime, Timeline } from "./timeline.ts";

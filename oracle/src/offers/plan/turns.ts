@@ -1,4 +1,4 @@
-import type { TaskGroup } from "@dekuper/protocol/internal";
+import type { TaskGroup } from "@dekuper/protocol";
 import { hasCapacityForAll, type ResourceDemand } from "./demand.ts";
 import type { OfferContext } from "./quote.ts";
 

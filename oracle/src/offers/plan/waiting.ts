@@ -1,5 +1,4 @@
-import { PREPARED_SECONDS } from "@dekuper/protocol";
-import { toleratedAbsenceSeconds } from "@dekuper/protocol/internal";
+import { PREPARED_SECONDS, toleratedAbsenceSeconds } from "@dekuper/protocol";
 import { hasCapacityForAll, type ResourceDemand } from "./demand.ts";
 import type { OfferContext } from "./quote.ts";
 

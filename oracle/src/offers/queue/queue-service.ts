@@ -8,8 +8,9 @@ import {
   type LeaseRef,
   leaseSeconds,
   type RequestOf,
+  TICKET_SILENCE_SECONDS,
+  UNKNOWN_TIME,
 } from "@dekuper/protocol";
-import { TICKET_SILENCE_SECONDS, UNKNOWN_TIME } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
 import { leaseName, leaseOfName } from "../../base/lease-name.ts";
 import { errorFields, type OracleLog, sanitizeText } from "../../base/log.ts";

@@ -3,7 +3,7 @@
  * It does no I/O except `save`, and every method is synchronous, so that two requests cannot both get one turn.
  */
 
-import { MAX_TICKETS, TICKET_SILENCE_SECONDS } from "@dekuper/protocol/internal";
+import { MAX_TICKETS, TICKET_SILENCE_SECONDS } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { StoredTicket } from "../../storage/journal/tickets.ts";
 import { gpusOf } from "../plan/demand.ts";

@@ -7,8 +7,7 @@
 
 import { lookup } from "node:dns/promises";
 import { type BlockList, isIP } from "node:net";
-import { DekuperError, type DirectoryNode, isDekuperError } from "@dekuper/protocol";
-import { addressScopeOf } from "@dekuper/protocol/internal";
+import { addressScopeOf, DekuperError, type DirectoryNode, isDekuperError } from "@dekuper/protocol";
 import { isPublicAddress } from "@dekuper/protocol/node";
 import type { Address } from "viem";
 import { containsAddress, toBlockList, toCidr } from "../../base/ip-ranges.ts";

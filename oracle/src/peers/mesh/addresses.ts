@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import { addressScopeOf } from "@dekuper/protocol/internal";
+import { addressScopeOf } from "@dekuper/protocol";
 import { isPublicAddress } from "@dekuper/protocol/node";
 
 const MAX_ADDRESSES = 4;

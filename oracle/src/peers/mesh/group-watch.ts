@@ -6,7 +6,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import type { AnswerOf, Member } from "@dekuper/protocol";
-import { LEAD_SEAT, LEAD_TIMEOUT_SECONDS } from "@dekuper/protocol/internal";
+import { LEAD_SEAT, LEAD_TIMEOUT_SECONDS } from "@dekuper/protocol";
 import type { LeadStopCause, LeaseRecord } from "../../storage/journal/leases.ts";
 import { type MeshPeer, PEER_RECHECK_SECONDS, RETRY_SECONDS } from "./mesh-peer.ts";
 

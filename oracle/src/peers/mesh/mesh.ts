@@ -15,10 +15,11 @@ import {
   type LeaseRef,
   type Member,
   type RequestOf,
+  ranksOfSeat,
   ranksOfSite,
   type SiteLink,
+  workersOfSeats,
 } from "@dekuper/protocol";
-import { ranksOfSeat, workersOfSeats } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import { leaseName } from "../../base/lease-name.ts";
 import { errorFields, type OracleLog } from "../../base/log.ts";

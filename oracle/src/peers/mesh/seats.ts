@@ -1,5 +1,5 @@
+import type { TaskGroup } from "@dekuper/protocol";
 import { DekuperError, type Member } from "@dekuper/protocol";
-import type { TaskGroup } from "@dekuper/protocol/internal";
 
 /**
  * Returns a consumer's list of a group's leases in the order of the seats, without the lease's own. Throws

@@ -8,7 +8,7 @@ import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { networkInterfaces } from "node:os";
-import { addressScopeOf } from "@dekuper/protocol/internal";
+import { addressScopeOf } from "@dekuper/protocol";
 
 const isUsable = (address: string): boolean => addressScopeOf(address) !== "closed";
 

@@ -6,7 +6,7 @@
 
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
-import { addressScopeOf } from "@dekuper/protocol/internal";
+import { addressScopeOf } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { DaemonLibp2p } from "../libp2p-node.ts";
 import type { PeerContext } from "../options.ts";

@@ -2,7 +2,7 @@ import "reflect-metadata";
 import { createHash, KeyObject, X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { writeFileAtomically } from "@dekuper/protocol/node/internal";
+import { writeFileAtomically } from "@dekuper/protocol/host";
 import type { TransportCertificate } from "@libp2p/webrtc";
 import { X509CertificateGenerator } from "@peculiar/x509";
 

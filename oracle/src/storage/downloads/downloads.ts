@@ -12,16 +12,18 @@ import {
   DekuperError,
   type Digest,
   type Envelope,
+  type HubLink,
   type InputLinks,
   isDekuperError,
+  MAX_HUB_LINKS,
   needsLinks,
   needsToken,
   type Refusal,
   type RemoteInput,
   ranksOfSite,
+  type WantedHubLink,
   type WantedLinks,
 } from "@dekuper/protocol";
-import { type HubLink, MAX_HUB_LINKS, type WantedHubLink } from "@dekuper/protocol/internal";
 import { type Address, bytesToHex, type Hex } from "viem";
 import { toCidr } from "../../base/ip-ranges.ts";
 import { errorFields, type OracleLog, sanitizeText } from "../../base/log.ts";

@@ -3,6 +3,7 @@
  * the index of the encrypted tree.
  */
 
+import type { HubFileAccess } from "@dekuper/protocol";
 import {
   type Digest,
   type InputLinks,
@@ -11,7 +12,6 @@ import {
   sealIndex,
   TaskKey,
 } from "@dekuper/protocol";
-import type { HubFileAccess } from "@dekuper/protocol/internal";
 import { hexToBytes } from "viem";
 import type {
   DownloadCallbacks,

@@ -1,7 +1,6 @@
 /** Decides which worker gets which file of a remote input, and which files share a chunk. */
 
-import { MAX_PART_BYTES } from "@dekuper/protocol";
-import { balanceShares } from "@dekuper/protocol/internal";
+import { balanceShares, MAX_PART_BYTES } from "@dekuper/protocol";
 import { PermanentDownloadError } from "./failures.ts";
 import type { RemoteFile } from "./listing.ts";
 

@@ -1,5 +1,4 @@
-import type { InputLinks } from "@dekuper/protocol";
-import type { HubFileAccess, HubLink, WantedHubLink } from "@dekuper/protocol/internal";
+import type { HubFileAccess, HubLink, InputLinks, WantedHubLink } from "@dekuper/protocol";
 
 interface BucketRequest {
   readonly first: number;

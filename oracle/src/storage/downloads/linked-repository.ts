@@ -1,10 +1,11 @@
-import { closedTo, type Selection } from "@dekuper/protocol";
 import {
+  closedTo,
   type HubFileAccess,
   hubFilesSchema,
   MAX_HUB_LISTING_BYTES,
   MAX_HUB_UPLOAD_BYTES,
-} from "@dekuper/protocol/internal";
+  type Selection,
+} from "@dekuper/protocol";
 import type { FileLink } from "../chunks/download-calls.ts";
 import { PermanentDownloadError, RateLimitError } from "./failures.ts";
 import { type RemoteFile, repositoryFilesOf } from "./listing.ts";

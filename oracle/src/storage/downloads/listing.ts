@@ -1,11 +1,15 @@
-import { type InputLinks, linkTo, pathProblem, type Selection, selectedPath } from "@dekuper/protocol";
 import {
   HUGGING_FACE_URL,
   type HubFile,
   type HubPage,
   hubFileUrl,
+  type InputLinks,
+  linkTo,
   listHubFiles,
-} from "@dekuper/protocol/internal";
+  pathProblem,
+  type Selection,
+  selectedPath,
+} from "@dekuper/protocol";
 import type { FileToDownload, ListingPage } from "../chunks/download-calls.ts";
 import { PermanentDownloadError } from "./failures.ts";
 

@@ -15,10 +15,11 @@ import type {
   Refusal,
   ResultStatement,
   RunStatus,
+  SnapshotKind,
+  Usage,
   VolumeKey,
   WorkerState,
 } from "@dekuper/protocol";
-import type { SnapshotKind, Usage } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
 
 /**

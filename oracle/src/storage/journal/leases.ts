@@ -4,11 +4,12 @@ import {
   type Digest,
   type EndReason,
   KEPT_SECONDS,
+  LEAD_SEAT,
   type LeaseRef,
   type Member,
   type Refusal,
+  type Usage,
 } from "@dekuper/protocol";
-import { LEAD_SEAT, type Usage } from "@dekuper/protocol/internal";
 import { type Address, getAddress } from "viem";
 import type { Database } from "./database.ts";
 import { fromJson, toJson } from "./json.ts";

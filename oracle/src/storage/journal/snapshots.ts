@@ -6,7 +6,7 @@
  */
 
 import type { BundleInfo } from "@dekuper/protocol";
-import { isFallbackBetter, type SnapshotInfo } from "@dekuper/protocol/internal";
+import { isFallbackBetter, type SnapshotInfo } from "@dekuper/protocol";
 import type { StoredBundle, StoredLeaseState, StoredSnapshot } from "./lease-record.ts";
 
 /**

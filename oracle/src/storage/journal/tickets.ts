@@ -1,5 +1,4 @@
-import type { Resources } from "@dekuper/protocol";
-import type { TicketGroup } from "@dekuper/protocol/internal";
+import type { Resources, TicketGroup } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { Database } from "./database.ts";
 import { fromJson, toJson } from "./json.ts";

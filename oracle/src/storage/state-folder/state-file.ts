@@ -1,5 +1,5 @@
 import { rmSync } from "node:fs";
-import { writeFileAtomically } from "@dekuper/protocol/node/internal";
+import { writeFileAtomically } from "@dekuper/protocol/host";
 import { translateDiskFullError } from "../journal/database.ts";
 
 /** Replaces a small JSON file atomically, or deletes it if `content` is undefined. Throws `DISK_FULL`. */

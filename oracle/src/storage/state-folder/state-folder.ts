@@ -4,7 +4,7 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { DekuperError, type Deployment } from "@dekuper/protocol";
-import { writeFileAtomically } from "@dekuper/protocol/node/internal";
+import { writeFileAtomically } from "@dekuper/protocol/host";
 import { sweepBackups } from "../journal/backups.ts";
 import { pendingMigrations } from "../journal/migrations.ts";
 import { databasesIn } from "./databases.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it, type TestContext } from "node:test";
-import { describeThrottling, throttlingOf } from "@dekuper/protocol/internal";
+import { describeThrottling, throttlingOf } from "@dekuper/protocol";
 import type { WorkerObservation } from "../../../src/cluster/observation.ts";
 import { ThrottlingWatch } from "../../../src/leases/progress/throttling-watch.ts";
 import { aLease } from "../../storage/journal/builders.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { WorkerStats } from "@dekuper/protocol";
-import { type Usage, withStats } from "@dekuper/protocol/internal";
+import { type Usage, withStats } from "@dekuper/protocol";
 import { capacityOf } from "../../../src/cluster/capacity.ts";
 import { SIMULATED_GPUS_LABEL } from "../../../src/cluster/gpu-verdicts.ts";
 import { isGpuUnused } from "../../../src/leases/progress/unused-gpu.ts";

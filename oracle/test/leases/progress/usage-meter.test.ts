@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
-import { channels, DekuperError, encodeAnswer, MAX_HEADER_BYTES, type WorkerStats } from "@dekuper/protocol";
-import { type Usage, withStats } from "@dekuper/protocol/internal";
+import {
+  channels,
+  DekuperError,
+  encodeAnswer,
+  MAX_HEADER_BYTES,
+  type Usage,
+  type WorkerStats,
+  withStats,
+} from "@dekuper/protocol";
 import { UsageMeter } from "../../../src/leases/progress/usage-meter.ts";
 import { LeaseJournal, type LeaseRecord } from "../../../src/storage/journal/leases.ts";
 import { aLease, aRun } from "../../storage/journal/builders.ts";

@@ -1,7 +1,15 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { type Digest, MAX_PART_BYTES, openBundle, TaskKey } from "@dekuper/protocol";
-import { deliveryProofOf, filesRoot, manifestRoot, provenRoot } from "@dekuper/protocol/internal";
+import {
+  type Digest,
+  deliveryProofOf,
+  filesRoot,
+  MAX_PART_BYTES,
+  manifestRoot,
+  openBundle,
+  provenRoot,
+  TaskKey,
+} from "@dekuper/protocol";
 import { storeResultBundle } from "../../../src/leases/result/delivery.ts";
 import { outcomeOf } from "../../../src/leases/result/statement.ts";
 import { aRun, bytes32 } from "../../storage/journal/builders.ts";

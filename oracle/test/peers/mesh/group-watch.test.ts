@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
-import { LEAD_TIMEOUT_SECONDS, MAX_SEATS } from "@dekuper/protocol/internal";
+import { LEAD_TIMEOUT_SECONDS, MAX_SEATS } from "@dekuper/protocol";
 import { DEFAULT_PEER_LIMITS } from "../../../src/peers/options.ts";
 import { address, aResult, aRun, bytes32 } from "../../storage/journal/builders.ts";
 import { aGroup } from "../../task-spec.ts";

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";
+import type { TaskGroup } from "@dekuper/protocol";
 import { envelopeOf, type Member, type RequestOf } from "@dekuper/protocol";
-import type { TaskGroup } from "@dekuper/protocol/internal";
 import { pino } from "pino";
 import type { Address } from "viem";
 import { leaseName } from "../../../src/base/lease-name.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { buildAgent, defaultCacheDir } from "@dekuper/kubernetes";
 import type { DirectoryNode } from "@dekuper/protocol";
-import { signalProcess } from "@dekuper/protocol/node/internal";
+import { signalProcess } from "@dekuper/protocol/host";
 import { systemClock } from "../../../src/base/clock.ts";
 import { DialPolicy } from "../../../src/peers/guard/policy.ts";
 import { BandwidthMeter } from "../../../src/peers/mesh/measures.ts";

@@ -7,7 +7,7 @@ import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { type Digest, MAX_SEALED_BYTES } from "@dekuper/protocol";
-import { signalProcess } from "@dekuper/protocol/node/internal";
+import { signalProcess } from "@dekuper/protocol/host";
 import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
 import { type BlobStore, createBlobStore } from "../../../src/storage/chunks/blob-store.ts";
 import { createLogStore } from "../../../src/storage/logs/log-store.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { describe, it } from "node:test";
-import type { HubFileAccess } from "@dekuper/protocol/internal";
+import type { HubFileAccess } from "@dekuper/protocol";
 import { RateLimitError } from "../../../src/storage/downloads/failures.ts";
 import { LinkRequests } from "../../../src/storage/downloads/link-requests.ts";
 import { LinkedRepository } from "../../../src/storage/downloads/linked-repository.ts";

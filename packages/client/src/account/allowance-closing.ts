@@ -2,8 +2,15 @@
  * Closes allowances. Stopping a run needs only the task registry and gas, so it comes first, and no failure of another step
  * prevents it. Every step reads the chain before it acts, so closing again resumes whatever is left.
  */
-import { DekuperError, inParallel, isDekuperError, MIN_SECONDS } from "@dekuper/protocol";
-import { endedBecause, msg, onCommandLine } from "@dekuper/protocol/internal";
+import {
+  DekuperError,
+  endedBecause,
+  inParallel,
+  isDekuperError,
+  MIN_SECONDS,
+  msg,
+  onCommandLine,
+} from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { untilNextBlock } from "../chain/confirmation.ts";
 import { AS_STEP } from "../chain/payments.ts";

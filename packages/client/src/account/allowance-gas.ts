@@ -1,5 +1,5 @@
 /** Supplies allowances with gas. Amounts are in wei. */
-import { ADVISED_ORDERS } from "@dekuper/protocol/internal";
+import { ADVISED_ORDERS } from "@dekuper/protocol";
 import { type Hex, zeroAddress } from "viem";
 import { failedTo } from "../chain/errors.ts";
 import type { Market } from "../chain/market.ts";

@@ -1,5 +1,10 @@
-import { demoDollarAbi, paymentEscrowAbi, readNumbers, tryParseJson } from "@dekuper/protocol";
-import { readNumbersOrZeros } from "@dekuper/protocol/internal";
+import {
+  demoDollarAbi,
+  paymentEscrowAbi,
+  readNumbers,
+  readNumbersOrZeros,
+  tryParseJson,
+} from "@dekuper/protocol";
 import { type Hex, toHex } from "viem";
 import { hasBlock, restoreRunSummary, type StoredRun, stringifyWithBigints } from "../chain/ended-runs.ts";
 import { failedTo } from "../chain/errors.ts";

@@ -1,5 +1,5 @@
 /** Reads and writes allowances in the AllowanceRegistry contract. */
-import { allowanceRegistryAbi, allowanceTypedData, readMany } from "@dekuper/protocol/internal";
+import { allowanceRegistryAbi, allowanceTypedData, readMany } from "@dekuper/protocol";
 import { type Address, bytesToHex, type Hex, hexToBytes, zeroAddress } from "viem";
 import { failedTo } from "../chain/errors.ts";
 import type { Market } from "../chain/market.ts";

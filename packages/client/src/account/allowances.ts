@@ -5,8 +5,13 @@
  * to find them.
  */
 
-import { DekuperError, formatAmount } from "@dekuper/protocol";
-import { ADVISED_ORDERS, lacksCoin, MAX_ALLOWANCE_DEPTH } from "@dekuper/protocol/internal";
+import {
+  ADVISED_ORDERS,
+  DekuperError,
+  formatAmount,
+  lacksCoin,
+  MAX_ALLOWANCE_DEPTH,
+} from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { LogStore } from "../chain/log-cache.ts";
 import { AS_STEP, type PaymentAttempt, type PaymentOptions, type SentPayment } from "../chain/payments.ts";

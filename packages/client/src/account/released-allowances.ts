@@ -6,8 +6,15 @@
  * the list's length. A root has a list of names and a list of former roots. An allowance is closed once the list of its
  * closing key has an entry.
  */
-import { DekuperError, demoDollarAbi, readNumbers, voucherOf } from "@dekuper/protocol";
-import { msg, onCommandLine, readNumbersOrZeros } from "@dekuper/protocol/internal";
+import {
+  DekuperError,
+  demoDollarAbi,
+  msg,
+  onCommandLine,
+  readNumbers,
+  readNumbersOrZeros,
+  voucherOf,
+} from "@dekuper/protocol";
 import { type Address, bytesToBigInt, numberToBytes, numberToHex } from "viem";
 import { failedTo } from "../chain/errors.ts";
 import type { Market } from "../chain/market.ts";

@@ -1,5 +1,4 @@
-import { DekuperError, type Network } from "@dekuper/protocol";
-import { chainNameAndId } from "@dekuper/protocol/internal";
+import { chainNameAndId, DekuperError, type Network } from "@dekuper/protocol";
 import { type Address, type PublicClient, toHex } from "viem";
 import { isRpcRefusal, rpcFailure, rpcOrigin } from "./errors.ts";
 

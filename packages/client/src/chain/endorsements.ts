@@ -3,8 +3,7 @@
  * contract judges each status by the chain's time, and a failed read throws instead of looking like an empty list.
  */
 
-import { DekuperError, type Network } from "@dekuper/protocol";
-import { endorsementRegistryAbi, msg, onCommandLine } from "@dekuper/protocol/internal";
+import { DekuperError, endorsementRegistryAbi, msg, type Network, onCommandLine } from "@dekuper/protocol";
 import {
   type Address,
   BaseError,

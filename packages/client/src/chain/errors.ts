@@ -4,11 +4,15 @@
  */
 
 import {
+  allowanceRegistryAbi,
+  chainNameAndId,
+  coinSymbol,
   creditsAbi,
   DekuperError,
   demoDollarAbi,
   type ErrorCode,
   type ErrorDetails,
+  endorsementRegistryAbi,
   formatAmount,
   isDekuperError,
   type Network,
@@ -17,12 +21,6 @@ import {
   TOKEN_DECIMALS,
   taskRegistryAbi,
 } from "@dekuper/protocol";
-import {
-  allowanceRegistryAbi,
-  chainNameAndId,
-  coinSymbol,
-  endorsementRegistryAbi,
-} from "@dekuper/protocol/internal";
 import {
   type Abi,
   BaseError,

@@ -7,12 +7,12 @@
 import {
   creditsAbi,
   DekuperError,
+  endorsementRegistryAbi,
   nodeRegistryAbi,
   paymentEscrowAbi,
   TOKEN_DECIMALS,
   taskRegistryAbi,
 } from "@dekuper/protocol";
-import { endorsementRegistryAbi } from "@dekuper/protocol/internal";
 import { type Address, type Hex, isAddressEqual } from "viem";
 import { readToken, type TokenInfo } from "./account.ts";
 import { checkNetwork } from "./check.ts";

@@ -4,7 +4,7 @@ import {
   type Lab,
   labNamesSchema,
   labNamesStatement,
-} from "@dekuper/protocol/internal";
+} from "@dekuper/protocol";
 import { type Address, getAddress } from "viem";
 import { timeoutSignal } from "../base/clock.ts";
 import type { SpendingKey } from "../model/keys.ts";

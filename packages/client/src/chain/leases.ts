@@ -1,14 +1,16 @@
 import {
+  coinSpentOn,
   type Extension,
+  gasOf,
   type LeaseRef,
   MAX_LEASES,
   type Order,
   type Quote,
+  readGasPrices,
   taskIdOf,
   taskRegistryAbi,
   worth,
 } from "@dekuper/protocol";
-import { coinSpentOn, gasOf, readGasPrices } from "@dekuper/protocol/internal";
 import { type Address, encodeFunctionData, type Hex } from "viem";
 import { failedTo } from "./errors.ts";
 import { prepareSend, requireWallet, type Sender, type SentTransaction, send } from "./send.ts";

@@ -6,6 +6,7 @@
 
 import {
   creditsAbi,
+  currentNetwork,
   DekuperError,
   type Extension,
   type LeaseRef,
@@ -15,7 +16,6 @@ import {
   type Quote,
   readRevision,
 } from "@dekuper/protocol";
-import { currentNetwork } from "@dekuper/protocol/internal";
 import type { Address, Hex, PublicClient } from "viem";
 import { type AccountInfo, type Funds, readFunds, readToken, type TokenInfo } from "./account.ts";
 import { checkNetwork } from "./check.ts";

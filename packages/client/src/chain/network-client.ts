@@ -1,5 +1,11 @@
-import { DekuperError, type Network, networkSchema, rpcTransport, tryParseJson } from "@dekuper/protocol";
-import { coinSymbol } from "@dekuper/protocol/internal";
+import {
+  coinSymbol,
+  DekuperError,
+  type Network,
+  networkSchema,
+  rpcTransport,
+  tryParseJson,
+} from "@dekuper/protocol";
 import {
   type Account,
   type Chain,

@@ -5,8 +5,15 @@
  * effect. An external wallet chooses its own nonce and fees, and `wallet-request.ts` follows what it does.
  */
 
-import { DekuperError, gasLimitOf, type Network } from "@dekuper/protocol";
-import { coinToSend, gasOf, lacksCoin, readGasPrices } from "@dekuper/protocol/internal";
+import {
+  coinToSend,
+  DekuperError,
+  gasLimitOf,
+  gasOf,
+  lacksCoin,
+  type Network,
+  readGasPrices,
+} from "@dekuper/protocol";
 import {
   type Abi,
   type Address,

@@ -14,13 +14,13 @@ import {
   openRoot,
   PartMemory,
   type ReadPart,
+  streamJsonBytes,
   type TaskKey,
   type TaskSpec,
   type TreeIndex,
   type TreeRoot,
   workersOfSite,
 } from "@dekuper/protocol";
-import { streamJsonBytes } from "@dekuper/protocol/internal";
 import { type Lookahead, ReadAhead } from "../base/prefetch.ts";
 import { PARALLEL_TRANSFERS, TransferWindow } from "../base/transfer-window.ts";
 import type { Incident } from "../model/incidents.ts";

@@ -2,6 +2,7 @@ import {
   DekuperError,
   type Digest,
   type EndReason,
+  hasSkippedCheckpoint,
   type ResultStatement,
   type RunStatus,
   resultDigest,
@@ -9,7 +10,6 @@ import {
   specDigest,
   type TaskSpec,
 } from "@dekuper/protocol";
-import { hasSkippedCheckpoint } from "@dekuper/protocol/internal";
 import { type Address, type Hex, isAddressEqual } from "viem";
 import { pause } from "../base/clock.ts";
 import type { Market } from "../chain/market.ts";

@@ -3,8 +3,13 @@
  * a lease's result and its checkpoint together, so it is told only once both are safe.
  */
 
-import { type BundleInfo, KEPT_SECONDS, type RunStatus, type TaskSpec } from "@dekuper/protocol";
-import { hasSkippedCheckpoint } from "@dekuper/protocol/internal";
+import {
+  type BundleInfo,
+  hasSkippedCheckpoint,
+  KEPT_SECONDS,
+  type RunStatus,
+  type TaskSpec,
+} from "@dekuper/protocol";
 import { timeoutSignal } from "../base/clock.ts";
 import type { RunRef } from "../model/run.ts";
 import type { PeerConnections } from "../transport/connections.ts";

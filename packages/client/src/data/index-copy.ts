@@ -5,7 +5,7 @@
  */
 
 import type { SourceFile, TreeFile, TreeIndex } from "@dekuper/protocol";
-import { decodeIndex, PRIVATE_TREE_PREFIX } from "@dekuper/protocol/internal";
+import { decodeIndex, PRIVATE_TREE_PREFIX } from "@dekuper/protocol";
 
 /** The path of the copy among a worker's shadowed files. `layoutOf` places no entry of a tree there. */
 export const INDEX_COPY_PATH = `${PRIVATE_TREE_PREFIX}index.json`;

@@ -1,14 +1,14 @@
+import { parentsOf } from "@dekuper/project/files";
 import {
   canonicalJson,
   type Digest,
   digestOf,
+  PRIVATE_TREE_PREFIX,
   staysInside,
   type TreeFile,
   type TreeIndex,
   utf8Length,
 } from "@dekuper/protocol";
-import { PRIVATE_TREE_PREFIX } from "@dekuper/protocol/internal";
-import { parentsOf } from "../base/paths.ts";
 import { lossTestFor, type SkippedEntry } from "../model/skipped-files.ts";
 import { isMarkerFile } from "./index-copy.ts";
 import type { EntryOrigin } from "./output-copy.ts";

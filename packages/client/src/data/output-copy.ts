@@ -1,4 +1,5 @@
 import {
+  decodeIndex,
   FolderTree,
   openIndex,
   openRoot,
@@ -11,7 +12,6 @@ import {
   type TreeIndex,
   type TreePart,
 } from "@dekuper/protocol";
-import { decodeIndex } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { applyIndexCopy, INDEX_COPY_PATH } from "./index-copy.ts";
 import type { SavedTree, SavedTrees } from "./saved-tree.ts";

@@ -1,6 +1,12 @@
 /** A checkpoint bucket for a supervisor without credentials, which has only the URLs that the user's machine has presigned. */
-import { type BucketGrant, DekuperError, isDekuperError, linkTo } from "@dekuper/protocol";
-import { msg, onCommandLine } from "@dekuper/protocol/internal";
+import {
+  type BucketGrant,
+  DekuperError,
+  isDekuperError,
+  linkTo,
+  msg,
+  onCommandLine,
+} from "@dekuper/protocol";
 import { type Clock, timeoutSignal, unixSecondsOf } from "../base/clock.ts";
 import { backoff, retry } from "../base/polling.ts";
 import type { CheckpointBucket } from "./bucket-checkpoints.ts";

@@ -6,6 +6,7 @@
 
 import {
   type Digest,
+  hasPrivateWork,
   type Reached,
   ranksOfSite,
   siteOf,
@@ -14,7 +15,6 @@ import {
   type TreePart,
   workersOfSite,
 } from "@dekuper/protocol";
-import { hasPrivateWork } from "@dekuper/protocol/internal";
 import { bundleOf, type SavedTrees } from "./saved-tree.ts";
 
 /** The saved data that is restored into a task's workers before they start. */

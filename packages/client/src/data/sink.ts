@@ -5,8 +5,7 @@
  */
 
 import type { Digest, SourceFile } from "@dekuper/protocol";
-import { type DekuperError, isDekuperError } from "@dekuper/protocol";
-import { PRIVATE_TREE_PREFIX } from "@dekuper/protocol/internal";
+import { type DekuperError, isDekuperError, PRIVATE_TREE_PREFIX } from "@dekuper/protocol";
 import { concatBytes, type Hex } from "viem";
 import type { EntryOrigin, OutputCopy } from "./output-copy.ts";
 import { bytesFile } from "./sources.ts";

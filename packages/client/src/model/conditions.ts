@@ -3,8 +3,14 @@
  * to do about it. This module decides when a failure becomes a condition, and words it.
  */
 
-import { type ErrorCode, formatSeconds } from "@dekuper/protocol";
-import { type Message, msg, onCommandLine, plainText } from "@dekuper/protocol/internal";
+import {
+  type ErrorCode,
+  formatSeconds,
+  type Message,
+  msg,
+  onCommandLine,
+  plainText,
+} from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { StoredError } from "./stored-error.ts";
 import { partsToStore, releasedAdviceOf, restoredParts } from "./stored-message.ts";

@@ -1,12 +1,13 @@
-import { type EndReason, refusalWords } from "@dekuper/protocol";
 import {
+  type EndReason,
   type KnownEndReason,
   type KnownStopper,
   type Message,
   msg,
   plainText,
+  refusalWords,
   setting,
-} from "@dekuper/protocol/internal";
+} from "@dekuper/protocol";
 import { END_RULES, type EndReport, endKindOf, getOwnEntry, hasMissedKey, kindOfReason } from "./ends.ts";
 import { leaseHistoryAt, type Run } from "./run.ts";
 

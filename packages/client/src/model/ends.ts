@@ -5,8 +5,14 @@
  * general kind instead of causing an error.
  */
 
-import type { EndReason, KnownOutcome, Refusal, ResultStatement } from "@dekuper/protocol";
-import type { KnownEndReason, RefusalReason } from "@dekuper/protocol/internal";
+import type {
+  EndReason,
+  KnownEndReason,
+  KnownOutcome,
+  Refusal,
+  RefusalReason,
+  ResultStatement,
+} from "@dekuper/protocol";
 
 /** How one kind of ending is shown and handled. */
 export interface EndRule {

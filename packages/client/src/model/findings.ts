@@ -5,9 +5,15 @@
  * refusal too. `allow` is the only override, and names kinds, so that agreeing to one risk never agrees to another.
  */
 
-import { DekuperError } from "@dekuper/protocol";
-import { allowKinds, type FindingRule, findingRuleOf, type Message, msg } from "@dekuper/protocol/internal";
-import type { TaskWarning } from "./task-problems.ts";
+import type { TaskWarning } from "@dekuper/protocol";
+import {
+  allowKinds,
+  DekuperError,
+  type FindingRule,
+  findingRuleOf,
+  type Message,
+  msg,
+} from "@dekuper/protocol";
 
 /** A mistake or a risk that stops a launch, unless its `kind` is allowed. */
 export interface Finding extends TaskWarning, Pick<FindingRule, "consequence"> {}

@@ -1,4 +1,4 @@
-import type { WorkerIncident } from "@dekuper/protocol/internal";
+import type { WorkerIncident } from "@dekuper/protocol";
 
 /**
  * Something that went wrong at a worker, even if the command succeeded. An entry without a name counts those that did not

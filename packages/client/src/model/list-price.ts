@@ -1,5 +1,13 @@
-import { isGpuWanted, type PricedMachine, type Rates, workerRateOn } from "@dekuper/protocol";
-import { buildSize, DEFAULT_CPU_TASK_SIZE, sizeForGpus, type WorkerSize } from "./default-resources.ts";
+import {
+  buildSize,
+  DEFAULT_CPU_TASK_SIZE,
+  isGpuWanted,
+  type PricedMachine,
+  type Rates,
+  sizeForGpus,
+  type WorkerSize,
+  workerRateOn,
+} from "@dekuper/protocol";
 
 export interface ListPrice {
   /** In token base units. */

@@ -1,4 +1,4 @@
-import type { Message } from "@dekuper/protocol/internal";
+import type { Message } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { ResourceFit } from "./sizing.ts";
 import type { TrustVerdict } from "./trust.ts";

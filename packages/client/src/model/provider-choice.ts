@@ -1,5 +1,4 @@
-import { DekuperError, type TaskFile } from "@dekuper/protocol";
-import { checksummed, onCommandLine } from "@dekuper/protocol/internal";
+import { checksummed, DekuperError, onCommandLine, type TaskFile } from "@dekuper/protocol";
 import type { Address } from "viem";
 
 /** Restricts which providers may receive a task and its data. The client applies it. Nodes learn only `interruptible`. */

@@ -1,4 +1,4 @@
-import type { OwnerStatus } from "@dekuper/protocol/internal";
+import type { OwnerStatus } from "@dekuper/protocol";
 
 const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`;
 

@@ -2,16 +2,20 @@
  * Automatic sizing of GPU tasks. A task file may omit CPU, memory and disk. Such a field is called open: its value is
  * chosen once the providers are known, to fit their machines. Values that the user wrote are never changed.
  */
-import { listBytesOf, parseMiB, parseVCpus, type TaskFile, type TaskSpec } from "@dekuper/protocol";
 import {
   buildSize,
   DEFAULT_CPU_TASK_SIZE,
+  listBytesOf,
   MIN_TRAINING_SIZE,
+  parseMiB,
+  parseVCpus,
   SIZE_FIELDS,
   SIZE_KINDS,
   sizeForGpus,
+  type TaskFile,
+  type TaskSpec,
   type WorkerSize,
-} from "./default-resources.ts";
+} from "@dekuper/protocol";
 
 /** The resources that a provider offers each worker. `cuda` is set if only some of its machines have a driver for the image. */
 export type OfferedSize = WorkerSize & { readonly cuda?: string | undefined };

@@ -1,7 +1,7 @@
 /** Explains why entries are not in a result, and decides which of them are a loss. */
 
+import { parentsOf } from "@dekuper/project/files";
 import type { TreeIndex } from "@dekuper/protocol";
-import { parentsOf } from "../base/paths.ts";
 
 /** An entry that was left out of a result. */
 export interface SkippedEntry {

@@ -1,13 +1,15 @@
 import {
   DekuperError,
   MAX_LEASES,
+  MAX_MESH_WORKERS,
+  msg,
   parseProviders,
   parseWorkers,
+  subject,
   type TaskFile,
   type TaskSpec,
   workersOfSite,
 } from "@dekuper/protocol";
-import { MAX_MESH_WORKERS, msg, subject } from "@dekuper/protocol/internal";
 
 type WorkerSpread = Pick<TaskSpec, "workers" | "minWorkers" | "providers" | "minProviders">;
 

@@ -1,5 +1,5 @@
+import type { Message } from "@dekuper/protocol";
 import { DekuperError, type ErrorCode, isDekuperError } from "@dekuper/protocol";
-import type { Message } from "@dekuper/protocol/internal";
 import { partsToStore, releasedAdviceOf, restoredParts } from "./stored-message.ts";
 
 /** A `DekuperError` as JSON. */

@@ -9,7 +9,7 @@ import {
   onCommandLine,
   plainText,
   type SettingName,
-} from "@dekuper/protocol/internal";
+} from "@dekuper/protocol";
 
 const COMMAND_OR_FLAG = /(^|[\s`(])--[a-z]|`dekuper /;
 

@@ -6,8 +6,7 @@
  * it again to every request.
  */
 
-import { DekuperError, isDekuperError, type Network } from "@dekuper/protocol";
-import { msg, option } from "@dekuper/protocol/internal";
+import { DekuperError, isDekuperError, msg, type Network, option } from "@dekuper/protocol";
 import { type Address, getAddress } from "viem";
 import type { ProviderChoice } from "./provider-choice.ts";
 import type { UserTrust } from "./user-trust.ts";

@@ -1,7 +1,6 @@
 /** The user's own part of a market's trust policy: its stored format, and the edits that `dekuper trust` and the app make. */
 
-import { DekuperError, isDekuperError, type Network } from "@dekuper/protocol";
-import { msg, onCommandLine } from "@dekuper/protocol/internal";
+import { DekuperError, isDekuperError, msg, type Network, onCommandLine } from "@dekuper/protocol";
 import { type Address, getAddress, isAddress } from "viem";
 import { damagedRecordError, decodeRecord, encodeRecord, type RecordFormat } from "./record-format.ts";
 

@@ -1,12 +1,12 @@
 import {
   type Digest,
   type Lineage,
+  PROJECT_CACHES,
   sealedSalt,
   type TaskKey,
   tryParseJson,
   type VolumeKey,
 } from "@dekuper/protocol";
-import { PROJECT_CACHES } from "@dekuper/protocol/internal";
 import { hkdf } from "@noble/hashes/hkdf.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { type Address, bytesToHex, type Hex, hexToBytes } from "viem";

@@ -1,7 +1,7 @@
 import { link, mkdir, readdir, readFile, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { type Digest, inParallel, isDekuperError } from "@dekuper/protocol";
-import { writeFileAtomicallyAsync } from "@dekuper/protocol/node/internal";
+import { writeFileAtomicallyAsync } from "@dekuper/protocol/host";
 import type { CheckpointStore, StoredCheckpoint } from "../data/checkpoint.ts";
 import type { RecordFormat } from "../model/record-format.ts";
 import {

@@ -5,7 +5,7 @@ import type { Duplex } from "node:stream";
 import { finished } from "node:stream/promises";
 import type { ConnectionOptions } from "node:tls";
 import { DekuperError, MAX_SEALED_BYTES, type PartServerWay, partServerTls } from "@dekuper/protocol/thread";
-import { type Target, tunnelTo } from "@dekuper/protocol/tunnel/internal";
+import { type Target, tunnelTo } from "@dekuper/protocol/tunnel";
 import { OWN_CONNECTIONS } from "../base/transfer-window.ts";
 import { toUnreachableError } from "../transport/retries.ts";
 

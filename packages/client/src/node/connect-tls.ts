@@ -1,7 +1,7 @@
 /** Starts TLS to a node, with or without a proxy. This module imports no schemas, so that worker threads can use it. */
 import type { OnReadOpts, Socket } from "node:net";
 import { type ConnectionOptions, connect as connectSecurely, type TLSSocket } from "node:tls";
-import type { Target } from "@dekuper/protocol/tunnel/internal";
+import type { Target } from "@dekuper/protocol/tunnel";
 
 /**
  * Starts TLS, inside the tunnel if there is one. Node.js ignores `onread` for a tunnel, so its callback is invoked here,

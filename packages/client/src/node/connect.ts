@@ -7,8 +7,7 @@
 import { readFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { DekuperError, type Network, type TaskFile } from "@dekuper/protocol";
-import { currentNetwork, decodeText } from "@dekuper/protocol/internal";
+import { currentNetwork, DekuperError, decodeText, type Network, type TaskFile } from "@dekuper/protocol";
 import { bytesToHex, type Hex } from "viem";
 import { readKeyFile } from "../account/key-file.ts";
 import { systemClock } from "../base/clock.ts";
@@ -34,7 +33,7 @@ import { taskOfTrial, trialsOf } from "../task/trials.ts";
 import type { Signer } from "../transport/signer.ts";
 import { type AccessCallback, accessOptionsOf } from "./access/gate.ts";
 import type { Env } from "./bucket/address.ts";
-import { createNodeConnections } from "./connections.ts";
+import { createNodeLinks } from "./connections.ts";
 import { createDiskFiles } from "./host/files.ts";
 import { LegacyRecords } from "./host/former-records.ts";
 import { FileLocks } from "./host/locks.ts";
@@ -137,7 +136,7 @@ export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
     return {
       key,
       market,
-      links: createNodeConnections({ network, key, directory: market.directory, userTrust }),
+      links: createNodeLinks({ network, key, directory: market.directory, userTrust }),
     };
   };
   const signers = before?.signers ?? own.map(signerOf);

@@ -1,7 +1,7 @@
 import { lookup } from "node:dns/promises";
 import { holdDataChannels, openInThread, useProxy } from "@dekuper/protocol/node";
 import { proxyFor } from "@dekuper/protocol/thread";
-import { type ConnectionOptions, createConnections, type PeerConnections } from "../transport/connections.ts";
+import { type ConnectionOptions, createLinks, type PeerConnections } from "../transport/connections.ts";
 import type { ResolveHost } from "../transport/lab-guard.ts";
 import type { LoadWebRtc } from "../transport/webrtc.ts";
 import { openChunkConnection } from "./chunk-connection.ts";
@@ -35,11 +35,11 @@ const resolveHost: ResolveHost = (host) =>
  * WebRTC if its package is installed. The connections honour `HTTPS_PROXY` and `HTTP_PROXY`, and after this call so does
  * the global `fetch`. They enforce the policy that `dekuper trust` has stored.
  */
-export function createNodeConnections(
+export function createNodeLinks(
   options: Omit<ConnectionOptions, "transports" | "webRtc" | "openPartLine" | "openPart">,
 ): PeerConnections {
   useProxy();
-  return createConnections({
+  return createLinks({
     ...options,
     userTrust:
       options.userTrust ?? (() => readUserTrust(runsFolder(stateFolder(process.env), options.network))),

@@ -1,7 +1,7 @@
 import { statfsSync } from "node:fs";
 import { dirname } from "node:path";
+import type { Message } from "@dekuper/protocol";
 import { DekuperError, formatBytes } from "@dekuper/protocol";
-import type { Message } from "@dekuper/protocol/internal";
 
 /** Downloads leave this many bytes free, so that run records can still be written. */
 export const HEADROOM_BYTES = 4 * 2 ** 20;

@@ -2,8 +2,7 @@ import { execFile } from "node:child_process";
 import { readFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { DekuperError, type RegistryLogin, tryParseJson } from "@dekuper/protocol";
-import { decodeText, msg, subject } from "@dekuper/protocol/internal";
+import { DekuperError, decodeText, msg, type RegistryLogin, subject, tryParseJson } from "@dekuper/protocol";
 
 /** The name of Docker Hub in Docker's configuration. */
 const DOCKER_HUB = "https://index.docker.io/v1/";

@@ -1,6 +1,5 @@
 import { resolve } from "node:path";
-import { DekuperError, isDekuperError, type TaskFile } from "@dekuper/protocol";
-import { msg, subject } from "@dekuper/protocol/internal";
+import { DekuperError, isDekuperError, msg, subject, type TaskFile } from "@dekuper/protocol";
 import { parseEnvFiles } from "../task/env/env-files.ts";
 import type { EnvFiles } from "../task/env/task-variables.ts";
 import { realFolder } from "./repository.ts";

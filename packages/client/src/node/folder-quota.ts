@@ -6,8 +6,7 @@
 
 import { lstat, readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { DekuperError, formatBytes, inParallel } from "@dekuper/protocol";
-import { msg, option } from "@dekuper/protocol/internal";
+import { DekuperError, formatBytes, inParallel, msg, option } from "@dekuper/protocol";
 
 /** What a file, folder or symlink counts for apart from its content, so that empty ones are limited too. */
 export const ENTRY_BYTES = 256;

@@ -20,10 +20,9 @@ import {
   utimes,
 } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
-import { DekuperError, digestOf, isDekuperError } from "@dekuper/protocol";
-import { contentDigest, msg, option } from "@dekuper/protocol/internal";
+import { parentsOf } from "@dekuper/project/files";
+import { contentDigest, DekuperError, digestOf, isDekuperError, msg, option } from "@dekuper/protocol";
 import { type Hex, stringToBytes } from "viem";
-import { parentsOf } from "../base/paths.ts";
 import type { EntryOrigin, OutputCopy } from "../data/output-copy.ts";
 import {
   type ByteSink,

@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 import { parentPort, workerData } from "node:worker_threads";
 import { DekuperError, type PartServerWay } from "@dekuper/protocol/thread";
-import { tunnelTo } from "@dekuper/protocol/tunnel/internal";
+import { tunnelTo } from "@dekuper/protocol/tunnel";
 import { toUnreachableError } from "../transport/retries.ts";
 import { authHeadersOf, IDLE_TIMEOUT_MS, tlsOptionsOf } from "./chunk-server-agent.ts";
 import { connectTls } from "./connect-tls.ts";

@@ -1,9 +1,8 @@
 import { readFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
-import { formatSeconds } from "@dekuper/protocol";
-import { decodeText, HUGGING_FACE_URL } from "@dekuper/protocol/internal";
-import type { TaskWarning } from "../model/task-problems.ts";
+import type { TaskWarning } from "@dekuper/protocol";
+import { decodeText, formatSeconds, HUGGING_FACE_URL } from "@dekuper/protocol";
 import type { HubLogin } from "../task/sources/hub-files.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { Env } from "./bucket/address.ts";

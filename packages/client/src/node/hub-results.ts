@@ -1,6 +1,5 @@
 import { pathToFileURL } from "node:url";
-import { DekuperError } from "@dekuper/protocol";
-import { invalidFieldError } from "../model/task-problems.ts";
+import { DekuperError, invalidFieldError } from "@dekuper/protocol";
 import type { Env } from "./bucket/address.ts";
 import { readHubLogin } from "./hub-login.ts";
 import type { CopyResultOptions } from "./result-files.ts";

@@ -1,7 +1,8 @@
-/** `@dekuper/client/node`: the public names that need Node. Each has an example in the README. */
+/** `@dekuper/client/node`: the public names that need Node. The README shows each of them. */
 
 export { type ConnectOptions, connect, type NodeDekuper, type TaskOptions } from "./connect.ts";
-// biome-ignore lint/performance/noReExportAll: legacy.ts lists each name
-export * from "./legacy.ts";
+export { createNodeLinks } from "./connections.ts";
+export { folderSink } from "./folder-sink.ts";
 export { projectFiles } from "./project-files.ts";
-export { readTaskFile } from "./task-file.ts";
+export { runFolder } from "./run-folder.ts";
+export { loadTask, readTaskFile } from "./task-file.ts";

@@ -5,10 +5,8 @@ import { globSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
-import type { InstalledPackage, ProjectFiles } from "../task/inputs/project-files.ts";
-import { modulesIn } from "../task/project/packages/local-packages.ts";
-import { findPath, pathIn } from "../task/project/packages/local-paths.ts";
-import { normalizePackageName } from "../task/project/packages/versions.ts";
+import type { InstalledPackage, ProjectFiles } from "@dekuper/project/files";
+import { findPath, modulesIn, normalizePackageName, pathIn } from "@dekuper/project/packages";
 
 const SITE_FOLDERS_SCRIPT =
   "import site; print(site.getusersitepackages(), *site.getsitepackages(), sep='\\n')";

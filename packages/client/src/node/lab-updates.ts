@@ -12,8 +12,8 @@ import {
   refreshLab,
   serialOf,
   withLabFile,
-} from "@dekuper/protocol/internal";
-import { writeFileAtomically } from "@dekuper/protocol/node/internal";
+} from "@dekuper/protocol";
+import { writeFileAtomically } from "@dekuper/protocol/host";
 
 const POLL_MS = 60_000;
 

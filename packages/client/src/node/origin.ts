@@ -1,7 +1,7 @@
 /** Describes where a run comes from, for its record. */
 import { basename, dirname, resolve } from "node:path";
 import type { TaskFile } from "@dekuper/protocol";
-import { slugify } from "@dekuper/protocol/internal";
+import { slugify } from "@dekuper/protocol";
 import { parseDocument } from "yaml";
 import type { Origin } from "../run/record.ts";
 import { readTextOrEmpty, realFolder, repositoryIdsOf, repositoryOf, rootOf } from "./repository.ts";

@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { bootId, readOfProcess, startTicksOf, stateOf } from "@dekuper/protocol/node/internal";
+import { bootId, readOfProcess, startTicksOf, stateOf } from "@dekuper/protocol/host";
 
 /** Identifies a process permanently. The system reuses process ids, so the start time is part of it. */
 export interface ProcessIdentity {

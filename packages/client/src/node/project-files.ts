@@ -1,9 +1,10 @@
 import { open, readdir, realpath, stat } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, delimiter, dirname, join, relative, resolve, sep } from "node:path";
+import type { ProjectFiles, ResolvedPath } from "@dekuper/project/files";
+import { isWithin } from "@dekuper/protocol/host";
 import { dekuperRules, type GitRules } from "../task/inputs/ignore-rules.ts";
-import type { ProjectFiles, ResolvedPath } from "../task/inputs/project-files.ts";
-import { isWithin, localFileSystem } from "./inputs/disk.ts";
+import { localFileSystem } from "./inputs/disk.ts";
 import { gitRulesOf } from "./inputs/git-rules.ts";
 import { readInstalledPackages } from "./installed-packages.ts";
 import { indexHostsOf } from "./package-index.ts";

@@ -5,11 +5,10 @@
  */
 import { existsSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
-import { inTaskFile, type Message, msg } from "@dekuper/protocol/internal";
+import type { TaskWarning } from "@dekuper/protocol";
+import { inTaskFile, type Message, msg, taskWarning } from "@dekuper/protocol";
 import { surveyVolumes, type VolumeSearch } from "../data/volumes/list.ts";
 import type { RecordFormat } from "../model/record-format.ts";
-import type { TaskWarning } from "../model/task-problems.ts";
-import { taskWarning } from "../model/task-problems.ts";
 import { projectOfVolumes, type VolumeName } from "../model/volume-keys.ts";
 import type { RunRecord } from "../run/record.ts";
 import { tryReadRecord, writeRecord } from "./record-file.ts";

@@ -1,7 +1,7 @@
 /** Adds proxy support to libp2p's transports. Each reports why the proxy failed, because libp2p's own error omits the cause. */
 import type { Socket } from "node:net";
 import { DekuperError, directHost, proxyFor } from "@dekuper/protocol/thread";
-import { type Target, tunnelTo } from "@dekuper/protocol/tunnel/internal";
+import { type Target, tunnelTo } from "@dekuper/protocol/tunnel";
 import type { DialTransportOptions, Transport } from "@libp2p/interface";
 import { tcp } from "@libp2p/tcp";
 import { webSockets } from "@libp2p/websockets";

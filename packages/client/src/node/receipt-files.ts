@@ -2,8 +2,8 @@
 
 import { lstat, readdir, readFile, readlink, realpath, stat } from "node:fs/promises";
 import { basename, dirname, join, relative, resolve, sep } from "node:path";
+import { baseNameOf, folderOf, joinPaths } from "@dekuper/project/files";
 import { DekuperError, inParallel } from "@dekuper/protocol";
-import { baseNameOf, folderOf, joinPaths } from "../base/paths.ts";
 import {
   compareFiles,
   type FileSelection,

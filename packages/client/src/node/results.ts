@@ -1,8 +1,8 @@
 import { realpath, stat } from "node:fs/promises";
 import { join } from "node:path";
+import type { TaskWarning } from "@dekuper/protocol";
 import { DekuperError } from "@dekuper/protocol";
 import type { SpendingKey } from "../model/keys.ts";
-import type { TaskWarning } from "../model/task-problems.ts";
 import { isSuccess } from "../model/verdict.ts";
 import type { RunRecord } from "../run/record.ts";
 import { isConcealed, revealRecord } from "../run/secrets.ts";

@@ -1,8 +1,13 @@
 import { isUtf8 } from "node:buffer";
 import { createReadStream } from "node:fs";
 import { basename } from "node:path";
-import { DekuperError, MAX_TASK_FILE_BYTES, tooLargeError } from "@dekuper/protocol";
-import { decodeText, detectEncoding } from "@dekuper/protocol/internal";
+import {
+  DekuperError,
+  decodeText,
+  detectEncoding,
+  MAX_TASK_FILE_BYTES,
+  tooLargeError,
+} from "@dekuper/protocol";
 
 /**
  * Reads a task file or a .env file in UTF-8 or UTF-16. Stops at the size limit, even for a pipe or a device. Throws

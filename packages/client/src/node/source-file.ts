@@ -1,8 +1,7 @@
 import { closeSync, constants, openSync, readSync, type Stats } from "node:fs";
 import { open, stat } from "node:fs/promises";
 import { basename } from "node:path";
-import { DekuperError, MAX_PART_BYTES, type SourceFile } from "@dekuper/protocol";
-import { msg, subject } from "@dekuper/protocol/internal";
+import { DekuperError, MAX_PART_BYTES, msg, type SourceFile, subject } from "@dekuper/protocol";
 
 /** Files below this size are read synchronously, which is faster for many small files. */
 const SMALL_FILE_BYTES = 64 * 1024;

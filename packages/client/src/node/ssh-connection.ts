@@ -1,7 +1,7 @@
 import type { OnReadOpts, Socket } from "node:net";
 import type { Writable } from "node:stream";
 import { type AnswerOf, DekuperError } from "@dekuper/protocol";
-import { tunnelTo } from "@dekuper/protocol/tunnel/internal";
+import { tunnelTo } from "@dekuper/protocol/tunnel";
 import { BatchedPipe } from "./batched-pipe.ts";
 import { connectTls } from "./connect-tls.ts";
 

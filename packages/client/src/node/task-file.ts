@@ -6,6 +6,9 @@
 
 import { existsSync } from "node:fs";
 import { basename, dirname, parse, relative, resolve } from "node:path";
+import { localWarnings, readLayout } from "@dekuper/project/node";
+import type { LabFolders } from "@dekuper/project/paths";
+import { canHaveStandIns, sharedFoldersFor } from "@dekuper/project/paths";
 import {
   DekuperError,
   isDekuperError,
@@ -21,11 +24,7 @@ import type { TokenInfo } from "../chain/account.ts";
 import { locateVolumes } from "../data/volumes/project.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import { copyTargetOf } from "../task/client-settings.ts";
-import { missingGpuWarnings } from "../task/command/missing-gpu.ts";
 import { variablesOf } from "../task/env/task-variables.ts";
-import type { LabFolders } from "../task/project/shared/lab-folders.ts";
-import { sharedFoldersFor } from "../task/project/shared/plan.ts";
-import { canHaveStandIns } from "../task/project/stand-ins.ts";
 import { requireNoRoles, withRole } from "../task/roles.ts";
 import type { EarlierRuns } from "../task/sources/run-inputs.ts";
 import { type PreparedTask, prepareTask } from "../task/task.ts";
@@ -36,7 +35,6 @@ import { chunkCache } from "./chunk-cache.ts";
 import { readEnvFiles } from "./env-files.ts";
 import { expiringLoginWarnings } from "./hub-login.ts";
 import { summariseInputs, walkLocalInputs } from "./inputs.ts";
-import { environmentWarnings, readLayout } from "./outside/survey.ts";
 import { indexHostsOf } from "./package-index.ts";
 import { chooseProject, existingVolumes, type KnownProjects } from "./project-name.ts";
 import { checkOutputTarget } from "./results.ts";
@@ -197,8 +195,7 @@ export async function loadTask(from: {
       ...(await expiringLoginWarnings(task, from.env)),
       ...(inputs.warnings ?? []),
       ...(project?.warnings ?? []),
-      ...(await missingGpuWarnings(read, inputs)),
-      ...(await environmentWarnings({ file: read, folder, inputs, spec: task.spec, env: from.env })),
+      ...(await localWarnings({ file: read, folder, inputs, spec: task.spec, env: from.env })),
     ];
     return {
       ...(from.runs ? await locateVolumes(task, { ...from.runs, key, signal }) : task),

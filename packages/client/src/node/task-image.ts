@@ -1,13 +1,17 @@
 import {
+  allowRegistryHint,
+  currentNetwork,
   DekuperError,
   isDekuperError,
   isImageByDigest,
+  msg,
   type Network,
   parseGpu,
   type RegistryLogin,
+  refreshLab,
+  subject,
   type TaskFile,
 } from "@dekuper/protocol";
-import { allowRegistryHint, currentNetwork, msg, refreshLab, subject } from "@dekuper/protocol/internal";
 import { labRegistryFetch, readImageConfig, registryOf, resolveImage } from "@dekuper/protocol/node";
 import { cudaInConfig, cudaOfImage } from "../task/image-cuda.ts";
 import { requireAvailableImage } from "../task/light-market.ts";

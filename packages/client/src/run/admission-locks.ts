@@ -1,7 +1,6 @@
 /** The locks that keep two processes from admitting the same work at once. */
 
-import { DekuperError } from "@dekuper/protocol";
-import { msg, option } from "@dekuper/protocol/internal";
+import { DekuperError, msg, option } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { addressOf } from "../transport/signer.ts";
 import type { Account } from "./account.ts";

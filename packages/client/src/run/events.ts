@@ -1,4 +1,4 @@
-import type { Message } from "@dekuper/protocol/internal";
+import type { Message } from "@dekuper/protocol";
 import type { StartProgress } from "../lease/order/start-options.ts";
 import type { RunEvent } from "../lease/watch/watch-options.ts";
 import type { RunNotification } from "../task/webhook.ts";

@@ -2,8 +2,9 @@
  * Writes and reads a run's note: a summary of its settings and origin, with secrets masked. The provider stores the note
  * encrypted, so any machine that has the account's key can show it. See `runNoteSchema`.
  */
-import { isDekuperError, tryParseJson } from "@dekuper/protocol";
-import { MAX_NOTE_BYTES, type RunNote, runNoteSchema } from "@dekuper/protocol/internal";
+
+import { hasSecretName, isSecret } from "@dekuper/project/secrets";
+import { isDekuperError, MAX_NOTE_BYTES, type RunNote, runNoteSchema, tryParseJson } from "@dekuper/protocol";
 import { base64 } from "@scure/base";
 import { bytesToString, concat, sha256, stringToBytes, toHex } from "viem";
 import { fetchSpec } from "../data/fetch-spec.ts";
@@ -12,7 +13,6 @@ import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { NodeLeaseRef, Run } from "../model/run.ts";
 import { leaseAt } from "../model/run.ts";
 import { withoutMaskingVariables } from "../task/env/inline-secrets.ts";
-import { hasSecretName, isSecret } from "../task/env/is-secret.ts";
 import { describeCommand, describeSetup } from "../task/preview.ts";
 import type { Account, AccountSigner } from "./account.ts";
 import { ownHoldersOf } from "./consent/recorded.ts";

@@ -1,4 +1,5 @@
 import {
+  addFundsHint,
   costOf,
   DekuperError,
   FEATURES,
@@ -7,7 +8,6 @@ import {
   lowestRateOf,
   type Network,
 } from "@dekuper/protocol";
-import { addFundsHint } from "@dekuper/protocol/internal";
 import { formatUnits } from "viem";
 import type { TokenInfo } from "../chain/account.ts";
 import { type Commitments, commitmentsAfterStopping, readCommitments } from "../chain/balance.ts";

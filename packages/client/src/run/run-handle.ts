@@ -1,5 +1,4 @@
-import { DekuperError } from "@dekuper/protocol";
-import { msg, onCommandLine, setting } from "@dekuper/protocol/internal";
+import { DekuperError, msg, onCommandLine, setting } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { EventQueue } from "../base/event-queue.ts";
 import { poll } from "../base/polling.ts";

@@ -1,4 +1,4 @@
-import { hasPrivateWork } from "@dekuper/protocol/internal";
+import { hasPrivateWork } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { findSavedWork, type SavedWork, type SavedWorkOptions } from "../lease/resume/find-saved.ts";
 import type { KnownRun } from "../model/run.ts";

@@ -4,6 +4,8 @@
  * Each secret is replaced by a keyed fingerprint (an HMAC). The values are encrypted with the spending key, and deleted
  * when the run is closed. The fingerprints remain, so two tasks can still be compared after that.
  */
+
+import { hasSecretName, isSecret, tokensIn } from "@dekuper/project/secrets";
 import { specDigest, type TaskSpec } from "@dekuper/protocol";
 import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 } from "@noble/hashes/sha2.js";
@@ -11,7 +13,6 @@ import { bytesToHex, bytesToString, type Hex, hexToBytes, stringToBytes } from "
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { Run } from "../model/run.ts";
 import { replaceValues } from "../task/env/inline-secrets.ts";
-import { hasSecretName, isSecret, tokensIn } from "../task/env/is-secret.ts";
 import { secretValuesOf } from "../task/preview.ts";
 import type { RunRecord, StoredTask } from "./record.ts";
 

@@ -1,10 +1,9 @@
 /** Finds what a new run can start from: one of its project's kept machines, or the saved work of an earlier run. */
 
-import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { msg, onCommandLine, option } from "@dekuper/protocol/internal";
+import { DekuperError, isDekuperError, msg, onCommandLine, option } from "@dekuper/protocol";
 import { poll } from "../base/polling.ts";
 import { isSetupUnobserved } from "../lease/order/repeat-setup.ts";
-import { whyNotReusable } from "../lease/order/rerun.ts";
+import { whyNotKept } from "../lease/order/rerun.ts";
 import { type ResumeSummary, resumeTask, withNotes } from "../lease/resume/resume-task.ts";
 import { noEarlierSaveError } from "../lease/resume/snapshot-picks.ts";
 import { resumedProviderChoice } from "../model/provider-choice.ts";
@@ -76,7 +75,7 @@ export async function proposeWarmMachine(
     const access = account.access(consumer);
     const task = consumer === addressOf(account.signers[0]) ? read : await submission.load(access, undefined);
     const kept = requireStage("launched", run.record).run;
-    const problem = whyNotReusable(revealSharedSecrets(kept, task, access.key), task);
+    const problem = whyNotKept(revealSharedSecrets(kept, task, access.key), task);
     const { node, provider } = leaseAt(kept, 0);
     const trust = await trustOf(access).verdict(node, task.choice);
     // An outage is no reason to give up the machine.

@@ -1,5 +1,11 @@
-import { DekuperError, needsLinks, PREPAID_SECONDS, type TaskFile } from "@dekuper/protocol";
-import { msg, onCommandLine } from "@dekuper/protocol/internal";
+import {
+  DekuperError,
+  msg,
+  needsLinks,
+  onCommandLine,
+  PREPAID_SECONDS,
+  type TaskFile,
+} from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { Run } from "../model/run.ts";
 import { pickClientSettings } from "../task/client-settings.ts";

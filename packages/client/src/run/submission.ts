@@ -1,5 +1,5 @@
 import type { TaskFile } from "@dekuper/protocol";
-import { findingRuleOf } from "@dekuper/protocol/internal";
+import { findingRuleOf } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { FindingOptions } from "../model/findings.ts";
 import { checkedTrustOption, mergeProviderChoices } from "../model/provider-choice.ts";

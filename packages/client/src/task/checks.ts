@@ -1,13 +1,14 @@
+import { parentsOf } from "@dekuper/project/files";
 import {
   DekuperError,
+  invalidFieldError,
+  msg,
   pathProblem,
   type SourceFolder,
+  subject,
   type TaskSpec,
   taskSpecSchema,
 } from "@dekuper/protocol";
-import { msg, subject } from "@dekuper/protocol/internal";
-import { parentsOf } from "../base/paths.ts";
-import { invalidFieldError } from "../model/task-problems.ts";
 
 /** Maps fields of the spec to their names in the task file, for error messages. */
 const TASK_FILE_FIELD_NAMES: Readonly<Record<string, string>> = {

@@ -1,17 +1,22 @@
-import { formatMiB, formatSeconds, graceOf, type TaskSpec } from "@dekuper/protocol";
+import type { TaskWarning } from "@dekuper/protocol";
 import {
+  formatMiB,
+  formatSeconds,
   formatStopSignal,
+  graceOf,
   inTaskFile,
   type Message,
   msg,
+  SIZE_FIELDS,
+  SIZE_KINDS,
   setting,
   subject,
-} from "@dekuper/protocol/internal";
-import { SIZE_FIELDS, SIZE_KINDS, type WorkerSize } from "../model/default-resources.ts";
+  type TaskSpec,
+  taskWarning,
+  type WorkerSize,
+} from "@dekuper/protocol";
 import type { FoundOffer } from "../model/offer.ts";
 import type { Sizing } from "../model/sizing.ts";
-import type { TaskWarning } from "../model/task-problems.ts";
-import { taskWarning } from "../model/task-problems.ts";
 
 const listFormat = new Intl.ListFormat("en");
 

@@ -2,6 +2,7 @@ import {
   type FolderTree,
   formatBytes,
   formatMiB,
+  invalidFieldError,
   isRemote,
   listBytesOf,
   MANY_ENTRIES,
@@ -12,7 +13,6 @@ import {
   type TaskSpec,
   utf8Length,
 } from "@dekuper/protocol";
-import { invalidFieldError } from "../model/task-problems.ts";
 import { sharesOf } from "./inputs/split.ts";
 import { splitWorkerCount } from "./sources/shares.ts";
 

@@ -1,7 +1,14 @@
 /** Checks and warnings for a "light" local market, which runs pods as local processes. See docs/start/local-market.md. */
-import { DekuperError, type Network, type TaskSpec } from "@dekuper/protocol";
-import { msg, onCommandLine, subject } from "@dekuper/protocol/internal";
-import { type TaskWarning, taskWarning } from "../model/task-problems.ts";
+import {
+  DekuperError,
+  msg,
+  type Network,
+  onCommandLine,
+  subject,
+  type TaskSpec,
+  type TaskWarning,
+  taskWarning,
+} from "@dekuper/protocol";
 
 const KUBERNETES_HINT = "start the market with --kubernetes, which needs Debian and root";
 /** Matches an unconditional `apt install`: not indented, as it would be inside an `if`, and with no `||` fallback. */

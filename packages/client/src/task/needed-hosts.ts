@@ -1,7 +1,13 @@
-import { destinationSets, MAX_DESTINATIONS, type SourceFolder } from "@dekuper/protocol";
-import { msg, onCommandLine } from "@dekuper/protocol/internal";
+import {
+  destinationSets,
+  MAX_DESTINATIONS,
+  msg,
+  onCommandLine,
+  type SourceFolder,
+  type TaskWarning,
+  taskWarning,
+} from "@dekuper/protocol";
 import type { FoundOffer } from "../model/offer.ts";
-import { type TaskWarning, taskWarning } from "../model/task-problems.ts";
 
 /** Matches a package installation, except after `||`, where it may only run if the image lacks the package. */
 const INSTALL_COMMAND =

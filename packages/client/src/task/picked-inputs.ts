@@ -1,13 +1,20 @@
-import { DekuperError, isRemote, type TaskFile } from "@dekuper/protocol";
-import { msg, subject } from "@dekuper/protocol/internal";
+import {
+  baseNameOf,
+  below,
+  joinPaths,
+  normalizePath,
+  type ProjectFiles,
+  parentsOf,
+  projectFromFileList,
+  type ResolvedPath,
+} from "@dekuper/project/files";
+import { isKeyPath } from "@dekuper/project/secrets";
+import { DekuperError, isRemote, msg, subject, type TaskFile } from "@dekuper/protocol";
 import ignore, { type Ignore } from "ignore";
-import { baseNameOf, below, joinPaths, normalizePath, parentsOf } from "../base/paths.ts";
 import { blobFile } from "../data/sources.ts";
 import { withEmptyFolders } from "./inputs/empty-folders.ts";
-import { isKeyPath } from "./inputs/key-files.ts";
 import { type InputLayout, type LocalInput, layOutInputs } from "./inputs/layout.ts";
 import type { PickedFile } from "./inputs/picked-folder.ts";
-import { type ProjectFiles, projectFromFileList, type ResolvedPath } from "./inputs/project-files.ts";
 import { assignFilesToRanks } from "./inputs/split.ts";
 import { detectPathUsage, fileNamesInCommand } from "./inputs/uses.ts";
 import type { TaskFileInput } from "./sources/source.ts";

@@ -1,10 +1,10 @@
+import { withoutInstaller } from "@dekuper/project/command";
+import type { TaskWarning } from "@dekuper/protocol";
 import { bucketBytesOf, formatBytes, MAX_BUCKET_SLOTS, missingFeatures } from "@dekuper/protocol";
 import { storageOfSite } from "../data/bucket-checkpoints.ts";
 import { LEGACY_MAX_SAVED_BYTES } from "../data/restore.ts";
 import { volumeWarnings } from "../data/volumes/warnings.ts";
 import type { FoundOffer } from "../model/offer.ts";
-import type { TaskWarning } from "../model/task-problems.ts";
-import { withoutInstaller } from "./command/installer.ts";
 import { secretLabelsOf, type TaskSecrets } from "./env/credentials.ts";
 import { replaceValues } from "./env/inline-secrets.ts";
 import { fitWarnings, ignoredSignalWarnings, shortNoticeWarnings } from "./fit-warnings.ts";

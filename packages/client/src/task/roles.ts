@@ -1,16 +1,17 @@
 /** Splits a task with roles into ordinary tasks, one for each replica. None of them has another role's variables. */
 
-import { DekuperError, type TaskFile } from "@dekuper/protocol";
 import {
+  DekuperError,
   fileOfRole,
+  invalidFieldError,
   locationPrefix,
   msg,
   roleProblemsOf,
   seatsOf,
   subject,
-} from "@dekuper/protocol/internal";
+  type TaskFile,
+} from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { invalidFieldError } from "../model/task-problems.ts";
 import { copyTargetOf } from "./client-settings.ts";
 
 export interface Replica {

@@ -4,21 +4,22 @@
  * are compared by content.
  */
 
+import { withoutInstaller } from "@dekuper/project/command";
+import { carriedPythonPathOf, sharedLinkLinesOf } from "@dekuper/project/paths";
 import {
   type Digest,
   encodeSpec,
   type FolderTree,
   fewestOf,
+  isInherited,
+  isLabImage,
   type TaskSpec,
   workersOfSite,
 } from "@dekuper/protocol";
-import { isInherited, isLabImage } from "@dekuper/protocol/internal";
 import { bytesToHex, zeroHash } from "viem";
 import type { Run } from "../model/run.ts";
 import { type Sizing, specAsWritten } from "../model/sizing.ts";
-import { withoutInstaller } from "./command/installer.ts";
 import { withoutMaskingVariables } from "./env/inline-secrets.ts";
-import { carriedPythonPathOf, sharedLinkLinesOf } from "./project/stand-ins.ts";
 import type { LegacyWork } from "./released-work.ts";
 
 /** The fields of a run or a prepared task that determine what it computes. */

@@ -4,17 +4,22 @@
  * optional features that the task uses, so that only nodes which support them accept it.
  */
 
+import { type ProjectPlace, planProject } from "@dekuper/project";
+import { type FeatureWarning, olderSlurmWarnings, usesSlurm } from "@dekuper/project/command";
+import type { TaskWarning } from "@dekuper/protocol";
 import {
   DekuperError,
   encodeSpec,
   type FolderTree,
   hideName,
   type InputLinks,
+  invalidFieldError,
   isImageByDigest,
   LOCAL_MARKET,
   leaseSeconds,
   MAX_GRACE_SECONDS,
   MAX_SPEC_BYTES,
+  msg,
   type Network,
   type Order,
   PREPAID_SECONDS,
@@ -24,19 +29,20 @@ import {
   parseImage,
   parseMiB,
   parseSeconds,
+  parseStopSignal,
   partOf,
   type RegistryLogin,
   type RemoteInput,
   type SourceFolder,
   savingSeconds,
   specDigest,
+  subject,
   type TaskFile,
   type TaskSpec,
   type TreePart,
   templates,
   type WantedLinks,
 } from "@dekuper/protocol";
-import { msg, parseStopSignal, subject } from "@dekuper/protocol/internal";
 import { bytesToHex, type Hex } from "viem";
 import type { TokenInfo } from "../chain/account.ts";
 import type { CheckpointBucket } from "../data/bucket-checkpoints.ts";
@@ -47,19 +53,9 @@ import type { InputSummary } from "../model/input-facts.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import { type OfferedSize, readWorkerSize, type Sizing, specAsWritten, withSize } from "../model/sizing.ts";
 import { readWorkerSpread, withWorkerLayout } from "../model/spread.ts";
-import type { TaskWarning } from "../model/task-problems.ts";
-import { invalidFieldError } from "../model/task-problems.ts";
 import { projectOfRole } from "../model/volume-keys.ts";
 import { requireDistinctPaths, requireNoOverlap, validateSpec } from "./checks.ts";
 import { type ClientSettings, readClientSettings } from "./client-settings.ts";
-import { installerVariablesFor, withInstaller, withPrelude } from "./command/installer.ts";
-import { scriptSetup } from "./command/interpreter.ts";
-import { launcherFindings } from "./command/launcher.ts";
-import { type FeatureWarning, olderSlurmWarnings } from "./command/older-slurm.ts";
-import { slurmHints, usesSlurm } from "./command/slurm-detection.ts";
-import { readCommandSources } from "./command/sources.ts";
-import { commandOf, restartCommandOf } from "./command/task-command.ts";
-import { unreadSweepFindings } from "./command/unread-sweep.ts";
 import { maskingVariables } from "./env/inline-secrets.ts";
 import { type EnvFiles, reviewVariables, variablesOf } from "./env/task-variables.ts";
 import { cudaOfImage } from "./image-cuda.ts";
@@ -68,11 +64,6 @@ import { createInputTrees, type InputEncryptionOptions } from "./input-trees.ts"
 import type { InputLayout } from "./inputs/layout.ts";
 import { reviewForLightMarket } from "./light-market.ts";
 import { packageIndexHostsOf } from "./needed-hosts.ts";
-import { carriedWarningsOf } from "./project/carried-warnings.ts";
-import { unusedPackageFilesOf } from "./project/packages/unused-files.ts";
-import type { LabFolders, SharedLink } from "./project/shared/lab-folders.ts";
-import { planSharedFolders } from "./project/shared/plan.ts";
-import { type LocalLayout, planStandIns } from "./project/stand-ins.ts";
 import { type LegacyWork, legacyWorkOf } from "./released-work.ts";
 import { requireNoRoles, roleOf } from "./roles.ts";
 import type { HubLogin } from "./sources/hub-files.ts";
@@ -143,48 +134,41 @@ const DEFAULT_GRACE_SECONDS = 30;
  * both).
  */
 export async function prepareTask(
-  from: InputEncryptionOptions & {
-    readonly file: TaskFile;
-    readonly network: Network;
-    readonly token: Pick<TokenInfo, "symbol" | "decimals">;
-    readonly key: SpendingKey;
-    /** Files below /input: see `bytesFile` and `blobFile`. Default: none. */
-    readonly inputs?: (SourceFolder & Pick<InputLayout, "tokens">) | undefined;
-    /** @internal Returns the hosts of pip's default index, so that providers can check that they are reachable. */
-    readonly defaultIndex?: (() => Promise<readonly string[] | undefined>) | undefined;
-    /** @internal How the task depends on its project's place on this machine. */
-    readonly layout?: LocalLayout | undefined;
-    /** @internal The folders that the workstations share, if the market is a lab. */
-    readonly lab?: LabFolders | undefined;
-    /** @internal The project's symlinks into those folders, whose targets are not among `inputs`. */
-    readonly sharedLinks?: readonly SharedLink[] | undefined;
-    /** @internal Tells whether this machine has a path. */
-    readonly existsHere?: ((path: string) => boolean) | undefined;
-    /** Inputs that the provider downloads from the Internet: see `pinRemoteInputs`. Default: none. */
-    readonly remoteInputs?: readonly RemoteInput[] | undefined;
-    /** @internal See `FetchedInputs`. */
-    readonly remoteBytes?: readonly (number | undefined)[] | undefined;
-    /** @internal */
-    readonly hubLogin?: HubLogin | undefined;
-    /** Outputs of earlier runs: see `runInputsOf`. Default: none. */
-    readonly runInputs?: RunInputs | undefined;
-    /** The host of the `checkpoints` bucket, as resolved by `loadTask`. */
-    readonly bucketHost?: string | undefined;
-    /** The image, pinned by digest. Default: the task file's or template's image, resolved through the network file. */
-    readonly image?: string | undefined;
-    /** The CUDA version that the image was built for. Default: what its tag or the network file says. */
-    readonly imageCuda?: string | undefined;
-    /** Registry credentials for a private image. Only the node that gets the order receives them. */
-    readonly login?: RegistryLogin | undefined;
-    /** Supplies the values of variables that the task's `env` lists by name only. Default: empty. */
-    readonly env?: Readonly<Record<string, string | undefined>> | undefined;
-    /** The contents of the files listed in `envFile`, as read by `loadTask`. Default: none. */
-    readonly envFiles?: EnvFiles | undefined;
-    /** The salt of an earlier task whose data this task resumes from (see `replaceRun`). Default: random. */
-    readonly salt?: Hex | undefined;
-    /** The project name to use if the task file has none. Without a project, nodes cache nothing for the next run. */
-    readonly project?: string | undefined;
-  },
+  from: InputEncryptionOptions &
+    ProjectPlace & {
+      readonly file: TaskFile;
+      readonly network: Network;
+      readonly token: Pick<TokenInfo, "symbol" | "decimals">;
+      readonly key: SpendingKey;
+      /** Files below /input: see `bytesFile` and `blobFile`. Default: none. */
+      readonly inputs?: (SourceFolder & Pick<InputLayout, "tokens">) | undefined;
+      /** @internal Returns the hosts of pip's default index, so that providers can check that they are reachable. */
+      readonly defaultIndex?: (() => Promise<readonly string[] | undefined>) | undefined;
+      /** Inputs that the provider downloads from the Internet: see `pinRemoteInputs`. Default: none. */
+      readonly remoteInputs?: readonly RemoteInput[] | undefined;
+      /** @internal See `FetchedInputs`. */
+      readonly remoteBytes?: readonly (number | undefined)[] | undefined;
+      /** @internal */
+      readonly hubLogin?: HubLogin | undefined;
+      /** Outputs of earlier runs: see `runInputsOf`. Default: none. */
+      readonly runInputs?: RunInputs | undefined;
+      /** The host of the `checkpoints` bucket, as resolved by `loadTask`. */
+      readonly bucketHost?: string | undefined;
+      /** The image, pinned by digest. Default: the task file's or template's image, resolved through the network file. */
+      readonly image?: string | undefined;
+      /** The CUDA version that the image was built for. Default: what its tag or the network file says. */
+      readonly imageCuda?: string | undefined;
+      /** Registry credentials for a private image. Only the node that gets the order receives them. */
+      readonly login?: RegistryLogin | undefined;
+      /** Supplies the values of variables that the task's `env` lists by name only. Default: empty. */
+      readonly env?: Readonly<Record<string, string | undefined>> | undefined;
+      /** The contents of the files listed in `envFile`, as read by `loadTask`. Default: none. */
+      readonly envFiles?: EnvFiles | undefined;
+      /** The salt of an earlier task whose data this task resumes from (see `replaceRun`). Default: random. */
+      readonly salt?: Hex | undefined;
+      /** The project name to use if the task file has none. Without a project, nodes cache nothing for the next run. */
+      readonly project?: string | undefined;
+    },
 ): Promise<PreparedTask> {
   const { file, network, token, key, inputs: folder } = from;
   requireNoRoles(file);
@@ -198,10 +182,6 @@ export async function prepareTask(
   const gpu = parseGpu(file.resources.gpu ?? 0);
   const template = templates[file.template ?? "container"];
   const image = from.image ?? imageOf(file, network);
-  const command = commandOf(file);
-  if (command === undefined)
-    throw invalidFieldError("command", "nothing", "a command such as python3 /input/train.py");
-  const setup = file.setup === undefined ? undefined : [file.setup].flat().join("\n");
   const downloads = downloadSizesOf(file, from.remoteInputs, from.remoteBytes);
   const inputBytes = (inputs?.room ?? 0) + (from.runInputs?.size ?? 0) + downloads.bytes;
   const imageCuda = from.imageCuda ?? cudaOfImage(file.image ?? template.image ?? "", network);
@@ -211,14 +191,22 @@ export async function prepareTask(
   if (mounts.length > 0) needs.push("volumes");
   if (file.keep !== undefined) needs.push("keep");
   if (from.remoteInputs?.some(({ select }) => select !== undefined)) needs.push("hub-paths");
-  const scripts = await readCommandSources(command, folder);
-  const needsHubToken = mayNeedHubToken(from, [command.text, setup ?? "", ...scripts]);
-  const envFiles = withholdHubToken(file, from.envFiles, needsHubToken);
-  const variables = variablesOf(file, from.env, envFiles);
+  const spread = readWorkerSpread(file);
+  const envFilesFor = (code: readonly string[]): EnvFiles | undefined =>
+    withholdHubToken(file, from.envFiles, mayNeedHubToken(from, code));
+  const plan = await planProject({
+    ...from,
+    inputs: folder,
+    image,
+    debianMirror: network.debianMirror,
+    spread: { ...spread, resources: { gpus: gpu.count } },
+    variablesFor: (code) => variablesOf(file, from.env, envFilesFor(code)),
+  });
+  const { command, setup, scripts, variables } = plan;
+  const envFiles = envFilesFor([command.text, setup ?? "", ...scripts]);
   if (from.hubLogin !== undefined && !variables.HF_TOKEN) needs.push("hub-links");
   needs.push(...requiredTorchFeatures(scripts, (file.providers ?? 1) !== 1));
-  const restartCommand = restartCommandOf(file);
-  if (restartCommand !== undefined) needs.push("on-restart");
+  if (plan.spec.restartCommand !== undefined) needs.push("on-restart");
   const { exclude = [] } = file.output ?? {};
   if (exclude.length > 0) needs.push("exclude");
   if (usesSlurm(command.text)) needs.push("slurm");
@@ -257,34 +245,19 @@ export async function prepareTask(
     },
     folder?.tokens,
   );
-  const { lab, sharedLinks: links = [], existsHere } = from;
-  const shared = await planSharedFolders({ file, variables, inputs: folder, links, lab, existsHere });
-  if (shared.spec.sharedPaths !== undefined) needs.push("shared-folders");
-  const standIns = await planStandIns({ file, env: variables, inputs: folder, local: from.layout, links });
+  if (plan.spec.sharedPaths !== undefined) needs.push("shared-folders");
   const spec = validateSpec({
     version: 1,
     salt,
     name: file.name,
     image,
-    command: command.words,
+    ...plan.spec,
     // SkyPilot and dstack go by a script's last command.
     ...(file.translated === undefined && { isStrict: true }),
-    ...(restartCommand && { restartCommand }),
     ...(file.shards === "own" && { ownShards: true }),
     ...(file.finalCheckpoint === "skip" && { skipsFinalCheckpoint: true }),
     ...(from.login === undefined ? {} : { login: from.login }),
-    ...(setup === undefined && standIns.length === 0
-      ? {}
-      : {
-          setup: withPrelude(
-            standIns,
-            withInstaller(scriptSetup(setup ?? ""), image, {
-              variables: Object.keys(variables),
-              debianMirror: network.debianMirror,
-            }),
-          ),
-        }),
-    env: { ...template.env, ...variables, ...masking, ...installerVariablesFor(scriptSetup(setup ?? "")) },
+    env: { ...template.env, ...variables, ...masking, ...plan.spec.env },
     resources: {
       gpus: gpu.count,
       gpuModel: gpu.model,
@@ -294,7 +267,7 @@ export async function prepareTask(
       ...hardware,
     },
     ...(needs.length > 0 && { needs }),
-    ...readWorkerSpread(file),
+    ...spread,
     ...(file.group && { group: file.group }),
     duration: parseSeconds(file.resources.duration),
     ...(file.keep !== undefined && { keep: parseSeconds(file.keep) }),
@@ -302,7 +275,6 @@ export async function prepareTask(
       volumes: mounts.map(([name]) => name),
       mounts: mounts.map(([, path]) => path),
     }),
-    ...shared.spec,
     ...(checkpoints !== undefined && { checkpoints, bucketHost: from.bucketHost }),
     grace: Math.min(grace, MAX_GRACE_SECONDS),
     ...(grace > MAX_GRACE_SECONDS && { longGrace: grace }),
@@ -338,18 +310,10 @@ export async function prepareTask(
     ),
     commandText: (file.translated ?? file.inferred)?.commandText ?? command.text,
     setupText: setup,
-    warnings: [
-      ...carriedWarningsOf(file, spec),
-      ...shared.warnings,
-      ...(await slurmHints(command.text, folder)),
-      ...(await launcherFindings(command, file.translated?.commandText, spec, folder)),
-      ...(await unreadSweepFindings(file, command, folder)),
-      ...warnings,
-      ...reviewForLightMarket(spec, scripts, network),
-    ],
+    warnings: [...plan.warnings, ...warnings, ...reviewForLightMarket(spec, scripts, network)],
     featureWarnings: await olderSlurmWarnings(command.text, variables, folder),
     secrets,
-    unusedPackageFiles: await unusedPackageFilesOf(`${setup ?? ""}\n${command.text}`, folder),
+    unusedPackageFiles: plan.unusedPackageFiles,
     asReleased: legacyWorkOf({ file, spec: specAsWritten({ spec, sizing }), folder, treeOf, isSteady }),
     inputs,
     ...(project && { project }),

@@ -2,9 +2,10 @@
  * Nodes supply the `dekuper.torch` library to their pods, and this feature marks the current version. The version in
  * release 0.2.0 can neither synchronize with it nor read its checkpoints.
  */
+
+import { importsDekuperTorch } from "@dekuper/project/command";
 import type { Feature, TaskSpec } from "@dekuper/protocol";
 import type { NodeLeaseRef, OrderedLease } from "../model/run.ts";
-import { importsDekuperTorch } from "./command/sources.ts";
 
 const CURRENT_TORCH_FEATURE: Feature = "torch-shards";
 /** Matches usage that release 0.2.0 of the library does not support. */

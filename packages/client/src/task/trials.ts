@@ -1,14 +1,11 @@
-import { DekuperError, type TaskFile } from "@dekuper/protocol";
-import { msg, option, subject } from "@dekuper/protocol/internal";
-import { withOverrides } from "./command/task-command.ts";
+import { withOverrides } from "@dekuper/project/command";
+import { DekuperError, MAX_TRIALS, msg, option, subject, type TaskFile } from "@dekuper/protocol";
 import { holdsWrittenSecret, secretsIn } from "./env/inline-secrets.ts";
 import { requireNoRoles } from "./roles.ts";
 
 /** Variables and overrides of one trial, from the command line. */
 export type TrialValues = Readonly<Record<string, string>>;
 
-/** Maximum number of trials in a sweep. */
-export const MAX_TRIALS = 256;
 const SWEEP_ARGUMENT = /^(\+{0,2}[A-Za-z_]\w*|\+{0,2}[A-Za-z_][\w-]*(?:[./@][\w-]+)+)=(.+)$/s;
 /** In an override, commas between brackets belong to one value. */
 const OVERRIDE_VALUE = /(?:\[(?:[^[\]]|\[[^[\]]*\])*\]|\{[^{}]*\}|[^,])+/g;

@@ -1,5 +1,4 @@
-import { DekuperError } from "@dekuper/protocol";
-import { msg, subject } from "@dekuper/protocol/internal";
+import { DekuperError, msg, subject } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { timeoutSignal } from "../base/clock.ts";
 import type { Condition } from "../model/conditions.ts";

@@ -3,11 +3,10 @@
  * The code that the command runs is always uploaded. The command and the app both pass their inputs through here.
  */
 
+import { findCommandSources } from "@dekuper/project/command";
+import { baseNameOf, below } from "@dekuper/project/files";
 import type { TaskFile } from "@dekuper/protocol";
-import { msg, setting } from "@dekuper/protocol/internal";
-import { baseNameOf, below } from "../base/paths.ts";
-import { type TaskWarning, taskWarning } from "../model/task-problems.ts";
-import { findCommandSources } from "./command/sources.ts";
+import { msg, setting, type TaskWarning, taskWarning } from "@dekuper/protocol";
 import type { InputEntry, LocalInput } from "./inputs/layout.ts";
 import { type FileEntry, findTokenFiles } from "./inputs/token-files.ts";
 import { fileNamesInCommand } from "./inputs/uses.ts";

@@ -1,6 +1,7 @@
 /** A lab's board: who has the GPUs of each workstation, and who waits. Each workstation answers for itself. */
+
+import type { QueuedRun, RunningLease } from "@dekuper/protocol";
 import { isDekuperError } from "@dekuper/protocol";
-import type { QueuedRun, RunningLease } from "@dekuper/protocol/internal";
 import { type Address, getAddress } from "viem";
 import { pause } from "../base/clock.ts";
 import type { MemberNames } from "../chain/lab-names.ts";

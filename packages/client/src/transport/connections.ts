@@ -73,7 +73,7 @@ export interface ConnectionOptions {
   readonly directory: NodeDirectory;
   /** @internal Returns the user's current trust settings. Without it, only the market's policy applies. */
   readonly userTrust?: (() => UserTrust) | undefined;
-  /** Default: WebSockets only, as in browsers. `createNodeConnections` adds the Node.js transports. */
+  /** Default: WebSockets only, as in browsers. `createNodeLinks` adds the Node.js transports. */
   readonly transports?: readonly TransportFactory[] | undefined;
   /**
    * Pass `() => import("@libp2p/webrtc")`. HTTPS pages need WebRTC to reach nodes without a certificate. It is also used
@@ -89,7 +89,7 @@ export interface ConnectionOptions {
 }
 
 /** Creates a client's connection pool. libp2p is not loaded until the first node is dialled. */
-export function createConnections(options: ConnectionOptions): PeerConnections {
+export function createLinks(options: ConnectionOptions): PeerConnections {
   const { network, directory, userTrust } = options;
   const { endorsements } = directory;
   return withTrustGate(new ConnectionPool(options), new TrustSource({ network, userTrust, endorsements }));

@@ -4,8 +4,7 @@
  * gate keeps new work away from it.
  */
 
-import { DekuperError, type DirectoryNode } from "@dekuper/protocol";
-import { addressScopeOf } from "@dekuper/protocol/internal";
+import { addressScopeOf, DekuperError, type DirectoryNode } from "@dekuper/protocol";
 import type { Address } from "viem";
 
 /** Returns a name's IP addresses, or none. Returns undefined if only a proxy can resolve it, as in a controller's pod. */

@@ -1,5 +1,4 @@
-import { keepGossiping, YAMUX_OPTIONS } from "@dekuper/protocol";
-import { livenessOptions, withWholeWrites } from "@dekuper/protocol/internal";
+import { keepGossiping, livenessOptions, withWholeWrites, YAMUX_OPTIONS } from "@dekuper/protocol";
 import { type GossipSub, gossipsub } from "@libp2p/gossipsub";
 import { identify } from "@libp2p/identify";
 import type { Libp2p, Transport } from "@libp2p/interface";

@@ -1,13 +1,14 @@
-import { DekuperError, type Deployment } from "@dekuper/protocol";
 import {
   type DailyEarning,
+  DekuperError,
+  type Deployment,
   MULTISIG_SIGNATURE_SECONDS,
   OWNER_SIGNATURE_SECONDS,
   type OwnerCommand,
   type OwnerStatus,
   ownerCommandTypedData,
   ownerSessionTypedData,
-} from "@dekuper/protocol/internal";
+} from "@dekuper/protocol";
 import type { Address, Hex, TypedDataDefinition } from "viem";
 import type { PeerConnections } from "./connections.ts";
 

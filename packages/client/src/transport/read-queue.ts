@@ -1,5 +1,11 @@
-import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { msg, type QueuedRun, type RunningLease, refusalMessage } from "@dekuper/protocol/internal";
+import {
+  DekuperError,
+  isDekuperError,
+  msg,
+  type QueuedRun,
+  type RunningLease,
+  refusalMessage,
+} from "@dekuper/protocol";
 import type { Address } from "viem";
 import { timeoutSignal } from "../base/clock.ts";
 import type { PeerConnections } from "./connections.ts";

@@ -6,8 +6,11 @@ import { defaultGasOf } from "../../src/account/allowance-gas.ts";
 import { deriveRootSecret, encryptName, masked } from "../../src/account/allowance-keys.ts";
 import { registeredKeyOf } from "../../src/account/allowance-registry.ts";
 import { allowanceKeyOf, closingKeyOf, listKeyOf } from "../../src/account/released-allowances.ts";
-import { findIn, type RunSummary, spendingCsv, spendingKeyOf, spendingOf } from "../../src/index.ts";
+import type { RunSummary } from "../../src/chain/runs.ts";
+import { spendingKeyOf } from "../../src/model/keys.ts";
+import { findRunByNameOrId } from "../../src/run/find-run.ts";
 import { type ConsumerOrders, overviewsOf } from "../../src/run/overview.ts";
+import { spendingCsv, spendingOf } from "../../src/run/spending.ts";
 
 const parent = spendingKeyOf(`0x${"11".repeat(32)}`);
 const market = { chainId: 8453, taskRegistry: `0x${"22".repeat(20)}` } as unknown as Deployment;
@@ -93,9 +96,11 @@ describe("the runs of allowances", () => {
   );
 
   it("never take a name from the account's own, and answer to ALLOWANCE/NAME", () => {
-    const meant = ["train", "", "ci/train", "ada/train", "lint"].map((text) => findIn(runs, text).allowance);
+    const meant = ["train", "", "ci/train", "ada/train", "lint"].map(
+      (text) => findRunByNameOrId(runs, text).allowance,
+    );
     assert.deepEqual(meant, [undefined, undefined, "ci", "ada", "ci"]);
-    assert.throws(() => findIn(runs, "ada/lint"), { code: "NOT_FOUND" });
+    assert.throws(() => findRunByNameOrId(runs, "ada/lint"), { code: "NOT_FOUND" });
   });
 
   it("sum by allowance and run, with the time that falls into the period", () => {

@@ -1,17 +1,12 @@
 import { deepEqual, equal, notDeepEqual, notEqual, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { inspect } from "node:util";
-import {
-  deriveSpendingKey,
-  newSpendingKey,
-  readKeyFile,
-  spendingKeyOf,
-  taskKeyOf,
-  walletClientOf,
-  writeKeyFile,
-} from "@dekuper/client";
+import { deriveSpendingKey, readKeyFile } from "@dekuper/client";
 import { type Hex, hexToBytes } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
+import { writeKeyFile } from "../../src/account/key-file.ts";
+import { walletClientOf } from "../../src/chain/network-client.ts";
+import { newSpendingKey, spendingKeyOf, taskKeyOf } from "../../src/model/keys.ts";
 import { aNetwork } from "../builders.ts";
 
 const { deployment } = aNetwork();

@@ -1,9 +1,9 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { lineWords, statementCsv } from "@dekuper/client";
 import { worth } from "@dekuper/protocol";
 import fc from "fast-check";
 import { type Hex, zeroHash } from "viem";
+import { describeStatementLine, statementCsv } from "../../src/account/statement-text.ts";
 import type { MarketEvent } from "../../src/chain/events.ts";
 import { makeStatement } from "../../src/chain/statement.ts";
 import { address } from "../builders.ts";
@@ -71,7 +71,9 @@ describe("an account's statement", () => {
 
   it("shows a payment to each of the three accounts that it concerns", () => {
     const wordsOf = (account: typeof consumer) =>
-      makeStatement(events, { account, feeRecipient }).lines.map((line) => lineWords(line, token));
+      makeStatement(events, { account, feeRecipient }).lines.map((line) =>
+        describeStatementLine(line, token),
+      );
     deepEqual(wordsOf(consumer), ["Deposited 5 USDC", "Paid 1 USDC for 30m at 2 USDC an hour"]);
     deepEqual(wordsOf(owner), ["Earned 1 USDC for 30m at 2 USDC an hour, less a fee of 0.01 USDC"]);
     deepEqual(wordsOf(feeRecipient), ["Received a fee of 0.01 USDC for 30m at 2 USDC an hour"]);

@@ -1,11 +1,13 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { bytesFile, memorySink, newSpendingKey, taskKeyOf } from "@dekuper/client";
+import { memorySink } from "@dekuper/client";
 import { type Digest, MAX_PART_BYTES, type SourceFolder, sealBundle, type TaskSpec } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { patterned } from "../../../protocol/test/builders.ts";
 import { download } from "../../src/data/download.ts";
 import { layoutOf } from "../../src/data/layout.ts";
+import { bytesFile } from "../../src/data/sources.ts";
+import { newSpendingKey, taskKeyOf } from "../../src/model/keys.ts";
 import { aBundle, folderOf, type Written } from "../bundle-builder.ts";
 
 const key = newSpendingKey();

@@ -3,12 +3,14 @@ import { randomBytes } from "node:crypto";
 import { mkdir, readdir, readFile, readlink, rm, stat, symlink, utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { bytesFile, newSpendingKey, taskKeyOf } from "@dekuper/client";
-import { type FolderSink, folderSink } from "@dekuper/client/node";
+import { folderSink } from "@dekuper/client/node";
 import { type Digest, MAX_PART_BYTES, type SourceFolder, type TaskSpec } from "@dekuper/protocol";
 import { type Hex, stringToBytes } from "viem";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { download } from "../../src/data/download.ts";
+import { bytesFile } from "../../src/data/sources.ts";
+import { newSpendingKey, taskKeyOf } from "../../src/model/keys.ts";
+import type { FolderSink } from "../../src/node/folder-sink.ts";
 import { aBundle, type Written } from "../bundle-builder.ts";
 
 const key = newSpendingKey();

@@ -3,11 +3,13 @@ import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it, type TestContext } from "node:test";
-import { memorySink, newSpendingKey, type ResultSink, taskKeyOf } from "@dekuper/client";
+import { memorySink } from "@dekuper/client";
 import { type Digest, sealBundle, sealIndex, type TreeFile, type TreeIndex } from "@dekuper/protocol";
 import { downloadAndCommit } from "../../src/data/download.ts";
 import { encryptOutputCopy } from "../../src/data/output-copy.ts";
+import type { ResultSink } from "../../src/data/sink.ts";
 import { resolveConflicts } from "../../src/lease/resume/input-conflicts.ts";
+import { newSpendingKey, taskKeyOf } from "../../src/model/keys.ts";
 import { folderSink } from "../../src/node/folder-sink.ts";
 
 const key = newSpendingKey();

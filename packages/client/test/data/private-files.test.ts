@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import type { TreeIndex } from "@dekuper/protocol";
-import { hasSavedWork, PRIVATE_TREE_PREFIX } from "@dekuper/protocol/internal";
+import { hasSavedWork, PRIVATE_TREE_PREFIX } from "@dekuper/protocol";
 import { layoutOf } from "../../src/data/layout.ts";
 import { withRestoreFeatures } from "../../src/data/restore.ts";
 import { restartLocatorOf } from "../../src/data/sink.ts";

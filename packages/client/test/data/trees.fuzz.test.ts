@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, realpathSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Digest } from "@dekuper/protocol";
-import { parseLongJson } from "@dekuper/protocol/internal";
+import { parseLongJson } from "@dekuper/protocol";
 import fc from "fast-check";
 import { zeroHash } from "viem";
 import { fuzz, outcomeOf, property } from "../../../protocol/test/fuzz.ts";

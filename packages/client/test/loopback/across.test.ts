@@ -1,28 +1,19 @@
 /** Runs whose workers are at several providers. */
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { after, afterEach, beforeEach, describe, it } from "node:test";
-import {
-  bytesFile,
-  type FoundOffers,
-  fetchRun,
-  findOffers,
-  type Links,
-  type Market,
-  memorySink,
-  prepareTask,
-  providersOf,
-  type Run,
-  type RunEvent,
-  replaceRun,
-  runInputsOf,
-  type SpendingKey,
-  type StartOptions,
-  startRun,
-  stopRun,
-  watchRun,
-} from "@dekuper/client";
+import { fetchRun, findOffers, memorySink, replaceRun, startRun, stopRun, watchRun } from "@dekuper/client";
 import { DekuperError, type LeaseRef, parseTaskFile, type RunStatus } from "@dekuper/protocol";
 import { type Hex, stringToBytes } from "viem";
+import type { Market } from "../../src/chain/market.ts";
+import { bytesFile } from "../../src/data/sources.ts";
+import type { FoundOffers } from "../../src/lease/order/find.ts";
+import type { StartOptions } from "../../src/lease/order/start-options.ts";
+import type { RunEvent } from "../../src/lease/watch/watch-options.ts";
+import type { SpendingKey } from "../../src/model/keys.ts";
+import { formatProviderNames, type Run } from "../../src/model/run.ts";
+import { runInputsOf } from "../../src/task/sources/run-inputs.ts";
+import { prepareTask } from "../../src/task/task.ts";
+import type { PeerConnections } from "../../src/transport/connections.ts";
 import { awaitAllOffers } from "../all-offers.ts";
 import { startTestChain } from "../chain.ts";
 import { newConsumer, startProvider } from "../fake-provider.ts";
@@ -45,7 +36,7 @@ describe("a run at several providers", () => {
   awaitAllOffers();
   let market: Market;
   let key: SpendingKey;
-  let links: Links;
+  let links: PeerConnections;
   beforeEach(async () => {
     ({ market, key, links } = await newConsumer(chain, providers, 500));
   });
@@ -112,7 +103,7 @@ describe("a run at several providers", () => {
 
   it("tells each node who the others are", async () => {
     const run = await start("workers: 4\nproviders: 2\n");
-    equal(providersOf(run), "Ada and Bea");
+    equal(formatProviderNames(run), "Ada and Bea");
     deepEqual([run.spec.workers, run.spec.providers], [4, 2]);
     const { taskId } = run;
     const [first, second] = providers.map(({ operator }) => operator.address);
@@ -129,12 +120,12 @@ describe("a run at several providers", () => {
     ada.node.answers.quote = async () => ({ refused: { reason: "busy" } });
     const run = await start("workers: 4\nproviders: 2\n");
     // The others keep their places.
-    equal(providersOf(run), "Cleo and Bea");
+    equal(formatProviderNames(run), "Cleo and Bea");
     await stop(run);
     const none = start("workers: 6\nproviders: 3\n");
     await rejects(none, { code: "NO_NODE_FITS" });
     const fewer = await start("workers: 6\nproviders: 2-3\n");
-    deepEqual([providersOf(fewer), fewer.spec.workers], ["Cleo and Bea", 4]);
+    deepEqual([formatProviderNames(fewer), fewer.spec.workers], ["Cleo and Bea", 4]);
     await stop(fewer);
     await rejects(start("providers: 2\nrate: 4\n"), /cost more than the task allows/);
     const asked: string[] = [];
@@ -145,7 +136,7 @@ describe("a run at several providers", () => {
   it("hires only as many providers as the limits pay for, also if one raises its price", async (t) => {
     for (const limit of ["rate: 4", "budget: 4"]) {
       const run = await start(`providers: 2-3\n${limit}\n`);
-      equal(providersOf(run), "Ada and Bea");
+      equal(formatProviderNames(run), "Ada and Bea");
       await stop(run);
     }
     const { node, operator } = bea;
@@ -157,7 +148,7 @@ describe("a run at several providers", () => {
       }),
     );
     const run = await start("providers: 2\nrate: 4\n", undefined, async () => true);
-    equal(providersOf(run), "Ada and Cleo");
+    equal(formatProviderNames(run), "Ada and Cleo");
     await stop(run);
   });
 
@@ -224,7 +215,7 @@ describe("a run at several providers", () => {
       await cleo.finish(last.leases[1]?.taskId ?? "0x", { answer: "2" });
       await ada.finish(run.taskId, { answer: "1" });
     }
-    equal(providersOf(last), "Ada and Cleo");
+    equal(formatProviderNames(last), "Ada and Cleo");
     deepEqual([cleo.started[0]?.checkpoint, cleo.started[0]?.key], [checkpoint.digest, ada.started[0]?.key]);
     for (const { name } of (await stores[1]?.newest())?.parts ?? []) ok(cleo.node.parts.has(name));
     const [{ node, taskId }] = [last.leases[1] ?? { node: "0x", taskId: "0x" }];

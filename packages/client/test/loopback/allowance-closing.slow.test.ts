@@ -10,7 +10,7 @@ import {
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { closingKeyOf } from "../../src/account/released-allowances.ts";
-import type { SpendingKey } from "../../src/index.ts";
+import type { SpendingKey } from "../../src/model/keys.ts";
 import {
   asIssuer,
   DOLLAR,

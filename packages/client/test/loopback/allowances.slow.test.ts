@@ -1,19 +1,21 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { CLAIM_SECONDS, demoDollarAbi, isOpenAllowance, type Network, voucherOf } from "@dekuper/protocol";
-import { MAX_ALLOWANCE_DEPTH } from "@dekuper/protocol/internal";
+import { moveBalance } from "@dekuper/client";
+import {
+  CLAIM_SECONDS,
+  demoDollarAbi,
+  isOpenAllowance,
+  MAX_ALLOWANCE_DEPTH,
+  type Network,
+  voucherOf,
+} from "@dekuper/protocol";
 import { type Address, parseEther } from "viem";
 import { activeOrdersOf } from "../../src/account/allowance.ts";
 import { deriveRootSecret } from "../../src/account/allowance-keys.ts";
 import { registeredKeyOf, registryOf } from "../../src/account/allowance-registry.ts";
-import { closedAllowanceError } from "../../src/account/allowance-return.ts";
-import {
-  type LogStore,
-  moveBalance,
-  newSpendingKey,
-  returnAllowance,
-  type SpendingKey,
-} from "../../src/index.ts";
+import { closedAllowanceError, returnAllowance } from "../../src/account/allowance-return.ts";
+import type { LogStore } from "../../src/chain/log-cache.ts";
+import { newSpendingKey, type SpendingKey } from "../../src/model/keys.ts";
 import type { Signer } from "../../src/transport/signer.ts";
 import {
   DOLLAR,

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { after, it } from "node:test";
-import { createMarket, type Market, walletClientOf } from "@dekuper/client";
-import { nodeRegistryAbi, registryPublicKey } from "@dekuper/protocol";
-import { endorsementRegistryAbi } from "@dekuper/protocol/internal";
+import { createMarket } from "@dekuper/client";
+import { endorsementRegistryAbi, nodeRegistryAbi, registryPublicKey } from "@dekuper/protocol";
 import { type Address, concat, encodeFunctionData, getAddress, size, toHex } from "viem";
 import { rpc } from "../../../../devnet/market/src/chain.ts";
+import type { Market } from "../../src/chain/market.ts";
+import { walletClientOf } from "../../src/chain/network-client.ts";
 import { deployEndorsementRegistry, sendAs, startTestChain, type TestAccount } from "../chain.ts";
 import { startPublicRpc } from "../public-rpc.ts";
 

@@ -1,22 +1,20 @@
 import { deepEqual, equal, fail, match, ok, rejects } from "node:assert/strict";
 import { after, describe, it, type TestContext } from "node:test";
+import { CLAIM_SECONDS, HAND_OVER_SECONDS } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import { readActivity } from "../../src/chain/explorer/activity.ts";
+import { billsOf } from "../../src/chain/explorer/bill.ts";
 import {
-  billsOf,
-  createMarket,
   describeBill,
   describeMissingSteps,
   describeTaskState,
   describeTrackRecord,
-  type Market,
-  readActivity,
-  readMarketFee,
-  readPublicTasks,
-  readTimeline,
-  readTrackRecords,
-  searchMarket,
-} from "@dekuper/client/internal";
-import { CLAIM_SECONDS, HAND_OVER_SECONDS } from "@dekuper/protocol";
-import type { Hex } from "viem";
+} from "../../src/chain/explorer/messages.ts";
+import { searchMarket } from "../../src/chain/explorer/search.ts";
+import { readMarketFee, readPublicTasks } from "../../src/chain/explorer/state.ts";
+import { readTimeline } from "../../src/chain/explorer/timeline.ts";
+import { readTrackRecords } from "../../src/chain/explorer/track-record.ts";
+import { createMarket, type Market } from "../../src/chain/market.ts";
 import { deployMarket, startTestChain, type TestAccount, type TestChain, testChainAt } from "../chain.ts";
 import { anOffer, registerNode } from "../operator.ts";
 import { extendTask, ODD_RATE, orderTask, randomDigest } from "../orders.ts";

@@ -5,10 +5,10 @@
 import { subscribe } from "node:diagnostics_channel";
 import type { Socket } from "node:net";
 import { createInterface } from "node:readline";
-import { newSpendingKey } from "@dekuper/client";
 import { createNodeLinks } from "@dekuper/client/node";
 import type { DirectoryNode } from "@dekuper/protocol";
 import { zeroHash } from "viem";
+import { newSpendingKey } from "../../src/model/keys.ts";
 import { aNetwork } from "../builders.ts";
 
 const sockets: Socket[] = [];

@@ -5,7 +5,6 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { createInterface } from "node:readline";
 import { describe, it, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
-import { newSpendingKey } from "@dekuper/client";
 import { channelNames, encodeAnswer, FramedStream, registryPublicKey } from "@dekuper/protocol";
 import { privateKeyFromRaw } from "@libp2p/crypto/keys";
 import { identify } from "@libp2p/identify";
@@ -15,6 +14,7 @@ import { webSockets } from "@libp2p/websockets";
 import { yamux } from "@libp2p/yamux";
 import { createLibp2p } from "libp2p";
 import { zeroHash } from "viem";
+import { newSpendingKey } from "../../src/model/keys.ts";
 import { aNetwork } from "../builders.ts";
 
 const CLIENT = fileURLToPath(new URL("frozen-client.ts", import.meta.url));

@@ -1,8 +1,9 @@
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { after, describe, it } from "node:test";
-import { chainOf, createMarket } from "@dekuper/client";
+import { createMarket } from "@dekuper/client";
 import type { DekuperError } from "@dekuper/protocol";
 import { parseEther } from "viem";
+import { chainOf } from "../../src/chain/network-client.ts";
 import { chargeL1Fee, startTestChain } from "../chain.ts";
 
 const chain = await startTestChain();

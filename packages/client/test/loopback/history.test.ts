@@ -1,11 +1,13 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { after, describe, it, type TestContext } from "node:test";
-import { createMarket, type MarketOptions, walletClientOf } from "@dekuper/client";
-import { logFolder } from "@dekuper/client/node";
+import { createMarket } from "@dekuper/client";
 import { CLAIM_SECONDS, taskIdOf } from "@dekuper/protocol";
 import { bytesToHex, concat, type Hex, size, toHex } from "viem";
 import { scratchFolder, writeFiles } from "../../../protocol/test/scratch.ts";
 import { inspectMarket } from "../../src/chain/inspect.ts";
+import type { MarketOptions } from "../../src/chain/market.ts";
+import { walletClientOf } from "../../src/chain/network-client.ts";
+import { logFolder } from "../../src/node/log-folder.ts";
 import { deployMarket, startTestChain, type TestAccount, type TestChain, testChainAt } from "../chain.ts";
 import { type Operator, registerNode } from "../operator.ts";
 import { type Limits, startPublicRpc } from "../public-rpc.ts";

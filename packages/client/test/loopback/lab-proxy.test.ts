@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
-import { labFetch, WrongCertificateError } from "@dekuper/protocol/internal";
+import { labFetch, WrongCertificateError } from "@dekuper/protocol";
 import { unless } from "../../../../test/lib/needs.ts";
 import { setLabTunnel } from "../../../protocol/src/chain/lab-fetch.ts";
 import { tunnelTo } from "../../../protocol/src/node/tunnel.ts";

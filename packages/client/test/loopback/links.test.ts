@@ -3,14 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { after, afterEach, beforeEach, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import {
-  createLinks,
-  type Links,
-  type LinksOptions,
-  type LogPiece,
-  type NodeDirectory,
-  newSpendingKey,
-} from "@dekuper/client";
+import { createLinks } from "@dekuper/client";
 import { createNodeLinks } from "@dekuper/client/node";
 import {
   type DirectoryNode,
@@ -22,7 +15,10 @@ import {
 import { tcp } from "@libp2p/tcp";
 import type { Address, Hex } from "viem";
 import { patterned } from "../../../protocol/test/builders.ts";
+import type { NodeDirectory } from "../../src/chain/nodes.ts";
 import { uploadChunks } from "../../src/lease/upload/chunks.ts";
+import { newSpendingKey } from "../../src/model/keys.ts";
+import type { ConnectionOptions, LogPiece, PeerConnections } from "../../src/transport/connections.ts";
 import type { TransportFactory } from "../../src/transport/libp2p.ts";
 import { aNetwork, aSpec } from "../builders.ts";
 import { startFakeNode } from "../fake-node.ts";
@@ -69,14 +65,14 @@ const node = await startFakeNode(network, operator.reveal());
 
 describe("links to a node over libp2p", () => {
   const address = operator.account.address;
-  const opened: Links[] = [];
-  const linksOf = (change: Partial<LinksOptions> = {}) => {
+  const opened: PeerConnections[] = [];
+  const linksOf = (change: Partial<ConnectionOptions> = {}) => {
     const directory = directoryOf(node.multiaddrs);
     const made = createNodeLinks({ network, key: consumer, directory, ...change });
     opened.push(made);
     return made;
   };
-  let links: Links;
+  let links: PeerConnections;
   beforeEach(() => {
     node.reset();
     links = linksOf();

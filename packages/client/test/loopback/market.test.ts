@@ -1,8 +1,9 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { after, describe, it } from "node:test";
-import { createMarket, publicClientOf } from "@dekuper/client";
+import { createMarket } from "@dekuper/client";
 import { taskIdOf, worth } from "@dekuper/protocol";
 import { type Address, bytesToHex, createWalletClient, custom, type Hex, http, zeroAddress } from "viem";
+import { publicClientOf } from "../../src/chain/network-client.ts";
 import { startTestChain } from "../chain.ts";
 import { anOffer, registerNode } from "../operator.ts";
 

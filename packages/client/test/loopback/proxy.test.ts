@@ -5,7 +5,6 @@ import { type AddressInfo, createServer } from "node:net";
 import { text } from "node:stream/consumers";
 import { describe, it, type TestContext } from "node:test";
 import { promisify } from "node:util";
-import { newSpendingKey } from "@dekuper/client";
 import {
   channelNames,
   type DirectoryNode,
@@ -13,7 +12,7 @@ import {
   FramedStream,
   registryPublicKey,
 } from "@dekuper/protocol";
-import { tunnelTo } from "@dekuper/protocol/tunnel/internal";
+import { tunnelTo } from "@dekuper/protocol/tunnel";
 import { circuitRelayServer, circuitRelayTransport } from "@libp2p/circuit-relay-v2";
 import { privateKeyFromRaw } from "@libp2p/crypto/keys";
 import { identify } from "@libp2p/identify";
@@ -22,6 +21,7 @@ import { tcp } from "@libp2p/tcp";
 import { webSockets } from "@libp2p/websockets";
 import { yamux } from "@libp2p/yamux";
 import { createLibp2p } from "libp2p";
+import { newSpendingKey } from "../../src/model/keys.ts";
 import { aNetwork } from "../builders.ts";
 import { BEHIND, setProxy, startProxy } from "../connect-proxy.ts";
 
@@ -72,7 +72,7 @@ const source = (path: string) => `await import("${import.meta.resolve(`../../src
 const asking = (...entries: DirectoryNode[]) => `const all = ${JSON.stringify(entries)};
   ${source("transport/dialer.ts")}; // loading it would count as time of the dial
   const find = (node) => all.find((entry) => entry.node === node);
-  const links = (${source("node/connections.ts")}).createNodeConnections({
+  const links = (${source("node/connections.ts")}).createNodeLinks({
     network: ${JSON.stringify(aNetwork())},
     key: (${source("model/keys.ts")}).newSpendingKey(),
     directory: { find, all: () => all, lookUp: async (node) => find(node) },

@@ -1,9 +1,10 @@
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { after, describe, it, type TestContext } from "node:test";
-import { createMarket, walletClientOf } from "@dekuper/client";
+import { createMarket } from "@dekuper/client";
 import { type DekuperError, taskIdOf } from "@dekuper/protocol";
 import { bytesToHex, createWalletClient, custom, http, parseGwei, RpcRequestError } from "viem";
 import { until } from "../../../../oracle/test/until.ts";
+import { walletClientOf } from "../../src/chain/network-client.ts";
 import { MINE_TIMEOUT_MS, REPLACE_AFTER_MS } from "../../src/chain/pending.ts";
 import { startTestChain } from "../chain.ts";
 import { registerNode } from "../operator.ts";

@@ -1,22 +1,12 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { after, afterEach, beforeEach, describe, it } from "node:test";
 import {
-  bytesFile,
   fetchRun,
   findOffers,
   findRun,
   isSameWork,
-  type Links,
-  type Market,
   memorySink,
-  type PreparedTask,
-  prepareTask,
-  providersOf,
-  type RunEvent,
   replaceRun,
-  runName,
-  type SpendingKey,
-  type StartProgress,
   startRun,
   watchRun,
 } from "@dekuper/client";
@@ -29,6 +19,14 @@ import {
   TaskKey,
 } from "@dekuper/protocol";
 import { type Address, hexToBytes, stringToBytes } from "viem";
+import type { Market } from "../../src/chain/market.ts";
+import { bytesFile } from "../../src/data/sources.ts";
+import type { StartProgress } from "../../src/lease/order/start-options.ts";
+import type { RunEvent } from "../../src/lease/watch/watch-options.ts";
+import { runName, type SpendingKey } from "../../src/model/keys.ts";
+import { formatProviderNames } from "../../src/model/run.ts";
+import { type PreparedTask, prepareTask } from "../../src/task/task.ts";
+import type { PeerConnections } from "../../src/transport/connections.ts";
 import { awaitAllOffers } from "../all-offers.ts";
 import { aRun } from "../builders.ts";
 import { startTestChain } from "../chain.ts";
@@ -46,7 +44,7 @@ describe("a run, from the search for a node to its result", () => {
   let market: Market;
   let key: SpendingKey;
   let address: Address;
-  let links: Links;
+  let links: PeerConnections;
   beforeEach(async () => {
     ({ market, key, address, links } = await newConsumer(chain, [cheap, dear], 50));
   });
@@ -191,10 +189,10 @@ describe("a run, from the search for a node to its result", () => {
       confirmRate: async (_, rate) => asked.push(rate) > 1,
       onProgress: (step) => step.step === "failed" && failed.push(step.words),
     });
-    deepEqual([asked, providersOf(run)], [[1_500_000n, run.leases[0]?.ratePerHour], "Dear"]);
+    deepEqual([asked, formatProviderNames(run)], [[1_500_000n, run.leases[0]?.ratePerHour], "Dear"]);
     deepEqual(failed, ["you declined its price."]);
     const accepted = await start(await prepare(), { offers, confirmRate: async () => true });
-    deepEqual([providersOf(accepted), accepted.leases[0]?.ratePerHour], ["Cheap", 1_500_000n]);
+    deepEqual([formatProviderNames(accepted), accepted.leases[0]?.ratePerHour], ["Cheap", 1_500_000n]);
   });
 
   it("stays with the node that it hired, even if the RPC failed after sending the order", async () => {
@@ -213,7 +211,7 @@ describe("a run, from the search for a node to its result", () => {
       return found;
     };
     const run = await start(task, { market: { ...market, createTask, task: readTask }, offers });
-    equal(providersOf(run), "Cheap");
+    equal(formatProviderNames(run), "Cheap");
     equal((await market.lease(run.taskId))?.node, cheap.operator.address);
   });
 
@@ -221,14 +219,14 @@ describe("a run, from the search for a node to its result", () => {
     cheap.node.answers.prepare = async () => {
       throw new DekuperError("INSUFFICIENT_FUNDS", "The consumer is poor.");
     };
-    equal(providersOf(await start(await prepare())), "Dear");
+    equal(formatProviderNames(await start(await prepare())), "Dear");
   });
 
   it("skips a node whose price is valid for years, because the order could be mined at any time", async () => {
     cheap.node.answers.quote = async ({ taskId }) => ({
       quote: await cheap.operator.quote(taskId, 1_000_000n, { expiry: 4_000_000_000 }),
     });
-    equal(providersOf(await start(await prepare())), "Dear");
+    equal(formatProviderNames(await start(await prepare())), "Dear");
   });
 
   it("orders nothing without money for the prepaid time, or without coin for a stop", async () => {

@@ -1,16 +1,6 @@
 import { deepEqual, equal, notEqual, rejects } from "node:assert/strict";
 import { after, describe, it } from "node:test";
-import {
-  createMarket,
-  deriveSpendingKey,
-  type MarketWallet,
-  moveBalance,
-  newSpendingKey,
-  rotateKey,
-  type SpendingKey,
-  signIn,
-  walletClientOf,
-} from "@dekuper/client";
+import { createMarket, deriveSpendingKey, moveBalance, rotateKey, signIn } from "@dekuper/client";
 import {
   concat,
   type Hex,
@@ -25,6 +15,8 @@ import {
 import { parseSiweMessage, validateSiweMessage } from "viem/siwe";
 import { isKeyInUse, markReplaced } from "../../src/account/replaced-key.ts";
 import { signInMessage } from "../../src/account/sign-in.ts";
+import { type MarketWallet, walletClientOf } from "../../src/chain/network-client.ts";
+import { newSpendingKey, type SpendingKey } from "../../src/model/keys.ts";
 import { startTestChain } from "../chain.ts";
 import { releasedKeyOf } from "../released-key.ts";
 

@@ -1,8 +1,9 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { after, afterEach, beforeEach, describe, it } from "node:test";
-import { findOffers, prepareTask, startRun } from "@dekuper/client";
+import { findOffers, startRun } from "@dekuper/client";
 import { createNodeLinks } from "@dekuper/client/node";
 import { MIN_SECONDS, parseTaskFile } from "@dekuper/protocol";
+import { prepareTask } from "../../src/task/task.ts";
 import { awaitAllOffers } from "../all-offers.ts";
 import { startTestChain } from "../chain.ts";
 import { type FakeProvider, startProvider } from "../fake-provider.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { FINDING_RULES } from "@dekuper/protocol/internal";
-import { startRun } from "../../src/index.ts";
+import { startRun } from "@dekuper/client";
+import { FINDING_RULES } from "@dekuper/protocol";
 import { openFindings, settleFindings } from "../../src/model/findings.ts";
 
 const refusal = { kind: "sweep-not-read", message: "Nothing reads lr." };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { incidentsSchema } from "@dekuper/protocol/internal";
+import { incidentsSchema } from "@dekuper/protocol";
 import { describeIncidents, type Incident } from "../../src/model/incidents.ts";
 
 describe("a run's incidents", () => {

@@ -1,7 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { DekuperError } from "@dekuper/protocol";
-import { type Message, msg, onCommandLine, plainText, setting } from "@dekuper/protocol/internal";
+import { DekuperError, type Message, msg, onCommandLine, plainText, setting } from "@dekuper/protocol";
 import { withNotes } from "../../src/lease/resume/resume-task.ts";
 import { providerDiskWarning } from "../../src/lease/watch/warnings.ts";
 import { conditionOf, publicCondition, remedyMessageOf } from "../../src/model/conditions.ts";

@@ -7,8 +7,8 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { after, before, beforeEach, describe, it } from "node:test";
-import { newSpendingKey } from "@dekuper/client";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
+import { newSpendingKey } from "../../src/model/keys.ts";
 import { ensureHubRepository } from "../../src/node/hub-results.ts";
 import {
   checkOutputTarget,

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { newSpendingKey, prepareTask } from "@dekuper/client";
 import {
   type Digest,
   FolderTree,
@@ -20,9 +19,10 @@ import { toHex, zeroHash } from "viem";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { checkpointBytesOf, restoreDataForLease } from "../../src/data/restore.ts";
 import { openTree } from "../../src/data/saved-tree.ts";
-import { taskKeyOf } from "../../src/model/keys.ts";
+import { newSpendingKey, taskKeyOf } from "../../src/model/keys.ts";
 import { chunkCache } from "../../src/node/chunk-cache.ts";
 import { copyInputs, readInputsCopy } from "../../src/node/inputs-copy.ts";
+import { prepareTask } from "../../src/task/task.ts";
 import { aNetwork } from "../builders.ts";
 
 const settings = { network: aNetwork(), token: { symbol: "USDC", decimals: 6 }, key: newSpendingKey() };

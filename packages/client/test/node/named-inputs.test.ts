@@ -3,10 +3,11 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, it } from "node:test";
-import { newSpendingKey, prepareTask } from "@dekuper/client";
 import { parseTaskFile, staysInside } from "@dekuper/protocol";
 import { scratchFolder, writeFiles } from "../../../protocol/test/scratch.ts";
+import { newSpendingKey } from "../../src/model/keys.ts";
 import type { FoundInputs } from "../../src/node/inputs.ts";
+import { prepareTask } from "../../src/task/task.ts";
 import { aNetwork } from "../builders.ts";
 import { newHome, Project, pathsOf } from "../project-folder.ts";
 

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { PreparedTask } from "@dekuper/client";
 import { parseTaskFile } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { writeFiles } from "../../../protocol/test/scratch.ts";
@@ -10,6 +9,7 @@ import type { AccessOptions } from "../../src/node/access/gate.ts";
 import { loadTask, readTaskFile } from "../../src/node/task-file.ts";
 import { replicasOf } from "../../src/task/roles.ts";
 import { isSameWork } from "../../src/task/same-work.ts";
+import type { PreparedTask } from "../../src/task/task.ts";
 import { taskOfTrial } from "../../src/task/trials.ts";
 import { aHome } from "./access/home.ts";
 

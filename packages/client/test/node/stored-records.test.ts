@@ -2,21 +2,18 @@ import { deepEqual, equal, match, ok, partialDeepStrictEqual, rejects, throws } 
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import {
-  decodeRun,
-  encodeRun,
-  findRun,
-  type Market,
-  type RecordFormat,
-  type Run,
-  readableRuns,
-  readKeyFile,
-} from "@dekuper/client";
-import { checkpointFolder, folderSink, readRecord, runFolder, writeRecord } from "@dekuper/client/node";
+import { findRun, readKeyFile } from "@dekuper/client";
+import { folderSink, runFolder } from "@dekuper/client/node";
 import type { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
+import type { Market } from "../../src/chain/market.ts";
+import type { RecordFormat } from "../../src/model/record-format.ts";
+import type { Run } from "../../src/model/run.ts";
+import { decodeRun, encodeRun, readableRuns } from "../../src/model/stored-run.ts";
+import { checkpointFolder } from "../../src/node/checkpoint-folder.ts";
 import { readState } from "../../src/node/folder-state.ts";
+import { readRecord, writeRecord } from "../../src/node/record-file.ts";
 import { aRun, aSpec } from "../builders.ts";
 
 const textOf = (...path: string[]) => readFileSync(join(...path), "utf8");

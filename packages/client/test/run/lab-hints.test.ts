@@ -1,7 +1,7 @@
 import { doesNotMatch, equal, match } from "node:assert/strict";
 import { it } from "node:test";
 import type { Network, TaskSpec } from "@dekuper/protocol";
-import { chainOfMarket } from "@dekuper/protocol/internal";
+import { chainOfMarket } from "@dekuper/protocol";
 import { noProviderError } from "../../src/lease/order/no-provider.ts";
 import { insufficientFundsError, type Proposal } from "../../src/run/proposal.ts";
 import { unreachableWarning } from "../../src/task/needed-hosts.ts";

@@ -1,11 +1,12 @@
 import { deepEqual, doesNotMatch, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { newRecord, newSpendingKey, readNote } from "@dekuper/client";
 import { encodeAnswer, MAX_HEADER_BYTES, type TaskSpec } from "@dekuper/protocol";
 import { type Hex, toHex } from "viem";
 import { spec as plain } from "../../../protocol/test/builders.ts";
+import { newSpendingKey } from "../../src/model/keys.ts";
 import type { Account } from "../../src/run/account.ts";
-import { encryptNote } from "../../src/run/note.ts";
+import { encryptNote, readNote } from "../../src/run/note.ts";
+import { newRecord } from "../../src/run/phase.ts";
 import { concealRecord } from "../../src/run/secrets.ts";
 
 const key = newSpendingKey();

@@ -1,9 +1,9 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { newSpendingKey } from "@dekuper/client";
 import { DekuperError, type RunStatus } from "@dekuper/protocol";
 import { statusOfRound } from "../../src/lease/watch/lease-health.ts";
 import { endKindOf } from "../../src/model/ends.ts";
+import { newSpendingKey } from "../../src/model/keys.ts";
 import type { OrderedLease } from "../../src/model/run.ts";
 import { storedError } from "../../src/model/stored-error.ts";
 import { overviewOf } from "../../src/run/overview.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { goalOf, rankTrials } from "@dekuper/client";
+import { goalOf, rankTrials } from "../../src/task/ranking.ts";
 
 const trial = (lr: string, curves: Record<string, number[]>, endKind?: string) => ({
   values: { lr },

@@ -1,9 +1,12 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { bytesFile, isSameWork, newSpendingKey, type PreparedTask, prepareTask } from "@dekuper/client";
+import { isSameWork } from "@dekuper/client";
 import { parseTaskFile, type SourceFolder, type TaskSpec } from "@dekuper/protocol";
 import { zeroHash } from "viem";
+import { bytesFile } from "../../src/data/sources.ts";
+import { newSpendingKey } from "../../src/model/keys.ts";
 import { withInputLayoutOfRun } from "../../src/task/same-work.ts";
+import { type PreparedTask, prepareTask } from "../../src/task/task.ts";
 import { aNetwork } from "../builders.ts";
 
 const settings = { network: aNetwork(), token: { symbol: "dUSD", decimals: 6 }, key: newSpendingKey() };

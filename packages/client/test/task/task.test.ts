@@ -1,15 +1,6 @@
 import { deepEqual, equal, notEqual, ok, rejects, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
-import {
-  bytesFile,
-  imageOf,
-  isSameWork,
-  newSpendingKey,
-  type PreparedTask,
-  prepareTask,
-  runName,
-  taskKeyOf,
-} from "@dekuper/client";
+import { isSameWork } from "@dekuper/client";
 import {
   type Digest,
   decodeSpec,
@@ -23,7 +14,10 @@ import {
   type TreePart,
 } from "@dekuper/protocol";
 import { stringToBytes, zeroHash } from "viem";
+import { bytesFile } from "../../src/data/sources.ts";
 import { sendTask } from "../../src/lease/upload/inputs.ts";
+import { newSpendingKey, runName, taskKeyOf } from "../../src/model/keys.ts";
+import { imageOf, type PreparedTask, prepareTask } from "../../src/task/task.ts";
 import { address, aNetwork, busybox } from "../builders.ts";
 import { folderOf } from "../bundle-builder.ts";
 

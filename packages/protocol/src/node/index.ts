@@ -1,18 +1,9 @@
-export { encryptKeystore, readKeystore, writeKeystore } from "./keystore.ts";
-export { resolveImage } from "./registry.ts";
-export { Secret } from "./secret.ts";
+/** The shared code that needs Node. */
 
-// Internal: these serve Dekuper's own packages. Released names stay, but new programs should not use them.
-
-/** @internal */
 export { holdDataChannels } from "./data-channels.ts";
-/** @internal */
-export { LIGHT_SCRYPT, STANDARD_SCRYPT } from "./keystore.ts";
-/** @internal */
+export { encryptKeystore, LIGHT_SCRYPT, readKeystore, STANDARD_SCRYPT, writeKeystore } from "./keystore.ts";
 export { guardedAgent, proxyEnvOf, useProxy } from "./proxy.ts";
-/** @internal */
 export { closedAddresses, isPublicAddress, openLookup } from "./public-addresses.ts";
-/** @internal */
 export {
   fetchPublic,
   findImage,
@@ -22,8 +13,8 @@ export {
   type RegistryImage,
   readImageConfig,
   registryOf,
+  resolveImage,
 } from "./registry.ts";
-/** @internal */
 export { openInThread, threadSealer } from "./seal-threads.ts";
-/** @internal */
+export { Secret } from "./secret.ts";
 export { Threads } from "./threads.ts";

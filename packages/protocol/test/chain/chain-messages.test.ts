@@ -1,8 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { parseEther } from "viem";
-import { networkSchema } from "../../src/index.ts";
-import { chainNameAndId, explorerUrl, formatCoin, formatCoinNeeded, lacksCoin } from "../../src/internal.ts";
+import {
+  chainNameAndId,
+  explorerUrl,
+  formatCoin,
+  formatCoinNeeded,
+  lacksCoin,
+  networkSchema,
+} from "../../src/index.ts";
 import { deployment } from "../builders.ts";
 
 const released = { name: "labs", local: false, rpcUrls: ["https://rpc.test"], deployment, images: {} };

@@ -2,8 +2,18 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { type Hex, hexToBytes, stringToBytes } from "viem";
-import { type Digest, digestOf, MAX_PART_BYTES, openIndex, openRoot, TaskKey } from "../../src/index.ts";
-import { contentDigest, leafOf, manifestRoot, openManifest } from "../../src/internal.ts";
+import {
+  contentDigest,
+  type Digest,
+  digestOf,
+  leafOf,
+  MAX_PART_BYTES,
+  manifestRoot,
+  openIndex,
+  openManifest,
+  openRoot,
+  TaskKey,
+} from "../../src/index.ts";
 
 interface Vectors {
   readonly seed: Hex;

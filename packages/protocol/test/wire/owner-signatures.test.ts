@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { hashTypedData, zeroAddress, zeroHash } from "viem";
-import { type OwnerCommand, ownerCommandTypedData } from "../../src/internal.ts";
+import { type OwnerCommand, ownerCommandTypedData } from "../../src/index.ts";
 import { deployment } from "../builders.ts";
 
 const typedDataOf = (command: OwnerCommand) =>

@@ -1,5 +1,8 @@
 import type { Advice } from "@dekuper/client";
-import type { findPackageRemedy, Incident, LastError, TokenInfo } from "@dekuper/client/internal";
+import type { TokenInfo } from "@dekuper/client/internal/account";
+import type { LastError } from "@dekuper/client/internal/progress";
+import type { Incident } from "@dekuper/client/internal/runs";
+import type { findPackageRemedy } from "@dekuper/project/packages";
 import type { Machine, TaskSpec } from "@dekuper/protocol";
 import type { Rerun } from "../advice.ts";
 

@@ -1,7 +1,7 @@
 /** Remedies for paths that the task could not use. They come from a look at this machine and at earlier runs. */
 import { existsSync, globSync, readFileSync, type Stats, statSync } from "node:fs";
 import { basename, delimiter, dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
-import { isKeyPath } from "@dekuper/client/internal";
+import { isKeyPath } from "@dekuper/project/secrets";
 import { shellQuote } from "../../../base/invocation.ts";
 import type { Remedy } from "../advice.ts";
 import type { Failure } from "./failure.ts";

@@ -1,6 +1,6 @@
 /** Remedies for hosts that the task could not reach. */
 import type { Advice } from "@dekuper/client";
-import type { RefusedHost } from "@dekuper/client/internal";
+import type { RefusedHost } from "@dekuper/client/internal/progress";
 import { describeSetting } from "../../../output/caller-messages.ts";
 import type { Remedy } from "../advice.ts";
 import type { Failure } from "./failure.ts";

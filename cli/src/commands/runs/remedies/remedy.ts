@@ -5,7 +5,8 @@
 import { existsSync } from "node:fs";
 import { delimiter, isAbsolute, join } from "node:path";
 import type { Advice } from "@dekuper/client";
-import { distributionOf, isStdlibModule, isWellKnownPackage, observationsOf } from "@dekuper/client/internal";
+import { observationsOf } from "@dekuper/client/internal/progress";
+import { distributionOf, isStdlibModule, isWellKnownPackage } from "@dekuper/project/packages";
 import { parseMiB, RESERVED_ENV } from "@dekuper/protocol";
 import { formatUnits } from "viem";
 import { durationArgument, hasFlag, plainCommandOf } from "../../../base/command-line.ts";

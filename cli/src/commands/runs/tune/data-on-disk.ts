@@ -1,8 +1,8 @@
 import { appendFileSync, createReadStream, mkdirSync } from "node:fs";
 import { readdir, realpath, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { type CheckedData, checkData, type DataSource } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
+import { type CheckedData, checkData, type DataSource } from "@dekuper/tune/data";
 import type { CommandContext } from "../../../context/context.ts";
 import { formatCount } from "../../../output/format.ts";
 import { dataOptionsOf, type TuneFlags } from "./flags.ts";

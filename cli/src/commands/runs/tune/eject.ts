@@ -1,7 +1,7 @@
 import { mkdir, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { renderRecipeTask } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
+import { renderRecipeTask } from "@dekuper/tune/recipes";
 import type { CommandContext } from "../../../context/context.ts";
 import type { CommandResult } from "../../../context/handler.ts";
 import { withTaskFlags } from "../../../task/task-flags.ts";

@@ -1,14 +1,8 @@
 /** The flags of `dekuper tune`, and their way into and out of the command line in a run's record. */
-import {
-  type DataOptions,
-  FILE_FORMATS,
-  PARAMETER_NAMES,
-  type ParameterName,
-  RECIPE_PARAMETERS,
-  RECIPES,
-  type RunRecord,
-} from "@dekuper/client/internal";
+import type { RunRecord } from "@dekuper/client/internal/storage";
 import { DekuperError } from "@dekuper/protocol";
+import { type DataOptions, FILE_FORMATS } from "@dekuper/tune/data";
+import { PARAMETER_NAMES, type ParameterName, RECIPE_PARAMETERS, RECIPES } from "@dekuper/tune/recipes";
 import { shellQuote } from "../../../base/invocation.ts";
 import { QUOTED_PART, splitLine } from "../../../task/resumed-flags.ts";
 import type { Shell } from "../../../task/secret-references.ts";

@@ -1,21 +1,12 @@
 /** Checks the data, chooses the model and the machine, says what it has found, and writes the recipe's files. */
 import { writeFile } from "node:fs/promises";
 import { join, parse, resolve } from "node:path";
-import {
-  type CheckedData,
-  counted,
-  describeBadRows,
-  hintFor,
-  objectionTo,
-  planRecipe,
-  type RecipeTask,
-  recipeTaskOf,
-  settleFindings,
-  type TaskWarning,
-} from "@dekuper/client/internal";
-import { indexHostsOf, readHubLoginForInputs } from "@dekuper/client/node/internal";
-import { isDekuperError } from "@dekuper/protocol";
-import { plainText, slugify } from "@dekuper/protocol/internal";
+import { settleFindings } from "@dekuper/client/internal/tasks";
+import { indexHostsOf, readHubLoginForInputs } from "@dekuper/client/node/internal/tasks";
+import type { TaskWarning } from "@dekuper/protocol";
+import { isDekuperError, plainText, slugify } from "@dekuper/protocol";
+import { type CheckedData, counted, describeBadRows, hintFor, objectionTo } from "@dekuper/tune/data";
+import { planRecipe, type RecipeTask, recipeTaskOf } from "@dekuper/tune/recipes";
 import type { CommandContext } from "../../../context/context.ts";
 import { type Field, formatFields } from "../../../output/table.ts";
 import type { Terminal } from "../../../output/terminal.ts";

@@ -6,7 +6,7 @@ import {
   excerpt,
   isForeign,
   quotedList,
-} from "@dekuper/client/internal";
+} from "@dekuper/tune/data";
 import { formatCount } from "../../../output/format.ts";
 import type { Field } from "../../../output/table.ts";
 import { displayWidth } from "../../../output/width.ts";

@@ -13,7 +13,7 @@ import {
   systemMessageIn,
   usageOf,
   VERDICTS,
-} from "@dekuper/client/internal";
+} from "@dekuper/tune/recipes";
 import type { CommandResult } from "../../../context/handler.ts";
 import { drawChart } from "../../../output/chart.ts";
 import { formatCount, plural } from "../../../output/format.ts";

@@ -1,6 +1,6 @@
 import { open } from "node:fs/promises";
-import type { Seekable } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
+import type { Seekable } from "@dekuper/tune/data";
 
 /** Like `openAsBlob`, which would cut a file's size down to 32 bits. No file stays open between reads. */
 export async function openSeekable(path: string): Promise<Seekable> {

@@ -1,6 +1,7 @@
 import { basename, join, resolve } from "node:path";
-import { changesSince, parametersOf, type RunRecord, recipeFor } from "@dekuper/client/internal";
+import type { RunRecord } from "@dekuper/client/internal/storage";
 import { DekuperError, isRemote, parseGpu } from "@dekuper/protocol";
+import { changesSince, parametersOf, recipeFor } from "@dekuper/tune/recipes";
 import { parseFlagValue } from "../../../base/arguments.ts";
 import type { CommandContext } from "../../../context/context.ts";
 import type { CommandResult, Handler } from "../../../context/handler.ts";

@@ -1,7 +1,8 @@
 import { resolve } from "node:path";
-import { exportTaskOf } from "@dekuper/client/internal";
-import { ensureHubRepository, indexHostsOf } from "@dekuper/client/node/internal";
+import { ensureHubRepository } from "@dekuper/client/node/internal/results";
+import { indexHostsOf } from "@dekuper/client/node/internal/tasks";
 import { DekuperError } from "@dekuper/protocol";
+import { exportTaskOf } from "@dekuper/tune/recipes";
 import type { Handler } from "../../../context/handler.ts";
 import type { RunFlags } from "../run.ts";
 import { findTunedRun } from "./find-model.ts";

@@ -1,16 +1,16 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { RunOverview } from "@dekuper/client";
+import { memorySink } from "@dekuper/client";
+import { fetchSpec } from "@dekuper/client/internal/results";
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import {
-  fetchSpec,
   MAX_TUNED_FILE_BYTES,
-  memorySink,
   RECIPE_RESULT,
   TUNED_FILES,
   type TunedRun,
   tunedRunOf,
-} from "@dekuper/client/internal";
-import { DekuperError, isDekuperError } from "@dekuper/protocol";
+} from "@dekuper/tune/recipes";
 import type { CommandContext } from "../../../context/context.ts";
 import { findRun, unambiguousRunName } from "../../../runs/find-run.ts";
 import { readResultText } from "./result.ts";

@@ -1,13 +1,9 @@
 import { readdir, stat } from "node:fs/promises";
 import { basename, join, resolve, sep } from "node:path";
-import {
-  type PredictionRows,
-  predictTaskOf,
-  quotedList,
-  writePredictionRows,
-} from "@dekuper/client/internal";
-import { indexHostsOf } from "@dekuper/client/node/internal";
+import { indexHostsOf } from "@dekuper/client/node/internal/tasks";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { quotedList } from "@dekuper/tune/data";
+import { type PredictionRows, predictTaskOf, writePredictionRows } from "@dekuper/tune/recipes";
 import type { Handler } from "../../../context/handler.ts";
 import { formatCount, plural } from "../../../output/format.ts";
 import { formatFields } from "../../../output/table.ts";

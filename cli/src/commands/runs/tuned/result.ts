@@ -15,7 +15,7 @@ import {
   parseExportSamples,
   parsePredictReport,
   predictWarningsOf,
-} from "@dekuper/client/internal";
+} from "@dekuper/tune/recipes";
 import { plural } from "../../../output/format.ts";
 import { printFields, printTable } from "../../../output/table.ts";
 import type { Terminal } from "../../../output/terminal.ts";

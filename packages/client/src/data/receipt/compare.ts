@@ -1,8 +1,7 @@
 /** Compares files on a disk or in a browser with the entries of a receipt. */
 
-import { inParallel, type SourceFile } from "@dekuper/protocol";
-import { contentDigest } from "@dekuper/protocol/internal";
-import { baseNameOf, parentsOf } from "../../base/paths.ts";
+import { baseNameOf, parentsOf } from "@dekuper/project/files";
+import { contentDigest, inParallel, type SourceFile } from "@dekuper/protocol";
 import { OUTPUT_PREFIX } from "../sink.ts";
 import { type Receipt, revealOnly, type SignedEntry, signedEntries } from "./receipt.ts";
 

@@ -1,14 +1,17 @@
 /** Writes and reads a receipt as an in-toto Statement: the files are its subjects, and the signed results its predicate. */
 
-import { DekuperError, MAX_PART_BYTES, newerThanThis, pathProblem } from "@dekuper/protocol";
 import {
+  DekuperError,
   IN_TOTO_STATEMENT,
+  MAX_PART_BYTES,
   type ManifestEntry,
+  newerThanThis,
   parseLongJson,
+  pathProblem,
   type ReceiptSubject,
   receiptSchema,
   symlinkContent,
-} from "@dekuper/protocol/internal";
+} from "@dekuper/protocol";
 import { stringToBytes } from "viem";
 import { outputFolderOf, type Receipt, rankOf, signedEntries } from "./receipt.ts";
 

@@ -2,14 +2,15 @@
 
 import {
   canonicalJson,
+  deliveryProofOf,
   digestOf,
   inParallel,
   isDekuperError,
   type LeaseRef,
   openBundle,
+  openManifest,
   type SigningDomain,
 } from "@dekuper/protocol";
-import { deliveryProofOf, openManifest } from "@dekuper/protocol/internal";
 import { PARALLEL_TRANSFERS } from "../../base/transfer-window.ts";
 import type { DownloadListing } from "../download.ts";
 import { RECEIPT_PATH, type ResultSink } from "../sink.ts";

@@ -12,7 +12,7 @@ import {
   manifestRoot,
   provenRoot,
   type ResultShare,
-} from "@dekuper/protocol/internal";
+} from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { workerFolder } from "../layout.ts";
 import { OUTPUT_PREFIX } from "../sink.ts";

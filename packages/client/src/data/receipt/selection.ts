@@ -5,9 +5,8 @@
  * file but the receipt is either compared or listed as unchecked.
  */
 
-import { DekuperError } from "@dekuper/protocol";
-import { msg, onCommandLine } from "@dekuper/protocol/internal";
-import { baseNameOf, parentsOf } from "../../base/paths.ts";
+import { baseNameOf, parentsOf } from "@dekuper/project/files";
+import { DekuperError, msg, onCommandLine } from "@dekuper/protocol";
 import { printable } from "../layout.ts";
 import { RECEIPT_PATH } from "../sink.ts";
 import { type FileSelection, type LocalEntry, type LocalFile, WHOLE_OUTPUT } from "./compare.ts";

@@ -1,7 +1,6 @@
 /** Decides whether a verification has passed, and words it for both the command and the app. */
 
-import { DekuperError, formatBytes, type ResultStatement } from "@dekuper/protocol";
-import { msg, onCommandLine } from "@dekuper/protocol/internal";
+import { DekuperError, formatBytes, msg, onCommandLine, type ResultStatement } from "@dekuper/protocol";
 import { type Address, isAddressEqual } from "viem";
 import { printable } from "../layout.ts";
 import { RECEIPT_PATH } from "../sink.ts";

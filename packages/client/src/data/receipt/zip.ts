@@ -5,8 +5,8 @@
  * files that somebody extracts. This reader refuses those: every byte must belong to one entry, and every entry has one name.
  */
 
+import { parentsOf } from "@dekuper/project/files";
 import { DekuperError, pathProblem } from "@dekuper/protocol";
-import { parentsOf } from "../../base/paths.ts";
 import { printable } from "../layout.ts";
 import type { LocalEntry, LocalFile } from "./compare.ts";
 

@@ -1,5 +1,4 @@
-import { DekuperError, type FolderTree, type TaskFile, type TaskKey } from "@dekuper/protocol";
-import { msg, subject } from "@dekuper/protocol/internal";
+import { DekuperError, type FolderTree, msg, subject, type TaskFile, type TaskKey } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { FoundOffer } from "../../model/offer.ts";

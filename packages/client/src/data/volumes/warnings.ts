@@ -1,7 +1,6 @@
 /** Warnings about a run's volumes, shown before it starts and after it ends. */
-import type { TaskSpec } from "@dekuper/protocol";
+import type { TaskSpec, TaskWarning } from "@dekuper/protocol";
 import type { OrderedLease } from "../../model/run.ts";
-import type { TaskWarning } from "../../model/task-problems.ts";
 import { describeConflict } from "./conflicts.ts";
 import { listVolumes, type VolumeSearch } from "./list.ts";
 import { namedVolumesOf, type Project } from "./project.ts";

@@ -2,15 +2,19 @@ import {
   costOf,
   DekuperError,
   type Digest,
+  endedBecause,
+  inTaskFile,
   isDekuperError,
   lacksFeatures,
   leaseSeconds,
   loadingSeconds,
+  msg,
+  onCommandLine,
   type RunStatus,
   ranksOfSite,
+  restartOutputOf,
   savingSeconds,
 } from "@dekuper/protocol";
-import { endedBecause, inTaskFile, msg, onCommandLine, restartOutputOf } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";

@@ -1,5 +1,4 @@
-import { type DekuperError, isDekuperError, ranksOfSite } from "@dekuper/protocol";
-import { msg, onCommandLine } from "@dekuper/protocol/internal";
+import { type DekuperError, isDekuperError, msg, onCommandLine, ranksOfSite } from "@dekuper/protocol";
 import type { Checkpoints } from "../../data/checkpoint.ts";
 import {
   checkpointBytesOf,

@@ -10,9 +10,9 @@ import {
   type LeaseRef,
   type Quote,
   quoteSigner,
+  refusalMessage,
   taskIdOf,
 } from "@dekuper/protocol";
-import { refusalMessage } from "@dekuper/protocol/internal";
 import { type Address, isAddressEqual } from "viem";
 import { timeoutSignal } from "../../base/clock.ts";
 import type { FoundOffer } from "../../model/offer.ts";

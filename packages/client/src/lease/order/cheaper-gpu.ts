@@ -3,14 +3,17 @@
  * default size is fixed, but with one it shrinks to that GPU's share of the machine.
  */
 
-import { type NodeOffer, type Resources, roomFor, workerRateOn } from "@dekuper/protocol";
 import {
   buildSize,
   DEFAULT_CPU_TASK_SIZE,
   MIN_TRAINING_SIZE,
+  type NodeOffer,
+  type Resources,
+  roomFor,
   sizeForGpus,
   type WorkerSize,
-} from "../../model/default-resources.ts";
+  workerRateOn,
+} from "@dekuper/protocol";
 import type { FoundOffer } from "../../model/offer.ts";
 
 export interface CheaperGpu {

@@ -1,5 +1,4 @@
-import { type Isolation, isDekuperError, type Network } from "@dekuper/protocol";
-import { checksummed } from "@dekuper/protocol/internal";
+import { checksummed, type Isolation, isDekuperError, type Network } from "@dekuper/protocol";
 import { type Address, getAddress } from "viem";
 import type { Market } from "../../chain/market.ts";
 import { MAX_SEARCHED_NODES, type MarketNode } from "../../chain/nodes.ts";

@@ -1,5 +1,4 @@
-import { costOf, DekuperError, type LeaseRef, refusalWords } from "@dekuper/protocol";
-import { msg, onCommandLine } from "@dekuper/protocol/internal";
+import { costOf, DekuperError, type LeaseRef, msg, onCommandLine, refusalWords } from "@dekuper/protocol";
 import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import type { Market } from "../../chain/market.ts";

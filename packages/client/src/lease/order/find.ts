@@ -17,9 +17,11 @@ import {
   leaseSeconds,
   lowestRateOf,
   misfitOf,
+  plainText,
   type Refusal,
+  refusalMessage,
+  unsharedPathOf,
 } from "@dekuper/protocol";
-import { plainText, refusalMessage, unsharedPathOf } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
 import type { Market } from "../../chain/market.ts";
 import type { MarketNode } from "../../chain/nodes.ts";

@@ -6,23 +6,21 @@
 
 import {
   type AnswerOf,
+  buildSize,
   leaseSeconds,
   lowestRateOf,
+  MIN_TRAINING_SIZE,
   type Misfit,
   type NodeOffer,
   type PricedMachine,
   roomFor,
-  runsCuda,
-  workerRateOn,
-} from "@dekuper/protocol";
-import {
-  buildSize,
-  MIN_TRAINING_SIZE,
   roundDownResource,
+  runsCuda,
   SIZE_KINDS,
   sizeForGpus,
   type WorkerSize,
-} from "../../model/default-resources.ts";
+  workerRateOn,
+} from "@dekuper/protocol";
 import {
   initialDataMiBOf,
   minWorkerSize,

@@ -7,7 +7,7 @@
  * with an earlier start, or another member makes room for them. Gangs cannot deadlock, because all nodes serve the oldest first.
  */
 
-import { type TicketGroup, UNKNOWN_TIME } from "@dekuper/protocol/internal";
+import { type TicketGroup, UNKNOWN_TIME } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { type Clock, unixSecondsOf } from "../../base/clock.ts";
 import type { PeerConnections } from "../../transport/connections.ts";

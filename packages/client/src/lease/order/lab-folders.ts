@@ -1,10 +1,9 @@
 /** Reads which folders a lab's workstations share, and asks them for the paths that a task names. */
 
-import { DekuperError } from "@dekuper/protocol";
-import { type PathFinding, sharedFolderOf } from "@dekuper/protocol/internal";
+import type { LabFolders, WorkstationPaths } from "@dekuper/project/paths";
+import { DekuperError, type PathFinding, sharedFolderOf } from "@dekuper/protocol";
 import type { Market } from "../../chain/market.ts";
 import type { MarketNode } from "../../chain/nodes.ts";
-import type { LabFolders, WorkstationPaths } from "../../task/project/shared/lab-folders.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { trustOf } from "../../transport/trust-gate.ts";
 import { eligibleNodes, type NodeSource } from "./chosen-nodes.ts";

@@ -3,8 +3,7 @@
  * place but reserves nothing. If it reserved everywhere, it would stand in the way of its own gang.
  */
 
-import { isPassing } from "@dekuper/protocol";
-import { type TicketGroup, UNKNOWN_TIME } from "@dekuper/protocol/internal";
+import { isPassing, type TicketGroup, UNKNOWN_TIME } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { timeoutSignal } from "../../base/clock.ts";
 import type { PeerConnections } from "../../transport/connections.ts";

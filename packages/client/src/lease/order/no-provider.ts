@@ -1,13 +1,15 @@
-import { DekuperError, isDekuperError, parseImage } from "@dekuper/protocol";
 import {
   allowRegistryHint,
+  DekuperError,
   inTaskFile,
+  isDekuperError,
   type Message,
   msg,
   onCommandLine,
   option,
+  parseImage,
   setting,
-} from "@dekuper/protocol/internal";
+} from "@dekuper/protocol";
 import type { DeclinedOffer, FoundOffer } from "../../model/offer.ts";
 import { TRUST_REMEDIES } from "../../model/trust.ts";
 import { needsHubLinks, SEND_TOKEN_HINT } from "../../task/sources/hub-token.ts";

@@ -3,8 +3,14 @@
  * node publishes, which works with every release. If several models remain possible, all of them are named.
  */
 
-import { type GpuKind, type NodeOffer, type Resources, roomFor, workerRateOn } from "@dekuper/protocol";
-import { describeGpu } from "@dekuper/protocol/internal";
+import {
+  describeGpu,
+  type GpuKind,
+  type NodeOffer,
+  type Resources,
+  roomFor,
+  workerRateOn,
+} from "@dekuper/protocol";
 import type { Market } from "../../chain/market.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 

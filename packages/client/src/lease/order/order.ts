@@ -5,14 +5,16 @@
  */
 
 import {
+  addFundsHint,
   costOf,
   DekuperError,
   type ErrorCode,
   formatAmount,
+  invalidFieldError,
   isDekuperError,
+  lacksCoin,
   taskIdOf,
 } from "@dekuper/protocol";
-import { addFundsHint, lacksCoin } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { systemClock } from "../../base/clock.ts";
 import { retry } from "../../base/polling.ts";
@@ -23,7 +25,6 @@ import { type LeaseRestoreData, restoreDataForLease } from "../../data/restore.t
 import { volumeBytesOf } from "../../data/volumes/project.ts";
 import type { OrderedLease, Run, RunStore } from "../../model/run.ts";
 import { workerLayoutsOf } from "../../model/spread.ts";
-import { invalidFieldError } from "../../model/task-problems.ts";
 import { isSameSpec, isSameWork, type Work } from "../../task/same-work.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { inputDigestsOf } from "../upload/changed-inputs.ts";
@@ -45,7 +46,7 @@ const UNSENT_ERROR_CODES: ReadonlySet<ErrorCode> = new Set([
  * sends the task's key. A node that fails before the order is replaced by the next best. The run is saved before the order
  * is sent: see `findRun`.
  */
-export async function startRun(options: StartOptions): Promise<Run> {
+export async function orderRun(options: StartOptions): Promise<Run> {
   if (options.task.after !== undefined && options.task.inheritance === undefined)
     throw invalidFieldError("after", options.task.after, "none here; launch such a task with `Dekuper.run`");
   const run = await orderLeases(options, async (task, leases) => {

@@ -1,7 +1,6 @@
-import { DekuperError, type TaskFile } from "@dekuper/protocol";
-import { decodeBlob } from "@dekuper/protocol/internal";
+import { normalizePath } from "@dekuper/project/files";
+import { DekuperError, decodeBlob, type TaskFile } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { normalizePath } from "../../base/paths.ts";
 import type { Market } from "../../chain/market.ts";
 import { locateVolumes } from "../../data/volumes/project.ts";
 import type { SpendingKey } from "../../model/keys.ts";

@@ -13,18 +13,16 @@ import {
   lacksFeatures,
   leaseInputBytes,
   loadingSeconds,
-  missingFeatures,
-  siteOf,
-} from "@dekuper/protocol";
-import {
   locationPrefix,
   type Message,
+  missingFeatures,
   msg,
   onCommandLine,
   refusalMessage,
+  siteOf,
   toleratedAbsenceSeconds,
   withoutSubject,
-} from "@dekuper/protocol/internal";
+} from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { pause } from "../../base/clock.ts";
 import type { Market } from "../../chain/market.ts";

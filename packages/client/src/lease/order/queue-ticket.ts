@@ -4,8 +4,7 @@
  * short runs can use its reservations until then.
  */
 
-import { isPassing } from "@dekuper/protocol";
-import { UNKNOWN_TIME } from "@dekuper/protocol/internal";
+import { isPassing, UNKNOWN_TIME } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { type Clock, timeoutSignal, unixSecondsOf } from "../../base/clock.ts";
 import type { PeerConnections } from "../../transport/connections.ts";

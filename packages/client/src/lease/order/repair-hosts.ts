@@ -3,9 +3,9 @@
  * a task without any provider in a market whose nodes restrict hosts.
  */
 
+import { installerArgumentsIn } from "@dekuper/project/command";
 import { closedTo, misfitOf, type TaskSpec } from "@dekuper/protocol";
 import type { SpendingKey } from "../../model/keys.ts";
-import { installerArgumentsIn } from "../../task/command/installer.ts";
 import { encryptSpecForOrder, type PreparedTask } from "../../task/task.ts";
 import { trustOf } from "../../transport/trust-gate.ts";
 import { eligibleNodes } from "./chosen-nodes.ts";

@@ -1,8 +1,8 @@
-import { baseNameOf } from "../../base/paths.ts";
-import { argumentsOf, parseShell } from "../../base/shell-syntax.ts";
+import { INSTALLER, withoutInstaller } from "@dekuper/project/command";
+import { baseNameOf } from "@dekuper/project/files";
+import { isPackageFile } from "@dekuper/project/packages";
+import { argumentsOf, parseShell } from "@dekuper/project/shell";
 import type { Run } from "../../model/run.ts";
-import { INSTALLER, withoutInstaller } from "../../task/command/installer.ts";
-import { isPackageFile } from "../../task/project/packages/unused-files.ts";
 
 /** The sources of a project's compiled extensions. */
 const COMPILED_SOURCE = /\.(c|cc|cpp|cu|cuh|h|hpp|pxd|pyx|rs)$/;

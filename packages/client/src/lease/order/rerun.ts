@@ -4,12 +4,13 @@ import {
   formatAmount,
   handOverSeconds,
   missingFeatures,
+  msg,
   type Refusal,
   refusalWords,
   rerunProblem,
+  setting,
   specDigest,
 } from "@dekuper/protocol";
-import { msg, setting } from "@dekuper/protocol/internal";
 import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import { maxOrderCostOf } from "../../chain/runs.ts";
@@ -49,7 +50,7 @@ const RERUN_TIMEOUT_MS = 30_000;
 const POLL_MS = 200;
 
 /** Returns the task file field that prevents a task from reusing a run's kept machine, or undefined if nothing does. */
-export function whyNotReusable(run: Run, task: PreparedTask): string | undefined {
+export function whyNotKept(run: Run, task: PreparedTask): string | undefined {
   const [lease] = run.leases;
   const { choice, rateCap, project, sizing } = task;
   const spec = specAsWritten(task);
@@ -85,7 +86,7 @@ export function whyNotReusable(run: Run, task: PreparedTask): string | undefined
 export const keptWorkerSize = (run: Run): OfferedSize => withSize(run, run.leases[0]?.fit?.size).resources;
 
 /**
- * Starts a task in the pods that an earlier run has kept, without a new order: see `whyNotReusable`. If the lease is too
+ * Starts a task in the pods that an earlier run has kept, without a new order: see `whyNotKept`. If the lease is too
  * short, it is extended within the task's `budget`, which covers all runs on the lease. The returned run replaces the
  * earlier one under the same id.
  *
@@ -98,7 +99,7 @@ export async function rerun(options: RerunOptions): Promise<Run> {
   const { choice } = options.task;
   const links = connectionsFor(options.links, choice);
   const [kept] = run.leases;
-  const problem = whyNotReusable(run, options.task);
+  const problem = whyNotKept(run, options.task);
   if (problem !== undefined || kept === undefined)
     throw cannotReuseError({ reason: "other-pods", has: problem });
   await trustOf(options).require(kept.node, choice);

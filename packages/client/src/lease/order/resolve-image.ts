@@ -1,5 +1,13 @@
-import { DekuperError, isImageByDigest, parseTag, refusalWords, type TaskFile } from "@dekuper/protocol";
-import { allowRegistryHint, msg, subject } from "@dekuper/protocol/internal";
+import {
+  allowRegistryHint,
+  DekuperError,
+  isImageByDigest,
+  msg,
+  parseTag,
+  refusalWords,
+  subject,
+  type TaskFile,
+} from "@dekuper/protocol";
 import type { Market } from "../../chain/market.ts";
 import { providerChoiceOf } from "../../model/provider-choice.ts";
 import { requireAvailableImage } from "../../task/light-market.ts";

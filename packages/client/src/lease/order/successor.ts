@@ -3,14 +3,24 @@
  * order. It must run the same task with the same inputs, and gets only what remains of the run's time and budget.
  */
 
-import { costOf, DekuperError, MAX_RUN_SECONDS, needsLinks, type TaskSpec } from "@dekuper/protocol";
-import { inTaskFile, type Message, msg, onCommandLine, setting } from "@dekuper/protocol/internal";
+import {
+  buildSize,
+  costOf,
+  DekuperError,
+  inTaskFile,
+  MAX_RUN_SECONDS,
+  type Message,
+  msg,
+  needsLinks,
+  onCommandLine,
+  setting,
+  type TaskSpec,
+} from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { maxOrderCostOf, type RunSummary, readMinedOrders } from "../../chain/runs.ts";
 import { allowedSecondsOf, commandDeadlineOf } from "../../chain/time-limit.ts";
 import type { ResumableTask } from "../../data/restore.ts";
 import { locateVolumes } from "../../data/volumes/project.ts";
-import { buildSize } from "../../model/default-resources.ts";
 import type { DeclinedOffer } from "../../model/offer.ts";
 import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import type { OrderedLease, Run } from "../../model/run.ts";

@@ -1,5 +1,11 @@
-import { type Digest, isDekuperError, type Reached, type TreePart, workersOfSite } from "@dekuper/protocol";
-import { hasSkippedCheckpoint } from "@dekuper/protocol/internal";
+import {
+  type Digest,
+  hasSkippedCheckpoint,
+  isDekuperError,
+  type Reached,
+  type TreePart,
+  workersOfSite,
+} from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";
 import { type Checkpoints, saltOf } from "../../data/checkpoint.ts";

@@ -1,6 +1,7 @@
 /** Decides which file wins when a changed input has the same path as a saved entry of the working folder. */
+
+import { parentsOf } from "@dekuper/project/files";
 import type { SourceFile, TaskKey } from "@dekuper/protocol";
-import { parentsOf } from "../../base/paths.ts";
 import { entriesOf, mapTreeEntries, type SavedEntry, type SavedTrees } from "../../data/saved-tree.ts";
 
 export interface InputChanges {

@@ -4,7 +4,7 @@
  */
 
 import type { TaskKey, TreeFile } from "@dekuper/protocol";
-import { LARGE_FILE_BYTES, lastWriteOf } from "@dekuper/protocol/internal";
+import { LARGE_FILE_BYTES, lastWriteOf } from "@dekuper/protocol";
 import { entriesOf, mapTreeEntries, type SavedTrees } from "../../data/saved-tree.ts";
 import { filesIn, type SavedFolder, type SiteTrees, stateFilesIn, withoutNumbers } from "./saves.ts";
 

@@ -1,5 +1,8 @@
-import { DekuperError, formatBytes, formatMiB, type TaskSpec } from "@dekuper/protocol";
+import { withEarlierStandIns } from "@dekuper/project/paths";
 import {
+  DekuperError,
+  formatBytes,
+  formatMiB,
   type Message,
   msg,
   onCommandLine,
@@ -7,7 +10,8 @@ import {
   plainText,
   setting,
   subject,
-} from "@dekuper/protocol/internal";
+  type TaskSpec,
+} from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { Market } from "../../chain/market.ts";
 import {
@@ -21,7 +25,6 @@ import type { SavedTrees } from "../../data/saved-tree.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import { resumedProviderChoice } from "../../model/provider-choice.ts";
 import { isStorageAutoSized, withStorageFor } from "../../model/sizing.ts";
-import { withEarlierStandIns } from "../../task/project/stand-ins.ts";
 import { encryptSpecForOrder, type PreparedTask } from "../../task/task.ts";
 import { withCompatibleTorch } from "../../task/torch-needs.ts";
 import type { PeerConnections } from "../../transport/connections.ts";

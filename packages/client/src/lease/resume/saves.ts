@@ -4,7 +4,7 @@
  */
 
 import type { TreeFile } from "@dekuper/protocol";
-import { LARGE_FILE_BYTES, lastWriteOf, stateFilesOf } from "@dekuper/protocol/internal";
+import { LARGE_FILE_BYTES, lastWriteOf, stateFilesOf } from "@dekuper/protocol";
 import { entriesOf, type SavedTrees } from "../../data/saved-tree.ts";
 
 export const SAVED_FOLDERS = ["checkpoint", "output"] as const;

@@ -4,8 +4,13 @@
  * unresponsive provider is recorded instead of causing an error, so that a run can still resume from a copy.
  */
 
-import { type Digest, isDekuperError, type RunStatus } from "@dekuper/protocol";
-import { restartOutputOf, type SnapshotInfo } from "@dekuper/protocol/internal";
+import {
+  type Digest,
+  isDekuperError,
+  type RunStatus,
+  restartOutputOf,
+  type SnapshotInfo,
+} from "@dekuper/protocol";
 import {
   type BucketCheckpoint,
   type CheckpointBucket,

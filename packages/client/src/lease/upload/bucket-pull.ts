@@ -1,5 +1,4 @@
-import { inParallel, type LeaseRef, type TreePart } from "@dekuper/protocol";
-import { MAX_PULLED_CHUNKS } from "@dekuper/protocol/internal";
+import { inParallel, type LeaseRef, MAX_PULLED_CHUNKS, type TreePart } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { PARALLEL_TRANSFERS } from "../../base/transfer-window.ts";
 import type { PeerConnections } from "../../transport/connections.ts";

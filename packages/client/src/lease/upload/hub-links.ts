@@ -1,11 +1,14 @@
-import { DekuperError, isDekuperError, needsToken, type RemoteInput } from "@dekuper/protocol";
 import {
+  DekuperError,
   type HubFileAccess,
   type HubLink,
+  isDekuperError,
   MAX_HUB_LINKS,
   MAX_HUB_LINKS_BYTES,
+  needsToken,
+  type RemoteInput,
   type WantedHubLink,
-} from "@dekuper/protocol/internal";
+} from "@dekuper/protocol";
 import { base64 } from "@scure/base";
 import { stringToBytes } from "viem";
 import {

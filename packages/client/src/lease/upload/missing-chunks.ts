@@ -1,5 +1,4 @@
-import { type Digest, inParallel, type LeaseRef } from "@dekuper/protocol";
-import { MAX_ASKED_CHUNKS } from "@dekuper/protocol/internal";
+import { type Digest, inParallel, type LeaseRef, MAX_ASKED_CHUNKS } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { pause } from "../../base/clock.ts";
 import { PARALLEL_TRANSFERS } from "../../base/transfer-window.ts";

@@ -9,10 +9,11 @@ import {
   DekuperError,
   type Digest,
   isDekuperError,
+  isFallbackBetter,
   type RunStatus,
+  restartOutputOf,
   type TreeIndex,
 } from "@dekuper/protocol";
-import { isFallbackBetter, restartOutputOf } from "@dekuper/protocol/internal";
 import { type Checkpoints, checkpointLimitOf, stageCheckpoint } from "../../data/checkpoint.ts";
 import { download, type SiteBundle } from "../../data/download.ts";
 import type { NewPodStart, ResultSink } from "../../data/sink.ts";

@@ -1,11 +1,13 @@
 import {
   type DekuperError,
   type EndReason,
+  endedBecause,
   formatSeconds,
+  type KnownEndReason,
+  type Message,
   MIN_SECONDS,
   type RunStatus,
 } from "@dekuper/protocol";
-import { endedBecause, type KnownEndReason, type Message } from "@dekuper/protocol/internal";
 import { Alarm } from "../../base/clock.ts";
 import { restoresFiles } from "../../data/restore.ts";
 import type { Duty, DutyType } from "../../model/conditions.ts";

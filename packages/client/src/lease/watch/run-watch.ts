@@ -3,8 +3,7 @@
  * share: the local copies, the balance warning, and resending the task's key and node list after a provider changes.
  */
 
-import type { RunStatus } from "@dekuper/protocol";
-import type { KnownEndReason } from "@dekuper/protocol/internal";
+import type { KnownEndReason, RunStatus } from "@dekuper/protocol";
 import { Alarm } from "../../base/clock.ts";
 import { describeEnd } from "../../model/end-messages.ts";
 import { END_RULES } from "../../model/ends.ts";

@@ -1,15 +1,17 @@
 /** Warnings about risks to a run's saved work and money, derived from its providers' statuses. */
 
-import { formatBytes, formatSeconds, type RunStatus } from "@dekuper/protocol";
 import {
   describeThrottling,
+  formatBytes,
+  formatSeconds,
   MAX_LONG_GRACE_SECONDS,
   type Message,
   msg,
   onCommandLine,
   overdueWarning,
   plainText,
-} from "@dekuper/protocol/internal";
+  type RunStatus,
+} from "@dekuper/protocol";
 import { restoresFiles } from "../../data/restore.ts";
 import type { KnownRun, OrderedLease } from "../../model/run.ts";
 import { detectProgressReset } from "../../model/steps.ts";

@@ -1,5 +1,4 @@
-import type { EndReason, RunStatus } from "@dekuper/protocol";
-import type { Message } from "@dekuper/protocol/internal";
+import type { EndReason, Message, RunStatus } from "@dekuper/protocol";
 import type { Clock } from "../../base/clock.ts";
 import type { Market } from "../../chain/market.ts";
 import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";

@@ -3,9 +3,9 @@
 import { hash } from "node:crypto";
 import { globSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { isWithin } from "@dekuper/protocol/host";
 import type { RecordFormat } from "../../model/record-format.ts";
 import type { Env } from "../bucket/address.ts";
-import { isWithin } from "../inputs/disk.ts";
 import { tryReadRecord, writeRecord } from "../record-file.ts";
 import { repositoryOf } from "../repository.ts";
 import { stateFolder } from "../state-folder.ts";

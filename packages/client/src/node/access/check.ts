@@ -2,15 +2,14 @@
 
 import { statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import type { Network, SourceFile, TaskFile } from "@dekuper/protocol";
+import type { Network, SourceFile, TaskFile, TaskWarning } from "@dekuper/protocol";
+import { isWithin } from "@dekuper/protocol/host";
 import type { SpendingKey } from "../../model/keys.ts";
-import type { TaskWarning } from "../../model/task-problems.ts";
 import { NOT_ISOLATED } from "../../task/light-market.ts";
 import type { EarlierRuns } from "../../task/sources/run-inputs.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { trustOf } from "../../transport/trust-gate.ts";
 import type { Env } from "../bucket/address.ts";
-import { isWithin } from "../inputs/disk.ts";
 import type { FoundInputs } from "../inputs.ts";
 import { rootOf } from "../repository.ts";
 import { sourceFileFromDisk } from "../source-file.ts";

@@ -4,8 +4,8 @@
  */
 
 import { relative } from "node:path";
+import { shellQuoted } from "@dekuper/project/shell";
 import { DekuperError } from "@dekuper/protocol";
-import { shellQuoted } from "../../base/shell-syntax.ts";
 import { type AccessItem, type AccessKind, escapeControls, formatAccess } from "../../model/access.ts";
 import type { ProviderChoice } from "../../model/provider-choice.ts";
 import type { RunRecord } from "../../run/record.ts";

@@ -9,6 +9,7 @@
 import { hash } from "node:crypto";
 import { dirname, resolve } from "node:path";
 import { isRemote, type Network, type TaskFile, type taskFileSchema } from "@dekuper/protocol";
+import { isWithin } from "@dekuper/protocol/host";
 import { registryOf } from "@dekuper/protocol/node";
 import { type Address, getAddress } from "viem";
 import type { RunRecord } from "../../run/record.ts";
@@ -20,7 +21,6 @@ import { hubAddressOf } from "../../task/sources/hub.ts";
 import { webSource } from "../../task/sources/web.ts";
 import { imageNameOf } from "../../task/task.ts";
 import type { Env } from "../bucket/address.ts";
-import { isWithin } from "../inputs/disk.ts";
 import type { WalkedInput } from "../inputs.ts";
 import { nameOfRepository, realFolder, repositoryOf } from "../repository.ts";
 import { gitSource } from "../sources/git.ts";

@@ -1,9 +1,9 @@
 /** Finds the real paths outside a project from which its inputs come. It looks at what the walker has collected for the upload. */
 
 import { dirname, join, relative } from "node:path";
-import { isKeyPath } from "../../task/inputs/key-files.ts";
+import { isKeyPath } from "@dekuper/project/secrets";
+import { isWithin } from "@dekuper/protocol/host";
 import type { WalkResult } from "../../task/inputs/walk.ts";
-import { isWithin } from "../inputs/disk.ts";
 import type { WalkedInput } from "../inputs.ts";
 import { isSharedFolder } from "../project-root.ts";
 import { realFolder } from "../repository.ts";

@@ -1,5 +1,4 @@
-import { DekuperError } from "@dekuper/protocol";
-import { msg, subject } from "@dekuper/protocol/internal";
+import { DekuperError, msg, subject } from "@dekuper/protocol";
 
 /** Environment variables by name. */
 export type Env = Readonly<Record<string, string | undefined>>;

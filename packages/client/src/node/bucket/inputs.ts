@@ -1,6 +1,5 @@
 import { createHash } from "node:crypto";
-import { DekuperError, MAX_LINK_BYTES, pathProblem } from "@dekuper/protocol";
-import { msg, subject } from "@dekuper/protocol/internal";
+import { DekuperError, MAX_LINK_BYTES, msg, pathProblem, subject } from "@dekuper/protocol";
 import type { PinnedInput, TaskFileInput } from "../../task/sources/source.ts";
 import { encodeKey } from "./address.ts";
 import type { Bucket } from "./bucket.ts";

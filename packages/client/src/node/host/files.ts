@@ -1,7 +1,6 @@
 import { readFile, rm } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
-import { DekuperError } from "@dekuper/protocol";
-import { msg, option } from "@dekuper/protocol/internal";
+import { DekuperError, msg, option } from "@dekuper/protocol";
 import { threadSealer } from "@dekuper/protocol/node";
 import type { Hex } from "viem";
 import { RECEIPT_PATH } from "../../data/sink.ts";

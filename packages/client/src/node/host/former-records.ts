@@ -5,7 +5,7 @@
  */
 import { join } from "node:path";
 import type { DekuperError, EndReason, Outcome } from "@dekuper/protocol";
-import { endedBecause } from "@dekuper/protocol/internal";
+import { endedBecause } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { canBeMined } from "../../lease/order/mining.ts";
 import { describeEnd, describeStop } from "../../model/end-messages.ts";

@@ -4,9 +4,9 @@ import { existsSync, type Stats } from "node:fs";
 import { lstat, opendir, readdir, readFile, readlink, realpath } from "node:fs/promises";
 import { basename, dirname, join, relative, sep } from "node:path";
 import { getHeapStatistics } from "node:v8";
-import { DekuperError, formatBytes } from "@dekuper/protocol";
-import { msg, subject } from "@dekuper/protocol/internal";
-import { folderContains, type ProjectFileSystem } from "../../task/inputs/file-system.ts";
+import { DekuperError, formatBytes, msg, subject } from "@dekuper/protocol";
+import { isWithin } from "@dekuper/protocol/host";
+import type { ProjectFileSystem } from "../../task/inputs/file-system.ts";
 import { readFirstBytesSync, scriptMode, sourceFileFromDisk } from "../source-file.ts";
 
 export const localFileSystem: ProjectFileSystem = {
@@ -42,10 +42,6 @@ export function foldersAbove(folder: string, top: string): string[] {
   if (!isWithin(folder, top) || folder === top) return [];
   return names.map((_, depth) => join(top, ...names.slice(0, depth)));
 }
-
-/** Tells whether an absolute path is `folder` itself or inside it. */
-export const isWithin = (path: string, folder: string): boolean =>
-  folderContains(localFileSystem, folder, path);
 
 /** Estimated heap bytes needed to list, encrypt and upload one entry. */
 const ENTRY_HEAP_BYTES = 1_536;

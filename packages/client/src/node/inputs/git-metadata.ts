@@ -2,10 +2,10 @@
 
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
+import { readReferencedScripts } from "@dekuper/project/command";
+import { baseNameOf, below, folderAndAncestors, folderOf } from "@dekuper/project/files";
+import type { FolderMetadata } from "@dekuper/protocol";
 import { pathProblem, type SourceFolder, type TaskFile } from "@dekuper/protocol";
-import type { FolderMetadata } from "@dekuper/protocol/internal";
-import { baseNameOf, below, folderAndAncestors, folderOf } from "../../base/paths.ts";
-import { readReferencedScripts } from "../../task/command/sources.ts";
 import { dekuperRules } from "../../task/inputs/ignore-rules.ts";
 import type { WalkResult } from "../../task/inputs/walk.ts";
 import { foldersAbove, localFileSystem } from "./disk.ts";

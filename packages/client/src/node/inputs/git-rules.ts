@@ -1,9 +1,10 @@
 import { basename, dirname, join, relative, sep } from "node:path";
-import { parentsOf } from "../../base/paths.ts";
-import type { TaskWarning } from "../../model/task-problems.ts";
+import { parentsOf } from "@dekuper/project/files";
+import type { TaskWarning } from "@dekuper/protocol";
+import { isWithin } from "@dekuper/protocol/host";
 import { type GitRules, gitRulesFromFiles, IgnoreFileStack } from "../../task/inputs/ignore-rules.ts";
 import { GitError, runGit } from "../run-git.ts";
-import { foldersAbove, isWithin, localFileSystem } from "./disk.ts";
+import { foldersAbove, localFileSystem } from "./disk.ts";
 import { findGitRoot, gitFolderOf, readGitSettings } from "./git-settings.ts";
 
 /** How many entries of a folder show whether all are ignored, if git cannot be asked. */

@@ -1,6 +1,6 @@
 import { readdir, realpath } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { below } from "../../base/paths.ts";
+import { below } from "@dekuper/project/files";
 import type { ExcludedEntry, WalkResult } from "../../task/inputs/walk.ts";
 
 /**

@@ -2,11 +2,10 @@ import { existsSync } from "node:fs";
 import { glob, readdir, realpath, stat } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, dirname, relative, resolve, sep } from "node:path";
-import { DekuperError, pathProblem } from "@dekuper/protocol";
-import { msg, subject } from "@dekuper/protocol/internal";
+import { OUTSIDE_FOLDER } from "@dekuper/project/packages";
+import { DekuperError, msg, pathProblem, subject } from "@dekuper/protocol";
+import { isWithin } from "@dekuper/protocol/host";
 import type { InputRoot } from "../../task/inputs/walk.ts";
-import { OUTSIDE_FOLDER } from "../../task/project/packages/local-paths.ts";
-import { isWithin } from "./disk.ts";
 
 const withHomeFolder = (from: string): string => from.replace(/^~(?=$|[/\\])/, () => homedir());
 

@@ -2,13 +2,13 @@
 
 import { realpath } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
+import { below, folderOf } from "@dekuper/project/files";
 import { isRemote, type TaskFile } from "@dekuper/protocol";
-import { below, folderOf } from "../../base/paths.ts";
+import { isWithin } from "@dekuper/protocol/host";
 import type { InputEntry } from "../../task/inputs/layout.ts";
 import type { WalkResult } from "../../task/inputs/walk.ts";
 import { roleOf } from "../../task/roles.ts";
 import type { ForeignInput } from "../../task/withheld-inputs.ts";
-import { isWithin } from "./disk.ts";
 import { resolveInputPaths } from "./named.ts";
 
 export interface OtherRoles {

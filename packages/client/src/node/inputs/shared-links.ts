@@ -5,12 +5,12 @@
 
 import { readlink, realpath } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
-import { sharedFolderOf, sharedPathSchema } from "@dekuper/protocol/internal";
-import type { TaskWarning } from "../../model/task-problems.ts";
+import type { LabFolders, SharedLink } from "@dekuper/project/paths";
+import { isWithinFolder } from "@dekuper/project/paths";
+import type { TaskWarning } from "@dekuper/protocol";
+import { sharedFolderOf, sharedPathSchema } from "@dekuper/protocol";
+import { isWithin } from "@dekuper/protocol/host";
 import type { InputRoot } from "../../task/inputs/walk.ts";
-import { isWithinFolder } from "../../task/project/named-paths.ts";
-import type { LabFolders, SharedLink } from "../../task/project/shared/lab-folders.ts";
-import { isWithin } from "./disk.ts";
 
 /** Each link costs a request and a line of the setup. */
 const MAX_LINKS = 16;

@@ -1,7 +1,6 @@
-import { DekuperError } from "@dekuper/protocol";
-import { msg, onCommandLine } from "@dekuper/protocol/internal";
+import { baseNameOf } from "@dekuper/project/files";
+import { DekuperError, msg, onCommandLine } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { baseNameOf } from "../../base/paths.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { Account } from "../account.ts";
 import { warnOfOtherProject } from "../pick-run.ts";

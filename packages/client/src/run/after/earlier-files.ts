@@ -3,20 +3,19 @@
  * machine. It only ever leads to advice: no task gets another run's files unless it says `after`.
  */
 
-import { msg, setting } from "@dekuper/protocol/internal";
-import type { Hex } from "viem";
-import { parentsOf } from "../../base/paths.ts";
-import { formatPathList } from "../../lease/resume/resume-task.ts";
-import { type TaskWarning, taskWarning } from "../../model/task-problems.ts";
-import { readCommandSources } from "../../task/command/sources.ts";
-import { describeCommand } from "../../task/preview.ts";
+import { readCommandSources } from "@dekuper/project/command";
+import { parentsOf } from "@dekuper/project/files";
 import {
   type NamedPath,
   pathsInCode,
   pathsInCommand,
   resolveInPod,
   startFolderOf,
-} from "../../task/project/named-paths.ts";
+} from "@dekuper/project/paths";
+import { msg, setting, type TaskWarning, taskWarning } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import { formatPathList } from "../../lease/resume/resume-task.ts";
+import { describeCommand } from "../../task/preview.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { Account } from "../account.ts";
 import type { WrittenFile } from "../host.ts";

@@ -6,15 +6,21 @@
  * The choice of files depends only on the results and on the task's inputs, so it is the same each time.
  */
 
-import { DekuperError, type RunInput, type TreePart } from "@dekuper/protocol";
-import { INHERITED_FOLDER, MAX_INHERITED_TREES } from "@dekuper/protocol/internal";
+import {
+  DekuperError,
+  INHERITED_FOLDER,
+  invalidFieldError,
+  MAX_INHERITED_TREES,
+  type RunInput,
+  type TaskWarning,
+  type TreePart,
+} from "@dekuper/protocol";
 import { bytesToHex } from "viem";
 import { entriesOf } from "../../data/saved-tree.ts";
 import { formatPathList } from "../../lease/resume/resume-task.ts";
 import { changedRemoteInputs, inputComparer } from "../../lease/upload/changed-inputs.ts";
 import type { Inheritance } from "../../model/inheritance.ts";
 import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
-import { invalidFieldError, type TaskWarning } from "../../model/task-problems.ts";
 import { encryptSpecForOrder, type PreparedTask } from "../../task/task.ts";
 import type { Account } from "../account.ts";
 import { type RunOverview, sanitizeName } from "../overview.ts";

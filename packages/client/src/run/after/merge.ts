@@ -6,9 +6,9 @@
  * version back, and any other gets that of the lowest rank.
  */
 
+import { parentsOf } from "@dekuper/project/files";
 import type { TreeIndex } from "@dekuper/protocol";
-import { PRIVATE_TREE_PREFIX } from "@dekuper/protocol/internal";
-import { parentsOf } from "../../base/paths.ts";
+import { PRIVATE_TREE_PREFIX } from "@dekuper/protocol";
 import { entriesOf, type SavedEntry } from "../../data/saved-tree.ts";
 
 /** One run's result. */

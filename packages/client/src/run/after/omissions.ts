@@ -1,10 +1,9 @@
 /** Names what a task does not get from the runs that it follows, and what their copy replaces. */
 
-import type { TaskSpec, TreeIndex } from "@dekuper/protocol";
-import { hasPrivateWork } from "@dekuper/protocol/internal";
+import type { TaskSpec, TaskWarning, TreeIndex } from "@dekuper/protocol";
+import { hasPrivateWork } from "@dekuper/protocol";
 import { formatPathList } from "../../lease/resume/resume-task.ts";
 import { describeSkippedFile } from "../../model/skipped-files.ts";
-import type { TaskWarning } from "../../model/task-problems.ts";
 import type { Ancestor } from "./predecessor.ts";
 
 /** Returns a warning about these paths, unless there are none. */

@@ -5,9 +5,9 @@
  * Where several have written a path, no version wins: each goes below a folder with its member's name.
  */
 
+import { parentsOf } from "@dekuper/project/files";
 import type { TreeIndex } from "@dekuper/protocol";
-import { PRIVATE_TREE_PREFIX } from "@dekuper/protocol/internal";
-import { parentsOf } from "../../base/paths.ts";
+import { PRIVATE_TREE_PREFIX } from "@dekuper/protocol";
 import { entriesOf, type SavedEntry } from "../../data/saved-tree.ts";
 import { isDeletion, isLeaf, podPathOf, type Relocations } from "./merge.ts";
 

@@ -1,7 +1,6 @@
 /** Finds the run or the group that a task's `after` names, and the runs from which those have inherited. */
 
-import { DekuperError, isDekuperError, type TaskSpec } from "@dekuper/protocol";
-import { msg, setting } from "@dekuper/protocol/internal";
+import { DekuperError, isDekuperError, msg, setting, type TaskSpec } from "@dekuper/protocol";
 import { concat, type Hex, sha256 } from "viem";
 import { fetchGaps } from "../../data/fetch-gaps.ts";
 import { signedResults } from "../../data/fetch-result.ts";

@@ -1,7 +1,7 @@
 /** Asks about secrets while the user is still there, and before another run is stopped to make room. */
 
+import type { TaskWarning } from "@dekuper/protocol";
 import { type AnsweredExposure, mergeHolders } from "../../model/exposure.ts";
-import type { TaskWarning } from "../../model/task-problems.ts";
 import { secretLabelsOf } from "../../task/env/credentials.ts";
 import type { Account } from "../account.ts";
 import type { Proposal } from "../proposal.ts";

@@ -6,8 +6,7 @@
  * run's record, and covers only that run, its sweep and its kept machine.
  */
 
-import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { msg, option } from "@dekuper/protocol/internal";
+import { DekuperError, isDekuperError, msg, option } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { type AnsweredExposure, describeExposure, type Exposure, type Holder } from "../../model/exposure.ts";
 import type { FoundOffer } from "../../model/offer.ts";

@@ -7,10 +7,10 @@
  * missing, every node that the account had used by then counts, so a node gains nothing by withholding it.
  */
 
-import { PROJECT_CACHES } from "@dekuper/protocol/internal";
+import { baseNameOf } from "@dekuper/project/files";
+import { PROJECT_CACHES } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { timeoutSignal } from "../../base/clock.ts";
-import { baseNameOf } from "../../base/paths.ts";
 import { listCopiesAtNode } from "../../data/volumes/list.ts";
 import { type Holder, mergeHolders } from "../../model/exposure.ts";
 import { inheritedIdsOf } from "../../model/inheritance.ts";

@@ -6,8 +6,8 @@
  * checkpoints and receipts need not know about groups. A group is identified by its name and its project.
  */
 
+import { folderOf } from "@dekuper/project/files";
 import { DekuperError } from "@dekuper/protocol";
-import { folderOf } from "../../base/paths.ts";
 import { formatPathList } from "../../lease/resume/resume-task.ts";
 import { describeTrial, type TrialValues } from "../../task/trials.ts";
 import type { RunOverview } from "../overview.ts";

@@ -5,8 +5,8 @@
  * has succeeded with the same work is kept, one that is still going is followed, and only the others are launched.
  */
 
+import { baseNameOf } from "@dekuper/project/files";
 import { isDekuperError } from "@dekuper/protocol";
-import { baseNameOf } from "../../base/paths.ts";
 import { encryptSpecForOrder, type PreparedTask } from "../../task/task.ts";
 import { trialNameOf } from "../../task/trials.ts";
 import type { Account, AccountSigner } from "../account.ts";

@@ -1,5 +1,4 @@
-import { DekuperError } from "@dekuper/protocol";
-import { msg, option } from "@dekuper/protocol/internal";
+import { DekuperError, msg, option } from "@dekuper/protocol";
 import type { Account } from "../account.ts";
 import { stableIdOf } from "../after/predecessor.ts";
 import type { RunOverview } from "../overview.ts";

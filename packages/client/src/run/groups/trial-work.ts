@@ -5,9 +5,9 @@
  * no part of it: raising them for the trials that failed must not pay for the others again.
  */
 
+import { shellQuoted } from "@dekuper/project/shell";
 import type { TaskSpec } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { shellQuoted } from "../../base/shell-syntax.ts";
 import { changedInputs, inputComparer, inputDigestsOf } from "../../lease/upload/changed-inputs.ts";
 import type { Run } from "../../model/run.ts";
 import { createInputTrees } from "../../task/input-trees.ts";

@@ -3,7 +3,7 @@
  * process. It works in the background, so that a slow webhook or a full disk never delays the work that it reports on.
  */
 
-import { msg, onCommandLine } from "@dekuper/protocol/internal";
+import { msg, onCommandLine } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { timeoutSignal } from "../../base/clock.ts";
 import { isLocalDiskFull } from "../../data/sink.ts";

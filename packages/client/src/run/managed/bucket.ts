@@ -4,8 +4,7 @@
  * The launching machine presigns the URLs for several providers in advance. Their task ids are unknown then, so the folders are
  * numbered in the order of the run's leases. The controller hands one folder to each provider, and reads it for the next.
  */
-import { DekuperError, formatSeconds, slotsFor, type TaskSpec } from "@dekuper/protocol";
-import { onCommandLine } from "@dekuper/protocol/internal";
+import { DekuperError, formatSeconds, onCommandLine, slotsFor, type TaskSpec } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import {
   type BucketOwner,

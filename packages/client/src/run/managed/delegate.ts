@@ -3,7 +3,7 @@ import { DekuperError, type SourceFile } from "@dekuper/protocol";
 import { bytesToHex, type Hex, stringToBytes } from "viem";
 import { MAX_PRESIGN_SECONDS } from "../../data/bucket-checkpoints.ts";
 import { bytesFile } from "../../data/sources.ts";
-import { startRun } from "../../lease/order/order.ts";
+import { orderRun } from "../../lease/order/order.ts";
 import { mergeOutcomes } from "../../lease/order/provider-records.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import { retainedOutcomes } from "../../model/lease-outcome.ts";
@@ -223,7 +223,7 @@ async function launchController(
   signal?.throwIfAborted();
   signal?.addEventListener("abort", interrupt);
   await reportActivity({ onEvent }, `launching the controller on ${offer.provider}`);
-  await startRun({
+  await orderRun({
     ...access,
     task: { ...prepared, rateCap: ratePerHour, choice: { only: [node] } },
     offers: [offer],

@@ -1,5 +1,12 @@
-import { costOf, DekuperError, formatSeconds, HAND_OVER_SECONDS, MAX_RUN_SECONDS } from "@dekuper/protocol";
-import { msg, onCommandLine } from "@dekuper/protocol/internal";
+import {
+  costOf,
+  DekuperError,
+  formatSeconds,
+  HAND_OVER_SECONDS,
+  MAX_RUN_SECONDS,
+  msg,
+  onCommandLine,
+} from "@dekuper/protocol";
 import { extendRun } from "../../lease/order/extend.ts";
 import { transferToAccount } from "../../transport/signer.ts";
 import type { Account } from "../account.ts";

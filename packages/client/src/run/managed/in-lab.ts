@@ -5,12 +5,13 @@
 import {
   costOf,
   DekuperError,
+  type Lab,
   MAX_RUN_SECONDS,
   type Machine,
   type Resources,
   roomFor,
+  serialOf,
 } from "@dekuper/protocol";
-import { type Lab, serialOf } from "@dekuper/protocol/internal";
 import type { BucketPlan } from "./bucket.ts";
 
 const HOUR = 3_600;

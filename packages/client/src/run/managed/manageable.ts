@@ -1,6 +1,5 @@
 /** Decides whether a task can run as a managed run. */
-import { DekuperError } from "@dekuper/protocol";
-import { inTaskFile, type Message, msg, onCommandLine, setting } from "@dekuper/protocol/internal";
+import { DekuperError, inTaskFile, type Message, msg, onCommandLine, setting } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { needsHubLinks, SEND_TOKEN_HINT } from "../../task/sources/hub-token.ts";
 import type { PreparedTask } from "../../task/task.ts";

@@ -1,23 +1,21 @@
 /** Chooses a managed run's controller, and adds it to the price. */
 
 import {
+  addFundsHint,
   costOf,
   DekuperError,
   formatAmount,
   formatBytes,
-  formatSeconds,
-  MAX_RUN_SECONDS,
-  type Network,
-  parseMiB,
-} from "@dekuper/protocol";
-import {
-  addFundsHint,
   formatCoinNeeded,
+  formatSeconds,
   lacksCoin,
+  MAX_RUN_SECONDS,
   msg,
+  type Network,
   onCommandLine,
+  parseMiB,
   SMALL_CONTROLLER,
-} from "@dekuper/protocol/internal";
+} from "@dekuper/protocol";
 import type { Address } from "viem";
 import { type Commitments, unfundedCostOf } from "../../chain/balance.ts";
 import { type FoundOffers, findOffers } from "../../lease/order/find.ts";

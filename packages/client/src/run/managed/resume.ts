@@ -1,5 +1,4 @@
-import { DekuperError } from "@dekuper/protocol";
-import { msg, onCommandLine } from "@dekuper/protocol/internal";
+import { DekuperError, msg, onCommandLine } from "@dekuper/protocol";
 import { findSavedWork, type SavedWork } from "../../lease/resume/find-saved.ts";
 import { encryptSpecForOrder, type PreparedTask } from "../../task/task.ts";
 import { addressOf } from "../../transport/signer.ts";

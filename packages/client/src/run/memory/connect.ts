@@ -7,7 +7,7 @@ import { parseNetwork, parseNetworkText, walletClientOf } from "../../chain/netw
 import { loadPickedTask } from "../../lease/order/picked-task.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { PickedFile } from "../../task/inputs/picked-folder.ts";
-import { type ConnectionOptions, createConnections } from "../../transport/connections.ts";
+import { type ConnectionOptions, createLinks } from "../../transport/connections.ts";
 import type { Signer } from "../../transport/signer.ts";
 import { Dekuper } from "../dekuper.ts";
 import type { Proposal } from "../proposal.ts";
@@ -54,7 +54,7 @@ export async function connect({
     return {
       key,
       market,
-      links: createConnections({ network, key, directory: market.directory, ...(webRtc && { webRtc }) }),
+      links: createLinks({ network, key, directory: market.directory, ...(webRtc && { webRtc }) }),
     };
   };
   return new BrowserDekuper(memoryHost(), [signerOf(typeof key === "string" ? readKeyFile(key) : key)], {

@@ -1,6 +1,7 @@
 /** Finds the host that a failed command could not reach, and the least that its task must be allowed. */
+
+import { allowlistEntryFor } from "@dekuper/project/command";
 import { closedTo } from "@dekuper/protocol";
-import { allowlistEntryFor } from "../../task/command/possible-network.ts";
 import type { Observations, RefusedHost } from "./observations.ts";
 
 export type HostShortage =

@@ -1,6 +1,6 @@
+import { packageProviding } from "@dekuper/project/packages";
 import type { TaskSpec } from "@dekuper/protocol";
 import type { Incident } from "../../model/incidents.ts";
-import { packageProviding } from "../../task/project/packages/import-names.ts";
 import { type HostEvidence, type HostShortage, hostShortageAt, refusedHostShortage } from "./host-causes.ts";
 import { lastErrorIn, OWN_NOTE } from "./last-error.ts";
 import { observationsOf } from "./observations.ts";

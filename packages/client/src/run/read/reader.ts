@@ -6,8 +6,8 @@
  * other machines too, creates no record, and never becomes a run's supervisor.
  */
 
+import type { RunNote } from "@dekuper/protocol";
 import { DekuperError, isDekuperError, type RunStatus } from "@dekuper/protocol";
-import type { RunNote } from "@dekuper/protocol/internal";
 import { poll } from "../../base/polling.ts";
 import type { DownloadSummary } from "../../data/download.ts";
 import { fetchIncidents } from "../../data/fetch-incidents.ts";

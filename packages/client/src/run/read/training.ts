@@ -1,7 +1,6 @@
 /** Presents a run together with the runs that it resumes as one training: one curve, one cost, and the settings that changed. */
 
-import { formatBytes, isDekuperError } from "@dekuper/protocol";
-import { type RunNote, thinned } from "@dekuper/protocol/internal";
+import { formatBytes, isDekuperError, type RunNote, thinned } from "@dekuper/protocol";
 import { timeoutSignal } from "../../base/clock.ts";
 import type { Account } from "../account.ts";
 import { loadRun } from "../after/predecessor.ts";

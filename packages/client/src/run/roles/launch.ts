@@ -3,8 +3,7 @@
  * their supervisors wait. After a crash, the next try launches only those that have no order yet.
  */
 
-import { costOf, DekuperError, isDekuperError } from "@dekuper/protocol";
-import { locationPrefix, msg } from "@dekuper/protocol/internal";
+import { costOf, DekuperError, isDekuperError, locationPrefix, msg } from "@dekuper/protocol";
 import { readCommitments } from "../../chain/balance.ts";
 import type { PendingOffer } from "../../lease/order/capacity-watch.ts";
 import { Gang } from "../../lease/order/gang.ts";

@@ -3,8 +3,13 @@
  * the others' ids. See docs/internals/supervisor.md.
  */
 
-import { DekuperError, type RunStatus } from "@dekuper/protocol";
-import { endedBecause, type KnownEndReason, LEAD_SEAT } from "@dekuper/protocol/internal";
+import {
+  DekuperError,
+  endedBecause,
+  type KnownEndReason,
+  LEAD_SEAT,
+  type RunStatus,
+} from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { isBillingStopped } from "../../lease/order/stop.ts";
 import type { ObservedSite } from "../../lease/watch/plan-sites.ts";

@@ -1,10 +1,18 @@
 /** Prices a task with roles. Each role asks for its own offers, and the budget is divided among the replicas. */
 
-import { costOf, DekuperError, formatCost, isDekuperError, parseAmount } from "@dekuper/protocol";
-import { msg, option, setting } from "@dekuper/protocol/internal";
+import {
+  costOf,
+  DekuperError,
+  formatCost,
+  invalidFieldError,
+  isDekuperError,
+  msg,
+  option,
+  parseAmount,
+  setting,
+} from "@dekuper/protocol";
 import type { TokenInfo } from "../../chain/account.ts";
 import { priceAt } from "../../lease/order/limits.ts";
-import { invalidFieldError } from "../../model/task-problems.ts";
 import { addressOf } from "../../transport/signer.ts";
 import type { Account } from "../account.ts";
 import { mayWait } from "../admission-effects.ts";

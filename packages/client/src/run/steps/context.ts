@@ -1,5 +1,5 @@
+import type { Message } from "@dekuper/protocol";
 import { DekuperError } from "@dekuper/protocol";
-import type { Message } from "@dekuper/protocol/internal";
 import type { ResumableTask } from "../../data/restore.ts";
 import type { Ticket } from "../../lease/order/queue-ticket.ts";
 import type { StartOptions } from "../../lease/order/start-options.ts";

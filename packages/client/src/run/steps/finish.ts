@@ -1,5 +1,10 @@
-import { DekuperError, formatBytes, isDekuperError, KEPT_SECONDS } from "@dekuper/protocol";
-import { MIN_PRIVATE_WORK_BYTES } from "@dekuper/protocol/internal";
+import {
+  DekuperError,
+  formatBytes,
+  isDekuperError,
+  KEPT_SECONDS,
+  MIN_PRIVATE_WORK_BYTES,
+} from "@dekuper/protocol";
 import { timeoutSignal } from "../../base/clock.ts";
 import { readMinedOrders } from "../../chain/runs.ts";
 import { type FetchedRun, fetchRun } from "../../data/fetch-result.ts";

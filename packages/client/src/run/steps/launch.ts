@@ -1,5 +1,4 @@
-import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { endedBecause } from "@dekuper/protocol/internal";
+import { DekuperError, endedBecause, isDekuperError } from "@dekuper/protocol";
 import { readMinedOrders } from "../../chain/runs.ts";
 import type { ResumableTask } from "../../data/restore.ts";
 import { locateVolumes } from "../../data/volumes/project.ts";
@@ -8,7 +7,7 @@ import { offerTaskKey, withKeyPromised } from "../../lease/order/hand-over.ts";
 import { totalRateOf } from "../../lease/order/limits.ts";
 import { wasOrdered } from "../../lease/order/mining.ts";
 import { noProviderError } from "../../lease/order/no-provider.ts";
-import { startRun } from "../../lease/order/order.ts";
+import { orderRun } from "../../lease/order/order.ts";
 import { rerun, rerunCostOf } from "../../lease/order/rerun.ts";
 import type { StartOptions } from "../../lease/order/start-options.ts";
 import { isBillingStopped, stopRun } from "../../lease/order/stop.ts";
@@ -88,7 +87,7 @@ export async function findLaunch(
   };
   const order: FoundLaunch["order"] = async (how) => {
     const limited = withAgreedBudget(await attach(task), record);
-    await startRun({ ...orderOptionsFor(context, "first", limited, guard), offers, ...how });
+    await orderRun({ ...orderOptionsFor(context, "first", limited, guard), offers, ...how });
     await context.update((now) => ({ ...now, pending: undefined }));
   };
   return { task, offers, order };

@@ -1,14 +1,14 @@
+import { isSecret } from "@dekuper/project/secrets";
+import type { TaskWarning } from "@dekuper/protocol";
 import {
   DekuperError,
+  invalidFieldError,
   isVariableName,
   MAX_TASK_FILE_BYTES,
   RESERVED_ENV,
   type TaskFile,
 } from "@dekuper/protocol";
-import type { TaskWarning } from "../../model/task-problems.ts";
-import { invalidFieldError } from "../../model/task-problems.ts";
 import { expandVariables, readDotenv } from "./dotenv.ts";
-import { isSecret } from "./is-secret.ts";
 import type { EnvFiles } from "./task-variables.ts";
 
 const MAX_ENV_FILES = 64;

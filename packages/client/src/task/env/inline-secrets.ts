@@ -5,7 +5,13 @@
  * its own, and is from then on handled like any other secret. The command itself is never changed.
  */
 
-import { hasSecretName, hasUnambiguousSecretName, isSecret, isWrittenSecret, tokensIn } from "./is-secret.ts";
+import {
+  hasSecretName,
+  hasUnambiguousSecretName,
+  isSecret,
+  isWrittenSecret,
+  tokensIn,
+} from "@dekuper/project/secrets";
 
 /** A literal without expansions or escapes, which therefore reaches the program as it is written. */
 const LITERAL =

@@ -1,7 +1,7 @@
+import { hasSecretName, isSecret } from "@dekuper/project/secrets";
+import type { TaskWarning } from "@dekuper/protocol";
 import { environmentOf, MAX_SECRETS, type TaskFile } from "@dekuper/protocol";
-import type { TaskWarning } from "../../model/task-problems.ts";
 import { holdsWrittenSecret } from "./inline-secrets.ts";
-import { hasSecretName, isSecret } from "./is-secret.ts";
 
 type ShellEnvironment = Readonly<Record<string, string | undefined>>;
 

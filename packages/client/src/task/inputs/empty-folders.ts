@@ -1,9 +1,9 @@
 /** Recreates git-ignored folders as empty folders in the pod, because scripts expect to be able to save files there. */
 
+import { below, parentsOf } from "@dekuper/project/files";
+import { isKeyPath } from "@dekuper/project/secrets";
 import { pathProblem } from "@dekuper/protocol";
-import { below, parentsOf } from "../../base/paths.ts";
 import type { FolderListing, ProjectFileSystem } from "./file-system.ts";
-import { isKeyPath } from "./key-files.ts";
 import type { InputLayout } from "./layout.ts";
 import type { ExcludedEntry } from "./walk.ts";
 

@@ -1,7 +1,6 @@
 /** Ignore rules in .gitignore syntax, which decide which project files are excluded from the upload. */
 
-import { DekuperError } from "@dekuper/protocol";
-import { decodeText, msg, subject } from "@dekuper/protocol/internal";
+import { DekuperError, decodeText, msg, subject } from "@dekuper/protocol";
 import ignore, { type Ignore } from "ignore";
 import { folderContains, type ProjectFileSystem, relativePosixPath } from "./file-system.ts";
 

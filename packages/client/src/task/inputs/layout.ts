@@ -4,9 +4,9 @@
  * at the path that the task appears to use, and the other path gets symlinks.
  */
 
+import { below, normalizePath, parentsOf } from "@dekuper/project/files";
+import type { TaskWarning } from "@dekuper/protocol";
 import { MANY_ENTRIES, type SourceFile, type SourceFolder } from "@dekuper/protocol";
-import { below, normalizePath, parentsOf } from "../../base/paths.ts";
-import type { TaskWarning } from "../../model/task-problems.ts";
 
 /** One item in an input. `path` is relative to the input. Entries with the same `source` refer to the same local file. */
 export type InputEntry = { readonly path: string; readonly source: string } & (

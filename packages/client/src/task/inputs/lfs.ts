@@ -1,5 +1,4 @@
-import { DekuperError } from "@dekuper/protocol";
-import { msg, subject } from "@dekuper/protocol/internal";
+import { DekuperError, msg, subject } from "@dekuper/protocol";
 
 /** The size range of a Git LFS pointer file. Its three required lines alone exceed `MIN_POINTER_BYTES`. */
 const MAX_POINTER_BYTES = 1024;

@@ -1,7 +1,7 @@
 /** Reads a folder picked in a browser, using the same walker and ignore rules that the CLI uses on disk. */
 
+import { baseNameOf, below, folderOf } from "@dekuper/project/files";
 import { getOrCreate } from "../../base/cached.ts";
-import { baseNameOf, below, folderOf } from "../../base/paths.ts";
 import { blobFile } from "../../data/sources.ts";
 import { placeholdersFor } from "./empty-folders.ts";
 import type { FolderListing, ProjectFileSystem } from "./file-system.ts";

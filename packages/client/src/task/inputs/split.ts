@@ -1,6 +1,6 @@
+import { below } from "@dekuper/project/files";
 import type { SourceFile, TaskFile } from "@dekuper/protocol";
-import { balanceShares } from "@dekuper/protocol/internal";
-import { below } from "../../base/paths.ts";
+import { balanceShares } from "@dekuper/protocol";
 import type { InputSummary } from "../../model/input-facts.ts";
 import { requireFileForEach, splitWorkerCount } from "../sources/shares.ts";
 import type { LocalInput } from "./layout.ts";

@@ -1,7 +1,7 @@
 /** Searches the small text files among a task's inputs for access tokens. Data sets are not searched. */
 
-import { decodeText } from "@dekuper/protocol/internal";
-import { tokensInFile } from "../env/is-secret.ts";
+import { tokensInFile } from "@dekuper/project/secrets";
+import { decodeText } from "@dekuper/protocol";
 import type { InputEntry } from "./layout.ts";
 
 export type FileEntry = Extract<InputEntry, { kind: "file" }>;

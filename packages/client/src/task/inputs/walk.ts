@@ -6,13 +6,12 @@
  * always produce the same digest.
  */
 
-import { DekuperError, pathProblem, staysInside } from "@dekuper/protocol";
-import { decodeText, msg, subject } from "@dekuper/protocol/internal";
-import { baseNameOf, below } from "../../base/paths.ts";
+import { baseNameOf, below } from "@dekuper/project/files";
+import { BACKUP_SIGNATURE, holdsKey, isKeyPath, mayBeBackup, mayHoldKey } from "@dekuper/project/secrets";
+import { DekuperError, decodeText, msg, pathProblem, staysInside, subject } from "@dekuper/protocol";
 import { METADATA_FOLDER } from "../../data/sink.ts";
 import { type FileInfo, folderContains, type ProjectFileSystem, relativePosixPath } from "./file-system.ts";
 import type { FolderRules } from "./ignore-rules.ts";
-import { BACKUP_SIGNATURE, holdsKey, isKeyPath, mayBeBackup, mayHoldKey } from "./key-files.ts";
 import type { InputEntry } from "./layout.ts";
 import { isLfsPointer, mayBeLfsPointer } from "./lfs.ts";
 

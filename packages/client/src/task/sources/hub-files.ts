@@ -4,8 +4,8 @@
  * needs no token. The token goes only to the endpoint's own origin, and no error contains it or a signed URL.
  */
 
-import { DekuperError, type RemoteInput } from "@dekuper/protocol";
 import {
+  DekuperError,
   type HubFile,
   type HubPage,
   hubFileUrl,
@@ -14,8 +14,9 @@ import {
   MAX_HUB_URL_LENGTH,
   type Message,
   msg,
+  type RemoteInput,
   subject,
-} from "@dekuper/protocol/internal";
+} from "@dekuper/protocol";
 import { concatBytes } from "viem";
 import { pause } from "../../base/clock.ts";
 import { LOGIN_HINT, SEND_TOKEN_HINT } from "./hub-token.ts";

@@ -3,8 +3,16 @@
  * otherwise the task needs a node that can download through links. Nothing that a node says or does can add it.
  */
 
-import { DekuperError, needsToken, type RemoteInput, type TaskFile, type TaskSpec } from "@dekuper/protocol";
-import { inTaskFile, msg, subject } from "@dekuper/protocol/internal";
+import {
+  DekuperError,
+  inTaskFile,
+  msg,
+  needsToken,
+  type RemoteInput,
+  subject,
+  type TaskFile,
+  type TaskSpec,
+} from "@dekuper/protocol";
 import type { FoundOffer } from "../../model/offer.ts";
 
 export const LOGIN_HINT =

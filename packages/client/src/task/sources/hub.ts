@@ -1,12 +1,16 @@
-import { DekuperError, environmentOf, isDekuperError, type Selection, selectedPath } from "@dekuper/protocol";
+import type { TaskWarning } from "@dekuper/protocol";
 import {
+  DekuperError,
+  environmentOf,
   HUGGING_FACE_URL,
+  isDekuperError,
   MAX_HUB_UPLOAD_BYTES,
   type Message,
   msg,
+  type Selection,
+  selectedPath,
   subject,
-} from "@dekuper/protocol/internal";
-import type { TaskWarning } from "../../model/task-problems.ts";
+} from "@dekuper/protocol";
 import { describeHubRefusal, type HubLogin, HubReader } from "./hub-files.ts";
 import { LOGIN_HINT, SEND_TOKEN_HINT } from "./hub-token.ts";
 import {

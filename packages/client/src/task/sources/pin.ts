@@ -1,5 +1,5 @@
+import type { TaskWarning } from "@dekuper/protocol";
 import { DekuperError, isRemote, needsLinks, needsToken, type RemoteInput } from "@dekuper/protocol";
-import type { TaskWarning } from "../../model/task-problems.ts";
 import type { HubLogin } from "./hub-files.ts";
 import type { RunInputs } from "./run-inputs.ts";
 import { largestShareOf, splitWorkerCount } from "./shares.ts";

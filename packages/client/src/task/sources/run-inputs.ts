@@ -2,16 +2,17 @@ import {
   DekuperError,
   type Digest,
   isDekuperError,
+  msg,
   openBundle,
   partOf,
   type RunInput,
   sealIndex,
+  subject,
   type TaskFile,
   type TaskKey,
   type TreeIndex,
   type TreePart,
 } from "@dekuper/protocol";
-import { msg, subject } from "@dekuper/protocol/internal";
 import { type Address, bytesToHex } from "viem";
 import { listRuns, type NamedRun } from "../../chain/list-runs.ts";
 import type { Market } from "../../chain/market.ts";

@@ -1,7 +1,6 @@
 import type { TaskFile } from "@dekuper/protocol";
-import { balanceShares } from "@dekuper/protocol/internal";
+import { balanceShares, invalidFieldError } from "@dekuper/protocol";
 import { readWorkerSpread } from "../../model/spread.ts";
-import { invalidFieldError } from "../../model/task-problems.ts";
 
 /** Returns the number of workers among which a task's inputs are split. Throws `TASK_FILE_INVALID` if it may vary. */
 export function splitWorkerCount(file: Pick<TaskFile, "workers" | "providers">): number {

@@ -4,8 +4,7 @@
  * folder.
  */
 
-import type { InputLinks, RemoteInput, TaskFile, WantedLinks } from "@dekuper/protocol";
-import type { TaskWarning } from "../../model/task-problems.ts";
+import type { InputLinks, RemoteInput, TaskFile, TaskWarning, WantedLinks } from "@dekuper/protocol";
 import type { HubLogin } from "./hub-files.ts";
 import type { EarlierRuns, RunInputs } from "./run-inputs.ts";
 

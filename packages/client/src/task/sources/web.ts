@@ -1,5 +1,4 @@
-import { DekuperError } from "@dekuper/protocol";
-import { msg, setting, subject } from "@dekuper/protocol/internal";
+import { DekuperError, msg, setting, subject } from "@dekuper/protocol";
 import { downloadNameOf, type ProviderFetchedSource } from "./source.ts";
 
 /** Creates the error for a URL that cannot be an input. A URL with credentials is never quoted in the message. */

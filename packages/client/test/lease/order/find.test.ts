@@ -1,6 +1,6 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { findOffers, type MarketNode, type ProviderChoice } from "@dekuper/client";
+import { findOffers } from "@dekuper/client";
 import {
   type AnswerOf,
   DekuperError,
@@ -10,8 +10,10 @@ import {
   type TaskSpec,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
+import type { MarketNode } from "../../../src/chain/nodes.ts";
 import { type NodeRow, sampleNodes } from "../../../src/chain/nodes.ts";
 import { noProviderError } from "../../../src/lease/order/no-provider.ts";
+import type { ProviderChoice } from "../../../src/model/provider-choice.ts";
 import { describeWait } from "../../../src/run/waiting.ts";
 import { ignoredSignalWarnings, shortNoticeWarnings } from "../../../src/task/fit-warnings.ts";
 import { address, aNetwork, aSpec } from "../../builders.ts";

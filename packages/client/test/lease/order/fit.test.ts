@@ -1,16 +1,6 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
-import {
-  findOffers,
-  isSameWork,
-  type MarketNode,
-  newSpendingKey,
-  type PreparedTask,
-  prepareTask,
-  type Run,
-  warningsOf,
-  whyNotKept,
-} from "@dekuper/client";
+import { findOffers, isSameWork, warningsOf, whyNotKept } from "@dekuper/client";
 import {
   type AnswerOf,
   type Envelope,
@@ -22,11 +12,15 @@ import {
   type TaskSpec,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
+import { DEFAULT_CPU_TASK_SIZE } from "../../../../protocol/src/task/default-resources.ts";
+import type { MarketNode } from "../../../src/chain/nodes.ts";
 import { noProviderError } from "../../../src/lease/order/no-provider.ts";
-import { DEFAULT_CPU_TASK_SIZE } from "../../../src/model/default-resources.ts";
+import { newSpendingKey } from "../../../src/model/keys.ts";
 import { listPriceOf } from "../../../src/model/list-price.ts";
+import type { Run } from "../../../src/model/run.ts";
 import { sizedSpec, withStorageFor } from "../../../src/model/sizing.ts";
 import { cudaInConfig, cudaOfImage } from "../../../src/task/image-cuda.ts";
+import { type PreparedTask, prepareTask } from "../../../src/task/task.ts";
 import { address, aNetwork, aRun } from "../../builders.ts";
 import { anOffer } from "../../operator.ts";
 

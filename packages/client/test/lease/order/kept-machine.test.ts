@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { type PreparedTask, whyNotKept } from "@dekuper/client";
+import { whyNotKept } from "@dekuper/client";
 import type { TaskSpec } from "@dekuper/protocol";
+import type { PreparedTask } from "../../../src/task/task.ts";
 import { address, aRun, aSpec } from "../../builders.ts";
 
 const spec = aSpec({ keep: 900, env: { TOKEN: "one", LR: "1" }, network: ["github", "wandb"] });

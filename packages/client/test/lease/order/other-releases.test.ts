@@ -1,6 +1,5 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
-import { newSpendingKey } from "@dekuper/client";
 import { createNodeLinks } from "@dekuper/client/node";
 import {
   type ChannelKind,
@@ -19,6 +18,7 @@ import { tcp } from "@libp2p/tcp";
 import { yamux } from "@libp2p/yamux";
 import { createLibp2p } from "libp2p";
 import { prepareNode } from "../../../src/lease/order/prepare.ts";
+import { newSpendingKey } from "../../../src/model/keys.ts";
 import { aNetwork, aSpec } from "../../builders.ts";
 
 const network = aNetwork();

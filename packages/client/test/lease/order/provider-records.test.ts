@@ -1,10 +1,11 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { FoundOffer, RunSummary } from "@dekuper/client";
 import type { Address } from "viem";
+import type { RunSummary } from "../../../src/chain/runs.ts";
 import { providerRecordsOf } from "../../../src/lease/order/provider-records.ts";
 import { describePassedOver, rankOffers } from "../../../src/lease/order/ranking.ts";
 import type { LeaseOutcome, Verdict } from "../../../src/model/lease-outcome.ts";
+import type { FoundOffer } from "../../../src/model/offer.ts";
 import { address } from "../../builders.ts";
 
 const [flaky, steady] = [address(1), address(2)];

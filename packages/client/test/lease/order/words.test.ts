@@ -1,13 +1,15 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { commandWords, endWords, warningsOf } from "@dekuper/client";
+import { warningsOf } from "@dekuper/client";
 import type { EndReason } from "@dekuper/protocol";
 import { DekuperError } from "@dekuper/protocol";
 import { preparationFailedError } from "../../../src/lease/order/no-provider.ts";
+import { describeEnd } from "../../../src/model/end-messages.ts";
+import { describeCommand } from "../../../src/task/preview.ts";
 import { aSpec } from "../../builders.ts";
 
 const wordsOf = (outcome: string, ended?: EndReason) =>
-  endWords({ result: { statement: { outcome, exitCode: 137 } }, ended });
+  describeEnd({ result: { statement: { outcome, exitCode: 137 } }, ended });
 
 describe("the end of a run in words", () => {
   it("names who stopped it only if that is known", () => {
@@ -23,7 +25,7 @@ describe("the end of a run in words", () => {
 
   it("names `storage` if the disk was full, with or without a result", () => {
     match(wordsOf("NonZeroExit", { reason: "task-disk-full" }), /disk was full\. Raise `storage`/);
-    match(endWords({ left: { reason: "task-disk-full" } }), /Raise `storage`/);
+    match(describeEnd({ left: { reason: "task-disk-full" } }), /Raise `storage`/);
   });
 
   it("shows the values of a newer release as text", () => {
@@ -41,9 +43,9 @@ describe("a task before the hire", () => {
   const task = { spec, secrets: ["TOKEN"] };
 
   it("shows its command as a shell reads it, without secrets and control characters", () => {
-    equal(commandWords(task), "login --as 'a b'");
+    equal(describeCommand(task), "login --as 'a b'");
     equal(
-      commandWords({ ...task, commandText: "login hf_abcdefgh\n\u001b[2Jls\n" }),
+      describeCommand({ ...task, commandText: "login hf_abcdefgh\n\u001b[2Jls\n" }),
       "login ***\n\\x1b[2Jls",
     );
   });

@@ -2,15 +2,16 @@ import { deepEqual, equal, match, partialDeepStrictEqual, rejects } from "node:a
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { fetchEarlier, moveRun, type Run } from "@dekuper/client";
-import { checkpointFolder, folderSink } from "@dekuper/client/node";
+import { fetchEarlier, moveRun } from "@dekuper/client";
+import { folderSink } from "@dekuper/client/node";
 import type { AttemptTime, BundleInfo, RunStatus } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
 import { withSuccessor } from "../../../src/lease/order/successor.ts";
+import type { Run } from "../../../src/model/run.ts";
 import { type OrderedLease, withProgress } from "../../../src/model/run.ts";
 import { detectProgressReset } from "../../../src/model/steps.ts";
-import { openCheckpointStore } from "../../../src/node/checkpoint-folder.ts";
+import { checkpointFolder, openCheckpointStore } from "../../../src/node/checkpoint-folder.ts";
 import { address, aRun, aSpec } from "../../builders.ts";
 import { copyCheckpoint } from "../../memory-stores.ts";
 import {

@@ -1,13 +1,14 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { bytesFile, findSavedWork, memorySink, newSpendingKey, taskKeyOf } from "@dekuper/client";
-import { type BundleInfo, type Digest, sealBundle, sealTree } from "@dekuper/protocol";
-import { LARGE_FILE_BYTES } from "@dekuper/protocol/internal";
+import { findSavedWork, memorySink } from "@dekuper/client";
+import { type BundleInfo, type Digest, LARGE_FILE_BYTES, sealBundle, sealTree } from "@dekuper/protocol";
 import { downloadAndCommit } from "../../../src/data/download.ts";
 import { openTrees, type SavedTrees } from "../../../src/data/saved-tree.ts";
+import { bytesFile } from "../../../src/data/sources.ts";
 import type { SavedWorkOptions } from "../../../src/lease/resume/find-saved.ts";
 import { newestNumberedSave } from "../../../src/lease/resume/numbered-saves.ts";
 import { filesIn, lastSaveTimeOf } from "../../../src/lease/resume/saves.ts";
+import { newSpendingKey, taskKeyOf } from "../../../src/model/keys.ts";
 import { briefRestartOf } from "../../../src/model/steps.ts";
 import { aRun, aSpec } from "../../builders.ts";
 

@@ -3,20 +3,7 @@ import { randomBytes } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import {
-  bytesFile,
-  fetchLastOutput,
-  findSavedWork,
-  type HiredLease,
-  type Links,
-  newSpendingKey,
-  type PreparedTask,
-  prepareTask,
-  type Restoring,
-  type Run,
-  resumeTask,
-  taskKeyOf,
-} from "@dekuper/client";
+import { findSavedWork, resumeTask } from "@dekuper/client";
 import { folderSink } from "@dekuper/client/node";
 import {
   DekuperError,
@@ -33,11 +20,18 @@ import {
   type TreePart,
 } from "@dekuper/protocol";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
+import type { ResumableTask } from "../../../src/data/restore.ts";
 import { restoreDataForLease } from "../../../src/data/restore.ts";
+import { bytesFile } from "../../../src/data/sources.ts";
 import { withSuccessor } from "../../../src/lease/order/successor.ts";
+import { fetchLastOutput } from "../../../src/lease/resume/fetch-last-output.ts";
 import { inputDigestsOf } from "../../../src/lease/upload/changed-inputs.ts";
 import { uploadChunks } from "../../../src/lease/upload/chunks.ts";
 import { openFindings } from "../../../src/model/findings.ts";
+import { newSpendingKey, taskKeyOf } from "../../../src/model/keys.ts";
+import type { OrderedLease, Run } from "../../../src/model/run.ts";
+import { type PreparedTask, prepareTask } from "../../../src/task/task.ts";
+import type { PeerConnections } from "../../../src/transport/connections.ts";
 import { address, aNetwork, aRun, aSpec } from "../../builders.ts";
 
 type Texts = Readonly<Record<string, string>>;
@@ -106,7 +100,7 @@ async function nodeWith(...workers: readonly Texts[]) {
 const gone = { ask: () => Promise.reject(new DekuperError("PEER_UNREACHABLE", "away")) } as never;
 
 /** What the workers of a task's first lease find, in the notation of `nodeWith`. Checks the size of every part. */
-async function found(task: PreparedTask & Restoring): Promise<Texts[]> {
+async function found(task: PreparedTask & ResumableTask): Promise<Texts[]> {
   const { output, parts } = await restoreDataForLease(task, 0);
   const sealed = new Map<Digest, Uint8Array>();
   const put = async (_node: unknown, _lease: unknown, { name, size, seal }: TreePart) =>
@@ -238,8 +232,8 @@ describe("resumeTask", () => {
   });
 
   it("takes the work of a lost provider that is back, if its successor has saved nothing", async () => {
-    const back: Pick<Links, "ask" | "get"> = await nodeWith({ step: "5" });
-    const run = withSuccessor(aRun(), 0, aRun({ node: address(3) }).leases[0] as HiredLease);
+    const back: Pick<PeerConnections, "ask" | "get"> = await nodeWith({ step: "5" });
+    const run = withSuccessor(aRun(), 0, aRun({ node: address(3) }).leases[0] as OrderedLease);
     const ask = (node: string) => (node === address(1) ? back.ask : async () => ({ phase: "over" }));
     const from = (isSilent: boolean) => {
       const links = {

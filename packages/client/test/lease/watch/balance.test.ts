@@ -1,13 +1,9 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { describe, it } from "node:test";
-import {
-  afterStopping,
-  type Commitment,
-  type Market,
-  shortfallOf,
-  shortfallOfRunning,
-} from "@dekuper/client";
+import { shortfallOf } from "@dekuper/client";
 import type { Hex } from "viem";
+import { type Commitment, commitmentsAfterStopping, shortfallOfRunning } from "../../../src/chain/balance.ts";
+import type { Market } from "../../../src/chain/market.ts";
 import { costSoFarOf } from "../../../src/chain/runs.ts";
 import { BalanceWatch } from "../../../src/lease/watch/balance-watch.ts";
 import { address } from "../../builders.ts";
@@ -53,7 +49,7 @@ describe("the balance of a run", () => {
   });
 
   it("gets back what a replaced run has locked", () => {
-    deepEqual(afterStopping({ free: 5n, leases: [lease(1), lease(2)] }, [lease(1)]), {
+    deepEqual(commitmentsAfterStopping({ free: 5n, leases: [lease(1), lease(2)] }, [lease(1)]), {
       free: hours(1) + 5n,
       leases: [lease(2)],
     });

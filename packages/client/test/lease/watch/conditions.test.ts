@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
-import { memorySink, type RunEvent, watchRun } from "@dekuper/client";
+import { memorySink, watchRun } from "@dekuper/client";
 import { DekuperError, type Digest, type RunStatus } from "@dekuper/protocol";
 import { Duties, type DutyChange } from "../../../src/lease/duties.ts";
 import { RunCopier, type SnapshotCopy } from "../../../src/lease/watch/copies.ts";
+import type { RunEvent } from "../../../src/lease/watch/watch-options.ts";
 import { leaseAt } from "../../../src/model/run.ts";
 import { aRun } from "../../builders.ts";
 import { quickly } from "../../fast-clock.ts";

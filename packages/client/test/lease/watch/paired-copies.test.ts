@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { memorySink } from "@dekuper/client";
-import { checkpointFolder } from "@dekuper/client/node";
 import { DekuperError, type Digest, type RunStatus } from "@dekuper/protocol";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
 import { Duties } from "../../../src/lease/duties.ts";
 import { RunCopier } from "../../../src/lease/watch/copies.ts";
+import { checkpointFolder } from "../../../src/node/checkpoint-folder.ts";
 import type { PeerConnections } from "../../../src/transport/connections.ts";
 import { aRun } from "../../builders.ts";
 import { key, outputOf, outputs } from "../../watch-builders.ts";

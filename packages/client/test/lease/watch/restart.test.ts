@@ -3,11 +3,13 @@ import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { fetchCheckpoint, memorySink, watchRun } from "@dekuper/client";
-import { checkpointFolder, folderSink } from "@dekuper/client/node";
+import { memorySink, watchRun } from "@dekuper/client";
+import { folderSink } from "@dekuper/client/node";
 import { DekuperError, type RunStatus } from "@dekuper/protocol";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
+import { fetchCheckpoint } from "../../../src/lease/resume/fetch-checkpoint.ts";
 import { describeRestart } from "../../../src/lease/watch/warnings.ts";
+import { checkpointFolder } from "../../../src/node/checkpoint-folder.ts";
 import {
   away,
   key,

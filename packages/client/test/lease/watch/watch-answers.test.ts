@@ -1,8 +1,9 @@
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
-import { type RunEvent, watchRun } from "@dekuper/client";
+import { watchRun } from "@dekuper/client";
 import { DekuperError, type ErrorCode, type RunStatus } from "@dekuper/protocol";
 import { distributeTaskKey } from "../../../src/lease/order/hand-over.ts";
+import type { RunEvent } from "../../../src/lease/watch/watch-options.ts";
 import { mergeSiteStatuses } from "../../../src/model/whole-status.ts";
 import { aRun, aSpec } from "../../builders.ts";
 import { quickly } from "../../fast-clock.ts";

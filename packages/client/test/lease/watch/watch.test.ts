@@ -1,8 +1,9 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { memorySink, stopRun, taskKeyOf, watchRun } from "@dekuper/client";
+import { memorySink, stopRun, watchRun } from "@dekuper/client";
 import { DekuperError, type Digest } from "@dekuper/protocol";
 import { isWaitingForOtherSite, stallReasonOf } from "../../../src/lease/watch/standstill.ts";
+import { taskKeyOf } from "../../../src/model/keys.ts";
 import { address, aSpec } from "../../builders.ts";
 import { aBundle } from "../../bundle-builder.ts";
 import { quickly } from "../../fast-clock.ts";

@@ -1,9 +1,10 @@
 import { mkdirSync, realpathSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { newSpendingKey, type PreparedTask } from "@dekuper/client";
 import { scratchFolder, writeFiles } from "../../../../protocol/test/scratch.ts";
+import { newSpendingKey } from "../../../src/model/keys.ts";
 import type { AccessOptions } from "../../../src/node/access/gate.ts";
 import { loadTask } from "../../../src/node/task-file.ts";
+import type { PreparedTask } from "../../../src/task/task.ts";
 import { aNetwork } from "../../builders.ts";
 
 type Texts = Readonly<Record<string, string>>;

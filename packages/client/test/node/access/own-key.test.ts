@@ -2,9 +2,10 @@ import { deepEqual, rejects } from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { newSpendingKey, writeKeyFile } from "@dekuper/client";
 import { bytesToHex } from "viem";
 import { writeFiles } from "../../../../protocol/test/scratch.ts";
+import { writeKeyFile } from "../../../src/account/key-file.ts";
+import { newSpendingKey } from "../../../src/model/keys.ts";
 import { withEnv } from "../../project-folder.ts";
 import { aHome } from "./home.ts";
 

@@ -4,13 +4,13 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { describe, it, type TestContext } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { parseTaskFile } from "@dekuper/protocol";
 import {
   type HubLink,
   MAX_HUB_LINKS_BYTES,
   MAX_HUB_UPLOAD_BYTES,
+  parseTaskFile,
   type WantedHubLink,
-} from "@dekuper/protocol/internal";
+} from "@dekuper/protocol";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
 import { HubLinkSupplier } from "../../../src/lease/upload/hub-links.ts";
 import { readHubLoginForInputs } from "../../../src/node/hub-login.ts";

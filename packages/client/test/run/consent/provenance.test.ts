@@ -1,6 +1,5 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { newRecord } from "@dekuper/client";
 import { type Hex, toHex } from "viem";
 import { TrustSource } from "../../../src/chain/trust-source.ts";
 import type { ProviderChoice } from "../../../src/model/provider-choice.ts";
@@ -8,6 +7,7 @@ import { EMPTY_USER_TRUST } from "../../../src/model/user-trust.ts";
 import { consentToFiles, consentToProvider } from "../../../src/run/consent/consent.ts";
 import { traceStartingFiles, traceVolumes } from "../../../src/run/consent/provenance.ts";
 import { withReport } from "../../../src/run/managed/report.ts";
+import { newRecord } from "../../../src/run/phase.ts";
 import type { RunRecord } from "../../../src/run/record.ts";
 import { adoptTask } from "../../../src/run/stored-task.ts";
 import { address, aNetwork, aRun, aSpec } from "../../builders.ts";

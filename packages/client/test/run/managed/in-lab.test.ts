@@ -1,8 +1,8 @@
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { newSpendingKey } from "@dekuper/client";
 import { costOf, type DekuperError, type RequestOf } from "@dekuper/protocol";
 import { TrustSource } from "../../../src/chain/trust-source.ts";
+import { newSpendingKey } from "../../../src/model/keys.ts";
 import { planQueueWait } from "../../../src/run/managed/in-lab.ts";
 import { unmanageableSettingOf } from "../../../src/run/managed/manageable.ts";
 import { proposeManaged } from "../../../src/run/managed/proposal.ts";

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { connect, newSpendingKey } from "@dekuper/client";
+import { connect } from "@dekuper/client";
 import {
   costOf,
   type DekuperError,
@@ -17,6 +17,7 @@ import { scratchFolder } from "../../../../protocol/test/scratch.ts";
 import type { CheckpointStore } from "../../../src/data/checkpoint.ts";
 import type { ResultSink } from "../../../src/data/sink.ts";
 import { bytesFile } from "../../../src/data/sources.ts";
+import { newSpendingKey } from "../../../src/model/keys.ts";
 import { decodeRecord } from "../../../src/model/record-format.ts";
 import { leaseKey } from "../../../src/model/run.ts";
 import { openCheckpointStore } from "../../../src/node/checkpoint-folder.ts";

@@ -1,7 +1,8 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { goodputOf, goodputWords, isEarlierPassed } from "@dekuper/client";
 import type { AttemptTime } from "@dekuper/protocol";
+import { isEarlierSaveSuperseded } from "../../../src/model/steps.ts";
+import { describeGoodput, goodputOf } from "../../../src/run/read/goodput.ts";
 
 /** An attempt that makes a step each second, from ten seconds after its start. */
 const attempt = (from: number, to: number | undefined, first: number, last: number, stalled = 0) => ({
@@ -46,7 +47,7 @@ describe("a run's goodput", () => {
       restarts: 20,
       ending: 15,
     });
-    const words = goodputWords(goodput(999, lease) as never);
+    const words = describeGoodput(goodput(999, lease) as never);
     deepEqual([words.share, words.rest[0]?.[0]], ["66 % of the paid time made new steps", "repeated steps"]);
   });
 
@@ -92,7 +93,10 @@ describe("a run's goodput", () => {
 
 describe("the save from before a start", () => {
   const isPassed = (earlier: object, attempts: AttemptTime[], taskId = "0x1") =>
-    isEarlierPassed({ taskId: "0x1", leases: [{ taskId }] } as never, 0, { earlier, attempts } as never);
+    isEarlierSaveSuperseded({ taskId: "0x1", leases: [{ taskId }] } as never, 0, {
+      earlier,
+      attempts,
+    } as never);
 
   it("is worth no word after a clean resume, but if the steps have begun again, or may have", () => {
     const [resumed, noSteps] = [{ attempt: 0, step: 840 }, [{ attempt: 1, from: 0 }]];

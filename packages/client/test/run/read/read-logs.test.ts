@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Links } from "@dekuper/client";
 import { readLogs } from "../../../src/run/read/logs.ts";
+import type { PeerConnections } from "../../../src/transport/connections.ts";
 
 const WORKERS = 100;
 const node = `0x${"1".repeat(40)}` as const;
@@ -21,7 +21,7 @@ function aRun(words: number) {
     if (bytes.length > 0) yield { offset: request.offset, bytes };
     open--;
   };
-  return Object.assign(run, { links: { ask, logs } as unknown as Links });
+  return Object.assign(run, { links: { ask, logs } as unknown as PeerConnections });
 }
 
 describe("the logs of more workers than a node has streams for", () => {

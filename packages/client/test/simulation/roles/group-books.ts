@@ -1,7 +1,6 @@
 /** The simulation's own books of each group, and the invariants that read them. They go by what providers and the chain see. */
 
-import { type Outcome, worth } from "@dekuper/protocol";
-import { LEAD_SEAT, LEAD_TIMEOUT_SECONDS } from "@dekuper/protocol/internal";
+import { LEAD_SEAT, LEAD_TIMEOUT_SECONDS, type Outcome, worth } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { Proposal } from "../../../src/run/proposal.ts";
 import { type RunRecord, stopRequestOf } from "../../../src/run/record.ts";

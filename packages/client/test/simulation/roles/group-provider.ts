@@ -1,5 +1,5 @@
 import type { AnswerOf, RequestOf } from "@dekuper/protocol";
-import { endedBecause, LEAD_SEAT, LEAD_TIMEOUT_SECONDS, type TaskGroup } from "@dekuper/protocol/internal";
+import { endedBecause, LEAD_SEAT, LEAD_TIMEOUT_SECONDS, type TaskGroup } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { Pod, Site } from "../pod.ts";
 import { Provider } from "../provider.ts";

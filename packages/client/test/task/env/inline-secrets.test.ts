@@ -1,7 +1,8 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { newRecord, newSpendingKey } from "@dekuper/client";
 import { parseTaskFile } from "@dekuper/protocol";
+import { newSpendingKey } from "../../../src/model/keys.ts";
+import { newRecord } from "../../../src/run/phase.ts";
 import { concealRecord, revealRecord } from "../../../src/run/secrets.ts";
 import { storedTaskOf } from "../../../src/run/stored-task.ts";
 import { credentialsOf } from "../../../src/task/env/credentials.ts";

@@ -1,8 +1,8 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { MAX_SECRETS } from "@dekuper/protocol";
+import { isSecret } from "../../../../project/src/base/is-secret.ts";
 import { openFindings } from "../../../src/model/findings.ts";
-import { isSecret } from "../../../src/task/env/is-secret.ts";
 import { reviewVariables } from "../../../src/task/env/task-variables.ts";
 import { kindsOf, prepared, withEnvFile } from "../../prepared.ts";
 

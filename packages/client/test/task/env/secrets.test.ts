@@ -2,10 +2,11 @@ import { deepEqual, doesNotMatch, equal, rejects } from "node:assert/strict";
 import { chmod, writeFile } from "node:fs/promises";
 import { delimiter, join } from "node:path";
 import { describe, it } from "node:test";
-import { isSameWork, newSpendingKey } from "@dekuper/client";
+import { isSameWork } from "@dekuper/client";
 import { loadTask } from "@dekuper/client/node";
 import { envelopeOf } from "@dekuper/protocol";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
+import { newSpendingKey } from "../../../src/model/keys.ts";
 import { aNetwork } from "../../builders.ts";
 
 const image = `ghcr.io/me/private@sha256:${"ab".repeat(32)}`;

@@ -2,10 +2,11 @@ import { deepEqual, equal, rejects } from "node:assert/strict";
 import { chmod, mkdir, rm, symlink, utimes } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { afterEach, describe, it } from "node:test";
-import { newSpendingKey } from "@dekuper/client";
-import { loadTask, readInputs } from "@dekuper/client/node";
+import { loadTask } from "@dekuper/client/node";
 import { parseTaskFile } from "@dekuper/protocol";
 import { scratchFolder, writeFiles } from "../../../../protocol/test/scratch.ts";
+import { newSpendingKey } from "../../../src/model/keys.ts";
+import { readInputs } from "../../../src/node/inputs.ts";
 import { aNetwork } from "../../builders.ts";
 
 describe("the inputs of a task", () => {

@@ -1,7 +1,8 @@
 import { deepEqual } from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { describe, it } from "node:test";
-import { newSpendingKey, writeKeyFile } from "@dekuper/client";
+import { writeKeyFile } from "../../../src/account/key-file.ts";
+import { newSpendingKey } from "../../../src/model/keys.ts";
 import { newHome, Project, pathsOf } from "../../project-folder.ts";
 
 describe("files with keys", () => {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { before, describe, it } from "node:test";
-import { choosePicked, exclusionsIn } from "@dekuper/client";
-import { readInputs } from "@dekuper/client/node";
+import { choosePicked } from "@dekuper/client";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
-import { selectFiles } from "../../../src/task/inputs/picked-folder.ts";
+import { readInputs } from "../../../src/node/inputs.ts";
+import { createExclusionMatcher, selectFiles } from "../../../src/task/inputs/picked-folder.ts";
 import { newHome } from "../../project-folder.ts";
 
 type Tree = Record<string, string | Buffer<ArrayBuffer>>;
@@ -72,7 +72,10 @@ it("takes paths that begin with a slash or a dot", async () => {
 });
 
 it("exclusionsIn applies each ignore file to its own folder", async () => {
-  const isExcluded = await exclusionsIn(picked({ "a/.gitignore": "out/", ".dekuperignore": "*.csv" }), true);
+  const isExcluded = await createExclusionMatcher(
+    picked({ "a/.gitignore": "out/", ".dekuperignore": "*.csv" }),
+    true,
+  );
   const paths = ["a/out/", "a/out/x", "b/out/", "a/", "b/X.CSV", ".git/"];
   assert.deepEqual(paths.filter(isExcluded), ["a/out/", "a/out/x", "b/X.CSV", ".git/"]);
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { newSpendingKey, type PreparedTask, prepareTask, warningsOf } from "@dekuper/client";
+import { warningsOf } from "@dekuper/client";
 import {
   envelopeOf,
   leaseInputBytes,
@@ -12,6 +12,7 @@ import { zeroAddress, zeroHash } from "viem";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
 import { withRestoreFeatures } from "../../../src/data/restore.ts";
 import { sendTask } from "../../../src/lease/upload/inputs.ts";
+import { newSpendingKey } from "../../../src/model/keys.ts";
 import { pinBucketInput } from "../../../src/node/bucket/inputs.ts";
 import { readInputs, summariseInputs } from "../../../src/node/inputs.ts";
 import { copyInputs, readInputsCopy } from "../../../src/node/inputs-copy.ts";
@@ -19,6 +20,7 @@ import { layOutPicked } from "../../../src/task/picked-inputs.ts";
 import { hubSource } from "../../../src/task/sources/hub.ts";
 import { pinInputs } from "../../../src/task/sources/pin.ts";
 import type { InputSource } from "../../../src/task/sources/source.ts";
+import { type PreparedTask, prepareTask } from "../../../src/task/task.ts";
 import { aNetwork } from "../../builders.ts";
 import { newHome, Project } from "../../project-folder.ts";
 

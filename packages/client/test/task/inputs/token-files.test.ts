@@ -1,9 +1,9 @@
 import { deepEqual, doesNotMatch, match } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { parseTaskFile } from "@dekuper/protocol";
+import { tokensInFile } from "../../../../project/src/base/is-secret.ts";
 import { openFindings } from "../../../src/model/findings.ts";
 import { credentialsOf } from "../../../src/task/env/credentials.ts";
-import { tokensInFile } from "../../../src/task/env/is-secret.ts";
 import { layOutPicked } from "../../../src/task/picked-inputs.ts";
 import { secretValuesOf } from "../../../src/task/preview.ts";
 import { aHome } from "../../node/access/home.ts";

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { describe, it } from "node:test";
 import { choosePicked } from "@dekuper/client";
-import { readInputs } from "@dekuper/client/node";
 import { parseTaskFile } from "@dekuper/protocol";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
+import { readInputs } from "../../../src/node/inputs.ts";
 
 function repository(rules: Record<string, string | Uint8Array>, paths: string): string {
   const folder = scratchFolder({

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
-import { newSpendingKey } from "@dekuper/client";
 import { loadTask } from "@dekuper/client/node";
 import { envelopeOf, inputLinksSchema, linkTo, remoteInputsSchema } from "@dekuper/protocol";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
+import { newSpendingKey } from "../../../src/model/keys.ts";
 import { type PresigningStore, pinBucketInput } from "../../../src/node/bucket/inputs.ts";
 import { inputSources } from "../../../src/node/sources/table.ts";
 import type { InputSource } from "../../../src/task/sources/source.ts";

@@ -1,4 +1,5 @@
 // Internal: files and processes, for all of our programs on Node. Set-up loads this before `npm ci`, so it imports no package.
 export { writeFileAtomically, writeFileAtomicallyAsync } from "./atomic-write.ts";
+export { isWithin } from "./paths.ts";
 export { bootId, readOfProcess, startTicksOf, stateOf } from "./proc.ts";
 export { signalProcess, stopChild, terminate } from "./signals.ts";

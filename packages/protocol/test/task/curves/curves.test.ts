@@ -2,8 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { findCurves } from "../../../src/index.ts";
-import { LogCurves, tidyCurves } from "../../../src/internal.ts";
+import { findCurves, LogCurves, tidyCurves } from "../../../src/index.ts";
 
 async function curves(files: Record<string, string | Uint8Array>, log = "", wanted: string[] = []) {
   const found = await findCurves(

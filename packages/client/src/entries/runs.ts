@@ -1,0 +1,44 @@
+export { formatPathList, type ResumeSummary } from "../lease/resume/resume-task.ts";
+export { type LogEvent, MAX_FOLLOWED_LOGS } from "../lease/watch/logs.ts";
+export { UNUSED_GPU_WARNING, warningsOfSites } from "../lease/watch/warnings.ts";
+export {
+  type Condition,
+  describeCondition,
+  describeConditionAge,
+  publicCondition,
+  remedyMessageOf,
+} from "../model/conditions.ts";
+export { describeCopy, estimateCopy } from "../model/copy-cost.ts";
+export { describeEnd, describeMove, describeStop, endMessage } from "../model/end-messages.ts";
+export { endKindOf, endRuleOf } from "../model/ends.ts";
+export { describeIncidents, type Incident } from "../model/incidents.ts";
+export { describeInheritance } from "../model/inheritance.ts";
+export { describeRetirementLoss } from "../model/retirement.ts";
+export {
+  formatProviderNames,
+  leaseAt,
+  locateWorker,
+  type NodeLeaseRef,
+  type OrderedLease,
+  type Run,
+  type RunRef,
+  totalWorkersOf,
+} from "../model/run.ts";
+export { isEarlierSaveSuperseded } from "../model/steps.ts";
+export { incompleteResultError, isSuccess, judgeEnd, resultExitCode } from "../model/verdict.ts";
+export { mergeSiteStatuses } from "../model/whole-status.ts";
+export { findRunThatWrote } from "../run/after/earlier-files.ts";
+export type { ExtensionProposal } from "../run/extension.ts";
+export { findPreviousWork, hasFailedToResume } from "../run/failed-resume.ts";
+export { findRunByNameOrId } from "../run/find-run.ts";
+export { costOfAttempts, type GroupMember, groupOf, isGroup, NameOfGroup } from "../run/groups/group.ts";
+export type { PlannedTrial, SweepPlan } from "../run/groups/sweep-plan.ts";
+export { describeWorkAtRisk } from "../run/health/outside-copy.ts";
+export { bucketOf } from "../run/managed/bucket.ts";
+export { unmanageableSettingOf } from "../run/managed/manageable.ts";
+export type { IfRunningChoice, Namesake } from "../run/namesakes.ts";
+export { offlineOverviewOf } from "../run/overview.ts";
+export { otherProjectOf, preferProject } from "../run/projects.ts";
+export { belongsToProject, hasSavedWork } from "../run/saved-work.ts";
+export { isConcealed } from "../run/secrets.ts";
+export { describeAwaited, describeExpectedCapacity, describeWait, isPreempted } from "../run/waiting.ts";

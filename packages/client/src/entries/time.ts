@@ -1,0 +1,2 @@
+export { systemClock } from "../base/clock.ts";
+export { poll } from "../base/polling.ts";

@@ -1,0 +1,1 @@
+export { runController } from "../controller.ts";

@@ -1,0 +1,2 @@
+export { identify, isAlive, type ProcessIdentity } from "../processes.ts";
+export { configFolder, runsFolder, stateFolder } from "../state-folder.ts";

@@ -1,0 +1,147 @@
+/**
+ * Turns the `command` of a task file (a script, a list of lines or a list of arguments) into the argument list that a pod
+ * executes. Restarts and sweeps add arguments, either at a placeholder (`$ON_RESTART`, `$SWEEP_ARGS`) or at the end. Where
+ * appended arguments would miss the user's program, such as after a pipe, the placeholder is required.
+ */
+
+import { DekuperError, isListOfLines, msg, subject, type TaskFile, templates } from "@dekuper/protocol";
+import { argumentsOf, parseShell, shellQuoted } from "../base/shell-syntax.ts";
+import { scriptCommand, shebangOf } from "./interpreter.ts";
+
+/** A task's command in its three forms. */
+export interface TaskCommand {
+  /** The argument list that goes into the spec. */
+  readonly words: readonly string[];
+  /** The command as its author wrote it. */
+  readonly text: string;
+  /** The script that `words` runs. Undefined for a list of arguments. */
+  readonly script?: string;
+}
+
+type CommandFields = Pick<TaskFile, "command" | "template" | "onRestart">;
+
+const RESTART_PLACEHOLDER = /"\$ON_RESTART"|\$ON_RESTART\b|\$\{ON_RESTART\}/g;
+const SWEEP_PLACEHOLDER = /(["'])\$SWEEP_ARGS\1|\$SWEEP_ARGS\b|\$\{SWEEP_ARGS\}/g;
+/** Utilities that often follow the training step in a script, and would receive appended arguments by mistake. */
+const SHELL_UTILITIES =
+  /^(echo|printf|cp|mv|rm|ls|cat|tar|zip|touch|mkdir|rsync|sleep|true|exit|date|du|aws|nvidia-smi)$/;
+/** Matches a last line to which arguments cannot be appended: it has a pipe or a comment, or closes a block or heredoc. */
+const NON_APPENDABLE_LINE = /(?:^|\s)#|(?<!\|)\|(?!\|)|(?:[;&)}]|\b(?:done|fi|esac|EOF|wait))$/;
+
+/** Returns the command of a task file or its template, or undefined if neither has one. */
+export function commandOf(file: CommandFields): TaskCommand | undefined {
+  const command = file.command ?? templates[file.template ?? "container"].command;
+  if (command === undefined) return undefined;
+  return file.onRestart === undefined
+    ? toTaskCommand(command)
+    : { ...toTaskCommand(fillPlaceholder(command, [], "")), text: toTaskCommand(command).text };
+}
+
+/** Returns the command with the `onRestart` arguments added. Throws `TASK_FILE_INVALID` if there is nowhere to put them. */
+export function restartCommandOf(file: CommandFields): readonly string[] | undefined {
+  const { onRestart, command = templates[file.template ?? "container"].command } = file;
+  if (onRestart === undefined || command === undefined) return undefined;
+  const text = typeof onRestart === "string" ? onRestart.trim() : onRestart.map(shellQuoted).join(" ");
+  const { script, words } = toTaskCommand(command);
+  if (script === undefined && typeof onRestart === "string" && /["'\\$]/.test(text))
+    throw onRestartError("a list of arguments, as `command` is one");
+  const more = typeof onRestart === "string" ? text.split(/\s+/) : onRestart;
+  if (hasPlaceholder(command, RESTART_PLACEHOLDER))
+    return toTaskCommand(fillPlaceholder(command, more, text)).words;
+  if (script === undefined) return [...words, ...more];
+  if (!canAppendArguments(script))
+    throw onRestartError(
+      "`$ON_RESTART` in `command`, as in `python3 train.py $ON_RESTART | tee log`, because arguments cannot follow its last line",
+    );
+  return scriptCommand(`${script.trimEnd()} ${text}`);
+}
+
+/**
+ * Adds arguments such as `optimizer.lr=0.1` to a task's command, in place of `$SWEEP_ARGS` or else at the end. Throws
+ * `USAGE` if arguments at the end would not reach the user's program.
+ */
+export function withOverrides(file: TaskFile, words: readonly string[]): TaskFile {
+  if (words.length === 0) return file;
+  const { translated, command = templates[file.template ?? "container"].command ?? "" } = file;
+  const text = words.map(shellQuoted).join(" ");
+  const { script, words: own } = toTaskCommand(command);
+  const isPlaced = hasPlaceholder(command, SWEEP_PLACEHOLDER);
+  if (!isPlaced && !takesArguments(script, own))
+    throw new DekuperError(
+      "USAGE",
+      msg`${subject("sweep", "--sweep: ")}${words[0]} would not reach the program at the end of the command.`,
+      {
+        hint: "Write $SWEEP_ARGS where it belongs, as in: python3 train.py $SWEEP_ARGS | tee log",
+      },
+    );
+  const extended = (lines: string): string =>
+    isPlaced ? lines.replace(SWEEP_PLACEHOLDER, () => text) : `${lines.trimEnd()} ${text}`;
+  const withWords = (): string | string[] => {
+    if (typeof command === "string") return extended(command);
+    if (isPlaced) return [...fillPlaceholder(command, words, text, SWEEP_PLACEHOLDER)];
+    return script === undefined ? [...command, ...words] : command.with(-1, extended(command.at(-1) ?? ""));
+  };
+  return {
+    ...file,
+    command: withWords(),
+    ...(translated && { translated: { ...translated, commandText: extended(translated.commandText) } }),
+  };
+}
+
+/** Returns true if arguments appended to the command would reach the user's program. */
+function takesArguments(script: string | undefined, words: readonly string[]): boolean {
+  if (script !== undefined && !canAppendArguments(script)) return false;
+  const commands = parseShell(script ?? "").commands.filter(({ isNested, words }) => !isNested && words[0]);
+  const last = commands.at(-1);
+  const all = script === undefined ? words : last ? argumentsOf(last).map(({ text }) => text) : [];
+  const isShellText = /(^|[ /])(ba|da|z)?sh( -\w+)* -\w*c /.test(all.join(" "));
+  return (
+    all[0] !== undefined && !SHELL_UTILITIES.test(all[0]) && !isShellText && commands.at(-2)?.end !== "||"
+  );
+}
+
+function canAppendArguments(script: string): boolean {
+  const lastLine = script.trimEnd().split("\n").at(-1) ?? "";
+  return (
+    !NON_APPENDABLE_LINE.test(lastLine.replace(/"[^"]*"|'[^']*'/g, "")) &&
+    shebangOf(script)?.isShell !== false
+  );
+}
+
+const hasPlaceholder = (command: string | readonly string[], place: RegExp): boolean =>
+  [command].flat().some((part) => part.search(place) >= 0);
+
+/** Replaces a placeholder, `$ON_RESTART` by default, with `words` in an argument list or with `text` in a script. */
+function fillPlaceholder(
+  command: string | readonly string[],
+  words: readonly string[],
+  text: string,
+  place = RESTART_PLACEHOLDER,
+): string | readonly string[] {
+  if (typeof command === "string") return command.replace(place, () => text);
+  if (isListOfLines(command)) return command.map((line) => line.replace(place, () => text));
+  return command.flatMap((word) =>
+    word.replace(place, "") === "" && word !== "" ? words : word.replace(place, () => text),
+  );
+}
+
+const onRestartError = (expected: string): DekuperError =>
+  new DekuperError("TASK_FILE_INVALID", msg`${subject("onRestart")}expected ${expected}.`, {
+    details: { field: "onRestart", expected },
+  });
+
+function toTaskCommand(command: string | readonly string[]): TaskCommand {
+  if (typeof command === "string")
+    return { words: scriptCommand(command), text: command.trimEnd(), script: command };
+  if (!isListOfLines(command)) return { words: command, text: command.map(shellQuoted).join(" ") };
+  const script = withExitOnError(command).join("\n");
+  return { words: scriptCommand(script), text: command.join("\n"), script };
+}
+
+function withExitOnError(lines: readonly string[]): readonly string[] {
+  const [first = "", ...rest] = lines;
+  const interpreter = shebangOf(first);
+  if (interpreter === undefined) return ["set -e", ...lines];
+  const [shebang = "", ...more] = first.trimStart().split("\n");
+  return interpreter.isShell ? [shebang, "set -e", ...more, ...rest] : lines;
+}

@@ -1,0 +1,20 @@
+export {
+  ACTIVATE,
+  INSTALLER,
+  installerArgumentsIn,
+  withoutInstaller,
+  withRebuild,
+} from "../command/installer.ts";
+export { interpreterPrefixFor } from "../command/interpreter.ts";
+export { type FeatureWarning, olderSlurmWarnings } from "../command/older-slurm.ts";
+export { allowlistEntryFor } from "../command/possible-network.ts";
+export { SCRIPT_EXTENSION } from "../command/script-search.ts";
+export { SLURM_EXTENSION, usesSlurm } from "../command/slurm-detection.ts";
+export {
+  findCommandSources,
+  importsDekuperTorch,
+  readCommandSources,
+  readReferencedScripts,
+} from "../command/sources.ts";
+export { withOverrides } from "../command/task-command.ts";
+export { quotedArgument, splitAtArguments } from "../inference/command-text.ts";

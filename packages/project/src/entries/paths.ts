@@ -1,0 +1,17 @@
+export {
+  isWithinFolder,
+  type NamedPath,
+  pathsInCode,
+  pathsInCommand,
+  resolveInPod,
+  startFolderOf,
+} from "../inference/named-paths.ts";
+export type { LabFolders, SharedLink, WorkstationPaths } from "../inference/shared/lab-folders.ts";
+export { sharedFoldersFor } from "../inference/shared/plan.ts";
+export {
+  canHaveStandIns,
+  carriedPythonPathOf,
+  sharedLinkLinesOf,
+  withEarlierStandIns,
+} from "../inference/stand-ins.ts";
+export { gitIgnoredInputWarnings, resolveCommandPaths } from "../inference/typed-paths.ts";

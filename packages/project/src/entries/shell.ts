@@ -1,0 +1,1 @@
+export { argumentsOf, parseShell, shellQuoted } from "../base/shell-syntax.ts";

@@ -1,0 +1,27 @@
+import type { TaskFile, TaskSpec, TaskWarning } from "@dekuper/protocol";
+import { sharedFolderOf } from "@dekuper/protocol";
+import { resolveInPod } from "./named-paths.ts";
+
+/** Matches a line of `--setup` that installs Python packages after the project's. */
+const INSTALLS_PACKAGES = /^[^#\n]*\b(pip3?|uv|conda|mamba) (install|add|sync)\b/m;
+
+/**
+ * Returns what was found while a task was inferred or translated. The flags and a lab's shared folders became known only
+ * afterwards, so this drops the findings that they may have settled.
+ */
+export function carriedWarningsOf(
+  { inferred, translated, flagWarnings = [], image, setup = [] }: TaskFile,
+  { sharedFolders = [], mounts = [] }: Pick<TaskSpec, "sharedFolders" | "mounts">,
+): TaskWarning[] {
+  const hasOtherPackages = image !== undefined || INSTALLS_PACKAGES.test([setup].flat().join("\n"));
+  const isSettled = ({ kind, path = "" }: TaskWarning): boolean =>
+    (kind === "cpu-only-packages" && hasOtherPackages) ||
+    (kind === "path-outside" &&
+      sharedFolderOf(resolveInPod(path), [...sharedFolders, ...mounts]) !== undefined);
+  return [
+    ...(inferred?.warnings ?? []).filter((warning) => !isSettled(warning)),
+    ...flagWarnings,
+    ...(translated?.deviations ?? []).map((message) => ({ kind: "setting-ignored", message })),
+    ...(translated?.notes ?? []).map((message) => ({ kind: "translated", message })),
+  ];
+}

@@ -1,0 +1,84 @@
+import type { TaskWarning } from "@dekuper/protocol";
+import {
+  allowsOnlyOlderThan,
+  allowsVersion,
+  compareVersions,
+  type Requirement,
+  versionBounds,
+} from "./versions.ts";
+
+/** The torch versions in the template's image: in markets up to release 0.2.0, and in newer ones (a preview of 2.14). */
+const TEMPLATE_TORCH_VERSIONS = ["2.7.1", "2.13.99"];
+/** A constraint that allows all of these versions is satisfied by the template's image in any market. */
+const POSSIBLE_TORCH_VERSIONS = ["2.6.0", ...TEMPLATE_TORCH_VERSIONS, "2.99"];
+
+/** The CUDA version of the builds on the default index. Each row is [first torch release, first torchvision release, CUDA]. */
+const DEFAULT_CUDA = [
+  ["2.11", "0.26", "13.0"],
+  ["2.8", "0.23", "12.8"],
+  ["2.7", "0.22", "12.6"],
+  ["2.5", "0.20", "12.4"],
+  ["2.1", "0.16", "12.1"],
+  ["1.13", "0.14", "11.7"],
+  ["0", "0", "10.2"],
+] as const;
+const MIN_CUDA_FOR_HOPPER = "11.8";
+
+/** Packages whose releases each work with only one torch release. */
+const TORCH_COUPLED_PACKAGES = ["torchvision", "torchaudio", "xformers", "vllm", "sglang"];
+
+export const isTorch = ({ name }: Pick<Requirement, "name">): boolean => /^(py)?torch$/.test(name);
+
+/** Returns the requirement, if any, that may conflict with the image's torch version. */
+export function torchPinOf(requirements: readonly Requirement[]): Requirement | undefined {
+  const isExact = ({ versions }: Requirement) =>
+    allowsOnlyOlderThan(versions, "0.99") || versions.includes("==");
+  return (
+    requirements.find(
+      (one) =>
+        isTorch(one) && !POSSIBLE_TORCH_VERSIONS.every((version) => allowsVersion(one.versions, version)),
+    ) ??
+    TORCH_COUPLED_PACKAGES.flatMap((name) =>
+      requirements.filter((one) => one.name === name && isExact(one)),
+    )[0]
+  );
+}
+
+/** Returns the CUDA version that a project's pinned torch or JAX needs, or `cpu`. `indexes` are the package source URLs. */
+export function requiredCudaVersion(
+  requirements: readonly Requirement[],
+  indexes: readonly string[],
+): string | undefined {
+  const pin = torchPinOf(requirements);
+  const runtime = requirements.find(({ name }) => /^nvidia-cuda-runtime(-cu\d+)?$/.test(name));
+  const named = parseCudaBuild(pin?.versions ?? "") ?? /^==(\d+\.\d+)/.exec(runtime?.versions ?? "")?.[1];
+  if (named !== undefined || pin === undefined) return named;
+  const fitsImage = TEMPLATE_TORCH_VERSIONS.every((version) => allowsVersion(pin.versions, version));
+  if (isTorch(pin) && fitsImage && !pin.versions.includes("==")) return undefined;
+  const ofIndex = indexes.map(parseCudaBuild).find((build) => build !== undefined);
+  if (ofIndex !== undefined || !/^(torch|torchaudio|torchvision)$/.test(pin.name)) return ofIndex;
+  const column = pin.name === "torchvision" ? 1 : 0;
+  return DEFAULT_CUDA.find((row) => !allowsOnlyOlderThan(pin.versions, row[column]))?.[2];
+}
+
+/** Extracts the build from a version or an index URL: `12.4` for `cu124`, or `cpu`. */
+export function parseCudaBuild(text: string): string | undefined {
+  const [, cpu, major, minor] = /[+/](?:(cpu)|cu(\d{1,2})(\d))(?=[/.,]|$)/.exec(text) ?? [];
+  return cpu ?? (major === undefined ? undefined : `${major}.${minor}`);
+}
+
+/** Warns that the project may replace the image's torch. `isCertain` means that it does so whatever version the image has. */
+export function torchWarnings(
+  { name, versions, file }: Requirement,
+  { cuda, gpus, isCertain }: { cuda: string | undefined; gpus: number; isCertain: boolean },
+): TaskWarning[] {
+  const asked = `${file} asks for ${name}${versionBounds(versions).length > 0 ? versions : ""}`;
+  const download = `setup downloads ${isCertain ? "it in place of the image's torch" : "another"}, on paid time.`;
+  const isOld =
+    gpus > 0 && cuda !== undefined && cuda !== "cpu" && compareVersions(cuda, MIN_CUDA_FOR_HOPPER) < 0;
+  const message = [
+    isCertain ? `${asked}, so ${download}` : `${asked}. If the image's torch does not fit, ${download}`,
+    ...(isOld ? [`With CUDA ${cuda}, it does not run on H100 or newer GPUs.`] : []),
+  ].join(" ");
+  return [{ kind: "packages", message }];
+}

@@ -1,0 +1,1 @@
+export { localWarnings, readLayout } from "./survey.ts";

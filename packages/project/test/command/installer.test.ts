@@ -1,0 +1,104 @@
+/** `dekuper-install` with the real pip and no index, in surroundings like those of NVIDIA's image. */
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { describe, it } from "node:test";
+import { unless } from "../../../../test/lib/needs.ts";
+import { scratchFolder } from "../../../protocol/test/scratch.ts";
+import {
+  installerVariablesFor,
+  withInstaller,
+  withoutInstaller,
+  withRebuild,
+} from "../../src/command/installer.ts";
+
+const PREVIEW = "2.14.0a0+4fdf77b940.nv26.8";
+const SETUP = "dekuper-install -r requirements.txt --no-index\n. dekuper-activate";
+const metadata = (name: string, version: string) =>
+  `Metadata-Version: 2.1\nName: ${name}\nVersion: ${version}\n`;
+
+/** Returns a function that runs a setup on a new machine with the project's cache, and returns its log. */
+function aProject(files: Record<string, string>) {
+  const root = scratchFolder({
+    ...files,
+    [`site-packages/torch-${PREVIEW}.dist-info/METADATA`]: metadata("torch", PREVIEW),
+    "dekuper/cache/environment/.keep": "",
+  });
+  const usual = {
+    PATH: process.env.PATH,
+    HOME: root,
+    PYTHONPATH: `${root}/site-packages`,
+    PIP_CONSTRAINT: "/etc/pip/constraint.txt",
+    DEKUPER_ROOT: root,
+    DEKUPER_CACHES: "environment",
+  };
+  return (setup: string, { image = "torch", env = {} } = {}) => {
+    const script = `exec 2>&1; rm -rf tmp .local\n${withInstaller(setup, image).replace("=/tmp", `=${root}/tmp`)}`;
+    return spawnSync("sh", ["-ec", script], { cwd: root, env: { ...usual, ...env }, encoding: "utf8" })
+      .stdout;
+  };
+}
+
+describe("the installer", { skip: unless("pip") }, () => {
+  it("keeps a preview of torch, and installs again only if something has changed or the user asks", () => {
+    const run = aProject({
+      "requirements.txt": "--find-links .\ntorch>=2.4\ntuner\n",
+      "wheel/tuner.py": "print('tuned')",
+      "wheel/tuner-1.dist-info/METADATA": `${metadata("tuner", "1")}Requires-Dist: torch>=2.0\n`,
+      "wheel/tuner-1.dist-info/WHEEL": "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n",
+      "wheel/tuner-1.dist-info/RECORD": "",
+    });
+    run("python3 -m zipfile -c tuner-1-py3-none-any.whl wheel/*");
+    const useAndDamage = `${SETUP}\npython -c 'import os, tuner; os.remove(tuner.__file__)'`;
+    assert.match(run(useAndDamage), /^Installing packages\.{3}\nInstalled 1 package in .*\ntuned\n$/);
+    assert.match(run(useAndDamage), /^Restored the installed packages in .*\ntuned\n$/);
+    const rebuild = String(withRebuild({ setup: SETUP } as never).setup);
+    const logs = [
+      run(rebuild),
+      run(rebuild),
+      run(SETUP, { image: "other" }),
+      run(SETUP, { env: { DEKUPER_CACHES: "" } }),
+      run(SETUP),
+      run(`echo torch >>requirements.txt\n${SETUP}`),
+    ];
+    assert.deepEqual(
+      logs.map((log) => log.split(" ")[0]),
+      ["Installing", "Restored", "Installing", "Installing", "Restored", "Installing"],
+    );
+  });
+
+  it("shows a build's own error, and caches no failure", () => {
+    const run = aProject({
+      "requirements.txt": "./simulator",
+      "simulator/pyproject.toml":
+        '[build-system]\nrequires = []\nbuild-backend = "backend"\nbackend-path = ["."]',
+      "simulator/backend.py": "raise SystemExit('Set SIMULATOR_HOME first.')",
+    });
+    const log = run(`${SETUP}\necho started`);
+    assert.match(log, /Set SIMULATOR_HOME first/);
+    assert.doesNotMatch(log, /^started/m);
+    assert.equal(run("ls dekuper/cache/environment"), "");
+  });
+
+  it("works beside a setup that leaves no room for all of it", () => {
+    const setup = `dekuper-install --no-index\n${"#".repeat(38_000)}`;
+    assert.match(aProject({})(setup, { env: installerVariablesFor(setup) }), /^Installed 0 packages/m);
+  });
+
+  it("lets pip follow the index that the task names for uv, unless it has its own", () => {
+    const run = aProject({});
+    const show =
+      'dekuper-install --no-index 2>/dev/null; . dekuper-activate; echo "$PIP_INDEX_URL $PIP_TRUSTED_HOST"';
+    const UV_DEFAULT_INDEX = "http://me:word@127.0.0.1:81/simple";
+    assert.equal(run(show, { env: { UV_DEFAULT_INDEX } }), `${UV_DEFAULT_INDEX} 127.0.0.1:81\n`);
+    assert.equal(run(show, { env: { UV_DEFAULT_INDEX, PIP_INDEX_URL: "own" } }), "own \n");
+  });
+});
+
+it("travels only with a setup that calls it, and is not shown", () => {
+  assert.equal(
+    withInstaller("pip install x # not dekuper-install", "torch"),
+    "pip install x # not dekuper-install",
+  );
+  assert.equal(withoutInstaller(withInstaller(SETUP, "torch")), SETUP);
+  assert.throws(() => withRebuild({} as never), /no cached environment/);
+});

@@ -1,0 +1,85 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { unless } from "../../../../../test/lib/needs.ts";
+import { scratchFolder } from "../../../../protocol/test/scratch.ts";
+import { allowsVersion } from "../../../src/inference/packages/versions.ts";
+import { type Files, install, required, SETUP } from "../../package-projects.ts";
+
+/** Returns the lines that the installer reads from a project's requirements. */
+async function repaired(files: Files): Promise<string[]> {
+  const code =
+    'from requirements import read_groups; print(*read_groups(["requirements.txt"])[0].lines, sep="\\n")';
+  const env = { ...process.env, PYTHONPATH: join(import.meta.dirname, "../../../../../python/installer") };
+  return execFileSync("python3", ["-Bc", code], { cwd: scratchFolder(files), env, encoding: "utf8" })
+    .trimEnd()
+    .split("\n");
+}
+
+describe("requirements that pip would refuse", { skip: unless("python") }, () => {
+  const TEXT = "# für\nnumpy\ntorch==2.4.0\n";
+  const utf16 = (text: string) => Buffer.from(text, "utf16le");
+  const utf32 = (text: string) => Buffer.from(Uint32Array.from(text, (one) => one.charCodeAt(0)).buffer);
+
+  it("mean the same in any encoding", async () => {
+    for (const bytes of [
+      utf16(`\ufeff${TEXT}`),
+      utf16(`\ufeff${TEXT}`).swap16(),
+      `\ufeff${TEXT}`,
+      TEXT.replaceAll("\n", "\r"),
+    ])
+      assert.deepEqual(await required(bytes), await required(TEXT));
+    const others = [
+      utf16(TEXT),
+      utf16(TEXT).swap16(),
+      utf32(`\ufeff${TEXT}`),
+      utf32(TEXT).swap32(),
+      Buffer.from(TEXT.replaceAll("\n", "\r"), "latin1"),
+    ];
+    for (const bytes of others) {
+      assert.deepEqual(await repaired({ "requirements.txt": bytes }), ["numpy", "torch==2.4.0"]);
+      assert.equal((await required(bytes)).cuda, "12.1");
+    }
+  });
+
+  it("lose what only their author's machine has, with a warning", async () => {
+    const files = {
+      "requirements.txt": "a @ file:///croot/a_1/work\nos\nosqp\n-e ../lib[x]\n-r more.txt\n-r gone.txt",
+      "more.txt": "pywin32-ctypes\n./own\nb\u00a0",
+      "own/setup.py": SETUP,
+    };
+    assert.deepEqual(await repaired(files), ["a", "osqp", "pywin32-ctypes", "./own", "b"]);
+    const { said } = await install(files);
+    assert.match(said, /in any version.\n.*: os, gone\.txt\.\n\.\.\/lib will not be installed/);
+  });
+
+  it("are read as people have pasted them", async () => {
+    const files = {
+      "requirements.txt":
+        "Package Version\n\x1b[1ma\x1b[0m==1\nb    2.0\nc=3.1\nd; os_name == 'nt'\n-f /wheels",
+    };
+    assert.deepEqual(await repaired(files), ["a==1", "b==2.0", "c==3.1", "d; os_name == 'nt'"]);
+    assert.match((await install(files)).said, /: "Package Version", \/wheels\.$/);
+  });
+
+  it("get a warning if they need a login, which repeats no password", async () => {
+    const text = [
+      "git+ssh://git@github.com/a/b",
+      "-i https://me:sesame@a.example.org",
+      `-f https://\${TOKEN}@b.example.org`,
+    ];
+    const { said, setup } = await required(text.join("\n"));
+    assert.match(said, /github.com over SSH.*\n.*password for a.example.org.*\n.*--env TOKEN$/);
+    assert.match(setup, /--tool git --https github.com$/m);
+    assert.doesNotMatch(said + setup, /sesame/);
+  });
+});
+
+it("does not allow a version that != excludes", () => {
+  const ranges = ["!=2.6.0", ">=2,!=2.6.*", "!=2.5.1", "!=2.6.0rc1"];
+  assert.deepEqual(
+    ranges.map((range) => allowsVersion(range, "2.6.0")),
+    [false, false, true, true],
+  );
+});

@@ -1,0 +1,86 @@
+/** Finds what is suspicious about a classifier's labels. */
+import { DekuperError, msg, onCommandLine } from "@dekuper/protocol";
+import { isNumber } from "./column-content.ts";
+import { type BadRow, dataError, excerpt, quoted } from "./problems.ts";
+
+export const FEW_ROWS_OF_A_LABEL = 5;
+const LISTED_LABELS = 12;
+const MAX_SCORES = 10;
+
+export interface LabelCount {
+  readonly label: string;
+  readonly rows: number;
+}
+
+export const tooManyLabelsError = (labels: string): DekuperError =>
+  dataError(
+    "labels",
+    `The data has ${labels}, too many for a classifier.`,
+    msg`${onCommandLine("Choose another column with --label. For free answers, use --prompt and --answer.")}`,
+  );
+
+export const severalLabelsError = (evidence: string): DekuperError =>
+  new DekuperError("DATA_INVALID", `${evidence}. Several labels for one row are not supported.`, {
+    details: { fault: "unsupported", task: "several-labels" },
+    hint: msg`Keep one label in each row${onCommandLine(", or make each combination a label of its own with --combine-labels")}.`,
+  });
+
+/** Objects to labels such as "4,27", whose parts are labels too, or occur in other combinations. */
+export function combinedLabelsError(labels: readonly string[]): DekuperError | undefined {
+  const isLabel = new Set(labels);
+  for (const separator of [/[,;|]/, /[\s#+/]/]) {
+    const partsOf = (label: string): string[] =>
+      label.split(separator).flatMap((part) => part.replace(/^[\s[("']+|[\s\])"']+$/g, "") || []);
+    const uses = Map.groupBy(labels.flatMap(partsOf), (part) => part);
+    // Names of one label often share words, so only punctuation counts as a separator by itself.
+    const isKnown = (part: string): boolean =>
+      separator.test(",") ? (uses.get(part)?.length ?? 0) > 1 : isLabel.has(part);
+    const combined = labels.filter((label) => partsOf(label).length > 1 && partsOf(label).every(isKnown));
+    if (combined.length > 1)
+      return severalLabelsError(
+        `${combined.length} labels, such as ${quoted(combined[0] ?? "")}, combine other labels`,
+      );
+  }
+  return undefined;
+}
+
+/** Names all lines of a rare label, and the first line of any other. */
+function describePlaces(places: readonly BadRow["at"][]): string {
+  const [first] = places;
+  if (typeof first === "string") return `as in ${excerpt(first, 120)}`;
+  if (places.length >= FEW_ROWS_OF_A_LABEL) return `first in line ${first}`;
+  return `${places.length === 1 ? "line" : "lines"} ${places.join(", ")}`;
+}
+
+export function labelWarnings(
+  labels: readonly LabelCount[],
+  firstPlaces: ReadonlyMap<string, readonly BadRow["at"][]>,
+): string[] {
+  const listed = (names: readonly string[]): string =>
+    names
+      .slice(0, LISTED_LABELS)
+      .map((name) => `${quoted(name)} (${describePlaces(firstPlaces.get(name) ?? [])})`)
+      .join(", ") + (names.length > LISTED_LABELS ? ` and ${names.length - LISTED_LABELS} more` : "");
+  const spellings = Map.groupBy(
+    labels.map(({ label }) => label),
+    (label) =>
+      label
+        .normalize("NFKC")
+        .toLowerCase()
+        .replace(/[\s\p{Cf}]|(?<=\d)\.0+$/gu, ""),
+  );
+  const alike = [...spellings.values()].filter((names) => names.length > 1).flat();
+  const rare = labels.flatMap(({ label, rows }) => (rows < FEW_ROWS_OF_A_LABEL ? label : []));
+  const scores = labels.map(({ label }) => label).filter(isNumber);
+  return [
+    alike.length > 0 ? `These labels look alike, but count as different ones: ${listed(alike)}.` : [],
+    rare.length > 0
+      ? `Labels with fewer than ${FEW_ROWS_OF_A_LABEL} rows can hardly be learned: ${listed(rare)}. Correct any that are mistakes.`
+      : [],
+    scores.length > MAX_SCORES &&
+    scores.length === labels.length &&
+    scores.some((label) => /\.\d*[1-9]/.test(label))
+      ? `The labels look like scores. A classifier treats them as ${labels.length} unrelated classes, because regression is not supported.`
+      : [],
+  ].flat();
+}

@@ -1,0 +1,10 @@
+export { type CheckedData, checkData, type DataOptions } from "../dataset/check.ts";
+export { exampleOf } from "../dataset/example.ts";
+export { FILE_FORMATS, type FileFormat } from "../dataset/fields.ts";
+export type { Seekable } from "../dataset/formats/lines.ts";
+export { describeLanguage, isForeign } from "../dataset/language.ts";
+export { describeBadRows, objectionTo } from "../dataset/objections.ts";
+export type { DataSource } from "../dataset/parts.ts";
+export { counted, excerpt, quotedList } from "../dataset/problems.ts";
+export { hintFor, type Question } from "../dataset/questions.ts";
+export { isTemplate } from "../dataset/template.ts";
