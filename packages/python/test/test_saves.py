@@ -3,8 +3,6 @@ import os
 import random
 import shutil
 import signal
-import subprocess
-import sys
 import threading
 from unittest import mock
 
@@ -161,7 +159,7 @@ class CheckpointTest(ClusterTest):
         self.assertEqual(len(self.start(training_script(12), ranks=2).results()[0]["schedule"]), 7)
 
     def test_checkpoints_of_release_0_2_0_can_be_resumed(self):
-        def write_legacy_checkpoint(provider, steps, syncs):
+        def write_single_file(provider, steps, syncs):
             def on_step(loop):
                 if loop.own_steps == steps:
                     parts = {
@@ -175,21 +173,15 @@ class CheckpointTest(ClusterTest):
             (self.folder / "first").mkdir(exist_ok=True)
             self.start(training_script(30, on_step=on_step), providers=0).exit_codes()
 
-        write_legacy_checkpoint(0, 7, None)
+        write_single_file(0, 7, None)
         resumed = self.start(training_script(30), ranks=2).results()[0]
         self.assertEqual((resumed["schedule"][0], len(resumed["schedule"])), ((7, 7), 23))
+        self.assertEqual([path.name for path in (self.folder / "first").glob("dekuper-0*")], ["dekuper-0"])
         shutil.rmtree(self.folder / "first")
         for provider in range(2):
             version = {"base": "", "updates": {}, "steps": {"0.a": 5, "1.b": 5}}
-            write_legacy_checkpoint(
+            write_single_file(
                 provider, 12, {"replica": {"version": version}, "outer": {}, "unsent_steps": 2 * provider}
             )
         results = self.assert_same_model(*(self.start(training_script(30), index, providers=2) for index in range(2)))
         self.assertEqual([result["own"] - len(result["schedule"]) for result in results], [5, 7])
-
-    def test_release_0_2_0_fails_on_a_new_checkpoint_instead_of_ignoring_it(self):
-        self.start(training_script(2)).results()
-        load = "import pickle, sys, zipfile; z = zipfile.ZipFile(sys.argv[1]); pickle.loads(z.read(z.namelist()[0]))"
-        command = [sys.executable, "-c", load, self.folder / "first/dekuper-0.pt"]
-        ended = subprocess.run(command, capture_output=True, check=False)
-        self.assertIn(b"needs Dekuper 0.3 or newer", ended.stderr)

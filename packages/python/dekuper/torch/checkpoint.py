@@ -2,23 +2,18 @@
 
 from __future__ import annotations
 
-import inspect
 import os
-import pickle
 import shutil
-import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any
-
-import torch
 
 from dekuper.snapshots import _announce_save
 from dekuper.torch import archive
 from dekuper.torch.errors import TrainingError
+from dekuper.torch.older_formats import SingleFileCheckpoint
 from dekuper.torch.ranks import RankGroup
 from dekuper.torch.tensors import local_size_bytes
 
@@ -42,7 +37,7 @@ class Checkpoint:
 
     def __init__(self, root: Path, provider: int, series: int) -> None:
         self._series_folder = root / f"dekuper-{provider}" / f"loop-{series}"
-        self._legacy_file = root / f"dekuper-{provider}.pt" if series == 0 else None
+        self.single_file = SingleFileCheckpoint(root, provider) if series == 0 else None
         self._latest_number = RankGroup().compute_on_rank_zero(self._find_latest_number)
         self._writer_thread: threading.Thread | None = None
         self._write_error: TrainingError | None = None
@@ -72,19 +67,6 @@ class Checkpoint:
     @property
     def is_writing(self) -> bool:
         return self._writer_thread is not None and self._writer_thread.is_alive()
-
-    def read_legacy_checkpoint(self) -> dict[str, Any] | None:
-        """Reads a checkpoint in the single-file format of release 0.2.0, or returns None if there is none.
-
-        The file is memory-mapped if torch supports that, so the processes share one copy of it.
-        """
-        if self._legacy_file is None or not self._legacy_file.exists():
-            return None
-        options = {"mmap": True} if "mmap" in inspect.signature(torch.load).parameters else {}
-        try:
-            return torch.load(str(self._legacy_file), map_location="cpu", weights_only=False, **options)
-        except (pickle.UnpicklingError, RuntimeError, EOFError, OSError, SystemExit) as cause:
-            raise TrainingError(f"{self._legacy_file} is damaged. Start a new run.") from cause
 
     def save(self, collect: Callable[[], tuple[TensorsByKey, TensorsByKey]], blocking: bool) -> None:
         """Saves a checkpoint, in the background if possible.
@@ -135,8 +117,8 @@ class Checkpoint:
         try:
             with self._wrap_write_errors():
                 archive.write(self.folder, entries, ranks.background_group)
-                if self._legacy_file and self._next_save_at is None and ranks.rank == 0:
-                    _write_legacy_guard_file(self._legacy_file)
+                if self.single_file:
+                    self.single_file.delete()
         except TrainingError as error:
             self._write_error = error
             return
@@ -169,22 +151,6 @@ class Checkpoint:
             if folder != self.folder:
                 # Ignore errors, because the worker's other processes delete the same folder concurrently.
                 shutil.rmtree(folder, ignore_errors=True)
-
-
-class _ExitWhenUnpickled:
-    def __reduce__(self) -> tuple[Any, ...]:
-        note = "dekuper: this file is only a note. The checkpoint is the folder beside it"
-        return sys.exit, (f"{note}, and a run needs Dekuper 0.3 or newer at its provider to resume it.",)
-
-
-def _write_legacy_guard_file(path: Path) -> None:
-    """Writes a file that makes release 0.2.0 exit with an explanation if it tries to resume this run.
-
-    That release does not look for checkpoint folders, so it would otherwise silently train from scratch.
-    """
-    temporary = path.with_suffix(".new")
-    torch.save(_ExitWhenUnpickled(), temporary)
-    os.replace(temporary, path)
 
 
 def _has_memory_for(size_bytes: int) -> bool:

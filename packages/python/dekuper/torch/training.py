@@ -250,7 +250,7 @@ class Training:
         folder = self._checkpoint.folder
         ranks = self._ranks
         if not self._checkpoint.exists:
-            return self._restore_legacy_checkpoint() if self.loop_index == 0 else {}
+            return self._restore_single_file() if self.loop_index == 0 else {}
         header = ranks.compute_on_rank_zero(partial(read_object, folder, "head"))
         if header["format"] > CHECKPOINT_FORMAT_VERSION:
             raise TrainingError(f"{folder} is of a newer release of Dekuper. Move the run to a newer provider.")
@@ -273,19 +273,17 @@ class Training:
         )
         return header["steps"]
 
-    def _restore_legacy_checkpoint(self) -> Mapping[str, int]:
-        """Restores a checkpoint of release 0.2.0, and returns its step counts by origin.
+    def _restore_single_file(self) -> Mapping[str, int]:
+        """Restores a `SingleFileCheckpoint`, if there is one, and returns its step counts by origin.
 
         That format does not shard the replica among ranks, so a new replica is created from the restored
         model.
         """
+        file = self._checkpoint.single_file
         with self._ranks.propagate_errors():
-            state = self._checkpoint.read_legacy_checkpoint()
+            state = file.read() if file else None
         if state is None:
             return {}
         self._training_state.load(state["parts"])
         self.global_steps, self.own_steps, self._scheduler_steps = state["counts"]
-        if not state["syncs"]:
-            return {"0.alone": self.global_steps}
-        unsent = {f"{self.placement.provider}.unsent": state["syncs"]["unsent_steps"]}
-        return {**state["syncs"]["replica"]["version"]["steps"], **unsent}
+        return state["steps"]
