@@ -169,7 +169,7 @@ export class LeaseActions {
           spec: { ...spec, command: (hasSaved && spec.restartCommand) || spec.command },
           seed: key.seed,
           inputs: inputs === undefined ? key.inputs : undefined,
-          volumes: await volumes.open(record, seen.features),
+          volumes: await volumes.open(record),
           trees: [
             ...downloads.placed(record, journal.find(record)?.fetched ?? []),
             ...(spec.runInputs ?? []).map(({ tree, to, seed, salt }) => ({ root: tree, to, seed, salt })),

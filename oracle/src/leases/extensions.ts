@@ -4,7 +4,6 @@ import {
   extensionTypedData,
   formatSeconds,
   handOverSeconds,
-  lacksFeatures,
   MAX_RUN_SECONDS,
   QUOTE_SECONDS,
   type Refusal,
@@ -51,16 +50,11 @@ export class ExtensionSigner {
     this.deps = deps;
   }
 
-  /**
-   * Signs or refuses an extension until the Unix time `endsAt`. Throws `VERSION_UNSUPPORTED` if the pod agents cannot
-   * extend a time limit.
-   */
+  /** Signs or refuses an extension until the Unix time `endsAt`. */
   async sign(lease: LeaseContext, endsAt: number): Promise<AnswerOf<"extend">> {
     const { deployment, account, reader } = this.deps;
     const refused = await this.objectionTo(lease, endsAt);
     if (refused !== undefined) return { refused };
-    if (lease.seen?.features?.includes("extend") !== true)
-      throw lacksFeatures("pod agent", ["extend"], "After the run's end, `dekuper run --resume` goes on.");
     const { taskId, index } = lease.record;
     const terms = { taskId, index, endsAt, expiry: reader.now() + QUOTE_SECONDS };
     return {
@@ -86,7 +80,7 @@ export class ExtensionSigner {
     if (hasEnded && record.keepsUntil === undefined) return { reason: "not-running" };
     const problem = health.problems.find(({ reason }) => !NEW_ORDER_ONLY_PROBLEMS.has(reason));
     if (problem !== undefined) return { reason: problem.reason };
-    if (terms === undefined || seen?.features === undefined) return { reason: "not-ready" };
+    if (terms === undefined || seen === undefined) return { reason: "not-ready" };
     const unserved = await this.deps.accounts.refusalOf(consumer, consumers);
     if (unserved !== undefined) return unserved;
     const hasControllerSlot = getsControllerSlot(envelope, this.deps.controllerSlots);

@@ -7,6 +7,7 @@
 import {
   cacheBytesOf,
   DekuperError,
+  type Digest,
   ENVIRONMENT_CACHE,
   type LeaseRef,
   PROJECT_CACHES,
@@ -84,20 +85,17 @@ export class LeaseVolumes {
     return { root, to: "", seed: key.seed, salt: key.id };
   }
 
-  /**
-   * Returns the volumes and caches to mount for an attempt, skipping caches that do not fit. `features` lists what the pod
-   * agents support.
-   */
-  async open(lease: LeaseRecord, features: readonly string[] = []): Promise<readonly WorkerVolume[]> {
+  /** Returns the volumes and caches to mount for an attempt, skipping caches that do not fit. */
+  async open(lease: LeaseRecord): Promise<readonly WorkerVolume[]> {
     const { volumes, journal, blobs } = this.deps;
     const { consumer, envelope, key } = lease;
     const orders: WorkerVolume[] = [];
     let allocator = cacheBytesOf(envelope.resources);
-    for (const volume of (features.includes("volumes") && key?.volumes) || []) {
+    for (const volume of key?.volumes ?? []) {
       const { id, seed, folder } = volume;
       if (!isCacheVolume(volume) && !(isNamedVolume(volume) && envelope.mounts?.[Number(folder.at(-1))]))
         continue;
-      const line = isNamedVolume(volume) ? this.lineOf(lease, volume, features.includes("saves")) : undefined;
+      const line = isNamedVolume(volume) ? this.lineOf(lease, volume) : undefined;
       const { root, bytes = 0 } = line ?? volumes.find(consumer, id) ?? {};
       if (isCacheVolume(volume) && bytes > allocator) continue;
       if (isCacheVolume(volume)) allocator -= bytes;
@@ -156,24 +154,23 @@ export class LeaseVolumes {
   }
 
   /**
-   * Finds or creates the current run's entry in a volume's history. `canRefill` is true if a warm pod can replace the
-   * volume's contents.
+   * Finds or creates the current run's entry in a volume's history. A new one starts from what the client chose, or from
+   * `inPods` if a kept machine is copied before its next run has filled the volume.
    */
-  private lineOf(lease: LeaseRecord, volume: VolumeKey, canRefill: boolean): VolumeHistoryEntry {
-    const { volumes, journal } = this.deps;
+  private lineOf(lease: LeaseRecord, volume: VolumeKey, inPods?: Digest | null): VolumeHistoryEntry {
+    const { volumes } = this.deps;
     const { consumer, taskId, index } = lease;
     const { id, label } = volume;
     const round = lease.round?.number ?? 1;
     const lines = volumes.saves.linesOf({ consumer, id });
     const own = lines.find((line) => line.taskId === taskId && line.index === index && line.round === round);
     if (own !== undefined) return own;
-    const inPods = journal.find(lease)?.volumes?.[id];
-    const origin = volumeOriginOf(volume, lines, { last: volumes.find(consumer, id), inPods, canRefill });
+    const origin = volumeOriginOf(volume, lines, inPods);
     volumes.saves.begin(
       { consumer, id, label, keptUntil: this.until() },
       { taskId, index, round, ...origin },
     );
-    return this.lineOf(lease, volume, canRefill);
+    return this.lineOf(lease, volume);
   }
 
   private async copy(lease: LeaseRecord, rank: number, limit: StallTimeout, isLast: boolean): Promise<void> {
@@ -184,7 +181,7 @@ export class LeaseVolumes {
       const { id, folder } = volume;
       const before = journal.find(lease)?.volumes?.[id];
       if (before === undefined) continue;
-      const line = isNamedVolume(volume) ? this.lineOf(lease, volume, false) : undefined;
+      const line = isNamedVolume(volume) ? this.lineOf(lease, volume, before) : undefined;
       const next = line && { ...line, number: line.number + 1 };
       const request = next
         ? { folder, maxBytes: Number.MAX_SAFE_INTEGER, stamp: stampOf(next) }

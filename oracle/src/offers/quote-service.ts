@@ -15,9 +15,7 @@ import {
   isPassing,
   type LeaseRef,
   type LinksOffer,
-  lacksFeatures,
   leaseSeconds,
-  missingFeatures,
   type NodeOffer,
   QUOTE_SECONDS,
   quoteTypedData,
@@ -71,15 +69,7 @@ export interface QuoteServiceDeps {
   readonly queue?: Omit<QueueService, "queue" | "shares" | "mayExtend">;
   readonly pods: Pick<
     WaitingPods,
-    | "waiting"
-    | "ask"
-    | "lastAsked"
-    | "dismiss"
-    | "isDismissed"
-    | "standingOf"
-    | "look"
-    | "hasGiven"
-    | "features"
+    "waiting" | "ask" | "lastAsked" | "dismiss" | "isDismissed" | "standingOf" | "look" | "hasGiven"
   >;
   /** Returns the current sales settings. If `consumers` is set, only those accounts and their allowances are served. */
   readonly settings: () => Pick<OfferContext, "rates" | "maxDuration" | "maxInputBytes" | "network"> & {
@@ -90,8 +80,6 @@ export interface QuoteServiceDeps {
   readonly links: () => LinksOffer | undefined;
   /** Returns the measured speed from a pod to the store, in bytes per second. */
   readonly copySpeed?: () => number | undefined;
-  /** Tells whether the node has a mesh relay that is too old for tasks with roles. */
-  readonly isRelayOutdated?: () => boolean;
   /** Returns the reason code for why the node is not accepting orders, or undefined if it is. See `refusalWords`. */
   readonly problem: () => string | undefined;
   readonly onRefusal: (reason: string) => void;
@@ -107,7 +95,6 @@ type OfferDecision =
   | (Exclude<Offer, { readonly refused: Refusal }> & { readonly allocator: OfferContext & SellableCapacity })
   | { readonly refused: Refusal };
 
-/** Clients that do not know this reason show it together with `has`. */
 const NOT_INTERRUPTIBLE: Refusal = { reason: "interruptible", has: "its owner may preempt runs" };
 
 const NOT_ITS_TURN: Refusal = { reason: "busy", hasQueue: true };
@@ -146,7 +133,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
       workers,
       ratePerHour,
       hasImage: image.isHere,
-      features: this.withRelay(this.deps.pods.features() ?? FEATURES),
+      features: [...FEATURES],
       ...links,
       ...(interruptible && { interruptible }),
       ...(copyBytesPerSecond && { copyBytesPerSecond }),
@@ -196,12 +183,6 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
   ): Promise<AnswerOf<"prepare">> {
     const { journal, images, pods, signal } = this.deps;
     const { order, envelope, inputLinks, hubLinks, site, ticket } = request;
-    // An older client, such as a managed run's controller, passes on a spec that it does not fully understand.
-    if (site === undefined && (envelope.providers ?? 1) > 1 && envelope.needs?.includes("split-downloads"))
-      return this.refuse({
-        reason: "inputs-unfit",
-        has: "the client is too old to split them among providers",
-      });
     const known = journal.find(lease);
     if (known?.steps.has("hired") === true)
       return { isReady: true, doing: "hired", ratePerHour: known.quote?.ratePerHour ?? 0n };
@@ -236,9 +217,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
     await pods.look(signal);
     const standing = this.standingOf(journal.find(lease) ?? record);
     if ("refused" in standing) return this.refuse(standing.refused);
-    this.requireFeatures(envelope); // The pods' agents may have just reported their features.
-    const features = pods.features();
-    return { ...standing, ...(features && { features: this.withRelay(features) }), ratePerHour };
+    return { ...standing, ratePerHour };
   }
 
   async quote(lease: RequestOf<"quote">, caller: Caller): Promise<AnswerOf<"quote">> {
@@ -286,7 +265,6 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
     const { consumers, ...settings } = this.deps.settings();
     const unserved = consumer && (await this.deps.accounts.refusalOf(consumer, consumers));
     if (unserved !== undefined) return { refused: unserved };
-    this.requireFeatures(envelope);
     if (envelope.mounts !== undefined && !this.deps.volumes.hasRoom(consumer))
       return { refused: { reason: "no-volumes" } };
     const unshared = await this.deps.sharedFolders?.refusalOf(envelope);
@@ -354,19 +332,6 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
     const standing = this.deps.pods.standingOf(record);
     if (standing.kind === "refused") return standing.refused;
     return standing.kind === "coming" ? { reason: "not-ready" } : undefined;
-  }
-
-  /** Returns those of the features that also work with the node's mesh relay. */
-  private withRelay(features: readonly string[]): string[] {
-    return features.filter((name) => name !== "roles" || !this.deps.isRelayOutdated?.());
-  }
-
-  /** Throws `VERSION_UNSUPPORTED` if the pod agent or the mesh relay is too old for a task. */
-  private requireFeatures({ needs }: Envelope): void {
-    if (needs?.includes("roles") && this.deps.isRelayOutdated?.())
-      throw lacksFeatures("mesh relay", ["roles"]);
-    const missing = missingFeatures(needs, this.deps.pods.features() ?? FEATURES);
-    if (missing.length > 0) throw lacksFeatures("pod agent", missing);
   }
 
   /** Returns the consumer's balance, less the prepayments for the task's other leases that are waiting on this node. */

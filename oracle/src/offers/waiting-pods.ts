@@ -4,13 +4,12 @@
  * the client stops polling or their capacity is needed. `planWaitingLeases` makes those decisions, and this module applies them.
  */
 
-import type { HubLink } from "@dekuper/protocol";
 import {
-  FEATURES,
+  type HubLink,
   type InputLinks,
   isDekuperError,
+  isSplit,
   type LeaseRef,
-  missingFeatures,
   type Refusal,
 } from "@dekuper/protocol";
 import { leaseName } from "../base/lease-name.ts";
@@ -60,8 +59,6 @@ interface WaitingLeaseState {
   /** The provider's number in the run, as the client has announced it. */
   site?: number;
   fate?: WaitingLeaseAction;
-  /** True if this process has created the pods. */
-  isNew?: boolean;
   problemSince?: number | undefined;
   refused?: Refusal;
   download?: DownloadStatus;
@@ -90,7 +87,6 @@ export class WaitingPods {
   private readonly leaving = new Map<string, number>();
   private leftAt: number | undefined;
   private readonly startedAt: number;
-  private agentFeatures: readonly string[] | undefined;
 
   constructor(deps: WaitingPodsDeps) {
     this.deps = deps;
@@ -100,11 +96,6 @@ export class WaitingPods {
   /** Returns the leases that have been prepared but not yet ordered. */
   waiting(): LeaseRecord[] {
     return this.deps.journal.live().filter(({ steps }) => !steps.has("hired"));
-  }
-
-  /** Returns the features that the node supports with its `agentImage`, or undefined until a new pod has reported them. */
-  features(): readonly string[] | undefined {
-    return this.agentFeatures;
   }
 
   /** Returns when the lease's client last polled, in Unix seconds. Defaults to the time at which the daemon started. */
@@ -240,8 +231,6 @@ export class WaitingPods {
     const entry = this.entryOf(record);
     entry.fate = fate;
     this.watch(record, entry, seen);
-    // Trust only new pods: those from before a daemon restart may run a different agent image.
-    if (entry.isNew === true && seen?.features !== undefined) this.learn(seen.features);
     if (fate === "forget" && seen === undefined) {
       this.deps.journal.forget(record);
       this.entries.delete(leaseName(record));
@@ -251,13 +240,6 @@ export class WaitingPods {
     else if (seen.stage === "gone")
       this.tearDown(record, signal); // A later pass recreates the pods.
     else if (arePodsReady(seen)) this.load(seen, entry, signal);
-  }
-
-  private learn(features: readonly string[]): void {
-    const missing = missingFeatures(FEATURES, features);
-    if (this.agentFeatures === undefined && missing.length > 0)
-      this.deps.log.warn({ missing, hint: "Set agentImage to the agent of this release." }, "agent-too-old");
-    this.agentFeatures = features;
   }
 
   /** Refuses the order if the cluster has been unable to start its pods for too long. */
@@ -280,7 +262,6 @@ export class WaitingPods {
   private make(record: LeaseRecord, entry: WaitingLeaseState, signal: AbortSignal): void {
     const { driver } = this.deps;
     const { taskId, index, envelope, pools, isInterruptible = false } = record;
-    entry.isNew = true;
     this.inBackground("pod-not-made", record, () =>
       driver.prepare({ taskId, index, envelope, pools, isInterruptible }, signal).catch((error: unknown) => {
         if (!isDekuperError(error, "CLUSTER_REFUSED")) throw error;
@@ -295,7 +276,7 @@ export class WaitingPods {
     const record = journal.find(seen);
     if (record === undefined || this.isLoaded(seen)) return;
     // After the daemon's restart, the client's next request says which shares the pods get.
-    if (entry.site === undefined && record.envelope.needs?.includes("split-downloads")) return;
+    if (entry.site === undefined && record.envelope.remoteInputs?.some(isSplit)) return;
     const firstRank = (entry.site ?? 0) * record.envelope.workers;
     const until = AbortSignal.any([signal, entry.gone.signal]);
     const parts = blobs.forPods({ onMoved: () => undefined });

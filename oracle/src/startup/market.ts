@@ -162,7 +162,6 @@ export function createMarketServices(
     },
     links: () => links?.offer(),
     copySpeed: () => copySpeed?.found.bytesPerSecond,
-    isRelayOutdated: () => links?.supportsRoles() === false,
     problem: () => health.problem,
     onRefusal: (reason) => metrics.refusals.inc({ reason }),
     signal: life.signal,

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Envelope, Lab } from "@dekuper/protocol";
+import { LAB_CONTROLLER_PREFIX } from "../../src/cluster/lab-controller.ts";
 import { labEndpointsOf, resolveLabEndpoints, wantsLabAccess } from "../../src/cluster/lab-endpoints.ts";
 import { podResourcesOf } from "../../src/cluster/objects/resources.ts";
 import { drainDeadlineOf } from "../../src/offers/availability/drain.ts";
@@ -78,13 +79,13 @@ describe("the ports of a lab that a controller reaches", () => {
 describe("a lab's controller", () => {
   const resources = { gpus: 0, vCpus: 1, memoryMiB: 1_024, storageMiB: 1_024 };
   const aTask = (change: object = {}) =>
-    ({ image: "dekuper", workers: 1, needs: ["lab-access"], resources, ...change }) as unknown as Envelope;
+    ({ image: `${LAB_CONTROLLER_PREFIX}sha256:1`, workers: 1, resources, ...change }) as unknown as Envelope;
 
   it("outlasts a drain, unless its owner says otherwise", () => {
     assert.equal(drainDeadlineOf({ by: 7 }, aTask()), undefined);
     assert.equal(drainDeadlineOf({ by: 7, endsControllers: true }, aTask()), 7);
     const larger = [{ gpus: 1 }, { vCpus: 2 }].map((more) => ({ resources: { ...resources, ...more } }));
-    for (const change of [{ needs: undefined }, { workers: 2 }, ...larger])
+    for (const change of [{ image: "docker.io/library/busybox@sha256:1" }, { workers: 2 }, ...larger])
       assert.equal(drainDeadlineOf({ by: 7 }, aTask(change)), 7);
   });
 
@@ -92,7 +93,7 @@ describe("a lab's controller", () => {
     const { requests, limits } = podResourcesOf(aTask(), "gpu").main;
     assert.deepEqual([requests.cpu, limits.cpu], ["250m", "1000m"]);
     const hasSlot = (others: number) =>
-      getsControllerSlot(aTask(), { count: 1, image: "dekuper" }, () => Array(others).fill(aTask()));
+      getsControllerSlot(aTask(), { count: 1, image: undefined }, () => Array(others).fill(aTask()));
     assert.deepEqual([hasSlot(3), hasSlot(4)], [true, false]);
   });
 });

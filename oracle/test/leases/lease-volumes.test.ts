@@ -49,7 +49,7 @@ async function aNode(t: Ends, folder = scratchFolder()) {
     log: { warn: () => undefined } as never,
   });
   const saves = async () => (await service.saves({ id }, { consumer } as never)).saves;
-  /** Starts a run. `from`: the text of the save that a client of this release gives it. */
+  /** Starts a run. `from`: the text of the save that its client gives it. */
   const start = async (more: Partial<VolumeKey> = {}, from?: string) => {
     const taskId = pad(`0x${records.size + 1}`);
     const replica = volumes.find(consumer, id)?.replica ?? "";
@@ -61,7 +61,7 @@ async function aNode(t: Ends, folder = scratchFolder()) {
     const record = () => records.get(taskId) as LeaseRecord;
     if (from !== undefined)
       await service.reuse({ ...record(), id, root: rootOf(from), isStart: true }, { consumer } as never);
-    const open = async () => (await leases.open(record(), ["volumes", "saves"]))[0]?.from;
+    const open = async () => (await leases.open(record()))[0]?.from;
     const save = async (text: string) => {
       pod.text = text;
       const limit = new StallTimeout(new AbortController().signal, 60_000);
@@ -78,7 +78,7 @@ async function aNode(t: Ends, folder = scratchFolder()) {
     const lacking = await blobs.lacks(texts.map(rootOf));
     return texts.filter((text) => !lacking.includes(rootOf(text)));
   };
-  return { blobs, volumes, service, pod, start, saves, onDisk };
+  return { blobs, volumes, service, pod, start, change, saves, onDisk };
 }
 
 describe("the saves of a named volume at a node", () => {
@@ -134,6 +134,21 @@ describe("the saves of a named volume at a node", () => {
     deepEqual(await onDisk("a", "b", "c"), ["b", "c"]);
   });
 
+  it("are not superseded by a kept machine that is stopped before its next run has got the newest", async (t) => {
+    const { start, change, onDisk } = await aNode(t);
+    const kept = await start({ parents: {} });
+    await kept.save("old");
+    const other = await start({}, "old");
+    await other.save("new");
+    await other.end();
+    const next = await start({}, "new");
+    await next.end();
+    change(kept.record().taskId, { round: { number: 2 }, key: next.record().key });
+    await kept.save("old, edited in a shell");
+    await kept.end();
+    deepEqual(await onDisk("new", "old, edited in a shell"), ["new", "old, edited in a shell"]);
+  });
+
   it("name no part of another node's key, which goes after the first of them", async (t) => {
     const { start, blobs, pod, service, onDisk } = await aNode(t);
     const run = await start({ parents: {}, from: { root: rootOf("far"), seed, salt: pad("0x9") } });
@@ -145,7 +160,7 @@ describe("the saves of a named volume at a node", () => {
     deepEqual([pod.known, await onDisk("far", "here")], [[], ["here"]]);
   });
 
-  it("begin with the volume that release 0.2.0 has stored, and lose none to a client of that release", async (t) => {
+  it("begin with the volume that release 0.2.0 has stored", async (t) => {
     const folder = scratchFolder();
     const schema = volumeTables.schema.slice(0, volumeTables.schema.indexOf("ALTER"));
     const released = new Database(folder, { ...volumeTables, schema, version: 1, migrations: {} });
@@ -163,14 +178,11 @@ describe("the saves of a named volume at a node", () => {
       (await saves()).map(({ line, isBlind, parents }) => [line, isBlind, parents]),
       [[77, true, { "1234567800000000": { lines: 76, counts: {} } }]],
     );
-    const [one, two] = [await start(), await start()];
-    deepEqual(one.began, { root: rootOf("old"), seed, salt: id, by: "1234567800000000.77.1" });
+    const [one, two] = [await start({}, "old"), await start({}, "old")];
+    deepEqual(one.began, { root: rootOf("old"), seed, salt: id });
     await one.save("one");
     await two.save("two");
     await Promise.all([one.end(), two.end()]);
-    deepEqual(
-      [await onDisk("old", "one", "two"), (await start()).began?.root],
-      [["one", "two"], rootOf("two")],
-    );
+    deepEqual(await onDisk("old", "one", "two"), ["one", "two"]);
   });
 });

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { after, beforeEach, describe, it } from "node:test";
 import { inspect } from "node:util";
-import type { LeaseRef } from "@dekuper/protocol";
 import {
   type Envelope,
   FEATURES,
+  type LeaseRef,
   leaseSeconds,
   nodeRegistryAbi,
   type Order,
@@ -70,7 +70,7 @@ function aNode() {
   });
   const accounts = new Accounts(reader, deployment, { now: () => performance.now() * 1_000 }); // no cache
   const refusals: string[] = [];
-  const relay = { isRunning: false, isOutdated: false };
+  const relay = { isRunning: false };
   const service = new QuoteService({
     ...base,
     gas: { refusalOf: () => undefined },
@@ -86,7 +86,6 @@ function aNode() {
     volumes: { offerFor: () => ({}), hasRoom: () => true },
     settings: () => ({ rates: { gpuHour: 0n, vCpuHour: 1_000_000n }, maxInputBytes: 1_000, network: ["*"] }),
     links: () => (relay.isRunning ? { door: [] } : undefined),
-    isRelayOutdated: () => relay.isOutdated,
     problem: () => undefined,
     onRefusal: (reason) => refusals.push(reason),
   });
@@ -209,51 +208,16 @@ describe("an order that comes", () => {
     assert.deepEqual(await node.desk.offer({ envelope }), offer);
     const { order, first, answer } = await prepare(alice, envelope);
     assert.equal("isReady" in first && first.isReady, false);
-    assert.deepEqual(answer, { isReady: true, doing: "ready", ratePerHour: 8_000_000n, features: FEATURES });
+    assert.deepEqual(answer, { isReady: true, doing: "ready", ratePerHour: 8_000_000n });
     const { taskId } = await alice.market.createTask(order, [await quote(alice, order)]);
     assert.equal(journal.find({ taskId, index: 0 })?.quote?.ratePerHour, 8_000_000n);
   });
 
-  it("is declined before the order if the pod's agent is too old for it, and later offers promise less", async () => {
-    const observe = node.cluster.observe.bind(node.cluster);
-    node.cluster.observe = async () =>
-      (await observe()).map((seen) => ({ ...seen, features: ["end-reason"] }));
-    const envelope = { ...envelopeOf(1), needs: ["restore"] };
-    const tooOld = {
-      code: "VERSION_UNSUPPORTED",
-      message: /provider must upgrade: its pod agent does not support restoring/,
-    };
-    await assert.rejects(prepare(alice, envelope), tooOld);
-    await assert.rejects(node.desk.offer({ envelope }), tooOld);
-    assert.partialDeepStrictEqual(await node.desk.offer({ envelope: envelopeOf(1) }), {
-      features: ["end-reason"],
-    });
-  });
+  const aReplica = (seat: number, vCpus = 1) => envelopeOf(vCpus, { group: aGroup(seat) });
 
-  const aReplica = (seat: number, vCpus = 1) => envelopeOf(vCpus, { group: aGroup(seat), needs: ["roles"] });
-
-  it("is declined before the order if it has roles, and the mesh relay is missing or too old", async () => {
+  it("is declined before the order if it has roles, and the mesh relay is missing", async () => {
     const envelope = aReplica(1);
     assert.deepEqual((await prepare(alice, envelope)).answer, { refused: { reason: "no-links" } });
-    Object.assign(node.relay, { isRunning: true, isOutdated: true });
-    const tooOld = { code: "VERSION_UNSUPPORTED", message: /mesh relay does not support tasks with roles/ };
-    await assert.rejects(node.desk.offer({ envelope }), tooOld);
-    await assert.rejects(prepare(alice, envelope), tooOld);
-    const offer = await node.desk.offer({ envelope: envelopeOf(1) });
-    assert.deepEqual(
-      "features" in offer && offer.features,
-      FEATURES.filter((name) => name !== "roles"),
-    );
-  });
-
-  it("is declined before the order if it has roles, and the pod's agent is too old for them", async () => {
-    node.relay.isRunning = true;
-    const observe = node.cluster.observe.bind(node.cluster);
-    const features = FEATURES.filter((name) => name !== "roles");
-    node.cluster.observe = async () => (await observe()).map((seen) => ({ ...seen, features }));
-    await assert.rejects(prepare(alice, aReplica(1)), {
-      message: /pod agent does not support tasks with roles/,
-    });
   });
 
   it("is refused if it does not fit beside another replica of its group, so that it can go elsewhere", async (t) => {

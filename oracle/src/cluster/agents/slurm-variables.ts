@@ -1,8 +1,8 @@
-import type { TaskSpec } from "@dekuper/protocol";
+import { type TaskSpec, usesSlurm } from "@dekuper/protocol";
 
 /** Returns what the agent's `dekuper-sbatch` cannot find out in the pod. It derives Slurm's other variables itself. */
-export function slurmVariables({ needs, salt, resources, shareBytes }: TaskSpec): Record<string, string> {
-  if (!needs?.includes("slurm")) return {};
+export function slurmVariables({ command, salt, resources, shareBytes }: TaskSpec): Record<string, string> {
+  if (!usesSlurm(command.join(" "))) return {};
   return {
     // Scripts name their folders after the job. The salt survives a move and a resume, as a job's id survives a requeue.
     SLURM_JOB_ID: String(10_000_000 + Number(salt.slice(0, 8))),

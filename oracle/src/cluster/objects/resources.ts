@@ -104,14 +104,14 @@ export function podResourcesOf(
     providers,
     group,
     workers,
-    needs,
-  }: Pick<Envelope, "resources" | "providers" | "group" | "workers" | "needs">,
+    image,
+  }: Pick<Envelope, "resources" | "providers" | "group" | "workers" | "image">,
   gpuResource: string,
   cpuRequestShare = 1,
   storageHeadroomMiB = STORAGE_HEADROOM_MIB,
 ): { main: ContainerResources; helper: ContainerResources } {
   const { gpus, vCpus, memoryMiB, storageMiB } = resources;
-  const sharers = isLabController({ needs, workers, resources }) ? LAB_CONTROLLERS_PER_VCPU : 1;
+  const sharers = isLabController({ image, workers, resources }) ? LAB_CONTROLLERS_PER_VCPU : 1;
   const millis = Math.max(1, Math.ceil((vCpus * 1000 * cpuRequestShare) / sharers));
   const lent =
     (providers ?? group) === undefined

@@ -4,17 +4,18 @@
  * order the controller's image, so their size and number are limited.
  */
 import type { Envelope, Resources } from "@dekuper/protocol";
-import { LAB_REGISTRY, SMALL_CONTROLLER } from "@dekuper/protocol";
-import { isLabController, LAB_CONTROLLERS_PER_VCPU } from "../../cluster/lab-controller.ts";
+import { SMALL_CONTROLLER } from "@dekuper/protocol";
+import {
+  isLabController,
+  LAB_CONTROLLER_PREFIX,
+  LAB_CONTROLLERS_PER_VCPU,
+} from "../../cluster/lab-controller.ts";
 
 export interface ControllerSlots {
   readonly count: number;
   /** The market's image with the `dekuper` command, if it names one. */
   readonly image: string | undefined;
 }
-
-/** A lab has one such image for each upgrade, and a node accepts only those that the founder has published. */
-const LAB_CONTROLLER_PREFIX = `${LAB_REGISTRY}/dekuper@`;
 
 export const isControllerSized = ({ gpus, vCpus, memoryMiB, storageMiB, interconnect }: Resources): boolean =>
   gpus === 0 &&

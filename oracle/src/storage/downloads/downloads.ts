@@ -65,7 +65,7 @@ export interface DownloadsOptions {
 /** The fields of a lease that are needed to download its inputs. */
 export interface LeaseInputs {
   readonly consumer: Address;
-  readonly envelope: Pick<Envelope, "remoteInputs" | "resources" | "needs"> & { readonly workers?: number };
+  readonly envelope: Pick<Envelope, "remoteInputs" | "resources"> & { readonly workers?: number };
   /** The provider's number in a multi-provider run, which selects its shares of split inputs. */
   readonly site?: number | undefined;
   readonly taskId?: string;
@@ -143,8 +143,8 @@ export class Downloads {
    */
   of(lease: LeaseInputs, links?: InputLinks, token?: string, hubLinks?: readonly HubLink[]): DownloadStatus {
     const { envelope, taskId = "" } = lease;
-    const { remoteInputs = [], resources, needs: features } = envelope;
-    const isLinked = token === undefined && (hubLinks !== undefined || features?.includes("hub-links"));
+    const { remoteInputs = [], resources } = envelope;
+    const isLinked = token === undefined && hubLinks !== undefined;
     const wanted = inDownloadOrder(remoteInputs).filter(
       (input) => isLinked || needsToken(input) === (token !== undefined),
     );

@@ -93,6 +93,9 @@ export const needsLinks = ({ from }: RemoteInput): boolean => from.includes("#li
 /** Tells whether an input needs the consumer's Hugging Face token, or links that were made with it. */
 export const needsToken = ({ privateBytes }: RemoteInput): boolean => privateBytes !== undefined;
 
+/** Tells whether each worker downloads only its own share of an input. */
+export const isSplit = ({ split }: RemoteInput): boolean => split !== undefined;
+
 /** Returns the size of the inputs in private and gated Hugging Face repositories, in bytes. */
 export const privateBytesOf = (inputs: readonly RemoteInput[] = []): number =>
   inputs.reduce((sum, { privateBytes = 0 }) => sum + privateBytes, 0);

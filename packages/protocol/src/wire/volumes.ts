@@ -64,10 +64,7 @@ const volumeKeySchema = z.object({
       by: snapshotStampSchema.optional(),
     })
     .optional(),
-  /**
-   * The snapshots that `from` incorporates. If this is set without `from`, the volume starts empty. If it is unset, `from`
-   * defaults to the node's latest snapshot.
-   */
+  /** The snapshots that a named volume's `from` incorporates. Without `from`, such a volume starts empty. */
   parents: lineageSchema.optional(),
   hasConflicts: hasConflictsSchema,
 });
