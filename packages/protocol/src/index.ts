@@ -312,6 +312,7 @@ export {
   type InputLinks,
   inputLinksSchema,
   isRemote,
+  isSplit,
   linkTo,
   MAX_LINK_BYTES,
   needsLinks,
@@ -348,6 +349,7 @@ export {
   unsharedPathOf,
 } from "./task/shared-folders.ts";
 export { balanceShares } from "./task/shares.ts";
+export { SBATCH_COMMAND, usesSlurm } from "./task/slurm.ts";
 export {
   decodeSpec,
   type Envelope,
