@@ -529,6 +529,7 @@ export {
   ownerSessionTypedData,
 } from "./wire/owner-signatures.ts";
 export { directHost, PART_SERVER_TLS, type PartServerWay, partServerTls } from "./wire/part-server.ts";
+export { PROTOCOL } from "./wire/protocol-number.ts";
 export {
   MAX_TICKETS,
   type QueuedRun,
