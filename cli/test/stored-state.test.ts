@@ -23,7 +23,7 @@ async function stateOf(fixture: string) {
   const dir = scratchFolder(jsonOf(join(FIXTURES, fixture)));
   const found = await findNetwork(undefined, { DEKUPER_STATE: dir });
   const folder = runsFolder(dir, found.network);
-  const [kept = ""] = globSync(join(folder, "kept", "*.json"));
+  const kept = jsonOf(globSync(join(folder, "kept", "*.json"))[0] ?? "");
   const { account } = await connect({ network: found.network, key: newSpendingKey(), stateFolder: dir });
   return { dir, found, store: account.host.store, folder, kept, local: join(dir, "local.json") };
 }
@@ -35,10 +35,7 @@ for (const fixture of readdirSync(FIXTURES)) {
     assert.deepEqual(new NetworkState(dir).load(), jsonOf(local));
     const [record, ...others] = await store.all(true);
     assert.deepEqual([record?.id, record?.run?.taskId, others], [taskId, taskId, []]);
-    assert.deepEqual(
-      [record?.folder, record?.isClosed ?? false],
-      [jsonOf(kept).folder, jsonOf(kept).isSettled],
-    );
+    assert.deepEqual([record?.folder, record?.isClosed ?? false], [kept.folder, kept.isSettled]);
   });
 }
 
@@ -96,10 +93,8 @@ describe("a running run whose records this release cannot read", () => {
       await using _ = market.start(args);
       await until(() => globSync(started).length > 0);
     }
-    const records = globSync(
-      ["runs/*/0x*.json", "runs/*/{kept,records}/0x*.json"].map((path) => join(market.stateDir, path)),
-    );
-    assert.equal(records.length, 3);
+    const records = globSync(join(market.stateDir, "runs/**/0x*.json"));
+    assert.equal(records.length, 1);
     const texts = records.map((path) => change(readFileSync(path, "utf8")));
     for (const [index, path] of records.entries()) writeFileSync(path, texts[index] ?? "");
     return { args, records, texts };

@@ -1,7 +1,7 @@
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fetchRun, findOffers, memorySink, replaceRun, startRun, watchRun } from "@dekuper/client";
-import { connect, loadTask, readTaskFile, runFolder } from "@dekuper/client/node";
+import { connect, loadTask, type NodeDekuper, readTaskFile, runFolder } from "@dekuper/client/node";
 import { isDekuperError, type TaskFile } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { openSession, type Session } from "../../cli/src/context/session.ts";
@@ -16,6 +16,7 @@ import {
   type RunStore,
   totalWorkersOf,
 } from "../../packages/client/src/model/run.ts";
+import { migrateRunFiles } from "../../packages/client/src/node/older-formats/migrate-run-files.ts";
 import type { PreparedTask } from "../../packages/client/src/task/task.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { root } from "../lib/run-suite.ts";
@@ -56,7 +57,20 @@ export async function connectTo(state: NetworkState, user: User, privateKey?: He
   const { network, accounts } = state.require();
   const key = spendingKeyOf(privateKey ?? accounts.consumer.privateKey);
   const dekuper = await connect({ network, key, stateFolder: user.stateDir });
-  return { state, user, session: { ...(await openSession(dekuper)), runs: runFolder(dekuper.folder) } };
+  return { state, user, session: { ...(await openSession(dekuper)), runs: sharedRunsOf(dekuper) } };
+}
+
+/** Lets single steps and the command see each other's runs. */
+function sharedRunsOf({ account, folder }: NodeDekuper): RunStore {
+  const { all } = account.access().runs;
+  return {
+    all,
+    load: async (taskId) => (await all()).find((run) => run.taskId === taskId),
+    save: async (run) => {
+      await runFolder(folder).save(run);
+      await migrateRunFiles(folder, account.host);
+    },
+  };
 }
 
 /** An account of a local market. Its methods take a run's steps with the SDK, and its `user` types commands. */

@@ -35,13 +35,13 @@ import { type AccessCallback, accessOptionsOf } from "./access/gate.ts";
 import type { Env } from "./bucket/address.ts";
 import { createNodeLinks } from "./connections.ts";
 import { createDiskFiles } from "./host/files.ts";
-import { LegacyRecords } from "./host/former-records.ts";
 import { FileLocks } from "./host/locks.ts";
 import { recordFolder } from "./host/record-folder.ts";
 import { RecordIndex } from "./host/record-index.ts";
 import { followLab } from "./lab-updates.ts";
 import { LocalCopies } from "./local-copies.ts";
 import { logFolder } from "./log-folder.ts";
+import { migrateRunFiles } from "./older-formats/migrate-run-files.ts";
 import { derivedNameOf, originHere, originOf } from "./origin.ts";
 import { paymentFolder } from "./payment-folder.ts";
 import { chooseProject, type KnownProjects } from "./project-name.ts";
@@ -140,10 +140,10 @@ export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
     };
   };
   const signers = before?.signers ?? own.map(signerOf);
-  const former = new LegacyRecords(folder, onUnreadable);
-  const locks = new FileLocks(folder, former, logFile);
+  const locks = new FileLocks(folder, logFile);
   const index = after?.folder === folder ? after.index : new RecordIndex(folder);
-  const store = recordFolder(folder, former, locks, index, onUnreadable);
+  const store = recordFolder(folder, index, onUnreadable);
+  await migrateRunFiles(folder, { store, locks }, onUnreadable);
   const onTakeover =
     options.onTakeover &&
     ((records: readonly RunRecord[]) =>

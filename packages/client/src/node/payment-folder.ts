@@ -1,14 +1,13 @@
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { PAYMENT_FORMAT, type PaymentStore } from "../chain/payments.ts";
-import { LegacyRecords } from "./host/former-records.ts";
 import { FileLocks } from "./host/locks.ts";
 import { readRecord, writeRecord } from "./record-file.ts";
 
 /** Stores a market's unfinished payments for all processes of this machine. `runsFolder` is the market's folder. */
 export function paymentFolder(runsFolder: string): PaymentStore {
   const folder = join(runsFolder, "payments");
-  const locks = new FileLocks(runsFolder, new LegacyRecords(runsFolder));
+  const locks = new FileLocks(runsFolder);
   const pathOf = (id: string): string => join(folder, `${id}.json`);
   return {
     list: () =>

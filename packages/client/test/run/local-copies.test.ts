@@ -6,6 +6,7 @@ import { connect, runFolder } from "@dekuper/client/node";
 import type { Hex } from "viem";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import type { LocalCopy } from "../../src/node/local-copies.ts";
+import { migrateRunFiles } from "../../src/node/older-formats/migrate-run-files.ts";
 import { newRecord } from "../../src/run/phase.ts";
 import type { RunRecord } from "../../src/run/record.ts";
 import { dropSupersededCheckpoints, pruneCheckpointsAtEnd } from "../../src/run/superseded.ts";
@@ -184,6 +185,7 @@ describe("the secrets of a run", () => {
     const { account, folder, expire, state } = await machine(t);
     const run = { ...aRun(), consumer, spec: aSpec({ env: { HF_TOKEN: "hf_secret", LR: "3" } }) };
     await runFolder(folder).save(run);
+    await migrateRunFiles(folder, account.host);
     const isStored = () =>
       globSync(join(folder, "**/*.json*")).some((path) => readFileSync(path, "utf8").includes("hf_secret"));
     await expire(8);

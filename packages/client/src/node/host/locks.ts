@@ -1,15 +1,13 @@
 import { hash, randomUUID } from "node:crypto";
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import type { Hex } from "viem";
 import { Alarm, systemClock } from "../../base/clock.ts";
 import { backoff } from "../../base/polling.ts";
 import { encodeRecord, type RecordFormat } from "../../model/record-format.ts";
 import type { LockHolder, Locks, ReleaseLock } from "../../run/host.ts";
-import { type RunRecord, runOf } from "../../run/record.ts";
+import type { RunRecord } from "../../run/record.ts";
 import { identify, isAlive, type ProcessIdentity } from "../processes.ts";
 import { replaceFile, tryReadRecord } from "../record-file.ts";
-import { LegacyRecords, type SupervisorProcess } from "./former-records.ts";
 
 interface Claim {
   readonly process?: ProcessIdentity | undefined;
@@ -31,17 +29,15 @@ let currentProcess: ProcessIdentity | undefined;
 
 /**
  * Locks shared by the processes of one machine. Each process writes its own claim file and then checks for others, so the
- * stale claim of a killed process never has to be taken over. Earlier releases lock run names and orders in the same way.
+ * stale claim of a killed process never has to be taken over.
  */
 export class FileLocks implements Locks {
   readonly #folder: string;
-  readonly #former: LegacyRecords;
   readonly #logFile: string | undefined;
 
   /** `logFile` is the log of this process, if it runs in the background. */
-  constructor(folder: string, former: LegacyRecords, logFile?: string) {
+  constructor(folder: string, logFile?: string) {
     this.#folder = folder;
-    this.#former = former;
     this.#logFile = logFile;
   }
 
@@ -74,24 +70,14 @@ export class FileLocks implements Locks {
   }
 
   async supervise(record: RunRecord): Promise<ReleaseLock | undefined> {
-    if (this.followerOf(record).follower !== undefined) return undefined;
-    const taken = this.#claim(this.#lockOf("supervisors", record.id));
+    const lock = this.#lockOf("supervisors", record.id);
+    // Watchers call this in a loop, so they look before they write a claim.
+    const taken = liveClaimsOf(lock)[0] ?? this.#claim(lock);
     return typeof taken === "function" ? taken : undefined;
   }
 
   async supervisorOf(record: RunRecord): Promise<LockHolder | undefined> {
-    const { follower, logFile } = this.followerOf(record);
-    return holderOf({ process: follower, logFile });
-  }
-
-  /** Returns the process that supervises a run. `isShared` means that it is from an earlier release and has no claim file. */
-  followerOf(record: RunRecord): SupervisorProcess & { readonly isShared: boolean } {
-    const [claim] = liveClaimsOf(this.#lockOf("supervisors", record.id));
-    if (claim !== undefined) return { follower: claim.process, logFile: claim.logFile, isShared: false };
-    const taskId = record.terms === undefined ? runOf(record)?.taskId : undefined;
-    const { follower, logFile } = taskId === undefined ? {} : this.#former.followerOf(taskId);
-    const isShared = follower !== undefined && follower.pid !== process.pid && isAlive(follower);
-    return isShared ? { follower, logFile, isShared } : { isShared };
+    return holderOf(liveClaimsOf(this.#lockOf("supervisors", record.id))[0]);
   }
 
   #lockOf(kind: string, name: string): Lock {
@@ -123,7 +109,7 @@ export async function withFileLock<Result>(
   signal: AbortSignal | undefined,
   work: () => Result | Promise<Result>,
 ): Promise<Result> {
-  const release = await new FileLocks(folder, new LegacyRecords(folder)).take(name, { signal });
+  const release = await new FileLocks(folder).take(name, { signal });
   try {
     return await work();
   } finally {
@@ -164,16 +150,8 @@ function liveClaimsOf([folder, prefix]: Lock, except?: string): Claim[] {
 
 /** Returns the background processes that supervise the runs of one deployment: see `runsFolder`. */
 export function backgroundSupervisorsIn(folder: string): ProcessIdentity[] {
-  const former = new LegacyRecords(folder);
-  const followers = listJsonFiles(join(folder, "kept")).map((name) =>
-    former.followerOf(name.slice(0, -5) as Hex),
-  );
-  const claims = liveClaimsOf([join(folder, "supervisors"), ""]).map(({ process: follower, logFile }) => ({
-    follower,
-    logFile,
-  }));
-  const all = [...claims, ...followers].flatMap(({ follower, logFile }) =>
-    follower && logFile ? [[follower.pid, follower] as const] : [],
+  const all = liveClaimsOf([join(folder, "supervisors"), ""]).flatMap(({ process: own, logFile }) =>
+    own && logFile ? [[own.pid, own] as const] : [],
   );
   return [...new Map(all).values()];
 }

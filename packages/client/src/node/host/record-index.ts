@@ -4,22 +4,19 @@ import type { Hex } from "viem";
 import type { RecordHead } from "../../run/record.ts";
 import { replaceFile } from "../record-file.ts";
 
-/** Where a record is stored: `own` is this release's `records/` folder, and `former` is the files of an earlier release. */
-export type RecordLocation = "own" | "former";
-
 /** The version of a record file, and the summary that was read from it. */
 type Entry = readonly [version: string, head: RecordHead];
-type Entries = Record<RecordLocation, Map<Hex, Entry>>;
+type Entries = Map<Hex, Entry>;
 
 /** The index is saved once it has this many unsaved entries. */
 const MAX_UNSAVED_ENTRIES = 16;
 
 /**
  * Caches the summaries (`RecordHead`) of finished runs, so that a listing need not parse every record. An entry is valid
- * only while its file is unchanged, whichever release writes the file. The index can therefore be deleted at any time.
+ * only while its file is unchanged. The index can therefore be deleted at any time.
  */
 export class RecordIndex {
-  readonly #folders: Readonly<Record<RecordLocation, string>>;
+  readonly #folder: string;
   readonly #path: string;
   /**
    * A marker file that is replaced whenever a closed record changes. Until then, the files in `records/` are checked only
@@ -31,37 +28,33 @@ export class RecordIndex {
   #unsaved = 0;
 
   constructor(folder: string) {
-    this.#folders = { own: `${folder}/records`, former: folder };
+    this.#folder = `${folder}/records`;
     this.#path = `${folder}/records/index`;
     this.#mark = `${folder}/records/changed`;
   }
 
-  /** Calls `walk` with a lookup function that returns a record's cached summary, or calls `read` on a cache miss. */
-  use<Result>(
-    walk: (
-      headOf: (shelf: RecordLocation, id: Hex, read: () => RecordHead | undefined) => RecordHead | undefined,
-    ) => Result,
-  ): Result {
+  /** Returns the summaries of these records, and calls `read` for those that are not cached. */
+  headsOf(ids: readonly Hex[], read: (id: Hex) => RecordHead | undefined): RecordHead[] {
     this.#entries ??= load(this.#path);
     const [entries, mark] = [this.#entries, fileVersionOf(this.#mark)];
     const isCompared = mark === this.#comparedAt;
-    const result = walk((shelf, id, read) => {
-      const known = entries[shelf].get(id);
-      if (known !== undefined && isCompared && shelf === "own") return known[1];
+    const heads = ids.flatMap((id) => {
+      const known = entries.get(id);
+      if (known !== undefined && isCompared) return known[1];
       // Take the version before reading, so that a file that changes in between is read again next time.
-      const version = fileVersionOf(`${this.#folders[shelf]}/${id}.json`);
+      const version = fileVersionOf(`${this.#folder}/${id}.json`);
       if (known?.[0] === version) return known[1];
-      entries[shelf].delete(id);
-      const head = read();
+      entries.delete(id);
+      const head = read(id);
       if (head?.isAtRest) {
-        entries[shelf].set(id, [version, head]);
+        entries.set(id, [version, head]);
         this.#unsaved++;
       }
-      return head;
+      return head ?? [];
     });
     this.#comparedAt = mark;
     if (this.#unsaved >= MAX_UNSAVED_ENTRIES) this.#save(entries);
-    return result;
+    return heads;
   }
 
   /** Must be called after a closed record has been rewritten. */
@@ -70,22 +63,19 @@ export class RecordIndex {
     tryOrUndefined(() => replaceFile(this.#mark, "", false));
   }
 
-  #save({ own, former }: Entries): void {
+  #save(entries: Entries): void {
     this.#unsaved = 0;
-    const stored = { version: 1, own: [...own.values()], former: [...former.values()] };
+    const stored = { version: 1, own: [...entries.values()] };
     tryOrUndefined(() => replaceFile(this.#path, JSON.stringify(stored), false));
   }
 }
 
 function load(path: string): Entries {
   const parse = (): Entries | undefined => {
-    const stored = tryParseJson<{ version: number } & Record<RecordLocation, Entry[]>>(
-      readFileSync(path, "utf8"),
-    );
-    const mapOf = (entries: Entry[]) => new Map(entries.map((entry) => [entry[1].id, entry]));
-    return stored?.version === 1 ? { own: mapOf(stored.own), former: mapOf(stored.former) } : undefined;
+    const stored = tryParseJson<{ version: number; own: Entry[] }>(readFileSync(path, "utf8"));
+    return stored?.version === 1 ? new Map(stored.own.map((entry) => [entry[1].id, entry])) : undefined;
   };
-  return tryOrUndefined(parse) ?? { own: new Map(), former: new Map() };
+  return tryOrUndefined(parse) ?? new Map();
 }
 
 /** Returns a fingerprint that changes with every write, since each write creates a new file. Empty if the file is missing. */
