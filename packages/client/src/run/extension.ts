@@ -14,6 +14,8 @@ import { budgetOf, type ExtendRequest, hasDefaultBudget } from "./record.ts";
 export interface ExtensionProposal extends ExtensionCost {
   /** The budget that the user chose. Null if it is unknown, because another machine or an earlier release ordered the run. */
   readonly budget: bigint | null | undefined;
+  /** True if `atMost` exceeds `budget`, so that the extension raises it. */
+  readonly isAboveBudget: boolean;
   /** What a default budget rises by besides `more`, so that the added time can move to another provider too. */
   readonly margin: bigint;
   readonly shortfall?: Shortfall | undefined;
@@ -61,7 +63,14 @@ export async function prepareExtendRequest(
       details: { more, atMost, budget },
     });
   const provision = record.controller && (await planControllerExtension(account, run, seconds));
-  await confirm?.({ more: more + (provision?.more ?? 0n), margin, atMost, budget, shortfall });
+  await confirm?.({
+    more: more + (provision?.more ?? 0n),
+    margin,
+    atMost,
+    budget,
+    isAboveBudget: isAbove,
+    shortfall,
+  });
   await provision?.provide(isAbove ? atMost - budget : budget === null ? more : 0n, signal);
   const request = {
     id: crypto.randomUUID(),

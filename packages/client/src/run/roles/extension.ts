@@ -48,7 +48,15 @@ function totalOf(runs: readonly RunOverview[], proposals: readonly ExtensionProp
   const { shortfall } = proposals.find(({ shortfall }) => shortfall) ?? {};
   if (budget === undefined || runs.some(({ record }) => record && hasDefaultBudget(record))) {
     const before = budget ?? sum(runs.map(({ atMost }) => atMost));
-    return { more, margin, atMost: before + more + margin, budget: undefined, shortfall };
+    return {
+      more,
+      margin,
+      atMost: before + more + margin,
+      budget: undefined,
+      isAboveBudget: false,
+      shortfall,
+    };
   }
-  return { more, margin, atMost: budget + sum(overdrawn), budget, shortfall };
+  const isAboveBudget = proposals.some((one) => one.isAboveBudget);
+  return { more, margin, atMost: budget + sum(overdrawn), budget, isAboveBudget, shortfall };
 }
