@@ -3,6 +3,7 @@ export { affordableSeconds, priceAt, totalRateOf } from "../lease/order/limits.t
 export { gpuLabelOf, gpusOfOffers, lookUpGpus } from "../lease/order/offered-gpus.ts";
 export { describePassedOver } from "../lease/order/ranking.ts";
 export type { StartProgress } from "../lease/order/start-options.ts";
+export { budgetAfter } from "../model/budget.ts";
 export { listPriceOf } from "../model/list-price.ts";
 export type { FoundOffer, ProviderTrackRecord } from "../model/offer.ts";
 export { sizedSpec } from "../model/sizing.ts";
