@@ -12,14 +12,12 @@ import { User } from "../test/kit/user.ts";
 import { cleanedUp } from "./clean-up.ts";
 import { compileContracts } from "./contracts.ts";
 import { addEarlierRuns } from "./earlier-runs.ts";
-import { countExplorerCalls, EXPLORER_ROWS, type ExplorerCalls } from "./explorer-calls.ts";
-import { measureGas } from "./gas.ts";
 import { openLocalMarket } from "./local-market.ts";
 import { markdownTable, quantile, type Report, say } from "./report.ts";
 
 type Hooks = Parameters<typeof startChain>[0];
 type CommandCalls = Record<"run" | "list" | "show" | "stop" | "withdraw", number>;
-type Calls = CommandCalls & ExplorerCalls & { daemonStart: number };
+type Calls = CommandCalls & { daemonStart: number };
 
 const EARLIER_RUNS = 100;
 const IDLE_MINUTES = 3;
@@ -34,10 +32,9 @@ const OTHER_UNITS = 20;
 const FREE_UNITS = 30_000_000;
 const MONTH_MINUTES = 31 * 24 * 60;
 
-/** Counts the RPC calls of everyday commands, the explorer and the daemon, in a market of an hour and in one of a year. */
+/** Counts the RPC calls of everyday commands and of the daemon, in a market of an hour and in one of a year. */
 export async function measureChain(runs = 3): Promise<Report> {
   await compileContracts();
-  const { life: gasOfLife } = (await measureGas()).figures as { life: number };
   await using ends = await cleanedUp(async () => new AsyncDisposableStack());
   const hooks = { after: (end: () => unknown) => ends.defer(async () => void (await end())) } as Hooks;
   const { rpcUrl } = await startChain(hooks, { rules: "osaka" });
@@ -56,15 +53,9 @@ export async function measureChain(runs = 3): Promise<Report> {
       const rpc = await startStrictRpc(hooks, rpcUrl, BLOCKS[age]);
       const network = { ...chain.network, local: false, rpcUrls: [rpc.url] };
       const calls = await countCommands(network, consumer, node.address, () => rpc.asked.length);
-      const task = (await consumer.market.runs(consumer.address))[0]?.taskId ?? "0x";
-      const pages = await countExplorerCalls(network, {
-        task,
-        node: node.address,
-        account: consumer.address,
-      });
       const before = rpc.asked.length;
       await restartDaemon(fixture, fixture.provider(0), { DEKUPER_ORACLE_RPC_URLS: `[${rpc.url}]` });
-      samples[age].push({ ...calls, ...pages, daemonStart: rpc.asked.length - before });
+      samples[age].push({ ...calls, daemonStart: rpc.asked.length - before });
       asked = rpc.asked;
     }
   say(`an idle daemon, for ${IDLE_MINUTES} minutes`);
@@ -82,17 +73,16 @@ export async function measureChain(runs = 3): Promise<Report> {
     stop: "`stop --now`",
     withdraw: "`account withdraw`",
     daemonStart: "a daemon's restart",
-    ...EXPLORER_ROWS,
   };
   const rows = Object.entries(names).map(([key, name]) => [
     name,
     young[key as keyof Calls],
     old[key as keyof Calls],
   ]);
-  const method = `The consumer has ${EARLIER_RUNS} earlier runs and an empty state folder, and each count is the median of ${runs}. The chain is geth under Osaka's rules, with one block per second. A proxy serves 10 blocks of logs at a time, prunes all earlier history, and adds ${BLOCKS.hour.toLocaleString("en")} or ${BLOCKS.year.toLocaleString("en")} empty blocks. Commands that wait for a block vary by a few calls. \`run\` launches a task that exits at once, at a provider whose pods are processes. The app's pages are opened in Chromium with an empty profile, and their later polls are not counted. Their history is the calls for logs and earlier blocks.\n\nAn idle daemon makes ${idlePerMinute} calls a minute, which is ${Math.round(100 * shareOfFreePlan)} % of Alchemy's free 30 million compute units a month.`;
+  const method = `The consumer has ${EARLIER_RUNS} earlier runs and an empty state folder, and each count is the median of ${runs}. The chain is geth under Osaka's rules, with one block per second. A proxy serves 10 blocks of logs at a time, prunes all earlier history, and adds ${BLOCKS.hour.toLocaleString("en")} or ${BLOCKS.year.toLocaleString("en")} empty blocks. Commands that wait for a block vary by a few calls. \`run\` launches a task that exits at once, at a provider whose pods are processes.\n\nAn idle daemon makes ${idlePerMinute} calls a minute, which is ${Math.round(100 * shareOfFreePlan)} % of Alchemy's free 30 million compute units a month.`;
   const table = markdownTable(["", "after an hour", "after a year"], rows);
   return {
-    figures: { young, old, idlePerMinute, shareOfFreePlan, gasOfLife },
+    figures: { young, old, idlePerMinute, shareOfFreePlan },
     section: { title: "RPC calls as a market ages", table, method },
   };
 }

@@ -1,5 +1,4 @@
 import { readFileSync, writeFileSync } from "node:fs";
-import { loadavg } from "node:os";
 import type { NetworkState } from "../devnet/market/src/state.ts";
 import type { NodeStatus } from "../oracle/src/monitoring/status.ts";
 import { numberIn } from "./report.ts";
@@ -7,15 +6,12 @@ import { numberIn } from "./report.ts";
 /** The kernel's clock tick, milliseconds. */
 const TICK_MS = 10;
 
-/** Returns the processor time so far of the process or thread with this folder in /proc. */
-export function cpuMsOf(folder: string): number {
+/** Returns the processor time so far of the process with this folder in /proc. */
+function cpuMsOf(folder: string): number {
   const stat = readFileSync(`${folder}/stat`, "utf8");
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   return (Number(fields[11]) + Number(fields[12])) * TICK_MS;
 }
-
-/** Says how busy the machine was during a measurement of CPU time. */
-export const describeLoad = (): string => `The machine's load average was ${loadavg()[0]?.toFixed(0)}.`;
 
 /** Reads what the daemon of a local market's first provider spends, from the kernel and from its metrics. */
 export class DaemonMeter {

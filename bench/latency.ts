@@ -43,13 +43,3 @@ export function latencyReport(pairs: readonly TimedPair[], kubernetes: string): 
     section: { title: "From Enter to the first line", table, method },
   };
 }
-
-/** Measures `dekuper run` alone, for the JSON of the bench `data`. */
-export async function measureFirstLine(runs = 9): Promise<Report> {
-  await using market = await openLocalMarket({ providers: 1 });
-  await using lines = await FirstLines.open(market);
-  const times: number[] = [];
-  for (let run = 0; run <= runs; run++) times.push((await lines.timeRun(run / runs)).fromEnter);
-  const at = (q: number) => rounded(quantile(times.slice(1), q) / 1_000);
-  return { figures: { firstLine: { seconds: at(0.5), slowestSeconds: at(1) } } };
-}

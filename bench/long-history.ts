@@ -1,8 +1,15 @@
-import { testChainAt } from "../packages/client/test/chain.ts";
-import { aUser, repeatRun } from "./kept-history.ts";
+import { cpSync, mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { connect } from "@dekuper/client/node";
+import { bytesToHex } from "viem";
+import { resultName } from "../packages/client/src/node/host/files.ts";
+import { type TestAccount, type TestChain, testChainAt } from "../packages/client/test/chain.ts";
+import { acceptStrangers } from "../test/kit/consent.ts";
+import type { TestMarket } from "../test/kit/market.ts";
+import { addEarlierRuns } from "./earlier-runs.ts";
 import { openLocalMarket } from "./local-market.ts";
-import type { Project } from "./project.ts";
-import { markdownTable, numberIn, quantile, type Report } from "./report.ts";
+import { Project } from "./project.ts";
+import { markdownTable, numberIn, quantile, type Report, say } from "./report.ts";
 
 const FEW_RUNS = 100;
 const REPEATS = 3;
@@ -42,4 +49,50 @@ async function cpuMsOf(project: Project, command: string): Promise<number> {
     .shell(`TIMEFORMAT='user %U system %S'; { time dekuper ${command}; } 2>&1`)
     .output();
   return Math.round(1000 * (numberIn(output, /^user ([\d.]+)/m) + numberIn(output, / system ([\d.]+)$/m)));
+}
+
+interface User {
+  readonly account: TestAccount;
+  readonly stateFolder: string;
+  readonly project: Project;
+}
+
+async function aUser({ state }: Pick<TestMarket, "state">, chain: TestChain, name: string): Promise<User> {
+  const account = await chain.account({ balance: 100 });
+  const dir = state.path(`user-${name}`);
+  const networkFile = join(dir, "network.json");
+  mkdirSync(dir);
+  acceptStrangers(dir, chain.network);
+  writeFileSync(
+    networkFile,
+    JSON.stringify({ ...chain.network, burnerKey: bytesToHex(account.key.reveal()) }),
+  );
+  const project = new Project({ state: { dir, networkFile } }, "small", {
+    template: "batch",
+    storage: "64Mi",
+  });
+  return { account, stateFolder: dir, project };
+}
+
+/** Multiplies a user's only run: each copy has an order of its own on the chain, its records, and its result in the project. */
+async function repeatRun(
+  chain: TestChain,
+  { account, stateFolder, project }: User,
+  count: number,
+): Promise<void> {
+  say(`adding ${count} earlier runs`);
+  await using dekuper = await connect({ network: chain.network, key: account.key, stateFolder });
+  const [real] = await dekuper.account.records();
+  if (real?.run === undefined || real.folder === undefined) throw new Error("The run has left no record.");
+  const { name, run, createdAt } = real;
+  const orders = await addEarlierRuns(chain, account, count - 1, name);
+  for (const [at, { taskId, order }] of orders.entries()) {
+    const folder = project.path(resultName({ name, taskId }));
+    cpSync(real.folder, folder, { recursive: true });
+    const leases = run.leases.map((lease) => ({ ...lease, taskId }));
+    await dekuper.account.host.store.save({
+      ...{ ...real, id: taskId, createdAt: createdAt + at + 1, folder },
+      run: { ...run, taskId, orders: [taskId], order, leases },
+    });
+  }
 }

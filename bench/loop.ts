@@ -1,20 +1,16 @@
 import type { TestMarket } from "../test/kit/market.ts";
-import { measureSsh } from "./checkpoints/ssh.ts";
 import { DISTANT_MS, FirstLines } from "./first-lines.ts";
-import { EARLIER_RUNS, timeWithHistory } from "./kept-history.ts";
 import { openLocalMarket } from "./local-market.ts";
 import { Project } from "./project.ts";
 import { markdownTable, numberIn, quantile, type Report, rounded } from "./report.ts";
 
-/** Measures a researcher's loop: the first run, and the next one after an edit. */
+/** Measures the next run after an edit. */
 export async function measureLoop(runs = 9): Promise<Report> {
   await using market = await openLocalMarket({ providers: 1, images: ["busybox", "torch"] });
   await using lines = await FirstLines.open(market);
-  const [first, bare, again]: [number[], number[], number[]] = [[], [], []];
-  for (let run = 0; run <= runs; run++) {
-    first.push((await lines.timeRun(run / runs)).fromEnter);
-    bare.push(await lines.timeJob(run / runs));
-  }
+  const [bare, again]: [number[], number[]] = [[], []];
+  await lines.timeRun(0); // fills the caches, which would add round trips
+  for (let run = 0; run <= runs; run++) bare.push(await lines.timeJob(run / runs));
   const roundTrips = Math.max(await lines.countRoundTrips(), await lines.countRoundTrips());
   const small = new Project(market, "small", { template: "batch", storage: "64Mi" });
   for (let run = 0; run <= runs + 1; run++) again.push(await small.editAndRun("--keep", "15m"));
@@ -30,26 +26,19 @@ export async function measureLoop(runs = 9): Promise<Report> {
   }
   const largeMs = await large.editAndRun("--keep", "15m");
   await large.run("stop");
-  const { noneMs, historyMs } = await timeWithHistory(market, runs);
 
   // The first of each fills caches.
-  const [firstMs, bareMs, againMs] = [
-    quantile(first.slice(1), 0.5),
-    quantile(bare.slice(1), 0.5),
-    quantile(again.slice(2), 0.5),
-  ];
+  const [bareMs, againMs] = [quantile(bare.slice(1), 0.5), quantile(again.slice(2), 0.5)];
   const [whole = Number.NaN, sentBytes = Number.NaN] = sent;
   const figures = {
-    first: { oursMs: firstMs, bareMs, ratio: rounded(firstMs / bareMs), roundTrips },
+    roundTrips,
     again: {
       oursMs: againMs,
       ratio: rounded(againMs / bareMs),
-      historyRatio: rounded(historyMs / noneMs),
       largeMs,
       sentBytes,
       sentShare: Number((sentBytes / whole).toPrecision(2)),
     },
-    ssh: await measureSsh(market),
   };
   const table = markdownTable(
     ["", "measured", "baseline", "ratio"],
@@ -61,12 +50,6 @@ export async function measureLoop(runs = 9): Promise<Report> {
         figures.again.ratio,
       ],
       ["the same in a 1 GiB project, ms", largeMs, "", ""],
-      [
-        `the first row after ${EARLIER_RUNS.toLocaleString("en")} runs with their orders, records and results, vs. none, ms`,
-        historyMs,
-        noneMs,
-        figures.again.historyRatio,
-      ],
       [
         "bytes uploaded after a one-line edit in the large project, vs. the first run",
         sentBytes,

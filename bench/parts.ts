@@ -4,7 +4,7 @@ import type { Report } from "./report.ts";
 export interface Size {
   /** Runs of `dekuper run`. */
   readonly runs?: number | undefined;
-  /** Rounds of a training's speed, turns of the link, syncs of `train-across`, steps of `rl`, saves of a checkpoint, MiB of a shard, MB of a distant transfer, or hours of a lab's chain. */
+  /** Rounds of a training's speed, turns of the link, syncs, training steps, kills, MB of a distant transfer, or hours of a lab's chain. */
   readonly rounds?: number | undefined;
   /** The data sets of `tune`. */
   readonly data?: readonly string[] | undefined;
@@ -18,42 +18,25 @@ export interface Part {
 }
 
 const MEASURES: Readonly<Record<string, Part["measure"]>> = {
-  "start/kubernetes": async () => (await import("./start.ts")).measureStart("kubernetes"),
-  "start/light": async () => (await import("./start.ts")).measureStart("light"),
+  "start/kubernetes": async () => (await import("./start.ts")).measureStart(),
   latency: async ({ runs }) => (await import("./latency.ts")).measureLatency(runs),
   "loop/edit": async ({ runs }) => (await import("./loop.ts")).measureLoop(runs),
-  "loop/setup": async ({ runs }) => (await import("./cached-setup.ts")).measureCachedSetup(runs),
-  app: async () => (await import("./app.ts")).measureApp(),
   gas: async () => (await import("./gas.ts")).measureGas(),
   "chain/commands": async ({ runs }) => (await import("./chain.ts")).measureChain(runs),
   "chain/waiting": async () => (await import("./waiting.ts")).measureWaiting(),
   "chain/history": async ({ runs }) => (await import("./long-history.ts")).measureHistory(runs),
   "lab/chain": async ({ rounds }) => (await import("./lab-chain.ts")).measureLabChain(rounds),
-  scale: async () => (await import("./scale.ts")).measureScale(),
-  "training/reserved": async ({ rounds }) => (await import("./training/speed.ts")).measureReserved(rounds),
-  "training/shared": async ({ rounds }) => (await import("./training/speed.ts")).measureShared(rounds),
-  "training/agent": async () => (await import("./training/agent.ts")).measureAgent(),
+  "training/reserved": async ({ rounds }) => (await import("./training/speed.ts")).measureSpeed(rounds),
   "training/operations": async () => (await import("./training/operations.ts")).measureOperations(),
   "data/transfer": async () => (await import("./data/transfer.ts")).measureTransfers(),
   "data/distance": async ({ rounds }) => (await import("./data/distance.ts")).measureDistance(rounds),
-  "data/browser": async ({ runs }) =>
-    (await import("./data/browser-download.ts")).measureBrowserDownload(runs),
   "data/pods": async () => (await import("./data/pods.ts")).measurePods(),
-  "data/downloads": async () => (await import("./data/downloads.ts")).measureDownloads(),
-  "data/reservations": async () => (await import("./data/reservations.ts")).measureReservations(),
-  "data/receipts": async ({ rounds }) => (await import("./data/receipts.ts")).measureReceipts(rounds),
-  "data/first-line": async ({ runs }) => (await import("./latency.ts")).measureFirstLine(runs),
   tune: async ({ data }) => (await import("./tune/accuracy.ts")).measureAccuracy(data),
   nat: async () => (await import("./nat.ts")).measureNat(),
   "across/link": async ({ rounds }) => (await import("./across/link.ts")).measureLink(rounds),
-  "across/training": async ({ rounds }) => (await import("./across/training.ts")).measureTraining(rounds),
-  "across/recovery": async () => (await import("./across/recovery.ts")).measureRecovery(),
   "across/rollouts": async ({ rounds }) => (await import("./across/rollouts.ts")).measureRollouts(rounds),
   "long/sync": async ({ rounds }) => (await import("./long/sync.ts")).measureSync(rounds),
   "long/goodput": async ({ rounds }) => (await import("./long/goodput.ts")).measureGoodput(rounds),
-  "long/move": async () => ({
-    figures: (await (await import("./checkpoints/move.ts")).measureMove()).figures,
-  }),
   "long/replace": async () => (await import("./long/replace.ts")).measureReplace(),
   "long/workers": async () => (await import("./long/workers.ts")).measureWorkers(),
   "long/nodes": async () => (await import("./long/nodes.ts")).measureNodes(),
@@ -62,13 +45,8 @@ const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   "large/stall": async () => (await import("./large/large.ts")).measureStall(),
   "large/memory": async () => (await import("./large/large.ts")).measureMemory(),
   "checkpoints/seal": async ({ runs }) => (await import("./checkpoints/sealing.ts")).measureSealing(runs),
-  "checkpoints/ending": async ({ runs }) => (await import("./checkpoints/ending.ts")).measureEnding(runs),
   "checkpoints/pause": async ({ runs }) => (await import("./checkpoints/pause.ts")).measurePause(runs),
-  "checkpoints/stall": async () => (await import("./checkpoints/stall.ts")).measureStall(),
-  "checkpoints/disk": async ({ rounds }) => (await import("./checkpoints/disk.ts")).measureDisk(rounds),
   "checkpoints/ssh": async ({ runs }) => (await import("./checkpoints/ssh.ts")).measureRsync(runs),
-  "checkpoints/restart": async ({ rounds }) =>
-    (await import("./checkpoints/restart.ts")).measureRestart(rounds),
   "checkpoints/move": async () => (await import("./checkpoints/move.ts")).measureMove(),
 };
 const PARTS: readonly Part[] = Object.entries(MEASURES).map(([name, measure]) => ({ name, measure }));
@@ -85,23 +63,4 @@ export function selectParts(names: readonly string[]): readonly Part[] {
     throw new RangeError(`There is no bench ${wanted}. There are ${[...known].join(", ")}.`);
   });
   return [...new Set(selected)];
-}
-
-const isGroup = (value: unknown): value is object => value?.constructor === Object;
-
-/** Two parts may give figures of one group, such as `sync.lossRatio` and `sync.stallRatio`. */
-function joined(earlier: object, later: object): object {
-  const all: Record<string, unknown> = { ...earlier };
-  for (const [key, value] of Object.entries(later))
-    all[key] = isGroup(value) && isGroup(all[key]) ? joined(all[key], value) : value;
-  return all;
-}
-
-/** Joins the figures of each bench's parts. Returns those of a single bench as they are, and those of several by their names. */
-export function figuresByBench(measured: readonly (readonly [part: string, figures: object])[]): object {
-  const benches = new Map<string, object>();
-  for (const [part, figures] of measured)
-    benches.set(benchOf(part), joined(benches.get(benchOf(part)) ?? {}, figures));
-  const [only] = benches.values();
-  return only !== undefined && benches.size === 1 ? only : Object.fromEntries(benches);
 }

@@ -2,7 +2,7 @@
 export interface Report {
   /** For `--json`. */
   readonly figures: object;
-  /** Missing if another part's section has these figures. */
+  /** Missing if the part was skipped. */
   readonly section?: Section;
 }
 

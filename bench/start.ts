@@ -2,17 +2,13 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
-import type { MarketMode } from "../devnet/market/src/mode.ts";
 import { defaultCacheDir } from "../packages/kubernetes/src/layout.ts";
 import { repositoryRoot } from "../packages/provision/src/checkout.ts";
 import { Program } from "../test/kit/program.ts";
 import { until } from "../test/kit/until.ts";
-import { whyMissing } from "../test/releases/history.ts";
-import { releases } from "../test/releases/releases.ts";
 import { cleanedUp } from "./clean-up.ts";
-import { markdownTable, numberIn, type Report, rounded, say } from "./report.ts";
+import { markdownTable, numberIn, type Report } from "./report.ts";
 
-const BASELINE = "0.5.0";
 const START_TIMEOUT_MS = 3_600_000;
 
 /** The line with which a start says that it has done everything. */
@@ -43,38 +39,15 @@ const ROWS = {
 
 type FirstStart = Record<keyof typeof ROWS, number>;
 
-/** Compares the first `npm start` of the last commit with that of a release. */
-export async function measureStart(mode: MarketMode, measure = measureFirstStart): Promise<Report> {
-  const baseline = releases.find(({ version }) => version === BASELINE);
-  const missing = baseline && (await whyMissing(baseline));
-  if (baseline === undefined || missing) throw new Error(missing ?? `There is no release ${BASELINE}.`);
-  // The checkout goes first, so that whatever a mirror caches helps the release.
-  const checkout = await measure(mode, "HEAD");
-  const release = await measure(mode, baseline.commit);
-  const keys = Object.keys(ROWS) as (keyof FirstStart)[];
-  const ratioOf = (key: keyof FirstStart): number => rounded(checkout[key] / release[key]);
-  const ratios = Object.fromEntries(keys.map((key) => [key, ratioOf(key)]));
-  say(
-    markdownTable(
-      ["`npm start`", "this commit", BASELINE, "ratio"],
-      keys.map((key) => [ROWS[key], checkout[key], release[key], ratioOf(key)]),
-    ),
-  );
-  // The manual describes only the current release.
+/** Measures the first `npm start` of the last commit. */
+export async function measureStart(): Promise<Report> {
+  const figures = await startFreshClone();
   const table = markdownTable(
     ["`npm start`", "measured"],
-    keys.map((key) => [ROWS[key], checkout[key]]),
+    Object.entries(ROWS).map(([key, title]) => [title, figures[key as keyof FirstStart]]),
   );
-  const title = mode === "light" ? "The first start of a light market" : "The first start";
-  const uncounted =
-    mode === "light"
-      ? ""
-      : " It cannot count [the Debian packages of the embedded Kubernetes](../../packages/kubernetes/debian-packages.txt), which this machine already has and a first start installs with apt.";
-  const method = `One start, in a fresh clone with an empty home folder and empty caches, so npm packages, tools, images and builds all count. So do Node 24 and Go, unless the machine has its own; this one has ${ownTools()}.${uncounted} Downloads take the time of this machine's network. Disk is that folder once the app is built, with the clone, all caches and the running market. The command also starts an earlier release in the same way, and prints both side by side with their ratios.`;
-  return {
-    figures: { [mode]: checkout.seconds, compared: { [mode]: { checkout, release, ratios } } },
-    section: { title, table, method },
-  };
+  const method = `One start, in a fresh clone with an empty home folder and empty caches, so npm packages, tools, images and builds all count. So do Node 24 and Go, unless the machine has its own; this one has ${ownTools()}. It cannot count [the Debian packages of the embedded Kubernetes](../../packages/kubernetes/debian-packages.txt), which this machine already has and a first start installs with apt. Downloads take the time of this machine's network. Disk is that folder once the app is built, with the clone, all caches and the running market.`;
+  return { figures, section: { title: "The first start", table, method } };
 }
 
 /** Returns the PATH without the Node and the Go that set-up has installed for this benchmark, which a newcomer lacks. */
@@ -95,17 +68,17 @@ function ownTools(): string {
   return `Node ${ask("node", "--version")} and ${go ? `Go ${go}` : "no Go"}`;
 }
 
-/** Runs `npm start` of a commit with empty caches, and removes everything again. */
-export async function measureFirstStart(mode: MarketMode, commit: string): Promise<FirstStart> {
+/** Runs `npm start` with empty caches, and removes everything again. */
+async function startFreshClone(): Promise<FirstStart> {
   await using cleanUp = await cleanedUp(async () => new AsyncDisposableStack());
   const home = await mkdtemp(join(tmpdir(), "dkp-"));
   cleanUp.defer(() => rm(home, { recursive: true, force: true, maxRetries: 3 }));
   const cwd = join(home, "clone");
   execFileSync("git", ["init", "--quiet", cwd]);
-  execFileSync("git", ["fetch", "--quiet", "--depth=1", repositoryRoot, commit], { cwd });
+  execFileSync("git", ["fetch", "--quiet", "--depth=1", repositoryRoot, "HEAD"], { cwd });
   execFileSync("git", ["checkout", "--quiet", "FETCH_HEAD"], { cwd });
   const unset = CACHE_VARIABLES.map((name) => `--unset=${name}`);
-  const args = [...unset, "npm", "start", "--", `--${mode}`, "--state", join(home, "state")];
+  const args = [...unset, "npm", "start", "--", "--kubernetes", "--state", join(home, "state")];
   const began = performance.now();
   const start = new Program("env", args, {
     cwd,
@@ -138,8 +111,5 @@ export async function measureFirstStart(mode: MarketMode, commit: string): Promi
     encoding: "utf8",
   });
   const diskMb = numberIn(stdout, /^(\d+)/);
-  say(
-    `${mode}, ${commit.slice(0, 8)}: trained after ${seconds} s, link after ${linkSeconds} s, ${diskMb} MB`,
-  );
   return { linkSeconds, marketSeconds, seconds, diskMb };
 }

@@ -17,9 +17,9 @@ const TASK = {
 };
 
 /** Medians of whole commands, with the start of ssh, in milliseconds. `ratio` is of speeds: ours / OpenSSH's. */
-export type SshFigures = Readonly<Record<"oursMs" | "bareMs" | "ratio", number>>;
+type SshFigures = Readonly<Record<"oursMs" | "bareMs" | "ratio", number>>;
 
-/** Measures rsync on a market of its own. */
+/** Measures rsync into a pod, beside OpenSSH. */
 export async function measureRsync(runs = 5): Promise<Report> {
   await using market = await openLocalMarket({ providers: 1, images: ["busybox", "torch"] });
   const ssh = await measureSsh(market, runs);
@@ -35,7 +35,7 @@ export async function measureRsync(runs = 5): Promise<Report> {
  * Copies 1 GiB with `rsync` into a run and to OpenSSH on loopback, in turns: 2,048 files of 128 KiB and 3 of 256 MiB. The market
  * needs the image `torch`, which has rsync.
  */
-export async function measureSsh({ state }: TestMarket, runs = 3): Promise<SshFigures> {
+async function measureSsh({ state }: TestMarket, runs: number): Promise<SshFigures> {
   const cwd = state.path("rsync");
   const env = {
     DEKUPER_STATE: state.dir,

@@ -5,27 +5,22 @@ import { join } from "node:path";
 import type { TestMarket } from "../../test/kit/market.ts";
 import { openLocalMarket } from "../local-market.ts";
 import { markdownTable, type Report, rounded } from "../report.ts";
-import { measureEcho } from "./shell-echo.ts";
 
 const FILES = 100_000;
 const FOLDERS = 100;
 const FILE_BYTES = 1024;
 
-/** Measures how fast many small files, and single keys, travel from a consumer into a pod. */
+/** Measures how fast many small files are uploaded into a pod. */
 export async function measurePods(): Promise<Report> {
   await using network = await openLocalMarket({ providers: 1 });
   const smallFiles = { seconds: await measureSmallFiles(network) };
-  const shell = { echoMs: await measureEcho(network) };
   const table = markdownTable(
     ["", "measured"],
-    [
-      [`${FILES.toLocaleString("en")} files of 1 KiB: from the folder into the pod, s`, smallFiles.seconds],
-      ["a task's shell: from keystroke to echo, ms (p50)", shell.echoMs],
-    ],
+    [[`${FILES.toLocaleString("en")} files of 1 KiB: from the folder into the pod, s`, smallFiles.seconds]],
   );
   const method =
-    "These are paid runs through the SDK, over loopback. For the files, the clock stops when the task has counted them.";
-  return { figures: { smallFiles, shell }, section: { title: "Small files and the shell", table, method } };
+    "One paid run through the SDK, over loopback. The clock stops when the task has counted the files.";
+  return { figures: { smallFiles }, section: { title: "Small files", table, method } };
 }
 
 /** From the first look at the folder to the first word of a command that finds all files. */

@@ -37,7 +37,10 @@ export async function measureLeases(): Promise<Report> {
     ],
   );
   const method = `${SIZE.accounts} accounts order through the SDK. Each lease is a pod of the light cluster, with the real agent but no kubelet to compete with the daemon. It writes a line to its log and its output every minute, with no client attached. The chain's clock then jumps half an hour, so that all claims fall due in one block. The chain is a local anvil; a remote RPC adds four round trips to each claim.`;
-  return { figures: { leases }, section: { title: `${SIZE.count} leases on one daemon`, table, method } };
+  return {
+    figures: { leases },
+    section: { title: `${SIZE.count} leases on one daemon of a light market`, table, method },
+  };
 }
 
 export async function holdLeases({ count, accounts, calmMs }: typeof SIZE) {

@@ -17,7 +17,7 @@ import { markdownTable, type Report, rounded, say } from "../report.ts";
 
 const SIZE = { live: 1_000, neighbours: DEFAULT_PEER_LIMITS.dialedNodes };
 
-/** Measures one real daemon in a market of 1,000 live nodes: at their pace, and for `--json` also with a beat every two seconds. */
+/** Measures one real daemon in a market of 1,000 live nodes. */
 export async function measureNodes(): Promise<Report> {
   const nodes = await listenTo(SIZE);
   const { paced, client } = nodes;
@@ -35,7 +35,7 @@ export async function measureNodes(): Promise<Report> {
   const method = `One real daemon listens to ${SIZE.live.toLocaleString("en")} registered keys, which sign heartbeats in a second process. ${SIZE.neighbours} of them are connected to the daemon, and each one in its gossip mesh delivers a copy of every heartbeat. A node's free GPUs change every ${NEWS_MINUTES} minutes on average. Propagation across a real network of this size has not been measured.`;
   return {
     figures: { nodes },
-    section: { title: `${SIZE.live.toLocaleString("en")} live nodes`, table, method },
+    section: { title: `${SIZE.live.toLocaleString("en")} simulated nodes`, table, method },
   };
 }
 
@@ -60,10 +60,7 @@ export async function listenTo({ live, neighbours }: typeof SIZE) {
   await until("all nodes", async () => (await daemon.status()).heartbeats.peers === live);
   const intervalMs = heartbeatIntervalMs(live);
   const paced = await costOver(intervalMs, daemon, signers);
-  const client = await timeNewClient(network, node);
-  signers.topic = "released";
-  await sleep(intervalMs / 12);
-  return { live, paced, released: await costOver(intervalMs / 4, daemon, signers), client };
+  return { live, paced, client: await timeNewClient(network, node) };
 }
 
 async function register(network: Network, count: number): Promise<RegisteredNode[]> {
@@ -87,14 +84,12 @@ async function costOver(ms: number, daemon: DaemonMeter, signers: Signers) {
   const after = await read();
   const perSecond = (key: keyof typeof after) =>
     (1_000 * (after[key] - before[key])) / (after.at - before.at);
-  const cost = {
+  return {
     cores: Math.round(perSecond("cpuMs")) / 1_000,
     sentPerSecond: rounded(perSecond("sent")),
     acceptedPerSecond: rounded(perSecond("received")),
     online: after.peers,
   };
-  say(`${signers.topic}: ${JSON.stringify(cost)}`);
-  return cost;
 }
 
 /** Times a client that has read the nodes which the app lists, and connects to the only one that listens. */

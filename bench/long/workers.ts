@@ -99,6 +99,6 @@ function workersReport({ few, many }: { few: RunCost; many: RunCost }): Report {
   const growth = rounded(many.perWorker.startMs / few.perWorker.startMs);
   return {
     figures: { workers: { growth, few, many } },
-    section: { title: `${many.workers} workers`, table, method },
+    section: { title: `${many.workers} workers on one machine`, table, method },
   };
 }

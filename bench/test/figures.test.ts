@@ -1,9 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { latencyReport } from "../latency.ts";
-import { scaleReport } from "../scale.ts";
 import { speedOf } from "../training/speed.ts";
-import { lastCores } from "../training/turns.ts";
 import { uptimeMs } from "../uptime.ts";
 
 test("the latency's headline sets the medians from Enter side by side, and the waiting pod's row says what it is", () => {
@@ -28,23 +26,10 @@ test("a first line is the task's own, and not a price that the command prints be
   assert.throws(() => uptimeMs("costs 0.05 an hour\n"), /no uptime/);
 });
 
-test("the large market says how few nodes are alive", () => {
-  const measured = { idleRpcPerMinute: 30, planMs: 200, heartbeatCpuMs: 4 };
-  const { figures, section } = scaleReport(measured);
-  assert.equal(section?.title, "10,000 registered nodes, 11 alive");
-  assert.deepEqual(figures, { ...measured, nodes: { registered: 10_000, alive: 11 } });
-});
-
 test("a training's ratio has the standard error of its rounds", () => {
   const rounds = [
     { ours: 900, bare: 1_000, daemonCores: 0.01 },
     { ours: 1_000, bare: 1_000, daemonCores: 0.03 },
   ];
   assert.deepEqual(speedOf(rounds), { ratio: 0.95, standardError: 0.05, daemonPercent: 2 });
-});
-
-test("a shared machine has two of the allowed cores, however many there are", () => {
-  assert.deepEqual(lastCores("0-63", 2), [62, 63]);
-  assert.deepEqual(lastCores("0-3,8", 2), [3, 8]);
-  assert.deepEqual(lastCores("0-1", 1), [1]);
 });

@@ -10,10 +10,9 @@ test("a larger run on several machines costs no more API calls for each worker",
   assert.ok(many.perWorker.apiCalls <= few.perWorker.apiCalls, JSON.stringify({ few, many }));
 });
 
-test("a daemon and a new client count all nodes as online, from fewer heartbeats than the released beat has", async () => {
-  const { paced, released, client } = await listenTo({ live: 200, neighbours: 8 });
+test("a daemon and a new client count all nodes as online", async () => {
+  const { paced, client } = await listenTo({ live: 200, neighbours: 8 });
   assert.deepEqual([paced.online, client.nodes], [200, 201]);
-  assert.ok(paced.sentPerSecond < released.sentPerSecond / 2);
 });
 
 test("a daemon claims once for each of its leases when all fall due together, and they run on", async () => {

@@ -8,29 +8,25 @@ import { markdownTable, type Report, rounded, say } from "../report.ts";
 import { uptimeMs } from "../uptime.ts";
 
 const OUTPUT_MIB = 2048;
-const GANG = 32;
 
-/** Measures how a training recovers, how output leaves the pods, and how a large gang starts. */
+/** Measures how a training recovers, and how fast output leaves the pods. */
 export async function measureOperations(): Promise<Report> {
   await using network = await openLocalMarket({ providers: 1, images: ["busybox", "torch"] });
   const kubectl = await openBareNamespace(network.record.providers[0]?.kubeconfig ?? "");
   const recovery = { workerSeconds: await measureRecovery(network) };
   const output = await measureOutput(network, kubectl, network.record.network.images.busybox ?? "");
-  const gang = await measureGang(network);
   const table = markdownTable(
     ["", "measured"],
     [
       ["from killing a worker to the next training step, s", recovery.workerSeconds],
       [`${OUTPUT_MIB} MiB of /output, until encrypted and ready to fetch, MB/s`, output.mbPerSecond],
       ["the same / `tar` piped through `sha256sum` in a bare Job", output.ratio],
-      [`${GANG} pods: from the plan to all commands running, s`, gang.planSeconds],
-      ["of which after the order, with the pods already waiting, s", gang.seconds],
     ],
   );
   const method = "Each measurement is one paid run. Recovery uses `train-ddp`, whose checkpoints are tiny.";
   return {
-    figures: { recovery, output, gang },
-    section: { title: "Recovery, output and many pods", table, method },
+    figures: { recovery, output },
+    section: { title: "Restarting a worker, and saving output", table, method },
   };
 }
 
@@ -42,7 +38,7 @@ async function measureRecovery(network: TestMarket): Promise<number> {
   await killWorker(network, run, 2);
   await untilLog(network, run, /resuming at step \d+\n[\s\S]*step \d+ {2}loss/);
   const seconds = (uptimeMs() - killedAt) / 1_000;
-  await stop(network, run);
+  await stopRun({ ...network.session, run });
   say(`the next step came ${seconds} s after a worker was killed`);
   return rounded(seconds);
 }
@@ -70,26 +66,6 @@ async function measureOutput(network: TestMarket, kubectl: Kubectl, image: strin
 
 const speed = (milliseconds: number) => Math.round((OUTPUT_MIB * 2 ** 20) / 1_000 / milliseconds);
 
-/** The pods are made before the order: `seconds` counts from the order's block, `planSeconds` from the beginning. */
-async function measureGang(network: TestMarket) {
-  const begun = uptimeMs();
-  const run = await network.start({
-    script: "sleep 300",
-    resources: { memory: "32Mi", storage: "16Mi" },
-    more: { workers: GANG },
-  });
-  await network.until(
-    run,
-    (event) => event.kind === "status" && event.status.workers.every((state) => state === "running"),
-  );
-  const planSeconds = (uptimeMs() - begun) / 1_000;
-  const { startedAt = Number.NaN } = (await network.session.market.task(run.taskId)) ?? {};
-  const seconds = Date.now() / 1_000 - startedAt;
-  await stop(network, run);
-  say(`${GANG} pods: ${planSeconds} s from the plan, ${seconds} s from the order`);
-  return { seconds: rounded(seconds), planSeconds: rounded(planSeconds) };
-}
-
 /** Waits until worker 0's log matches. */
 async function untilLog(network: TestMarket, run: Run, pattern: RegExp): Promise<RegExpExecArray> {
   let log = "";
@@ -101,8 +77,4 @@ async function untilLog(network: TestMarket, run: Run, pattern: RegExp): Promise
   });
   if (found === null) throw new Error(`The log has no ${pattern}.`);
   return found;
-}
-
-function stop({ session: { market, links } }: TestMarket, run: Run): Promise<void> {
-  return stopRun({ market, links, run });
 }

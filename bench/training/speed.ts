@@ -1,35 +1,24 @@
 import { kubernetesVersion, openBareNamespace } from "../bare-jobs.ts";
 import { openLocalMarket } from "../local-market.ts";
 import { markdownTable, type Report, rounded } from "../report.ts";
-import { type Cores, type Round, TURN_MS, takeTurns } from "./turns.ts";
+import { type Round, TURN_MS, takeTurns } from "./turns.ts";
 
 /** Each round has new pods, because two sets of the same pods differ by some percent. */
 const ROUNDS = 5;
 const TURNS = 60;
 
 /** Measures a training beside a bare Job, as in a cluster that reserves the ordered CPUs. */
-export async function measureReserved(rounds = ROUNDS): Promise<Report> {
-  const { speed, turns } = await measureSpeed("reserved", rounds);
-  const method = `\`train-ddp\` trains 641 parameters on CPUs. ${turns} All pods and their agents share one core, while the daemon, Kubernetes and an attached client have spare capacity outside it.`;
-  const table = tableOf(speed);
-  return { figures: { ddp: speed }, section: { title: "Training on several workers", table, method } };
-}
-
-/** Measures the same on a small machine, where the daemon and Kubernetes take their time from the training. */
-export async function measureShared(rounds = ROUNDS): Promise<Report> {
-  const { speed, turns } = await measureSpeed("shared", rounds);
-  const method = `The training is the same, but pods, agents, daemon and Kubernetes compete for two cores. ${turns}`;
-  const table = tableOf(speed);
-  return { figures: { ddpShared: speed }, section: { title: "Training on a shared machine", table, method } };
-}
-
-async function measureSpeed(cores: Cores, count: number) {
+export async function measureSpeed(count = ROUNDS): Promise<Report> {
   await using network = await openLocalMarket({ providers: 1, images: ["busybox", "torch"] });
   const kubectl = await openBareNamespace(network.record.providers[0]?.kubeconfig ?? "");
   const rounds: Round[] = [];
-  while (rounds.length < count) rounds.push(await takeTurns(network, kubectl, cores, TURNS));
-  const turns = `A paid run and a bare Job on Kubernetes ${await kubernetesVersion(kubectl)} take ${TURNS} turns of ${TURN_MS} ms each, ${count} times over with new pods. The agents and the daemon do all their work during the paid run's turns.`;
-  return { speed: speedOf(rounds), turns };
+  while (rounds.length < count) rounds.push(await takeTurns(network, kubectl, TURNS));
+  const speed = speedOf(rounds);
+  const method = `\`train-ddp\` trains 641 parameters on CPUs. A paid run and a bare Job on Kubernetes ${await kubernetesVersion(kubectl)} take ${TURNS} turns of ${TURN_MS} ms each, ${count} times over with new pods. The agents and the daemon do all their work during the paid run's turns. All pods and their agents share one core, while the daemon, Kubernetes and an attached client have spare capacity outside it.`;
+  return {
+    figures: { ddp: speed },
+    section: { title: "Training on several workers", table: tableOf(speed), method },
+  };
 }
 
 /** Returns our steps over the bare Job's, with the standard error of that ratio among the rounds. */

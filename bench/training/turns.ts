@@ -1,20 +1,17 @@
 import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { stopRun } from "@dekuper/client";
-import { clusterStatus } from "@dekuper/kubernetes";
 import { runCommand } from "../../packages/kubernetes/src/machine/command.ts";
 import { processOf } from "../../test/kit/faults.ts";
 import type { TestMarket } from "../../test/kit/market.ts";
 import type { Kubectl } from "../bare-jobs.ts";
-import { say } from "../report.ts";
+import { DaemonMeter } from "../daemon-meter.ts";
+import { numberIn, say } from "../report.ts";
 import { startBareTraining } from "./bare-training.ts";
 import { podProcesses } from "./pod-processes.ts";
 
 /** A shared machine's speed changes threefold within a minute, so the turns are short. */
 export const TURN_MS = 250;
-
-/** How the machine is divided. `reserved`: all pods on one core, the rest beside it. `shared`: pods, daemon and Kubernetes on the same two. */
-export type Cores = "reserved" | "shared";
 
 /** The steps that each side took in its turns, and the share of a core that the daemon used. */
 export interface Round {
@@ -27,12 +24,7 @@ export interface Round {
  * Counts the steps of `examples/train-ddp` and of a bare Job with the same script. Both stay alive and have `turns` turns each.
  * Agents and daemon stand still in the bare Job's turns, so that all their work falls into ours.
  */
-export async function takeTurns(
-  network: TestMarket,
-  kubectl: Kubectl,
-  cores: Cores,
-  turns: number,
-): Promise<Round> {
+export async function takeTurns(network: TestMarket, kubectl: Kubectl, turns: number): Promise<Round> {
   const image = network.record.network.images.torch ?? "";
   const read = (path: string) => readFile(new URL(path, import.meta.url), "utf8");
   const [prelude, example] = [await read("turns.py"), await read("../../examples/train-ddp/train.py")];
@@ -48,15 +40,16 @@ export async function takeTurns(
   await network.untilLogged(run, "step 100 ");
   while (!(await bare.log()).includes("step 100 ")) await sleep(1_000);
   const { pid } = processOf(network, network.provider(0)).identity;
-  const agents = await confine(network, cores, pid);
+  const agents = await confine(network);
   const result = network.result(run);
   const first = 2 * Math.ceil(Date.now() / TURN_MS / 2);
-  const busyBefore = await busyMs(pid);
+  const daemon = new DaemonMeter(network.state);
+  const busyBefore = daemon.cpuMs();
   for (let turn = first; turn <= first + 2 * turns; turn++) {
     await sleep(turn * TURN_MS - Date.now());
     for (const own of [pid, ...agents]) process.kill(own, turn % 2 ? "SIGSTOP" : "SIGCONT");
   }
-  const daemonCores = ((await busyMs(pid)) - busyBefore) / (2 * turns * TURN_MS);
+  const daemonCores = (daemon.cpuMs() - busyBefore) / (2 * turns * TURN_MS);
   await sleep(2_000); // a rank that began a step alone reports its turn only when the others are back
   await stopRun({ ...network.session, run });
   const steps = (log: string) =>
@@ -68,29 +61,11 @@ export async function takeTurns(
   return { ...counted, daemonCores };
 }
 
-/** Moves the pods, and on shared cores also the daemon and Kubernetes, to their cores. Returns the ids of the agents. */
-async function confine(network: TestMarket, cores: Cores, daemon: number): Promise<number[]> {
-  const allowed = /Cpus_allowed_list:\s*(.+)$/m.exec(await readFile("/proc/self/status", "utf8"))?.[1] ?? "0";
-  const list = lastCores(allowed, cores === "shared" ? 2 : 1).join(",");
+/** Moves all pods to the last core that this process may use. Returns the ids of the agents. */
+async function confine(network: TestMarket): Promise<number[]> {
+  const core = numberIn(await readFile("/proc/self/status", "utf8"), /^Cpus_allowed_list:.*?(\d+)$/m);
   const pods = await podProcesses(network);
-  const { components } = await clusterStatus(network.record.providers[0]?.clusterDir ?? "");
-  const beside = cores === "shared" ? [daemon, ...components.flatMap(({ pid }) => pid ?? [])] : [];
-  for (const pid of [...pods.map((pod) => pod.pid), ...beside])
-    await runCommand("taskset", ["--all-tasks", "--cpu-list", "--pid", list, `${pid}`]);
+  for (const { pid } of pods)
+    await runCommand("taskset", ["--all-tasks", "--cpu-list", "--pid", `${core}`, `${pid}`]);
   return pods.filter(({ isAgent }) => isAgent).map(({ pid }) => pid);
-}
-
-/** Returns the last cores of a list such as `0-3,8`. */
-export function lastCores(list: string, count: number): number[] {
-  const cores = list.split(",").flatMap((range) => {
-    const [first = 0, last = first] = range.split("-").map(Number);
-    return Array.from({ length: last - first + 1 }, (_, index) => first + index);
-  });
-  return cores.slice(-count);
-}
-
-/** Returns the processor time that a process has used, in milliseconds (proc_pid_stat(5): utime and stime). */
-async function busyMs(pid: number): Promise<number> {
-  const fields = (await readFile(`/proc/${pid}/stat`, "utf8")).replace(/^.*\) /s, "").split(" ");
-  return 10 * (Number(fields[11]) + Number(fields[12]));
 }

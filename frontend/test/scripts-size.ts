@@ -1,7 +1,7 @@
 import { gzipSync } from "node:zlib";
 
 /** Adds up the gzip sizes of scripts, in kB. */
-export async function kilobytesOf(urls: Iterable<string | URL>): Promise<number> {
+async function kilobytesOf(urls: Iterable<string | URL>): Promise<number> {
   const sizes = await Promise.all(
     [...urls].map(async (url) => gzipSync(await (await fetch(url)).arrayBuffer()).length),
   );

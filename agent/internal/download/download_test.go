@@ -15,7 +15,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -301,21 +300,4 @@ func TestAFullDiskEndsTheOtherFilesToo(t *testing.T) {
 	if err := f.Run(t.Context()); !errors.Is(err, full) || len(f.contents) > 0 {
 		t.Errorf("got %v", err)
 	}
-}
-
-// BenchmarkCryptography is the baseline of bench/data/downloads.ts: the file's hash, and the chunk format's
-// two hashes and encryption, in memory.
-func BenchmarkCryptography(b *testing.B) {
-	key, _ := sealed.NewKey(make([]byte, 32), make([]byte, 32))
-	buffer := new(sealed.Buffer)
-	rand.Read(buffer[:])
-	var before, after syscall.Rusage
-	syscall.Getrusage(syscall.RUSAGE_SELF, &before)
-	for b.Loop() {
-		sha256.Sum256(buffer.Plain())
-		buffer.Seal(key, sealed.MaxPart)
-	}
-	syscall.Getrusage(syscall.RUSAGE_SELF, &after)
-	spent := time.Duration(after.Utime.Nano() + after.Stime.Nano() - before.Utime.Nano() - before.Stime.Nano())
-	b.ReportMetric(spent.Seconds()/float64(b.N)*(1<<30/sealed.MaxPart), "cpu-s/GiB")
 }

@@ -3,13 +3,9 @@ package sealed
 import (
 	"bytes"
 	"crypto/sha256"
-	"encoding/binary"
-	"fmt"
 	"os"
-	"runtime"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 )
 
@@ -80,57 +76,5 @@ func TestTreeHasNoManifestIfFileShrankWhileRead(t *testing.T) {
 	file := &treeFile{Parts: [][3]int64{{0, 0, 5}, {1, 0, 5}}, digests: make([]byte, 2*sha256.Size)}
 	if found, _ := manifestOf(newBox(t).key, &tree{Files: []*treeFile{file}}, nil); found != nil {
 		t.Errorf("got %+v", found)
-	}
-}
-
-// frameNames discards a snapshot's chunks, and collects their names.
-type frameNames []string
-
-func (f *frameNames) Write(written []byte) (int, error) {
-	if len(written) == sha256.Size+4 {
-		*f = append(*f, toHex(written[:sha256.Size]))
-	}
-	return len(written), nil
-}
-
-func cpuSeconds() float64 {
-	var usage syscall.Rusage
-	syscall.Getrusage(syscall.RUSAGE_SELF, &usage)
-	return float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1e9
-}
-
-func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
-
-// BenchmarkManifest alternates between snapshots with and without a manifest, and compares their CPU time. To
-// run it, use `npm run bench -- data/receipts`.
-func BenchmarkManifest(b *testing.B) {
-	for _, shape := range []struct{ files, size int }{{1, 256 << 20}, {1_000, 256 << 10}, {10_000, 1 << 10}} {
-		b.Run(fmt.Sprintf("%dx%d", shape.files, shape.size), func(b *testing.B) {
-			box, content := newBox(b), make([]byte, shape.size)
-			for number := range shape.files {
-				for i := 0; i < len(content); i += MaxPart {
-					binary.BigEndian.PutUint64(content[i:], uint64(number+i))
-				}
-				box.write(fmt.Sprintf("shard-%03d/sample-%06d.bin", number/1000, number), string(content))
-			}
-			first, next, order := map[bool][]float64{}, map[bool][]float64{}, []bool{false, true}
-			for b.Loop() {
-				for _, hasManifest := range order {
-					output := NewOutput(box.dir, b.TempDir())
-					output.hasManifest = hasManifest
-					var sent frameNames
-					for _, seconds := range []map[bool][]float64{first, next} {
-						runtime.GC()
-						began := cpuSeconds()
-						_, err := output.Capturer.Snapshot(b.Context(), box.key, &sent, Wish{MaxBytes: 1 << 40, Have: sent})
-						must(b, err)
-						seconds[hasManifest] = append(seconds[hasManifest], cpuSeconds()-began)
-					}
-				}
-				slices.Reverse(order)
-			}
-			b.ReportMetric(median(first[true])/median(first[false]), "first-ratio")
-			b.ReportMetric(median(next[true])/median(next[false]), "next-ratio")
-		})
 	}
 }

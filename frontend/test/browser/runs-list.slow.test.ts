@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openHistoryMarket } from "../../frontend/test/history-market.ts";
-import { firstViewKb } from "../../frontend/test/scripts-size.ts";
-import { until } from "../../test/kit/until.ts";
-import { addEarlierRuns } from "../earlier-runs.ts";
+import { addEarlierRuns } from "../../../bench/earlier-runs.ts";
+import { until } from "../../../test/kit/until.ts";
+import { openHistoryMarket } from "../history-market.ts";
+import { firstViewKb } from "../scripts-size.ts";
 
 test("a list of 500 runs has only the rows near the window, and its first view is under 200 kB", async () => {
   await using stack = new AsyncDisposableStack();
