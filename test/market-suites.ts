@@ -199,10 +199,7 @@ export const marketSuites: readonly Suite[] = [
   ),
   eachFile(
     { group: "bench", files: ["bench/test/*.slow.test.ts"], needs: realPods },
-    {
-      benches: { needs: [...realPods, "chromium", "geth"] },
-      "runs-list": { needs: ["contracts", "chromium"] },
-    },
+    { benches: { needs: [...realPods, "geth"] } },
   ),
   nodeTests({
     group: "integration",
