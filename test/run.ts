@@ -66,7 +66,7 @@ const { values, positionals } = orExit(() =>
   }),
 );
 
-const record = orExit(() => new TestRecord(root));
+const record = orExit(() => new TestRecord(root, { isFull: values.full }));
 const budgetSeconds = orExit(() => (values.budget === undefined ? undefined : parseBudget(values.budget)));
 
 if (values.help) console.log(USAGE);

@@ -12,9 +12,21 @@ export function listingOf(chosen: readonly Suite[], declared: readonly Suite[], 
   const suites = [...Map.groupBy(chosen, ({ group }) => group).values()].flat();
   const lines = suites.flatMap((suite, index) => {
     const { group, name, tier = "quick", prepares } = suite;
-    const { passedAt = "never", wallSeconds = "", cpuSeconds = "", hasFailed } = record.entryOf(suite) ?? {};
+    const {
+      passedAt = "never",
+      wallSeconds = "",
+      cpuSeconds = "",
+      hasFailed,
+      lacking,
+    } = record.entryOf(suite) ?? {};
     // The other tiers run for every change, and are recorded only for their costs.
-    const state = hasFailed ? "failed" : tier === "slow" && record.isStale(suite) ? "stale" : "";
+    const state = hasFailed
+      ? "failed"
+      : tier === "slow" && record.isStale(suite)
+        ? lacking
+          ? "partial"
+          : "stale"
+        : "";
     const row = rowOf(`  ${name}`, tier, passedAt.slice(0, 10), `${wallSeconds}`, `${cpuSeconds}`, state);
     return [...(group === suites[index - 1]?.group ? [] : [group]), prepares ? `  ${name}` : row];
   });

@@ -1,16 +1,21 @@
 /** Keeps test/record.json, which has each suite's latest pass and its cost. */
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
+import { availableParallelism, cpus } from "node:os";
 import { join } from "node:path";
 import { writeFileAtomically } from "@dekuper/protocol/host";
 import { changesIn } from "./changes.ts";
 import { RECORD_FILE } from "./checkout.ts";
+import { lacksSomething } from "./outcomes.ts";
 import type { SuiteResult } from "./run-suite.ts";
 import type { Cost, Suite } from "./suite.ts";
 
 export interface Entry extends Cost {
   readonly commit: string;
   readonly passedAt: string;
+  readonly processor?: string;
+  /** How many tests the machine could not run, for lack of a program or a right. Such a pass is stale. */
+  readonly lacking?: number;
   /** True if the suite has failed since. */
   readonly hasFailed?: boolean;
 }
@@ -20,16 +25,22 @@ type Entries = Readonly<Record<string, Entry>>;
 /** A pass is stale after this many commits. */
 export const MAX_AGE = 100;
 
-const keyOf = ({ tier = "quick", name }: Suite): string => `${tier}: ${name}`;
+/** A pass with `--full` costs much more, so it has an entry of its own. */
+const keyOf = ({ tier = "quick", name }: Suite, isFull: boolean): string =>
+  `${tier}: ${name}${isFull ? " --full" : ""}`;
+
+const processorName = (): string => `${availableParallelism()} x ${cpus()[0]?.model.trim() ?? "unknown"}`;
 
 export class TestRecord {
   readonly #root: string;
+  readonly #isFull: boolean;
   /** Newest first. */
   readonly #history: readonly { readonly commit: string; readonly seconds: number }[];
   #entries: Entries;
 
   /** With `isCommitted`, it ignores changes to the file since the last commit. */
-  constructor(root: string, { isCommitted = false } = {}) {
+  constructor(root: string, { isCommitted = false, isFull = false } = {}) {
+    this.#isFull = isFull;
     this.#root = root;
     this.#history = [...this.#git("log", "--format=%H %ct").matchAll(/(\w+) (\d+)/g)].map(
       ([, commit = "", seconds]) => ({ commit, seconds: Number(seconds) }),
@@ -39,13 +50,13 @@ export class TestRecord {
   }
 
   entryOf(suite: Suite): Entry | undefined {
-    return this.#entries[keyOf(suite)];
+    return this.#entries[keyOf(suite, this.#isFull)];
   }
 
-  /** Counts the commits since the suite passed. It is infinite if the suite has never passed, or has failed since. */
+  /** Counts the commits since the suite passed. It is infinite if the suite has never passed whole, or has failed since. */
   ageOf(suite: Suite): number {
     const entry = this.entryOf(suite);
-    if (entry === undefined || entry.hasFailed) return Infinity;
+    if (entry === undefined || entry.hasFailed || entry.lacking) return Infinity;
     const age = this.#history.findIndex(({ commit }) => commit.startsWith(entry.commit));
     // A rebase or a shallow clone may have lost that commit.
     return age >= 0
@@ -66,20 +77,32 @@ export class TestRecord {
 
   /** Writes a pass or a failure at once, and drops the suites that are not `declared`. Returns false for any other result. */
   add(
-    { suite, state, cost }: Pick<SuiteResult, "suite" | "state" | "cost">,
+    {
+      suite,
+      state,
+      cost,
+      tests = [],
+    }: Pick<SuiteResult, "suite" | "state" | "cost"> & Partial<Pick<SuiteResult, "tests">>,
     declared: readonly Suite[],
   ): boolean {
     // Another run in this checkout may have added its own.
     const entries = { ...this.#read() };
-    const [key, commit = ""] = [keyOf(suite), this.#history[0]?.commit.slice(0, 8)];
+    const [key, commit = ""] = [keyOf(suite, this.#isFull), this.#history[0]?.commit.slice(0, 8)];
     const passedAt = new Date().toISOString().replace(/\.\d+/, "");
+    const lacking = tests.filter(lacksSomething).length;
     if (state === "failed" && entries[key]) entries[key] = { ...entries[key], hasFailed: true };
     else if ((state === "passed" || state === "unchanged") && cost)
-      entries[key] = { commit, passedAt, ...cost };
+      entries[key] = {
+        commit,
+        passedAt,
+        ...cost,
+        processor: processorName(),
+        ...(lacking > 0 && { lacking }),
+      };
     else return false;
     // One line for each suite keeps merges simple.
     const lines = declared
-      .map(keyOf)
+      .flatMap((each) => [keyOf(each, false), keyOf(each, true)])
       .sort()
       .flatMap((each) =>
         entries[each] ? `  ${JSON.stringify(each)}: ${JSON.stringify(entries[each])}` : [],

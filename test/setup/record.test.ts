@@ -72,6 +72,21 @@ describe("the record", () => {
     );
   });
 
+  it("takes no pass for fresh whose tests lacked a program, and keeps full sizes apart", () => {
+    const { root, open, pass } = checkout();
+    const skipped = (reason: string) => [{ name: "x", state: "skipped", seconds: 0, reason } as const];
+    open().add({ suite: a, state: "passed", cost: costOf(1), tests: skipped("needs gcc") }, all);
+    open().add({ suite: b, state: "passed", cost: costOf(1), tests: skipped("only with --full") }, all);
+    assert.deepEqual([open().isStale(a), open().isStale(b)], [true, false]);
+    assert.match(listingOf([a], all, open()), / a .* partial\n/);
+    const full = () => new TestRecord(root, { isFull: true });
+    assert.ok(full().isStale(b));
+    full().add({ suite: b, state: "passed", cost: costOf(900) }, all);
+    pass(c);
+    assert.deepEqual([open().entryOf(b)?.cpuSeconds, full().entryOf(b)?.cpuSeconds], [1, 900]);
+    assert.match(open().entryOf(c)?.processor ?? "", /^\d+ x \S/);
+  });
+
   it("is no change or input itself, but an edit or another commit is", () => {
     const { root, open, pass, commit } = checkout();
     const [record, passes] = [open(), new Passes(scratchFolder(), root)];
