@@ -13,7 +13,6 @@ import { runtimeOf } from "./context/handler.ts";
 import { exitCodeOf, exitCodes, printError, toDekuperError } from "./output/errors.ts";
 import { type Streams, Terminal } from "./output/terminal.ts";
 import { buildProgram } from "./program/program.ts";
-import { translateFormerCommand } from "./program/translate-former.ts";
 import { joinUnquotedGpu } from "./task/gpu-flag.ts";
 import { disambiguateResumeFlag } from "./task/resume-flag.ts";
 
@@ -71,10 +70,9 @@ export async function runCommandLine(argv: readonly string[], runtime: Runtime):
   try {
     if (/(^|,)https?_proxy/i.test(Object.keys(process.env).join()))
       (await import("@dekuper/protocol/node")).useProxy();
-    const program = buildProgram(runtime);
-    const { args, env } = translateFormerCommand(argv.slice(2), runtime.env, program);
-    Object.assign(runtime, { env, args });
-    await program.parseAsync(disambiguateResumeFlag(joinUnquotedGpu(args)), { from: "user" });
+    runtime.args = argv.slice(2);
+    const args = disambiguateResumeFlag(joinUnquotedGpu(runtime.args));
+    await buildProgram(runtime).parseAsync(args, { from: "user" });
     return runtime.exitCode;
   } catch (thrown) {
     if (thrown instanceof CommanderError && thrown.exitCode === 0) return 0; // help or version was asked for

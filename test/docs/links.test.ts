@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { dirname, join, posix } from "node:path";
 import { describe, it } from "node:test";
 import * as checkout from "./checkout.ts";
-import { FORWARDING_PAGES } from "./forwarding-pages.ts";
 import { headingsOf, linksOf, type Page } from "./markdown.ts";
 
 const { files, folders } = checkout;
@@ -61,7 +60,7 @@ describe("the pages", () => {
   });
 
   it("are all reached from the README", () => {
-    const reached = new Set(FORWARDING_PAGES);
+    const reached = new Set<string>();
     const queue = ["README.md"];
     for (let path = queue.pop(); path !== undefined; path = queue.pop()) {
       if (reached.has(path)) continue;

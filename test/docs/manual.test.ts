@@ -4,7 +4,6 @@ import { describe, it } from "node:test";
 import { readmeExamples, tutorial } from "../end-to-end/guides.ts";
 import { releases } from "../releases/releases.ts";
 import { files, read } from "./checkout.ts";
-import { FORWARDING_PAGES } from "./forwarding-pages.ts";
 import { linksOf, prose } from "./markdown.ts";
 
 /** Words outside of code that a numbered guide may have. */
@@ -14,7 +13,7 @@ const INDEX = "docs/README.md";
 const SECTIONS = ["start", "guides", "concepts", "providers", "reference", "internals"];
 
 const pages = [...files].filter(
-  (path) => /^docs\/.*\.md$/.test(path) && path !== INDEX && !FORWARDING_PAGES.includes(path),
+  (path) => /^docs\/.*\.md$/.test(path) && path !== INDEX,
 );
 const linkedFrom = (path: string): string[] => linksOf({ path, text: read(path) }).map((link) => link.path);
 const sectionOf = (path: string): string => /^docs\/([^/]+)\//.exec(path)?.[1] ?? "";
@@ -27,10 +26,6 @@ describe("the manual", () => {
       pages.filter((path) => !linked.includes(path) || !SECTIONS.includes(sectionOf(path))),
       [],
     );
-  });
-
-  it("forwards the paths that released programs print", () => {
-    for (const path of FORWARDING_PAGES) assert.ok(pages.includes(linkedFrom(path)[0] ?? ""), path);
   });
 
   it("does not send users into the internals", () => {

@@ -23,8 +23,3 @@ it("npm run test:gpu fails without a GPU, and says so", () => {
   assert.equal(status, 1);
   assert.match(stdout, /^no real GPU: nvidia-smi fails: it ends with 9\. Install NVIDIA's driver/);
 });
-
-it("scripts/gpu-check runs it with its arguments", () => {
-  const { stdout } = runWith({ npm: 'echo "$@"' }, join(root, "scripts/gpu-check"), "--report", "a");
-  assert.match(stdout, /run test:gpu -- --report a$/m);
-});

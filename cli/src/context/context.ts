@@ -24,10 +24,9 @@ import type { Session } from "./session.ts";
 /** The streams, environment and abort signal that a command runs with, supplied by the process or by a test. */
 export interface Runtime {
   readonly streams: Streams;
-  /** The environment variables. Mutable, because some flags in `formerCommands` are translated into variables. */
-  env: NodeJS.ProcessEnv;
+  readonly env: NodeJS.ProcessEnv;
   readonly signal: AbortSignal;
-  /** The command-line arguments, set once legacy commands have been translated. */
+  /** The arguments as they were typed. */
   args?: readonly string[];
   /** The exit code, set by the command when it finishes. */
   exitCode: number;

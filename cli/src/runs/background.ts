@@ -48,7 +48,7 @@ async function startInBackground(
   const own = (key ?? context.env.DEKUPER_KEY) && {
     DEKUPER_KEY: bytesToHex(account.signers[0].key.reveal()),
   };
-  const command = [...args, ...(network ? ["--network", network] : [])];
+  const command = [...args, ...(network ? ["--market", network] : [])];
   return startDetached({
     name: "The background supervisor",
     file: process.execPath,
