@@ -2,8 +2,8 @@
 import { readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { withLock } from "../packages/machine/lock.mjs";
 import { isBundleFresh, stampBundle } from "./bin/launcher/bundle-stamp.mjs";
-import { withLock } from "./bin/launcher/lock.mjs";
 import { OPTIONAL, writeBundle } from "./bundler.mjs";
 
 /** A command that still runs may load a part of an earlier bundle, so such parts stay for a month. */

@@ -13,6 +13,7 @@ import { parseArgs, promisify } from "node:util";
 import { DAEMON, writeBundle } from "../cli/bundler.mjs";
 import { buildArguments } from "../packages/kubernetes/src/build/binary-recipes.ts";
 import { AGENT_CONFIG, PROGRAMS, pythonFiles } from "../packages/kubernetes/src/images/agent-layer.ts";
+import { launcherFiles } from "../packages/kubernetes/src/images/command-layer.ts";
 
 const run = promisify(execFile);
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
@@ -24,7 +25,7 @@ const packages = {
   "packages/client": ["README.md"],
   "packages/tune": [],
   oracle: [],
-  cli: ["bin"],
+  cli: [],
 } as const;
 /** Oldest Node that the packages run on. */
 const NODE = ">=22.13";
@@ -66,6 +67,17 @@ async function writeManifest(name: string, to: string): Promise<void> {
   );
 }
 
+async function writeFiles(
+  folder: string,
+  files: Iterable<readonly [string, string]>,
+  mode?: number,
+): Promise<void> {
+  for (const [path, text] of files) {
+    await mkdir(dirname(join(folder, path)), { recursive: true });
+    await writeFile(join(folder, path), text, { mode });
+  }
+}
+
 /** Builds the programs that run in pods for each architecture, beside a Dockerfile for providers who have only the package. */
 async function buildAgent(to: string, architectures: readonly string[]): Promise<void> {
   await mkdir(to);
@@ -77,10 +89,7 @@ async function buildAgent(to: string, architectures: readonly string[]): Promise
     const output = join(to, architecture);
     await mkdir(output);
     await run("go", buildArguments(PROGRAMS, output), { cwd: PROGRAMS.moduleDir, env });
-    for (const [file, text] of pythonFiles()) {
-      await mkdir(dirname(join(output, file)), { recursive: true });
-      await writeFile(join(output, file), text);
-    }
+    await writeFiles(output, pythonFiles());
   }
 }
 
@@ -95,6 +104,7 @@ async function pack(to: string, architectures: readonly string[]): Promise<strin
       await copyFile(join(root, "LICENSE"), join(folder, "LICENSE"));
       for (const extra of extras) await cp(join(root, name, extra), join(folder, extra), { recursive: true });
     }
+    await writeFiles(join(stage, "cli"), launcherFiles(), 0o755);
     await writeBundle(join(stage, "cli"), [DAEMON]);
     await buildAgent(join(stage, "oracle", "agent"), architectures);
     await mkdir(to, { recursive: true });

@@ -16,14 +16,14 @@ import { spawn, spawnSync } from "node:child_process";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { isBundleFresh } from "../cli/bin/launcher/bundle-stamp.mjs";
-import { isNodeAtLeast } from "../cli/bin/launcher/machine.mjs";
-import { exitWith, SetupError, say, toSetupError } from "../cli/bin/launcher/messages.mjs";
-import { installNode } from "../cli/bin/launcher/newer-node.mjs";
-import { provideNpm } from "../cli/bin/launcher/newer-npm.mjs";
-import { handOn } from "../cli/bin/launcher/programs.mjs";
-import { installSystemPackages, warnOfRegistryService } from "../packages/machine/apt.mjs";
+import { installSystemPackages } from "../packages/machine/apt.mjs";
 import { chooseMode, isDebian, kubernetesBlockers, permanentBlockers } from "../packages/machine/check.mjs";
+import { isNodeAtLeast } from "../packages/machine/machine.mjs";
+import { exitWith, SetupError, say, toSetupError } from "../packages/machine/messages.mjs";
+import { installNode } from "../packages/machine/newer-node.mjs";
+import { provideNpm } from "../packages/machine/newer-npm.mjs";
 import { installPackages } from "../packages/machine/npm.mjs";
+import { handOn } from "../packages/machine/programs.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const separator = process.argv.indexOf("--");
@@ -62,7 +62,6 @@ try {
  * @type {(isRequired: boolean) => Promise<boolean>}
  */
 async function prepareForKubernetes(isRequired) {
-  warnOfRegistryService();
   const flags = { light: hasFlag("--light"), kubernetes: isRequired || hasFlag("--kubernetes") };
   if (hasFlag("--kubeconfig") || chooseMode(flags, permanentBlockers) === "light") return false;
   await installSystemPackages(join(root, "packages/kubernetes/debian-packages.txt")).catch((error) => {

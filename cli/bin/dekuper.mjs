@@ -4,8 +4,8 @@ import { existsSync } from "node:fs";
 import module from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { cacheDir, isNodeAtLeast } from "../../packages/machine/machine.mjs";
 import { isBundleFresh } from "./launcher/bundle-stamp.mjs";
-import { cacheDir, isNodeAtLeast } from "./launcher/machine.mjs";
 import { runInStandby, standbyPlace } from "./launcher/standby.mjs";
 
 /** @type {(path: string) => URL | undefined} */
@@ -39,6 +39,6 @@ if (entry === undefined) {
   const standby = standbyPlace(entry);
   process.exitCode = (standby && (await runInStandby(standby, process.argv))) ?? (await runHere(standby));
 } else {
-  const { runUnderNewerNode } = await import("./launcher/newer-node.mjs");
+  const { runUnderNewerNode } = await import("../../packages/machine/newer-node.mjs");
   await runUnderNewerNode(fileURLToPath(import.meta.url), process.argv.slice(2));
 }

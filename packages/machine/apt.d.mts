@@ -3,5 +3,3 @@ export function missingSystemPackages(list: string): string[];
 
 /** Installs them, without enabling or starting any service. */
 export function installSystemPackages(list: string): Promise<void>;
-
-export function warnOfRegistryService(): void;

@@ -1,11 +1,11 @@
 /** Installs packages of the machine's own distribution, without enabling or starting any service. Needs only Node 18. */
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { withLock } from "../../cli/bin/launcher/lock.mjs";
-import { cacheDir } from "../../cli/bin/launcher/machine.mjs";
-import { say, withProgress } from "../../cli/bin/launcher/messages.mjs";
-import { run } from "../../cli/bin/launcher/programs.mjs";
+import { withLock } from "./lock.mjs";
+import { cacheDir } from "./machine.mjs";
+import { say, withProgress } from "./messages.mjs";
+import { run } from "./programs.mjs";
 
 const APT_OPTIONS = ["-q", "-o", "DPkg::Lock::Timeout=600", "-o", "Acquire::Retries=3"];
 
@@ -35,6 +35,7 @@ export async function installSystemPackages(list) {
     const missing = missingSystemPackages(list);
     if (missing.length === 0) return;
     const log = join(cacheDir, "apt.log");
+    const unfinished = join(cacheDir, "apt-unfinished");
     const guards = writeServiceGuards();
     const PATH = `${guards}:${process.env.PATH}:/usr/sbin:/sbin`;
     // Ubuntu's needrestart would restart the services whose libraries have changed.
@@ -47,25 +48,15 @@ export async function installSystemPackages(list) {
         // One broken source fails the update, though the others may have all that is missing.
         say(`${error.message} Trying the package lists that it has.`);
       });
-      await run("dpkg", ["--configure", "-a"], { env, log });
+      // Only our own broken install is ours to finish: the guards would also keep the user's services from starting.
+      // dpkg does not wait for its lock. If another install has it, apt-get waits, and names whatever is still broken.
+      if (existsSync(unfinished))
+        await run("dpkg", ["--configure", "-a"], { env, log }).catch((error) => say(error.message));
+      writeFileSync(unfinished, "");
       await run("apt-get", [...install, ...APT_OPTIONS, ...guarded], { env, log });
+      rmSync(unfinished);
     });
   });
-}
-
-/** Says once how to remove the service that the tests of releases up to 0.4.0 installed. It may also be the user's own. */
-export function warnOfRegistryService() {
-  const marker = join(cacheDir, "registry-service-reported");
-  if (
-    !existsSync("/etc/systemd/system/multi-user.target.wants/docker-registry.service") ||
-    existsSync(marker)
-  )
-    return;
-  say("the service docker-registry is enabled, by default on port 5000 of all");
-  say("interfaces. `npm test` of Dekuper 0.4.0 or older may have installed it.");
-  say("Unless you use it, remove it as root: apt-get purge docker-registry");
-  mkdirSync(cacheDir, { recursive: true });
-  writeFileSync(marker, "");
 }
 
 /** @type {(name: string) => boolean} */

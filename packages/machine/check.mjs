@@ -2,8 +2,8 @@
 import { spawnSync } from "node:child_process";
 import { accessSync, constants, existsSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { isOnPath } from "../../cli/bin/launcher/machine.mjs";
-import { SetupError } from "../../cli/bin/launcher/messages.mjs";
+import { isOnPath } from "./machine.mjs";
+import { SetupError } from "./messages.mjs";
 
 const POD_NAMESPACES = ["--net", "--mount", "--pid", "--fork", "--mount-proc"];
 

@@ -9,9 +9,9 @@ import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { withLock } from "../../cli/bin/launcher/lock.mjs";
-import { SetupError, withProgress } from "../../cli/bin/launcher/messages.mjs";
-import { runNpm, withNode } from "../../cli/bin/launcher/programs.mjs";
+import { withLock } from "./lock.mjs";
+import { SetupError, withProgress } from "./messages.mjs";
+import { runNpm, withNode } from "./programs.mjs";
 
 /** @import { Stage } from "./npm.d.mts" */
 
@@ -118,11 +118,10 @@ function includes(installed, wanted) {
   return order.indexOf(installed) >= order.indexOf(wanted);
 }
 
-/** The bare digest stands for all packages, which is how releases without stages read it. @type {() => Stamp | undefined} */
+/** @type {() => Stamp | undefined} */
 function readStamp() {
   if (!existsSync(stampFile)) return undefined;
   const text = readFileSync(stampFile, "utf8");
-  if (/^[0-9a-f]{64}$/.test(text)) return { digest: text, stage: "all" };
   try {
     return JSON.parse(text);
   } catch {
@@ -133,7 +132,7 @@ function readStamp() {
 /** @type {(stamp: Stamp) => void} */
 function writeStamp(stamp) {
   mkdirSync(dirname(stampFile), { recursive: true });
-  writeFileSync(`${stampFile}.new`, stamp.stage === "all" ? stamp.digest : JSON.stringify(stamp));
+  writeFileSync(`${stampFile}.new`, JSON.stringify(stamp));
   renameSync(`${stampFile}.new`, stampFile);
 }
 

@@ -6,7 +6,7 @@ import { type GeneratedFile, pageHeader, pathOf } from "./generated-file.ts";
 const SOURCES = [
   "{packages/{protocol,project,client,tune,provision},cli,devnet/market,lab,oracle}/src/**/*.ts",
   "frontend/{app,features,ui}/**/*.{ts,tsx}",
-  "{scripts,cli/bin/launcher}/*.mjs",
+  "{scripts,packages/machine}/*.mjs",
   "packages/python/dekuper/*.py",
 ];
 

@@ -72,7 +72,7 @@ async function downloadPackages(architecture: Architecture, scratch: string): Pr
 /** Adds the Node that the command installs for itself, and the addon for WebRTC, of which npm installs only this machine's. */
 async function addNode(architecture: Architecture, to: string, scratch: string): Promise<void> {
   const machine = `linux-${architecture === "amd64" ? "x64" : architecture}`;
-  const launcher = new URL("../../cli/bin/launcher/newer-node.mjs", import.meta.url);
+  const launcher = new URL("../../packages/machine/newer-node.mjs", import.meta.url);
   const { BINARIES }: { BINARIES: Record<string, string[]> } = await import(launcher.href);
   const node = await download(BINARIES[machine]?.join("@") ?? "", join(scratch, "node"));
   for (const folder of ["usr/local/bin", "usr/share/doc/node"])

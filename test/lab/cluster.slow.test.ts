@@ -106,7 +106,7 @@ it("a workstation's cluster", { timeout: 900_000 }, async (t) => {
   await t.test("counts as failed, with the cause, if no pod of a task's shape starts", async () => {
     const missing = `localhost/agent@sha256:${"0".repeat(64)}`;
     const said = await machine.run(
-      calling("../provision/src/trial.ts", "tryCluster", layout.stateDir, missing),
+      calling("../../test/lab/try-cluster.ts", "tryWithDaemon", layout.stateDir, missing),
       1,
     );
     assert.match(said, /Kubernetes runs no task\. .*The image cannot be pulled.*CLUSTER_FAILED/);

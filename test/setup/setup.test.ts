@@ -202,7 +202,7 @@ describe("Debian packages", { concurrency: true, timeout: 300_000 }, () => {
     assert.deepEqual(project.asked("apt-get"), []);
   });
 
-  it("are installed if the user is root, once, after an interrupted dpkg was repaired", async (t) => {
+  it("are installed if the user is root, once, and the user's own broken installs are left alone", async (t) => {
     const project = new Project(t, { packages: ["present", "", "absent # for a reason"] });
     writeFileSync(project.path("installed", "present"), "");
     await endsWith(project.start(["--with-cluster"], asRoot), done);
@@ -211,6 +211,19 @@ describe("Debian packages", { concurrency: true, timeout: 300_000 }, () => {
     assert.match(update ?? "", /^update /);
     assert.match(install ?? "", /^install .*--no-install-recommends absent -/);
     assert.deepEqual(more, []);
+    assert.deepEqual(project.asked("dpkg"), []);
+  });
+
+  it("are repaired after our own install broke off, even if another one holds dpkg's lock", async (t) => {
+    const project = new Project(t, { packages: ["absent"] });
+    const args = ["--with-cluster", "--", "command.mjs", "--kubernetes"];
+    project.replace("apt-get", '[ "$1" = update ]');
+    await endsWith(project.start(args, asRoot), { code: 1, signal: null });
+    project.replace("apt-get");
+    project.replace("dpkg", "echo dpkg frontend lock was locked by another process; false");
+    await endsWith(project.start(["--with-cluster"], asRoot), done);
+    rmSync(project.path("installed", "absent"));
+    await endsWith(project.start(["--with-cluster"], asRoot), done);
     assert.deepEqual(project.asked("dpkg"), ["--configure -a"]);
   });
 
@@ -258,19 +271,6 @@ describe("Debian packages", { concurrency: true, timeout: 300_000 }, () => {
     assert.deepEqual(linksAfterUpgrade(), []);
     rmSync(project.path("system/var"), { recursive: true });
     assert.equal(linksAfterUpgrade().length, 1, "without set-up, the same script enables the service");
-  });
-
-  it("of an earlier release may have enabled docker-registry: set-up says once how to remove it", async (t) => {
-    const project = new Project(t);
-    const preload = `import fs from "node:fs"; import module from "node:module";
-      const exists = fs.existsSync;
-      fs.existsSync = (path) => String(path).endsWith(".wants/docker-registry.service") || exists(path);
-      module.syncBuiltinESMExports();`;
-    for (const said of [/apt-get purge docker-registry$/m, /^$/]) {
-      const setUp = project.start(["--with-cluster"], { preload });
-      await endsWith(setUp, done);
-      assert.match(setUp.stderr(), said);
-    }
   });
 
   it("of the tests are installed only with --with-tests, and only by root", async (t) => {

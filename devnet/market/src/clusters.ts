@@ -183,7 +183,8 @@ async function startEmbedded(
       node: _node,
       ...references
     } = Object.fromEntries(cluster.images.map((it) => [it.name, it.reference]));
-    const { warning } = await tryCluster(stateDir, references.agent ?? "", signal);
+    const { runTrialPod } = await import("@dekuper/node");
+    const { warning } = await tryCluster(runTrialPod, stateDir, references.agent ?? "", signal);
     progress.done(`${name}: Kubernetes ready with ${describeGpus(gpus)}`);
     if (warning !== undefined) progress.step(`${name}: ${warning}`);
     return {

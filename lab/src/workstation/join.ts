@@ -111,7 +111,8 @@ async function setUp(context: CommandContext, plan: JoinPlan): Promise<void> {
     );
     if (record.kubeconfig === undefined) {
       step("running a first pod");
-      ({ warning } = await tryCluster(files.cluster, programs.agentImage, signal));
+      const { runTrialPod } = await import("@dekuper/node");
+      ({ warning } = await tryCluster(runTrialPod, files.cluster, programs.agentImage, signal));
     }
     let name = record.flags?.name;
     if (invitation !== undefined) {

@@ -6,9 +6,21 @@ export interface Trial {
   readonly warning?: string;
 }
 
+/** The daemon's `runTrialPod`, which knows the shape of a task's pod. */
+export type TrialPod = (options: {
+  readonly kubeconfig: string;
+  readonly agentImage: string;
+  readonly newTimeLimit: (ms: number) => ReturnType<typeof patienceWith>;
+  readonly signal: AbortSignal;
+}) => Promise<{ readonly withoutUserNamespaces?: string | undefined }>;
+
 /** Runs a pod of a task's shape on an embedded cluster. Throws `CLUSTER_FAILED` with the cause if no task could start there. */
-export async function tryCluster(stateDir: string, agentImage: string, signal?: AbortSignal): Promise<Trial> {
-  const { runTrialPod } = await import("@dekuper/node");
+export async function tryCluster(
+  runTrialPod: TrialPod,
+  stateDir: string,
+  agentImage: string,
+  signal?: AbortSignal,
+): Promise<Trial> {
   const layout = clusterLayout(stateDir);
   const { withoutUserNamespaces } = await runTrialPod({
     kubeconfig: layout.kubeconfig,

@@ -67,9 +67,12 @@ it("an error names no flag, and leads to its setting", async () => {
 it("no warning about a task names one of the command's flags outside a mention", () => {
   const manual = readFileSync(new URL("../../../../docs/reference/cli.md", import.meta.url), "utf8");
   const flags = new Set(manual.match(/--[a-z][a-z-]+/g));
-  const cwd = join(import.meta.dirname, "../../../../packages/client/src/task");
+  const cwd = join(import.meta.dirname, "../../../../packages");
   // Only the command translates Slurm scripts.
-  const found = globSync("**/*.ts", { cwd, exclude: ["slurm/**", "project/slurm-task.ts"] }).flatMap((path) =>
+  const found = globSync("{client/src/task,project/src,tune/src}/**/*.ts", {
+    cwd,
+    exclude: ["project/src/{slurm,node}/**", "**/slurm-task.ts"],
+  }).flatMap((path) =>
     readFileSync(join(cwd, path), "utf8")
       .split("\n")
       .filter((line) => /\bmessage(:| =) |^\s*msg`/.test(line))

@@ -28,15 +28,28 @@ export async function writeNodeLayer(busybox: string, output: string): Promise<v
   await written;
 }
 
+type TextFile = readonly [path: string, text: string];
+
+const read = (path: string): string => readFileSync(join(CLI, path), "utf8");
+
+/** Returns the launcher for use outside the clone. It runs before any package can, so it gets a copy of `packages/machine`. */
+export function launcherFiles(): TextFile[] {
+  return globSync(["bin/**/*.mjs", "../packages/machine/*.mjs"], { cwd: CLI })
+    .sort()
+    .map((path) => [
+      path.replace("../packages/", "bin/"),
+      read(path).replaceAll("../../packages/machine/", "./machine/"),
+    ]);
+}
+
 /** Returns the launcher and a consumer's part of the newest bundle, by their paths in `cli`. */
-export function commandFiles(): (readonly [path: string, text: string])[] {
-  const read = (path: string): string => readFileSync(join(CLI, path), "utf8");
+export function commandFiles(): TextFile[] {
   const bundled: string[] = JSON.parse(read(`${BUNDLE}/consumer-files.json`));
-  const paths = [
-    ...globSync("bin/**/*.mjs", { cwd: CLI }).sort(),
-    ...bundled.map((name) => `${BUNDLE}/${name}`),
+  return [
+    ["package.json", '{ "type": "module" }'],
+    ...launcherFiles(),
+    ...bundled.map((name): TextFile => [`${BUNDLE}/${name}`, read(`${BUNDLE}/${name}`)]),
   ];
-  return [["package.json", '{ "type": "module" }'], ...paths.map((path) => [path, read(path)] as const)];
 }
 
 export async function writeCommandLayer(output: string): Promise<void> {

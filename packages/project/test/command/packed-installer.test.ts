@@ -20,7 +20,7 @@ print(json.dumps({path.name: code(path.read_text("utf-8")) == code(packed[path.n
 
 it("packing the installer changes neither its code nor its line numbers", { skip: unless("python") }, () => {
   const input = inflateSync(Buffer.from(INSTALLER_SOURCE, "base64")).toString();
-  const sources = join(import.meta.dirname, "../../../../python/installer");
+  const sources = join(import.meta.dirname, "../../../python/installer");
   const output = execFileSync("python3", ["-c", COMPARE_SYNTAX_TREES, sources], { input, encoding: "utf8" });
   const names = Object.keys(JSON.parse(input));
   assert.deepEqual(JSON.parse(output), Object.fromEntries(names.map((name) => [name, true])));

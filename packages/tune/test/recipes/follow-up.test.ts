@@ -14,7 +14,7 @@ import { RECIPE_RESULT } from "../../src/recipes/report.ts";
 import { type TunedRun, tunedRunOf } from "../../src/recipes/tuned-run.ts";
 import { usageOf } from "../../src/recipes/usage.ts";
 
-const RECIPES = join(import.meta.dirname, "../../../../python/recipes");
+const RECIPES = join(import.meta.dirname, "../../../python/recipes");
 const SPEC = {
   env: { MODEL: "org/base", MODEL_REVISION: "1".repeat(40), MAX_LENGTH: "256" },
   resources: { gpus: 4, gpuModel: "24GB+", vCpus: 32, memoryMiB: 131_072, storageMiB: 409_600 },

@@ -11,7 +11,7 @@ import { type Files, install, required, SETUP } from "../../package-projects.ts"
 async function repaired(files: Files): Promise<string[]> {
   const code =
     'from requirements import read_groups; print(*read_groups(["requirements.txt"])[0].lines, sep="\\n")';
-  const env = { ...process.env, PYTHONPATH: join(import.meta.dirname, "../../../../../python/installer") };
+  const env = { ...process.env, PYTHONPATH: join(import.meta.dirname, "../../../../python/installer") };
   return execFileSync("python3", ["-Bc", code], { cwd: scratchFolder(files), env, encoding: "utf8" })
     .trimEnd()
     .split("\n");

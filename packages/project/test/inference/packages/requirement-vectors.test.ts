@@ -64,7 +64,7 @@ it("the plan and the installer read each requirement alike", { skip: unless("pyt
     for (const path of paths) cpSync(join(root, path), join(pod, uploadedPathOf(path)), { recursive: true });
     calls.push([line, installerArgumentsIn(setup)?.filter((_, at, words) => words[at - 1] === "--moved")]);
   }
-  const env = { ...process.env, PYTHONPATH: join(import.meta.dirname, "../../../../../python/installer") };
+  const env = { ...process.env, PYTHONPATH: join(import.meta.dirname, "../../../../python/installer") };
   const input = JSON.stringify(calls);
   const read = JSON.parse(
     execFileSync("python3", ["-Bc", READ_IN_POD], { cwd: pod, env, input, encoding: "utf8" }),
