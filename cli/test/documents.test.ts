@@ -63,7 +63,15 @@ describe("the documents", () => {
 
   it("as do the hints in the code", async () => {
     let count = 0;
-    for (const folder of ["packages/project/src", "packages/client/src", "packages/tune/src", "oracle/src", "cli/src", "devnet/market/src", "lab/src"]) {
+    for (const folder of [
+      "packages/project/src",
+      "packages/client/src",
+      "packages/tune/src",
+      "oracle/src",
+      "cli/src",
+      "devnet/market/src",
+      "lab/src",
+    ]) {
       for (const name of await readdir(join(root, folder), { recursive: true })) {
         if (!name.endsWith(".ts")) continue;
         const text = await read(join(folder, name));

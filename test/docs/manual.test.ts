@@ -12,9 +12,7 @@ const SHORT = 350;
 const INDEX = "docs/README.md";
 const SECTIONS = ["start", "guides", "concepts", "providers", "reference", "internals"];
 
-const pages = [...files].filter(
-  (path) => /^docs\/.*\.md$/.test(path) && path !== INDEX,
-);
+const pages = [...files].filter((path) => /^docs\/.*\.md$/.test(path) && path !== INDEX);
 const linkedFrom = (path: string): string[] => linksOf({ path, text: read(path) }).map((link) => link.path);
 const sectionOf = (path: string): string => /^docs\/([^/]+)\//.exec(path)?.[1] ?? "";
 
