@@ -4,13 +4,13 @@ import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from
 import { join } from "node:path";
 import { it } from "node:test";
 import { clusterLayout, clusterStatus, defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
+import { lockHolder } from "@dekuper/protocol/host";
 import { shellQuote } from "../../cli/src/base/invocation.ts";
 import { workstationFiles } from "../../cli/src/commands/node/workstation.ts";
 import { parseUnit } from "../../lab/src/service/unit.ts";
 import { registryOf } from "../../lab/src/workstation/cluster.ts";
 import { serviceLockOf, serviceOf } from "../../lab/src/workstation/unit.ts";
 import { loadConfig, networkOf, readDrain, readHoldings } from "../../oracle/src/index.ts";
-import { lockHolder } from "../../packages/kubernetes/src/machine/file-lock.ts";
 import { bundleCommand } from "../../packages/provision/src/checkout.ts";
 import { ensureGeth } from "../../packages/provision/src/geth.ts";
 import { useStandInDriver } from "../gpu/driver/stand-in.ts";

@@ -2,7 +2,7 @@ import { existsSync, statSync } from "node:fs";
 import { chmod, glob, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { identify, isAlive, type ProcessIdentity } from "@dekuper/kubernetes/processes";
+import { identify, isAlive, type ProcessIdentity } from "@dekuper/protocol/host";
 import { endAllOf, leftOf } from "./leftovers.ts";
 
 /** Files that programs cache in the temporary folder on purpose. */

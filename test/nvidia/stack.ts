@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { lockHolder } from "@dekuper/protocol/host";
 import { coreOf } from "../../devnet/market/src/core-api.ts";
 import { type ClusterLayout, clusterLayout } from "../../packages/kubernetes/src/layout.ts";
 import { endingWithUs } from "../../packages/kubernetes/src/machine/command.ts";
-import { lockHolder } from "../../packages/kubernetes/src/machine/file-lock.ts";
 import { inNamespace } from "../../packages/kubernetes/src/network/network.ts";
 import { WAN_LINK } from "../../packages/kubernetes/src/network/ruleset.ts";
 import { ensureGoPrograms } from "../gpu/driver/programs.ts";

@@ -1,10 +1,10 @@
 import { spawn } from "node:child_process";
 import { mkdirSync, openSync } from "node:fs";
 import { dirname } from "node:path";
-import { identify, type ProcessIdentity } from "@dekuper/client/node/internal/machine";
 import { DekuperError } from "@dekuper/protocol";
+import { identify, type ProcessIdentity } from "@dekuper/protocol/host";
 
-export { identify, isAlive, type ProcessIdentity } from "@dekuper/client/node/internal/machine";
+export { identify, isAlive, type ProcessIdentity } from "@dekuper/protocol/host";
 
 /** A process that was started to outlive this one. */
 export interface DetachedProcess {

@@ -24,6 +24,12 @@ export function toDekuperError(thrown: unknown): DekuperError {
       hint: "After `git pull`, run `npm run dekuper -- --version` in the clone, which installs its packages.",
     });
   }
+  if ((error as NodeJS.ErrnoException).code === "LOCK_HELD") {
+    return new DekuperError("COMPONENT_FAILED", error.message, {
+      details: { reason: "LOCK_HELD" },
+      cause: error,
+    });
+  }
   if ((error as NodeJS.ErrnoException).code === "ENOSPC") {
     return new DekuperError("DISK_FULL", `${error.message}.`, { cause: error });
   }

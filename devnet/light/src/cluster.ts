@@ -5,13 +5,13 @@ import { once } from "node:events";
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { KubernetesError } from "../../../packages/kubernetes/src/errors.ts";
+import { readJson } from "../../../packages/kubernetes/src/settings.ts";
 import {
   identify,
   isAlive,
   type ProcessIdentity,
-} from "../../../packages/kubernetes/src/machine/processes.ts";
-import { readJson } from "../../../packages/kubernetes/src/settings.ts";
-import { terminate } from "../../../packages/protocol/src/node/host/index.ts";
+  terminate,
+} from "../../../packages/protocol/src/node/host/index.ts";
 import { removeTree } from "./pods/files.ts";
 import { makePodsDir } from "./pods/scratch.ts";
 import { newSecret } from "./secret.ts";

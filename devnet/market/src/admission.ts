@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { keyOfSignature, signInMessage } from "@dekuper/client/internal/account";
-import { acquireLock } from "@dekuper/kubernetes";
+import { acquireLock } from "@dekuper/protocol/host";
 import type { Address } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
 import { isAlive, writePrivateFile } from "../../../cli/src/plugin-api.ts";

@@ -7,8 +7,8 @@ import type { SpendingKey } from "@dekuper/client/internal/account";
 import type { RecordFormat } from "@dekuper/client/internal/storage";
 import { readRecord, writeRecord } from "@dekuper/client/node/internal/storage";
 import { DekuperError, type Deployment, type Network } from "@dekuper/protocol";
+import { acquireLock, lockHolder } from "@dekuper/protocol/host";
 import { type CommandContext, readNetworkFile, stateFolder } from "../../../cli/src/plugin-api.ts";
-import { acquireLock, lockHolder } from "../../../packages/kubernetes/src/machine/file-lock.ts";
 
 /** The entries of a lab's folder. */
 export const LAB_FILES = {

@@ -1,8 +1,6 @@
 import { rmSync } from "node:fs";
-import { identify, isAlive } from "@dekuper/kubernetes/processes";
-import { terminate } from "@dekuper/protocol/host";
+import { identify, isAlive, livingProcessIn, terminate } from "@dekuper/protocol/host";
 import { writePrivateFile } from "../../../cli/src/plugin-api.ts";
-import { lockHolder } from "../../../packages/kubernetes/src/machine/file-lock.ts";
 
 /** A pid file that never mistakes a later process with the same pid for its own. */
 export class ProcessFile {
@@ -14,7 +12,7 @@ export class ProcessFile {
 
   /** The process's id, while it lives. */
   get pid(): number | undefined {
-    return lockHolder(this.#path)?.pid;
+    return livingProcessIn(this.#path)?.pid;
   }
 
   remember(pid: number | undefined): void {
@@ -28,7 +26,7 @@ export class ProcessFile {
 
   /** Ends the process with SIGTERM, and with SIGKILL after `graceMs`. */
   async stop(graceMs: number): Promise<void> {
-    const identity = lockHolder(this.#path);
+    const identity = livingProcessIn(this.#path);
     if (identity !== undefined) await terminate(identity.pid, () => isAlive(identity), graceMs);
     rmSync(this.#path, { force: true });
   }

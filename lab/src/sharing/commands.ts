@@ -3,7 +3,6 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
-  acquireLock,
   clusterLayout,
   mountsSharedFolders,
   readSharedFolders,
@@ -11,6 +10,7 @@ import {
   writeSharedFolders,
 } from "@dekuper/kubernetes";
 import { DekuperError } from "@dekuper/protocol";
+import { acquireLock } from "@dekuper/protocol/host";
 import {
   type CommandContext,
   type CommandResult,

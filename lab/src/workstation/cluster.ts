@@ -18,9 +18,9 @@ import {
   stopCluster,
 } from "@dekuper/kubernetes";
 import { DekuperError, LAB_REGISTRY, type Network } from "@dekuper/protocol";
+import { lockHolder } from "@dekuper/protocol/host";
 import type { WorkstationFiles } from "../../../cli/src/plugin-api.ts";
 import { runCommand } from "../../../packages/kubernetes/src/machine/command.ts";
-import { lockHolder } from "../../../packages/kubernetes/src/machine/file-lock.ts";
 import { hasDefaultRoute } from "../../../packages/kubernetes/src/network/network.ts";
 import {
   type ClusterSettings,

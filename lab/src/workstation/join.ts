@@ -5,9 +5,10 @@
 import { chmodSync, existsSync, mkdirSync } from "node:fs";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import { acquireLock, clusterLayout, patienceWith, stopCluster } from "@dekuper/kubernetes";
+import { clusterLayout, patienceWith, stopCluster } from "@dekuper/kubernetes";
 import { loadConfig, type NodeStatus, statusUrlOf } from "@dekuper/node";
 import { DekuperError } from "@dekuper/protocol";
+import { acquireLock } from "@dekuper/protocol/host";
 import { tryCluster } from "@dekuper/provision/trial";
 import {
   askText,

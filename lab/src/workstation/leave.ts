@@ -1,9 +1,10 @@
 /** `dekuper node leave`. It does not retire the node, so the same keys can join again. An interrupted leave continues. */
 import { existsSync, rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { acquireLock, defaultCacheDir, stopCluster } from "@dekuper/kubernetes";
+import { defaultCacheDir, stopCluster } from "@dekuper/kubernetes";
 import { type Holdings, readDrain, readHoldings, writeDrain } from "@dekuper/node";
 import { DekuperError, formatBytes } from "@dekuper/protocol";
+import { acquireLock } from "@dekuper/protocol/host";
 import {
   type CommandContext,
   type Handler,

@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { clusterLayout, defaultCacheDir, describeGpus } from "@dekuper/kubernetes";
 import { nodeAddressOf, type OracleConfig, readHoldings } from "@dekuper/node";
 import { DekuperError, type Network, networkSchema, refreshLab } from "@dekuper/protocol";
+import { lockHolder } from "@dekuper/protocol/host";
 import {
   type CommandContext,
   checkInvitation,
@@ -23,7 +24,6 @@ import {
   type WorkstationFiles,
   workstationFiles,
 } from "../../../cli/src/plugin-api.ts";
-import { lockHolder } from "../../../packages/kubernetes/src/machine/file-lock.ts";
 import { missingSystemPackages } from "../../../packages/machine/apt.mjs";
 import { kubernetesBlockers } from "../../../packages/machine/check.mjs";
 import { firewallWarning } from "../service/firewall.ts";

@@ -7,9 +7,10 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { acquireLock, clusterLayout, type Progress, patienceWith, stopCluster } from "@dekuper/kubernetes";
+import { clusterLayout, type Progress, patienceWith, stopCluster } from "@dekuper/kubernetes";
 import { loadConfig, type NodeRuns, networkOf, readHoldings, runOracle } from "@dekuper/node";
 import { currentNetwork } from "@dekuper/protocol";
+import { acquireLock } from "@dekuper/protocol/host";
 import { useProxy } from "@dekuper/protocol/node";
 import { type Handler, reduceBufferGcOverhead, workstationFiles } from "../../../cli/src/plugin-api.ts";
 import {

@@ -1,6 +1,5 @@
-import { signalProcess } from "@dekuper/protocol/host";
+import { lockHolder, signalProcess } from "@dekuper/protocol/host";
 import { clusterLayout } from "../../../packages/kubernetes/src/layout.ts";
-import { lockHolder } from "../../../packages/kubernetes/src/machine/file-lock.ts";
 import { withoutFilter } from "../../../packages/kubernetes/test/integration/isolation.ts";
 import { cluster } from "./embedded-cluster.ts";
 

@@ -7,7 +7,6 @@ export type KubernetesErrorCode =
   | "CONDA_FAILED"
   | "SETTING_INVALID"
   | "IMAGE_FAILED"
-  | "LOCK_HELD"
   | "NO_FREE_SUBNET"
   | "STATE_PATH_TOO_LONG"
   | "CLUSTER_RUNS"

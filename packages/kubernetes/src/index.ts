@@ -6,7 +6,6 @@ export { KubernetesError, type KubernetesErrorCode } from "./errors.ts";
 export { buildAgent } from "./images/agent-layer.ts";
 export { ensureImage, type ImageName, type TaskImageName } from "./images/ensure-image.ts";
 export { clusterLayout, defaultCacheDir } from "./layout.ts";
-export { acquireLock } from "./machine/file-lock.ts";
 export { isBusy, Patience } from "./machine/patience.ts";
 export { SLICE } from "./machine/systemd.ts";
 export { type PrepareOptions, prepareCluster } from "./prepare.ts";

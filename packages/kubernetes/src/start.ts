@@ -2,10 +2,10 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { acquireLock, lockHolder } from "../../protocol/src/node/host/index.ts";
 import { chooseDistribution, type DistributionFacts } from "./build/distribution.ts";
 import { KubernetesError } from "./errors.ts";
 import { type ClusterLayout, clusterLayout, supervisorArguments } from "./layout.ts";
-import { acquireLock, lockHolder } from "./machine/file-lock.ts";
 import { registerCluster } from "./machine/machine-registry.ts";
 import { pollMsSince } from "./machine/patience.ts";
 import { checkMachine } from "./machine/requirements.ts";
@@ -66,7 +66,8 @@ export async function startCluster(options: StartOptions): Promise<RunningCluste
   const prepared = await prepareCluster({ ...options, distribution });
   const lock = await acquireLock(layout.lifecycleLock, {
     waitMs: TURN_MS,
-    onWait: ({ pid }) => onProgress?.(`waiting for pid ${pid}, which starts or stops the same cluster`),
+    onWait: ({ pid }, isFirst) =>
+      isFirst && onProgress?.(`waiting for pid ${pid}, which starts or stops the same cluster`),
     signal,
   });
   try {

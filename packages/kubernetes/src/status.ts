@@ -1,6 +1,6 @@
+import { lockHolder } from "../../protocol/src/node/host/index.ts";
 import { type ClusterLayout, clusterLayout } from "./layout.ts";
 import { cgroupProcesses } from "./machine/cgroups.ts";
-import { lockHolder } from "./machine/file-lock.ts";
 import { isBusy, Patience } from "./machine/patience.ts";
 import {
   type ClusterPhase,

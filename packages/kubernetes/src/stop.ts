@@ -1,9 +1,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { signalProcess } from "../../protocol/src/node/host/index.ts";
+import { acquireLock, isAlive, lockHolder, signalProcess } from "../../protocol/src/node/host/index.ts";
 import { type ClusterLayout, clusterLayout } from "./layout.ts";
-import { acquireLock, lockHolder } from "./machine/file-lock.ts";
-import { isAlive } from "./machine/processes.ts";
 import { readJson, type SupervisorStatus, writeJson } from "./settings.ts";
 import { sweepCluster } from "./sweep.ts";
 

@@ -1,7 +1,8 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { acquireLock, tellEachSecond } from "@dekuper/kubernetes";
+import { tellEachSecond } from "@dekuper/kubernetes";
+import { acquireLock } from "@dekuper/protocol/host";
 import { stampOfApp } from "./app-sources.ts";
 import { repositoryRoot, runNode } from "./checkout.ts";
 import type { Progress } from "./progress.ts";
@@ -26,7 +27,7 @@ export async function isDappBuilt(): Promise<boolean> {
 export async function buildDapp(progress: Progress, signal?: AbortSignal): Promise<void> {
   const lock = await acquireLock(join(repositoryRoot, "node_modules", ".dekuper-dapp.lock"), {
     waitMs: LOCK_MS,
-    onWait: () => progress.step("waiting for another process that builds the app"),
+    onWait: (_, isFirst) => isFirst && progress.step("waiting for another process that builds the app"),
     signal,
   });
   try {

@@ -4,8 +4,8 @@ import { cpSync, existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFil
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { connect } from "@dekuper/client/node";
+import { identify } from "@dekuper/protocol/host";
 import { findNetwork } from "../../../cli/src/context/network-file.ts";
-import { identify } from "../../../packages/client/src/node/processes.ts";
 import { type RunRecord, stopRequestOf } from "../../../packages/client/src/run/record.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { openFixture } from "../fixture.ts";

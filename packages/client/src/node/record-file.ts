@@ -66,6 +66,10 @@ function readStored<Value>(format: RecordFormat<Value>, path: string): Buffer | 
 /** The minimum disk space that a file occupies. */
 const BLOCK_BYTES = 4_096;
 
+/** Turns a full disk into `DISK_FULL`, and returns any other error as it is. */
+export const diskErrorOfRecord = (error: unknown, path: string, bytes = 0): unknown =>
+  translateDiskError(error, { folder: dirname(path), what: "A record", bytes: Math.max(bytes, BLOCK_BYTES) });
+
 /** Atomically writes a file that only this user can read, creating its folder. Throws `DISK_FULL`. */
 export function replaceFile(path: string, content: string | Uint8Array, isFlushed = true): void {
   const folder = dirname(path);
@@ -73,10 +77,6 @@ export function replaceFile(path: string, content: string | Uint8Array, isFlushe
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     writeFileAtomically(path, content, { flush: isFlushed });
   } catch (error) {
-    throw translateDiskError(error, {
-      folder,
-      what: "A record",
-      bytes: Math.max(content.length, BLOCK_BYTES),
-    });
+    throw diskErrorOfRecord(error, path, content.length);
   }
 }

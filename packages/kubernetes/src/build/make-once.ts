@@ -1,5 +1,5 @@
 import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { acquireLock } from "../machine/file-lock.ts";
+import { acquireLock } from "../../../protocol/src/node/host/index.ts";
 import { type Progress, silent, tellEachSecond } from "../progress.ts";
 import { readJson } from "../settings.ts";
 

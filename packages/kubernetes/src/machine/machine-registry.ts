@@ -1,9 +1,9 @@
 import { existsSync, mkdirSync, readFileSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { acquireLock } from "../../../protocol/src/node/host/index.ts";
 import { COMPILED_IN_FOLDERS, MACHINE_DIR, NETNS_DIR } from "../layout.ts";
 import { readJson, writeJson } from "../settings.ts";
 import { succeeds } from "./command.ts";
-import { acquireLock } from "./file-lock.ts";
 
 export interface RegisteredCluster {
   stateDir: string;

@@ -1,8 +1,8 @@
 // The process that owns one cluster: `node supervisor-main.ts --state DIR`, started by start.ts in a mount namespace
 // of its own. SIGTERM and SIGINT stop the cluster.
 import { parseArgs } from "node:util";
+import { acquireLock } from "../../../protocol/src/node/host/index.ts";
 import { clusterLayout } from "../layout.ts";
-import { acquireLock } from "../machine/file-lock.ts";
 import { type ClusterSettings, readJson } from "../settings.ts";
 import { log, Supervisor } from "./supervisor.ts";
 

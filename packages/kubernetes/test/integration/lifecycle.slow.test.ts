@@ -4,10 +4,9 @@ import { rmSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { signalProcess } from "../../../protocol/src/node/host/index.ts";
+import { lockHolder, signalProcess } from "../../../protocol/src/node/host/index.ts";
 import { clusterStatus, type RunningCluster, startCluster, stopCluster } from "../../src/index.ts";
 import { clusterLayout } from "../../src/layout.ts";
-import { lockHolder } from "../../src/machine/file-lock.ts";
 import { clusterProcesses } from "../../src/sweep.ts";
 import { eventually } from "../processes.ts";
 import {

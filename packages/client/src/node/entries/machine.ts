@@ -1,2 +1,1 @@
-export { identify, isAlive, type ProcessIdentity } from "../processes.ts";
 export { configFolder, runsFolder, stateFolder } from "../state-folder.ts";

@@ -4,6 +4,7 @@
  */
 import { join } from "node:path";
 import { type DekuperError, type EndReason, endedBecause, type Outcome } from "@dekuper/protocol";
+import { isAlive, type ProcessIdentity } from "@dekuper/protocol/host";
 import type { Hex } from "viem";
 import { canBeMined } from "../../lease/order/mining.ts";
 import { describeEnd, describeStop } from "../../model/end-messages.ts";
@@ -13,7 +14,6 @@ import type { Run } from "../../model/run.ts";
 import { fromStoredRun, STORED_RUN_FORMAT, type StoredRun } from "../../model/stored-run.ts";
 import { newRecord, withPhase } from "../../run/phase.ts";
 import { type RunRecord, type StopRequest, stopRequestOf } from "../../run/record.ts";
-import { isAlive, type ProcessIdentity } from "../processes.ts";
 import { readRecord, tryReadRecord } from "../record-file.ts";
 
 interface FollowState {
